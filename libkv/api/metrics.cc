@@ -415,6 +415,20 @@ class PrometheusMetrics final : public Metrics {
                  "Time up to which all writes can be restored, in seconds since 1970-01-01 00:00 UTC.",
                  static_cast<double>(*time) / 1000, {{"place", place}});
     }
+    if (backups_.archive) {
+      page.gauge("kvd_backup_max_loss_seconds", "How far the backups may be behind, in seconds.",
+                 std::chrono::duration<double>(backups_.max_loss).count());
+    }
+    for (const BackupStepMetrics& one : backups_.steps) {
+      page.gauge("kvd_backup_step_state", "1 for the current state of a step of the backup service.", 1,
+                 {{"step", one.step}, {"state", one.state}});
+    }
+    for (const BackupStepMetrics& one : backups_.steps) {
+      page.gauge(
+          "kvd_backup_step_success_timestamp_seconds",
+          "Time at which a step of the backup service last succeeded, in seconds since 1970-01-01 00:00 UTC.",
+          static_cast<double>(one.succeeded) / 1000, {{"step", one.step}});
+    }
   }
 
   void add_round_trips(MetricsPage& page) const {

@@ -36,11 +36,20 @@ struct CertificateMetrics {
   std::int64_t renewal = 0;  ///< from then on, the file should be replaced
 };
 
+/// A step of the backup service.
+struct BackupStepMetrics {
+  std::string step;
+  std::string state;
+  std::uint64_t succeeded = 0;  ///< in milliseconds since 1970; 0: never
+};
+
 /// The times up to which all writes can be restored, in milliseconds since 1970. Not set: there is no such
 /// place.
 struct BackupMetrics {
   std::optional<std::uint64_t> archive;
   std::optional<std::uint64_t> remote;
+  std::chrono::milliseconds max_loss = std::chrono::minutes(1);  ///< how far they may be behind
+  std::vector<BackupStepMetrics> steps = {};  // NOLINT(readability-redundant-member-init): may be left out
 };
 
 /// Operations whose duration is measured.

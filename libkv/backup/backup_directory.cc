@@ -148,7 +148,6 @@ raft::Result<void> BackupDirectory::set_aside(const History& history,
   ::flock(fd, LOCK_EX);  // some network file systems cannot lock directories
   const std::shared_ptr<void> lock(nullptr, [fd](void*) { ::close(fd); });
   if (current(history.cluster) != history) return {};
-  if (read_note(archive() + kUploadedFile, 2)) RETURN_IF_ERROR(write_note(archive() + kUploadedFile, {0, 0}));
   // The archive can be another file system, so it has a subdirectory of its own.
   const std::string name = "/" + subdirectory_name(history);
   const std::string partial = name + std::string(kPartSuffix);

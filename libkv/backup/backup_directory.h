@@ -12,9 +12,6 @@
 
 namespace kv::backup {
 
-/// In an archive: up to when the remote copy of a cluster is complete.
-inline constexpr const char* kUploadedFile = "/uploaded";
-
 /// Other processes may write to the directory. Thread: one.
 class KV_EXPORT BackupDirectory {
  public:

@@ -29,6 +29,14 @@ struct stat status_of(int fd) {
   return found;
 }
 
+/// Whether `path` is still the open file, with all that was written to it.
+bool is_intact_at(const std::string& path, int fd, std::uint64_t size) {
+  const struct stat open = status_of(fd);
+  struct stat named{};
+  return ::stat(path.c_str(), &named) == 0 && named.st_dev == open.st_dev && named.st_ino == open.st_ino &&
+         std::cmp_equal(open.st_size, size);
+}
+
 }  // namespace
 
 raft::Result<void> ArchiveWriter::write(std::span<const raft::Entry> entries) {
@@ -38,8 +46,8 @@ raft::Result<void> ArchiveWriter::write(std::span<const raft::Entry> entries) {
     return raft::fail(raft::ErrorCode::kAlreadyExists, segment_name(segment_),
                       "another process has written to it");
   // Old segments are deleted regularly, and an idle member may still have one open.
-  if (fd_ >= 0 &&
-      (first != next_ || size_ >= kSegmentBytes || runs_ >= kSegmentRuns || status_of(fd_).st_nlink == 0))
+  if (fd_ >= 0 && (first != next_ || size_ >= kSegmentBytes || runs_ >= kSegmentRuns ||
+                   !is_intact_at(directory_ + "/" + segment_name(segment_), fd_, size_)))
     close();
   if (fd_ < 0) RETURN_IF_ERROR(open_segment(first));
   if (auto written = append(encode_run(segment_, entries)); !written) {

@@ -14,6 +14,7 @@
 
 #include "libraft/base/checksum.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/units.h"
 
 namespace kv {
 namespace {
@@ -30,7 +31,10 @@ std::string render_note(const std::vector<std::uint64_t>& numbers) {
 }  // namespace
 
 raft::Result<void> write_note(const std::string& path, const std::vector<std::uint64_t>& numbers) {
-  const std::string text = render_note(numbers);
+  return write_text_note(path, render_note(numbers));
+}
+
+raft::Result<void> write_text_note(const std::string& path, std::string_view text) {
   const std::string partial = path + ".new";
   ::unlink(partial.c_str());
   const int fd = ::open(partial.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
@@ -65,27 +69,34 @@ std::optional<Confirmation> read_confirmation(const std::string& path) {
   return Confirmation{.cluster = (*note)[0], .index = (*note)[1], .time = (*note)[2]};
 }
 
-raft::Result<void> write_archiver_report(const std::string& data_dir, std::string_view archive,
-                                         const ArchiverReport& report) {
-  return write_note(data_dir + "/" + std::string(kArchiverPrefix) + std::to_string(raft::checksum(archive)),
-                    {report.cluster, report.archived, report.complete_until, report.uploaded_until ? 1U : 0U,
-                     report.uploaded_until.value_or(0)});
+std::string archiver_report_path(const std::string& home, std::uint64_t archive) {
+  return home + "/" + std::string(kArchiverPrefix) + std::to_string(archive);
 }
 
-std::optional<ArchiverReport> slowest_archiver(const std::string& data_dir, std::uint64_t cluster) {
-  std::optional<ArchiverReport> slowest;
-  for (const auto& path : raft::list_directory(data_dir).value_or(raft::Paths())) {
-    if (!path.filename().string().starts_with(kArchiverPrefix) || path.has_extension()) continue;
+raft::Result<void> write_archiver_report(const std::string& path, const ArchiverReport& report) {
+  return write_note(path, {report.cluster, report.archived, report.complete_until,
+                           report.uploaded_until ? 1U : 0U, report.uploaded_until.value_or(0)});
+}
+
+ArchiverReports read_archiver_reports(const std::string& home, std::uint64_t cluster) {
+  ArchiverReports reports;
+  for (const auto& path : raft::list_directory(home).value_or(raft::Paths())) {
+    const std::string name = path.filename().string();
+    if (!name.starts_with(kArchiverPrefix)) continue;
+    const auto id = raft::parse_number<std::uint64_t>(name.substr(kArchiverPrefix.size()));
+    if (!id) continue;
     const auto note = read_note(path.string(), 5);
     if (!note || (*note)[0] != cluster) continue;
-    if (!slowest)
-      slowest = ArchiverReport{.cluster = cluster, .archived = (*note)[1], .complete_until = (*note)[2]};
-    slowest->archived = std::min(slowest->archived, (*note)[1]);
-    slowest->complete_until = std::min(slowest->complete_until, (*note)[2]);
-    if ((*note)[3] != 0)
-      slowest->uploaded_until = std::min(slowest->uploaded_until.value_or((*note)[4]), (*note)[4]);
+    reports[*id] = {.cluster = cluster, .archived = (*note)[1], .complete_until = (*note)[2]};
+    if ((*note)[3] != 0) reports[*id].uploaded_until = (*note)[4];
   }
-  return slowest;
+  return reports;
+}
+
+std::optional<std::uint64_t> archived_by_all(const ArchiverReports& reports) {
+  if (reports.empty()) return std::nullopt;
+  return std::ranges::min_element(reports, {}, [](const auto& one) { return one.second.archived; })
+      ->second.archived;
 }
 
 }  // namespace kv

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,7 +15,9 @@
 
 namespace kv {
 
-/// Replaces a file with numbers atomically, but not durably. Errors: kIo.
+/// Replaces a file atomically, but not durably. Errors: kIo.
+KV_EXPORT raft::Result<void> write_text_note(const std::string& path, std::string_view text);
+/// The same with numbers and their checksum.
 KV_EXPORT raft::Result<void> write_note(const std::string& path, const std::vector<std::uint64_t>& numbers);
 /// Returns nothing if the file is missing or damaged, or does not have `count` numbers.
 KV_EXPORT std::optional<std::vector<std::uint64_t>> read_note(const std::string& path, std::size_t count);
@@ -42,10 +45,14 @@ struct ArchiverReport {
   std::uint64_t complete_until = 0;
   std::optional<std::uint64_t> uploaded_until;  ///< not set if there is no remote
 };
-/// `archive` tells apart the archivers of one member.
-KV_EXPORT raft::Result<void> write_archiver_report(const std::string& data_dir, std::string_view archive,
-                                                   const ArchiverReport& report);
-/// Returns the lowest values that the archivers of this cluster report, or nothing if there are none.
-KV_EXPORT std::optional<ArchiverReport> slowest_archiver(const std::string& data_dir, std::uint64_t cluster);
+/// By the IDs of the archives.
+using ArchiverReports = std::map<std::uint64_t, ArchiverReport>;
+
+KV_EXPORT std::string archiver_report_path(const std::string& home, std::uint64_t archive);
+KV_EXPORT raft::Result<void> write_archiver_report(const std::string& path, const ArchiverReport& report);
+/// Leaves out those of other clusters.
+KV_EXPORT ArchiverReports read_archiver_reports(const std::string& home, std::uint64_t cluster);
+/// Returns the last entry that all archivers have copied, or nothing if there are none.
+KV_EXPORT std::optional<std::uint64_t> archived_by_all(const ArchiverReports& reports);
 
 }  // namespace kv

@@ -17,6 +17,7 @@
 #include "libkv/api/metrics.h"
 #include "libkv/backup/archive.h"
 #include "libkv/backup/catalog.h"
+#include "libkv/backup/report.h"
 #include "libkv/directory/backup_notes.h"
 #include "libkv/directory/migration.h"
 #include "libkv/member/certificates.h"
@@ -75,6 +76,7 @@ constexpr milliseconds kLastResponses{500};
 constexpr std::chrono::seconds kCertificateCheckInterval{10};
 
 constexpr std::chrono::milliseconds kNotesInterval{100};
+constexpr std::chrono::seconds kBackupSettingsInterval{1};
 /// Reading the time of the newest revision takes several accesses to the disk, so long ones are made rarer.
 constexpr std::chrono::seconds kClockCheckInterval{1};
 constexpr int kPausePerClockCheckTime = 100;
@@ -86,7 +88,7 @@ std::chrono::sys_seconds utc_now(const Config& config) {
 }
 
 /// What a member does for backups: it confirms that its data is current, keeps log entries for archivers,
-/// and notes wrong clocks.
+/// notes wrong clocks, and shows the report of the backups in its metrics.
 /// Reads and answers the notes of the tools (FORMAT.md#notes-for-backups). It must outlive the server.
 class BackupSupport {
  public:
@@ -96,21 +98,28 @@ class BackupSupport {
         log_(std::move(log)),
         cluster_(cluster),
         clock_(cluster),
-        archiver_(slowest_archiver(directory_.home(), cluster_)) {}
+        archived_(archived_by_all(read_archiver_reports(directory_.home(), cluster_))) {}
 
   /// Called often, by one thread.
   void poll(KvServer& server, api::Metrics& metrics, std::chrono::steady_clock::time_point now) {
     if (now < next_poll_) return;
     next_poll_ = now + kNotesInterval;
-    const auto archiver = slowest_archiver(directory_.home(), cluster_);
+    if (now >= next_settings_read_) read_settings(now);
+    const std::string home = directory_.home();
+    report_input_.service = backup::read_service_record(home);
+    report_input_.archivers = read_archiver_reports(home, cluster_);
+    const backup::Report report = backup::judge(report_input_, raft::wall_clock_now());
     {
       const std::lock_guard lock(mutex_);
-      archiver_ = archiver;
+      archived_ = report.archive ? archived_by_all(report_input_.archivers) : std::nullopt;
     }
     confirm_if_asked(server);
     if (now >= next_clock_check_) check_clock(server, now);
-    api::BackupMetrics backups;
-    if (archiver) backups = {.archive = archiver->complete_until, .remote = archiver->uploaded_until};
+    api::BackupMetrics backups{
+        .archive = report.archive, .remote = report.remote, .max_loss = report.max_loss};
+    for (const backup::StepReport& one : report.steps)
+      backups.steps.push_back(
+          {std::string(step_name(one.step)), std::string(state_name(one.state)), one.succeeded});
     metrics.set_backups(backups);
   }
 
@@ -123,11 +132,21 @@ class BackupSupport {
   /// Returns the entries that archivers have not copied yet. Called by any thread.
   [[nodiscard]] std::optional<raft::RetainedEntries> retained() const {
     const std::lock_guard lock(mutex_);
-    if (!archiver_) return std::nullopt;
-    return raft::RetainedEntries{.after = raft::Index(archiver_->archived), .bytes_max = retained_bytes_max_};
+    if (!archived_) return std::nullopt;
+    return raft::RetainedEntries{.after = raft::Index(*archived_), .bytes_max = retained_bytes_max_};
   }
 
  private:
+  /// Only the settings can show that a service is missing which has never started.
+  void read_settings(std::chrono::steady_clock::time_point now) {
+    next_settings_read_ = now + kBackupSettingsInterval;
+    auto& settings = report_input_.settings;
+    settings = backup::read_settings(settings_path_);
+    std::error_code ignored;
+    if (settings && !std::filesystem::equivalent(settings->data_dir, directory_.root(), ignored))
+      settings.reset();
+  }
+
   void confirm_if_asked(KvServer& server) {
     if (read_.valid() && raft::is_ready(read_) && read_.get()) {
       const Confirmation answer{
@@ -167,13 +186,16 @@ class BackupSupport {
   const std::uint64_t cluster_;
   std::chrono::steady_clock::time_point next_poll_;
   std::chrono::steady_clock::time_point next_clock_check_;
+  std::chrono::steady_clock::time_point next_settings_read_;
+  const std::string settings_path_ = backup::settings_path();
+  backup::ReportInput report_input_;
   backup::ClockWatch clock_;
   std::optional<backup::ClockFault> unnoted_fault_;
   bool notes_fail_ = false;
   std::future<bool> read_;  // whether the read for a confirmation succeeds; valid until that is written
   std::uint64_t read_at_ = 0;
   mutable std::mutex mutex_;  // guards the following fields
-  std::optional<ArchiverReport> archiver_;
+  std::optional<std::uint64_t> archived_;
   std::uint64_t retained_bytes_max_ = kRetainedBytesMax;
 };
 

@@ -6,3 +6,4 @@ kvd_python_test(backups SCRIPT backup_test.py LABELS backups)
 # Sanitizers do not work with libfaketime.
 kvd_python_test(backups_clock SCRIPT backup_test.py ARGUMENTS -k clock LABELS release)
 kvd_python_test(remote_backups SCRIPT remote_backup_test.py NEEDS mounts LABELS backups)
+kvd_python_test(backup_service SCRIPT service_test.py NEEDS mounts LABELS backups)

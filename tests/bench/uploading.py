@@ -79,9 +79,7 @@ def write_old_files(folder: Path, cluster: str, piece_seconds: int) -> list:
 
 def uploaded_until(backups: Path) -> float:
     """Reads the note from which `kvsnap status` and the metric take it (libkv/backup/FORMAT.md)."""
-    with suppress(FileNotFoundError):
-        return int((backups / "log/uploaded").read_text().splitlines()[2]) / 1000
-    return 0
+    return max((int(note.read_text().splitlines()[3]) / 1000 for note in backups.glob(".upload-*/complete")), default=0)
 
 
 def measure(cluster: Cluster, stack: ExitStack, options: argparse.Namespace) -> None:

@@ -1,6 +1,6 @@
 # The targets, each with its valid inputs.
 set(targets
-  api_requests.cc archives.cc commands.cc configuration_files.cc connection.cc database_files.cc database_rows.cc
+  api_requests.cc archives.cc backup_settings.cc commands.cc configuration_files.cc connection.cc database_files.cc database_rows.cc
   etcd_logs.cc founding_messages.cc grpc_messages.cc http1_requests.cc http2_frames.cc json_requests.cc kubernetes_values.cc log_records.cc
   kvctl_input.cc peer_frames.cc snapshots.cc srv_responses.cc targets.cc typed_text.cc urls.cc
   ${CMAKE_SOURCE_DIR}/tests/unit/net/sample_messages.cc)

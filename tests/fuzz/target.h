@@ -19,6 +19,7 @@ struct Target {
 
 extern const Target kApiRequests;
 extern const Target kArchives;
+extern const Target kBackupSettings;
 extern const Target kCommands;
 extern const Target kConfigurationFiles;
 extern const Target kDatabaseFiles;

@@ -5,11 +5,12 @@
 namespace fuzz {
 
 std::span<const Target* const> targets() {
-  static constexpr std::array kAll{&kApiRequests,      &kArchives,      &kCommands,    &kConfigurationFiles,
-                                   &kDatabaseFiles,    &kDatabaseRows,  &kEtcdLogs,    &kFoundingMessages,
-                                   &kGrpcMessages,     &kHttp1Requests, &kHttp2Frames, &kJsonRequests,
-                                   &kKubernetesValues, &kKvctlInput,    &kLogRecords,  &kPeerFrames,
-                                   &kSnapshots,        &kSrvResponses,  &kTypedText,   &kUrls};
+  static constexpr std::array kAll{
+      &kApiRequests,   &kArchives,     &kBackupSettings, &kCommands,         &kConfigurationFiles,
+      &kDatabaseFiles, &kDatabaseRows, &kEtcdLogs,       &kFoundingMessages, &kGrpcMessages,
+      &kHttp1Requests, &kHttp2Frames,  &kJsonRequests,   &kKubernetesValues, &kKvctlInput,
+      &kLogRecords,    &kPeerFrames,   &kSnapshots,      &kSrvResponses,     &kTypedText,
+      &kUrls};
   return kAll;
 }
 

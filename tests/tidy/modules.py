@@ -38,6 +38,7 @@ MODULES = {
     "libkv/member": ("kv_member", ["kv_backup", "kv_client", "kv_directory", "kv_gateway", "kv_move", "raft_founding"]),
     "tools/common": ("tools_common", ["raft_base", "kv_client", "kv_json", "kv_version"]),
     "tools/backups": ("tools_backups", ["kv_backup", "kv_etcd", "kv_member", "kv_salvage", "tools_common"]),
+    "tools/backups/service": ("tools_backup_service", ["tools_backups"]),
 }
 # These modules use the data types of core, but not the algorithm.
 CORE_TYPE_HEADERS = {f"libraft/core/{name}.h" for name in ("types", "message", "membership", "status", "describe")}

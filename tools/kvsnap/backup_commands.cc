@@ -1,24 +1,18 @@
-// kvsnap backup, prune, status and test: the regular work on a directory of backups.
-#include <unistd.h>
-
-#include <algorithm>
-#include <cerrno>
+// kvsnap backup, prune, upload and restore: takes what their arguments leave out from the settings.
+#include <cstdint>
+#include <cstdlib>
 #include <iostream>
-#include <thread>
+#include <optional>
+#include <string>
+#include <utility>
 
-#include "libkv/backup/backup_directory.h"
-#include "libraft/base/durable_file.h"
-#include "libraft/base/wall_clock.h"
 #include "tools/backups/backups.h"
-#include "tools/backups/confirmation.h"
-#include "tools/backups/input.h"
-#include "tools/backups/summary.h"
+#include "tools/backups/service/configuration.h"
+#include "tools/backups/service/saving.h"
 #include "tools/common/cli/outcome.h"
-#include "tools/common/files/scratch_directory.h"
-#include "tools/common/output/format.h"
 #include "tools/common/output/text.h"
-#include "tools/common/output/timestamp.h"
 #include "tools/kvsnap/commands.h"
+#include "tools/kvsnap/steps.h"
 
 namespace tools::kvsnap {
 
@@ -26,269 +20,164 @@ using namespace kv::backup;
 
 namespace {
 
-using std::chrono::milliseconds;
-
-/// The files of a member lag behind its confirmation until it stores the commit index, after a second.
-constexpr int kReadAttemptsMax = 20;
-constexpr milliseconds kReadAgainAfter{500};
-constexpr int kNameAttemptsMax = 4;
-/// The default of --max-loss with an archive, and with only a backup every day.
-constexpr std::chrono::minutes kLossWithArchive{1};
-constexpr std::chrono::hours kLossWithoutArchive{26};
-
-Outcome<kv::Confirmation> confirm_member(const std::string& data_dir, const ParsedOptions& parsed) {
-  return confirm(data_dir, parsed.milliseconds("timeout"), parsed.milliseconds("timeout"));
+Outcome<BackupSettings> valid_machine_settings() {
+  TRY_ASSIGN(BackupSettings settings, machine_settings());
+  TRY(check_settings(settings));
+  return settings;
 }
 
-Outcome<std::unique_ptr<Input>> open_current_state(const std::string& data_dir,
-                                                   const kv::Confirmation& confirmed) {
-  for (int attempt = 1; attempt <= kReadAttemptsMax; ++attempt) {
-    TRY_ASSIGN(auto input, open_input(data_dir));
-    TRY_ASSIGN(const kv::SnapshotHeader header, input->header());
-    if (header.cluster_id == confirmed.cluster && header.last.index.value() >= confirmed.index) return input;
-    std::this_thread::sleep_for(kReadAgainAfter);
-  }
-  return refuse(kExitTemporary, data_dir + ": its files lack entry " + std::to_string(confirmed.index) +
-                                    ", which the cluster has committed; run: kvsnap verify " + data_dir);
+std::optional<std::uint64_t> keep_days_or(const ParsedOptions& parsed,
+                                          std::optional<std::uint64_t> otherwise) {
+  return parsed.is_set("keep-days") ? static_cast<std::uint64_t>(parsed.number("keep-days")) : otherwise;
 }
 
-/// Without a cluster, the files of all are pruned.
-Outcome<void> prune_directory(const std::string& directory, std::int64_t keep_days,
-                              std::optional<std::uint64_t> cluster) {
-  TRY_ASSIGN(Backups backups, Backups::open(directory));
-  if (backups.remote) return refuse_usage("kvsnap upload --keep-days deletes the expired files of a remote");
-  const auto own_files = [&] { return cluster ? part_of(backups.catalog, *cluster) : backups.catalog; };
-  const std::uint64_t cutoff = expiry_cutoff(own_files(), static_cast<std::uint64_t>(keep_days));
-  Outcome<void> intact = backups.leave_out_damaged(cutoff);
-  for (const std::string& path : expired_files(own_files(), cutoff)) {
-    if (::unlink(path.c_str()) != 0 && errno != ENOENT) return refuse_errno(kExitIo, path);
-    std::cout << path << ": deleted\n";
-  }
-  return intact;
+/// The configured remote only ever gets files for the configured keys.
+Outcome<void> adopt_configured_remote(const BackupSettings& settings, UploadJob& job) {
+  const UploadJob configured = upload_job(settings);
+  export_environment(settings);
+  job.remote = configured.remote;
+  job.remote_id = configured.remote_id;
+  if (job.recipients.empty()) job.recipients = configured.recipients;
+  job.may_lack_key = configured.may_lack_key && job.recipients.empty();
+  if (configured.may_lack_key || job.recipients == configured.recipients) return {};
+  TRY_ASSIGN(const Recipients given, Recipients::read(job.recipients));
+  TRY_ASSIGN(const Recipients wanted, Recipients::read(configured.recipients));
+  if (given.id() == wanted.id()) return {};
+  return refuse(kExitConfig, "--encrypt-to: differs from ENCRYPT_TO in " + settings_path() +
+                                 "; change the keys there, or upload to another remote");
 }
 
-/// How much would be lost if all members were lost now.
-struct Risk {
-  History history;
-  std::string name;                  // of the history
-  std::optional<milliseconds> loss;  // not set: everything
-  milliseconds loss_max{0};
-  bool has_remote = false;
-  std::optional<milliseconds> remote_loss;  // if this directory is lost as well
-
-  [[nodiscard]] bool is_acceptable() const {
-    return loss && *loss <= loss_max && (!has_remote || (remote_loss && *remote_loss <= loss_max));
+Outcome<UploadJob> read_upload_job(const ParsedOptions& parsed) {
+  UploadJob job{.interval = parsed.milliseconds("interval")};
+  if (parsed.arguments().empty()) {
+    TRY_ASSIGN(const BackupSettings settings, valid_machine_settings());
+    job = upload_job(settings);
+    job.remote_id = 0;
+  } else {
+    job.directory = parsed.arguments().front();
   }
-  [[nodiscard]] std::string text() const {
-    const auto amount = [](const std::optional<milliseconds>& time) -> std::string {
-      if (!time) return "everything";
-      if (time->count() == 0) return "nothing";
-      return "at most the last " + format_duration(std::chrono::ceil<std::chrono::seconds>(*time));
-    };
-    return "at risk" + (history.cluster == 0 ? "" : " in cluster " + name) + ": " + amount(loss) +
-           (has_remote ? "; with only the remote copy: " + amount(remote_loss) : "");
-  }
-};
-
-Risk assess(const Backups& backups, const History& history, const std::optional<kv::Confirmation>& member,
-            std::uint64_t now, const ParsedOptions& parsed) {
-  const Catalog& catalog = backups.catalog;
-  const auto since = [now](std::uint64_t time) { return milliseconds(now - std::min(now, time)); };
-  Risk risk{.history = history, .name = history_name(catalog, history)};
-  const auto period = newest_period(catalog, history);
-  if (period && period->until != 0) risk.loss = since(period->until);
-  if (period && member && period->last >= member->index) risk.loss = milliseconds(0);
-  risk.loss_max = catalog.pieces.empty() ? milliseconds(kLossWithoutArchive) : milliseconds(kLossWithArchive);
-  if (parsed.is_set("max-loss")) risk.loss_max = parsed.milliseconds("max-loss");
-  if (backups.remote) return risk;
-  if (const auto uploaded = kv::read_note(backups.directory->archive() + kUploadedFile, 2)) {
-    risk.has_remote = true;
-    if (period && (*uploaded)[0] == history.cluster && (*uploaded)[1] != 0 && catalog.is_past((*uploaded)[1]))
-      risk.remote_loss = since((*uploaded)[1]);
-    // Without an archiver, the time of the upload stands still although nothing is missing.
-    if (risk.remote_loss && (*uploaded)[1] >= period->until) risk.remote_loss = risk.loss;
-  }
-  return risk;
+  if (parsed.is_set("remote")) job.remote = Remote(parsed.text("remote")).place();
+  if (parsed.is_set("encrypt-to")) job.recipients = parsed.text("encrypt-to");
+  if (parsed.is_set("interval")) job.interval = parsed.milliseconds("interval");
+  job.keep_days = keep_days_or(parsed, job.keep_days);
+  job.may_lack_key = false;
+  if (job.recipients == kSettingOff) job.recipients.clear();
+  if (job.remote.empty()) return refuse_usage("--remote is missing: a path of rclone, such as s3:bucket/kvd");
+  if (job.interval.count() <= 0) return refuse_usage("--interval must be at least 1ms");
+  const auto settings = settings_of_directory(job.directory);
+  // The line that is not understood may be the one with the key.
+  if (settings && job.recipients.empty()) TRY(check_settings(*settings));
+  if (settings && is_configured_remote(*settings, job.remote)) TRY(adopt_configured_remote(*settings, job));
+  return job;
 }
 
-void print_status_json(const Catalog& catalog, const Risk& risk, bool is_good) {
-  JsonWriter json;
-  const auto seconds = [&](std::string_view name, const std::optional<milliseconds>& time) {
-    json.key(name);
-    if (time) {
-      json.real(std::chrono::duration<double>(*time).count(), 3);
-    } else {
-      json.null();
-    }
-  };
-  json.begin_object().key("ok").boolean(is_good).key("cluster").string(id_text(risk.history.cluster));
-  json.key("history").string(risk.name);
-  seconds("loss_seconds", risk.loss);
-  if (risk.has_remote) seconds("remote_loss_seconds", risk.remote_loss);
-  const auto begin_period = [&](const Period& period) {
-    json.begin_object().key("cluster").string(id_text(period.cluster));
-    json.key("history").string(history_name(catalog, history_of(period)));
-    json.key("from").string(format_timestamp(period.from));
-    json.key("until").string(format_timestamp(period.until));
-  };
-  json.key("misdated").begin_array();
-  for (const Period& period : misdated_periods(catalog)) {
-    begin_period(period);
-    json.key("reason").string(period.lacks_times ? "no-times" : "clock").end_object();
+/// Prefers the directory, which is ahead of the remote unless it is an old copy or that of a new machine.
+Outcome<std::string> choose_restore_source(const BackupSettings& settings) {
+  const std::string& directory = settings.backup_dir;
+  const std::string remote = std::string(kRemotePrefix) + settings.remote;
+  Outcome<void> usable = check_backup_dir(settings);
+  if (usable) usable = check_readable(directory);
+  if (usable && !names_backups(directory)) usable = refuse(kExitNoInput, directory + ": contains no backup");
+  if (!usable) {
+    if (settings.remote.empty() || usable.error().exit == kExitNoPermission) return refuse(usable.error());
+    print_warning(usable.error().text + "; restoring from " + settings.remote);
+    return remote;
   }
-  json.end_array().key("periods").begin_array();
-  for (const Period& period : periods_of(catalog)) {
-    begin_period(period);
-    json.key("first").unsigned_number(period.first).key("last").unsigned_number(period.last).end_object();
+  if (settings.remote.empty()) return directory;
+  const Outcome<Catalog> stored = Remote(remote).list();
+  if (!stored) {
+    print_warning(stored.error().text + "; restoring from " + directory + " without comparing the two");
+    return directory;
   }
-  std::cout << json.end_array().end_object().text() << '\n';
-}
-
-Outcome<void> restore_and_verify(const std::string& location, const std::string& history,
-                                 const std::string& identity) {
-  ScratchDirectory work;
-  TRY(location.starts_with(kRemotePrefix) ? work.create("test", "/var/tmp")
-                                          : work.create_in(location, "test"));
-  std::vector<std::string> words = {"--data-dir=" + work.path() + "/data", "--history=" + history};
-  if (!identity.empty()) words.push_back("--identity=" + identity);
-  words.insert(words.end(), {"--", location});
-  TRY_ASSIGN(const ParsedOptions options, parse_options({kRestoreOptions, {}}, words));
-  TRY(restore(options));
-  TRY_ASSIGN(const SnapshotSummary found, verify_path(work.path() + "/data"));
-  std::cout << location << ": OK, " << found.mark.live_keys << " keys were restored and verified\n";
-  return {};
-}
-
-/// Returns the history that the cluster of `member` is writing, or without one the newest.
-Outcome<History> live_history(const Backups& backups, const std::optional<kv::Confirmation>& member,
-                              const std::string& data_dir) {
-  const Catalog& catalog = backups.catalog;
-  if (!member) return newest_history(catalog);
-  History history = backups.remote
-                        ? History{member->cluster, newest_history(part_of(catalog, member->cluster)).branch}
-                        : backups.directory->current(member->cluster);
-  const Catalog part = part_of(catalog, history.cluster, history.branch);
-  // A file from before the question can only be ahead of the answer if the cluster has gone back.
-  const bool is_behind = std::ranges::any_of(part.backups, [&](const Backup& one) {
-    const std::uint64_t written = backups.remote ? one.time + kClockSlack : file_state(one.path).written;
-    return one.index > member->index && written < member->time;
-  });
-  TRY_ASSIGN(const bool has_left, backups.remote
-                                      ? has_left_pieces(data_dir, part.pieces)
-                                      : has_left_archive(data_dir, *backups.directory, history.cluster));
-  if (is_behind || has_left) ++history.branch;
-  return history;
-}
-
-/// Sets `history` to the name of the one that was assessed.
-Outcome<void> report_status(const ParsedOptions& parsed, Format format, std::string& history) {
-  const std::string& location = parsed.arguments().front();
-  // The member is asked first, so that the archive has a chance to contain what it confirms.
-  std::optional<kv::Confirmation> member;
-  Outcome<void> result;
-  if (const std::string data_dir = parsed.text("data-dir"); !data_dir.empty()) {
-    const auto confirmed = confirm_member(data_dir, parsed);
-    if (confirmed) member = *confirmed;
-    if (!confirmed) result = refuse(confirmed.error());
-  }
-  const std::uint64_t now = raft::wall_clock_now();
-  TRY_ASSIGN(Backups backups, Backups::open(location));
-  if (auto intact = backups.leave_out_damaged(); !intact) result = std::move(intact);
-  const Catalog& catalog = backups.catalog;
-  for (const std::string& damage : catalog.damage) print_warning(damage);
-  TRY_ASSIGN(const History live, live_history(backups, member, parsed.text("data-dir")));
-  const Risk risk = assess(backups, live, member, now, parsed);
-  if (newest_backup(catalog, live) != nullptr) history = risk.name;
-  if (const auto chosen = choose_backups(catalog, {});
-      !chosen && chosen.error().code == raft::ErrorCode::kInvalidArgument)
-    print_warning("the newest history does not continue the others, so a restore needs --history");
-  if (result && catalog.backups.empty())
-    result = refuse(kExitNoInput, location + ": contains no backup; run: systemctl start kvd-backup.service");
-  if (result && !risk.is_acceptable()) {
-    result = refuse(kExitNo, location + ": is not current: more is at risk than --max-loss, " +
-                                 format_duration(risk.loss_max) +
-                                 "; run: systemctl status kvd-archive kvd-backup kvd-upload");
-  }
-  if (format != kSimple) {
-    print_status_json(catalog, risk, result.has_value());
-    return result;
-  }
-  for (const Period& period : periods_of(catalog)) {
-    std::cout << "cluster " << history_name(catalog, history_of(period)) << ": from "
-              << format_timestamp(period.from) << " to " << format_timestamp(period.until) << ", entries "
-              << period.first << " to " << period.last << '\n';
-  }
-  for (const Period& period : misdated_periods(catalog)) {
-    std::cout << "cluster " << history_name(catalog, history_of(period))
-              << (period.lacks_times ? ": times are not recorded" : ": a clock was wrong")
-              << ", so use --rev for states from " << format_timestamp(period.from) << " to "
-              << format_timestamp(period.until) << '\n';
-  }
-  std::cout << risk.text() << '\n';
-  return result;
+  TRY_ASSIGN(const Backups local, Backups::open(directory));
+  const auto far = newest_period(*stored, newest_history(*stored));
+  if (!far) return directory;
+  const auto near = newest_period(local.catalog, newest_history(part_of(local.catalog, far->cluster)));
+  const bool hides_history = !choose_backups(*stored, {}) && choose_backups(local.catalog, {});
+  if (near && near->last >= far->last && !hides_history) return directory;
+  return refuse_usage(settings.remote + ": has writes that " + directory +
+                      " lacks; compare the two with kvsnap status, and name one, as in: kvsnap restore " +
+                      shell_word(remote));
 }
 
 }  // namespace
 
+Outcome<void> use_settings(const ParsedOptions& parsed) {
+  if (parsed.is_set("config")) ::setenv(kSettingsVariable, parsed.text("config").c_str(), 1);
+  if (!parsed.is_set("config") || read_settings(settings_path())) return {};
+  return refuse(kExitNoInput, "--config: " + settings_path() + " does not exist");
+}
+
+void use_rclone_settings(const ParsedOptions& parsed) {
+  const auto settings = read_settings(settings_path());
+  if (settings && (parsed.arguments().empty() || is_configured_remote(*settings, parsed.arguments().front())))
+    export_environment(*settings);
+}
+
 Outcome<void> backup(const ParsedOptions& parsed) {
-  const std::string& data_dir = parsed.arguments().front();
-  const std::string to = parsed.text("to");
-  if (to.empty()) return refuse_usage("--to is missing: the directory of the backups");
-  const BackupDirectory directory(to);
-  const Catalog earlier = directory.read_backups();
-  kv::Confirmation confirmed;
-  std::string path;
-  std::optional<AtomicFile> file;
-  // Another member, or the last run, may have taken the name of this second.
-  for (int attempt = 1;; ++attempt) {
-    TRY_ASSIGN(confirmed, confirm_member(data_dir, parsed));
-    TRY(raft::create_directories_durably(to));
-    path = to + "/" + backup_name(confirmed.time);
-    Outcome<void> opened = file.emplace(path).open();
-    if (opened && ::access(path.c_str(), F_OK) == 0)
-      opened = refuse(kExitCantCreate, path + ": already exists");
-    if (opened) break;
-    if (attempt == kNameAttemptsMax) return opened;
-    std::this_thread::sleep_for(std::chrono::seconds(1));
+  SaveJob job{.to = parsed.text("to"), .timeout = parsed.milliseconds("timeout")};
+  if (parsed.arguments().empty()) {
+    TRY_ASSIGN(const BackupSettings settings, valid_machine_settings());
+    job.data_dir = settings.data_dir;
+    if (!parsed.is_set("to")) {
+      job.to = settings.backup_dir;
+      job.keep_days = settings.keep_days;
+    }
+  } else {
+    job.data_dir = parsed.arguments().front();
   }
-  TRY_ASSIGN(const auto input, open_current_state(data_dir, confirmed));
-  // The backup must not be taken for one of a history that the cluster has left.
-  const History history = directory.current(confirmed.cluster);
-  const Backup* const newest = newest_backup(earlier, history);
-  // An archive that cannot be read must not prevent a backup.
-  const bool has_left = has_left_archive(data_dir, directory, confirmed.cluster).value_or(false);
-  if (has_left || (newest != nullptr && newest->index > confirmed.index) ||
-      directory.is_half_set_aside(history))
-    TRY(directory.set_aside(history, print_warning));
-  TRY_ASSIGN(const SnapshotSummary found, HistoryVerifier().verify(*input, &*file));
-  TRY(file->finish());
-  std::cout << path << ": saved and verified, revision " << found.header.revision << ", "
-            << found.mark.live_keys << " keys\n";
-  return parsed.is_set("keep-days") ? prune_directory(to, parsed.number("keep-days"), confirmed.cluster)
-                                    : Outcome<void>();
+  if (job.to.empty()) return refuse_usage("--to is missing: the directory of the backups");
+  job.keep_days = keep_days_or(parsed, job.keep_days);
+  TRY(begin_writing_to(job.to, job.data_dir));
+  return save_backup(job, std::cout);
 }
 
 Outcome<void> prune(const ParsedOptions& parsed) {
-  if (!parsed.is_set("keep-days"))
+  BackupSettings settings;
+  if (parsed.arguments().empty()) {
+    TRY_ASSIGN(settings, valid_machine_settings());
+  } else if (parsed.is_set("keep-days")) {
+    settings.backup_dir = parsed.arguments().front();
+  } else {
     return refuse_usage("--keep-days is missing: how many days must remain restorable");
-  return prune_directory(parsed.arguments().front(), parsed.number("keep-days"), std::nullopt);
+  }
+  TRY(prune_directory(settings.backup_dir, *keep_days_or(parsed, settings.keep_days), std::nullopt,
+                      std::cout));
+  return {};
 }
 
-Outcome<void> status(const ParsedOptions& parsed) {
-  const Format format = format_of(parsed);
-  TRY(require_format("kvsnap status", format, {kSimple, kJson, kJsonl}));
-  std::string history;
-  return report_status(parsed, format, history);
+Outcome<void> upload(const ParsedOptions& parsed) {
+  TRY_ASSIGN(const UploadJob job, read_upload_job(parsed));
+  TRY(check_readable(job.directory));
+  TRY(begin_writing_to(job.directory));
+  const Supervision supervision = supervision_by_hand(job.directory, job.remote_id != 0);
+  if (parsed.is_on("follow")) return keep_uploading(job, supervision);
+  TRY(supervision.may_run());
+  TRY_ASSIGN(const std::uint64_t files, upload_once(job));
+  std::cout << job.remote << ": " << files << " new files\n";
+  return {};
 }
 
-Outcome<void> test_restore(const ParsedOptions& parsed) {
-  TRY(require_format("kvsnap test", format_of(parsed), {kSimple}));
-  const std::string& location = parsed.arguments().front();
-  std::string history;
-  Outcome<void> current = report_status(parsed, kSimple, history);
-  if (!names_backups(location)) return current;
-  TRY(restore_and_verify(location, history, parsed.text("identity")));
-  return current;
+Outcome<void> restore_with_settings(const ParsedOptions& parsed, const OptionTables& tables) {
+  use_rclone_settings(parsed);
+  const bool has_source = !parsed.arguments().empty();
+  const bool has_target = parsed.is_set("data-dir") || parsed.is_set("output-dir");
+  const Outcome<BackupSettings> settings = valid_machine_settings();
+  // Other backups may be of another cluster, so they need to be told where to go.
+  if (has_source && (has_target || !settings ||
+                     !(is_configured_remote(*settings, parsed.arguments().front()) ||
+                       settings_of_directory(parsed.arguments().front()))))
+    return restore(parsed);
+  if (!settings) return refuse(settings.error());
+  TRY_ASSIGN(std::string source, has_source ? Outcome<std::string>(parsed.arguments().front())
+                                            : choose_restore_source(*settings));
+  tools::Settings values;
+  for (const OptionSpec& one : tables.all()) {
+    if (one.alias_of.empty())
+      values[std::string(one.name)] = {parsed.text(one.name), parsed.origin(one.name)};
+  }
+  if (!has_target) values["data-dir"] = {settings->data_dir, "DATA_DIR"};
+  return restore(ParsedOptions(std::move(values), tables, {std::move(source)}));
 }
 
 }  // namespace tools::kvsnap

@@ -73,6 +73,17 @@ Outcome<void> status(const ParsedOptions& parsed);
 Outcome<void> test_restore(const ParsedOptions& parsed);
 /// Copies backups and the archive to a remote.
 Outcome<void> upload(const ParsedOptions& parsed);
+/// Runs the backup service.
+Outcome<void> serve(const ParsedOptions& parsed);
+Outcome<void> test_backups(const std::string& location, const std::string& history,
+                           const std::string& identity);
+
+/// Makes --config the file of settings for this process and its children.
+Outcome<void> use_settings(const ParsedOptions& parsed);
+/// Gives rclone the variables of the service, unless the argument names another place than its remote.
+void use_rclone_settings(const ParsedOptions& parsed);
+/// Calls restore() with the configured backups and data directory, where none are given.
+Outcome<void> restore_with_settings(const ParsedOptions& parsed, const OptionTables& tables);
 
 /// The body of main() if the program is called etcdutl.
 int run_etcdutl(int argc, char** argv);

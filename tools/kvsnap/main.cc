@@ -47,14 +47,21 @@ constexpr OptionSpec kKeepDays =
     count_option("keep-days", "N", "delete what is not needed to restore the last N days");
 constexpr OptionSpec kTimeout =
     duration_option("timeout", "how long to wait until the member confirms that it is current", "10s");
+constexpr OptionSpec kConfig =
+    text_option("config", "FILE", "settings of the backup service (default: /etc/default/kvd-backup)");
+constexpr std::array kServe = {
+    kConfig, OptionSpec{.name = "once", .help = "exit when all destinations are complete and tested"},
+    OptionSpec{.name = "until-member-stops", .help = "exit when no member runs in DATA_DIR"}, kTimeout};
+constexpr auto kRestore = concat(kRestoreOptions, std::array{kConfig});
 constexpr std::array kBackup = {
     text_option("to", "DIR", "directory of the backups; it is created if it does not exist"), kKeepDays,
-    kTimeout};
-constexpr std::array kPrune = {kKeepDays};
+    kTimeout, kConfig};
+constexpr std::array kPrune = {kKeepDays, kConfig};
 constexpr auto kStatus = std::to_array<OptionSpec>({
     text_option("data-dir", "DIR", "compare with the cluster of the running member in DIR"),
     duration_option("max-loss", "fail if more is at risk (default: 1m, or 26h without an archive)"),
     kTimeout,
+    kConfig,
 });
 constexpr auto kTest = concat(kStatus, std::array{kIdentityOption});
 constexpr auto kUpload = std::to_array<OptionSpec>({
@@ -63,15 +70,30 @@ constexpr auto kUpload = std::to_array<OptionSpec>({
     {.name = "follow", .letter = 'f', .help = "go on with new backups and entries"},
     duration_option("interval", "with --follow: upload when the remote is so far behind", "5s"),
     kKeepDays,
+    kConfig,
 });
 
 constexpr std::string_view kWhichBackups =
-    "BACKUPS is a directory of backups, or rclone:PATH for its copy on a remote.";
+    "BACKUPS is a directory of backups, or rclone:PATH for its copy on a remote.\n"
+    "Without it, the command checks all destinations in /etc/default/kvd-backup.";
 
 constexpr std::string_view kWhere =
     "SNAPSHOT is a file, - for standard input, the data directory of a member, the URL\n"
     "of a running member, or context:NAME for the cluster of a context of kvctl.\n"
     "Snapshots and data directories of etcd are read as well.";
+
+constexpr std::string_view kFromSettings =
+    "Without an argument, the command follows /etc/default/kvd-backup.";
+
+template <auto kRun>
+Outcome<void> configured(const ParsedOptions& parsed) {
+  TRY(use_settings(parsed));
+  return kRun(parsed);
+}
+
+Outcome<void> restore_command(const ParsedOptions& parsed) {
+  return restore_with_settings(parsed, {kRestore, kCommon});
+}
 
 constexpr auto kCommands = std::to_array<Command>({
     {{.name = "info",
@@ -153,51 +175,60 @@ constexpr auto kCommands = std::to_array<Command>({
                   "kvsnap salvage /var/lib/kvd salvaged.snap"},
      salvage},
     {{.name = "restore",
-      .arguments = "SNAPSHOT",
+      .arguments = "[SNAPSHOT]",
       .summary = "Create the data directories of a new cluster",
       .details = "SNAPSHOT is a file, - for standard input, the data directory of a member of kvd or etcd,\n"
                  "or the URL of a running member. It can also be a directory of backups, or rclone:PATH\n"
-                 "for its copy on a remote; the backup and the log are then chosen automatically.",
-      .options = kRestoreOptions,
+                 "for its copy on a remote; the backup and the log are then chosen automatically.\n"
+                 "Without it, the backups in /etc/default/kvd-backup are restored to its DATA_DIR.",
+      .options = kRestore,
       .examples =
           "kvsnap restore backup.snap --data-dir /var/lib/kvd\n"
           "kvsnap restore rclone:s3:bucket/kvd --identity key.txt --data-dir /var/lib/kvd\n"
           "kvsnap restore backup.snap --archive /backup/log --at \"5 minutes ago\" --data-dir /var/lib/kvd\n"
           "kvsnap restore backup.snap --output-dir restored "
           "--initial-cluster a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380"},
-     restore},
+     configured<restore_command>},
+    {{.name = "serve",
+      .summary = "Run the backup service: archive, save, prune, upload and test",
+      .options = kServe,
+      .examples = "kvsnap serve"},
+     configured<serve>},
     {{.name = "backup",
-      .arguments = "DATA_DIR",
+      .arguments = "[DATA_DIR]",
       .summary = "Make a backup of a running member, if it is current",
+      .details = kFromSettings,
       .options = kBackup,
       .examples = "kvsnap backup /var/lib/kvd --to /backup --keep-days 14"},
-     backup},
+     configured<backup>},
     {{.name = "prune",
-      .arguments = "DIR",
+      .arguments = "[DIR]",
       .summary = "Delete expired backups and logs",
+      .details = kFromSettings,
       .options = kPrune,
       .examples = "kvsnap prune /backup --keep-days 14"},
-     prune},
+     configured<prune>},
     {{.name = "status",
-      .arguments = "BACKUPS",
+      .arguments = "[BACKUPS]",
       .summary = "Show which times can be restored, and how much is at risk",
       .details = kWhichBackups,
       .options = kStatus,
       .examples = "kvsnap status /backup --data-dir /var/lib/kvd"},
-     status},
+     configured<status>},
     {{.name = "test",
-      .arguments = "BACKUPS",
+      .arguments = "[BACKUPS]",
       .summary = "Check that the backups are current and can be restored",
       .details = kWhichBackups,
       .options = kTest,
       .examples = "kvsnap test /backup --data-dir /var/lib/kvd"},
-     test_restore},
+     configured<test_restore>},
     {{.name = "upload",
-      .arguments = "DIR",
+      .arguments = "[DIR]",
       .summary = "Copy backups and the archive to a remote, with rclone and age",
+      .details = kFromSettings,
       .options = kUpload,
       .examples = "kvsnap upload /backup --remote s3:bucket/kvd --encrypt-to /etc/kvd/backup.pub --follow"},
-     upload},
+     configured<upload>},
 });
 
 constexpr std::string_view kUsage =

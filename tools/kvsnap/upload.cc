@@ -1,25 +1,27 @@
-// kvsnap upload: carries out the plan for a remote (libkv/backup/remote_plan.h).
-#include <fcntl.h>
-#include <sys/file.h>
+// The uploader: carries out the plan for a remote (libkv/backup/remote_plan.h).
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <fstream>
 #include <future>
-#include <iostream>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <set>
 #include <thread>
 
 #include "libkv/backup/remote_plan.h"
-#include "libraft/base/checksum.h"
+#include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"
 #include "tools/backups/backups.h"
+#include "tools/backups/service/file_lock.h"
+#include "tools/backups/service/upload_progress.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
+#include "tools/kvsnap/steps.h"
 
 namespace tools::kvsnap {
 
@@ -30,7 +32,7 @@ namespace {
 using namespace std::chrono_literals;
 
 /// In units of --interval: how often the remote is listed, and how many pieces become one.
-constexpr int kRoundsPerListing = 12;
+constexpr int kRoundsPerListing = 8;
 constexpr int kRoundsPerMerge = 60;
 /// A long listing is repeated less often, because it has many requests.
 constexpr int kPausePerListingTime = 5;
@@ -47,10 +49,7 @@ constexpr const char* kBranchNote = "/branch";
 /// The cluster, the branch, the key and the last entry of the newest piece that was sent.
 constexpr const char* kSentNote = "/sent";
 
-struct UploadSettings {
-  std::string recipients;  ///< as Recipients::read() takes them
-  std::optional<std::uint64_t> keep_days;
-  std::chrono::milliseconds interval{0};
+struct UploadSettings : UploadJob {
   std::string work;  ///< a directory for files that are about to be uploaded
 };
 
@@ -123,6 +122,7 @@ class Uploader {
   Clock::time_point next_listing_;
   Clock::time_point next_round_;
   Clock::time_point resumed_until_;  // an earlier process has sent files, so backups wait for a listing
+  Outcome<void> last_listing_;
   bool needs_tidying_ = false;
   std::optional<Clock::time_point> deletion_refused_;  // only used by the thread of tidying_
   // Last, because their threads use the other fields.
@@ -260,7 +260,7 @@ Outcome<void> Uploader::run_round() {
     note_progress();
     if (Clock::now() >= next_round_) break;
   }
-  return sent;
+  return sent ? last_listing_ : sent;
 }
 
 void Uploader::keep_listing() {
@@ -273,7 +273,8 @@ void Uploader::keep_listing() {
   }
   if (!is_ready(listing_)) return;
   Outcome<Catalog> listing = listing_.get();
-  if (!listing) return warn_rarely("list", listing.error().text + "; it is tried again");
+  last_listing_ = listing ? Outcome<void>() : refuse(listing.error());
+  if (!listing) return;
   const Clock::duration took = Clock::now() - *listing_began_;
   next_listing_ = *listing_began_ +
                   std::min<Clock::duration>(std::max<Clock::duration>(kRoundsPerListing * settings_.interval,
@@ -466,7 +467,9 @@ void Uploader::start_tidying() {
 
 /// For the archiver and kvsnap status. An idle cluster is complete on the remote without an upload.
 void Uploader::note_progress() {
-  if (!listed_ || Clock::now() > *listed_ + kListingLifetime || rounds_behind_ > kRoundsBehindMax) return;
+  if (!listed_ || !last_listing_ || Clock::now() > *listed_ + kListingLifetime ||
+      rounds_behind_ > kRoundsBehindMax)
+    return;
   Sender sender = sender_for(cluster_);
   if (directory_.current(cluster_) != sender.own) return;
   for (Confirmed one : sender.local.confirmations) {
@@ -475,8 +478,8 @@ void Uploader::note_progress() {
   }
   const std::uint64_t until =
       newest_period(sender.stored, {cluster_, sender.branch}).value_or(Period()).until;
-  if (const auto noted = kv::write_note(directory_.archive() + kUploadedFile, {cluster_, until}); !noted)
-    warn_rarely("note", noted.error().text());
+  if (const auto noted = note_uploaded(settings_.work, sender.own, until, settings_.remote_id); !noted)
+    warn_rarely("note", noted.error().text);
   // The archive lags behind the cluster, and that time is at risk too.
   const std::uint64_t now = raft::wall_clock_now();
   const std::chrono::milliseconds age(now - std::min(now, until));
@@ -484,74 +487,84 @@ void Uploader::note_progress() {
     next_round_ = std::min(next_round_, Clock::now() + settings_.interval - age);
 }
 
-/// Members that share a directory take turns. The lock is held until the process ends.
-class WorkDirectory {
- public:
-  explicit WorkDirectory(std::string path) : path_(std::move(path)) {}
+UploadSettings upload_settings(const UploadJob& job) {
+  return {job, upload_directory(BackupDirectory(job.directory), job.remote)};
+}
 
-  /// Creates and locks the directory, also again after it was deleted.
-  Outcome<void> claim(bool waits) {
-    const std::string lock = path_ + "/lock";
-    struct stat held{};
-    struct stat found{};
-    if (::fstat(fd_, &held) == 0 && ::stat(lock.c_str(), &found) == 0 && held.st_ino == found.st_ino &&
-        held.st_dev == found.st_dev)
-      return {};
-    if (fd_ >= 0) ::close(fd_);
-    ::mkdir(path_.c_str(), S_IRWXU);
-    fd_ = ::open(lock.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
-    if (fd_ < 0) return refuse_errno(kExitCantCreate, lock);
-    if (::flock(fd_, waits ? LOCK_EX : LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return {};
-    return refuse(kExitTemporary, path_ + ": another process is uploading to this remote");
+/// Creates and locks the work directory, also again after it was deleted. Members that share a directory take
+/// turns.
+Outcome<bool> claim_work(const std::string& work, FileLock& lock) {
+  if (::mkdir(work.c_str(), S_IRWXU) != 0 && errno != EEXIST) return refuse_errno(kExitCantCreate, work);
+  return lock.take(work + kUploadLockFile);
+}
+
+/// A line that is missing from the settings must not turn encryption off, but a remote that has never been
+/// encrypted goes on.
+Outcome<void> check_unencrypted_is_meant(const UploadJob& job) {
+  TRY_ASSIGN(const Catalog listing, Remote(job.remote).list());
+  const auto is_encrypted = [](const auto& file) { return file.path.ends_with(kEncryptedSuffix); };
+  if (!listing.backups.empty() && std::ranges::none_of(listing.backups, is_encrypted) &&
+      std::ranges::none_of(listing.pieces, is_encrypted))
+    return {};
+  return refuse(kExitConfig,
+                settings_path() +
+                    ": ENCRYPT_TO is not set, so nothing is uploaded; set it to a public key, or to "
+                    "none for a copy that is not encrypted");
+}
+
+/// Checks the keys, and removes what earlier uploaders have left. The work directory must be locked.
+Outcome<void> prepare_upload(const UploadSettings& settings) {
+  // The output of age belongs to root if an upload by hand was interrupted.
+  for (const auto& path : raft::list_directory(settings.work).value_or(raft::Paths())) {
+    if (path.extension() == kEncryptedSuffix) ::unlink(path.c_str());
   }
-
- private:
-  const std::string path_;
-  int fd_ = -1;
-};
-
-/// The remote counts as incomplete until the opposite is noted, even if this process fails.
-Outcome<void> announce_remote(const std::string& directory) {
-  const std::string note = BackupDirectory(directory).archive() + kUploadedFile;
-  return kv::read_note(note, 2) ? Outcome<void>() : outcome_of(kv::write_note(note, {0, 0}));
+  // Releases up to 0.2 had one note for all remotes.
+  ::unlink((BackupDirectory(settings.directory).archive() + "/uploaded").c_str());
+  if (settings.may_lack_key) return check_unencrypted_is_meant(settings);
+  TRY_ASSIGN(const Recipients recipients, Recipients::read(settings.recipients));
+  if (!recipients.encrypts()) return {};
+  const std::string sample = settings.work + "/piece.age";
+  Outcome<void> encrypted = recipients.encrypt(settings.work + kUploadLockFile, sample);
+  ::unlink(sample.c_str());
+  return encrypted;
 }
 
 }  // namespace
 
-Outcome<void> upload(const ParsedOptions& parsed) {
-  const std::string& directory = parsed.arguments().front();
-  const Remote remote(parsed.text("remote"));
-  if (remote.place().empty())
-    return refuse_usage("--remote is missing: a path of rclone, such as s3:bucket/kvd");
-  if (parsed.milliseconds("interval").count() <= 0) return refuse_usage("--interval must be at least 1ms");
-  TRY(check_readable(directory));
-  UploadSettings settings{
-      .recipients = parsed.text("encrypt-to"),
-      .keep_days = {},
-      .interval = parsed.milliseconds("interval"),
-      .work = BackupDirectory(directory).root() + "/.upload-" + id_text(raft::checksum(remote.place()))};
-  if (parsed.is_set("keep-days")) settings.keep_days = static_cast<std::uint64_t>(parsed.number("keep-days"));
-  const bool follows = parsed.is_on("follow");
-  WorkDirectory work(settings.work);
-  TRY(work.claim(follows));
-  if (follows) TRY(announce_remote(directory));
-  // A wrong key is reported at once.
-  TRY_ASSIGN(const Recipients recipients, Recipients::read(settings.recipients));
-  if (recipients.encrypts()) TRY(recipients.encrypt(settings.work + "/lock", settings.work + "/piece.age"));
-  Uploader uploader(directory, remote, settings);
-  if (!follows) {
-    TRY_ASSIGN(const std::uint64_t files, uploader.run_once());
-    std::cout << remote.place() << ": " << files << " new files\n";
-    return {};
-  }
-  for (bool has_failed = false;;) {
-    const auto earliest = std::chrono::steady_clock::now() + settings.interval / 2;
-    Outcome<void> done = work.claim(true);
-    if (done) done = announce_remote(directory);
-    if (done) done = uploader.run_round();
-    if (!done) warn_rarely("upload", done.error().text + "; it is tried again");
-    if (std::exchange(has_failed, !done) && done) std::cerr << remote.place() << ": uploads work again\n";
-    std::this_thread::sleep_until(std::max(earliest, uploader.next_round()));
+Outcome<std::uint64_t> upload_once(const UploadJob& job) {
+  const UploadSettings settings = upload_settings(job);
+  FileLock lock;
+  TRY_ASSIGN(const bool is_alone, claim_work(settings.work, lock));
+  if (!is_alone)
+    return refuse(kExitTemporary, settings.work + ": another process is uploading to this remote");
+  TRY(prepare_upload(settings));
+  return Uploader(job.directory, Remote(job.remote), settings).run_once();
+}
+
+Outcome<void> keep_uploading(const UploadJob& job, const Supervision& supervision) {
+  TRY(supervision.may_run());
+  const UploadSettings settings = upload_settings(job);
+  FileLock lock;
+  std::unique_ptr<Uploader> uploader;
+  for (;;) {
+    auto next = std::chrono::steady_clock::now() + job.interval / 2;
+    const Outcome<bool> has_turn = claim_work(settings.work, lock);
+    Outcome<void> round = has_turn ? Outcome<void>() : refuse(has_turn.error());
+    if (has_turn.value_or(false)) {
+      // Also a remote that is not configured counts as incomplete from now on, even if this process fails.
+      if (file_state(settings.work + kUploadNoteFile) == FileState())
+        round = note_uploaded(settings.work, {}, 0, 0);
+      if (!uploader) {
+        TRY(prepare_upload(settings));
+        uploader = std::make_unique<Uploader>(job.directory, Remote(job.remote), settings);
+      }
+      if (round) round = uploader->run_round();
+      next = std::max(next, uploader->next_round());
+    }
+    if (!uploader && !round) return round;
+    supervision.finished_round(round);
+    std::this_thread::sleep_until(next);
+    TRY(supervision.may_run());
   }
 }
 

@@ -75,7 +75,7 @@ const std::vector<Case> kCases = {
            testing::healthy_page() + name + R"({place="archive"} )" + std::to_string(testing::kNow - 2) +
            name + R"({place="remote"} )" + std::to_string(testing::kNow - 90) + "\n");
      },
-     kWarning, "b", "the remote copy of its backups lacks the last", "systemctl status kvd-upload"},
+     kWarning, "b", "the remote copy of its backups lacks the last", "kvsnap status"},
     {"no leader",
      [](auto& cluster) {
        for (auto& member : cluster.members) member.status->set_leader(0);

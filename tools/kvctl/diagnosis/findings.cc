@@ -436,15 +436,26 @@ class Examination {
   }
 
   void check_backups(const MemberReport& member) {
+    const std::string advice =
+        "on the machine of " + member.name() + ": kvsnap status; systemctl status kvd-archive";
+    std::string problems;
+    for (const MetricSeries& series : member.metrics.series("kvd_backup_step_state")) {
+      const std::string state = series.label("state");
+      if (state != "ok" && state != "pending")
+        problems += (problems.empty() ? "" : ", ") + series.label("step") + " " + state;
+    }
+    std::ranges::replace(problems, '-', ' ');
+    if (!problems.empty())
+      add(Severity::kWarning, member.name(), "its backups need attention: " + problems, advice);
+    const double lag_max = member.metrics.sum("kvd_backup_max_loss_seconds").value_or(kBackupLagMax);
     for (const MetricSeries& series : member.metrics.series("kvd_backup_complete_timestamp_seconds")) {
-      if (time_ - series.value <= kBackupLagMax) continue;
+      if (time_ - series.value <= lag_max) continue;
       const bool is_remote = series.label("place") == "remote";
       add(Severity::kWarning, member.name(),
           std::string(is_remote ? "the remote copy of its backups " : "its archive ") +
-              (series.value == 0 ? "cannot be restored"
+              (series.value == 0 ? "is not known to be restorable"
                                  : "lacks the last " + seconds_text(std::floor(time_ - series.value))),
-          "on the machine of " + member.name() + ": systemctl status " +
-              (is_remote ? "kvd-upload" : "kvd-archive") + "; see CONTINUOUS BACKUPS in kvsnap(1)");
+          advice);
     }
   }
 

@@ -1,16 +1,19 @@
 // Makes a backup when an archive cannot be restored without a new one: at first, after a gap, after a
-// restore, and when files have been deleted.
+// restore, and when files have been deleted or damaged.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <future>
-#include <set>
+#include <map>
 #include <string>
+#include <utility>
 
+#include "libkv/backup/archive.h"
 #include "tools/common/cli/outcome.h"
 
-namespace tools::kvwal {
+namespace tools {
 
 struct ArchivePlaces {
   std::string data_dir;
@@ -18,7 +21,7 @@ struct ArchivePlaces {
   std::uint64_t cluster = 0;
 };
 
-/// Runs kvsnap backup, unless there is a backup from which the archive continues to entry `last`.
+/// Saves a backup, unless there is one from which the archive continues to entry `last`.
 Outcome<void> ensure_base_backup(const ArchivePlaces& places, std::uint64_t last);
 
 /// Does that in the background, so that the archiver goes on. Thread: one.
@@ -29,15 +32,21 @@ class BaseBackups {
   /// `last` is the newest archived entry, and `gaps` the number of gaps so far. Returns whether the newest
   /// entries are known to be restorable.
   bool poll(std::uint64_t last, std::size_t gaps);
+  [[nodiscard]] const Outcome<void>& last_attempt() const { return last_attempt_; }
 
  private:
+  /// Whether a file was deleted or overwritten since the last call.
+  bool has_lost_files();
+
   const ArchivePlaces places_;
-  std::future<Outcome<void>> running_;
+  std::chrono::steady_clock::time_point began_;  // the last check
   std::chrono::steady_clock::time_point next_check_;
-  std::chrono::seconds retry_delay_{1};
-  std::size_t gaps_ = 0;         // when the last check began
-  std::set<std::string> files_;  // if one of them is deleted, the archive is checked again
-  bool has_base_ = false;
+  std::size_t gaps_ = 0;  // when the last check began
+  std::map<std::string, kv::backup::FileState> files_;
+  bool doubts_backup_ = false;  // so the next check reads all of it
+  Outcome<void> last_attempt_;
+  std::atomic<bool> has_base_ = false;
+  std::future<Outcome<void>> running_;  // last, because its thread uses the other fields
 };
 
-}  // namespace tools::kvwal
+}  // namespace tools

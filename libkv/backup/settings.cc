@@ -1,0 +1,302 @@
+#include "libkv/backup/settings.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstdlib>
+#include <expected>
+#include <system_error>
+#include <utility>
+
+#include "libraft/base/durable_file.h"
+#include "libraft/base/units.h"
+
+namespace kv::backup {
+namespace {
+
+constexpr std::size_t kSettingsBytesMax = 64U << 10U;
+constexpr std::size_t kSettingErrorsMax = 10;
+constexpr std::string_view kBlanks = " \t";
+constexpr std::string_view kNameCharacters =
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_";
+
+/// The variables that rclone, age and their libraries read.
+constexpr auto kPassedPrefixes = std::to_array<std::string_view>(
+    {"RCLONE_", "AWS_", "AZURE_", "GOOGLE_", "OS_", "ST_", "OCI_", "KRB5", "SSL_", "SSH_", "XDG_", "LC_"});
+constexpr auto kPassedNames =
+    std::to_array<std::string_view>({"HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY", "http_proxy",
+                                     "https_proxy", "all_proxy", "no_proxy", "TMPDIR", "PATH", "HOME", "USER",
+                                     "TZ", "LANG", "GOGC", "GODEBUG", "GOMAXPROCS", "GOMEMLIMIT"});
+/// What comes with text that is copied from a web page: special spaces, and typographic quotes.
+constexpr auto kLookAlikes = std::to_array<std::string_view>(
+    {"\u00a0", "\u200b", "\u202f", "\u3000", "\ufeff", "\u2018", "\u2019", "\u201c", "\u201d", "\u201e"});
+
+bool is_passed_on(std::string_view name) {
+  return std::ranges::count(kPassedNames, name) != 0 ||
+         std::ranges::any_of(kPassedPrefixes, [name](std::string_view one) { return name.starts_with(one); });
+}
+
+/// A value, or what is wrong with its text.
+template <class T>
+using Parsed = std::expected<T, std::string>;
+
+/// Splits a text, whose lines all end with a line feed, into assignments.
+class AssignmentScanner {
+ public:
+  explicit AssignmentScanner(std::string_view text) : rest_(text) {}
+
+  /// Skips empty lines and comments. Returns false at the end.
+  bool find_next() {
+    for (take_all(kBlanks); is_at("\n#;"); take_all(kBlanks)) skip_line();
+    return !rest_.empty();
+  }
+  void skip_line() {
+    while (!rest_.empty() && take() != '\n') {
+    }
+  }
+  [[nodiscard]] std::size_t line() const { return line_; }
+
+  /// Returns the name and the value, and stays in the last line of the assignment.
+  Parsed<std::pair<std::string, std::string>> assignment() {
+    std::string name = take_all(kNameCharacters);
+    if (!take_all(kBlanks).empty() && name == "export") name = take_all(kNameCharacters);
+    take_all(kBlanks);
+    if (name.empty() || !is_at("=")) return std::unexpected("expected NAME=VALUE, or a comment after #");
+    take();
+    if (!take_all(kBlanks).empty() && is_at("#")) return std::pair(name, std::string());
+    is_strict_ = !is_passed_on(name);
+    const Parsed<std::string> value = is_at("'\"") ? quoted() : unquoted();
+    if (!value) return std::unexpected(name + ": " + value.error());
+    return std::pair(name, *value);
+  }
+
+ private:
+  static constexpr const char* kNotExpanded =
+      "variables and commands are not expanded; write the value itself, or put a literal $ in single quotes";
+
+  [[nodiscard]] bool is_at(std::string_view characters) const {
+    return !rest_.empty() && characters.contains(rest_.front());
+  }
+  char take() {
+    const char first = rest_.front();
+    rest_.remove_prefix(1);
+    if (first == '\n') ++line_;
+    return first;
+  }
+  std::string take_all(std::string_view characters) {
+    std::string taken;
+    while (is_at(characters)) taken += take();
+    return taken;
+  }
+
+  [[nodiscard]] bool is_at_expansion(const std::string& before) const {
+    if (is_strict_ || before.empty() || before.ends_with(':')) return is_at("$`");
+    return rest_.starts_with("${") || rest_.starts_with("$(");
+  }
+
+  Parsed<std::string> quoted() {
+    const AssignmentScanner start = *this;
+    const char quote = take();
+    std::string value;
+    while (!rest_.starts_with(quote)) {
+      if (rest_.empty() || (is_strict_ && is_at("\n"))) {
+        *this = start;
+        return std::unexpected("the closing quote is missing");
+      }
+      if (quote == '"' && is_at_expansion(value)) return std::unexpected(kNotExpanded);
+      const char next = take();
+      if (quote != '"' || next != '\\' || !is_at("\"\\$`\n")) {
+        value += next;
+      } else if (const char escaped = take(); escaped != '\n') {
+        value += escaped;
+      }
+    }
+    take();
+    take_all(kBlanks);
+    if (!is_at("\n#")) return std::unexpected("only a comment may follow the closing quote");
+    return value;
+  }
+
+  Parsed<std::string> unquoted() {
+    for (std::string value;;) {
+      const std::string blanks = take_all(kBlanks);
+      if (rest_.empty() || is_at(blanks.empty() ? "\n" : "\n#")) return value;
+      if (is_at_expansion(value)) return std::unexpected(kNotExpanded);
+      if (!blanks.empty() && is_at_assignment()) return std::unexpected("each setting needs its own line");
+      if (is_strict_ && (is_at(";") || (!blanks.empty() && rest_.starts_with("//"))))
+        return std::unexpected("comments begin with #; put a value that contains ; or // in quotes");
+      if (is_strict_ && is_at("'\"") && std::ranges::count(value, rest_.front()) % 2 == 0 &&
+          rest_.substr(1).starts_with('\n'))
+        return std::unexpected("the opening quote is missing");
+      value += blanks;
+      if (is_at("\\")) take();
+      if (const char next = take(); next != '\n') value += next;
+    }
+  }
+
+  /// The base64 of an SSH key can end with = too, but has lower-case letters.
+  [[nodiscard]] bool is_at_assignment() const {
+    const std::size_t end = rest_.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_");
+    return end > 0 && rest_[end] == '=';
+  }
+
+  std::string_view rest_;
+  std::size_t line_ = 1;
+  bool is_strict_ = true;  // not for the variables of other programs, where a password can have any character
+};
+
+std::string with_line_feeds(std::string_view text) {
+  constexpr std::string_view kByteOrderMark = "\ufeff";
+  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
+  std::string lines;
+  for (; !text.empty(); text.remove_prefix(text.starts_with("\r\n") ? 2 : 1))
+    lines += text.front() == '\r' ? '\n' : text.front();
+  return lines + "\n";
+}
+
+Parsed<std::string> directory_setting(std::string_view value) {
+  if (!value.starts_with('/')) return std::unexpected("must be an absolute path");
+  while (value.size() > 1 && value.ends_with('/')) value.remove_suffix(1);
+  return std::string(value);
+}
+
+Parsed<std::string> backup_dir_setting(std::string_view value) {
+  if (!value.starts_with('/') && value.contains(':'))
+    return std::unexpected("must be a directory on this machine; a remote belongs in REMOTE");
+  return value == kSettingOff ? std::string(value) : directory_setting(value);
+}
+
+Parsed<std::string> remote_setting(std::string_view value) {
+  constexpr std::string_view kOptionalPrefix = "rclone:";
+  if (value.empty() || value == kSettingOff) return std::string();
+  if (value.starts_with(kOptionalPrefix)) value.remove_prefix(kOptionalPrefix.size());
+  if (value.starts_with('/') || value.find(':') < value.find('/')) return std::string(value);
+  return std::unexpected(
+      "must be a remote of rclone with a colon, such as s3:bucket/kvd, or an absolute path");
+}
+
+Parsed<std::string> keys_setting(std::string_view value) {
+  if (value.contains("AGE-SECRET-KEY-")) return std::unexpected("is a private key; specify the public one");
+  if (value.empty() || value == kSettingOff || value.starts_with("age1") || value.starts_with("ssh-") ||
+      value.starts_with('/'))
+    return std::string(value);
+  return std::unexpected(
+      "must be public keys (age1... or ssh-...), the absolute path of a file with them, or none");
+}
+
+Parsed<std::uint64_t> days_setting(std::string_view value) {
+  if (const auto days = raft::parse_number<std::uint32_t>(value)) return *days;
+  return std::unexpected("must be a whole number, such as 14");
+}
+
+Parsed<std::chrono::milliseconds> duration_setting(std::string_view value) {
+  const auto days = raft::parse_number<std::uint16_t>(value.substr(0, value.size() - 1));
+  if (value.ends_with('d') && days.value_or(0) > 0) return std::chrono::days(*days);
+  const auto duration = raft::parse_duration(value);
+  if (duration && *duration >= std::chrono::milliseconds(1) && value.back() > '9')
+    return std::chrono::floor<std::chrono::milliseconds>(*duration);
+  return std::unexpected("must be a positive duration with a unit, such as 30s, 5m, 12h or 7d");
+}
+
+template <auto kField, auto kParse>
+Parsed<void> store_setting(Settings& settings, std::string_view value) {
+  auto parsed = kParse(value);
+  if (!parsed) return std::unexpected(parsed.error());
+  settings.*kField = std::move(*parsed);
+  return {};
+}
+
+struct KnownSetting {
+  std::string_view name;
+  Parsed<void> (*store)(Settings&, std::string_view);
+};
+constexpr auto kKnownSettings = std::to_array<KnownSetting>({
+    {"DATA_DIR", store_setting<&Settings::data_dir, directory_setting>},
+    {"BACKUP_DIR", store_setting<&Settings::backup_dir, backup_dir_setting>},
+    {"KEEP_DAYS", store_setting<&Settings::keep_days, days_setting>},
+    {"REMOTE", store_setting<&Settings::remote, remote_setting>},
+    {"ENCRYPT_TO", store_setting<&Settings::encrypt_to, keys_setting>},
+    {"BACKUP_INTERVAL", store_setting<&Settings::backup_interval, duration_setting>},
+    {"TEST_INTERVAL", store_setting<&Settings::test_interval, duration_setting>},
+    {"UPLOAD_INTERVAL", store_setting<&Settings::upload_interval, duration_setting>},
+    {"MAX_LOSS", store_setting<&Settings::max_loss, duration_setting>},
+    {"STEP_TIMEOUT", store_setting<&Settings::step_timeout, duration_setting>},
+});
+
+Parsed<void> apply_setting(Settings& settings, const std::string& name, const std::string& value) {
+  if (is_passed_on(name)) {
+    settings.environment[name] = value;
+    return {};
+  }
+  const auto known = std::ranges::find(kKnownSettings, name, &KnownSetting::name);
+  if (known == kKnownSettings.end()) {
+    std::string names;
+    for (const KnownSetting& one : kKnownSettings) names += std::string(one.name) + ", ";
+    return std::unexpected("unknown setting; there are " + names + "and the variables of rclone");
+  }
+  if (std::ranges::any_of(value, [](unsigned char c) { return c < ' '; }) || value.ends_with(' ') ||
+      std::ranges::any_of(kLookAlikes, [&](std::string_view one) { return value.contains(one); }))
+    return std::unexpected("contains an invisible character or a typographic quote; type the line again");
+  return known->store(settings, value);
+}
+
+}  // namespace
+
+Settings parse_settings(std::string_view text) {
+  if (text.size() > kSettingsBytesMax) return {.errors = {"is larger than 64 KiB"}};
+  if (text.contains('\0')) return {.errors = {"contains NUL bytes; save it as UTF-8"}};
+  const std::string lines = with_line_feeds(text);
+  std::map<std::size_t, std::string> errors;                            // by line
+  std::map<std::string, std::pair<std::size_t, std::string>> assigned;  // the line and the value
+  for (AssignmentScanner scanner(lines); errors.size() < kSettingErrorsMax && scanner.find_next();
+       scanner.skip_line()) {
+    const std::size_t line = scanner.line();
+    const auto found = scanner.assignment();
+    if (found) assigned[found->first] = {line, found->second};
+    if (!found) errors[line] = found.error();
+  }
+  Settings settings;
+  for (const auto& [name, last] : assigned) {
+    const Parsed<void> applied = apply_setting(settings, name, last.second);
+    if (!applied && errors.size() < kSettingErrorsMax) errors[last.first] = name + ": " + applied.error();
+  }
+  for (const auto& [line, error] : errors)
+    settings.errors.push_back("line " + std::to_string(line) + ": " + error);
+  if ((settings.remote + "/").starts_with(settings.backup_dir + "/"))
+    settings.errors.emplace_back("REMOTE must be outside of BACKUP_DIR");
+  if (settings.backup_dir == settings.data_dir)
+    settings.errors.emplace_back("BACKUP_DIR must not be the same as DATA_DIR");
+  if (!settings.remote.empty() && settings.upload_interval >= settings.max_loss)
+    settings.errors.emplace_back("MAX_LOSS must be longer than UPLOAD_INTERVAL");
+  return settings;
+}
+
+std::string quote_setting(std::string_view value) {
+  if (value.find_first_not_of(std::string(kNameCharacters) + "/:.,+@-") == std::string_view::npos)
+    return std::string(value);
+  std::string quoted = "\"";
+  for (const char c : value) {
+    if (std::string_view("\"\\$`").contains(c)) quoted += '\\';
+    quoted += c;
+  }
+  return quoted + "\"";
+}
+
+std::string settings_path() {
+  const char* const chosen = std::getenv(kSettingsVariable);
+  return chosen != nullptr && *chosen != '\0' ? chosen : "/etc/default/kvd-backup";
+}
+
+std::optional<Settings> read_settings(const std::string& path) {
+  const int fd = ::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+  if (fd < 0 && (errno == ENOENT || errno == ENOTDIR)) return std::nullopt;
+  if (fd < 0) return Settings{.errors = {"cannot be read: " + std::generic_category().message(errno)}};
+  const auto text = raft::read_at(fd, 0, kSettingsBytesMax + 1, path);
+  ::close(fd);
+  return text ? parse_settings(*text) : Settings{.errors = {"cannot be read: " + text.error().what}};
+}
+
+}  // namespace kv::backup

@@ -1,0 +1,110 @@
+#include "libkv/backup/settings.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <chrono>
+#include <map>
+#include <random>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace kv::backup {
+namespace {
+
+TEST(BackupSettings, DefaultsAskForNothing) {
+  const Settings settings =
+      parse_settings("DATA_DIR=/var/lib/kvd\nBACKUP_DIR=/var/lib/kvd-backup/\nKEEP_DAYS=14\n#REMOTE=a:b\n");
+  EXPECT_EQ(settings, Settings());
+  EXPECT_FALSE(settings.asks_for_backups());
+  EXPECT_TRUE(parse_settings("REMOTE=a:b").asks_for_backups());
+  EXPECT_TRUE(parse_settings("REMOTE=a:b\nBACKUP_DIR=none").is_off());
+}
+
+TEST(BackupSettings, EveryWayToWriteThemGivesTheSameResult) {
+  const Settings expected{.data_dir = "/srv/my data",
+                          .backup_dir = "/mnt/b#2",
+                          .remote = "s3:bucket/kvd",
+                          .encrypt_to = "ssh-rsa AAAAbc== me@host",
+                          .keep_days = 3,
+                          .backup_interval = std::chrono::minutes(90),
+                          .test_interval = std::chrono::days(2),
+                          .environment = {{"AWS_SECRET_ACCESS_KEY", "a$b;c="}}};
+  for (unsigned seed = 0; seed < 500; ++seed) {
+    std::mt19937 random(seed);
+    const auto any = [&](const std::vector<std::string>& all) { return all[random() % all.size()]; };
+    std::vector<std::pair<std::string, std::string>> values = {
+        {"DATA_DIR", expected.data_dir + any({"", "/"})},
+        {"BACKUP_DIR", expected.backup_dir},
+        {"REMOTE", any({"", "rclone:"}) + expected.remote},
+        {"ENCRYPT_TO", expected.encrypt_to},
+        {"KEEP_DAYS", "3"},
+        {"BACKUP_INTERVAL", any({"90m", "1h30m"})},
+        {"TEST_INTERVAL", any({"2d", "48h"})},
+        {"AWS_SECRET_ACCESS_KEY", "a$b;c="}};
+    std::ranges::shuffle(values, random);
+    std::string text = any({"", "\ufeff"});
+    for (const auto& [name, value] : values) {
+      text += any({"", "  # it's a comment", "; REMOTE=x:y", name + "=earlier"}) + any({"\n", "\r\n", "\r"});
+      text += any({"", "\t", "export "}) + name + any({"=", " = "});
+      text += any({value, "'" + value + "'", '"' + value + '"', "\\\n" + value, quote_setting(value)});
+      text += any({"", " \t", " # \"why\" $x"}) + "\n";
+    }
+    if (seed % 2 == 0) text.pop_back();
+    ASSERT_EQ(parse_settings(text), expected) << "seed " << seed << ":\n" << text;
+  }
+}
+
+TEST(BackupSettings, QuotedValuesAreReadBack) {
+  constexpr std::string_view kCharacters = "aB=/ \t\n#;'\"\\$`{(:";
+  for (unsigned seed = 0; seed < 2000; ++seed) {
+    std::mt19937 random(seed);
+    std::string value(random() % 8, ' ');
+    for (char& c : value) c = kCharacters[random() % kCharacters.size()];
+    ASSERT_EQ(parse_settings("RCLONE_X=" + quote_setting(value)),
+              (Settings{.environment = {{"RCLONE_X", value}}}))
+        << "seed " << seed << ": " << value;
+  }
+}
+
+TEST(BackupSettings, MistakesAreNamedWithTheirLineAndWithoutTheValue) {
+  const std::map<std::string, std::string> mistakes = {
+      {"ENCRYPT_T0=age1secret", "unknown setting"},
+      {"encrypt_to=age1secret", "unknown setting"},
+      {"ENCRYPT_TO: age1secret", "NAME=VALUE"},
+      {"age1secret", "NAME=VALUE"},
+      {"ENCRYPT_TO=$secret", "not expanded"},
+      {"ENCRYPT_TO=\"$(cat secret)\"", "not expanded"},
+      {"PATH=/secret:$PATH", "not expanded"},
+      {"ENCRYPT_TO=\"age1secret", "closing quote"},
+      {"REMOTE=a:secret\"", "opening quote"},
+      {"ENCRYPT_TO='' age1secret", "only a comment"},
+      {"ENCRYPT_TO=AGE-SECRET-KEY-secret", "private key"},
+      {"ENCRYPT_TO=secret.pub", "absolute path"},
+      {"REMOTE=a:b ENCRYPT_TO=age1secret", "own line"},
+      {"REMOTE=a:b; secret", "comments begin"},
+      {"REMOTE=secret/kvd", "colon"},
+      {"REMOTE=a:secret\u00a0", "invisible"},
+      {"REMOTE=\u201ca:secret\u201d", "typographic"},
+      {"BACKUP_DIR=s3:secret", "belongs in REMOTE"},
+      {"BACKUP_DIR=", "absolute path"},
+      {"KEEP_DAYS=-1", "whole number"},
+      {"BACKUP_INTERVAL=24", "with a unit"},
+      {"MAX_LOSS=0s", "positive"},
+  };
+  for (const auto& [line, reason] : mistakes) {
+    const Settings settings = parse_settings("# first\n" + line + "\nDATA_DIR=\"/found\"\n");
+    ASSERT_EQ(settings.errors.size(), 1U) << line;
+    const std::string& error = settings.errors.front();
+    EXPECT_TRUE(error.starts_with("line 2: ") && error.contains(reason) && !error.contains("secret"))
+        << error;
+    EXPECT_EQ(settings.data_dir, "/found") << line;
+  }
+  for (const char* contradiction :
+       {"BACKUP_DIR=/a\nREMOTE=/a/b", "BACKUP_DIR=/var/lib/kvd", "REMOTE=a:\nMAX_LOSS=2s"})
+    EXPECT_EQ(parse_settings(contradiction).errors.size(), 1U) << contradiction;
+}
+
+}  // namespace
+}  // namespace kv::backup

@@ -1,0 +1,116 @@
+#include "tools/backups/service/configuration.h"
+
+#include <unistd.h>
+
+#include <chrono>
+#include <cstdlib>
+#include <iostream>
+#include <string_view>
+#include <utility>
+
+#include "libkv/backup/report.h"
+#include "libkv/directory/data_directory.h"
+#include "tools/backups/input.h"
+#include "tools/backups/remote.h"
+#include "tools/backups/service/destination.h"
+#include "tools/backups/service/file_lock.h"
+
+namespace tools {
+
+using namespace kv::backup;
+
+namespace {
+
+constexpr const char* kRcloneConfig = "/etc/kvd/rclone.conf";
+constexpr std::chrono::minutes kWarnAgainAfter{1};
+
+std::string_view plain_remote(std::string_view place) {
+  if (place.starts_with(kRemotePrefix)) place.remove_prefix(kRemotePrefix.size());
+  while (place.ends_with('/')) place.remove_suffix(1);
+  return place;
+}
+
+}  // namespace
+
+Outcome<void> check_settings(const BackupSettings& settings) {
+  std::string text;
+  for (const std::string& error : settings.errors) text += (text.empty() ? "" : "; ") + error;
+  return text.empty() ? Outcome<void>() : refuse(kExitConfig, settings_path() + ": " + text);
+}
+
+Outcome<BackupSettings> machine_settings() {
+  const auto settings = read_settings(settings_path());
+  if (settings && !settings->is_off()) return *settings;
+  return refuse_usage("an argument is missing, and " + settings_path() +
+                      (settings ? " turns backups off" : " does not exist") + "; see --help");
+}
+
+std::optional<BackupSettings> settings_of_directory(const std::string& directory) {
+  auto settings = read_settings(settings_path());
+  if (!settings || settings->backup_dir == kSettingOff) return std::nullopt;
+  const std::string real = resolved_path(directory);
+  if (real != resolved_path(settings->backup_dir) && real != resolved_path(settings->archive()))
+    return std::nullopt;
+  return settings;
+}
+
+bool is_configured_remote(const BackupSettings& settings, const std::string& place) {
+  return !settings.remote.empty() && plain_remote(place) == plain_remote(settings.remote);
+}
+
+void export_environment(const BackupSettings& settings) {
+  for (const auto& [name, value] : settings.environment) ::setenv(name.c_str(), value.c_str(), 1);
+  if (::access(kRcloneConfig, F_OK) == 0) ::setenv("RCLONE_CONFIG", kRcloneConfig, 0);
+}
+
+std::string service_lock_path(const std::string& data_dir) {
+  return kv::DataDirectory(data_dir).home() + kServiceRecordFile + ".lock";
+}
+
+Outcome<void> check_backup_dir(const BackupSettings& settings) {
+  const auto record = read_service_record(kv::DataDirectory(settings.data_dir).home());
+  return check_in_place(settings.backup_dir,
+                        record && record->archive == archive_id(settings) ? record->mount : "");
+}
+
+Outcome<void> begin_writing_to(const std::string& directory, const std::string& data_dir) {
+  const auto settings = settings_of_directory(directory);
+  if (settings) TRY(check_backup_dir(*settings));
+  if (settings && kv::DataDirectory(settings->data_dir).identity()) {
+    create_files_as_owner_of(kv::DataDirectory(settings->data_dir).top());
+  } else if (data_dir.empty()) {
+    create_files_as_owner_of(directory);
+  } else if (const std::string source = kv::DataDirectory(data_dir).top();
+             have_same_owner(directory, source)) {
+    create_files_as_owner_of(source);  // the owner of another directory must not get the data
+  }
+  return {};
+}
+
+Supervision supervision_by_hand(const std::string& directory, bool is_work_of_service) {
+  using Clock = std::chrono::steady_clock;
+  Supervision supervision;
+  supervision.settings = [directory] {
+    const auto settings = settings_of_directory(directory);
+    return settings && settings->asks_for_backups() ? settings : std::nullopt;
+  };
+  supervision.may_run = [directory, is_work_of_service]() -> Outcome<void> {
+    const auto settings = settings_of_directory(directory);
+    if (!settings || !is_work_of_service) return {};
+    if (FileLock::is_held(service_lock_path(settings->data_dir)))
+      return refuse(kExitTemporary,
+                    "the backup service is running, and does this itself; run: kvsnap status");
+    return check_backup_dir(*settings);
+  };
+  supervision.finished_round = [directory, has_failed = false,
+                                next = Clock::time_point()](const Outcome<void>& round) mutable {
+    if (!round && Clock::now() >= next) {
+      next = Clock::now() + kWarnAgainAfter;
+      print_warning(round.error().text + "; it is tried again");
+    }
+    if (std::exchange(has_failed, !round) && round) std::cerr << directory + ": works again\n";
+  };
+  return supervision;
+}
+
+}  // namespace tools

@@ -1,0 +1,47 @@
+// How the settings of the backup service apply to commands, and how its steps run with and without it.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "libkv/backup/settings.h"
+#include "tools/common/cli/outcome.h"
+
+namespace tools {
+
+using BackupSettings = kv::backup::Settings;
+
+/// Fails with kExitConfig, and names all errors.
+Outcome<void> check_settings(const BackupSettings& settings);
+/// For a command without paths. Fails with kExitUsage if there is no file or backups are turned off. The
+/// result may have errors.
+Outcome<BackupSettings> machine_settings();
+/// Returns the settings, also invalid ones, if `directory` is their BACKUP_DIR or the archive in it.
+std::optional<BackupSettings> settings_of_directory(const std::string& directory);
+/// `place` may have the prefix "rclone:".
+bool is_configured_remote(const BackupSettings& settings, const std::string& place);
+/// Sets the variables for rclone. Call it before starting threads.
+void export_environment(const BackupSettings& settings);
+
+/// The file that the running service has locked.
+std::string service_lock_path(const std::string& data_dir);
+/// Fails like check_in_place(), with the mount point that the service has recorded.
+Outcome<void> check_backup_dir(const BackupSettings& settings);
+/// For a command that is about to write to a directory of backups: checks the configured one, and sees to it
+/// that root leaves no files that the service cannot use. `data_dir` is the source, or empty.
+Outcome<void> begin_writing_to(const std::string& directory, const std::string& data_dir = "");
+
+/// Connects a step that runs for ever with whoever has started it.
+struct Supervision {
+  /// Returns the settings that name the remote; nothing if every remote counts.
+  std::function<std::optional<BackupSettings>()> settings;
+  /// Called before each round. The step ends with its failure.
+  std::function<Outcome<void>()> may_run;
+  /// Called after each round, with a failure after which the step goes on.
+  std::function<void(const Outcome<void>&)> finished_round;
+};
+/// For a command with --follow. If it does the work of the service, it ends as soon as that runs.
+Supervision supervision_by_hand(const std::string& directory, bool is_work_of_service);
+
+}  // namespace tools

@@ -1,0 +1,33 @@
+// Keeps backups off the wrong disk, and out of the hands of the wrong owner.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "tools/common/cli/outcome.h"
+
+namespace tools {
+
+/// Returns an absolute path without symbolic links. It need not exist.
+std::string resolved_path(const std::string& path);
+
+/// The device and the inode; zeros if there is no such file.
+using FileId = std::pair<std::uint64_t, std::uint64_t>;
+FileId file_id(const std::string& path);
+
+/// Returns the mount point of the file system that has `path`, or on which it would be created.
+std::string mount_point_of(const std::string& path);
+
+/// Fails with kExitNoInput if a directory of backups is not where it belongs: /etc/fstab has a file system
+/// for it that is not mounted, or it was in use on `last_mount` (empty: never) and is gone.
+Outcome<void> check_in_place(const std::string& directory, const std::string& last_mount);
+
+/// Whether the two paths, or their nearest parents that exist, have the same owner.
+bool have_same_owner(const std::string& one, const std::string& other);
+
+/// If this process runs as root, the files that it creates from now on belong to the owner of `path`. It
+/// keeps root's access to all files, and its children run as root. Call it before starting threads.
+void create_files_as_owner_of(const std::string& path);
+
+}  // namespace tools

@@ -1,0 +1,107 @@
+#include "tools/backups/service/saving.h"
+
+#include <unistd.h>
+
+#include <cerrno>
+#include <memory>
+#include <thread>
+#include <vector>
+
+#include "libkv/backup/backup_directory.h"
+#include "libraft/base/durable_file.h"
+#include "tools/backups/backups.h"
+#include "tools/backups/confirmation.h"
+#include "tools/backups/input.h"
+#include "tools/backups/summary.h"
+#include "tools/common/files/atomic_file.h"
+
+namespace tools {
+
+using namespace kv::backup;
+
+namespace {
+
+/// The files of a member lag behind its confirmation until it stores the commit index, after a second.
+constexpr int kReadAttemptsMax = 20;
+constexpr std::chrono::milliseconds kReadAgainAfter{500};
+constexpr int kNameAttemptsMax = 4;
+
+Outcome<std::unique_ptr<Input>> open_current_state(const std::string& data_dir,
+                                                   const kv::Confirmation& confirmed) {
+  for (int attempt = 1; attempt <= kReadAttemptsMax; ++attempt) {
+    TRY_ASSIGN(auto input, open_input(data_dir));
+    TRY_ASSIGN(const kv::SnapshotHeader header, input->header());
+    if (header.cluster_id == confirmed.cluster && header.last.index.value() >= confirmed.index) return input;
+    std::this_thread::sleep_for(kReadAgainAfter);
+  }
+  return refuse(kExitTemporary, data_dir + ": its files lack entry " + std::to_string(confirmed.index) +
+                                    ", which the cluster has committed; run: kvsnap verify " + data_dir);
+}
+
+/// Sets `confirmed` as soon as the member has answered.
+Outcome<void> write_backup(const SaveJob& job, kv::Confirmation& confirmed, std::ostream& out) {
+  const std::string& data_dir = job.data_dir;
+  const std::string& to = job.to;
+  const BackupDirectory directory(to);
+  const Catalog earlier = directory.read_backups();
+  std::string path;
+  std::optional<AtomicFile> file;
+  // Another member, or the last run, may have taken the name of this second.
+  for (int attempt = 1;; ++attempt) {
+    TRY_ASSIGN(confirmed, confirm(data_dir, job.timeout, job.timeout));
+    TRY(raft::create_directories_durably(to));
+    path = to + "/" + backup_name(confirmed.time);
+    Outcome<void> opened = file.emplace(path).open();
+    if (opened && ::access(path.c_str(), F_OK) == 0)
+      opened = refuse(kExitCantCreate, path + ": already exists");
+    if (opened) break;
+    if (attempt == kNameAttemptsMax) return opened;
+    std::this_thread::sleep_for(std::chrono::seconds(1));
+  }
+  TRY_ASSIGN(const auto input, open_current_state(data_dir, confirmed));
+  // The backup must not be taken for one of a history that the cluster has left.
+  const History history = directory.current(confirmed.cluster);
+  const Backup* const newest = newest_backup(earlier, history);
+  // An archive that cannot be read must not prevent a backup.
+  const bool has_left = has_left_archive(data_dir, directory, confirmed.cluster).value_or(false);
+  if (has_left || (newest != nullptr && newest->index > confirmed.index) ||
+      directory.is_half_set_aside(history))
+    TRY(directory.set_aside(history, print_warning));
+  TRY_ASSIGN(const SnapshotSummary found, HistoryVerifier().verify(*input, &*file));
+  TRY(file->finish());
+  out << path + ": saved and verified, revision " + std::to_string(found.header.revision) + ", " +
+             std::to_string(found.mark.live_keys) + " keys\n";
+  return {};
+}
+
+}  // namespace
+
+Outcome<void> save_backup(const SaveJob& job, std::ostream& out) {
+  kv::Confirmation confirmed;
+  Outcome<void> saved = write_backup(job, confirmed, out);
+  if (!job.keep_days || confirmed.cluster == 0) return saved;
+  const bool may_lack_room =
+      !saved && (saved.error().exit == kExitIo || saved.error().exit == kExitCantCreate);
+  if (may_lack_room && prune_directory(job.to, *job.keep_days, std::nullopt, out).value_or(1) != 0)
+    saved = write_backup(job, confirmed, out);
+  if (saved) TRY(prune_directory(job.to, *job.keep_days, confirmed.cluster, out));
+  return saved;
+}
+
+Outcome<std::size_t> prune_directory(const std::string& directory, std::uint64_t keep_days,
+                                     std::optional<std::uint64_t> cluster, std::ostream& out) {
+  TRY_ASSIGN(Backups backups, Backups::open(directory));
+  if (backups.remote) return refuse_usage("kvsnap upload --keep-days deletes the expired files of a remote");
+  const auto own_files = [&] { return cluster ? part_of(backups.catalog, *cluster) : backups.catalog; };
+  const std::uint64_t cutoff = expiry_cutoff(own_files(), keep_days);
+  Outcome<void> intact = backups.leave_out_damaged(cutoff);
+  const std::vector<std::string> expired = expired_files(own_files(), cutoff);
+  for (const std::string& path : expired) {
+    if (::unlink(path.c_str()) != 0 && errno != ENOENT) return refuse_errno(kExitIo, path);
+    out << path + ": deleted\n";
+  }
+  if (!intact) return refuse(intact.error());
+  return expired.size();
+}
+
+}  // namespace tools

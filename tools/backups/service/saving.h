@@ -1,0 +1,31 @@
+// Adds backups to a directory, and deletes its expired files.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <ostream>
+#include <string>
+
+#include "tools/common/cli/outcome.h"
+
+namespace tools {
+
+struct SaveJob {
+  std::string data_dir;
+  std::string to;
+  /// The files of the cluster are pruned afterwards, and before if there is no room.
+  std::optional<std::uint64_t> keep_days;
+  std::chrono::milliseconds timeout = std::chrono::seconds(10);  ///< for the member's confirmation
+};
+
+/// Saves and verifies the state of a member that confirms that it is current. Names the files on `out`.
+Outcome<void> save_backup(const SaveJob& job, std::ostream& out);
+
+/// Without a cluster, the files of all are pruned. Returns how many were deleted, and names them on `out`.
+/// Fails with kExitData, after pruning, if a backup that is needed is damaged.
+Outcome<std::size_t> prune_directory(const std::string& directory, std::uint64_t keep_days,
+                                     std::optional<std::uint64_t> cluster, std::ostream& out);
+
+}  // namespace tools

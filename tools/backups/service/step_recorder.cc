@@ -1,0 +1,91 @@
+#include "tools/backups/service/step_recorder.h"
+
+#include <iostream>
+
+#include "libkv/backup/report.h"
+#include "libraft/base/wall_clock.h"
+#include "tools/backups/input.h"
+#include "tools/common/output/text.h"
+
+namespace tools {
+
+using namespace kv::backup;
+
+namespace {
+
+constexpr std::chrono::minutes kRepeatWarningAfter{1};
+
+std::uint64_t time_after(std::uint64_t time, std::chrono::milliseconds duration) {
+  return time + static_cast<std::uint64_t>(duration.count());
+}
+
+}  // namespace
+
+StepRecorder::StepRecorder(const BackupSettings& settings, const std::optional<ServiceRecord>& earlier)
+    : overdue_after_{{Step::kSave, settings.backup_interval + settings.step_timeout},
+                     {Step::kTest, settings.test_interval + settings.step_timeout}},
+      record_{.archive = archive_id(settings),
+              .remote = remote_id(settings),
+              .max_loss = static_cast<std::uint64_t>(settings.max_loss.count())} {
+  if (earlier && earlier->archive == record_.archive) {
+    record_.mount = earlier->mount;
+    if (earlier->remote == record_.remote) record_.steps = earlier->steps;
+  }
+  for (const Step step :
+       {Step::kSettings, Step::kArchive, Step::kSave, Step::kPrune, Step::kUpload, Step::kTest})
+    record_.steps[step].deadline = 0;
+  if (settings.remote.empty()) record_.steps.erase(Step::kUpload);
+  for (const auto& [step, duration] : overdue_after_) {
+    StepRecord& one = record_.steps[step];
+    if (one.succeeded != 0) one.due = time_after(one.succeeded, duration);
+    if (one.due == 0) one.due = time_after(raft::wall_clock_now(), settings.step_timeout);
+  }
+}
+
+void StepRecorder::begin(Step step, std::chrono::milliseconds limit) {
+  const std::lock_guard lock(mutex_);
+  record_.steps[step].deadline = time_after(raft::wall_clock_now(), limit);
+}
+
+void StepRecorder::skip(Step step) {
+  const std::lock_guard lock(mutex_);
+  record_.steps[step].deadline = 0;
+}
+
+void StepRecorder::finish(Step step, const Outcome<void>& result, std::uint64_t time) {
+  const std::string name(step_name(step));
+  const std::lock_guard lock(mutex_);
+  StepRecord& one = record_.steps[step];
+  if (result) {
+    if (next_warning_.erase(step) != 0) std::cerr << name + ": works again\n";
+    one = {.succeeded = time,
+           .due = overdue_after_.contains(step) ? time_after(time, overdue_after_.at(step)) : 0};
+    return;
+  }
+  one.deadline = 0;
+  one.error = result.error().text.empty() ? "has failed" : result.error().text;
+  if (!first_failure_) first_failure_ = Failure{result.error().exit, name + ": " + one.error};
+  if (const auto now = std::chrono::steady_clock::now(); now >= next_warning_[step]) {
+    next_warning_[step] = now + kRepeatWarningAfter;
+    print_warning(name + ": " + printable_text(one.error));
+  }
+}
+
+void StepRecorder::set_mount(const std::string& mount) {
+  const std::lock_guard lock(mutex_);
+  record_.mount = mount;
+}
+
+ServiceRecord StepRecorder::record() const {
+  const std::lock_guard lock(mutex_);
+  ServiceRecord record = record_;
+  record.written = raft::wall_clock_now();
+  return record;
+}
+
+std::optional<Failure> StepRecorder::first_failure() const {
+  const std::lock_guard lock(mutex_);
+  return first_failure_;
+}
+
+}  // namespace tools

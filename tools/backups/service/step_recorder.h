@@ -1,0 +1,44 @@
+// Where the threads of the backup service record how their steps are doing.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+
+#include "libkv/backup/service_record.h"
+#include "tools/backups/service/configuration.h"
+#include "tools/common/cli/outcome.h"
+
+namespace tools {
+
+/// Also logs failures and recoveries. It never waits for a disk. Thread: any.
+class StepRecorder {
+ public:
+  using Step = kv::backup::Step;
+
+  /// Keeps what the `earlier` record says about the same destinations, so a restart hides no failure.
+  StepRecorder(const BackupSettings& settings, const std::optional<kv::backup::ServiceRecord>& earlier);
+
+  /// The step counts as hung unless it ends, or this is called again, within `limit`.
+  void begin(Step step, std::chrono::milliseconds limit);
+  /// Ends an attempt that had nothing to do.
+  void skip(Step step);
+  void finish(Step step, const Outcome<void>& result, std::uint64_t time);
+  void set_mount(const std::string& mount);
+
+  [[nodiscard]] kv::backup::ServiceRecord record() const;
+  [[nodiscard]] kv::backup::StepRecord record(Step step) const { return record().steps[step]; }
+  [[nodiscard]] std::optional<Failure> first_failure() const;
+
+ private:
+  std::map<Step, std::chrono::milliseconds> overdue_after_;
+  mutable std::mutex mutex_;  // guards the following fields
+  kv::backup::ServiceRecord record_;
+  std::map<Step, std::chrono::steady_clock::time_point> next_warning_;
+  std::optional<Failure> first_failure_;
+};
+
+}  // namespace tools

@@ -1,0 +1,31 @@
+// The notes in a directory of backups that say up to when each remote is complete
+// (libkv/backup/FORMAT.md#a-directory-of-backups).
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "libkv/backup/backup_directory.h"
+#include "tools/backups/service/configuration.h"
+#include "tools/common/cli/outcome.h"
+
+namespace tools {
+
+/// Returns the work directory of the uploader for one remote.
+std::string upload_directory(const kv::backup::BackupDirectory& directory, const std::string& remote);
+/// In a work directory: the uploader's lock, and its note.
+inline constexpr const char* kUploadLockFile = "/lock";
+inline constexpr const char* kUploadNoteFile = "/complete";
+
+/// `remote_id` is that of the settings, or 0 for a remote that is not configured.
+Outcome<void> note_uploaded(const std::string& work, const kv::backup::History& history, std::uint64_t until,
+                            std::uint64_t remote_id);
+
+/// Returns up to when the configured remote has all writes of a history: 0 if that is not proven, nothing if
+/// there is no remote. Without settings, the slowest running uploader counts, or else the one that ran last.
+std::optional<std::uint64_t> uploaded_until(const kv::backup::BackupDirectory& directory,
+                                            const kv::backup::History& history,
+                                            const std::optional<BackupSettings>& settings);
+
+}  // namespace tools

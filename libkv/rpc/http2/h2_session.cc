@@ -40,6 +40,10 @@ OptionPtr make_options() {
   // H2Server limits resets itself, because only some of them count.
   constexpr std::uint64_t kUnlimited = 1U << 30U;
   nghttp2_option_set_stream_reset_rate_limit(made, kUnlimited, kUnlimited);
+#if NGHTTP2_VERSION_NUM >= 0x014300
+  // It also limits floods itself, in the same way with every version of nghttp2.
+  nghttp2_option_set_glitch_rate_limit(made, kUnlimited, kUnlimited);
+#endif
   return {made, nghttp2_option_del};
 }
 

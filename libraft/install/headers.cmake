@@ -18,6 +18,7 @@ function(collect_headers out)
     endif()
     file(STRINGS ${path} includes REGEX "^#include \"")
     list(TRANSFORM includes REPLACE "^#include \"([^\"]+)\".*" "\\1")
+    list(FILTER includes EXCLUDE REGEX "^(google|absl)/")  # newer versions of protoc put these in quotes
     list(APPEND todo ${includes})
   endwhile()
   set(${out} ${found} PARENT_SCOPE)

@@ -28,9 +28,11 @@ class Etcdctl:
     def __call__(self, *arguments, stdin=b"", unordered=False, everywhere=False) -> str:
         endpoints = self.all_endpoints if everywhere else self.endpoints
         environment = testenv.environment(ETCDCTL_ENDPOINTS=endpoints)
+        # etcdctl 3.4.16 reads the variable twice for this command, and then refuses it.
+        flags = [f"--endpoints={environment.pop('ETCDCTL_ENDPOINTS')}"] if "move-leader" in arguments else []
         timeout = f"--command-timeout={int(20 * testenv.time_scale())}s"
         done = subprocess.run(
-            [self.program, timeout, *arguments],
+            [self.program, timeout, *flags, *arguments],
             input=stdin,
             capture_output=True,
             env=environment,

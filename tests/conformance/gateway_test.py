@@ -52,7 +52,7 @@ ALLOWED = [
     Allowed('"sort_order": 9', "answer", r"(?s)^.*$", "", "3.4 takes no notice of orders that it does not know"),
     Allowed("Zm-_", "answer", r"(?s)^.*$", "", "newer ones read the alphabet for URLs too, 3.4 does not", etcd=("3.4",)),
     Allowed('"YmF"', "answer", r"^(200 |400 .*illegal base64).*", "", "3.4 refuses base64 without padding", etcd=("3.4",)),
-    Allowed("", "answer", r'^412( .*"code":9\})', r"400\1", "newer etcds answer FailedPrecondition with 400", etcd=("3.4",)),
+    Allowed("", "answer", r'^412( .*"code":9\})', r"400\1", "newer etcds answer FailedPrecondition with 400", etcd=("3.4.23",)),
     *GATEWAY_ERRORS,
     *GATEWAY_2,
 ]

@@ -96,6 +96,10 @@ class WatchReader:
         told = self.told.get(answer.watch_id)
         if told is None or answer.watch_id in self.canceled:
             raise Difference(f"{where}: events for a watch that is not there")
+        if self.kind == "etcd" and testenv.etcd_is("3.4.16"):  # it has a prev_kv for a key that one transaction deletes and creates
+            for event in answer.events:
+                if event.kv.version == 1:
+                    event.ClearField("prev_kv")
         first, last = answer.events[0].kv.mod_revision, answer.events[-1].kv.mod_revision
         newest, is_piece = self.newest.get(answer.watch_id, 0), self.pieces.get(answer.watch_id, False)
         if first < newest or (first == newest and not is_piece):

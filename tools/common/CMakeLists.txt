@@ -3,7 +3,7 @@ kvd_module(tools_common
   SOURCES
     cli/completion.cc cli/help.cc cli/options.cc cli/outcome.cc cli/password.cc cli/program.cc
     cluster/connection.cc cluster/contexts.cc cluster/join_token.cc cluster/sources.cc
-    files/atomic_file.cc files/line_reader.cc
+    files/atomic_file.cc files/leftovers.cc files/line_reader.cc files/scratch_directory.cc
     keys/key_diff.cc keys/key_usage.cc keys/kubernetes.cc
     output/format.cc output/histogram.cc output/layout.cc output/progress.cc output/text.cc output/timestamp.cc
     process/child.cc process/descriptors.cc process/signals.cc process/supervisor.cc

@@ -6,12 +6,14 @@
 #include <string_view>
 
 #include "tools/common/cli/password.h"
+#include "tools/common/files/leftovers.h"
 #include "tools/common/output/protobuf_log.h"
 #include "tools/common/process/signals.h"
 #include "tools/common/process/supervisor.h"
 #include "tools/kvctl/command.h"
 
 int main(int argc, char** argv) {
+  tools::enable_removal_on_signal({argv, argv + argc});
   tools::record_inheritance({argv, argv + argc});
   // protobuf would write to standard error that a name is not UTF-8; the server reports it.
   tools::silence_protobuf();

@@ -1,7 +1,6 @@
 #include "tools/common/files/atomic_file.h"
 
 #include <fcntl.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -43,20 +42,15 @@ std::optional<int> own_descriptor(const fs::path& path) {
   return parse_number<int>(path.filename().string());
 }
 
-/// Whether `path` still refers to the open file.
-bool is_still_at(const std::string& path, int fd) {
-  struct stat named{};
-  struct stat open{};
-  return ::stat(path.c_str(), &named) == 0 && ::fstat(fd, &open) == 0 && named.st_dev == open.st_dev &&
-         named.st_ino == open.st_ino;
-}
-
 }  // namespace
 
 AtomicFile::~AtomicFile() {
   if (fd_ < 0) return;
-  if (!partial_.empty()) ::unlink(partial_.c_str());
-  ::close(fd_);
+  if (is_stream()) {
+    ::close(fd_);
+  } else {
+    ::unlink(partial_.c_str());
+  }
 }
 
 Outcome<void> AtomicFile::open() {
@@ -76,16 +70,13 @@ Outcome<void> AtomicFile::open() {
 
 Outcome<void> AtomicFile::open_partial() {
   const std::string partial = target_ + ".part";
-  const int fd = ::open(partial.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  if (fd < 0) return refuse_errno(kExitCantCreate, name_);
-  // The lock is held until the file has been renamed. A process that gets the lock after that has opened a
-  // file that is no longer the partial one.
-  const bool locked_by_another = ::flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
-  if (locked_by_another || !is_still_at(partial, fd)) {
-    ::close(fd);
+  removal_.emplace(Leftover::kFile, partial);
+  // The lock is held until the file has been renamed.
+  if (!lock_.take(partial)) {
+    if (errno != EWOULDBLOCK) return refuse_errno(kExitCantCreate, name_);
     return refuse(kExitCantCreate, partial + ": another process is writing it");
   }
-  fd_ = fd;
+  fd_ = lock_.fd();
   partial_ = partial;
   // A file that an interrupted process has left may be readable by others.
   if (::fchmod(fd_, S_IRUSR | S_IWUSR) != 0 || ::ftruncate(fd_, 0) != 0)
@@ -106,7 +97,9 @@ Outcome<void> AtomicFile::finish() {
   if (!synced) return refuse_errno(kExitIo, name_);
   if (is_stream()) return {};
   if (std::rename(partial_.c_str(), target_.c_str()) != 0) return refuse_errno(kExitIo, name_);
-  ::close(std::exchange(fd_, -1));
+  fd_ = -1;
+  removal_.reset();
+  lock_.release();
   const std::string parent = fs::path(target_).parent_path().string();
   const auto durable = raft::sync_path(parent.empty() ? "." : parent);
   return durable ? Outcome<void>() : refuse(kExitIo, path_ + ": " + durable.error().what);

@@ -1,16 +1,19 @@
 // Writes a file atomically: it appears only when it is complete.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "tools/common/cli/outcome.h"
+#include "tools/common/files/leftovers.h"
 
 namespace tools {
 
 /// A regular file is written as `<path>.part`. finish() syncs it to disk and renames it; without finish(), it
-/// is deleted. Only the user who runs the program can read the file, even if it replaces one that others
-/// could read. If the path is a symbolic link, the link is kept and its target is replaced.
+/// is deleted, also if a signal ends the program. Only the user who runs the program can read the file, even
+/// if it replaces one that others could read. If the path is a symbolic link, the link is kept and its target
+/// is replaced.
 ///
 /// Anything else is written to directly and never replaced: a pipe, a device, an open file that is given as
 /// /dev/stdout or /dev/fd/N, and "-", which means standard output. Not thread-safe.
@@ -26,6 +29,8 @@ class AtomicFile {
   /// write() and finish() fail with kExitIo.
   Outcome<void> write(std::string_view bytes);
   Outcome<void> finish();
+  /// Makes finish() give a regular file another name in the same directory.
+  void set_target(std::string path) { target_ = std::move(path); }
 
   /// Valid after open(). True if the data is written to something other than a regular file. This may be
   /// standard output, so nothing else should be printed there.
@@ -39,6 +44,8 @@ class AtomicFile {
   std::string target_;   // path_ after following symbolic links
   std::string partial_;  // empty if the data is written directly
   int fd_ = -1;
+  UseLock lock_;  // owns the descriptor of a partial file
+  std::optional<RemovedOnSignal> removal_;
 };
 
 }  // namespace tools

@@ -69,7 +69,7 @@ Outcome<ExitCode> run_edit(Context& context) {
   TRY_ASSIGN(const auto found, context.client.get(key));
   const mvccpb::KeyValue kv = found.value_or(mvccpb::KeyValue());
   ScratchDirectory directory;
-  TRY(directory.create("kvctl-edit"));
+  TRY(directory.create_for_draft("kvctl-edit"));
   const std::string path = directory.path() + "/value";
   TRY(write_draft(path, kv.value()));
   const auto editor_result = run_editor(path);

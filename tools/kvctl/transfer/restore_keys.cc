@@ -2,10 +2,8 @@
 #include <fnmatch.h>
 
 #include <algorithm>
-#include <csignal>
 #include <cstdint>
 #include <deque>
-#include <filesystem>
 #include <limits>
 #include <memory>
 #include <string>
@@ -22,7 +20,6 @@
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
-#include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/output/output.h"
@@ -187,19 +184,8 @@ Outcome<RestoreSource> history_source(Context& context, KeySelection& selection)
 
 Outcome<kv::LiveKeyMap> backup_keys(const ParsedOptions& options, const kv::backup::Target& target,
                                     const std::string& prefix) {
-  Notifier notifier;
-  SignalCatcher signals(notifier);
   ScratchDirectory scratch;
   TRY(scratch.create("kvctl-restore"));
-  // No key has been changed yet, and nothing but these files needs to be cleaned up.
-  const std::stop_callback on_signal(signals.interrupted(), [&] {
-    std::error_code ignored;
-    std::filesystem::rename(scratch.path(), scratch.path() + ".ended", ignored);
-    std::filesystem::remove_all(scratch.path() + ".ended", ignored);
-    const int number = signals.take().value_or(SIGTERM);
-    std::signal(number, SIG_DFL);
-    std::raise(number);
-  });
   const std::string source = options.text("snapshot");
   std::unique_ptr<Input> input;
   if (names_backups(source)) {

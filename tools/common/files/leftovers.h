@@ -1,0 +1,67 @@
+// Removes the temporary files of a program that is interrupted.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <span>
+#include <string>
+
+namespace tools {
+
+/// An exclusive lock, which shows that temporary files are in use.
+class UseLock {
+ public:
+  UseLock() = default;
+  ~UseLock() { release(); }
+  UseLock(const UseLock&) = delete;
+  UseLock& operator=(const UseLock&) = delete;
+
+  /// Creates the file if necessary. On failure, errno is EWOULDBLOCK if another process has it.
+  [[nodiscard]] bool take(const std::string& path);
+  void release();
+  [[nodiscard]] int fd() const { return fd_; }
+
+ private:
+  int fd_ = -1;
+};
+
+/// What to remove, relative to a file that is locked while it is in use.
+enum class Leftover : char {
+  kFile = 'f',       ///< the file
+  kDirectory = 'd',  ///< its directory
+  kSiblings = 's',   ///< everything else in its directory
+};
+
+/// Does nothing if the file is locked.
+void remove_abandoned(Leftover what, const std::string& file);
+/// Removes everything else in the directory of `file`. Returns whether that has worked.
+bool remove_siblings(const std::string& file);
+
+/// Call it first in main() to enable RemovedOnSignal. A handler cannot remove files that other threads and
+/// child processes are still writing. So it executes the program again, which ends all of these, and this
+/// function then removes the files and ends the process by the signal.
+void enable_removal_on_signal(std::span<char*> command_line);
+
+/// While it exists, a signal that ends the program removes these files. Signals that the program ignores or
+/// catches are not affected. Thread: any.
+class RemovedOnSignal {
+ public:
+  RemovedOnSignal(Leftover what, const std::string& file);
+  ~RemovedOnSignal();
+  RemovedOnSignal(const RemovedOnSignal&) = delete;
+  RemovedOnSignal& operator=(const RemovedOnSignal&) = delete;
+
+ private:
+  std::optional<std::size_t> slot_;
+};
+
+/// Postpones such a signal while it exists. Only for steps that are short. Thread: any.
+class PostponedSignals {
+ public:
+  PostponedSignals();
+  ~PostponedSignals();
+  PostponedSignals(const PostponedSignals&) = delete;
+  PostponedSignals& operator=(const PostponedSignals&) = delete;
+};
+
+}  // namespace tools

@@ -11,6 +11,7 @@
 
 #include "libkv/directory/layout.h"
 #include "libkv/directory/link_tree.h"
+#include "libkv/directory/unfinished_restore.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/database.h"
@@ -264,6 +265,13 @@ bool DataDirectory::has_log() const {
 }
 
 raft::Result<void> DataDirectory::check_usable() const {
+  if (const auto partial =
+          disk_ == nullptr && !exists(identity_file()) ? find_unfinished_restore(root_) : std::nullopt) {
+    return fail(ErrorCode::kMismatch, root_,
+                "a restore to this directory is still running or was interrupted; run kvsnap restore again, "
+                "or, to start without its data, delete " +
+                    *partial);
+  }
   if (state() == State::kOfEtcd)
     return fail(ErrorCode::kMismatch, root_, "contains data of etcd; take it over with kvd move");
   if (!exists(identity_file()) && (DataDirectory(root_, "", disk_).has_log() || exists(states()))) {

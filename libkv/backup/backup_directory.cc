@@ -59,9 +59,20 @@ void add_backup_file(Catalog& catalog, const std::filesystem::path& file) {
   if (file.extension() == kPartSuffix && parse_backup_name(file.stem().string()))
     catalog.unfinished.push_back({.written = file_state(path).written, .path = path});
   const auto time = parse_backup_name(file.filename().string());
-  if (!time) return;
+  if (!time) {
+    const std::string name = file.filename();
+    auto unknown = parse_segment_name(name) ? std::nullopt : guess_content(name);
+    // A copy or a checksum is beside its original.
+    if (!unknown || ::access((file.parent_path() / file.stem()).c_str(), F_OK) == 0) return;
+    catalog.unreadable.push_back(
+        {.time = unknown->time != 0 ? unknown->time : file_state(path).written, .path = path});
+    catalog.damage.push_back(path + ": has a name that this version does not understand");
+    return;
+  }
   const auto header = read_backup_header(path);
   if (!header) {
+    if (file_state(path) == FileState()) return;  // it was pruned in the meantime
+    catalog.unreadable.push_back({.time = *time, .path = path});
     catalog.damage.push_back(path + ": cannot be read as a snapshot of kvd");
     return;
   }

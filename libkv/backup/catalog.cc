@@ -210,6 +210,21 @@ std::set<const Backup*> needed_backups(const Catalog& catalog, std::uint64_t cut
   return needed;
 }
 
+raft::Result<void> check_nothing_newer(const Catalog& catalog, const Period& newest,
+                                       bool is_earlier_history) {
+  for (const Unreadable& one : catalog.unreadable) {
+    const bool is_own = one.cluster == newest.cluster;
+    if (is_earlier_history && !is_own) continue;
+    if (one.time != 0 && one.time <= newest.until && !(is_own && one.index > newest.last)) continue;
+    return raft::fail(
+        raft::ErrorCode::kMismatch, one.path,
+        "may have the newest state, but is damaged or from a later version of kvsnap; use that version, or "
+        "choose an older state with --at or --rev; " +
+            describe_periods(catalog));
+  }
+  return {};
+}
+
 }  // namespace
 
 std::optional<ClockFault> ClockWatch::compare(std::uint64_t time, std::uint64_t now) {
@@ -246,6 +261,11 @@ Catalog part_of(const Catalog& catalog, std::uint64_t cluster, std::optional<std
   std::ranges::copy_if(catalog.unfinished, std::back_inserter(part.unfinished),
                        [&](const Unfinished& one) { return one.cluster == cluster || one.cluster == 0; });
   return part;
+}
+
+std::size_t leave_out_cold(Catalog& catalog) {
+  const auto is_cold = [](const auto& one) { return one.is_cold; };
+  return std::erase_if(catalog.backups, is_cold) + std::erase_if(catalog.pieces, is_cold);
 }
 
 Mark last_mark(const std::vector<Piece>& pieces) {
@@ -440,6 +460,9 @@ raft::Result<std::vector<Backup>> choose_backups(const Catalog& catalog, const W
                       "there is no backup of cluster " + history_name(catalog, newest) +
                           "; choose another one with --history; " + describe_periods(catalog));
   }
+  if (!wanted.time && !wanted.revision)
+    RETURN_IF_ERROR(
+        check_nothing_newer(catalog, *newest_period(part, newest), newest != newest_history(catalog)));
   std::vector<Backup> found = wanted.time       ? backups_for_time(part, *wanted.time)
                               : wanted.revision ? backups_for_revision(part, *wanted.revision)
                                                 : backups_for_newest(part, newest);
@@ -528,6 +551,13 @@ std::optional<std::int64_t> increase_by_clock(std::int64_t revision, std::uint64
   const std::int64_t by_clock = (static_cast<std::int64_t>(now) - kRevisionEpochMilliseconds) * 1000;
   return by_clock > std::max(revision, 2 * kFixedIncrease) ? std::optional(by_clock - revision)
                                                            : std::nullopt;
+}
+
+std::uint64_t time_for_name(std::uint64_t confirmed, std::uint64_t changed, std::uint64_t read) {
+  // A state has all writes that were acknowledged before its last one.
+  const bool has_stalled =
+      changed + kBackupTimeStep > confirmed + kClockSlack && changed <= read + kClockSlack;
+  return has_stalled ? std::max(confirmed, std::min(changed, read)) : confirmed;
 }
 
 std::string backup_name(std::uint64_t time) {

@@ -43,6 +43,7 @@ struct Backup {
   /// Its state has been the same since this time. Not set until the file has been read.
   std::optional<std::uint64_t> changed;
   std::string path;
+  bool is_cold = false;  ///< in a storage class from which it must be retrieved before it can be read
 };
 
 /// Identifies a log entry by its content.
@@ -66,6 +67,7 @@ struct Piece {
   std::uint64_t key = 0;
   std::uint64_t bytes = 0;
   std::string path;
+  bool is_cold = false;
 };
 
 /// The entries up to `index` have all writes up to `time`.
@@ -88,6 +90,25 @@ struct ClockFault {
 struct Unfinished {
   std::uint64_t cluster = 0;  ///< 0: unknown
   std::uint64_t written = 0;
+  std::string path;
+};
+
+/// A file that looks like a backup or a segment, but is damaged or has a later format. The numbers are those
+/// that its name suggests.
+struct Unreadable {
+  std::uint64_t cluster = 0;
+  std::uint64_t index = 0;
+  std::uint64_t time = 0;  ///< 0: unknown
+  std::string path;
+};
+
+/// On a remote: uploads have used `key` since the history had the entry `index`.
+struct KeyMarker {
+  std::uint64_t cluster = 0;
+  std::uint64_t branch = 1;
+  std::uint64_t number = 0;  ///< the highest one counts
+  std::uint64_t key = 0;
+  std::uint64_t index = 0;
   std::string path;
 };
 
@@ -121,6 +142,9 @@ struct Catalog {
   std::vector<Confirmed> confirmations;
   std::vector<ClockFault> clock_faults;
   std::vector<Unfinished> unfinished;
+  std::vector<Unreadable> unreadable;
+  std::vector<KeyMarker> key_markers;
+  std::vector<Piece> fences;  ///< FORMAT.md#markers
   std::vector<std::string> damage;
   std::uint64_t now = std::numeric_limits<std::int64_t>::max();  ///< when it was read
 
@@ -131,6 +155,9 @@ struct Catalog {
 /// Returns the files of a cluster: those of all branches and keys, or only of the given ones.
 KV_EXPORT Catalog part_of(const Catalog& catalog, std::uint64_t cluster,
                           std::optional<std::uint64_t> branch = {}, std::optional<std::uint64_t> key = {});
+
+/// Leaves out the files in cold storage, and returns their number.
+KV_EXPORT std::size_t leave_out_cold(Catalog& catalog);
 
 /// Returns the last entry of the pieces; its index is 0 if there are none.
 KV_EXPORT Mark last_mark(const std::vector<Piece>& pieces);
@@ -202,7 +229,8 @@ struct WantedState {
   std::optional<std::int64_t> revision;
 };
 /// Returns the backups from which the state can be restored, the best one first. Errors: kInvalidArgument
-/// if the history is not obvious, kNotFound if it has no backup, kLimit if the time is in no period.
+/// if the history is not obvious, kNotFound if it has no backup, kLimit if the time is in no period,
+/// kMismatch if the newest state may be in an unreadable file.
 KV_EXPORT raft::Result<std::vector<Backup>> choose_backups(const Catalog& catalog, const WantedState& wanted);
 /// Returns few pieces of one history with the entries after `after`, in order: up to a gap, or to an entry
 /// that is later than `time`.
@@ -223,6 +251,10 @@ inline constexpr std::int64_t kFixedIncrease = 1'000'000'000;
 /// Returns the increase of `revision`, or nothing if the clock is behind it.
 KV_EXPORT std::optional<std::int64_t> increase_by_clock(std::int64_t revision, std::uint64_t now);
 
+/// Returns the time for the name of a backup that has all writes up to `confirmed`, whose last write is dated
+/// `changed`, and whose state was read by `read`. If the backup has stalled in between, the first of these
+/// would make the second look like that of a wrong clock.
+KV_EXPORT std::uint64_t time_for_name(std::uint64_t confirmed, std::uint64_t changed, std::uint64_t read);
 /// Returns the name of a backup, such as 2026-12-17T020000Z.snap.
 KV_EXPORT std::string backup_name(std::uint64_t time);
 /// Returns the time in such a name, or nothing if it is another one.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <map>
 #include <ranges>
 #include <set>
 #include <tuple>
@@ -12,6 +13,7 @@ namespace kv::backup {
 namespace {
 
 constexpr std::string_view kPieceFolder = "log/";
+constexpr std::string_view kKeyMarkerPrefix = "key-";
 /// Indexes and revisions are below this, so sums of them cannot overflow.
 constexpr std::uint64_t kNumberLimit = std::uint64_t{1} << 63U;
 
@@ -41,19 +43,21 @@ std::optional<std::uint64_t> size_in(std::string_view name, const std::string& s
   return stored_name(stem, bytes, is_encrypted, writer) == name ? std::optional(bytes) : std::nullopt;
 }
 
+/// Returns whether the name is understood, like the next functions.
 template <class Item>
-void add_if_complete(Catalog& catalog, std::vector<Item>& items, Item item, std::uint64_t bytes) {
+bool add_if_complete(Catalog& catalog, std::vector<Item>& items, Item item, std::uint64_t bytes) {
   const auto expected = size_in(item.path, remote_stem(item));
-  if (!expected) return;
+  if (!expected) return false;
   if (!item.path.ends_with(kEncryptedSuffix)) item.key = kNoKey;
   if (*expected == bytes) {
     items.push_back(std::move(item));
   } else {
     catalog.unfinished.push_back({.cluster = item.cluster, .written = item.time, .path = item.path});
   }
+  return true;
 }
 
-void add_listed_piece(Catalog& catalog, std::string_view name, std::uint64_t bytes) {
+bool add_listed_piece(Catalog& catalog, std::string_view name, std::uint64_t bytes) {
   std::string_view rest = name.substr(kPieceFolder.size());
   rest = take_field(rest, '.');
   Piece piece{.bytes = bytes, .path = std::string(name)};
@@ -70,14 +74,16 @@ void add_listed_piece(Catalog& catalog, std::string_view name, std::uint64_t byt
     piece.undated.index = take_number(rest, '-');
     piece.undated.time = take_number(rest, '-');
   }
-  if (piece.first > 0 && piece.first <= piece.last.index && piece.branch > 0)
-    add_if_complete(catalog, catalog.pieces, std::move(piece), bytes);
+  std::vector<Piece>& pieces =
+      piece.cluster == kFenceCluster && has_short_name(name) ? catalog.fences : catalog.pieces;
+  return piece.first > 0 && piece.first <= piece.last.index && piece.branch > 0 &&
+         add_if_complete(catalog, pieces, std::move(piece), bytes);
 }
 
-void add_listed_backup(Catalog& catalog, std::string_view name, std::uint64_t bytes) {
+bool add_listed_backup(Catalog& catalog, std::string_view name, std::uint64_t bytes) {
   std::string_view rest = name.substr(0, name.find('.'));
   const auto time = parse_backup_name(std::string(take_field(rest, 'Z')) + "Z.snap");
-  if (!time) return;
+  if (!time) return false;
   take_field(rest, '-');
   Backup backup{.time = *time, .path = std::string(name)};
   backup.cluster = take_number(rest, '-', 16);
@@ -88,7 +94,26 @@ void add_listed_backup(Catalog& catalog, std::string_view name, std::uint64_t by
     backup.key = take_number(rest, '-', 16);
     backup.changed = take_number(rest, '-');
   }
-  if (backup.branch > 0) add_if_complete(catalog, catalog.backups, std::move(backup), bytes);
+  return backup.branch > 0 && add_if_complete(catalog, catalog.backups, std::move(backup), bytes);
+}
+
+bool add_listed_file(Catalog& catalog, std::string_view name, std::uint64_t bytes) {
+  if (name.starts_with(kPieceFolder)) return add_listed_piece(catalog, name, bytes);
+  if (!name.starts_with(kKeyMarkerPrefix)) return add_listed_backup(catalog, name, bytes);
+  std::string_view rest = name.substr(kKeyMarkerPrefix.size());
+  KeyMarker marker{.cluster = take_number(rest, '-', 16),
+                   .branch = take_number(rest, '-'),
+                   .number = take_number(rest, '-'),
+                   .key = take_number(rest, '-', 16),
+                   .index = take_number(rest, '.'),
+                   .path = std::string(name)};
+  if (!size_in(name, remote_stem(marker))) return false;
+  catalog.key_markers.push_back(std::move(marker));
+  return true;
+}
+
+bool is_being_written(std::string_view name) {
+  return name.ends_with(".part") || name.ends_with(".partial") || name.starts_with('.');
 }
 
 /// Merging sends entries a second time.
@@ -183,6 +208,17 @@ std::string remote_stem(const Piece& piece) {
   return stem + ".kvlog";
 }
 
+std::string remote_stem(const KeyMarker& marker) {
+  return std::string(kKeyMarkerPrefix) + raft::format_hex(marker.cluster) + "-" +
+         std::to_string(marker.branch) + "-" + std::to_string(marker.number) + "-" +
+         raft::format_hex(marker.key) + "-" + std::to_string(marker.index);
+}
+
+bool has_short_name(std::string_view name) {
+  return !name.starts_with(kKeyMarkerPrefix) &&
+         std::ranges::count(name, '-') == (name.starts_with(kPieceFolder) ? 3 : 5);
+}
+
 std::string stored_name(const std::string& stem, std::uint64_t bytes, bool is_encrypted,
                         std::uint64_t writer) {
   return stem + (writer == 0 ? "" : "." + raft::format_hex(writer)) + "." + std::to_string(bytes) +
@@ -191,12 +227,43 @@ std::string stored_name(const std::string& stem, std::uint64_t bytes, bool is_en
 
 Catalog parse_listing(std::string_view listing) {
   Catalog catalog;
+  std::vector<std::string_view> unknown;
   while (!listing.empty()) {
     std::string_view line = take_field(listing, '\n');
     const std::uint64_t bytes = take_number(line, ' ');
-    (line.starts_with(kPieceFolder) ? add_listed_piece : add_listed_backup)(catalog, line, bytes);
+    if (!line.empty() && !add_listed_file(catalog, line, bytes) && !is_being_written(line))
+      unknown.push_back(line);
+  }
+  for (const std::string_view name : unknown) {
+    if (auto guess = guess_content(name)) catalog.unreadable.push_back(std::move(*guess));
+  }
+  if (!unknown.empty()) {
+    catalog.damage.push_back(
+        std::string(unknown.back()) + ": has a name that this version does not understand" +
+        (unknown.size() > 1 ? ", like " + std::to_string(unknown.size() - 1) + " other files on the remote"
+                            : ""));
   }
   return catalog;
+}
+
+std::optional<Unreadable> guess_content(std::string_view name) {
+  Unreadable guess{.path = std::string(name)};
+  const bool is_in_log = name.starts_with(kPieceFolder);
+  if (is_in_log) name.remove_prefix(kPieceFolder.size());
+  // Another folder may be the remote of another cluster.
+  if (name.contains('/') || is_being_written(name)) return std::nullopt;
+  std::string_view rest = name;
+  const auto time = parse_backup_name(std::string(take_field(rest, 'Z')) + "Z.snap");
+  if (time) take_field(rest, '-');
+  if (!time) rest = name;
+  guess.cluster = take_number(rest, '-', 16);
+  guess.index = take_number(rest, '-');
+  guess.time = time.value_or(0);
+  if (!time && is_in_log) {
+    guess.index = take_number(rest, '-');
+    guess.time = take_number(rest, '-');
+  }
+  return guess.time != 0 || name.contains(".kvlog") ? std::optional(guess) : std::nullopt;
 }
 
 bool contradicts(const Mark& entry, const Mark& other) {
@@ -323,6 +390,29 @@ std::vector<std::string> merged_files(const Catalog& stored) {
   std::vector<std::string> merged;
   largest_pieces(stored, merged);
   return merged;
+}
+
+std::vector<std::string> replacements_of(const Catalog& stored, const std::vector<std::string>& deleted) {
+  const std::set<std::string> gone(deleted.begin(), deleted.end());
+  std::map<History, IndexSet> entries;
+  std::set<History> expiring;
+  for (const Piece& one : stored.pieces) {
+    if (gone.contains(one.path)) entries[history_of(one)].add(one.first, one.last.index);
+  }
+  for (const Backup& one : stored.backups) {
+    if (gone.contains(one.path)) expiring.insert(history_of(one));
+  }
+  std::vector<std::string> names;
+  for (const Piece& one : stored.pieces) {
+    const IndexSet::Range whole(one.first, one.last.index);
+    if (!gone.contains(one.path) &&
+        IndexSet(std::vector{one}).first_not_in(entries[history_of(one)], 0) != whole)
+      names.push_back(one.path);
+  }
+  for (const Backup& one : stored.backups) {
+    if (!gone.contains(one.path) && expiring.contains(history_of(one))) names.push_back(one.path);
+  }
+  return names;
 }
 
 }  // namespace kv::backup

@@ -18,17 +18,25 @@ namespace kv::backup {
 inline constexpr std::string_view kEncryptedSuffix = ".age";
 /// The key of files that are not encrypted.
 inline constexpr std::uint64_t kNoKey = 1;
+/// The cluster in the name of a fence.
+inline constexpr std::uint64_t kFenceCluster = ~std::uint64_t{0};
 
 /// Return the beginning of a name, for stored_name(). Without a key, it has the short form of older versions.
 KV_EXPORT std::string remote_stem(const Backup& backup);
 KV_EXPORT std::string remote_stem(const Piece& piece);
+KV_EXPORT std::string remote_stem(const KeyMarker& marker);
+/// Whether the name or stem of a backup or piece has the short form.
+KV_EXPORT bool has_short_name(std::string_view name);
 /// `bytes` is the size of the file as it is uploaded. `writer` tells apart uploaders, unless it is 0.
 KV_EXPORT std::string stored_name(const std::string& stem, std::uint64_t bytes, bool is_encrypted,
                                   std::uint64_t writer = 0);
 
 /// Reads lines with the size and the name of a file, separated by a space. Files with other names are
-/// ignored, and those with another size than in their name are unfinished.
+/// reported as damage, and those with another size than in their name are unfinished.
 KV_EXPORT Catalog parse_listing(std::string_view listing);
+/// For a name that is not understood. Returns nothing unless it resembles that of a complete backup or
+/// segment.
+KV_EXPORT std::optional<Unreadable> guess_content(std::string_view name);
 
 /// A piece has about this many bytes at most, so that a slow connection makes progress.
 inline constexpr std::uint64_t kPieceBytesMax = 32U << 20U;
@@ -74,5 +82,9 @@ KV_EXPORT std::vector<IndexSet::Range> ranges_to_merge(const Catalog& local, con
                                                        std::uint64_t span);
 /// Returns the pieces whose entries are all in another one.
 KV_EXPORT std::vector<std::string> merged_files(const Catalog& stored);
+/// Returns the files that take the place of the `deleted` ones: the pieces with their entries, and the next
+/// backups.
+KV_EXPORT std::vector<std::string> replacements_of(const Catalog& stored,
+                                                   const std::vector<std::string>& deleted);
 
 }  // namespace kv::backup

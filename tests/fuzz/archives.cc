@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "libkv/backup/markers.h"
 #include "libkv/backup/remote_plan.h"
 #include "libkv/backup/segment.h"
 #include "libraft/base/checksum.h"
@@ -44,6 +45,9 @@ const Target kArchives{
           static_cast<void>(kv::backup::describe_periods(listed));
           static_cast<void>(kv::backup::choose_backups(listed, {}));
           static_cast<void>(kv::backup::expired_files(listed, kv::backup::expiry_cutoff(listed, 14)));
+          const kv::backup::History newest = kv::backup::newest_history(listed);
+          static_cast<void>(kv::backup::current_keys(listed, newest));
+          static_cast<void>(kv::backup::plan_markers(listed, newest, kv::backup::kNoKey));
           read_run(input);
           read_run(compress(input));
         },

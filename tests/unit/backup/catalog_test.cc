@@ -6,6 +6,7 @@
 #include <random>
 #include <set>
 
+#include "libkv/backup/markers.h"
 #include "libkv/backup/remote_plan.h"
 
 namespace kv::backup {
@@ -208,6 +209,72 @@ TEST(RemoteNames, OnlyCompleteFilesWithOwnNamesAreListed) {
   const Catalog cut = parse_listing("499 " + backup + "\n0 " + piece);
   EXPECT_TRUE(cut.backups.empty() && cut.pieces.empty());
   EXPECT_EQ(cut.unfinished.size(), 2U);
+}
+
+TEST(RemoteNames, AFileThatIsNotUnderstoodPreventsTheNewestStateOnlyIfItMayBeNewer) {
+  const std::string known = "5 1970-01-01T000010Z-c1-10-10.snap.5\n5 log/c1-11-12-12000.kvlog.5\n5 ";
+  for (const char* name : {"log/c1-13-13-12000.kvlog.5.zst", "log/v2.kvlog", "log/c2-1-2-13000.other",
+                           "1970-01-01T000013Z.v2"}) {
+    const Catalog listed = parse_listing(known + name);
+    ASSERT_FALSE(choose_backups(listed, {})) << name;
+    EXPECT_EQ(choose_backups(listed, {}).error().where, name);
+    EXPECT_TRUE(choose_backups(listed, {.revision = 11}));
+  }
+  for (const char* name :
+       {"notes.txt", "log/c1-11-12-12000.kvlog.5.sha256", "other/1970-01-01T000013Z-c2-1-1.snap.5"}) {
+    const Catalog listed = parse_listing(known + name);
+    EXPECT_TRUE(choose_backups(listed, {})) << name;
+    EXPECT_EQ(listed.damage.size(), 1U);
+  }
+}
+
+TEST(RemoteNames, TheCurrentKeyIsThatOfTheLastUploaderAfterAnyChanges) {
+  for (unsigned seed = 0; seed < 20; ++seed) {
+    std::mt19937 random(seed);
+    std::string listing;
+    Backup backup = backup_at(10, 0xc1);
+    for (int step = 0; step < 12; ++step) {
+      const bool has_written = random() % 2 == 0;
+      const bool knows_markers = !has_written || random() % 2 == 0;
+      backup.index += has_written ? 1 : 0;
+      backup.key = kNoKey + random() % 3;
+      const auto add = [&](const auto& file) {
+        listing += "5 " + stored_name(remote_stem(file), 5, backup.key != kNoKey, 7) + "\n";
+      };
+      const auto missing = [&] { return plan_markers(parse_listing(listing), {0xc1}, backup.key).key; };
+      add(backup);
+      if (knows_markers && missing()) add(*missing());
+      ASSERT_FALSE(knows_markers && missing()) << "seed " << seed;
+      ASSERT_EQ(current_keys(parse_listing(listing), {0xc1}), std::set{backup.key}) << "seed " << seed;
+    }
+  }
+}
+
+TEST(RemoteNames, AFenceExistsWhileShortNamesShowAnOlderState) {
+  const std::string old = "5 1970-01-01T000010Z-c1-10-10.snap.5\n";
+  const std::string later = "5 log/c1-11-12-13000-1-1-a1-b2-12000.kvlog.7.5\n";
+  const auto plan = [](const std::string& listing) {
+    return plan_markers(parse_listing(listing), {0xc1}, kNoKey);
+  };
+  EXPECT_FALSE(plan(old).fence || plan(later).fence);
+  EXPECT_EQ(plan(old + later).entry, 12U);
+  const std::string fence = stored_name(remote_stem(plan(old + later).fence.value()), 5, false);
+  EXPECT_FALSE(plan(old + later + "5 " + fence).fence);
+  EXPECT_FALSE(plan(old + later + "5 log/c1-12-12-13000.kvlog.5").entry);
+  EXPECT_EQ(plan(later + "5 " + fence).obsolete, std::vector{fence});
+}
+
+TEST(RemoteNames, MergedPiecesDependOnThePieceWithTheirEntries) {
+  const Catalog listed =
+      parse_listing("5 log/c1-1-9-9.kvlog.5\n5 log/c1-3-4-4.kvlog.5\n5 log/c1-10-11-11.kvlog.5");
+  EXPECT_EQ(replacements_of(listed, merged_files(listed)), std::vector<std::string>{"log/c1-1-9-9.kvlog.5"});
+}
+
+TEST(BackupNames, AStallMovesTheTimeButAWrongClockDoesNot) {
+  EXPECT_EQ(time_for_name(100'000, 101'000, 160'000), 100'000U);
+  EXPECT_EQ(time_for_name(100'000, 150'000, 160'000), 150'000U);
+  EXPECT_EQ(time_for_name(100'000, 162'000, 160'000), 160'000U);
+  EXPECT_EQ(time_for_name(100'000, 150'000, 101'000), 100'000U);
 }
 
 TEST(RemoteNames, TwoWritersOfOnePieceHaveTheirOwnFilesOfWhichOneIsKept) {

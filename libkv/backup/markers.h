@@ -1,0 +1,27 @@
+// Files on a remote whose names tell readers what the others cannot (FORMAT.md#markers). Pure functions.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "libkv/backup/catalog.h"
+#include "libkv/export.h"
+
+namespace kv::backup {
+
+/// Returns the key to which a history is being uploaded, or several if the remote does not show which it is.
+KV_EXPORT std::set<std::uint64_t> current_keys(const Catalog& remote, const History& history);
+
+struct MarkerPlan {
+  std::optional<KeyMarker> key;
+  std::optional<Piece> fence;
+  std::optional<std::uint64_t> entry;  ///< to be uploaded once more, with a short name
+  std::vector<std::string> obsolete;
+};
+/// Returns what an uploader of this history and key has to add to the remote, and what it can delete.
+KV_EXPORT MarkerPlan plan_markers(const Catalog& remote, const History& history, std::uint64_t key);
+
+}  // namespace kv::backup

@@ -35,7 +35,7 @@ void put(TableRows& rows, TableRow row) {
 /// Removes users that cannot be decoded, revokes roles that are missing, and changes whether authentication
 /// is enabled if nobody could administrate the cluster otherwise. `may_lack_state` tells that the row with
 /// the state of authentication can be missing. Then authentication is enabled if that is possible, with
-/// `revision` as auth revision, which must be at least the old one. Returns a sentence for each change.
+/// `revision` as auth revision, which must be at least the old one. Returns a sentence if roles were revoked.
 std::vector<std::string> repair_auth(TableRows& rows, bool may_lack_state, std::uint64_t revision) {
   std::vector<std::string> changes;
   std::size_t revoked = 0;
@@ -61,13 +61,8 @@ std::vector<std::string> repair_auth(TableRows& rows, bool may_lack_state, std::
   if (found && *found) {
     if (!(*found)->enabled || has_root) return changes;
     put(rows, auth_state_row({.enabled = false, .revision = (*found)->revision}));
-    changes.emplace_back(
-        "authentication is disabled, because the user root is missing: before clients can reach the new "
-        "cluster, create the users again, and run kvctl auth enable");
   } else if (may_lack_state && has_root) {
     put(rows, auth_state_row({.enabled = true, .revision = revision}));
-    changes.emplace_back(
-        "authentication is enabled, because there are users, and it is not known whether it was");
   }
   return changes;
 }
@@ -173,8 +168,10 @@ raft::Result<void> StateSalvager::survey(std::int64_t revision_max) {
   if (!history_began_ && tables_.empty()) {
     return raft::fail(raft::ErrorCode::kCorruption, "", "nothing can be read; use another backup");
   }
-  if (!at_mark_)
-    found_.tables_damaged = true;  // the end of the history is lost, and users are stored after it
+  // The end of the history is lost, and users are stored after it.
+  if (!at_mark_) damaged_after_history_ = true;
+  found_.tables_damaged = damaged_before_history_ || damaged_after_history_;
+  find_auth_doubts();
   const EndMark last = mark_.value_or(EndMark{});
   history_->finish(std::min(std::max(known_.revision, last.revision), revision_max),
                    std::max(known_.compacted, last.compacted));
@@ -184,9 +181,34 @@ raft::Result<void> StateSalvager::survey(std::int64_t revision_max) {
   return {};
 }
 
+void StateSalvager::find_auth_doubts() {
+  const auto row = tables_.find(std::string(kAuthStateKey));
+  const auto state =
+      row == tables_.end() ? raft::Result<AuthState>(AuthState()) : decode_auth_state(row->second);
+  const bool is_known = state && (row != tables_.end() || !damaged_before_history_);
+  bool lacks_users = damaged_after_history_;
+  bool has_root = false;
+  found_.has_auth = !state || *state != AuthState();
+  for (const auto& [key, value] : tables_) {
+    found_.has_auth = found_.has_auth || key.starts_with(kRolePrefix) || key.starts_with(kUserPrefix);
+    if (!key.starts_with(kUserPrefix)) continue;
+    const auto user = decode_user(key, value);
+    lacks_users = lacks_users || !user;
+    if (user && user->name == kRootUser) has_root = std::ranges::count(user->roles, kRootRole) != 0;
+  }
+  // Either end of the state shows that a cluster had no users.
+  if (!found_.has_auth && (is_known || !lacks_users)) return;
+  if (!is_known) auth_doubts_.emplace_back("it is not known whether authentication was enabled");
+  if (damaged_before_history_) auth_doubts_.emplace_back("roles may be missing");
+  if (lacks_users || (is_known && state->enabled && !has_root))
+    auth_doubts_.emplace_back("users may be missing");
+  if (is_known && !auth_doubts_.empty())
+    auth_doubts_.emplace_back(state->enabled ? "authentication was enabled" : "authentication was disabled");
+}
+
 void StateSalvager::take_gap() {
   damaged_before_history_ = damaged_before_history_ || !history_began_;
-  found_.tables_damaged = found_.tables_damaged || !history_began_ || at_mark_;
+  damaged_after_history_ = damaged_after_history_ || at_mark_;
   if (!at_mark_) history_->add_gap();
 }
 

@@ -48,6 +48,7 @@ struct SalvagedState {
   std::optional<std::uint64_t> keys_before;  ///< number of keys in the damaged state, if it is known
   std::vector<MissingRevisions> missing;     ///< in ascending order
   bool tables_damaged = false;               ///< leases, members, users or roles can be missing
+  bool has_auth = false;                     ///< there is a sign that users or roles have existed
   std::vector<std::string> changes;          ///< what was changed to make the state consistent, as sentences
 };
 
@@ -64,12 +65,15 @@ class KV_EXPORT StateSalvager {
   /// Called once. Leaves out all changes after `revision_max`. Returns kCorruption if nothing can be read.
   [[nodiscard]] raft::Result<void> survey(
       std::int64_t revision_max = std::numeric_limits<std::int64_t>::max());
-  /// Requires survey().
+  /// Returns what may be missing of authentication, as sentences. If there are any, the new snapshot must not
+  /// be used without an AuthRewriter. Requires survey(), like the next one.
+  [[nodiscard]] const std::vector<std::string>& auth_doubts() const { return auth_doubts_; }
   [[nodiscard]] raft::Result<SalvagedState> write(const WriteBytes& sink);
 
  private:
   [[nodiscard]] raft::Result<void> take_row(std::string_view key, std::string_view value);
   void take_gap();
+  void find_auth_doubts();
   /// Creates the leases that keys have, but that are missing.
   void restore_leases();
   [[nodiscard]] SnapshotHeader new_header() const;
@@ -81,6 +85,8 @@ class KV_EXPORT StateSalvager {
   std::optional<EndMark> mark_;
   std::map<std::string, std::string> tables_;
   raft::Configuration configuration_ = known_.configuration;
+  std::vector<std::string> auth_doubts_;
+  bool damaged_after_history_ = damaged_.tables_damaged;
   bool history_began_ = false;
   bool at_mark_ = false;  // the last row of the history was an end mark
   bool damaged_before_history_ = damaged_.tables_damaged;

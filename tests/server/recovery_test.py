@@ -154,7 +154,7 @@ class Recovery(unittest.TestCase):
                     damaged = shutil.copytree(directory, cluster.directory / f"{name} damaged")
                     (damaged / "member/wal" / "SEGMENTS").write_bytes(b"damaged")
                     saved = cluster.directory / f"{name}.snap"
-                    self.assertIn("later writes may be lost", tool("kvsnap", "salvage", damaged, saved))
+                    self.assertIn("later writes may be lost", tool("kvsnap", "salvage", "--auth=off", damaged, saved))
                     self.assertIn("value", tool("kvsnap", "get", saved, "w/key"))
                     recover(survivor)
                     survivor.start().wait_healthy()

@@ -10,6 +10,7 @@
 #include <set>
 #include <utility>
 
+#include "libkv/backup/markers.h"
 #include "libkv/backup/remote_plan.h"
 #include "libkv/directory/data_directory.h"
 #include "libkv/machine/state_machine.h"
@@ -118,8 +119,9 @@ Outcome<std::string> fetch(const Backups& backups, const Backup& backup, Private
 }
 
 Outcome<void> fetch_log(const Backups& backups, const Backup& backup, Target& target, PrivateKey& key,
-                        const std::string& work) {
-  std::vector<Piece> pieces = part_of(backups.catalog, backup.cluster, backup.branch).pieces;
+                        const std::string& work, bool is_trial) {
+  const auto only_key = is_trial ? std::optional(backup.key) : std::nullopt;
+  std::vector<Piece> pieces = part_of(backups.catalog, backup.cluster, backup.branch, only_key).pieces;
   const std::uint64_t promised = last_mark(pieces).index;
   if (promised < backup.index) return {};
   // The last entry of the backup shows whether the pieces continue it.
@@ -142,7 +144,7 @@ Outcome<void> fetch_log(const Backups& backups, const Backup& backup, Target& ta
       const bool is_gone = ::access((work + "/" + piece.path).c_str(), F_OK) != 0;
       if (is_gone && relistings++ < kRelistingsMax) {
         TRY_ASSIGN(const Catalog listing, backups.remote->list());
-        pieces = part_of(listing, backup.cluster, backup.branch).pieces;
+        pieces = part_of(listing, backup.cluster, backup.branch, only_key).pieces;
         break;
       }
       const Outcome<Mark> added = add_piece(backups.catalog, piece, end, key, work);
@@ -153,7 +155,8 @@ Outcome<void> fetch_log(const Backups& backups, const Backup& backup, Target& ta
       }
       // Its entries are a gap, unless they are in another piece or are not needed.
       const ExitCode exit = added.error().exit;
-      if (exit != kExitData && exit != kExitNoPermission && exit != kExitUsage) return refuse(added.error());
+      if (is_trial || (exit != kExitData && exit != kExitNoPermission && exit != kExitUsage))
+        return refuse(added.error());
       print_warning(added.error().text);
       failed.insert(piece.path);
       if (exit != kExitData) unreadable = added.error();
@@ -167,10 +170,30 @@ Outcome<void> fetch_log(const Backups& backups, const Backup& backup, Target& ta
   return {};
 }
 
+/// Returns the newest backup with the key of today's uploads.
+Outcome<Backup> backup_for_trial(const Backups& backups, const History& history, const Trial& trial,
+                                 PrivateKey& key, const std::string& work) {
+  const std::string& place = backups.remote->place();
+  std::optional<Backup> chosen;
+  for (const std::uint64_t id : trial.key ? std::set{*trial.key} : current_keys(backups.catalog, history)) {
+    if (id == kNoKey && !key.path().empty())
+      return refuse(kExitNoPermission,
+                    place + ": the newest uploads are not encrypted, so anybody can read them without " +
+                        key.path() + "; check ENCRYPT_TO");
+    const Catalog copy = part_of(backups.catalog, history.cluster, history.branch, id);
+    if (copy.backups.empty())
+      return refuse(kExitNoInput, place + ": has no backup yet that is encrypted to the current key");
+    // If the remote does not show which of them is the current one, the private key must open all.
+    if (chosen) TRY(fetch(backups, *chosen, key, work));
+    chosen = *newest_backup(copy, history);
+  }
+  return *chosen;
+}
+
 /// Returns the file of the best intact backup for `target`, and sets the archive and the evidence of the
 /// target. `history` is as --history takes it. Files of a remote are stored in `work`.
 Outcome<std::string> prepare(Backups& backups, Target& target, const std::string& history, PrivateKey& key,
-                             const std::string& work) {
+                             const std::string& work, const std::optional<Trial>& trial) {
   for (Backup& one : backups.catalog.backups) {
     // Only its content shows whether it has the state at this time. Damage is reported if it is chosen.
     const bool is_close = one.time <= target.time && target.time <= one.time + kClockSlack;
@@ -179,7 +202,14 @@ Outcome<std::string> prepare(Backups& backups, Target& target, const std::string
   }
   for (const std::string& damage : backups.catalog.damage) print_warning(damage);
   TRY_ASSIGN(const WantedState wanted, wanted_state(target, history));
-  TRY_ASSIGN(const std::vector<Backup> candidates, choose_backups(backups.catalog, wanted));
+  if (backups.remote && backups.catalog.backups.empty())
+    return refuse(kExitNoInput,
+                  backups.remote->place() + ": does not exist, or contains no backup; check the spelling");
+  TRY_ASSIGN(std::vector<Backup> candidates, choose_backups(backups.catalog, wanted));
+  if (trial) candidates.resize(1);
+  if (trial && backups.remote) {
+    TRY_ASSIGN(candidates[0], backup_for_trial(backups, history_of(candidates[0]), *trial, key, work));
+  }
   std::set<std::uint64_t> wrong_keys;
   Outcome<std::string> file = std::string();
   for (const Backup& backup : candidates) {
@@ -196,7 +226,7 @@ Outcome<std::string> prepare(Backups& backups, Target& target, const std::string
     target.confirmations = confirmations_of(part);
     target.clock_faults = clock_faults_of(part);
     if (backups.remote) {
-      TRY(fetch_log(backups, backup, target, key, work));
+      TRY(fetch_log(backups, backup, target, key, work, trial.has_value()));
     } else if (!part.pieces.empty()) {
       target.archive = backups.directory->archive_of(history_of(backup));
     }
@@ -208,13 +238,16 @@ Outcome<std::string> prepare(Backups& backups, Target& target, const std::string
 }  // namespace
 
 Outcome<Target> read_target(const ParsedOptions& parsed) {
+  for (const std::string name : {"archive", "history"}) {
+    if (parsed.is_set(name) && parsed.text(name).empty()) return refuse_usage("--" + name + " is empty");
+  }
   Target target{.archive = parsed.text("archive")};
   if (parsed.is_set("at") && parsed.is_set("rev"))
     return refuse_usage("--at and --rev cannot be used together");
   if (parsed.is_set("at")) {
     TRY_ASSIGN(target.time, parse_timestamp(parsed.text("at")));
   }
-  if (parsed.is_set("rev")) target.revision = parsed.number("rev");
+  if (parsed.is_set("rev") && parsed.number("rev") != 0) target.revision = parsed.number("rev");
   return target;
 }
 
@@ -234,7 +267,7 @@ Outcome<void> inspect_backup(const BackupDirectory& directory, Backup& backup) {
 }
 
 bool names_backups(const std::string& location) {
-  if (location.starts_with(kRemotePrefix)) return true;
+  if (is_remote(location)) return true;
   std::error_code ignored;
   if (!std::filesystem::is_directory(location, ignored) ||
       kv::DataDirectory(location).state() != kv::DataDirectory::State::kEmpty)
@@ -245,13 +278,14 @@ bool names_backups(const std::string& location) {
 }
 
 Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, const ParsedOptions& parsed,
-                                                  Target target, const std::string& work) {
+                                                  Target target, const std::string& work,
+                                                  const std::optional<Trial>& trial) {
   if (!target.archive.empty())
     return refuse_usage("--archive needs the file of a backup; a directory of backups has its own archive");
   PrivateKey key(parsed.text("identity"));
   TRY_ASSIGN(Backups backups, Backups::open(location));
   TRY_ASSIGN(const std::string file,
-             prepare(backups, target, parsed.text("history"), key, work + "/download"));
+             prepare(backups, target, parsed.text("history"), key, work + "/download", trial));
   TRY_ASSIGN(auto snapshot, open_input(file));
   if (!target.is_set()) return snapshot;
   auto state = open_target(*snapshot, target, work);
@@ -262,7 +296,7 @@ Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, c
 
 Outcome<Backups> Backups::open(const std::string& location) {
   Backups backups;
-  if (location.starts_with(kRemotePrefix)) {
+  if (is_remote(location)) {
     TRY_ASSIGN(backups.catalog, backups.remote.emplace(location).list());
   } else {
     TRY(check_readable(backups.directory.emplace(location).archive()));
@@ -272,6 +306,9 @@ Outcome<Backups> Backups::open(const std::string& location) {
 }
 
 Outcome<void> Backups::leave_out_damaged(std::optional<std::uint64_t> cutoff) {
+  if (const std::size_t cold = leave_out_cold(catalog); cold > 0)
+    catalog.damage.push_back(std::to_string(cold) +
+                             " files do not count, because they are in cold storage such as Glacier");
   if (remote) return {};
   for (Outcome<void> all;;) {
     const std::vector<std::string> expired = expired_files(catalog, cutoff.value_or(0));

@@ -40,9 +40,16 @@ inline constexpr OptionSpec kHistoryOption =
 /// Whether the argument is a remote, or a directory with backups or an archive.
 bool names_backups(const std::string& location);
 
+/// A restore that is a test. It only reads the files with the key of today's uploads, and no other file takes
+/// the place of one that cannot be read.
+struct Trial {
+  std::optional<std::uint64_t> key;  ///< Recipients::id(); by default, the remote tells it
+};
+
 /// Like open_target(), but chooses the files, also by the two options above.
 Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, const ParsedOptions& parsed,
-                                                  kv::backup::Target target, const std::string& work);
+                                                  kv::backup::Target target, const std::string& work,
+                                                  const std::optional<Trial>& trial = {});
 
 /// Reads all of a backup in `directory`, and sets `changed`. Fails with kExitData if it is damaged.
 Outcome<void> inspect_backup(const kv::backup::BackupDirectory& directory, kv::backup::Backup& backup);
@@ -54,7 +61,7 @@ struct Backups {
   /// Inspects the newest backup of each history, and the first one of each period. With a `cutoff`, the
   /// latter is only the one that replaces the expired backups. Leaves damaged ones out of the catalog, and
   /// returns the first failure. Without a `cutoff`, also inspects those that are named earlier than their
-  /// last entry. Backups on a remote are not read.
+  /// last entry. Backups on a remote are not read, but its files in cold storage are left out.
   Outcome<void> leave_out_damaged(std::optional<std::uint64_t> cutoff = {});
 
   std::optional<Remote> remote;

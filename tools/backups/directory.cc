@@ -1,6 +1,7 @@
 // Reads the state of a member as a snapshot.
 #include <leveldb/env.h>
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -16,8 +17,8 @@
 #include "libraft/log/inspect.h"
 #include "libraft/node/snapshot.h"
 #include "tools/backups/input.h"
-#include "tools/backups/new_directory.h"
 #include "tools/common/cli/outcome.h"
+#include "tools/common/files/scratch_directory.h"
 
 namespace tools {
 namespace {
@@ -71,7 +72,7 @@ struct DirectoryInput final : Input {
   std::unique_ptr<leveldb::Env> disk = raft::make_posix_env({});
   raft::OverlayEnv files{disk.get(), raft::OverlayWork::kRun};  // as they were at one moment
   raft::OverlayEnv applied{&files, raft::OverlayWork::kRun};    // with the entries of the log
-  NewDirectory work;                                            // for a state that is built again
+  ScratchDirectory work;                                        // for a state that is built again
   std::unique_ptr<leveldb::Env> work_disk = raft::make_disk_env({});
   std::unique_ptr<kv::KvStateMachine> machine;
   std::unique_ptr<raft::SnapshotSource> source;  // opened by rewind()
@@ -105,7 +106,8 @@ raft::Result<void> open_machine(DirectoryInput& state) {
   state.machine = std::move(*machine);
   state.log_fault = std::move(complete.error());
   state.warning = "only the entries up to " + std::to_string(state.machine->applied().index.value()) +
-                  " are included, because the log cannot be used: " + state.log_fault->text();
+                  " are included, because the log cannot be used: " + state.log_fault->text() +
+                  "; later changes of keys, users, roles and authentication are missing";
   return {};
 }
 
@@ -136,7 +138,7 @@ std::string describe_log_loss(DirectoryInput& state, raft::Index applied) {
 Outcome<void> rebuild(DirectoryInput& state, SalvagedDirectory& salvaged) {
   TRY(kv::pin_member(state.files, state.paths));
   auto rebuilt = kv::rebuild_state(state.files, state.paths, state.identity.cluster, *state.work_disk,
-                                   state.work.partial());
+                                   state.work.path());
   if (rebuilt) {
     state.machine = std::move(rebuilt->machine);
     salvaged.rebuilt = std::move(rebuilt->content);
@@ -145,13 +147,46 @@ Outcome<void> rebuild(DirectoryInput& state, SalvagedDirectory& salvaged) {
   if (state.initial_members.empty()) return refuse(failure_of(rebuilt.error()));
   // The log may still begin with the first entry of the cluster.
   TRY_ASSIGN(state.machine, kv::open_state_for_log({.env = state.work_disk.get(),
-                                                    .paths = {.states = state.work.partial() + "/first"},
+                                                    .paths = {.states = state.work.path() + "/first"},
                                                     .cluster_id = state.identity.cluster,
                                                     .initial_members = state.initial_members},
                                                    kv::kBootstrapEntry.index));
   TRY(kv::apply_damaged_log(*state.machine, state.files, state.paths.log));
   if (state.machine->applied() == kv::kBootstrapEntry) return refuse(failure_of(rebuilt.error()));
   return {};
+}
+
+/// Whether the files of the databases are intact, so that no row was lost or replaced by an older one.
+bool has_intact_files(DirectoryInput& state) {
+  const auto numbers = kv::state_directories(state.files, state.paths.states);
+  return numbers && std::ranges::all_of(*numbers, [&](raft::Index number) {
+           return state.verify_files(kv::state_path(state.paths.states, number)).has_value();
+         });
+}
+
+/// `stored` is the last entry that the database had.
+std::vector<std::string> auth_doubts_of(DirectoryInput& state, const SalvagedDirectory& salvaged,
+                                        raft::Index stored) {
+  std::vector<std::string> doubts;
+  const raft::Index last = state.machine->applied().index;
+  const auto& rebuilt = salvaged.rebuilt;
+  if (rebuilt && (rebuilt->has_auth || !rebuilt->missing.empty() || !has_intact_files(state))) {
+    doubts.emplace_back("it is not certain whether authentication was enabled");
+    doubts.emplace_back(
+        "users and roles may be missing, and deleted users, old passwords and revoked permissions may be "
+        "back");
+    if (last > stored) {
+      doubts.push_back(
+          "the log entries " + std::to_string(stored.next().value()) + " to " + std::to_string(last.value()) +
+          " were applied with these, so denied writes may be included, and permitted ones left out");
+    }
+  }
+  if (!salvaged.log_loss.empty()) {
+    doubts.push_back(
+        "after entry " + std::to_string(last.value()) +
+        ", authentication may have been enabled, users deleted, passwords changed or permissions revoked");
+  }
+  return doubts;
 }
 
 }  // namespace
@@ -178,7 +213,7 @@ Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, 
   if (!state) {
     salvaged.damage.push_back(state.error().text());
     state = std::make_unique<DirectoryInput>(directory, known);
-    TRY((*state)->work.create(work));
+    TRY((*state)->work.create_in(work, "salvage"));
     TRY(rebuild(**state, salvaged));
   } else if ((*state)->log_fault) {
     salvaged.damage.push_back((*state)->log_fault->text());
@@ -189,6 +224,7 @@ Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, 
     TRY(kv::apply_damaged_log(*open.machine, open.files, open.paths.log));
   salvaged.log_loss =
       salvaged.damage.empty() ? open.warning : describe_log_loss(open, open.machine->applied().index);
+  salvaged.auth_doubts = auth_doubts_of(open, salvaged, before);
   TRY(open.rewind());
   salvaged.input = std::move(*state);
   return salvaged;

@@ -14,6 +14,7 @@
 #include "libkv/etcd/log_reader.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/node/snapshot.h"
+#include "tools/backups/place.h"
 #include "tools/common/cluster/connection.h"
 #include "tools/common/cluster/sources.h"
 #include "tools/common/output/progress.h"
@@ -222,6 +223,8 @@ Outcome<int> open_for_reading(const std::string& path) {
 Outcome<std::unique_ptr<Input>> open_input(const std::string& path) {
   if (path == "-") return std::make_unique<FileInput>(STDIN_FILENO, "standard input");
   if (names_member(path)) return open_member(path, std::nullopt);
+  if (is_remote(path))
+    return refuse(kExitNoInput, path + ": is no local snapshot; to read a remote, use kvsnap restore first");
   if (is_from_etcd(path)) return open_etcd(path);
   std::error_code ignored;
   if (std::filesystem::is_directory(path, ignored)) return open_directory(path);

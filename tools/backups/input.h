@@ -120,10 +120,11 @@ struct SalvagedDirectory {
   std::vector<std::string> damage;  ///< what is damaged; empty if open_directory() can read everything
   std::optional<kv::SalvagedState> rebuilt;  ///< set if the database is damaged, and a new one was built
   std::string log_loss;  ///< what is not included of the log; empty if all of it is known to be
+  std::vector<std::string> auth_doubts;  ///< what may be lost or out of date of authentication
 };
 
 /// Reads everything that is readable in a data directory, and changes no file in it. If the database is
-/// damaged, builds a new one in the directory `work`, which is removed again. Then applies the log as far as
+/// damaged, builds a new one in a temporary directory in `work`. Then applies the log as far as
 /// it can be read, including entries that are not known to be committed. Fails with kExitData if there is
 /// nothing to salvage.
 Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, const std::string& work);

@@ -2,6 +2,8 @@
 
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdlib>
 #include <fstream>
@@ -14,6 +16,7 @@
 #include "libraft/base/checksum.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"
+#include "tools/backups/external.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
 #include "tools/common/process/child.h"
@@ -30,11 +33,8 @@ constexpr int kRcloneNoDirectory = 3;
 constexpr std::size_t kLookedUpFilesMax = 10;
 constexpr std::size_t kSmallFileBytesMax = 1U << 20U;
 
-Outcome<FinishedProgram> run_installed(const std::vector<std::string>& words, std::string_view input = {}) {
-  TRY_ASSIGN(FinishedProgram done, run_subprocess(words, input));
-  if (done.exit_code != kExitNotFound) return done;
-  return refuse(kExitNotFound, words.front() + ": is not installed; run: apt install " + words.front());
-}
+/// The storage classes of S3 and Azure whose objects are listed, but cannot be read.
+constexpr std::array<std::string_view, 3> kColdTiers = {"GLACIER", "DEEP_ARCHIVE", "Archive"};
 
 Outcome<std::string> read_small_file(const std::string& path, ExitCode exit) {
   std::ifstream file(path == "-" ? "/dev/stdin" : path, std::ios::binary);
@@ -77,14 +77,43 @@ std::string local_path(const std::string& path) {
   return path.starts_with('/') ? path : "./" + path;
 }
 
+bool is_ssh_key(std::string_view text) {
+  return (text.starts_with("ssh-") || text.starts_with("ecdsa-") || text.starts_with("sk-")) &&
+         text.contains(' ');
+}
+
+bool is_literal_key(const std::string& text) {
+  return (text.starts_with("age1") || is_ssh_key(text) || text.contains("AGE-SECRET-KEY-") ||
+          text.contains("PRIVATE KEY-----")) &&
+         ::access(text.c_str(), F_OK) != 0;
+}
+
+/// Returns the keys and files in a list. The comment of an SSH key can contain commas.
+std::vector<std::string> split_recipients(const std::string& list) {
+  std::vector<std::string> all;
+  std::istringstream parts(list);
+  for (std::string part; std::getline(parts >> std::ws, part, ',');) {
+    part.erase(part.find_last_not_of(" \t") + 1);
+    if (part.empty()) continue;
+    const bool follows_comment =
+        !all.empty() && is_ssh_key(all.back()) && std::ranges::count(all.back(), ' ') > 1;
+    if (follows_comment && !is_literal_key(part) && !part.contains('/') &&
+        ::access(part.c_str(), F_OK) != 0) {
+      warn_hourly("--encrypt-to: '" + part +
+                  "' is no key and no file, so it counts as the comment of the SSH key before it");
+    } else {
+      all.push_back(part);
+    }
+  }
+  return all;
+}
+
 }  // namespace
 
 Outcome<Recipients> Recipients::read(const std::string& list) {
   std::string text;
-  std::istringstream parts(list);
-  for (std::string one; std::getline(parts, one, ',');) {
-    const bool is_key = one.starts_with("age1") || one.starts_with("ssh-") || one.contains("AGE-SECRET-KEY-");
-    if (!is_key || ::access(one.c_str(), F_OK) == 0) {
+  for (std::string one : split_recipients(list)) {
+    if (!is_literal_key(one)) {
       TRY_ASSIGN(one, read_small_file(one, kExitConfig));
     }
     text += one + "\n";
@@ -96,7 +125,12 @@ Outcome<Recipients> Recipients::read(const std::string& list) {
   std::istringstream lines(text);
   for (std::string line; std::getline(lines, line);) {
     if (line.ends_with('\r')) line.pop_back();
-    if (!line.empty() && !line.starts_with('#')) keys.insert(line);
+    line.erase(0, line.find_first_not_of(" \t"));
+    if (line.empty() || line.starts_with('#')) continue;
+    if (is_ssh_key(line) && (line.contains(" age1") || line.find(" AAAA") != line.rfind(" AAAA")))
+      warn_hourly(
+          "--encrypt-to: a key in the comment of an SSH key is not used; separate keys by commas or lines");
+    keys.insert(line);
   }
   if (keys.empty() && !list.empty()) return refuse(kExitConfig, "--encrypt-to: contains no key");
   Recipients recipients;
@@ -109,11 +143,15 @@ std::uint64_t Recipients::id() const {
 }
 
 Outcome<void> Recipients::encrypt(const std::string& file, const std::string& to) const {
-  TRY_ASSIGN(const FinishedProgram done,
-             run_installed({"age", "--encrypt", "--recipients-file=/dev/stdin", "--output=" + to, "--", file},
-                           keys_));
-  if (done.exit_code != 0) return refuse(kExitConfig, "--encrypt-to: " + done.error);
-  return {};
+  const auto age = [this](const std::string& input, const std::string& output) {
+    return run_installed(
+        {"age", "--encrypt", "--recipients-file=/dev/stdin", "--output=" + output, "--", input}, keys_);
+  };
+  TRY_ASSIGN(const FinishedProgram done, age(file, to));
+  if (done.exit_code == 0) return {};
+  TRY_ASSIGN(const FinishedProgram without_files, age("/dev/null", "/dev/null"));
+  if (without_files.exit_code == 0) return refuse(kExitIo, to + ": " + done.error);
+  return refuse(kExitConfig, "--encrypt-to: " + done.error);
 }
 
 Outcome<void> PrivateKey::unpack(const std::string& file, const std::string& to) {
@@ -122,27 +160,33 @@ Outcome<void> PrivateKey::unpack(const std::string& file, const std::string& to)
   if (!file.ends_with(kEncryptedSuffix)) return outcome_of(raft::rename_durably(file, to));
   if (!text_) text_ = read_private_key(path_);
   if (!*text_) return refuse(text_->error());
-  TRY_ASSIGN(
-      const FinishedProgram done,
-      run_installed({"age", "--decrypt", "--identity=/dev/stdin", "--output=" + to, "--", file}, **text_));
+  const auto age = [&](const char* action, const std::string& input, const std::string& output) {
+    return run_installed({"age", action, "--identity=/dev/stdin", "--output=" + output, "--", input},
+                         **text_);
+  };
+  TRY_ASSIGN(const FinishedProgram done, age("--decrypt", file, to));
+  if (done.exit_code == 0) {
+    ::unlink(file.c_str());
+    return {};
+  }
+  // age has one exit code for all failures, so the output and the key are tried separately.
+  TRY_ASSIGN(const FinishedProgram without_output, age("--decrypt", file, "/dev/null"));
   ::unlink(file.c_str());
-  if (done.exit_code == 0) return {};
-  if (done.error.contains("any of the recipients") || done.error.contains("/dev/stdin"))
+  if (without_output.exit_code == 0) return refuse(kExitIo, to + ": " + done.error);
+  TRY_ASSIGN(const FinishedProgram only_key, age("--encrypt", "/dev/null", "/dev/null"));
+  if (only_key.exit_code != 0 || done.error.contains("recipient"))
     return refuse(kExitNoPermission, name + ": cannot be read with " + path_ + ": " + done.error);
-  return refuse(done.error.contains("no space left") ? kExitIo : kExitData, name + ": " + done.error);
+  return refuse(kExitData, name + ": " + without_output.error);
 }
 
 Remote::Remote(std::string_view place)
-    : place_(place.substr(place.starts_with(kRemotePrefix) ? kRemotePrefix.size() : 0)) {
-  // Newer versions of rclone would leave temporary files with names that do not say whose they are.
-  ::setenv("RCLONE_INPLACE", "true", 0);
-}
+    : place_(place.substr(place.starts_with(kRemotePrefix) ? kRemotePrefix.size() : 0)) {}
 
 Outcome<std::string> Remote::rclone(const std::vector<std::string>& arguments,
                                     const std::vector<std::string>& names) const {
   // rclone would otherwise try for many minutes before it reports a failure.
-  std::vector<std::string> words = {
-      "rclone", "--quiet", "--retries=1", "--low-level-retries=3", "--contimeout=10s", "--timeout=60s"};
+  std::vector<std::string> words = {"rclone", "--retries=1", "--low-level-retries=3", "--contimeout=10s",
+                                    "--timeout=60s"};
   // rclone stores what it finds out about the shell of a server. If its configuration is read-only, it would
   // wait and try again for seconds, in every run.
   words.emplace_back("--sftp-shell-type=none");
@@ -154,16 +198,47 @@ Outcome<std::string> Remote::rclone(const std::vector<std::string>& arguments,
   TRY_ASSIGN(FinishedProgram done, run_installed(words, input));
   if (done.exit_code == 0) return std::move(done.output);
   if (done.exit_code == kRcloneNoDirectory && arguments.front() == "lsf" && done.output.empty())
-    return std::string();
+    return refuse(kExitNoInput,
+                  place_ + ": the bucket does not exist; check the spelling, or create it first");
   return refuse(kExitUnavailable, place_ + ": rclone " + arguments.front() + " has failed: " + done.error);
 }
 
+Outcome<void> Remote::check_bucket() const {
+  const std::size_t colon = place_.rfind(':');
+  if (colon == std::string::npos || place_.starts_with('/')) return {};
+  const std::string root = as_folder(place_.substr(0, place_.find('/', colon + 2)));
+  const auto features = rclone({"backend", "features", "--", root});
+  if (features && features->contains("\"BucketBased\": true"))
+    TRY(rclone({"lsf", "--dirs-only", "--", root}));
+  return {};
+}
+
 Outcome<Catalog> Remote::list() const {
-  TRY_ASSIGN(const std::string listing, rclone({"lsf", "--recursive", "--max-depth=2", "--files-only",
-                                                "--format=sp", "--separator= ", "--", as_folder(place_)}));
-  Catalog catalog = parse_listing(listing);
+  const auto listing = rclone({"lsf", "--recursive", "--max-depth=2", "--files-only", "--format=Tsp",
+                               "--separator= ", "--", as_folder(place_)});
+  if (!listing && listing.error().exit != kExitNoInput) return refuse(listing.error());
+  if (!listing) TRY(check_bucket());
+  std::string files;
+  std::set<std::string> cold;
+  std::istringstream lines(listing.value_or(""));
+  for (std::string tier, file; std::getline(lines, tier, ' ') && std::getline(lines, file);) {
+    if (std::ranges::count(kColdTiers, tier) != 0) cold.insert(file.substr(file.find(' ') + 1));
+    files.append(file).append("\n");
+  }
+  Catalog catalog = parse_listing(files);
+  for (Backup& one : catalog.backups) one.is_cold = cold.contains(one.path);
+  for (Piece& one : catalog.pieces) one.is_cold = cold.contains(one.path);
   catalog.now = raft::wall_clock_now();
   return catalog;
+}
+
+Outcome<bool> Remote::has_all(const std::vector<std::string>& names) const {
+  if (names.empty()) return true;
+  TRY_ASSIGN(const std::string listing, rclone({"lsf", "--recursive", "--files-only", "--format=sp",
+                                                "--separator= ", "--", as_folder(place_)},
+                                               names));
+  const Catalog found = parse_listing(listing);
+  return found.backups.size() + found.pieces.size() >= names.size();
 }
 
 Outcome<std::string> Remote::upload(const std::string& file, const std::string& stem,
@@ -172,17 +247,23 @@ Outcome<std::string> Remote::upload(const std::string& file, const std::string& 
   const std::string source = local_path(recipients.encrypts() ? scratch : file);
   // On SFTP, the uploads of two members to one name would be mixed.
   static const std::uint64_t kWriter = std::random_device()();
-  std::string name = stored_name(stem, file_state(source).bytes, recipients.encrypts(), kWriter);
+  std::string name =
+      stored_name(stem, file_state(source).bytes, recipients.encrypts(), has_short_name(stem) ? 0 : kWriter);
   const std::string target = as_folder(place_) + name;
-  // By default, rclone first creates the bucket, which a key that is limited to its objects must not.
+  // By default, rclone first creates the bucket, even a misspelt one.
   // A complete file is never written again, because a restore may be reading it.
   auto sent = rclone(
       {"copyto", "--size-only", "--s3-no-check-bucket", "--gcs-no-check-bucket", "--", source, target});
-  if (!sent &&
-      (sent.error().text.contains("NoSuchBucket") || sent.error().text.contains("bucket does not exist")))
-    sent = rclone({"copyto", "--size-only", "--", source, target});
   ::unlink(scratch.c_str());
   if (!sent) return refuse(sent.error());
+  // rclone does not sync local files.
+  if (place_.starts_with('/') || !place_.contains(':')) {
+    for (const std::string& path : {target, target.substr(0, target.rfind('/') + 1), place_}) {
+      // Another uploader may have merged and deleted it already.
+      if (const auto synced = raft::sync_path(path); !synced && ::access(path.c_str(), F_OK) == 0)
+        return refuse(synced.error());
+    }
+  }
   return name;
 }
 

@@ -8,12 +8,10 @@
 #include <vector>
 
 #include "libkv/backup/catalog.h"
+#include "tools/backups/place.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools {
-
-/// What tells a remote from a file in the arguments of a command.
-inline constexpr std::string_view kRemotePrefix = "rclone:";
 
 /// The public keys to which files are encrypted.
 class Recipients {
@@ -25,7 +23,7 @@ class Recipients {
   [[nodiscard]] bool encrypts() const { return !keys_.empty(); }
   /// For the names of the files. It does not depend on the order of the keys.
   [[nodiscard]] std::uint64_t id() const;
-  /// Fails with kExitConfig.
+  /// Fails with kExitConfig, or with kExitIo if the keys are not the reason.
   [[nodiscard]] Outcome<void> encrypt(const std::string& file, const std::string& to) const;
 
  private:
@@ -38,8 +36,9 @@ class PrivateKey {
   explicit PrivateKey(std::string path) : path_(std::move(path)) {}
 
   /// Renames a downloaded file, and decrypts it if it is encrypted. Exit codes of failures: 64 without a key,
-  /// 77 with a wrong one, 65 if the file is damaged.
+  /// 77 with a wrong one, 65 if the file is damaged, 74 if it cannot be written.
   [[nodiscard]] Outcome<void> unpack(const std::string& file, const std::string& to);
+  [[nodiscard]] const std::string& path() const { return path_; }
 
  private:
   const std::string path_;
@@ -54,8 +53,10 @@ class Remote {
   explicit Remote(std::string_view place);
 
   [[nodiscard]] const std::string& place() const { return place_; }
-  /// The catalog is empty if the place does not exist.
+  /// The catalog is empty if only the folder does not exist. Fails with kExitNoInput if the bucket does not.
   [[nodiscard]] Outcome<kv::backup::Catalog> list() const;
+  /// Whether all these files exist now, and are complete.
+  [[nodiscard]] Outcome<bool> has_all(const std::vector<std::string>& names) const;
   /// Uploads a file, and returns its name. It is first encrypted to `scratch`.
   [[nodiscard]] Outcome<std::string> upload(const std::string& file, const std::string& stem,
                                             const Recipients& recipients, const std::string& scratch) const;
@@ -65,7 +66,9 @@ class Remote {
   [[nodiscard]] Outcome<void> remove(const std::vector<std::string>& names) const;
 
  private:
-  /// `names` are the only files to which the command applies, unless there are none.
+  [[nodiscard]] Outcome<void> check_bucket() const;
+  /// `names` are the only files to which the command applies, unless there are none. A listing fails with
+  /// kExitNoInput if its directory does not exist.
   [[nodiscard]] Outcome<std::string> rclone(const std::vector<std::string>& arguments,
                                             const std::vector<std::string>& names = {}) const;
 

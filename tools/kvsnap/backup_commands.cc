@@ -63,6 +63,8 @@ Outcome<UploadJob> read_upload_job(const ParsedOptions& parsed) {
   job.may_lack_key = false;
   if (job.recipients == kSettingOff) job.recipients.clear();
   if (job.remote.empty()) return refuse_usage("--remote is missing: a path of rclone, such as s3:bucket/kvd");
+  TRY(check_remote(job.remote, "--remote"));
+  TRY(check_local(job.directory, "DIR"));
   if (job.interval.count() <= 0) return refuse_usage("--interval must be at least 1ms");
   const auto settings = settings_of_directory(job.directory);
   // The line that is not understood may be the one with the key.
@@ -127,6 +129,7 @@ Outcome<void> backup(const ParsedOptions& parsed) {
     job.data_dir = parsed.arguments().front();
   }
   if (job.to.empty()) return refuse_usage("--to is missing: the directory of the backups");
+  TRY(check_local(job.to, "--to"));
   job.keep_days = keep_days_or(parsed, job.keep_days);
   TRY(begin_writing_to(job.to, job.data_dir));
   return save_backup(job, std::cout);

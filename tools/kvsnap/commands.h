@@ -3,6 +3,7 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <ostream>
 #include <string>
 
@@ -75,8 +76,6 @@ Outcome<void> test_restore(const ParsedOptions& parsed);
 Outcome<void> upload(const ParsedOptions& parsed);
 /// Runs the backup service.
 Outcome<void> serve(const ParsedOptions& parsed);
-Outcome<void> test_backups(const std::string& location, const std::string& history,
-                           const std::string& identity);
 
 /// Makes --config the file of settings for this process and its children.
 Outcome<void> use_settings(const ParsedOptions& parsed);
@@ -84,6 +83,12 @@ Outcome<void> use_settings(const ParsedOptions& parsed);
 void use_rclone_settings(const ParsedOptions& parsed);
 /// Calls restore() with the configured backups and data directory, where none are given.
 Outcome<void> restore_with_settings(const ParsedOptions& parsed, const OptionTables& tables);
+
+/// Like restore(), or stricter for a trial.
+Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Trial>& trial);
+/// Restores the newest state of a history to a temporary directory as a Trial, and verifies it.
+Outcome<void> test_backups(const std::string& location, const std::string& history,
+                           const std::string& identity, std::optional<std::uint64_t> key = {});
 
 /// The body of main() if the program is called etcdutl.
 int run_etcdutl(int argc, char** argv);
@@ -99,7 +104,9 @@ Outcome<SnapshotHash> hash_snapshot(Input& input, std::int64_t revision);
 
 /// Writes everything that can be read from the snapshot or data directory `path` to the new snapshot
 /// `new_path`, which is valid, and writes to `report` what is missing. Fails with kExitData if nothing can be
-/// read, and with kExitCantCreate if `new_path` exists.
-Outcome<void> salvage_to(const std::string& path, const std::string& new_path, std::ostream& report);
+/// read, and with kExitCantCreate if `new_path` exists. If authentication is in doubt, fails with kExitUsage
+/// unless `auth` has a value of --auth.
+Outcome<void> salvage_to(const std::string& path, const std::string& new_path, std::ostream& report,
+                         const std::string& auth = "");
 
 }  // namespace tools::kvsnap

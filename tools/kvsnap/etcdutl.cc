@@ -34,7 +34,7 @@ constexpr auto kEtcdutlMigrate =
 Outcome<void> etcdutl_restore(const ParsedOptions& parsed) {
   Settings settings;
   for (const OptionSpec& option : kRestoreOptions) {
-    if (parsed.is_set(option.name))
+    if (parsed.is_set(option.name) && (option.name != "initial-cluster" || !parsed.text(option.name).empty()))
       settings.emplace(option.name,
                        Setting{.value = parsed.text(option.name), .origin = parsed.origin(option.name)});
   }

@@ -5,6 +5,7 @@
 
 #include "libraft/disk/open_files.h"
 #include "tools/common/cli/program.h"
+#include "tools/common/files/leftovers.h"
 #include "tools/common/keys/key_usage.h"
 #include "tools/common/keys/kubernetes.h"
 #include "tools/common/output/protobuf_log.h"
@@ -42,6 +43,9 @@ constexpr std::array kConvert = {
     choice_option("format", "FORMAT", "kvd|etcd", "format of the file: kvd, or etcd for etcd's tools", "kvd"),
     kContextOption};
 
+constexpr std::array kSalvage = {choice_option(
+    "auth", "CHOICE", "reset|keep|off", "if users or roles may be lost or out of date: reset, keep or off")};
+
 constexpr std::array kVerify = {kArchiveOption, kContextOption};
 constexpr OptionSpec kKeepDays =
     count_option("keep-days", "N", "delete what is not needed to restore the last N days");
@@ -74,7 +78,7 @@ constexpr auto kUpload = std::to_array<OptionSpec>({
 });
 
 constexpr std::string_view kWhichBackups =
-    "BACKUPS is a directory of backups, or rclone:PATH for its copy on a remote.\n"
+    "BACKUPS is a directory of backups, or its copy on a remote: s3:bucket/kvd.\n"
     "Without it, the command checks all destinations in /etc/default/kvd-backup.";
 
 constexpr std::string_view kWhere =
@@ -171,6 +175,7 @@ constexpr auto kCommands = std::to_array<Command>({
       .summary = "Save what is readable of a damaged snapshot or data directory",
       .details = "Writes a new snapshot, from which a cluster can be restored, and lists what is missing.\n"
                  "DAMAGED is a file or the data directory of a member, and is not modified.",
+      .options = kSalvage,
       .examples = "kvsnap salvage damaged.snap salvaged.snap\n"
                   "kvsnap salvage /var/lib/kvd salvaged.snap"},
      salvage},
@@ -178,13 +183,13 @@ constexpr auto kCommands = std::to_array<Command>({
       .arguments = "[SNAPSHOT]",
       .summary = "Create the data directories of a new cluster",
       .details = "SNAPSHOT is a file, - for standard input, the data directory of a member of kvd or etcd,\n"
-                 "or the URL of a running member. It can also be a directory of backups, or rclone:PATH\n"
+                 "or the URL of a running member. It can also be a directory of backups, or NAME:PATH\n"
                  "for its copy on a remote; the backup and the log are then chosen automatically.\n"
                  "Without it, the backups in /etc/default/kvd-backup are restored to its DATA_DIR.",
       .options = kRestore,
       .examples =
           "kvsnap restore backup.snap --data-dir /var/lib/kvd\n"
-          "kvsnap restore rclone:s3:bucket/kvd --identity key.txt --data-dir /var/lib/kvd\n"
+          "kvsnap restore s3:bucket/kvd --identity key.txt --data-dir /var/lib/kvd\n"
           "kvsnap restore backup.snap --archive /backup/log --at \"5 minutes ago\" --data-dir /var/lib/kvd\n"
           "kvsnap restore backup.snap --output-dir restored "
           "--initial-cluster a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380"},
@@ -248,6 +253,7 @@ constexpr Program kProgram{.name = "kvsnap", .usage = kUsage, .common = kCommon,
 }  // namespace tools::kvsnap
 
 int main(int argc, char** argv) {
+  tools::enable_removal_on_signal({argv, argv + argc});
   // protobuf would write to standard error what the errors of kvsnap say.
   tools::silence_protobuf();
   raft::raise_open_files_limit();  // all tables of a member are opened at once

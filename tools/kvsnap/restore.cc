@@ -15,6 +15,7 @@
 #include "libkv/directory/data_directory.h"
 #include "libkv/directory/layout.h"
 #include "libkv/directory/link_tree.h"
+#include "libkv/directory/unfinished_restore.h"
 #include "libkv/machine/member_info.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/machine/tables/ids.h"
@@ -251,22 +252,22 @@ Outcome<std::unique_ptr<Input>> open_snapshot(const ParsedOptions& parsed, const
   return open_input(path, parsed);
 }
 
-/// Creates the directory for --wal-dir, unless the log is in the data directory. Returns whether it is beside
-/// the folder `member` there.
-Outcome<bool> create_log_directory(const ParsedOptions& parsed, NewDirectory& directory) {
+/// Where --wal-dir is: at the usual place, beside the folder `member`, or outside the data directory.
+enum class LogPlace : std::uint8_t { kUsual, kBeside, kOutside };
+
+Outcome<LogPlace> read_log_place(const ParsedOptions& parsed) {
   const auto normal = [](const std::string& path) {
     std::error_code ignored;
     return (std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored) / "")
         .string();
   };
   const std::string log = parsed.text("wal-dir");
-  if (log.empty() || normal(log) == normal(parsed.text("data-dir") + "/member/wal")) return false;
-  if (normal(log) == normal(parsed.text("data-dir") + "/wal")) return true;
+  if (log.empty() || normal(log) == normal(parsed.text("data-dir") + "/member/wal")) return LogPlace::kUsual;
+  if (normal(log) == normal(parsed.text("data-dir") + "/wal")) return LogPlace::kBeside;
   if (normal(log).starts_with(normal(parsed.text("data-dir"))) ||
       normal(parsed.text("data-dir")).starts_with(normal(log)))
     return refuse_usage("--wal-dir and --data-dir must not contain each other");
-  TRY(directory.create(log));
-  return false;
+  return LogPlace::kOutside;
 }
 
 /// Turns a new data directory into the contents of its folder `member`.
@@ -281,8 +282,16 @@ Outcome<void> unwrap_member_folder(const std::string& directory) {
 }  // namespace
 
 Outcome<void> restore(const ParsedOptions& parsed) {
+  return restore_with(parsed, std::nullopt);
+}
+
+Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Trial>& trial) {
   const std::string& source = parsed.arguments().front();
   const std::string parent = parsed.text(restores_all(parsed) ? "output-dir" : "data-dir");
+  if (source.empty()) return refuse_usage("SNAPSHOT is empty");
+  for (const std::string name : {"initial-cluster", "cluster-id"}) {
+    if (parsed.is_set(name) && parsed.text(name).empty()) return refuse_usage("--" + name + " is empty");
+  }
   const bool chooses = names_backups(source);
   TRY_ASSIGN(const kv::backup::Target target, read_target(parsed));
   TRY(check_directories(parsed));
@@ -298,17 +307,10 @@ Outcome<void> restore(const ParsedOptions& parsed) {
         "--archive, --at, --rev and directories of backups restore several members "
         "only with --output-dir, so that all get the same state");
   }
-  std::unique_ptr<Input> input;
-  if (!chooses) {
-    if (parsed.is_set("history")) return refuse_usage("--history needs a directory of backups, or a remote");
-    TRY_ASSIGN(input, open_snapshot(parsed, source));
-    TRY_ASSIGN(const kv::SnapshotHeader old, input->header());
-    if (is_one_of_several && parsed.text("cluster-id").empty())
-      cluster.id = derive_cluster_id(parsed, cluster.initial, old);
-  }
-  NewDirectory log;
-  TRY_ASSIGN(const bool is_log_beside, create_log_directory(parsed, log));
-  NewDirectory directory;
+  if (!chooses && parsed.is_set("history"))
+    return refuse_usage("--history needs a directory of backups, or a remote");
+  TRY_ASSIGN(const LogPlace log_place, read_log_place(parsed));
+  const bool is_log_beside = log_place == LogPlace::kBeside;
   // A folder `member` that exists may be a mount point or a link, and the only place with room for the data.
   const kv::DataDirectory place(parent);
   if (place.is_flat() && place.is_in_use()) {
@@ -318,16 +320,32 @@ Outcome<void> restore(const ParsedOptions& parsed) {
                       "is beside member/, not in it; move all its contents away, or choose a new directory");
   }
   std::error_code unknown;
-  const bool fills_member = !restores_all(parsed) && !place.is_flat() &&
+  const bool is_repeated = !place.identity() && kv::find_unfinished_restore(parent);
+  const bool fills_member = !restores_all(parsed) && (is_repeated || !place.is_flat()) &&
+                            !std::filesystem::exists(parent + kv::kPartialInside, unknown) &&
                             std::filesystem::exists(std::filesystem::symlink_status(place.member(), unknown));
+  NewDirectory log;
+  NewDirectory directory;
+  // Both are tried, so that each removes what an interrupted restore has left.
+  const bool has_own_log = log_place == LogPlace::kOutside || (is_log_beside && fills_member);
+  const Outcome<void> has_log =
+      has_own_log ? log.create_for_log(parsed.text("wal-dir"), is_repeated) : Outcome<void>();
   TRY(directory.create(fills_member ? place.member() : parent));
-  if (is_log_beside && fills_member) TRY(log.create(parsed.text("wal-dir")));
+  TRY(has_log);
+  // Opening can take long, and kvd must not start meanwhile.
+  std::unique_ptr<Input> input;
+  if (!chooses) {
+    TRY_ASSIGN(input, open_snapshot(parsed, source));
+    TRY_ASSIGN(const kv::SnapshotHeader old, input->header());
+    if (is_one_of_several && parsed.text("cluster-id").empty())
+      cluster.id = derive_cluster_id(parsed, cluster.initial, old);
+  }
   const std::string new_log = is_log_beside && !fills_member ? directory.partial() + "/wal" : log.partial();
   const std::string work = directory.partial() + "/.work";
   // Declared after the directories, so that its database is closed before they are removed.
   std::unique_ptr<Input> state;
   if (chooses) {
-    TRY_ASSIGN(state, open_from_backups(source, parsed, target, work));
+    TRY_ASSIGN(state, open_from_backups(source, parsed, target, work, trial));
   } else if (target.is_set()) {
     TRY_ASSIGN(state, open_target(*input, target, work));
   } else {
@@ -338,15 +356,13 @@ Outcome<void> restore(const ParsedOptions& parsed) {
   state.reset();
   std::error_code ignored;
   std::filesystem::remove_all(work, ignored);
-  // The log comes first, because the data directory counts as complete once it is there.
-  if (!log.partial().empty()) TRY(log.finish());
   if (!new_log.empty()) {
     const kv::DataDirectory restored(directory.partial());
     TRY(restored.record_log_place(parsed.text("data-dir"), parsed.text("wal-dir")));
   }
   if (fills_member) TRY(unwrap_member_folder(directory.partial()));
-  TRY(directory.finish());
-  print_result(parsed, cluster, parent, header);
+  TRY(directory.finish(log));
+  if (!trial) print_result(parsed, cluster, parent, header);
   return {};
 }
 

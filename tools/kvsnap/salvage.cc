@@ -4,9 +4,16 @@
 #include <filesystem>
 #include <iostream>
 #include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "libkv/backup/archive.h"
+#include "libkv/directory/data_directory.h"
+#include "libkv/salvage/auth_rewriter.h"
 #include "libkv/salvage/state_salvager.h"
+#include "libkv/server/authentication/passwords.h"
 #include "libraft/base/durable_file.h"
 #include "tools/backups/input.h"
 #include "tools/backups/summary.h"
@@ -46,7 +53,78 @@ void print_losses(std::ostream& report, const kv::SalvagedState& state) {
   for (const std::string& change : state.changes) report << "  " << change << '\n';
 }
 
-Outcome<void> salvage_file(const std::string& path, AtomicFile& output, std::ostream& report) {
+/// The new snapshot. If authentication is in doubt, it only appears with the operator's choice.
+class SalvageOutput {
+ public:
+  SalvageOutput(const std::string& path, std::string choice)
+      : file_(path), password_path_(path + ".root-password"), choice_(std::move(choice)) {}
+
+  Outcome<void> open() { return file_.open(); }
+
+  Outcome<void> begin(const std::vector<std::string>& doubts) {
+    doubts_ = doubts;
+    if (doubts.empty()) return {};
+    kv::AuthChoice choice{.is_enabled = choice_ != "off", .new_root = {}};
+    if (choice_ == "reset") {
+      password_ = id_text(kv::draw_id()) + id_text(kv::draw_id());
+      choice.new_root = kv::hash_password(password_, kv::kBcryptCostDefault);
+      if (!choice.new_root) return refuse(kExitOs, "the new password of root cannot be hashed");
+    }
+    rewriter_.emplace(std::move(choice));
+    return {};
+  }
+
+  Outcome<void> write(std::string_view bytes) {
+    if (!rewriter_) return file_.write(bytes);
+    TRY_ASSIGN(const std::string copy, rewriter_->push(bytes));
+    return choice_.empty() ? Outcome<void>() : file_.write(copy);
+  }
+
+  Outcome<void> finish(std::ostream& report) {
+    if (!rewriter_) {
+      if (!choice_.empty()) report << "  authentication is intact, so --auth has no effect\n";
+      return file_.finish();
+    }
+    TRY_ASSIGN(const std::string rest, rewriter_->finish());
+    report << "Authentication is in doubt:\n";
+    for (const std::string& doubt : doubts_) report << "  " << doubt << '\n';
+    const bool has_root = rewriter_->has_root();
+    report << "  " << rewriter_->users() << " users were found, " << (has_root ? "with" : "without")
+           << " root\n";
+    if (choice_.empty() || (choice_ == "keep" && !has_root)) {
+      return refuse_usage(std::string("nothing was saved, because authentication is in doubt; choose "
+                                      "--auth=reset (only root, with a new password)") +
+                          (has_root ? ", --auth=keep (enabled, with the users that were found)" : "") +
+                          " or --auth=off (anybody can read and write all keys)");
+    }
+    TRY(file_.write(rest));
+    if (choice_ == "reset") {
+      AtomicFile password(password_path_);
+      TRY(password.open());
+      TRY(password.write(password_ + "\n"));
+      TRY(password.finish());
+    }
+    report << "In the new snapshot, authentication is " << describe_choice() << '\n';
+    return file_.finish();
+  }
+
+ private:
+  [[nodiscard]] std::string describe_choice() const {
+    if (choice_ == "off") return "disabled: anybody can read and write all keys";
+    if (choice_ == "keep") return "enabled; check the users and roles before clients can reach the cluster";
+    return "enabled, and the only user is root, with the password in " + password_path_ +
+           "; check the roles before you grant them again";
+  }
+
+  AtomicFile file_;
+  const std::string password_path_;
+  const std::string choice_;
+  std::vector<std::string> doubts_;
+  std::string password_;
+  std::optional<kv::AuthRewriter> rewriter_;
+};
+
+Outcome<void> salvage_file(const std::string& path, SalvageOutput& output, std::ostream& report) {
   TRY_ASSIGN(const int fd, open_for_reading(path));
   const std::shared_ptr<void> closer(nullptr, [fd](void*) { ::close(fd); });
   const std::uint64_t size = kv::backup::file_state(path).bytes;
@@ -64,6 +142,7 @@ Outcome<void> salvage_file(const std::string& path, AtomicFile& output, std::ost
                               .header = header});
   if (const auto surveyed = salvager.survey(); !surveyed)
     return refuse(kExitData, path + ": " + surveyed.error().text());
+  TRY(output.begin(salvager.auth_doubts()));
   Outcome<void> written;
   const auto state = salvager.write([&](std::string_view bytes) -> raft::Result<void> {
     written = output.write(bytes);
@@ -83,9 +162,10 @@ Outcome<void> salvage_file(const std::string& path, AtomicFile& output, std::ost
   return {};
 }
 
-Outcome<void> salvage_directory(const std::string& path, const std::string& new_path, AtomicFile& output,
+Outcome<void> salvage_directory(const std::string& path, const std::string& work, SalvageOutput& output,
                                 std::ostream& report) {
-  TRY_ASSIGN(const SalvagedDirectory salvaged, open_damaged_directory(path, new_path + ".work"));
+  TRY_ASSIGN(const SalvagedDirectory salvaged, open_damaged_directory(path, work));
+  TRY(output.begin(salvaged.auth_doubts));
   TRY(read_pieces(*salvaged.input, "salvaging", [&](std::string_view bytes) { return output.write(bytes); }));
   for (const std::string& damage : salvaged.damage) report << path << ": " << damage << '\n';
   if (salvaged.damage.empty()) report << path << ": can be read without salvage\n";
@@ -96,7 +176,8 @@ Outcome<void> salvage_directory(const std::string& path, const std::string& new_
 
 }  // namespace
 
-Outcome<void> salvage_to(const std::string& path, const std::string& new_path, std::ostream& report) {
+Outcome<void> salvage_to(const std::string& path, const std::string& new_path, std::ostream& report,
+                         const std::string& auth) {
   std::error_code ignored;
   if (path == "-" || new_path == "-")
     return refuse_usage("kvsnap salvage needs files, as it reads the snapshot twice");
@@ -105,14 +186,14 @@ Outcome<void> salvage_to(const std::string& path, const std::string& new_path, s
   if (is_from_etcd(path))
     return refuse_usage(path + ": is from etcd, and salvage only reads data of kvd; try: kvsnap convert " +
                         shell_word(path) + " " + shell_word(new_path));
-  AtomicFile output(new_path);
+  SalvageOutput output(new_path, auth);
   TRY(output.open());
   if (std::filesystem::is_directory(path, ignored)) {
-    TRY(salvage_directory(path, new_path, output, report));
+    TRY(salvage_directory(path, std::filesystem::absolute(new_path, ignored).parent_path(), output, report));
   } else {
     TRY(salvage_file(path, output, report));
   }
-  TRY(output.finish());
+  TRY(output.finish(report));
   TRY_ASSIGN(const SnapshotSummary found, verify_path(new_path));
   report << new_path << ": saved and verified, revision " << found.header.revision << ", "
          << found.mark.live_keys << " keys\nTo create a new cluster from it, run: kvsnap restore "
@@ -121,7 +202,7 @@ Outcome<void> salvage_to(const std::string& path, const std::string& new_path, s
 }
 
 Outcome<void> salvage(const ParsedOptions& parsed) {
-  return salvage_to(parsed.arguments()[0], parsed.arguments()[1], std::cout);
+  return salvage_to(parsed.arguments()[0], parsed.arguments()[1], std::cout, parsed.text("auth"));
 }
 
 }  // namespace tools::kvsnap

@@ -129,7 +129,7 @@ class Service {
 
   void start() {
     export_environment(settings_);
-    const Remote remote(settings_.remote);  // sets variables too, which is not safe once threads run
+    const Remote remote(settings_.remote);
     auto earlier = read_service_record(member_.home());
     if (earlier && runs_once_) earlier->steps.clear();
     recorder_.emplace(settings_, earlier);

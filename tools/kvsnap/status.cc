@@ -15,7 +15,6 @@
 #include "tools/backups/service/upload_progress.h"
 #include "tools/backups/summary.h"
 #include "tools/common/cli/outcome.h"
-#include "tools/common/files/scratch_directory.h"
 #include "tools/common/output/format.h"
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
@@ -316,25 +315,12 @@ void print_status_text(const Assessment& found) {
 Outcome<void> test_key(const BackupSettings& settings, std::uint64_t cluster, const std::string& identity) {
   TRY_ASSIGN(const Catalog listing, Remote(settings.remote).list());
   const History history{cluster, newest_history(part_of(listing, cluster)).branch};
-  return test_backups(std::string(kRemotePrefix) + settings.remote, history_name(listing, history), identity);
+  TRY_ASSIGN(const Recipients recipients, Recipients::read(upload_job(settings).recipients));
+  return test_backups(std::string(kRemotePrefix) + settings.remote, history_name(listing, history), identity,
+                      recipients.id());
 }
 
 }  // namespace
-
-Outcome<void> test_backups(const std::string& location, const std::string& history,
-                           const std::string& identity) {
-  ScratchDirectory work;
-  TRY(location.starts_with(kRemotePrefix) ? work.create("test", "/var/tmp")
-                                          : work.create_in(location, "test"));
-  std::vector<std::string> words = {"--data-dir=" + work.path() + "/data", "--history=" + history};
-  if (!identity.empty()) words.push_back("--identity=" + identity);
-  words.insert(words.end(), {"--", location});
-  TRY_ASSIGN(const ParsedOptions options, parse_options({kRestoreOptions, {}}, words));
-  TRY(restore(options));
-  TRY_ASSIGN(const SnapshotSummary found, verify_path(work.path() + "/data"));
-  std::cout << location << ": OK, " << found.mark.live_keys << " keys were restored and verified\n";
-  return {};
-}
 
 Outcome<void> status(const ParsedOptions& parsed) {
   const Format format = format_of(parsed);

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <fstream>
 #include <future>
@@ -12,13 +13,16 @@
 #include <set>
 #include <thread>
 
+#include "libkv/backup/markers.h"
 #include "libkv/backup/remote_plan.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"
 #include "tools/backups/backups.h"
+#include "tools/backups/external.h"
 #include "tools/backups/service/file_lock.h"
 #include "tools/backups/service/upload_progress.h"
 #include "tools/common/cli/outcome.h"
+#include "tools/common/files/scratch_directory.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 #include "tools/kvsnap/steps.h"
@@ -64,11 +68,13 @@ struct Sender {
   Catalog local;             ///< as remote_plan.h defines it, like the next one
   Catalog stored;
 
-  /// Both return a catalog with the new file. A piece can end before the range does, unless `is_whole`.
-  /// `name` tells apart the files of threads in `work`.
+  /// A piece can end before its range does, or must have all of it, or gets a name that fead8ac reads.
+  enum class Form : std::uint8_t { kLimited, kWhole, kShortName };
+
+  /// Both return a catalog with the new file.
   [[nodiscard]] Outcome<Catalog> send(Backup backup) const;
-  [[nodiscard]] Outcome<Catalog> send(const IndexSet::Range& range, const std::string& name,
-                                      bool is_whole = false) const;
+  [[nodiscard]] Outcome<Catalog> send(const IndexSet::Range& range, Form form = Form::kLimited) const;
+  [[nodiscard]] Outcome<void> send(const MarkerPlan& plan) const;
 };
 
 /// The calling thread only uploads the newest entries. Three others list the remote, upload backups and older
@@ -99,6 +105,8 @@ class Uploader {
   bool start_older();
   Outcome<void> finish_older();
   void start_tidying();
+  /// On the thread of tidying_.
+  void delete_replaced(const Catalog& listed, const std::vector<std::string>& names);
   void keep_listing();
   void note_progress();
 
@@ -124,6 +132,7 @@ class Uploader {
   Clock::time_point resumed_until_;  // an earlier process has sent files, so backups wait for a listing
   Outcome<void> last_listing_;
   bool needs_tidying_ = false;
+  std::atomic<bool> has_lost_files_ = false;           // since the last listing began
   std::optional<Clock::time_point> deletion_refused_;  // only used by the thread of tidying_
   // Last, because their threads use the other fields.
   std::future<Outcome<Catalog>> listing_;
@@ -184,15 +193,21 @@ Outcome<Catalog> Sender::send(Backup backup) const {
   TRY(inspect_backup(directory, backup));
   backup.branch = branch;
   backup.key = recipients.id();
-  TRY_ASSIGN(backup.path, remote.upload(backup.path, remote_stem(backup), recipients, work + "/backup.age"));
+  ScratchDirectory scratch;
+  TRY(scratch.create_in(work, "backup"));
+  TRY_ASSIGN(backup.path,
+             remote.upload(backup.path, remote_stem(backup), recipients, scratch.path() + "/backup.age"));
   return Catalog{.backups = {std::move(backup)}};
 }
 
-Outcome<Catalog> Sender::send(const IndexSet::Range& range, const std::string& name, bool is_whole) const {
+Outcome<Catalog> Sender::send(const IndexSet::Range& range, Form form) const {
+  const bool is_whole = form == Form::kWhole;
   TRY_ASSIGN(const auto archive, Archive::open(directory.archive(), own.cluster));
   Piece piece{.cluster = own.cluster, .branch = branch, .first = range.first, .key = recipients.id()};
   piece.before = archive.mark_at(raft::Index(range.first - 1)).value_or(Mark()).hash;
-  const std::string path = work + "/" + name;
+  ScratchDirectory scratch;
+  TRY(scratch.create_in(work, "piece"));
+  const std::string path = scratch.path() + "/piece";
   SegmentId id{.cluster = own.cluster, .first = raft::Index(range.first)};
   std::ofstream file(path, std::ios::binary);
   file << encode_segment_header(id);
@@ -200,7 +215,8 @@ Outcome<Catalog> Sender::send(const IndexSet::Range& range, const std::string& n
   TRY_ASSIGN(piece.last, write_piece(archive, id, range, clock_faults_of(local), bytes_max, file));
   id.member = piece.last.index;
   file.seekp(0) << encode_segment_header(id);
-  if (!file.flush()) return refuse_errno(kExitIo, path);
+  file.close();
+  if (!file) return refuse_errno(kExitIo, path);
   if (directory.current(own.cluster) != own)
     return refuse(kExitTemporary, directory.root() + ": a new history has begun");
   if (is_whole && piece.last.index != range.second) return Catalog();
@@ -208,9 +224,30 @@ Outcome<Catalog> Sender::send(const IndexSet::Range& range, const std::string& n
   piece.written = piece.time = time_of_piece(local, stored, begin, piece.last);
   piece.undated = undated_for(local, piece.first);
   piece.bytes = file_state(path).bytes;
+  if (form == Form::kShortName) piece.key = 0;
   TRY_ASSIGN(piece.path, remote.upload(path, remote_stem(piece), recipients, path + ".age"));
-  ::unlink(path.c_str());
   return Catalog{.pieces = {std::move(piece)}};
+}
+
+Outcome<void> Sender::send(const MarkerPlan& plan) const {
+  const auto send_marker = [this](const std::string& stem, std::string_view text) -> Outcome<void> {
+    ScratchDirectory scratch;
+    TRY(scratch.create_in(work, "marker"));
+    const std::string path = scratch.path() + "/marker";
+    if (!(std::ofstream(path) << text << std::endl)) return refuse_errno(kExitIo, path);
+    TRY(remote.upload(path, stem, recipients, path + ".age"));
+    return {};
+  };
+  if (plan.key) {
+    TRY(send_marker(remote_stem(*plan.key), "The name of this file tells kvsnap test which key is in use."));
+    warn_hourly(remote.place() +
+                ": the encryption has changed; until they expire, earlier files remain unencrypted or "
+                "readable with their old key");
+  }
+  if (plan.fence) TRY(send_marker(remote_stem(*plan.fence), "The newest backups need kvsnap 0.2 or later."));
+  if (plan.entry && IndexSet(local.pieces).reach(*plan.entry - 1) >= *plan.entry)
+    TRY(send(IndexSet::Range(*plan.entry, *plan.entry), Form::kShortName));
+  return {};
 }
 
 Uploader::Uploader(const std::string& directory, Remote remote, UploadSettings settings)
@@ -243,7 +280,8 @@ Outcome<std::uint64_t> Uploader::run_once() {
     if (files_ > before) continue;
     note_progress();
     start_tidying();
-    if (!tidying_.get() || round == 3) return files_;
+    const bool has_merged = tidying_.get();
+    if (!has_lost_files_.exchange(false) && (!has_merged || round == 3)) return files_;
   }
   return refuse(kExitUnavailable, remote_.place() + ": does not list the files that were uploaded");
 }
@@ -264,7 +302,7 @@ Outcome<void> Uploader::run_round() {
 }
 
 void Uploader::keep_listing() {
-  if (!listing_.valid() && Clock::now() >= next_listing_) {
+  if (!listing_.valid() && (has_lost_files_.exchange(false) || Clock::now() >= next_listing_)) {
     const bool waits = !listing_began_;
     listing_began_ = Clock::now();
     recent_ = {};
@@ -390,7 +428,7 @@ Outcome<void> Uploader::send_newest() {
     const Sender sender = sender_for(cluster_);
     const auto range = missing_files(sender.local, sender.stored, 0).newest;
     if (!range) return {};
-    TRY_ASSIGN(const Catalog sent, sender.send(*range, "piece"));
+    TRY_ASSIGN(const Catalog sent, sender.send(*range));
     add_sent(sent);
     const Piece& piece = sent.pieces.front();
     TRY(kv::write_note(settings_.work + kSentNote,
@@ -411,7 +449,7 @@ bool Uploader::start_older() {
     if (missing.backups.empty() && !missing.older) continue;
     sending_ = missing.backups.empty() ? "" : missing.backups.front().path;
     older_ = std::async(std::launch::async, [from = std::move(sender), next = std::move(missing)] {
-      return next.backups.empty() ? from.send(*next.older, "older") : from.send(next.backups.front());
+      return next.backups.empty() ? from.send(*next.older) : from.send(next.backups.front());
     });
     return true;
   }
@@ -435,34 +473,55 @@ void Uploader::start_tidying() {
   Catalog listed = part_of(stored_, cluster_);
   std::erase_if(listed.backups, [&](const Backup& one) { return unlisted.contains(one.path); });
   std::erase_if(listed.pieces, [&](const Piece& one) { return unlisted.contains(one.path); });
-  const auto tidy = [this](const Sender& sender, const Catalog& files) {
+  const auto tidy = [this](const Sender& sender, const Catalog& files, const MarkerPlan& markers) {
+    if (const auto marked = sender.send(markers); !marked)
+      warn_rarely("marker", marked.error().text + "; it is tried again");
     std::vector<std::string> names =
         merged_files(part_of(files, sender.own.cluster, sender.branch, sender.recipients.id()));
     if (settings_.keep_days)
       std::ranges::copy(expired_files(files, expiry_cutoff(files, *settings_.keep_days)),
                         std::back_inserter(names));
-    if (!names.empty() && (!deletion_refused_ || Clock::now() > *deletion_refused_ + kDeleteAgainAfter)) {
-      // One request shows whether the key may delete.
-      auto deleted = remote_.remove({names.front()});
-      if (deleted) deleted = remote_.remove({names.begin() + 1, names.end()});
-      deletion_refused_ = deleted ? std::nullopt : std::optional(Clock::now());
-      if (!deleted) {
-        warn_rarely("delete", std::to_string(names.size()) +
-                                  " files are no longer needed, but cannot be deleted: " +
-                                  deleted.error().text + "; uploads are not affected");
-      }
-    }
+    std::ranges::copy(markers.obsolete, std::back_inserter(names));
+    delete_replaced(files, names);
     const auto span = static_cast<std::uint64_t>((kRoundsPerMerge * settings_.interval).count());
     bool has_merged = false;
     for (const IndexSet::Range& range : ranges_to_merge(sender.local, sender.stored, span)) {
-      const auto merged = sender.send(range, "merged", true);
+      const auto merged = sender.send(range, Sender::Form::kWhole);
       if (!merged) warn_rarely("merge", merged.error().text + "; it is tried again");
       if (!merged) break;
       has_merged = has_merged || !merged->pieces.empty();
     }
     return has_merged;
   };
-  tidying_ = std::async(std::launch::async, tidy, sender_for(cluster_), std::move(listed));
+  Sender sender = sender_for(cluster_);
+  MarkerPlan markers = plan_markers(stored_, {cluster_, sender.branch}, recipients_.id());
+  tidying_ = std::async(std::launch::async, tidy, std::move(sender), std::move(listed), std::move(markers));
+}
+
+void Uploader::delete_replaced(const Catalog& listed, const std::vector<std::string>& names) {
+  if (names.empty() || (deletion_refused_ && Clock::now() <= *deletion_refused_ + kDeleteAgainAfter)) return;
+  // The listing is no proof that they are still there. A remote has no transactions, so a loss during the
+  // deletion can only be repaired.
+  const std::vector<std::string> replacements = replacements_of(listed, names);
+  const auto are_replaced = [&] {
+    const Outcome<bool> found = remote_.has_all(replacements);
+    if (!found) warn_rarely("check", found.error().text + "; it is tried again");
+    if (found && !*found) has_lost_files_ = true;
+    return found.value_or(false);
+  };
+  if (!are_replaced()) return;
+  // One request shows whether the key may delete.
+  auto deleted = remote_.remove({names.front()});
+  if (deleted && are_replaced() && names.size() > 1) {
+    deleted = remote_.remove({names.begin() + 1, names.end()});
+    are_replaced();
+  }
+  deletion_refused_ = deleted ? std::nullopt : std::optional(Clock::now());
+  if (!deleted) {
+    warn_rarely("delete", std::to_string(names.size()) +
+                              " files are no longer needed, but cannot be deleted: " + deleted.error().text +
+                              "; uploads are not affected");
+  }
 }
 
 /// For the archiver and kvsnap status. An idle cluster is complete on the remote without an upload.
@@ -472,6 +531,8 @@ void Uploader::note_progress() {
     return;
   Sender sender = sender_for(cluster_);
   if (directory_.current(cluster_) != sender.own) return;
+  if (leave_out_cold(sender.stored) > 0)
+    warn_hourly(remote_.place() + ": has files in cold storage such as Glacier, which do not count");
   for (Confirmed one : sender.local.confirmations) {
     one.branch = sender.branch;
     sender.stored.confirmations.push_back(one);
@@ -514,19 +575,16 @@ Outcome<void> check_unencrypted_is_meant(const UploadJob& job) {
 
 /// Checks the keys, and removes what earlier uploaders have left. The work directory must be locked.
 Outcome<void> prepare_upload(const UploadSettings& settings) {
-  // The output of age belongs to root if an upload by hand was interrupted.
-  for (const auto& path : raft::list_directory(settings.work).value_or(raft::Paths())) {
-    if (path.extension() == kEncryptedSuffix) ::unlink(path.c_str());
+  remove_abandoned_scratch(settings.work);
+  for (const char* name : {"/backup", "/piece", "/older", "/merged"}) {  // of releases up to 0.2
+    for (const char* suffix : {"", ".age"}) ::unlink((settings.work + name + suffix).c_str());
   }
   // Releases up to 0.2 had one note for all remotes.
   ::unlink((BackupDirectory(settings.directory).archive() + "/uploaded").c_str());
   if (settings.may_lack_key) return check_unencrypted_is_meant(settings);
   TRY_ASSIGN(const Recipients recipients, Recipients::read(settings.recipients));
   if (!recipients.encrypts()) return {};
-  const std::string sample = settings.work + "/piece.age";
-  Outcome<void> encrypted = recipients.encrypt(settings.work + kUploadLockFile, sample);
-  ::unlink(sample.c_str());
-  return encrypted;
+  return recipients.encrypt("/dev/null", "/dev/null");
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include "libkv/directory/data_directory.h"
 #include "libraft/base/checksum.h"
 #include "tools/backups/input.h"
+#include "tools/backups/place.h"
 #include "tools/backups/service/archiver.h"
 #include "tools/backups/service/configuration.h"
 #include "tools/backups/service/destination.h"
@@ -20,6 +21,7 @@ Outcome<void> archive(const ParsedOptions& parsed) {
   const std::string given = source_of(parsed.arguments().front());
   const std::string to = parsed.text("to");
   if (to.empty()) return refuse_usage("--to is missing: the directory of the archive");
+  TRY(check_local(to, "--to"));
   TRY_ASSIGN(const std::string wal, wal_directory(given));
   // The log may be given as well, if it is in the data directory.
   const bool is_log =

@@ -148,8 +148,7 @@ def restore_promised(world, numbers, location, *options) -> None:
     at = numbers.choice((first, last, numbers.randint(first, last), numbers.randint(first, last)))
     for named in status["misdated"]:
         begin, until = milliseconds(named["from"]), milliseconds(named["until"])
-        # A backup that has stalled for some seconds looks like one with a wrong clock.
-        if named["reason"] == "clock" and not world.wrong_clocks and until - begin > 1000 * world.patience:
+        if named["reason"] == "clock" and not world.wrong_clocks:
             raise Wrong("not-restorable", f"{location}: all clocks were right, but: {status}")
         if begin <= at <= until:
             raise Skipped("the times are wrong or missing there")

@@ -11,8 +11,6 @@ from schedule import operation
 from world import Skipped
 
 MAKING_KEY = threading.Lock()
-# No file is lost under a running uploader, which may be about to delete the parts of that file, after they were promised.
-FOLLOWING = threading.Lock()
 
 
 def upload_command(world) -> list:
@@ -34,7 +32,7 @@ def last_entry(world, location) -> int:
 @operation(every=30)
 def upload(world, numbers):
     """Uploads and merges for a while, and is killed at any moment."""
-    with FOLLOWING, open(world.directory / "uploader.log", "ab") as log:
+    with open(world.directory / "uploader.log", "ab") as log:
         process = launch([*upload_command(world), "--follow", "--interval=150ms"], stdout=log, stderr=log)
         try:
             world.linger(numbers.uniform(3, 15))
@@ -49,11 +47,10 @@ def restore_remote(world, numbers):
     """Restores what `kvsnap status` finds on the remote. Before that, it may lose a file, and be completed and pruned."""
     remote, command = world.directory / "remote", upload_command(world)
     files = sorted(remote.rglob("*.age"))
-    if files and numbers.random() < 0.5 and FOLLOWING.acquire(blocking=False):
+    if files and numbers.random() < 0.5:
         lost = numbers.choice(files)
         world.note(f"loses {lost.name}")
         lost.unlink(missing_ok=True)
-        FOLLOWING.release()
     if not files or numbers.random() < 0.5:
         least = last_entry(world, world.directory / "backups")
         is_uploaded = world.run([*command, f"--keep-days={numbers.choice((0, 14))}"]).returncode == 0

@@ -114,18 +114,23 @@ class SnapshotMap {
 class Salvage : public ::testing::Test {
  protected:
   /// Salvages `path` and returns the keys of the new snapshot.
-  std::map<std::string, std::string> salvaged_keys(const std::string& path) {
+  std::map<std::string, std::string> salvaged_keys(const std::string& path,
+                                                   const std::string& auth = "reset") {
     const std::string output = directory_.path() + "/salvaged.snap";
     fs::remove(output);
     std::ostringstream report;
-    const auto done = salvage_to(path, output, report);
+    const auto done = salvage_to(path, output, report, auth);
     report_ = report.str();
     EXPECT_TRUE(done) << done.error().text << '\n' << report_;
+    if (const auto found = verify_path(output); found && has_users_) {
+      EXPECT_EQ(found->auth.enabled, auth != "off") << report_;
+    }
     return done ? keys_of(output) : std::map<std::string, std::string>();
   }
 
   const raft::testing::TemporaryDirectory directory_;
   std::string report_;
+  bool has_users_ = true;
 };
 
 class SalvageFile : public Salvage {
@@ -188,19 +193,46 @@ TEST_F(SalvageFile, MakesTheStateConsistent) {
   const std::string path = directory_.path() + "/damaged.snap";
   // The users are at the end, the leases and the state of authentication at the beginning.
   write_bytes(path, whole_.substr(0, map.blocks.back().begin));
-  salvaged_keys(path);
+  salvaged_keys(path, "off");
   EXPECT_NE(report_.find("authentication is disabled"), std::string::npos) << report_;
   EXPECT_NE(report_.find("revisions "), std::string::npos) << report_;
   std::string damaged = whole_;
   damaged[map.blocks[0].begin + 100] ^= 1;
   write_bytes(path, damaged);
-  salvaged_keys(path);
+  salvaged_keys(path, "keep");
   EXPECT_NE(report_.find("authentication is enabled"), std::string::npos) << report_;
   EXPECT_NE(report_.find("1 leases of existing keys are missing"), std::string::npos) << report_;
 }
 
+TEST_F(SalvageFile, TheOperatorChoosesIfEitherEndIsLost) {
+  const SnapshotMap map(whole_);
+  const std::string path = directory_.path() + "/damaged.snap";
+  const std::string output = directory_.path() + "/new.snap";
+  for (unsigned lost = 0; lost < 4; ++lost) {
+    const bool lacks_users = (lost & 2U) != 0;
+    std::string damaged = whole_;
+    damaged[map.blocks[(lost & 1U) != 0 ? 0 : 1].begin + 100] ^= 1;
+    if (lacks_users) damaged.resize(map.blocks.back().begin);
+    write_bytes(path, damaged);
+    for (const std::string auth : {"", "keep", "reset", "off"}) {
+      std::ostringstream report;
+      fs::remove(output);
+      const auto done = salvage_to(path, output, report, auth);
+      SCOPED_TRACE(auth + ": " + report.str());
+      ASSERT_EQ(!done, (lost != 0 && auth.empty()) || (lacks_users && auth == "keep"));
+      ASSERT_EQ(fs::exists(output), done.has_value());
+      EXPECT_EQ(report.str().contains("users may be missing"), lacks_users);
+      if (!done) continue;
+      const SnapshotSummary found = verify_path(output).value();
+      EXPECT_EQ(found.auth.enabled, lost == 0 || auth != "off");
+      EXPECT_EQ(found.users, lost != 0 && auth == "reset" ? 1U : lacks_users ? 0U : 2U);
+    }
+  }
+}
+
 TEST_F(SalvageFile, DoesNotMistakeRowsInAValueForRowsOfTheSnapshot) {
   DataDirectory member(directory_.path() + "/hostile");
+  has_users_ = false;
   std::string forged;
   for (std::int64_t revision = 2; revision < 8000; ++revision) {
     std::string row;

@@ -9,11 +9,13 @@
 
 #include "libkv/backup/backup_directory.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/wall_clock.h"
 #include "tools/backups/backups.h"
 #include "tools/backups/confirmation.h"
 #include "tools/backups/input.h"
 #include "tools/backups/summary.h"
 #include "tools/common/files/atomic_file.h"
+#include "tools/common/files/scratch_directory.h"
 
 namespace tools {
 
@@ -44,6 +46,7 @@ Outcome<void> write_backup(const SaveJob& job, kv::Confirmation& confirmed, std:
   const std::string& to = job.to;
   const BackupDirectory directory(to);
   const Catalog earlier = directory.read_backups();
+  for (const Unfinished& one : earlier.unfinished) remove_abandoned(Leftover::kFile, one.path);
   std::string path;
   std::optional<AtomicFile> file;
   // Another member, or the last run, may have taken the name of this second.
@@ -59,6 +62,7 @@ Outcome<void> write_backup(const SaveJob& job, kv::Confirmation& confirmed, std:
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }
   TRY_ASSIGN(const auto input, open_current_state(data_dir, confirmed));
+  const std::uint64_t read = raft::wall_clock_now();
   // The backup must not be taken for one of a history that the cluster has left.
   const History history = directory.current(confirmed.cluster);
   const Backup* const newest = newest_backup(earlier, history);
@@ -68,6 +72,14 @@ Outcome<void> write_backup(const SaveJob& job, kv::Confirmation& confirmed, std:
       directory.is_half_set_aside(history))
     TRY(directory.set_aside(history, print_warning));
   TRY_ASSIGN(const SnapshotSummary found, HistoryVerifier().verify(*input, &*file));
+  // After a stall, it takes the latest name that is true and free.
+  for (auto time = time_for_name(confirmed.time, found.newest_time, read); time > confirmed.time;
+       time -= 1000) {
+    const std::string later = to + "/" + backup_name(time);
+    if (::access(later.c_str(), F_OK) == 0 || ::access((later + ".part").c_str(), F_OK) == 0) continue;
+    file->set_target(path = later);
+    break;
+  }
   TRY(file->finish());
   out << path + ": saved and verified, revision " + std::to_string(found.header.revision) + ", " +
              std::to_string(found.mark.live_keys) + " keys\n";
@@ -92,6 +104,7 @@ Outcome<std::size_t> prune_directory(const std::string& directory, std::uint64_t
                                      std::optional<std::uint64_t> cluster, std::ostream& out) {
   TRY_ASSIGN(Backups backups, Backups::open(directory));
   if (backups.remote) return refuse_usage("kvsnap upload --keep-days deletes the expired files of a remote");
+  remove_abandoned_scratch(directory);
   const auto own_files = [&] { return cluster ? part_of(backups.catalog, *cluster) : backups.catalog; };
   const std::uint64_t cutoff = expiry_cutoff(own_files(), keep_days);
   Outcome<void> intact = backups.leave_out_damaged(cutoff);

@@ -1,0 +1,22 @@
+// How the places of backups are spelled, for all commands and settings.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "tools/common/cli/outcome.h"
+
+namespace tools {
+
+/// What follows is always a path of rclone.
+inline constexpr std::string_view kRemotePrefix = "rclone:";
+
+/// Whether backups are read from this place through rclone: rclone:PATH, NAME:PATH unless that is a local
+/// file or data directory, or a directory to which backups were uploaded.
+bool is_remote(const std::string& place);
+
+/// For places that are written to. `option` is its name in the message. Both fail with kExitUsage.
+Outcome<void> check_local(const std::string& place, const std::string& option);
+Outcome<void> check_remote(const std::string& place, const std::string& option);
+
+}  // namespace tools

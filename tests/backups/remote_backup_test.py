@@ -77,11 +77,6 @@ class RemoteBackups(BackupTest):
                             "RCLONE_CONFIG_FAR_URL": f"http://127.0.0.1:{self.port}", "NO_PROXY": "127.0.0.1"}
         self.public_key = self.make_key(self.key)
 
-    def make_key(self, path: Path) -> str:
-        keygen = testenv.tool("age-keygen", "age")
-        subprocess.run([keygen, "-o", path], check=True, capture_output=True)
-        return subprocess.check_output([keygen, "-y", path], text=True).strip()
-
     def serve(self) -> subprocess.Popen:
         def listens() -> bool:
             with socket.socket() as probe:

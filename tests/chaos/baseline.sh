@@ -1,15 +1,19 @@
 #!/usr/bin/env bash
 # Builds kvd from the sources of COMMIT, as DIRECTORY/kvd, unless this file exists. Then runs COMMAND.
 # usage: baseline.sh COMMIT DIRECTORY [COMMAND...]
-# If KVD_CACHE names a directory, other clones find the program there.
+# If KVD_CACHE names a directory, other clones find the program there. BASELINE_PROGRAMS names others to build instead.
 set -euo pipefail
 
 readonly COMMIT=$1 DIRECTORY=$2
 SOURCE=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 readonly SOURCE WORK=$DIRECTORY/work
-readonly CACHED=${KVD_CACHE:+$KVD_CACHE/kvd-$COMMIT}
-[[ -x $DIRECTORY/kvd || ! -x $CACHED ]] || install -D "$CACHED" "$DIRECTORY/kvd"
-[[ ! -x $DIRECTORY/kvd ]] || {
+missing=()
+for program in ${BASELINE_PROGRAMS:-kvd}; do
+  cached=${KVD_CACHE:+$KVD_CACHE/$program-$COMMIT}
+  [[ -x $DIRECTORY/$program || ! -x $cached ]] || install -D "$cached" "$DIRECTORY/$program"
+  [[ -x $DIRECTORY/$program ]] || missing+=("$program")
+done
+((${#missing[@]} > 0)) || {
   "${@:3}"
   exit
 }
@@ -39,8 +43,11 @@ END
 cmake -S "$WORK/source" -B "$WORK/build" -G Ninja -DCMAKE_CXX_COMPILER=clang++-19 -DCMAKE_BUILD_TYPE=None \
   -DCMAKE_PROJECT_INCLUDE="$WORK/options.cmake" -DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=0 -DKVD_TESTS=OFF \
   -DBUILD_SHARED_LIBS=OFF -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON -DCMAKE_PREFIX_PATH="$SOURCE/build/deps/usr"
-CCACHE_DISABLE=1 "$SOURCE/tools/devkit/fast_malloc.sh" cmake --build "$WORK/build" --target kvd
-mv "$WORK/build/bin/kvd" "$DIRECTORY/"
+CCACHE_DISABLE=1 "$SOURCE/tools/devkit/fast_malloc.sh" cmake --build "$WORK/build" --target "${missing[@]}"
+for program in "${missing[@]}"; do
+  mv "$WORK/build/bin/$program" "$DIRECTORY/"
+  cached=${KVD_CACHE:+$KVD_CACHE/$program-$COMMIT}
+  [[ -z $cached ]] || { install -D "$DIRECTORY/$program" "$cached.$$" && mv "$cached.$$" "$cached"; }
+done
 rm -rf "$WORK"
-[[ -z $CACHED ]] || { install -D "$DIRECTORY/kvd" "$CACHED.$$" && mv "$CACHED.$$" "$CACHED"; }
 "${@:3}"

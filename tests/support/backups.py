@@ -1,6 +1,7 @@
 """What the tests of backups have in common."""
 
 import json
+import os
 import subprocess
 import tempfile
 import time
@@ -70,6 +71,27 @@ class BackupTest(unittest.TestCase):
     def follow(self, server: Server, backups: Path | None = None) -> subprocess.Popen:
         archive = (backups or self.backups) / "log"
         return self.launch(testenv.binary("kvwal"), "archive", server.data_dir, "--to", archive, "--follow")
+
+    def make_key(self, path: Path) -> str:
+        """Creates a private key of age, and returns the public one."""
+        keygen = testenv.tool("age-keygen", "age")
+        subprocess.run([keygen, "-o", path], check=True, capture_output=True)
+        return subprocess.check_output([keygen, "-y", path], text=True).strip()
+
+    def archive_keys(self, server: Server, *keys: str) -> None:
+        """Writes the keys, and returns when they are in the archive."""
+        for key in keys:
+            self.run_tool("kvctl", "put", key, "v", "--endpoints", server.endpoint, "--timeout=60s")
+        wait_until(lambda: self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups / "log") and
+                   self.run_tool("kvwal", "grep", keys[-1], self.backups / "log", code=None), "the write")
+
+    def wrap(self, program: str, script: str) -> None:
+        """Makes the tools run a script before each call of a program, which is $real there."""
+        path = self.directory / "bin" / program
+        path.parent.mkdir(exist_ok=True)
+        path.write_text(f'#!/bin/sh\nreal={testenv.tool(program, program)}\n{script}\nexec "$real" "$@"\n')
+        path.chmod(0o700)
+        self.environment["PATH"] = f"{path.parent}:{os.environ['PATH']}"
 
     def status(self, location=None, *options) -> dict:
         return json.loads(self.run_tool("kvsnap", "status", location or self.backups, "-w", "json", *options, code=None) or "{}")

@@ -1,0 +1,131 @@
+#!/usr/bin/env python3
+"""A test or a restore only succeeds if it has proven what it says: about places, keys, unknown files, rclone and age."""
+
+import contextlib
+import http.server
+import shutil
+import subprocess
+import sys
+import threading
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+import testenv
+from backups import DATA, NO_INPUT, NO_PERMISSION, OK, USAGE, BackupTest
+from ports import free_port
+
+REMOTE, IO_ERROR = "far:kvd", 74
+
+
+class NoBuckets(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(404)
+        self.end_headers()
+        self.wfile.write(b"<Error><Code>NoSuchBucket</Code></Error>")
+
+    def log_message(self, *_):
+        self.server.methods.add(self.command)
+
+
+class Reading(BackupTest):
+    def setUp(self):
+        super().setUp()
+        self.enterContext(contextlib.chdir(self.directory))
+        self.storage = self.directory / "kvd"
+        self.environment = {"RCLONE_CONFIG": "", "RCLONE_CONFIG_FAR_TYPE": "alias", "RCLONE_CONFIG_FAR_REMOTE": str(self.directory),
+                            "TMPDIR": str(self.directory), "NO_PROXY": "127.0.0.1"}
+        self.server = self.members("a")[0].start().wait_healthy(60)
+        self.archive_keys(self.server, "first")
+        self.run_tool("kvsnap", "backup", self.server.data_dir, "--to", self.backups)
+
+    def upload(self, *options, remote=REMOTE, code=OK):
+        self.run_tool("kvsnap", "upload", self.backups, "--remote", remote, *options, code=code)
+
+    def try_key(self, key, code):
+        self.run_tool("kvsnap", "test", REMOTE, "--identity", key, "--max-loss=1h", code=code)
+
+    def test_a_place_means_the_same_to_all_commands(self):
+        self.upload(remote="bucket/kvd", code=USAGE)
+        for place in (REMOTE, f"rclone:{REMOTE}"):
+            self.run_tool("kvsnap", "backup", self.server.data_dir, "--to", place, code=USAGE)
+            self.run_tool("kvwal", "archive", self.server.data_dir, "--to", place, code=USAGE)
+        self.upload()
+        shutil.copy(next(self.backups.rglob("*.snap")), "at-12:00")
+        shutil.copytree(self.backups, "copy:1")
+        for place in (REMOTE, self.storage, "at-12:00", "./copy:1"):
+            self.assertEqual(set(self.restored(place)), {"first"})
+        self.restored("far:kdv", code=NO_INPUT)
+        self.assertIn("spelling", self.said)
+
+        s3 = self.enterContext(http.server.HTTPServer(("127.0.0.1", free_port()), NoBuckets))
+        s3.methods = set()
+        threading.Thread(target=s3.serve_forever, args=(0.01,)).start()
+        self.addCleanup(s3.shutdown)
+        settings = {"TYPE": "s3", "PROVIDER": "Other", "ENDPOINT": f"http://127.0.0.1:{s3.server_port}", "ENV_AUTH": "false",
+                    "ACCESS_KEY_ID": "none", "SECRET_ACCESS_KEY": "none"}
+        self.environment |= {f"RCLONE_CONFIG_MOCK_{name}": value for name, value in settings.items()} | {"AWS_CA_BUNDLE": ""}
+        self.upload(remote="mock:bukcet/kvd", code=NO_INPUT)
+        self.assertIn("bucket does not exist", self.said)
+        self.assertEqual(s3.methods, {"GET"})
+
+    def test_only_the_key_of_the_last_upload_passes(self):
+        keys = {name: self.make_key(self.directory / name) for name in ("one", "two")}
+        self.upload()
+        self.try_key("one", NO_PERMISSION)
+        for current, other in (("one", "two"), ("two", "one"), ("one", "two")):
+            self.upload("--encrypt-to", keys[current])
+            self.assertIn("earlier files remain", self.said)
+            self.try_key(other, NO_PERMISSION)
+        self.try_key("one", OK)
+        self.wrap("age", 'case "$*" in *--output=/dev/null*) ;; *) echo disk quota exceeded >&2; exit 1 ;; esac')
+        self.try_key("one", IO_ERROR)
+
+    def test_warnings_are_passed_on_and_variables_hide_nothing(self):
+        for kind in ("ed25519", "ecdsa"):
+            subprocess.run([testenv.tool("ssh-keygen", "openssh-client"), "-q", "-t", kind, "-N", "", "-C", "Doe, J", "-f", kind],
+                           check=True)
+        self.environment |= {"RCLONE_VERBOSE": "1", "RCLONE_DRY_RUN": "true", "RCLONE_EXCLUDE": "*.age", "RCLONE_LOG_FILE": "log"}
+        self.upload("--encrypt-to", f"{Path('ed25519.pub').read_text().strip()}, ecdsa.pub")
+        self.assertEqual(self.said.count("ecdsa"), 1, self.said)
+        self.assertRegex(self.said, "(?s)RCLONE_DRY_RUN is ignored.*rclone: INFO")
+        self.try_key("ed25519", OK)
+        self.wrap("rclone", '"$real" "$@" | sed "s/^/GLACIER/"; exit')
+        self.assertEqual(self.status(REMOTE)["periods"], [])
+        self.assertIn("cold storage", self.said)
+
+    def test_an_older_state_is_not_restored_as_the_newest(self):
+        self.upload()
+        for place, name in ((self.storage, "2099-01-01T000000Z-v2"), (self.backups, "2099-01-01T000000Z.snap")):
+            (place / name).write_text("a later format")
+            self.restored(place, code=DATA)
+            self.assertIn(f"{name}: may have the newest state", self.said)
+            self.assertEqual(set(self.restored(place, "--rev=2")), {"first"})
+
+    def test_parts_stay_if_their_merged_file_is_lost_after_the_listing(self):
+        self.upload()
+        for key in ("second", "third"):
+            self.archive_keys(self.server, key)
+            self.upload()
+        parts = set(self.storage.glob("log/*"))
+        self.upload(remote="far:whole")
+        merged = shutil.copy(max(Path("whole/log").iterdir(), key=lambda path: int(path.name.split("-")[2])), self.storage / "log")
+        self.wrap("rclone", f'"$real" "$@" && rm -f {merged}; exit')
+        self.upload()
+        self.assertEqual(set(self.storage.glob("log/*")), parts)
+
+    def test_salvage_without_the_log_needs_a_choice_and_keeps_strangers_out(self):
+        self.server.terminate()
+        shutil.rmtree(self.server.log_dir)
+        self.assertIn("may have been enabled", self.run_tool("kvsnap", "salvage", self.server.data_dir, "saved", code=USAGE))
+        self.run_tool("kvsnap", "salvage", self.server.data_dir, "saved", "--auth=reset")
+        new = self.members("b")[0]
+        self.run_tool("kvsnap", "restore", "saved", "--data-dir", new.data_dir)
+        get = ("kvctl", "get", "first", "--timeout=60s", "--endpoints", new.start().wait_healthy(60).endpoint)
+        self.run_tool(*get, code=NO_PERMISSION)
+        self.assertEqual(self.run_tool(*get, "--user", f"root:{Path('saved.root-password').read_text().strip()}"), "first\nv\n")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=1)

@@ -6,6 +6,7 @@
 
 #include "libkv/api/proto/sessions.pb.h"
 #include "libkv/client/error_class.h"
+#include "libkv/client/open_attempts.h"
 #include "libkv/client/token_cache.h"
 #include "libkv/client/write_session.h"
 #include "libraft/base/descriptors.h"
@@ -20,9 +21,8 @@ using std::chrono::milliseconds;
 
 constexpr milliseconds kFirstPause{25};
 constexpr milliseconds kPauseMax{400};
-/// Minimum time limit of one attempt. The remaining time of a call is divided between the endpoints that have
-/// not been tried.
-constexpr milliseconds kAttemptTimeoutMin{1000};
+/// How long an endpoint is at least silent before the next one is tried as well.
+constexpr milliseconds kSilenceMin{1000};
 
 /// Maximum number of sessions that are opened for one write, if each of them expires before the write is
 /// applied.
@@ -65,6 +65,7 @@ std::string join(const std::map<std::size_t, std::string>& descriptions) {
 }  // namespace
 
 struct Client::Attempt {
+  std::size_t endpoint = 0;
   rpc::Status status;
   std::string response;
   bool sent = false;
@@ -87,6 +88,8 @@ struct Client::CallState {
   int refreshes = 0;     // number of new tokens requested
   std::string token;     // empty: none
   ErrorClass last{ErrorCode::kUnreachable};
+  OpenAttempts open;
+  std::map<std::size_t, milliseconds> timeouts;  // of the last attempt at each endpoint
 };
 
 Client::Client(Settings settings, std::ostream* log, ClientHooks hooks)
@@ -204,10 +207,10 @@ Result<std::string> Client::retry_until_deadline(CallState& state) {
     const SteadyTime limit = state.reached || waits
                                  ? state.until.deadline
                                  : std::min(state.until.deadline, state.began + settings_.dial_timeout);
-    if (hooks_.now() + pause >= limit ||
+    if ((state.open.empty() && hooks_.now() + pause >= limit) ||
         (!state.reached && raft::is_final_lack_of_descriptors(join(state.descriptions))))
       return std::unexpected(describe(state));
-    hooks_.pause ? hooks_.pause(pause) : pause_for(pause, state.until);
+    wait(state, pause);
     pause = std::min(pause * 2, kPauseMax);
   }
 }
@@ -223,9 +226,10 @@ std::optional<Result<std::string>> Client::try_endpoints(CallState& state, std::
   for (std::size_t i = 0; i < count; ++i) {
     const bool is_late =
         round > 0 || i > 0 ? hooks_.now() >= state.until.deadline : state.began >= state.until.deadline;
-    if (is_late || state.until.stop.stop_requested()) return std::unexpected(describe(state));
-    const std::size_t index = (first + i) % count;
-    ASSIGN_OR_RETURN(Attempt outcome, attempt_with_token(state, index, count - i));
+    if (state.open.empty() && (is_late || state.until.stop.stop_requested()))
+      return std::unexpected(describe(state));
+    ASSIGN_OR_RETURN(Attempt outcome, attempt_with_token(state, (first + i) % count, count - i));
+    const std::size_t index = outcome.endpoint;
     const Retry retry = outcome.error_class.retry;
     if (outcome.sent && (retry == Retry::kNever || retry == Retry::kLater)) {
       const std::lock_guard lock(mutex_);
@@ -241,16 +245,18 @@ std::optional<Result<std::string>> Client::try_endpoints(CallState& state, std::
     if (retry == Retry::kLater) return std::nullopt;
     if (retry == Retry::kElsewhere) ++final_refusals;
   }
-  if (final_refusals == count) return std::unexpected(describe(state));
+  if (final_refusals == count && state.open.empty()) return std::unexpected(describe(state));
   return std::nullopt;
 }
 
-milliseconds Client::attempt_timeout(const CallState& state, std::size_t endpoints_left) const {
-  const auto remaining =
-      std::max(milliseconds(1), std::chrono::ceil<milliseconds>(state.until.deadline - hooks_.now()));
-  if (state.idempotency == Idempotency::kNotIdempotent) return remaining;
-  return std::min(remaining,
-                  std::max(kAttemptTimeoutMin, remaining / static_cast<std::int64_t>(endpoints_left)));
+bool Client::is_over(const CallState& state) const {
+  return state.until.stop.stop_requested() || hooks_.now() >= state.until.deadline;
+}
+
+void Client::wait(const CallState& state, SteadyTime::duration silence) const {
+  if (!hooks_.pause) return state.open.wait(silence, state.until);
+  if (state.open.has_result()) return;
+  hooks_.pause(std::chrono::ceil<milliseconds>(std::min(silence, state.until.deadline - hooks_.now())));
 }
 
 Result<Client::Attempt> Client::attempt_with_token(CallState& state, std::size_t index,
@@ -278,6 +284,8 @@ Result<Client::Attempt> Client::attempt_with_token(CallState& state, std::size_t
 }
 
 Client::Attempt Client::attempt(CallState& state, std::size_t index, std::size_t endpoints_left) {
+  if (state.open.contains(index) || state.open.has_result() || (!state.open.empty() && is_over(state)))
+    return await_attempt(state, index, endpoints_left);
   const Endpoint& endpoint = settings_.endpoints[index];
   auto channel = channel_to(index, state);
   if (!channel) {
@@ -285,31 +293,49 @@ Client::Attempt Client::attempt(CallState& state, std::size_t index, std::size_t
     const bool tls = channel_options(settings_, endpoint, {}).tls.has_value();
     // A certificate or key that cannot be used will not work at other endpoints either.
     const bool is_permanent = error.code != raft::ErrorCode::kUnavailable;
-    return {.status = {Code::kUnavailable, error.text()},
+    return {.endpoint = index,
+            .status = {Code::kUnavailable, error.text()},
             .error_class = is_permanent ? ErrorClass{ErrorCode::kNoPermission}
                                         : ErrorClass{ErrorCode::kUnreachable, Retry::kAnywhere},
             .description = endpoint.text + ": could not connect: " + without_address(error.what, endpoint) +
                            std::string(advice(tls, error.what)) + advice(settings_, error.what)};
   }
-  Attempt outcome = send_to(**channel, state, endpoints_left);
-  const std::string prefix = endpoint.text + ": ";
-  if (!outcome.description.starts_with(prefix)) outcome.description.insert(0, prefix);
-  return outcome;
+  if (!state.open.has_result()) send_to(**channel, state, index);
+  return await_attempt(state, index, endpoints_left);
 }
 
-/// Sends the request and classifies the result. The description need not name the endpoint.
-Client::Attempt Client::send_to(rpc::Channel& channel, const CallState& state, std::size_t endpoints_left) {
+void Client::send_to(rpc::Channel& channel, CallState& state, std::size_t index) {
   rpc::CallOptions options;
-  if (state.until.deadline != SteadyTime::max()) options.timeout = attempt_timeout(state, endpoints_left);
+  if (state.until.deadline != SteadyTime::max()) {
+    options.timeout = state.timeouts[index] =
+        std::max(milliseconds(1), std::chrono::ceil<milliseconds>(state.until.deadline - hooks_.now()));
+  }
   if (state.write_id) options.metadata = state.write_id->metadata();
   if (!state.token.empty()) options.metadata.emplace_back("token", state.token);
   // Makes a member without a leader refuse the write immediately. Otherwise it would keep the write until
   // there is a leader, and the outcome would be unknown when the time limit is reached.
   if (state.idempotency != Idempotency::kIdempotent) options.metadata.emplace_back("hasleader", "true");
-  const auto timeout = options.timeout;
-  rpc::UnaryResult result =
-      channel.cancellable_call(state.path, state.request, std::move(options), state.until.stop);
-  Attempt outcome{.status = result.status,
+  state.open.start(index, channel, state.path, state.request, std::move(options));
+}
+
+Client::Attempt Client::await_attempt(CallState& state, std::size_t index, std::size_t endpoints_left) {
+  const SteadyTime::duration remaining = state.until.deadline - hooks_.now();
+  const bool can_move_on =
+      state.idempotency != Idempotency::kNotIdempotent && state.until.deadline != SteadyTime::max();
+  const auto share =
+      std::max<SteadyTime::duration>(kSilenceMin, remaining / static_cast<std::int64_t>(endpoints_left));
+  wait(state, can_move_on ? share : remaining);
+  const bool ends = is_over(state);
+  if (ends) state.open.cancel();
+  const bool is_silent = can_move_on && !ends && !state.open.has_result();
+  const rpc::Status late{Code::kDeadlineExceeded, "no response yet"};
+  auto [from, result] = is_silent
+                            ? OpenAttempts::Finished{index, {.status = late, .response = {}, .sent = true}}
+                            : state.open.take();
+  if (ends && result.status.code == Code::kCancelled && !state.until.stop.stop_requested())
+    result.status = late;
+  Attempt outcome{.endpoint = from,
+                  .status = result.status,
                   .response = std::move(result.response),
                   .sent = result.sent,
                   .description = result.status.message};
@@ -318,9 +344,11 @@ Client::Attempt Client::send_to(rpc::Channel& channel, const CallState& state, s
       state.idempotency != Idempotency::kIdempotent && outcome.error_class.code == ErrorCode::kOutcomeUnknown;
   if (outcome.status.ok()) {
     outcome.description = "OK";
-  } else if (outcome.status.code == Code::kDeadlineExceeded && timeout) {
-    outcome.description = "no response within " + raft::format_duration(*timeout);
+  } else if (outcome.status.code == Code::kDeadlineExceeded && !is_silent && state.timeouts.contains(from)) {
+    outcome.description = "no response within " + raft::format_duration(state.timeouts[from]);
   }
+  const std::string prefix = settings_.endpoints[from].text + ": ";
+  if (!outcome.description.starts_with(prefix)) outcome.description.insert(0, prefix);
   return outcome;
 }
 

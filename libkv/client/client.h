@@ -50,6 +50,9 @@ struct ClientHooks {
 /// outcome is unknown is sent again only in a session, where the server recognizes it by its sequence number.
 /// Without sessions, as with etcd, it fails with kOutcomeUnknown.
 ///
+/// Every attempt has the whole remaining time. If an endpoint is silent for its share of that time, a call
+/// that can be repeated is also sent to the next one, and the first response counts.
+///
 /// If settings.user is set, the client authenticates before the first call, and again when a server refuses
 /// the token.
 ///
@@ -118,7 +121,10 @@ class KV_EXPORT Client {
   Result<std::string> write_once(CallState& state);
   /// Opens a session for writes and returns its ID, which is empty if the cluster does not support sessions.
   Result<std::string> open_session(CallState& state);
-  Attempt send_to(rpc::Channel& channel, const CallState& state, std::size_t endpoints_left);
+  void send_to(rpc::Channel& channel, CallState& state, std::size_t index);
+  /// Returns the next result of any open attempt, or the silence of the one at `index`, which stays open.
+  Attempt await_attempt(CallState& state, std::size_t index, std::size_t endpoints_left);
+  void wait(const CallState& state, SteadyTime::duration silence) const;
   /// Makes one attempt at each endpoint, but stops when the other endpoints would respond in the same way.
   /// Returns nothing if the call can be retried.
   std::optional<Result<std::string>> try_endpoints(CallState& state, std::size_t round);
@@ -126,7 +132,7 @@ class KV_EXPORT Client {
   /// Makes one attempt. If the token is refused, requests a new one and repeats the attempt, at most
   /// kRefreshesMax times.
   Result<Attempt> attempt_with_token(CallState& state, std::size_t index, std::size_t endpoints_left);
-  std::chrono::milliseconds attempt_timeout(const CallState& state, std::size_t endpoints_left) const;
+  [[nodiscard]] bool is_over(const CallState& state) const;
   raft::Result<std::shared_ptr<rpc::Channel>> channel_to(std::size_t index, const CallState& state);
   Error describe(const CallState& state) const;
   Error describe_refusal(const CallState& state, const Attempt& attempt) const;

@@ -48,6 +48,15 @@ bool is_expired_session(const rpc::Status& status);
 /// sent without one, before authentication was enabled.
 KV_EXPORT bool is_refused_token(std::string_view message, std::string_view token);
 
+inline constexpr const char* kOtherCluster =
+    "the endpoints belong to different clusters, so the watch cannot continue";
+
+/// Whether a watch has ended because the cluster was replaced, for example by one that was restored from a
+/// backup.
+inline bool is_other_cluster(const Error& error) {
+  return error.text == kOtherCluster;
+}
+
 /// Sleeps for `time`, or as long as `until` permits.
 inline void pause_for(SteadyTime::duration time, const Until& until) {
   std::mutex mutex;

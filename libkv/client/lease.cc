@@ -53,6 +53,17 @@ void Lease::abandon(std::string reason) {
   lost_.request_stop();
 }
 
+void Lease::tolerate_outages() {
+  const std::lock_guard lock(mutex_);
+  tolerates_outages_ = true;
+}
+
+bool Lease::require_renewals() {
+  const std::lock_guard lock(mutex_);
+  if (BootClock::now() + ttl_ / 2 < valid_until()) tolerates_outages_ = false;
+  return !tolerates_outages_;
+}
+
 std::string Lease::loss_reason() const {
   const std::lock_guard lock(mutex_);
   return loss_reason_;
@@ -70,17 +81,22 @@ void Lease::keep_alive(BootClock::time_point renewed) {
   while (!lost_.stop_requested()) {
     const BootClock::time_point lost_at = renewed + ttl_ - margin();
     const BootClock::time_point now = BootClock::now();
-    if (now >= lost_at) return abandon("the lease could not be renewed in time: " + last_error);
+    const bool is_overdue = now >= lost_at;
+    if (std::unique_lock lock(mutex_); is_overdue && !tolerates_outages_) {
+      lock.unlock();
+      return abandon("the lease could not be renewed in time: " + last_error);
+    }
     if (now < next) {
       pause_for(std::min<BootClock::duration>(next - now, kWaitMax), {.stop = lost()});
       continue;
     }
-    const auto left = std::chrono::ceil<milliseconds>(lost_at - now);
+    const auto left = is_overdue ? ttl_ : std::chrono::ceil<milliseconds>(lost_at - now);
     const Until until{SteadyTime::clock::now() + left, lost()};
     auto response = renewer.renew(id_, std::max(kRenewMin, std::min(left, ttl_ / 3)), until);
     if (!response) {
       last_error = response.error().text;
-      next = std::min(lost_at, BootClock::now() + kRenewPause);
+      next = BootClock::now() + kRenewPause;
+      if (!is_overdue) next = std::min(next, lost_at);
     } else if (response->ttl() <= 0) {
       abandon("the lease has expired or was revoked");
     } else {

@@ -32,6 +32,11 @@ class KV_EXPORT Lease {
   Result<void> revoke(const Until& until = {});
   /// Stops renewing the lease, which counts as lost from now on.
   void abandon(std::string reason);
+  /// From now on, the lease is lost only when a server reports that it does not exist, so it may expire
+  /// unnoticed. For a lease that guards nothing exclusive.
+  void tolerate_outages();
+  /// Undoes tolerate_outages(), unless renewals are failing at the moment. Returns whether it did.
+  [[nodiscard]] bool require_renewals();
 
   /// For Client::put_with_lease() and put_op(), after grant().
   [[nodiscard]] std::int64_t id() const { return id_; }
@@ -54,7 +59,8 @@ class KV_EXPORT Lease {
   std::chrono::milliseconds ttl_{0};
   std::atomic<raft::BootClock::time_point> valid_until_;
   std::stop_source lost_;
-  mutable std::mutex mutex_;  // guards loss_reason_
+  mutable std::mutex mutex_;  // guards the next two members
+  bool tolerates_outages_ = false;
   std::string loss_reason_;
   std::thread keep_alive_thread_;
 };

@@ -1,29 +1,38 @@
 #include "libkv/client/lease_renewer.h"
 
+#include <algorithm>
+#include <condition_variable>
+#include <memory>
+#include <mutex>
+#include <set>
+#include <utility>
+
 #include "libkv/client/error_class.h"
 
 namespace kv::client {
+namespace {
 
 using etcdserverpb::LeaseKeepAliveResponse;
 
-Result<LeaseKeepAliveResponse> LeaseRenewer::send_request(std::int64_t lease,
-                                                          std::chrono::milliseconds timeout,
-                                                          const Until& until, bool may_repeat) {
-  const std::string& endpoint = connection_.endpoint().text;
-  const auto left = std::chrono::floor<std::chrono::milliseconds>(until.deadline - SteadyTime::clock::now());
-  const auto channel = connection_.connect(std::min(timeout, left));
+/// With `may_repeat`, a request whose token is refused is sent once more, with a new one.
+Result<LeaseKeepAliveResponse> send_renewal(StreamConnection& connection, std::int64_t lease,
+                                            const Until& until, bool may_repeat = true) {
+  const std::string& endpoint = connection.endpoint().text;
+  const auto timeout =
+      std::max(std::chrono::milliseconds(1),
+               std::chrono::ceil<std::chrono::milliseconds>(until.deadline - SteadyTime::clock::now()));
+  const auto channel = connection.connect(timeout);
   if (!channel)
     return fail(ErrorCode::kUnreachable, endpoint + ": could not connect: " + channel.error().what);
   etcdserverpb::LeaseKeepAliveRequest request;
   request.set_id(lease);
-  const Until login{std::min(until.deadline, SteadyTime::clock::now() + timeout), until.stop};
-  RETURN_IF_ERROR(connection_.open(etcdserverpb::Lease::LeaseKeepAlive, request.SerializeAsString(),
-                                   {.timeout = timeout}, login));
-  const auto [bytes, end] = connection_.receive(until);
+  RETURN_IF_ERROR(connection.open(etcdserverpb::Lease::LeaseKeepAlive, request.SerializeAsString(),
+                                  {.timeout = timeout}, until));
+  const auto [bytes, end] = connection.receive(until);
   // Only now: the gRPC proxy of etcd cancels a call as soon as the client has closed its half.
-  connection_.half_close();
-  if (end && connection_.discard_refused_token(end->message) && may_repeat)
-    return send_request(lease, timeout, until, false);
+  connection.half_close();
+  if (end && connection.discard_refused_token(end->message) && may_repeat)
+    return send_renewal(connection, lease, until, false);
   if (end) return fail(classify(*end, true, Idempotency::kIdempotent).code, endpoint + ": " + end->message);
   if (!bytes) return fail(ErrorCode::kTimeout, endpoint + ": no response");
   LeaseKeepAliveResponse response;
@@ -31,17 +40,55 @@ Result<LeaseKeepAliveResponse> LeaseRenewer::send_request(std::int64_t lease,
   return response;
 }
 
+/// What the requests of one renewal have found.
+struct Renewal {
+  std::mutex mutex;  // guards the members below
+  std::condition_variable_any changed;
+  std::set<std::size_t> awaited;  // endpoints
+  Result<LeaseKeepAliveResponse> outcome = fail(ErrorCode::kTimeout, "no response");
+  std::size_t source = 0;  // the endpoint of the outcome
+};
+
+}  // namespace
+
 Result<LeaseKeepAliveResponse> LeaseRenewer::renew(std::int64_t lease, std::chrono::milliseconds timeout,
                                                    const Until& until) {
-  const std::size_t count = settings_.endpoints.size();
-  const auto endpoint_timeout = std::max(timeout / std::max<std::int64_t>(1, std::ssize(settings_.endpoints)),
-                                         std::chrono::milliseconds(100));
-  Result<LeaseKeepAliveResponse> outcome = fail(ErrorCode::kUnreachable, "no endpoint");
-  for (std::size_t i = 0; i < count && !until.is_over(); ++i) {
-    outcome = send_request(lease, endpoint_timeout, until);
-    if (outcome) return outcome;
-    connection_.next_endpoint();
+  const Until limit{std::min(until.deadline, SteadyTime::clock::now() + timeout), until.stop};
+  // Shared with the threads. One that is connecting cannot be stopped, and must not delay the result.
+  const auto renewal = std::make_shared<Renewal>();
+  const auto ask = [this, renewal, lease, deadline = limit.deadline](const std::stop_token& stop,
+                                                                     std::size_t index) {
+    auto& connection = routes_[index].connection;
+    auto outcome =
+        send_renewal(connection ? *connection : connection.emplace(client_, index), lease, {deadline, stop});
+    if (!outcome) connection.reset();
+    const std::lock_guard lock(renewal->mutex);
+    if (!renewal->outcome) {
+      renewal->outcome = std::move(outcome);
+      renewal->source = index;
+    }
+    renewal->awaited.erase(index);
+    renewal->changed.notify_all();
+  };
+  for (std::size_t i = 0; i < routes_.size() && !limit.is_over(); ++i) {
+    const std::size_t index = (preferred_ + i) % routes_.size();
+    routes_[index].request = {};
+    std::unique_lock lock(renewal->mutex);
+    renewal->awaited.insert(index);
+    routes_[index].request = std::jthread(ask, index);
+    const SteadyTime next =
+        std::min(limit.deadline, SteadyTime::clock::now() + timeout / std::ssize(routes_));
+    renewal->changed.wait_until(lock, limit.stop, next,
+                                [&] { return renewal->outcome || !renewal->awaited.contains(index); });
+    if (renewal->outcome) break;
   }
+  std::unique_lock lock(renewal->mutex);
+  renewal->changed.wait_until(lock, limit.stop, limit.deadline,
+                              [&] { return renewal->outcome || renewal->awaited.empty(); });
+  if (renewal->outcome) preferred_ = renewal->source;
+  auto outcome = renewal->outcome;
+  lock.unlock();
+  for (Route& route : routes_) route.request.request_stop();
   return outcome;
 }
 

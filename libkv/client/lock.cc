@@ -1,7 +1,9 @@
 #include "libkv/client/lock.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "libkv/client/error_class.h"
 #include "libkv/client/txn.h"
 #include "libkv/client/watcher.h"
 #include "libraft/base/thread_name.h"
@@ -13,6 +15,8 @@ namespace {
 using etcdserverpb::RangeRequest;
 using etcdserverpb::RangeResponse;
 using etcdserverpb::WatchCreateRequest;
+
+constexpr std::chrono::milliseconds kLockRetryPause{100};
 
 RangeRequest oldest_key_request(const std::string& prefix) {
   RangeRequest request = get_op(prefix_range(prefix)).request_range();
@@ -40,10 +44,12 @@ std::string slots_suffix(std::int64_t slots) {
 /// leader is read at that revision, as it may have resigned since.
 Result<std::optional<std::int64_t>> follow_leader(Client& client, const std::string& name,
                                                   std::int64_t revision, const LeaderHandler& handler,
-                                                  const Until& until, std::ostream* notices) {
+                                                  const Until& until, std::ostream* notices,
+                                                  bool& has_responded) {
   RangeRequest request = oldest_key_request(name + "/");
   request.set_revision(revision);
   ASSIGN_OR_RETURN(const auto first, client.call(request, until));
+  has_responded = true;
   const bool vacant = first.kvs().empty();
   if (!vacant && !handler(first.header(), first.kvs(0))) return std::nullopt;
   Watcher watcher(client, {.range = vacant ? prefix_range(name + "/") : KeyRange{first.kvs(0).key()},
@@ -66,6 +72,7 @@ Lock::~Lock() {
 }
 
 Result<RangeResponse> Lock::acquire(const Until& until) {
+  if (options_.waits_through_outages && !watch_thread_.joinable()) lease_.tolerate_outages();
   RETURN_IF_ERROR(lease_.grant(options_.ttl, {.stop = until.stop}));
   std::stop_source either;
   const std::stop_callback on_stop(until.stop, [&either] { either.request_stop(); });
@@ -109,7 +116,7 @@ Result<RangeResponse> Lock::wait_for_turn(const Until& until) {
   const auto agrees = [suffix = slots_suffix(slots)](const auto& kv) { return kv.key().ends_with(suffix); };
   for (;;) {
     ASSIGN_OR_RETURN(const RangeResponse ahead, client_.call(request, stopped));
-    if (ahead.kvs_size() < slots && std::ranges::all_of(ahead.kvs(), agrees)) return read_entry(stopped);
+    if (ahead.kvs_size() < slots && std::ranges::all_of(ahead.kvs(), agrees)) return take_turn(until);
     if (options_.on_wait) {
       ASSIGN_OR_RETURN(const RangeResponse oldest, read_holder(client_, options_.name, stopped));
       if (oldest.kvs().empty() || oldest.kvs(0).key() == key_) continue;
@@ -122,6 +129,16 @@ Result<RangeResponse> Lock::wait_for_turn(const Until& until) {
     if (until.stop.stop_requested()) return fail(ErrorCode::kCancelled, "cancelled");
     if (gone && !*gone) return fail(ErrorCode::kConflict, "another client holds the lock");
   }
+}
+
+Result<RangeResponse> Lock::take_turn(const Until& until) {
+  const Until limit{std::max(until.deadline, SteadyTime::clock::now() + lease_.margin()), until.stop};
+  while (!lease_.require_renewals()) {
+    if (until.stop.stop_requested()) return fail(ErrorCode::kCancelled, "cancelled");
+    if (limit.is_over()) return fail(ErrorCode::kTimeout, "the lease of the lock could not be renewed");
+    pause_for(kLockRetryPause, limit);
+  }
+  return read_entry({.stop = until.stop});
 }
 
 Result<RangeResponse> Lock::read_entry(const Until& until) {
@@ -142,6 +159,7 @@ void Lock::watch_entry(std::int64_t revision) {
     if (gone.error().is_temporary()) continue;
     if (gone.error().code != ErrorCode::kCompacted) return;  // the loss of the lease is still detected
     const auto found = read_entry(until);
+    if (!found && found.error().is_temporary()) continue;
     if (!found) break;
     revision = found->header().revision();
   }
@@ -160,11 +178,22 @@ Result<void> Lock::proclaim(std::string value, const Until& until) {
 
 Result<void> observe_leaders(Client& client, const std::string& name, const LeaderHandler& handler,
                              const Until& until, std::ostream* notices) {
+  std::pair<std::string, std::int64_t> reported;
+  const LeaderHandler report_once = [&](const auto& header, const mvccpb::KeyValue& kv) {
+    const std::pair<std::string, std::int64_t> leader{kv.key(), kv.mod_revision()};
+    return std::exchange(reported, leader) == leader || handler(header, kv);
+  };
+  bool has_responded = false;
   for (std::int64_t revision = 0;;) {
-    const auto changed = follow_leader(client, name, revision, handler, until, notices);
+    const auto changed = follow_leader(client, name, revision, report_once, until, notices, has_responded);
     if (until.is_over() || (changed && !*changed)) return {};
-    // If the history was compacted, the current leader is read again.
-    if (!changed && changed.error().code != ErrorCode::kCompacted) return std::unexpected(changed.error());
+    if (!changed && has_responded && changed.error().is_temporary()) {
+      pause_for(kLockRetryPause, until);
+      continue;
+    }
+    // If the history was compacted or replaced, the current leader is read again.
+    if (!changed && changed.error().code != ErrorCode::kCompacted && !is_other_cluster(changed.error()))
+      return std::unexpected(changed.error());
     revision = changed ? **changed : 0;
   }
 }

@@ -19,6 +19,9 @@ struct LockOptions {
   std::int64_t slots = 1;
   /// Optional. acquire() calls it with the oldest key in the queue each time before it waits.
   std::function<void(const mvccpb::KeyValue& holder)> on_wait;
+  /// Keeps the place in the queue while the cluster is unavailable, instead of failing with kLost when the
+  /// lease cannot be renewed. The holder of the lock always gives up.
+  bool waits_through_outages = false;
 };
 
 /// A place in the queue of a lock: a key below NAME/ with a lease of its own. The oldest key holds the lock,
@@ -51,6 +54,8 @@ class KV_EXPORT Lock {
  private:
   Result<void> join_queue(const Until& until);
   Result<etcdserverpb::RangeResponse> wait_for_turn(const Until& until);
+  /// Waits until the lease is certain to last, and reads the key.
+  Result<etcdserverpb::RangeResponse> take_turn(const Until& until);
   /// Fails with kLost if the key was deleted.
   Result<etcdserverpb::RangeResponse> read_entry(const Until& until);
   void watch_entry(std::int64_t revision);
@@ -71,7 +76,8 @@ KV_EXPORT Result<etcdserverpb::RangeResponse> read_holder(Client& client, const 
 using LeaderHandler = std::function<bool(const etcdserverpb::ResponseHeader&, const mvccpb::KeyValue&)>;
 
 /// Calls `handler` on this thread for the current leader, for later ones, and for each value that they
-/// proclaim, until it returns false or `until` is over. For `notices`, see WatchOptions.
+/// proclaim, until it returns false or `until` is over. Once the cluster has responded, it outlasts outages.
+/// For `notices`, see WatchOptions.
 KV_EXPORT Result<void> observe_leaders(Client& client, const std::string& name, const LeaderHandler& handler,
                                        const Until& until = {}, std::ostream* notices = nullptr);
 

@@ -23,7 +23,8 @@ inline constexpr std::size_t kStreamQueueBytesMax = 64 << 20;
 class StreamConnection {
  public:
   /// `client` provides the settings and the token, and must outlive this object.
-  explicit StreamConnection(Client& client) : client_(client) {}
+  explicit StreamConnection(Client& client, std::size_t first_endpoint = 0)
+      : client_(client), endpoint_(first_endpoint) {}
   KV_EXPORT ~StreamConnection();
 
   /// The endpoint that connect() uses.

@@ -208,8 +208,7 @@ bool Watcher::replace_token(const std::string& refusal) {
 Result<void> Watcher::check_response(const WatchResponse& response) {
   const std::uint64_t cluster = response.header().cluster_id();
   if (cluster != 0 && std::exchange(cluster_, cluster) != cluster && was_created_) {
-    return fail(ErrorCode::kProtocol,
-                "the endpoints belong to different clusters, so the watch cannot continue");
+    return fail(ErrorCode::kProtocol, kOtherCluster);
   }
   if (response.compact_revision() != 0) {
     return fail(ErrorCode::kCompacted,

@@ -50,6 +50,8 @@ struct CallOptions {
   std::optional<std::chrono::milliseconds>
       timeout;  ///< sent to the server as grpc-timeout, and enforced by the client too
   Metadata metadata;
+  /// Optional. Called on the event loop's thread whenever a part of a message is sent or received.
+  std::function<void()> on_progress = nullptr;
 };
 
 struct UnaryResult {
@@ -103,6 +105,12 @@ class Channel {
   virtual UnaryResult cancellable_call(std::string_view path, std::string request, CallOptions options,
                                        const std::stop_token& /*stop*/) {
     return call(path, std::move(request), std::move(options));
+  }
+  /// Like unary(), but returns a function that cancels the call.
+  virtual std::function<void()> start_call(std::string_view path, std::string request, CallOptions options,
+                                           const std::function<void(UnaryResult)>& done) {
+    done(call(path, std::move(request), std::move(options)));
+    return [] {};
   }
 };
 

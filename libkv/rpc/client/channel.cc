@@ -39,6 +39,12 @@ class ChannelImpl final : public Channel {
     return result.get();
   }
 
+  std::function<void()> start_call(std::string_view path, std::string request, CallOptions options,
+                                   const std::function<void(UnaryResult)>& done) override {
+    auto started = start({std::string(path), std::move(options), std::move(request), done, std::nullopt});
+    return [started = std::move(started)] { started->cancel(); };
+  }
+
   std::shared_ptr<ClientStream> stream(std::string_view path, CallOptions options,
                                        StreamEvents events) override {
     return start({std::string(path), std::move(options), {}, nullptr, std::move(events)});

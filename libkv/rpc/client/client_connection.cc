@@ -248,6 +248,7 @@ void ClientCall::on_headers_end() {
 
 void ClientCall::on_data(std::string_view bytes) {
   connection_->consume(*this, bytes.size());
+  report_progress();
   while (!finished_) {
     const FrameReader::Frame frame = reader_.next(bytes);
     switch (frame.kind) {

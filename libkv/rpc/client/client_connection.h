@@ -64,7 +64,10 @@ class ClientCall final : public ClientStream,
  private:
   void deliver(InboxItem&& item) override;
   void on_timer() override { abort({Code::kDeadlineExceeded, "context deadline exceeded"}); }
-  void on_output_taken(std::size_t) override {}
+  void on_output_taken(std::size_t) override { report_progress(); }
+  void report_progress() const {
+    if (!finished_ && request_.options.on_progress) request_.options.on_progress();
+  }
 
   void pass_to_loop(InboxItem&& item);
   void submit();

@@ -3,7 +3,9 @@
 #include <gtest/gtest.h>
 
 #include <deque>
+#include <functional>
 #include <sstream>
+#include <utility>
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/api/proto/sessions.pb.h"
@@ -31,6 +33,10 @@ struct EndpointScript {
   std::vector<milliseconds> timeouts;  // of the received calls
   std::vector<kv::rpc::Metadata> metadata;
   int dials = 0;
+  std::function<void(UnaryResult)> respond;  // set while a call is open
+  std::function<void()> on_response;
+
+  void finish(UnaryResult result) { std::exchange(respond, nullptr)(std::move(result)); }
 };
 
 class ScriptedChannel final : public kv::rpc::Channel {
@@ -45,6 +51,23 @@ class ScriptedChannel final : public kv::rpc::Channel {
     if (script_.answers.size() > 1) script_.answers.pop_front();
     if (answer.status.code == Code::kDeadlineExceeded) time_.now += timeout;
     return answer;
+  }
+  /// A call without a response stays open until it is cancelled.
+  std::function<void()> start_call(std::string_view path, std::string request, kv::rpc::CallOptions options,
+                                   const std::function<void(UnaryResult)>& done) override {
+    const auto began = time_.now;
+    const UnaryResult result = call(path, std::move(request), std::move(options));
+    if (result.status.code != Code::kDeadlineExceeded || !result.sent) {
+      if (script_.on_response) script_.on_response();
+      done(result);
+      return [] {};
+    }
+    time_.now = began;
+    script_.respond = done;
+    return [&script = script_] {
+      if (script.respond)
+        script.finish({.status = {Code::kCancelled, "context canceled"}, .response = {}, .sent = true});
+    };
   }
   void unary(std::string_view, std::string, kv::rpc::CallOptions,
              std::function<void(UnaryResult)> done) override {
@@ -208,7 +231,24 @@ TEST_F(ClientTest, AReadLeavesTimeForTheNextEndpoint) {
   dialer.scripts["a"].answers = {no_response()};
   dialer.scripts["b"].answers = {answer("yes")};
   EXPECT_EQ(read().value(), "yes");
-  EXPECT_EQ(dialer.scripts["a"].timeouts, (std::vector<milliseconds>{milliseconds(2500)}));
+  EXPECT_EQ(dialer.scripts["a"].timeouts, (std::vector<milliseconds>{settings.timeout}));
+  EXPECT_EQ(dialer.scripts["b"].timeouts, (std::vector<milliseconds>{milliseconds(2500)}));
+  EXPECT_FALSE(dialer.scripts["a"].respond) << "the first attempt is cancelled";
+}
+
+TEST_F(ClientTest, ALateResponseCountsAlthoughTheNextEndpointWasTried) {
+  dialer.scripts["a"].answers = {no_response()};
+  dialer.scripts["b"].answers = {failure(Code::kUnavailable, "etcdserver: no leader")};
+  dialer.scripts["b"].on_response = [this] {
+    if (dialer.scripts["b"].timeouts.size() == 2) dialer.scripts["a"].finish(answer("late"));
+  };
+  EXPECT_EQ(read().value(), "late");
+  EXPECT_EQ(dialer.scripts["a"].timeouts.size(), 1U);
+}
+
+TEST_F(ClientTest, EveryAttemptLastsUntilTheTimeout) {
+  dialer.scripts["a"].answers = dialer.scripts["b"].answers = {no_response()};
+  EXPECT_EQ(read().error().text, "timed out after 5s: a: no response within 5s; b: no response within 2.5s");
 }
 
 TEST_F(ClientTest, AReadWithoutAResponseTimesOut) {
@@ -428,7 +468,9 @@ TEST_F(ClientInSession, AnUnresponsiveEndpointLeavesTimeForTheOthers) {
   a.answers = {no_response()};
   b.answers = {answer("yes")};
   EXPECT_EQ(write().value(), "yes");
-  EXPECT_EQ(a.timeouts, (std::vector<milliseconds>{milliseconds(2500)}));
+  EXPECT_EQ(a.timeouts, (std::vector<milliseconds>{settings.timeout}));
+  EXPECT_EQ(b.timeouts, (std::vector<milliseconds>{milliseconds(2500)}));
+  EXPECT_EQ(a.metadata, b.metadata);
 }
 
 TEST_F(ClientInSession, KeepsTheSequenceNumberWhenTheTokenIsReplaced) {

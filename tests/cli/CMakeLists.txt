@@ -15,10 +15,12 @@ kvd_python_test(completion SCRIPT completion_test.py LABELS tools)
 kvd_python_test(long_running SCRIPT long_running_test.py LABELS tools)
 kvd_python_test(shell SCRIPT shell_test.py LABELS tools)
 kvd_python_test(shell_recipes SCRIPT shell_recipes_test.py LABELS tools)
+kvd_python_test(recipe_failures SCRIPT recipe_failures_test.py LABELS release)
+kvd_python_test(outages SCRIPT outages_test.py LABELS release)
 kvd_python_test(kvctl_scripts SCRIPT scripts_test.py LABELS tools)
 kvd_python_test(long_running_with_etcd SCRIPT long_running_test.py LABELS release ENVIRONMENT KVD_TEST_SERVER=etcd)
 kvd_python_test(kvctl_users SCRIPT kvctl_users_test.py LABELS tools)
 kvd_python_test(kvctl_users_with_etcd SCRIPT kvctl_users_test.py LABELS release ENVIRONMENT KVD_TEST_SERVER=etcd)
 
 # The longest tests start first.
-set_tests_properties(cli long_running PROPERTIES COST 100)
+set_tests_properties(cli long_running recipe_failures PROPERTIES COST 100)

@@ -474,6 +474,26 @@ class Locks(LongRunningTestCase):
         self.assertEqual((waiter.end(), waiter.out), (LOST, b""))
 
 
+class Counters(LongRunningTestCase):
+    def test_concurrent_additions_are_each_applied_once(self):
+        for first, increments in ((985, [1] * 30), (20, [-3] * 20), (0, [1, 5, 1000] * 7)):
+            self.kvctl("put", "sum", f"{first}\n", "--ttl=10m")
+            revision = self.revision()
+            self.server.pause()  # so that all begin together
+            callers = [self.start("incr", "sum", "--timeout=5m", "--", str(increment)) for increment in increments]
+            self.server.resume()
+            self.assertEqual({caller.end() for caller in callers}, {OK}, [caller.err for caller in callers])
+            steps = [(int(caller.out) - increment, int(caller.out)) for caller, increment in zip(callers, increments)]
+            history = self.kvctl("watch", "sum", f"--rev={revision}", f"--count={self.revision() - revision + 1}", "-w", "jsonl")
+            events = [json.loads(line) for line in history.splitlines()]
+            self.assertEqual(sorted(steps), sorted(itertools.pairwise(int(event["value"]) for event in events)))
+            self.assertEqual(len({event["lease"] for event in events}), 1)
+
+
+class CountersWithSmallTransactions(Counters):
+    flags = ("--max-txn-ops=2",)
+
+
 class Elections(LongRunningTestCase):
     def test_one_is_elected_and_the_next_follows(self):
         first = self.start("elect", "e1", "one")

@@ -102,6 +102,27 @@ class Input(ScriptTestCase):
         self.kvctl("put", "once", "3", "--lease", lease)
         self.assertEqual(self.granted_ttl("once"), 120)
 
+    def test_a_write_keeps_the_ttl_unless_it_is_told_otherwise_or_says_so(self):
+        for line, ttl, says_so in (("cas ttl 1 2", 600, False), ("incr ttl", 600, False), ("edit ttl", 600, False),
+                                   ("put ttl 2 --ignore-lease", 600, False), ("cas ttl 1 2 --ttl 5m", 300, False),
+                                   ("cas ttl 1 2 --lease 0", 0, False), ("put ttl 2", 0, True), ("put ttl 2 --if-value 1", 0, True),
+                                   ("put ttl --ignore-value", 0, True), ("txn", 0, True)):
+            self.kvctl("put", "ttl", "1", "--ttl", "10m")
+            self.kvctl(*line.split(), stdin=b"\nput ttl 2\n", KVCTL_EDITOR="echo 2 >")
+            self.assertEqual(("no longer expires" in self.stderr, self.granted_ttl("ttl")), (says_so, ttl), line)
+        self.kvctl("put", "ttl", "3")
+        self.assertEqual(self.stderr, "")
+
+    def test_consume_deletes_only_what_was_processed(self):
+        self.kvctl("put", "q/1", stdin=b"a\0b\n")
+        for words, code in ((("q/", "--", "true"), DATA), (("q/", "--stdin", "--", "false"), NO), (("", "--", "true"), USAGE),
+                            (("q/", "--failed", "", "--", "true"), USAGE), (("q/", "--failed", "q/bad/", "--", "true"), USAGE),
+                            (("q/", "--stdin", "--failed", "bad/", "--", "no-such-command"), 127)):
+            self.kvctl("consume", *words, code=code)
+        change_once = 'cat; kvctl put "$KV_KEY" again --if-version 1 >&2 || true'
+        self.assertEqual(self.kvctl("consume", "q/", "--stdin", "--", "sh", "-c", change_once), b"a\0b\nagain")
+        self.assertEqual(self.values("q/"), {})
+
 
 class CommandLines(ScriptTestCase):
     def test_a_format_is_used_or_refused_before_anything_is_done(self):

@@ -67,7 +67,7 @@ class Recipes(unittest.TestCase):
         watch = self.start("Configuration on change", "a")
         lasting = ("Leader", "Service registration", "Queue", "Rolling restart")
         scripts = [self.start(recipe, host) for recipe in lasting for host in HOSTS]
-        for prefix in ("primary/", "services/web/", "worker/", "restart/"):
+        for prefix in ("primary/", "services/web/", "worker/", "restart/machines/"):
             wait_until(lambda prefix=prefix: self.count(prefix) == 3, f"three keys below {prefix}")
         wait_until(lambda: self.lines("reload.log") and self.lines("leaders.log") and len(self.lines("restart.log")) >= 2, "all have begun")
 

@@ -6,6 +6,7 @@ import itertools
 import json
 import os
 import re
+import shlex
 import signal
 import subprocess
 import termios
@@ -36,6 +37,7 @@ class ShellTestCase(LongRunningTestCase):
         kvctl, name = testenv.binary("kvctl"), next(NAMES)
         revision = self.kvctl("put", name, "x", "--print-rev").decode().strip()
         runners = {"lock": [kvctl, "lock", name], "elect": [kvctl, "elect", f"{name}e", "me"], "lease run": [kvctl, "lease", "run"],
+                   "register": [kvctl, "register", f"{name}r", "me"], "rollout": [kvctl, "rollout", "run", f"{name}o"],
                    "watch": [kvctl, "watch", name, "--rev", revision, "--once", "--"]}
         return runners | ({"flock": [testenv.tool("flock", "util-linux"), "-o", str(self.directory / name)]} if with_flock else {})
 
@@ -249,6 +251,31 @@ class Terminals(ShellTestCase):
                 terminal.type(keys)
                 terminal.wait_for(b"finished")
                 self.assertEqual(termios.tcgetattr(terminal.terminal), before)
+
+    def test_the_terminal_is_restored_whoever_is_killed(self):
+        shell = "sh -c 'PS1=inner=$$. exec bash --norc </dev/tty'"
+        cases = [(f"{shlex.join(runner)} {shell}", rb"inner=(\d+)\.", "command") for runner in self.runners().values()]
+        raw = "sh -c 'stty raw -echo; echo ready; exec sleep 99'"
+        cases += [(f"kvctl lock lost {shell}", b"inner=", "lock"), (f"kvctl lock killed {shell}", b"inner=", "kvctl"),
+                  (f'env EDITOR="{raw}" kvctl edit edited', b"ready", "kvctl"), ("kvctl top", b"MEMBER", "kvctl"),
+                  ("kvctl user add somebody", b"Password", "kvctl")]
+        for line, prompt, victim in cases:
+            with self.subTest(line, victim=victim):
+                script = f"read -r go; (echo kvctl=$BASHPID.; TMPDIR={self.directory} exec {line}); exec sleep 99"
+                terminal = self.terminal(["bash", "-c", script])
+
+                def state(terminal=terminal):
+                    return termios.tcgetattr(terminal.terminal), os.tcgetpgrp(terminal.terminal)
+
+                before = (state()[0], terminal.process.pid)
+                terminal.type(b"\n")
+                terminal.wait_for(prompt)
+                self.assertNotEqual(state(), before)
+                if victim == "lock":
+                    self.kvctl("del", "lost/", "--prefix")
+                else:
+                    os.kill(int(re.search(prompt if victim == "command" else rb"kvctl=(\d+)", terminal.shown)[1]), signal.SIGKILL)
+                wait_until(lambda before=before, state=state: state() == before, "the terminal is as it was")
 
 
 if __name__ == "__main__":

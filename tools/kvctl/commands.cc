@@ -36,7 +36,7 @@ extern const CommandList kGetCommand, kWriteCommands, kEditCommand, kTxnCommand,
     kWatchCommand, kWaitKeyCommand, kLockCommands, kLeaseCommands, kLeaseRunCommand, kClusterStatusCommand,
     kEndpointCommands, kDoctorCommand, kTopCommand, kMemberCommands, kWaitCommands, kCertCreateCommand,
     kSnapshotCommands, kSpaceCommands, kBenchCommand, kCheckPerfCommand, kAuthCommands, kCompletionCommand,
-    kUpgradeCommands;
+    kUpgradeCommands, kConsumeCommand, kRegisterCommand, kRolloutCommands;
 
 std::span<const Command> commands() {
   static const CommandList all = [] {
@@ -44,13 +44,13 @@ std::span<const Command> commands() {
     const auto add_group = [&list](std::string_view title, std::initializer_list<CommandList> parts) {
       for (const Command& command : std::views::join(parts)) list.emplace_back(command).group = title;
     };
-    add_group("Keys and values", {kGetCommand, kWriteCommands, kEditCommand, kTxnCommand});
+    add_group("Keys and values", {kGetCommand, kWriteCommands, kEditCommand, kTxnCommand, kConsumeCommand});
     add_group("Browsing and history",
               {kTreeCommands, kLogCommand, kDiffCommand, kRestoreKeysCommand, kCompactionCommand});
     add_group("Import and export", {kExportCommand, kImportCommand, kMakeMirrorCommand});
     add_group("Watching and waiting", {kWatchCommand, kWaitKeyCommand});
-    add_group("Locks and elections", {kLockCommands});
-    add_group("Leases", {kLeaseCommands, kLeaseRunCommand});
+    add_group("Locks and elections", {kLockCommands, kRolloutCommands});
+    add_group("Leases", {kLeaseCommands, kLeaseRunCommand, kRegisterCommand});
     add_group("Cluster", {kEndpointCommands, kClusterStatusCommand, kDoctorCommand, kTopCommand,
                           kMemberCommands, kUpgradeCommands, kWaitCommands, kCertCreateCommand});
     add_group("Backup and maintenance",

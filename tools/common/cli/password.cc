@@ -13,6 +13,7 @@
 
 #include "libraft/base/durable_file.h"
 #include "tools/common/process/signals.h"
+#include "tools/common/process/terminal_guard.h"
 
 namespace tools {
 namespace {
@@ -67,6 +68,7 @@ class TerminalWithoutEcho {
   }
 
  private:
+  TerminalGuard guard_;
   int terminal_ = -1;
   int signals_ = -1;
   bool echo_is_off_ = false;

@@ -10,9 +10,11 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <optional>
 #include <system_error>
 
 #include "libraft/base/durable_file.h"
+#include "tools/common/process/terminal_guard.h"
 
 namespace tools {
 namespace {
@@ -88,6 +90,7 @@ Outcome<std::unique_ptr<Child>> Child::start(Notifier& notifier, const ChildOpti
   std::vector<std::string> environment = environment_with(options.variables);
   const std::vector<char*> word_pointers = pointers(words);
   const std::vector<char*> environment_pointers = pointers(environment);
+  auto terminal = options.restores_terminal ? std::make_unique<TerminalGuard>() : nullptr;
   std::array<int, 2> control = {-1, -1};
   std::array<int, 2> errors = {-1, -1};  // closed by a successful exec; otherwise receives the error number
   sigset_t all;
@@ -105,7 +108,8 @@ Outcome<std::unique_ptr<Child>> Child::start(Notifier& notifier, const ChildOpti
                .control = control[1],
                .exec_error = errors[1],
                .grace = options.grace,
-               .deadline = options.deadline});
+               .deadline = options.deadline,
+               .terminal_guard = terminal ? terminal->descriptor() : -1});
   }
   int error = errno;
   pthread_sigmask(SIG_SETMASK, &before, nullptr);
@@ -113,22 +117,28 @@ Outcome<std::unique_ptr<Child>> Child::start(Notifier& notifier, const ChildOpti
   close(errors[1]);
   const bool failed = pid < 0 || read(errors[0], &error, sizeof(error)) == sizeof(error);
   close(errors[0]);
-  if (!failed) return std::make_unique<Child>(notifier, pid, control[0]);
+  if (!failed) return std::make_unique<Child>(notifier, pid, control[0], std::move(terminal));
   close(control[0]);
   if (pid < 0) return refuse(kExitOs, "cannot start a process: " + std::generic_category().message(error));
   waitpid(pid, nullptr, 0);
   return refuse(cannot_run(options.words[0], error));
 }
 
-Child::Child(Notifier& notifier, pid_t supervisor, int control)
-    : notifier_(notifier), supervisor_(supervisor), control_(control), waiter_([this] { wait(); }) {}
+Child::Child(Notifier& notifier, pid_t supervisor, int control, std::unique_ptr<TerminalGuard> terminal)
+    : notifier_(notifier),
+      supervisor_(supervisor),
+      control_(control),
+      terminal_(std::move(terminal)),
+      waiter_([this] { wait(); }) {}
 
 Child::~Child() {
   waiter_.join();
+  const bool was_cut_short = terminated_ || exit_code_ > 128;
   if (!by_signal_) order({.kind = SupervisorOrder::Kind::kRelease});
   terminate();
   waitpid(supervisor_, nullptr, 0);
   close(control_);
+  if (terminal_ && (was_cut_short || !terminal_->is_shared())) terminal_->restore();
 }
 
 void Child::wait() {
@@ -148,6 +158,7 @@ void Child::order(const SupervisorOrder& order) const {
 }
 
 void Child::terminate() const {
+  terminated_ = true;
   shutdown(control_, SHUT_WR);
 }
 
@@ -175,6 +186,24 @@ Outcome<int> run_child(const ChildOptions& options) {
   return child->exit_code();
 }
 
+Outcome<int> run_handler(const std::vector<std::string>& words, EnvironmentVariables variables,
+                         std::string_view input) {
+  const MemoryFile file(input);
+  if (file.fd() < 0)
+    return refuse(kExitOs, "cannot pass the input to the command: no file can be created in memory");
+  Notifier notifier;
+  std::optional<SignalCatcher> signals(std::in_place, notifier);
+  TRY_ASSIGN(auto child, Child::start(notifier, {.words = words,
+                                                 .variables = std::move(variables),
+                                                 .streams = {file.fd(), -1, -1}}));
+  const int number = pass_signals(notifier, *signals, *child);
+  const int exit = child->exit_code();
+  child.reset();
+  signals.reset();
+  if (number != 0) raise(number);
+  return number != 0 ? exit_code_of_signal(number) : exit;
+}
+
 Outcome<FinishedProgram> run_subprocess(std::vector<std::string> words, std::string_view input) {
   // With files instead of pipes, the program never waits for a reader.
   const MemoryFile given(input);
@@ -185,7 +214,8 @@ Outcome<FinishedProgram> run_subprocess(std::vector<std::string> words, std::str
   const Outcome<int> exit = run_child({.words = std::move(words),
                                        .variables = {},
                                        .streams = {input.empty() ? -1 : given.fd(), output.fd(), error.fd()},
-                                       .grace = {}});
+                                       .grace = {},
+                                       .restores_terminal = false});
   if (exit) return FinishedProgram{*exit, output.text(), one_line(error.text())};
   if (exit.error().exit == kExitOs) return refuse(exit.error());
   return FinishedProgram{kExitNotFound, "", exit.error().text};

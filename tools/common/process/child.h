@@ -19,6 +19,8 @@
 
 namespace tools {
 
+class TerminalGuard;
+
 using EnvironmentVariables = std::vector<std::pair<std::string, std::string>>;
 
 struct ChildOptions {
@@ -30,6 +32,7 @@ struct ChildOptions {
   std::chrono::milliseconds grace{5000};
   /// See Child::set_deadline().
   raft::BootClock::time_point deadline = raft::BootClock::time_point::max();
+  bool restores_terminal = true;  ///< when the command has ended; see TerminalGuard
 };
 
 /// A file that is only in memory, and only readable by this user.
@@ -62,7 +65,7 @@ class Child {
   /// cannot be executed, and with kExitOs if no process can be created.
   static Outcome<std::unique_ptr<Child>> start(Notifier& notifier, const ChildOptions& options);
   /// Takes over a supervisor that is already running, and the socket to it.
-  Child(Notifier& notifier, pid_t supervisor, int control);
+  Child(Notifier& notifier, pid_t supervisor, int control, std::unique_ptr<TerminalGuard> terminal);
   /// Waits until the command has ended. If it was terminated, or ended by a signal, its descendants are
   /// terminated, and have ended as well. Otherwise they go on.
   ~Child();
@@ -92,6 +95,8 @@ class Child {
   Notifier& notifier_;
   const pid_t supervisor_;
   const int control_;
+  const std::unique_ptr<TerminalGuard> terminal_;  // may be null
+  mutable bool terminated_ = false;
   bool by_signal_ = false;
   bool ended_ = false;
   int exit_code_ = 0;
@@ -106,6 +111,11 @@ int pass_signals(Notifier& notifier, SignalCatcher& signals, const Child& child,
 
 /// Runs a command to its end and returns its exit code. Fails like Child::start.
 Outcome<int> run_child(const ChildOptions& options);
+
+/// Like run_child(), with `input` as the standard input of the command. A signal is passed on to the command,
+/// and ends this program when the command has ended.
+Outcome<int> run_handler(const std::vector<std::string>& words, EnvironmentVariables variables,
+                         std::string_view input);
 
 struct FinishedProgram {
   int exit_code = 0;  ///< 127 if the program cannot be run; 128 + N after signal N

@@ -83,6 +83,13 @@ bool has_own_proc() {
   return readlink("/proc/self", self.data(), self.size() - 1) > 0 && leading_number(self.data()) == getpid();
 }
 
+void rename_process(const char* name) {
+  // Whoever kills the program by its name or its arguments must not hit the process that cleans up.
+  prctl(PR_SET_NAME, name);
+  std::ranges::fill(inheritance.command_line, 0);
+  std::string_view(name).copy(inheritance.command_line.data(), inheritance.command_line.size());
+}
+
 [[noreturn]] void fail_to_start(const SupervisorPlan& plan) {
   const int error = errno;
   static_cast<void>(!write(plan.exec_error, &error, sizeof(error)));
@@ -208,18 +215,23 @@ void record_inheritance(std::span<char*> command_line) {
   }
 }
 
+void become_helper(const char* name, std::span<const int> kept) {
+  rename_process(name);
+  for_each_numbered("/proc/self/fd", [kept](int directory, int descriptor) {
+    if (descriptor != directory && std::ranges::count(kept, descriptor) == 0) close(descriptor);
+  });
+}
+
 void supervise(const SupervisorPlan& plan) {
-  // Whoever kills the program by its name or its arguments must not hit the process that cleans up.
-  prctl(PR_SET_NAME, kSupervisorName);
-  std::ranges::fill(inheritance.command_line, 0);
-  std::string_view(kSupervisorName).copy(inheritance.command_line.data(), inheritance.command_line.size());
+  rename_process(kSupervisorName);
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   signal(SIGCHLD, SIG_DFL);
   for_each_numbered("/proc/self/fd", [&plan](int directory, int descriptor) {
     const auto is_in = [descriptor](const auto& list) { return std::ranges::count(list, descriptor) != 0; };
     const bool is_inherited =
         inheritance.command_line.empty() ? fcntl(descriptor, F_GETFD) == 0 : is_in(inheritance.descriptors);
-    if (!is_inherited && !is_in(plan.streams) && !is_in(std::array{directory, plan.control, plan.exec_error}))
+    if (!is_inherited && !is_in(plan.streams) &&
+        !is_in(std::array{directory, plan.control, plan.exec_error, plan.terminal_guard}))
       close(descriptor);
   });
   const int terminal = open("/dev/tty", O_RDONLY | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);

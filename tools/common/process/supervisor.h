@@ -32,12 +32,17 @@ struct SupervisorPlan {
   int exec_error = -1;                 ///< a pipe that gets errno if the command cannot be started
   std::chrono::milliseconds grace{0};  ///< between SIGTERM and SIGKILL
   raft::BootClock::time_point deadline;
+  int terminal_guard = -1;  ///< stays open in the supervisor; see TerminalGuard::descriptor()
 };
 
 /// Notes the descriptors and the ignored signals that the program has inherited, so that commands inherit the
 /// same, and nothing else. Then restores the default actions of SIGPIPE and SIGCHLD. Call it first in main().
 /// Without it, commands inherit all descriptors that lack FD_CLOEXEC.
 void record_inheritance(std::span<char*> command_line);
+
+/// For another process that cleans up after the program: renames it, and closes all descriptors except
+/// `kept`. Call it after fork().
+void become_helper(const char* name, std::span<const int> kept);
 
 /// The body of the supervisor. Call it after fork(), with all signals blocked. It allocates no memory, as
 /// other threads may have held locks during the fork.

@@ -31,23 +31,27 @@ constexpr OptionSpec kWaitTimeout =
 using Clock = std::chrono::steady_clock;
 
 constexpr milliseconds kCheckInterval{200};
-/// Time limit for one check, so that the next check can use another endpoint.
-constexpr milliseconds kCheckTimeout{2000};
+/// Time limit for one check, so that the user learns why it fails. A large value can take much longer.
+constexpr milliseconds kCheckTimeout{5000};
+constexpr milliseconds kKeyCheckTimeout{60000};
 /// Time after which the user learns what the command is waiting for.
 constexpr milliseconds kNoticeDelay{5000};
 
 /// Repeats the check until the condition is met, for at most --timeout (0: no limit). Fails with
 /// kExitTimeout; the text says why the condition is not met. After some seconds, a notice says the same, and
 /// again when the reason changes.
-Outcome<ExitCode> wait_until(Context& context, const ConditionCheck& check) {
+Outcome<ExitCode> wait_until(Context& context, const ConditionCheck& check,
+                             milliseconds check_timeout = kCheckTimeout) {
   const milliseconds limit = context.settings.timeout;
   const auto began = Clock::now();
   std::string notice;
   for (;;) {
     const auto waited = std::chrono::duration_cast<milliseconds>(Clock::now() - began);
     Settings settings = context.settings;
-    settings.timeout =
-        limit.count() == 0 ? kCheckTimeout : std::clamp(limit - waited, milliseconds(1), kCheckTimeout);
+    // Each endpoint that is down may use up the time for connecting.
+    settings.timeout = check_timeout + settings.dial_timeout * (std::ssize(settings.endpoints) - 1);
+    if (limit.count() != 0) settings.timeout = std::clamp(limit - waited, milliseconds(1), settings.timeout);
+    settings.waits_for_servers = false;
     Client client(context.client, settings);
     const auto met = check(client);
     if (met) return kExitOk;
@@ -125,6 +129,7 @@ Outcome<void> check_member(Client& client, std::string& wanted, const std::strin
 
 Outcome<ExitCode> run_member(Context& context) {
   const auto& arguments = context.options.arguments();
+  if (arguments[0].empty()) return refuse_usage("MEMBER is empty");
   const std::string condition = arguments.size() > 1 ? arguments[1] : "synced";
   if (condition != "synced" && condition != "voter" && condition != "gone") {
     return refuse_usage("invalid condition \"" + condition + "\": must be synced, voter or gone");
@@ -158,7 +163,7 @@ Outcome<ExitCode> run_wait_key(Context& context) {
     }
     return {};
   };
-  TRY(wait_until(context, check_key));
+  TRY(wait_until(context, check_key, kKeyCheckTimeout));
   if (!absent) print(context.io.out, style_of(context.settings), found);
   return kExitOk;
 }

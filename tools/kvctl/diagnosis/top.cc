@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/common/process/terminal_guard.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/diagnosis/status.h"
@@ -121,6 +122,7 @@ class TerminalScreen {
   }
 
  private:
+  TerminalGuard guard_{kLeave};
   std::ostream& out_;
   termios settings_before_{};
   const bool has_keys_;  // its initializer fills settings_before_

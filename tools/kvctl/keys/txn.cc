@@ -3,8 +3,11 @@
 
 #include <algorithm>
 #include <iostream>
+#include <string>
+#include <vector>
 
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/dropped_ttl.h"
 #include "tools/kvctl/keys/txn_parser.h"
 #include "tools/kvctl/output/output.h"
 
@@ -44,6 +47,12 @@ Outcome<ExitCode> run_txn(Context& context) {
       is_read_only(request) ? kv::Idempotency::kIdempotent : kv::Idempotency::kDeduplicated;
   TRY_ASSIGN(const TxnResponse response, context.client.call(request, {}, idempotency));
   print(context.io.out, style_of(context.settings), response);
+  std::vector<std::string> permanent;
+  for (const RequestOp& op : response.succeeded() ? request.success() : request.failure()) {
+    if (op.has_request_put() && leaves_no_lease(op.request_put()))
+      permanent.push_back(op.request_put().key());
+  }
+  report_dropped_ttls(context, permanent, response.header().revision());
   return context.options.is_on("require") && !response.succeeded() ? kExitConflict : kExitOk;
 }
 

@@ -8,6 +8,8 @@
 #include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/counter.h"
+#include "tools/kvctl/keys/dropped_ttl.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
 
@@ -68,19 +70,21 @@ Outcome<std::string> value_to_put(const Context& context) {
 /// Prints only the revision with --print-rev, and otherwise the response in the selected format.
 Outcome<ExitCode> send_put(Context& context, std::vector<etcdserverpb::Compare> compares,
                            PutRequest request) {
+  const std::string key = request.key();
+  const bool may_drop_ttl = leaves_no_lease(request) && !context.options.is_set("lease");
   TRY_ASSIGN(const auto response, write_if(context.client, std::move(compares), std::move(request)));
   if (context.options.is_on("print-rev")) {
     context.io.out << response.header().revision() << '\n';
   } else {
     print(context.io.out, style_of(context.settings), response);
   }
+  if (may_drop_ttl) report_dropped_ttls(context, {key}, response.header().revision());
   return kExitOk;
 }
 
-Outcome<ExitCode> run_put(Context& context) {
-  TRY_ASSIGN(PutRequest request, put_request(context.options, {}));
-  TRY_ASSIGN(*request.mutable_value(), value_to_put(context));
-  const auto compares = conditions(context.options, request.key());
+/// Like send_put(), but with --ttl, the key gets a new lease.
+Outcome<ExitCode> put_with_ttl(Context& context, const std::vector<etcdserverpb::Compare>& compares,
+                               PutRequest request) {
   if (!context.options.is_set("ttl")) return send_put(context, compares, std::move(request));
   if (context.options.is_set("lease") || request.ignore_lease())
     return refuse_usage("--ttl cannot be used with --lease or --ignore-lease");
@@ -91,6 +95,8 @@ Outcome<ExitCode> run_put(Context& context) {
   if (!lease) return refuse(mark_not_applied(failure_of(lease.error())));
   request.set_lease(lease->id());
   auto outcome = send_put(context, compares, std::move(request));
+  if (outcome && lease->ttl() > ttl.count())
+    context.notify("the TTL is " + std::to_string(lease->ttl()) + "s, the shortest that the server grants");
   if (!outcome && outcome.error().exit == kExitConflict) {
     etcdserverpb::LeaseRevokeRequest revoke;
     revoke.set_id(lease->id());
@@ -99,9 +105,17 @@ Outcome<ExitCode> run_put(Context& context) {
   return outcome;
 }
 
+Outcome<ExitCode> run_put(Context& context) {
+  TRY_ASSIGN(PutRequest request, put_request(context.options, {}));
+  TRY_ASSIGN(*request.mutable_value(), value_to_put(context));
+  const auto compares = conditions(context.options, request.key());
+  return put_with_ttl(context, compares, std::move(request));
+}
+
 constexpr std::array kOwnCasOptions = {
+    text_option("ttl", "TIME", "delete the key after this time (seconds, or 1m30s)"),
     text_option("lease", "ID", "attach the key to this lease (hexadecimal)"),
-    OptionSpec{.name = "ignore-lease", .help = "keep the current lease"},
+    OptionSpec{.name = "ignore-lease", .help = "keep the current lease (default)"},
     OptionSpec{.name = "prev-kv", .help = "also print the previous key and value"},
     OptionSpec{.name = "literal", .help = "use OLD and NEW as given, even if they are - or start with @"},
     OptionSpec{.name = "print-rev", .help = "print the revision of the write instead of OK"},
@@ -117,7 +131,9 @@ Outcome<ExitCode> run_cas(Context& context) {
   TRY_ASSIGN(std::string new_value, read_value(context, arguments[2]));
   TRY_ASSIGN(PutRequest request, put_request(context.options, std::move(new_value)));
   const auto is_unchanged = value_of(request.key()) == old_value;
-  return send_put(context, {is_unchanged}, std::move(request));
+  const auto is_set = [&](const char* option) { return context.options.is_set(option); };
+  if (!is_set("lease") && !is_set("ttl") && !is_set("ignore-lease")) request.set_ignore_lease(true);
+  return put_with_ttl(context, {is_unchanged}, std::move(request));
 }
 
 constexpr auto kDelOptions = concat(kDeleteRequestOptions, kConditionOptions);
@@ -132,67 +148,37 @@ Outcome<ExitCode> run_del(Context& context) {
   return kExitOk;
 }
 
-/// Maximum number of attempts if other clients change the key at the same time.
-constexpr int kIncrAttempts = 100;
-
-std::optional<std::int64_t> parse_integer(std::string_view text) {
-  if (text.ends_with('\n')) text.remove_suffix(1);
-  return parse_number<std::int64_t>(text);
-}
-
-/// Makes one attempt. Returns nothing if another client has changed the key in the meantime. The key keeps
-/// its lease.
-Outcome<std::optional<std::int64_t>> add_once(Client& client, const std::string& key,
-                                              std::int64_t increment) {
-  const auto found = client.get(key);
-  if (!found) return refuse(mark_not_applied(failure_of(found.error())));
-  const std::int64_t mod_revision = *found ? (*found)->mod_revision() : 0;
-  const auto before = *found ? parse_integer((*found)->value()) : 0;
-  if (!before) return refuse(kExitData, "the value of \"" + key + "\" is not a 64-bit integer");
-  std::int64_t after = 0;
-  if (__builtin_add_overflow(*before, increment, &after)) {
-    return refuse(kExitData, "the new value of \"" + key + "\" would not fit in 64 bits");
-  }
-  auto write = put_op(key, std::to_string(after));
-  write.mutable_request_put()->set_ignore_lease(mod_revision != 0);
-  TRY_ASSIGN(const auto result, Txn().when(mod_revision_of(key) == mod_revision).then(write).commit(client));
-  return result.succeeded ? std::optional(after) : std::nullopt;
-}
-
 Outcome<ExitCode> run_incr(Context& context) {
   const auto& arguments = context.options.arguments();
   TRY_ASSIGN(const std::string key, read_key(context.options, arguments[0]));
-  const auto increment = arguments.size() > 1 ? parse_integer(arguments[1]) : std::optional<std::int64_t>(1);
+  const auto increment = arguments.size() > 1 ? parse_counter(arguments[1]) : std::optional<std::int64_t>(1);
   if (!increment) return refuse_usage("invalid N \"" + arguments[1] + "\": must be an integer");
-  for (int attempt = 0; attempt < kIncrAttempts; ++attempt) {
-    TRY_ASSIGN(const auto after, add_once(context.client, key, *increment));
-    if (!after) continue;
-    context.io.out << *after << '\n';
-    return kExitOk;
-  }
-  return refuse(kExitConflict, "gave up after " + std::to_string(kIncrAttempts) +
-                                   " attempts: other clients keep changing \"" + key + "\"");
+  TRY_ASSIGN(const std::int64_t after, add_to_counter(context.client, key, *increment));
+  context.io.out << after << '\n';
+  return kExitOk;
 }
 
 }  // namespace
 
 extern const CommandList kWriteCommands = {
-    Command(run_put, kKeyFormats,
-            {.name = "put",
-             .arguments = "KEY [VALUE|-|@FILE]",
-             .summary = "Write a value to a key",
-             .details = "VALUE is stored as given. @FILE stands for the content of FILE, and - for\n"
-                        "standard input, which is also read if VALUE is omitted. Write @@text for a value\n"
-                        "that starts with @, or use --literal.\n"
-                        "\n"
-                        "With one of the --if options, the command is an atomic compare-and-swap: if a\n"
-                        "condition does not hold, nothing is written, the key's current version and\n"
-                        "revisions are printed to standard error, and the exit code is 2.",
-             .options = kPutCommandOptions,
-             .examples = "kvctl put cfg/x v1 --if-absent\n"
-                         "rev=$(kvctl put cfg/x v2 --if-version 1 --print-rev)\n"
-                         "kvctl put done/report 1 --if-absent --ttl 1h\n"
-                         "kvctl put bin/blob @picture.png"}),
+    Command(
+        run_put, kKeyFormats,
+        {.name = "put",
+         .arguments = "KEY [VALUE|-|@FILE]",
+         .summary = "Write a value to a key",
+         .details = "VALUE is stored as given. @FILE stands for the content of FILE, and - for\n"
+                    "standard input, which is also read if VALUE is omitted. Write @@text for a value\n"
+                    "that starts with @, or use --literal, and write -- before one that starts with a dash.\n"
+                    "As in etcd, the key loses its TTL unless --ignore-lease is given.\n"
+                    "\n"
+                    "With one of the --if options, the command is an atomic compare-and-swap: if a\n"
+                    "condition does not hold, nothing is written, the key's current version and\n"
+                    "revisions are printed to standard error, and the exit code is 2.",
+         .options = kPutCommandOptions,
+         .examples = "kvctl put cfg/x v1 --if-absent\n"
+                     "rev=$(kvctl put cfg/x v2 --if-version 1 --print-rev)\n"
+                     "kvctl put done/report 1 --if-absent --ttl 1h\n"
+                     "kvctl put bin/blob @picture.png"}),
     Command(run_del, kKeyFormats,
             {.name = "del",
              .arguments = "KEY [RANGE_END]",
@@ -213,7 +199,7 @@ extern const CommandList kWriteCommands = {
              .summary = "Compare and swap: replace a value if it is the expected one",
              .details = "Writes NEW to KEY if the current value is OLD, in one atomic step. Exits with\n"
                         "code 2 if KEY has another value or does not exist. As for kvctl put, OLD and NEW\n"
-                        "may also be @FILE or -.",
+                        "may also be @FILE or -. KEY keeps its TTL; --lease 0 removes it.",
              .options = kCasOptions,
              .examples = "kvctl cas leader node1 node2\n"
                          "kvctl cas cfg/x @old.json @new.json || [ $? -eq 2 ]"}),

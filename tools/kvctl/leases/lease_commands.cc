@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <optional>
 #include <thread>
 
 #include "libkv/api/proto/rpc.pb.h"
@@ -12,6 +13,7 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
+#include "tools/kvctl/retries.h"
 
 namespace tools::kvctl {
 namespace {
@@ -138,9 +140,12 @@ Outcome<ExitCode> run_lease_keep(Context& context) {
   const milliseconds timeout =
       context.settings.timeout.count() == 0 ? milliseconds(60000) : context.settings.timeout;
   LeaseRenewer renewer(context.client);
-  for (;;) {
+  Retries retries(context, "lease keep-alive");
+  for (std::optional<milliseconds> interval;; std::this_thread::sleep_for(*interval)) {
+    // A silent endpoint must leave time to ask the others before the lease expires.
+    const auto renew_again = [&] { return renewer.renew(id, std::min(timeout, 2 * *interval), {}); };
     const SteadyTime began = SteadyTime::clock::now();
-    auto renewed = renewer.renew(id, timeout, {});
+    auto renewed = interval ? retries.persist(renew_again) : renewer.renew(id, timeout, {});
     while (!renewed && renewed.error().is_temporary() &&
            await_restart(context.settings, began, renewed.error().text))
       renewed = renewer.renew(id, timeout, {});
@@ -157,7 +162,7 @@ Outcome<ExitCode> run_lease_keep(Context& context) {
       return kExitNo;
     }
     if (context.options.is_on("once")) return kExitOk;
-    std::this_thread::sleep_for(renew_interval(response.ttl()));
+    interval = renew_interval(response.ttl());
   }
 }
 

@@ -1,9 +1,6 @@
 // lock, elect and lease run: run a command, or wait for a signal, while a lease is held.
 #include "libkv/client/lock.h"
 
-#include <termios.h>
-#include <unistd.h>
-
 #include <functional>
 #include <string>
 
@@ -12,67 +9,11 @@
 #include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/leases/holding.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {
-
-/// A lock, an election or a lease, and the signals that arrive while it is acquired and held.
-struct HeldResource {
-  std::string what;  ///< for messages, such as "lock"
-  Lease& lease;
-  Notifier notifier{};
-  SignalCatcher signals{notifier};
-
-  [[nodiscard]] bool is_lost() const { return lease.lost().stop_requested(); }
-  [[nodiscard]] std::string loss_message() const { return what + " lost: " + lease.loss_reason(); }
-};
-
-Outcome<ExitCode> wait_for_signal(HeldResource& held) {
-  std::unique_lock lock(held.notifier.mutex);
-  held.notifier.changed.wait(lock, [&] { return held.signals.pending() || held.is_lost(); });
-  if (held.is_lost()) return refuse(kExitLost, held.loss_message());
-  return exit_code_of_signal(*held.signals.take());
-}
-
-/// Without a command, waits for a signal and returns 128 plus its number. Otherwise runs the command,
-/// passes signals on to it, and returns its exit code.
-///
-/// Fails with kExitLost if the lock, election or lease is lost. The command and its descendants then receive
-/// SIGTERM and, after lease.margin(), SIGKILL.
-Outcome<ExitCode> run_while_held(Context& context, HeldResource& held, EnvironmentVariables variables) {
-  const std::stop_callback on_loss(held.lease.lost(), [&held] {
-    const std::lock_guard lock(held.notifier.mutex);
-    held.notifier.changed.notify_all();
-  });
-  if (context.command.empty()) return wait_for_signal(held);
-  if (held.signals.interrupted().stop_requested()) return refuse(kExitTemporary, "cancelled");
-  context.io.out.flush();
-  termios terminal{};
-  const bool has_terminal = tcgetattr(STDERR_FILENO, &terminal) == 0;
-  Lease& lease = held.lease;
-  auto deadline = lease.valid_until();
-  TRY_ASSIGN(auto child, Child::start(held.notifier, {.words = context.command,
-                                                      .variables = std::move(variables),
-                                                      .grace = lease.margin(),
-                                                      .deadline = deadline}));
-  pass_signals(held.notifier, held.signals, *child, [&] {
-    if (raft::BootClock::now() < deadline && deadline != lease.valid_until())
-      child->set_deadline(deadline = lease.valid_until());
-    return held.is_lost();
-  });
-  std::unique_lock lock(held.notifier.mutex);
-  const auto exit = child->ended() ? std::optional(child->exit_code()) : std::nullopt;
-  lock.unlock();
-  const bool is_overdue = exit == exit_code_of_signal(SIGKILL) && raft::BootClock::now() >= deadline;
-  if (exit && !is_overdue) return static_cast<ExitCode>(*exit);
-  lease.abandon("the lease could not be renewed in time: kvctl was suspended");  // unless it has a reason
-  child->terminate();
-  child.reset();
-  // The command may have been killed at a password prompt.
-  if (has_terminal && tcgetpgrp(STDERR_FILENO) == getpgrp()) tcsetattr(STDERR_FILENO, TCSANOW, &terminal);
-  return refuse(kExitLost, held.loss_message() + "; the command was terminated");
-}
 
 /// For LockOptions::on_wait: stores a description of the holder in `known`. If it is a new one and kvctl
 /// `waits`, tells the user at a terminal. A key without a lease may never go away, so it is reported
@@ -89,22 +30,6 @@ void note_holder(const Context& context, const mvccpb::KeyValue& holder, std::st
     *err << "waiting for " << text << std::endl;
 }
 
-/// Calls `action`, which grants `lease`, while signals are caught. Afterwards, revokes the lease. If that
-/// fails, prints a notice, because the lease remains until it expires.
-Outcome<ExitCode> run_with_lease(Context& context, std::string what, Lease& lease,
-                                 const std::function<Outcome<ExitCode>(HeldResource&)>& action) {
-  HeldResource held{.what = std::move(what), .lease = lease};
-  auto outcome = action(held);
-  if (!outcome && outcome.error().exit != kExitLost) {
-    const std::lock_guard lock(held.notifier.mutex);
-    if (const auto number = held.signals.take()) outcome = exit_code_of_signal(*number);
-  }
-  const auto revoked = lease.revoke();
-  if (!revoked)
-    context.notify("could not revoke the lease, which will expire by itself: " + revoked.error().text);
-  return outcome;
-}
-
 constexpr std::array kLockOptions = {
     text_option("ttl", "TIME", "release the lock this long after kvctl dies (seconds, or 1m30s)", "10"),
     OptionSpec{.name = "no-wait", .help = "exit with code 1 if another client holds the lock"},
@@ -118,13 +43,6 @@ SteadyTime lock_deadline(const ParsedOptions& options) {
   const auto now = std::chrono::steady_clock::now();
   if (options.is_on("no-wait")) return now;
   return options.is_set("wait") ? now + options.duration("wait") : SteadyTime::max();
-}
-
-/// The value of the lock's key, by which others can tell who holds it.
-std::string own_identity() {
-  std::array<char, 256> host{};
-  gethostname(host.data(), host.size() - 1);
-  return "process " + std::to_string(getpid()) + " on " + host.data();
 }
 
 /// Returns why the lock was not acquired.
@@ -173,28 +91,17 @@ Outcome<ExitCode> run_lock(Context& context) {
   const auto on_wait = [&](const mvccpb::KeyValue& kv) {
     note_holder(context, kv, holder, !options.is_on("no-wait"));
   };
-  for (;;) {
-    Lock lock(context.client, {.name = options.arguments()[0],
-                               .value = own_identity(),
-                               .ttl = ttl,
-                               .slots = options.number("slots"),
-                               .on_wait = on_wait});
-    // Within --wait, the servers may be away for so long that the place in the queue is lost.
-    bool starts_again = false;
-    auto outcome =
-        run_with_lease(context, "lock", lock.lease(), [&](HeldResource& held) -> Outcome<ExitCode> {
-          for (;;) {
-            auto found = lock.acquire({deadline, held.signals.interrupted()});
-            if (found) return hold_lock(context, lock, std::move(*found), held);
-            const bool has_time =
-                options.is_set("wait") && !Until{deadline, held.signals.interrupted()}.is_over();
-            if (has_time && found.error().is_temporary()) continue;
-            starts_again = has_time && held.is_lost();
-            return refuse(why_not_acquired(context, lock.lease(), found.error(), holder));
-          }
-        });
-    if (!starts_again) return outcome;
-  }
+  const auto hold = [&](Lock& lock, HeldResource& held, Acquired found) -> Outcome<ExitCode> {
+    if (!found) return refuse(why_not_acquired(context, lock.lease(), found.error(), holder));
+    return hold_lock(context, lock, std::move(*found), held);
+  };
+  return run_with_lock(context, "lock",
+                       {.name = options.arguments()[0],
+                        .value = own_identity(),
+                        .ttl = ttl,
+                        .slots = options.number("slots"),
+                        .on_wait = on_wait},
+                       deadline, hold);
 }
 
 constexpr std::array kElectOptions = {
@@ -202,6 +109,7 @@ constexpr std::array kElectOptions = {
                .letter = 'l',
                .help = "do not campaign; print the current leader and every change"},
     text_option("ttl", "TIME", "elect another leader this long after kvctl dies (seconds, or 1m30s)", "60"),
+    kValueOption,
 };
 
 /// Prints the key and value of a leader like kvctl get.
@@ -226,8 +134,7 @@ Outcome<ExitCode> listen(Context& context, const std::string& name) {
   return refuse(kExitIo, "cannot write to standard output");
 }
 
-Outcome<ExitCode> campaign(Context& context, Lock& lock, HeldResource& held) {
-  const auto found = lock.acquire({.stop = held.signals.interrupted()});
+Outcome<ExitCode> lead(Context& context, Lock& lock, HeldResource& held, const Acquired& found) {
   if (!found && found.error().code != ErrorCode::kLost) return refuse(found.error());
   if (!found) {
     return refuse(kExitLost, (held.is_lost() ? "not elected: " : "election lost: ") + found.error().text);
@@ -243,24 +150,25 @@ Outcome<ExitCode> campaign(Context& context, Lock& lock, HeldResource& held) {
 Outcome<ExitCode> run_elect(Context& context) {
   const auto& arguments = context.options.arguments();
   if (context.options.is_on("listen")) {
-    if (arguments.size() > 1 || !context.command.empty()) {
+    if (arguments.size() > 1 || context.options.is_set("value") || !context.command.empty()) {
       return refuse_usage("--listen cannot be used with VALUE or COMMAND");
     }
     return listen(context, arguments[0]);
   }
-  if (arguments.size() < 2) return refuse_usage("VALUE is missing; to only watch the election, use --listen");
+  if (arguments.size() < 2 && !context.options.is_set("value"))
+    return refuse_usage("VALUE is missing; to only watch the election, use --listen");
+  TRY_ASSIGN(const std::string value, announced_value(context.options));
   TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
   std::string leader;
-  Lock lock(context.client,
-            {.name = arguments[0], .value = arguments[1], .ttl = ttl, .on_wait = [&](const auto& kv) {
-               note_holder(context, kv, leader, true);
-             }});
-  return run_with_lease(context, "election", lock.lease(),
-                        std::bind_front(campaign, std::ref(context), std::ref(lock)));
+  const auto on_wait = [&](const mvccpb::KeyValue& kv) { note_holder(context, kv, leader, true); };
+  return run_with_lock(context, "election",
+                       {.name = arguments[0], .value = value, .ttl = ttl, .on_wait = on_wait},
+                       SteadyTime::max(), std::bind_front(lead, std::ref(context)));
 }
 
 constexpr std::array kLeaseRunOptions = {
     text_option("ttl", "TIME", "expire the lease this long after kvctl dies (seconds, or 1m30s)", "10"),
+    OptionSpec{.name = "exclusive", .help = "terminate COMMAND before the lease can expire, as with a lock"},
 };
 
 Outcome<ExitCode> run_lease_run(Context& context) {
@@ -269,6 +177,8 @@ Outcome<ExitCode> run_lease_run(Context& context) {
   TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
   Lease lease(context.client);
   return run_with_lease(context, "lease", lease, [&](HeldResource& held) -> Outcome<ExitCode> {
+    held.is_exclusive = context.options.is_on("exclusive");
+    if (!held.is_exclusive) lease.tolerate_outages();
     TRY(lease.grant(ttl, {.stop = held.signals.interrupted()}));
     return run_while_held(context, held, {{"KV_LEASE", lease_text(lease.id())}});
   });
@@ -295,7 +205,7 @@ extern const CommandList kLockCommands = {
          .options = kLockOptions,
          .examples = "kvctl lock deploy --ttl 15s --wait 60s -- ./deploy.sh\n"
                      "kvctl lock nightly --no-wait -E 0 -- ./report.sh\n"
-                     "kvctl lock restart --slots 3 -- systemctl restart app",
+                     "kvctl lock downloads --slots 3 -- ./download.sh",
          .argument_count = ArgumentCount{.min = 1, .max = 1},
          .runs_command = true,
          .command_follows = true}),
@@ -330,11 +240,11 @@ extern const CommandList kLeaseRunCommand = {Command(
      .details = "Creates a lease, renews it while COMMAND runs, and revokes it at the end. COMMAND\n"
                 "finds the ID of the lease in the environment variable KV_LEASE.\n"
                 "\n"
-                "If the lease is lost, COMMAND is terminated with SIGTERM, and later with SIGKILL, and\n"
-                "kvctl exits with code 122. Otherwise the exit code is that of COMMAND.",
+                "COMMAND goes on while the cluster is unavailable. If the lease has expired or was\n"
+                "revoked, COMMAND is terminated, and kvctl exits with code 122. Otherwise the exit code\n"
+                "is that of COMMAND. To announce a service, use kvctl register.",
      .options = kLeaseRunOptions,
-     .examples =
-         "kvctl lease run -- sh -c 'kvctl put here \"$HOSTNAME\" --lease \"$KV_LEASE\"; exec ./serve'",
+     .examples = "kvctl lease run -- sh -c 'kvctl put scratch/a 1 --lease \"$KV_LEASE\"; exec ./job'",
      .argument_count = ArgumentCount{.min = 0, .max = 0},
      .runs_command = true,
      .command_follows = true})};

@@ -8,6 +8,7 @@
 #include "tools/common/output/text.h"
 #include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/retries.h"
 #include "tools/kvctl/transfer/mirror_writer.h"
 
 namespace tools::kvctl {
@@ -126,8 +127,10 @@ class Mirror {
     Watcher watcher(
         context_.client,
         {.range = prefix_range(prefix_), .revision = next_, .progress = true, .notices = context_.notices()});
+    const Until until{.stop = signals_.interrupted()};
+    TRY(Retries(context_, "make-mirror").persist([&] { return watcher.open(until); }, until));
     for (;;) {
-      TRY_ASSIGN(const auto response, watcher.next({.stop = signals_.interrupted()}));
+      TRY_ASSIGN(const auto response, watcher.next(until));
       if (response) TRY(apply_response(*response));
       next_ = watcher.next_revision();
       if (!response) return refuse(kExitTemporary, "cancelled");
@@ -138,8 +141,10 @@ class Mirror {
   Outcome<std::int64_t> copy() {
     Progress progress(context_.progress(), "copying", "keys");
     Pages pages(context_.client, {.range = prefix_range(prefix_)});
+    const Until until{.stop = signals_.interrupted()};
     while (pages.more()) {
-      TRY_ASSIGN(const auto page, pages.next({.stop = signals_.interrupted()}));
+      TRY_ASSIGN(const auto page,
+                 Retries(context_, "make-mirror").persist([&] { return pages.next(until); }, until));
       for (const auto& kv : page.kvs()) {
         warn_of_lease(kv);
         TRY(writer_.put(kv));

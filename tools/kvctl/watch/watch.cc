@@ -20,6 +20,7 @@
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/keys/txn_parser.h"
 #include "tools/kvctl/output/output.h"
+#include "tools/kvctl/retries.h"
 
 namespace tools::kvctl {
 namespace {
@@ -78,24 +79,14 @@ Outcome<WatchArguments> parse_watch(const ParsedOptions& options, std::ostream* 
   return WatchArguments{.watch = std::move(watch), .limit = once ? 1 : options.number("count")};
 }
 
-/// Runs the command `words` to its end, with `input` as its standard input, and returns its exit code. A
-/// signal is passed on to the command, and ends kvctl when the command has ended.
-Outcome<int> run_handler(const std::vector<std::string>& words, EnvironmentVariables variables,
-                         std::string_view input) {
-  const MemoryFile file(input);
-  if (file.fd() < 0)
-    return refuse(kExitOs, "cannot pass the event to the command: no file can be created in memory");
-  Notifier notifier;
-  std::optional<SignalCatcher> signals(std::in_place, notifier);
-  TRY_ASSIGN(auto child, Child::start(notifier, {.words = words,
-                                                 .variables = std::move(variables),
-                                                 .streams = {file.fd(), -1, -1}}));
-  const int number = pass_signals(notifier, *signals, *child);
-  const int exit = child->exit_code();
-  child.reset();
-  signals.reset();
-  if (number != 0) raise(number);
-  return number != 0 ? exit_code_of_signal(number) : exit;
+/// Returns the exit code with which the watch ends, or 0 if it goes on.
+Outcome<int> run_watch_command(const Context& context, const std::vector<std::string>& words,
+                               EnvironmentVariables variables, std::string_view input) {
+  TRY_ASSIGN(const int exit, run_handler(words, std::move(variables), input));
+  if (exit == 0 || !context.options.is_on("keep-going")) return exit;
+  context.notify("watch: the command failed with exit code " + std::to_string(exit) +
+                 "; waiting for the next change");
+  return 0;
 }
 
 /// The result of a watch that ended without a failure.
@@ -124,8 +115,9 @@ Outcome<WatchResult> run_watch_loop(const Context& context, Watcher& watcher, st
     TRY(context.flush());
     if (command.empty()) continue;
     for (const auto& event : events) {
-      TRY_ASSIGN(result.exit, run_handler(command, event_variables(event, response->header().revision()),
-                                          event_json(event, false) + "\n"));
+      TRY_ASSIGN(result.exit,
+                 run_watch_command(context, command, event_variables(event, response->header().revision()),
+                                   event_json(event, false) + "\n"));
       if (result.exit != 0) return result;
     }
   }
@@ -220,7 +212,6 @@ Outcome<ExitCode> run_interactive_watch(const Context& context) {
 
 /// Changes that never pause delay the command by at most this many times --settle.
 constexpr int kSettlePeriodsMax = 10;
-constexpr std::chrono::milliseconds kRereadPause{200};
 
 struct CurrentKeys {
   std::int64_t revision = 0;
@@ -230,13 +221,16 @@ struct CurrentKeys {
 Result<CurrentKeys> read_current_keys(Client& client, const KeyRange& range) {
   CurrentKeys keys;
   const auto add = [&keys](const mvccpb::KeyValue& kv) { keys.lines += kv_json(kv, {}) + '\n'; };
-  ASSIGN_OR_RETURN(keys.revision, for_each_key(client, {.range = range}, add));
+  const auto revision = for_each_key(client, {.range = range}, add);
+  if (!revision && revision.error().code == ErrorCode::kCompacted)  // between two pages
+    return fail(ErrorCode::kTemporary, revision.error().text);
+  ASSIGN_OR_RETURN(keys.revision, revision);
   return keys;
 }
 
-/// Waits for a change after `revision` and for the end of its burst, and reads the keys then.
-Result<CurrentKeys> await_changed_keys(const Context& context, WatchOptions watch, std::int64_t revision,
-                                       SteadyTime deadline) {
+/// Waits for a change after `revision`, and for the end of its burst.
+Result<void> await_burst(const Context& context, WatchOptions watch, std::int64_t revision,
+                         SteadyTime deadline) {
   watch.revision = revision + 1;
   Watcher watcher(context.client, watch);
   auto change = watcher.next({deadline});
@@ -245,9 +239,9 @@ Result<CurrentKeys> await_changed_keys(const Context& context, WatchOptions watc
   const SteadyTime latest = SteadyTime::clock::now() + settle * kSettlePeriodsMax;
   while (change && *change && SteadyTime::clock::now() < latest)
     change = watcher.next({std::min(latest, SteadyTime::clock::now() + settle)});
-  // After a compaction, it is not known whether the keys have changed.
-  if (!change && change.error().code != ErrorCode::kCompacted) return std::unexpected(change.error());
-  return read_current_keys(context.client, watch.range);
+  // After a compaction, or a restore from a backup, it is not known whether the keys have changed.
+  if (change || change.error().code == ErrorCode::kCompacted || is_other_cluster(change.error())) return {};
+  return std::unexpected(change.error());
 }
 
 /// watch --on-change: ends when the command fails, after `arguments.limit` runs, or at `deadline`. After the
@@ -258,30 +252,30 @@ Outcome<ExitCode> run_on_change(const Context& context, const WatchArguments& ar
   for (const std::string name : {"rev", "prev-kv", "progress-notify"}) {
     if (context.options.is_set(name)) return refuse_usage("--on-change cannot be used with --" + name);
   }
-  TRY_ASSIGN(CurrentKeys keys, read_current_keys(context.client, arguments.watch.range));
+  Retries retries(context, "watch");
+  const auto read = [&] { return read_current_keys(context.client, arguments.watch.range); };
+  TRY_ASSIGN(CurrentKeys keys,
+             context.options.is_on("keep-going") ? retries.persist(read, {deadline}) : read());
+  const auto read_changed = [&]() -> Result<CurrentKeys> {
+    RETURN_IF_ERROR(await_burst(context, arguments.watch, keys.revision, deadline));
+    return retries.persist(read, {deadline});
+  };
   for (std::int64_t runs = 1;; ++runs) {
-    TRY_ASSIGN(const int exit,
-               run_handler(context.command, {{"KV_REV", std::to_string(keys.revision)}}, keys.lines));
+    TRY_ASSIGN(const int exit, run_watch_command(context, context.command,
+                                                 {{"KV_REV", std::to_string(keys.revision)}}, keys.lines));
     if (exit != 0 || runs == arguments.limit) return static_cast<ExitCode>(exit);
-    for (std::string reported;; std::this_thread::sleep_for(kRereadPause)) {
-      auto changed = await_changed_keys(context, arguments.watch, keys.revision, deadline);
-      if (changed) {
-        keys = std::move(*changed);
-        break;
-      }
-      const Error& error = changed.error();
-      if (!error.is_temporary() && error.code != ErrorCode::kCompacted) return refuse(error);
-      if (SteadyTime::clock::now() >= deadline)
-        return refuse(kExitTimeout, "timed out after " + std::to_string(runs) + " runs: " + error.text);
-      if (std::exchange(reported, error.text) != error.text)
-        context.notify("watch: trying again: " + error.text);
-    }
+    auto changed = retries.persist(read_changed, {deadline});
+    if (!changed && changed.error().is_temporary())
+      return refuse(kExitTimeout,
+                    "timed out after " + std::to_string(runs) + " runs: " + changed.error().text);
+    TRY_ASSIGN(keys, std::move(changed));
   }
 }
 
 constexpr std::array kInteractiveOptions = {
     OptionSpec{.name = "interactive", .letter = 'i', .help = "read requests from standard input"},
     OptionSpec{.name = "on-change", .help = "run COMMAND at the start, and once for each burst of changes"},
+    OptionSpec{.name = "keep-going", .help = "go on if COMMAND fails, or if no server responds at the start"},
     duration_option("settle", "with --on-change: a burst ends after this time without a change", "200ms"),
 };
 constexpr auto kCommandOptions = concat(kWatchOptions, kInteractiveOptions);
@@ -299,6 +293,8 @@ Outcome<ExitCode> run_watch(Context& context) {
   if (context.options.is_on("on-change")) return run_on_change(context, arguments, deadline);
   Watcher watcher(context.client, arguments.watch);
   const ClosedOutput closed;
+  if (const Until until{deadline, closed.token()}; context.options.is_on("keep-going"))
+    TRY(Retries(context, "watch").persist([&] { return watcher.open(until); }, until));
   std::mutex output;
   TRY_ASSIGN(const WatchResult result,
              run_watch_loop(context, watcher, limit, {deadline, closed.token()}, context.command, output));
@@ -328,7 +324,7 @@ extern const CommandList kWatchCommand = {Command(
                 "If a COMMAND is given, it is run for each event. The event is in the environment\n"
                 "variables KV_TYPE, KV_KEY, KV_VALUE, KV_PREV_VALUE and KV_REV, in etcdctl's\n"
                 "ETCD_WATCH_* variables, and on standard input as a line of JSON. If a COMMAND\n"
-                "fails, kvctl stops with the same exit code.\n"
+                "fails, kvctl stops with the same exit code, unless --keep-going is given.\n"
                 "\n"
                 "With --on-change, COMMAND runs at the start, and then once for each burst of changes.\n"
                 "It gets all current keys on standard input as lines of JSON, and KV_REV.\n"
@@ -341,7 +337,7 @@ extern const CommandList kWatchCommand = {Command(
      .examples = "kvctl watch cfg/ --prefix\n"
                  "kvctl watch ready --once --timeout 60s\n"
                  "kvctl watch cfg/ --prefix -w jsonl | jq -r .key\n"
-                 "kvctl watch cfg/ --prefix --on-change -- systemctl reload app",
+                 "kvctl watch cfg/ --prefix --on-change --keep-going -- systemctl reload app",
      .argument_count = ArgumentCount{.min = 0, .max = 2},
      .runs_command = true})};
 

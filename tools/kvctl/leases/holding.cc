@@ -1,0 +1,127 @@
+#include "tools/kvctl/leases/holding.h"
+
+#include <unistd.h>
+
+#include <mutex>
+#include <optional>
+#include <utility>
+
+#include "tools/kvctl/retries.h"
+
+namespace tools::kvctl {
+namespace {
+
+Outcome<ExitCode> wait_for_signal(HeldResource& held) {
+  std::unique_lock lock(held.notifier.mutex);
+  held.notifier.changed.wait(lock, [&] { return held.signals.pending() || held.is_lost(); });
+  if (held.is_lost()) return refuse(kExitLost, held.loss_message());
+  return exit_code_of_signal(*held.signals.take());
+}
+
+}  // namespace
+
+Outcome<ExitCode> run_while_held(Context& context, HeldResource& held, EnvironmentVariables variables) {
+  const std::stop_callback on_loss(held.lease.lost(), [&held] {
+    const std::lock_guard lock(held.notifier.mutex);
+    held.notifier.changed.notify_all();
+  });
+  if (context.command.empty()) return wait_for_signal(held);
+  if (held.signals.interrupted().stop_requested()) return refuse(kExitTemporary, "cancelled");
+  context.io.out.flush();
+  Lease& lease = held.lease;
+  auto deadline = held.is_exclusive ? lease.valid_until() : raft::BootClock::time_point::max();
+  TRY_ASSIGN(auto child, Child::start(held.notifier, {.words = context.command,
+                                                      .variables = std::move(variables),
+                                                      .grace = lease.margin(),
+                                                      .deadline = deadline}));
+  pass_signals(held.notifier, held.signals, *child, [&] {
+    if (raft::BootClock::now() < deadline && deadline < lease.valid_until())
+      child->set_deadline(deadline = lease.valid_until());
+    return held.is_lost();
+  });
+  std::unique_lock lock(held.notifier.mutex);
+  const auto exit = child->ended() ? std::optional(child->exit_code()) : std::nullopt;
+  lock.unlock();
+  const bool is_overdue = exit == exit_code_of_signal(SIGKILL) && raft::BootClock::now() >= deadline;
+  if (exit && !is_overdue) return static_cast<ExitCode>(*exit);
+  lease.abandon("the lease could not be renewed in time: kvctl was suspended");  // unless it has a reason
+  child->terminate();
+  child.reset();
+  return refuse(kExitLost, held.loss_message() + "; the command was terminated");
+}
+
+Outcome<ExitCode> run_to_end(const Context& context, Notifier& notifier, SignalCatcher& signals) {
+  if (std::unique_lock lock(notifier.mutex); context.command.empty() || signals.pending()) {
+    notifier.changed.wait(lock, [&] { return signals.pending(); });
+    return exit_code_of_signal(*signals.take());
+  }
+  TRY_ASSIGN(const auto child, Child::start(notifier, {.words = context.command}));
+  pass_signals(notifier, signals, *child);
+  return static_cast<ExitCode>(child->exit_code());
+}
+
+Outcome<ExitCode> run_with_lease(Context& context, std::string what, Lease& lease,
+                                 const std::function<Outcome<ExitCode>(HeldResource&)>& action) {
+  HeldResource held{.what = std::move(what), .lease = lease};
+  auto outcome = action(held);
+  if (!outcome && outcome.error().exit != kExitLost) {
+    const std::lock_guard lock(held.notifier.mutex);
+    if (const auto number = held.signals.take()) outcome = exit_code_of_signal(*number);
+  }
+  const std::stop_token interrupted = held.signals.interrupted();
+  const auto revoked =
+      lease.revoke(interrupted.stop_requested() ? Until{SteadyTime::clock::now() + kCleanUpTimeout}
+                                                : Until{.stop = interrupted});
+  if (!revoked)
+    context.notify("could not revoke the lease, which will expire by itself: " + revoked.error().text);
+  return outcome;
+}
+
+Outcome<ExitCode> run_with_lock(
+    Context& context, const std::string& what, LockOptions options, SteadyTime deadline,
+    const std::function<Outcome<ExitCode>(Lock&, HeldResource&, Acquired)>& action) {
+  options.waits_through_outages = true;
+  bool is_patient = deadline != SteadyTime::max();
+  Retries retries(context, what);
+  for (;;) {
+    Lock lock(context.client, options);
+    bool queues_again = false;
+    auto outcome = run_with_lease(context, what, lock.lease(), [&](HeldResource& held) -> Outcome<ExitCode> {
+      const Until until{deadline, held.signals.interrupted()};
+      for (;;) {
+        Acquired found = lock.acquire(until);
+        is_patient = is_patient || lock.lease().id() != 0;
+        const bool may_go_on = !found && is_patient && !until.is_over();
+        queues_again = may_go_on && (held.is_lost() || found.error().code == ErrorCode::kNotFound ||
+                                     is_other_cluster(found.error()));
+        if (queues_again) {
+          context.notify(what + ": queuing again: " + found.error().text);
+          return kExitOk;
+        }
+        if (!may_go_on || !found.error().is_temporary()) return action(lock, held, std::move(found));
+        retries.pause(found.error(), until);
+      }
+    });
+    if (!queues_again) return outcome;
+  }
+}
+
+std::string own_host_name() {
+  std::array<char, 256> host{};
+  gethostname(host.data(), host.size() - 1);
+  return host.data();
+}
+
+std::string own_identity() {
+  return "process " + std::to_string(getpid()) + " on " + own_host_name();
+}
+
+Outcome<std::string> announced_value(const ParsedOptions& options) {
+  const bool has_argument = options.arguments().size() > 1;
+  if (has_argument != options.is_set("value"))
+    return has_argument ? options.arguments()[1] : options.text("value");
+  return refuse_usage(has_argument ? "VALUE and --value cannot be used together; write -- before COMMAND"
+                                   : "VALUE is missing");
+}
+
+}  // namespace tools::kvctl

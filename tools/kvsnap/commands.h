@@ -83,6 +83,8 @@ Outcome<void> use_settings(const ParsedOptions& parsed);
 void use_rclone_settings(const ParsedOptions& parsed);
 /// Calls restore() with the configured backups and data directory, where none are given.
 Outcome<void> restore_with_settings(const ParsedOptions& parsed, const OptionTables& tables);
+/// Tests and writes the settings of the backup service, and enables it.
+Outcome<void> setup(const ParsedOptions& parsed);
 
 /// Like restore(), or stricter for a trial.
 Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Trial>& trial);

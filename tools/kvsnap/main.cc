@@ -53,6 +53,15 @@ constexpr OptionSpec kTimeout =
     duration_option("timeout", "how long to wait until the member confirms that it is current", "10s");
 constexpr OptionSpec kConfig =
     text_option("config", "FILE", "settings of the backup service (default: /etc/default/kvd-backup)");
+constexpr auto kSetup = std::to_array<OptionSpec>({
+    text_option("to", "DIR", "local directory of the backups"),
+    text_option("remote", "PATH", "where a copy is sent, such as s3:bucket/kvd, or none"),
+    text_option("encrypt-to", "KEYS", "public keys of age for that copy, a file with them, or none"),
+    text_option("identity", "FILE", "private key, only to test that it opens the copy"),
+    text_option("data-dir", "DIR", "data directory of the member"),
+    kKeepDays,
+    kConfig,
+});
 constexpr std::array kServe = {
     kConfig, OptionSpec{.name = "once", .help = "exit when all destinations are complete and tested"},
     OptionSpec{.name = "until-member-stops", .help = "exit when no member runs in DATA_DIR"}, kTimeout};
@@ -194,6 +203,16 @@ constexpr auto kCommands = std::to_array<Command>({
           "kvsnap restore backup.snap --output-dir restored "
           "--initial-cluster a=http://10.0.0.1:2380,b=http://10.0.0.2:2380,c=http://10.0.0.3:2380"},
      configured<restore_command>},
+    {{.name = "setup",
+      .summary = "Set up continuous backups, or change their settings",
+      .details = "Makes the first backup as the service's user, and reads it back from the remote.\n"
+                 "If that works, writes /etc/default/kvd-backup and enables kvd-archive.service.\n"
+                 "Settings without an option stay as they are. Remotes are defined in\n"
+                 "/etc/kvd/rclone.conf.",
+      .options = kSetup,
+      .examples = "kvsnap setup --to /mnt/backup/kvd\n"
+                  "kvsnap setup --remote s3:bucket/kvd --encrypt-to /etc/kvd/backup.pub"},
+     setup},
     {{.name = "serve",
       .summary = "Run the backup service: archive, save, prune, upload and test",
       .options = kServe,

@@ -6,8 +6,10 @@ IMAGE: the OCI layout that `tools/dev image` creates.
 """
 
 import json
+import re
 import shutil
 import sys
+import time
 import unittest
 from pathlib import Path
 
@@ -28,8 +30,8 @@ UPGRADE = "helm upgrade store tools/packaging/chart --values store.yaml"
 class Chart(unittest.TestCase):
     def test_the_life_of_a_release(self):
         self.begin(LAYOUT)
-        for stage in (self.install, self.refuse, self.evict, self.back_up, self.lose_a_volume, self.resize, self.scale_by_hand,
-                      self.restore, self.without_tls):
+        for stage in (self.install, self.refuse, self.evict, self.back_up, self.restart_the_first_member, self.lose_a_volume,
+                      self.resize, self.scale_by_hand, self.restore, self.without_tls):
             stage()
             print(f"{stage.__name__}: passed", flush=True)
         self.assertEqual(self.guide.unused(), set())
@@ -70,10 +72,10 @@ class Chart(unittest.TestCase):
         self.type("helm lint --strict tools/packaging/chart --set image=any")
         without_ids = ",".join(f"podSecurityContext.{name}=null" for name in ("runAsUser", "runAsGroup", "fsGroup"))
         rendered = self.type(f"helm template store tools/packaging/chart --set image=any,backup.claim=any,{without_ids}")
-        self.assertEqual((rendered.count('"runAsNonRoot":true'), rendered.count("65534")), (2, 0), "as OpenShift needs it")
+        self.assertEqual((rendered.count('"runAsNonRoot":true'), rendered.count("65534")), (3, 0), "as OpenShift needs it")
         self.type(commands)
         self.await_members(3)
-        self.assertEqual([pod.exits for pod in self.containers.started], [[], [], []])
+        self.assertEqual([pod.exits for pod in self.containers.started if "serve" not in pod.name], [[], [], []])
         self.type("kubectl exec store-0 -- kvctl --endpoints https://store.default.svc:2379 --timeout 60s endpoint health")
         with self.assertRaisesRegex(AssertionError, "certificate"):
             self.type(f"kubectl exec store-0 -- kvctl --cert '' --key '' --timeout {5 * testenv.time_scale():.0f}s get greeting")
@@ -117,10 +119,32 @@ class Chart(unittest.TestCase):
     def await_replacement(self, old) -> None:
         eventually(lambda: self.containers.pod(old.name) not in (old, None), f"a new pod {old.name} runs")
 
+    def await_archive(self) -> None:
+        """Waits until the first member reports that all writes so far can be restored."""
+        now = time.time()
+
+        def is_archived() -> bool:
+            page = self.type(f"curl -s http://{self.containers.pod('store-0').address}:2381/metrics || true")
+            return any(float(until) > now for until in re.findall(r"(?m)^kvd_backup_complete_timestamp_seconds\S+ (\S+)", page))
+
+        eventually(is_archived, "the backup service has archived the log")
+
     def back_up(self) -> None:
-        (commands,) = self.guide.blocks("Backups")
-        self.type(commands)
+        check, save = self.guide.blocks("Backups")
+        self.await_archive()
+        self.assertIn("at risk", self.type(check))
+        self.assertNotIn("kvd_backup_", self.type(f"curl -sf http://{self.containers.pod('store-1').address}:2381/metrics"))
+        self.type(save)
         self.assertIn("saved and verified", self.containers.started[-1].log.read_text())
+
+    def restart_the_first_member(self) -> None:
+        """The service must release the volume, as the member may come back on another node."""
+        service = [pod for pod in self.containers.started if "serve" in pod.name][-1]
+        self.type("kubectl cordon a; kubectl delete pod store-0")
+        eventually(lambda: self.containers.pod(service.name) is None, "the pod of the backup service is gone")
+        self.type("kubectl uncordon a")
+        self.await_members(3)
+        self.await_archive()
 
     def lose_a_volume(self) -> None:
         (commands,) = self.guide.blocks("A lost volume")
@@ -141,11 +165,14 @@ class Chart(unittest.TestCase):
 
     def restore(self) -> None:
         (commands,) = self.guide.blocks("Restore")
-        self.type("kubectl exec store-0 -- kvctl put greeting 'after the backup'")
+        self.type("kubectl exec store-0 -- kvctl put later 'after the backup'")
+        self.await_archive()
         old = self.type("kubectl get pvc data-store-0 -o jsonpath='{.spec.volumeName}'")
         self.type(commands)
         self.assertEqual(self.plane.api.call("GET", f"/api/v1/persistentvolumes/{old}")["spec"]["persistentVolumeReclaimPolicy"], "Retain")
         self.await_members(3)
+        self.assertEqual(self.type("kubectl exec store-0 -- kvctl get later"), "later\nafter the backup\n")
+        self.await_archive()
 
     def without_tls(self) -> None:
         self.type(f"helm install plain tools/packaging/chart --set image={IMAGE} --wait; kubectl exec plain-0 -- kvctl put greeting hello")

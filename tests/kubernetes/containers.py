@@ -176,6 +176,9 @@ class Containers:
             directory.mkdir(parents=True, exist_ok=True)
             os.chown(directory, 0, group)
             directory.chmod(0o2775)
+            if source := volume.get("configMap"):
+                for file, text in api.call("GET", f"/api/v1/namespaces/default/configmaps/{source['name']}")["data"].items():
+                    (directory / file).write_text(text)
             if secret := volume.get("secret"):
                 for file, content in api.call("GET", f"/api/v1/namespaces/default/secrets/{secret['secretName']}")["data"].items():
                     (directory / file).write_bytes(base64.b64decode(content))

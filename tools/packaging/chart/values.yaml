@@ -24,9 +24,14 @@ extraArgs: []
 backup:
   # An existing PersistentVolumeClaim for the backups. Without it, there are none.
   claim: ""
-  schedule: "0 2 * * *"
   keepDays: 14
-  # Only when installing, with replicas 1: start from this file on the claim, or from the newest backup with "latest".
+  # More settings of the backup service, from kvsnap(1). REMOTE and ENCRYPT_TO need an image to which you have added rclone and age.
+  settings: {}
+  # A secret with rclone.conf, for REMOTE.
+  rcloneSecret: ""
+  # Fixed times for backups, such as "0 2 * * *". The service makes one whenever the newest is a day old.
+  schedule: ""
+  # Only when installing, with replicas 1: start from this file on the claim, or from the newest state with "latest".
   restore: ""
   # With "latest", if the claim has the backups of several clusters: the ID of one of them. The log of the pod lists them.
   history: ""

@@ -46,3 +46,47 @@ resources: {{ toJson .Values.resources }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext: {{ toJson (.Values.securityContext | default dict) }}
 {{- end }}
+
+{{/* A pod that reads the volume of the first member, on its node, and so needs no credentials. Takes the context, a component and a command. */}}
+{{- define "kvd.backupPod" -}}
+{{- $component := index . 1 }}
+{{- $command := index . 2 }}
+{{- with first . }}
+{{- $name := include "kvd.name" . -}}
+metadata:
+  labels: {{- include "kvd.labels" . | nindent 4 }}
+    app.kubernetes.io/component: {{ $component }}
+spec:
+  {{- include "kvd.pod" . | nindent 2 }}
+  restartPolicy: Never
+  affinity:
+    podAffinity:
+      requiredDuringSchedulingIgnoredDuringExecution:
+        - topologyKey: kubernetes.io/hostname
+          labelSelector:
+            matchLabels: {statefulset.kubernetes.io/pod-name: {{ $name }}-0}
+  containers:
+    - name: backup
+      {{- include "kvd.container" . | nindent 6 }}
+      command: {{ $command }}
+      env:
+        - {name: KVSNAP_CONFIG, value: /settings/{{ $name }}-0}
+        - {name: TMPDIR, value: /tmp}
+      volumeMounts:
+        - {name: data, mountPath: /data}
+        - {name: backup, mountPath: /backup}
+        - {name: settings, mountPath: /settings, readOnly: true}
+        - {name: tmp, mountPath: /tmp}
+        {{- if .Values.backup.rcloneSecret }}
+        - {name: rclone, mountPath: /etc/kvd, readOnly: true}
+        {{- end }}
+  volumes:
+    - {name: data, persistentVolumeClaim: {claimName: data-{{ $name }}-0}}
+    - {name: backup, persistentVolumeClaim: {claimName: {{ quote .Values.backup.claim }}}}
+    - {name: settings, configMap: {name: {{ $name }}-backup}}
+    - {name: tmp, emptyDir: {}}
+    {{- with .Values.backup.rcloneSecret }}
+    - {name: rclone, secret: {secretName: {{ quote . }}, defaultMode: 288}}  # 0440
+    {{- end }}
+{{- end }}
+{{- end }}

@@ -1,13 +1,52 @@
-{{- if and .Values.backup.claim (not .Values.backup.restore) }}
-{{- $name := include "kvd.name" . -}}
-# Reads the volume of the first member, on its node. The member confirms that its data is current, so this needs no credentials.
+{{- $name := include "kvd.name" . }}
+{{- $enabled := and .Values.backup.claim (not .Values.backup.restore) -}}
+# Each member looks for settings under its own name. So the first one also reports a backup service that has never started.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-backup
+  labels: {{- include "kvd.labels" . | nindent 4 }}
+data:
+  {{ $name }}-0: |
+    DATA_DIR=/data/kvd
+    BACKUP_DIR={{ if $enabled }}/backup{{ else }}none{{ end }}
+    KEEP_DAYS={{ .Values.backup.keepDays }}
+    {{- range $setting, $value := .Values.backup.settings }}
+    {{ $setting }}={{ quote $value }}
+    {{- end }}
+{{- if $enabled }}
+{{- $pod := include "kvd.backupPod" (list . "backup-service" "[kvsnap, serve, --until-member-stops]") }}
+---
+# The backup service. It ends when the first member stops, and the next job follows that member to its node. The pod of a Deployment
+# would keep the member's volume attached to the old node.
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  # A CronJob does not update its running job, so another image or volume needs another name.
+  name: {{ printf "%s-serve" $name | trunc 46 }}-{{ sha256sum $pod | trunc 5 }}
+  labels: {{- include "kvd.labels" . | nindent 4 }}
+spec:
+  schedule: "* * * * *"
+  startingDeadlineSeconds: 120
+  concurrencyPolicy: Forbid
+  successfulJobsHistoryLimit: 0
+  jobTemplate:
+    metadata:
+      labels: {{- include "kvd.labels" . | nindent 8 }}
+    spec:
+      backoffLimit: 0
+      ttlSecondsAfterFinished: 86400
+      template: {{- $pod | nindent 8 }}
+---
+# An additional backup, by hand or at fixed times.
 apiVersion: batch/v1
 kind: CronJob
 metadata:
   name: {{ $name }}-backup
   labels: {{- include "kvd.labels" . | nindent 4 }}
 spec:
-  schedule: {{ quote .Values.backup.schedule }}
+  schedule: {{ .Values.backup.schedule | default "@daily" | quote }}
+  suspend: {{ not .Values.backup.schedule }}
   concurrencyPolicy: Forbid
   jobTemplate:
     metadata:
@@ -15,28 +54,5 @@ spec:
     spec:
       activeDeadlineSeconds: 3600
       ttlSecondsAfterFinished: 86400
-      template:
-        metadata:
-          labels: {{- include "kvd.labels" . | nindent 12 }}
-        spec:
-          {{- include "kvd.pod" . | nindent 10 }}
-          restartPolicy: Never
-          affinity:
-            podAffinity:
-              requiredDuringSchedulingIgnoredDuringExecution:
-                - topologyKey: kubernetes.io/hostname
-                  labelSelector:
-                    matchLabels: {statefulset.kubernetes.io/pod-name: {{ $name }}-0}
-          containers:
-            - name: backup
-              {{- include "kvd.container" . | nindent 14 }}
-              command: [kvsnap, backup, /data/kvd, --to=/backup, --keep-days={{ .Values.backup.keepDays }}]
-              volumeMounts:
-                - {name: data, mountPath: /data}
-                - {name: backup, mountPath: /backup}
-                - {name: tmp, mountPath: /tmp}
-          volumes:
-            - {name: data, persistentVolumeClaim: {claimName: data-{{ $name }}-0}}
-            - {name: backup, persistentVolumeClaim: {claimName: {{ quote .Values.backup.claim }}}}
-            - {name: tmp, emptyDir: {}}
+      template: {{- include "kvd.backupPod" (list . "backup" "[kvsnap, backup]") | nindent 8 }}
 {{- end }}

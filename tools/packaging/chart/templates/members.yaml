@@ -88,6 +88,7 @@ spec:
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: MEMBERS, valueFrom: {configMapKeyRef: {name: {{ include "kvd.name" . }}-members, key: initial-cluster}}}
+            - {name: KVSNAP_CONFIG, value: /settings/$(POD)}
             # For `kubectl exec POD -- kvctl`.
             - {name: KVCTL_ENDPOINTS, value: "{{ $url }}:2379"}
             {{- if .Values.tlsSecret }}
@@ -111,18 +112,18 @@ spec:
             timeoutSeconds: 5
           volumeMounts:
             - {name: data, mountPath: /data}
+            - {name: settings, mountPath: /settings, readOnly: true}
             {{- if .Values.tlsSecret }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
-      {{- if or .Values.tlsSecret .Values.backup.restore }}
       volumes:
+        - {name: settings, configMap: {name: {{ include "kvd.name" . }}-backup}}
         {{- with .Values.tlsSecret }}
         - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 288}}  # 0440
         {{- end }}
         {{- if .Values.backup.restore }}
         - {name: backup, persistentVolumeClaim: {claimName: {{ quote .Values.backup.claim }}}}
         {{- end }}
-      {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data

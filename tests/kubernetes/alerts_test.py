@@ -37,7 +37,12 @@ HEALTHY = {
     "kvd_client_connections_max": "100+0x30",
     'kvd_certificate_renewal_timestamp_seconds{file="/tls/tls.crt"}': "9000+0x30",
     'kvd_backup_complete_timestamp_seconds{place="archive"}': "0+60x30",
+    "kvd_backup_max_loss_seconds": "60+0x30",
+    'kvd_backup_step_state{step="save",state="ok"}': "1+0x30",
+    'kvd_backup_step_state{step="prune",state="pending"}': "1+0x30",
 }
+REMOTE = 'kvd_backup_complete_timestamp_seconds{place="remote"}'
+TEST_STEP = 'kvd_backup_step_state{{step="test",state="{}"}}'
 # How the series of the members a, b and c differ from those, and the alerts that must fire after 30 minutes. No others may.
 CASES = [
     ({}, []),
@@ -62,6 +67,15 @@ CASES = [
     ({"a": {"kvd_client_connections": "81+0x30"}}, ["KvdConnectionsNearlyExhausted"]),
     ({"a": {'kvd_certificate_renewal_timestamp_seconds{file="/tls/tls.crt"}': "600+0x30"}}, ["KvdCertificateExpiresSoon"]),
     ({"a": {'kvd_backup_complete_timestamp_seconds{place="archive"}': "0+60x10 600+0x19"}}, ["KvdArchiveBehind"]),
+    ({"a": {REMOTE: "0+0x30"}}, ["KvdArchiveBehind"]),
+    ({"a": {REMOTE: "0+60x28 1739 1739"}}, ["KvdArchiveBehind"]),
+    ({"a": {REMOTE: "0+60x28 1739 1739", "kvd_backup_max_loss_seconds": "_x31"}}, ["KvdArchiveBehind"]),
+    ({"a": {REMOTE: "0+60x28 1739 1739", "kvd_backup_max_loss_seconds": "300+0x30"}}, []),
+    ({"a": {REMOTE: "0+60x29 0"}}, []),  # a restart
+    ({"a": {REMOTE: "0+60x28 _ _"}}, []),  # rare scrapes
+    ({"a": {REMOTE: "0+0x29 stale"}}, []),  # no longer configured
+    ({"a": {TEST_STEP.format("failed"): "1+0x29 stale", TEST_STEP.format("hung"): "_x30 1"}}, ["KvdBackupStepFailing"]),
+    ({"a": {TEST_STEP.format("failed"): "_x30 1"}}, []),
 ]
 
 
@@ -93,17 +107,20 @@ class Rules(unittest.TestCase):
 
 class Metrics(BackupTest):
     def test_kvd_has_every_metric_and_label_of_the_rules(self):
-        """Some exist only with TLS, with an archiver, with an alarm, or while a peer is down."""
+        """Some exist only with TLS, with backups, with an alarm, or while a peer is down."""
         wanted = []
         for rule in RULES.values():
             labels = set(re.findall(r"\$labels\.(\w+)", rule["annotations"]["summary"])) - {"job", "instance"}
             for name, equal in re.findall(r'\b((?:kvd|etcd)_\w+)(?:\{(\w+="\w+")\})?', rule["expr"]):
                 wanted += [rf"^{name}[ {{].*{equal}", *(rf"^{name}{{.*\b{label}=" for label in labels)]
+                labels -= set(re.findall(r"ignoring \((\w+)\)", rule["expr"]))  # only the left side has these
         self.assertGreaterEqual(len(wanted), len(RULES) - 3)  # three rules only use `up`
         with Cluster("kvd", 3, tls=True) as cluster:
             server = cluster.leader()
             cluster.follower().kill()
-            self.follow(server)
+            settings = self.directory / "settings"
+            settings.write_text(f"DATA_DIR={server.data_dir}\nBACKUP_DIR={self.backups}\n")
+            self.launch(testenv.binary("kvsnap"), "serve", "--config", settings)
 
             def missing() -> list:
                 page = server.http("/metrics", timeout=30)[1]

@@ -89,9 +89,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Renew {{ $labels.file }} on {{ $labels.instance }}."
+      # The age is taken at the time of the scrape. max_over_time bridges the seconds in which a restarted service has proven nothing yet.
+      # Members before release 0.3.0 do not report MAX_LOSS.
       - alert: KvdArchiveBehind
-        expr: time() - kvd_backup_complete_timestamp_seconds > 300
-        for: 5m
+        expr: >-
+          timestamp(kvd_backup_complete_timestamp_seconds) - max_over_time(kvd_backup_complete_timestamp_seconds[5m])
+          > ignoring (place) group_left () (kvd_backup_max_loss_seconds or 60 * group without (place) (kvd_backup_complete_timestamp_seconds))
         labels: {severity: warning}
         annotations:
-          summary: "The {{ $labels.place }} of {{ $labels.instance }} lacks more than 5 minutes of writes. Run kvsnap status."
+          summary: "The {{ $labels.place }} of {{ $labels.instance }} lacks more writes than MAX_LOSS allows. Run kvsnap status."
+      - alert: KvdBackupStepFailing
+        expr: max without (state) (kvd_backup_step_state{state!~"ok|pending"})
+        for: 15s
+        labels: {severity: warning}
+        annotations:
+          summary: "The backups of {{ $labels.instance }} have a problem in the step {{ $labels.step }}. Run kvsnap status."

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Measures how many seconds of a busy cluster are at risk while its uploader lists, merges and prunes a remote with two weeks of files.
+"""Measures how many seconds of a busy cluster are at risk while its service lists, merges and prunes a remote with two weeks of files.
 
 The remote is rclone's SFTP server on loopback, behind a relay that adds the latency. The old files have only a name and one byte. The
-oldest day of them has expired. At the end, the last time that the uploader has reported is restored from the remote.
+oldest day of them has expired. At the end, the last time that the service has reported is restored from the remote.
 """
 
 import argparse
@@ -21,6 +21,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv  # noqa: E402
+from archiving import backup_service, uploaded_until  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from load import arguments, bench  # noqa: E402
 from ports import free_port  # noqa: E402
@@ -77,13 +78,8 @@ def write_old_files(folder: Path, cluster: str, piece_seconds: int) -> list:
     return pieces[:DAY // piece_seconds]
 
 
-def uploaded_until(backups: Path) -> float:
-    """Reads the note from which `kvsnap status` and the metric take it (libkv/backup/FORMAT.md)."""
-    return max((int(note.read_text().splitlines()[3]) / 1000 for note in backups.glob(".upload-*/complete")), default=0)
-
-
 def measure(cluster: Cluster, stack: ExitStack, options: argparse.Namespace) -> None:
-    kvsnap, rclone, keygen = testenv.binary("kvsnap"), testenv.tool("rclone", "rclone"), testenv.tool("age-keygen", "age")
+    kvsnap, rclone = testenv.binary("kvsnap"), testenv.tool("rclone", "rclone")
     data, backups, storage, key = cluster.servers[0].data_dir, *(cluster.directory / name for name in ("backups", "storage", "key"))
     # The real entries come after those in the old names.
     bench(cluster, "put", total=(KEPT_DAYS + 2) * DAY // options.piece_seconds + 20000, key_space=20000, connections=8, streams=64)
@@ -95,24 +91,21 @@ def measure(cluster: Cluster, stack: ExitStack, options: argparse.Namespace) -> 
                                 f"--cache-dir={cluster.directory}/cache"))
     wait_until(lambda: listens(far), "the remote")
     threading.Thread(target=asyncio.run, args=(relay(near, far, options.latency / 1000),), daemon=True).start()
-    run(keygen, "-o", key)
     run(kvsnap, "backup", data, "--to", backups)
-    stack.enter_context(running(testenv.binary("kvwal"), "archive", data, "--to", backups / "log", "--follow"))
     load = {"rate": WRITES_PER_SECOND, "key_space": 20000, "duration": "1h"}
     stack.enter_context(running(*arguments("put", cluster.endpoints, load)))
     began = time.time()
-    stack.enter_context(running(kvsnap, "upload", backups, "--remote", REMOTE, "--encrypt-to", run(keygen, "-y", key),
-                                f"--keep-days={KEPT_DAYS}", "--follow"))
-    wait_until(lambda: uploaded_until(backups) > began, "the first listing", seconds=600)
+    stack.enter_context(backup_service(cluster, REMOTE=REMOTE, KEEP_DAYS=KEPT_DAYS))
+    wait_until(lambda: uploaded_until(cluster) > began, "the first listing", seconds=600)
     print(f"the first listing and upload have ended after {time.time() - began:.0f} s", flush=True)
     worst, ends = 0.0, time.monotonic() + options.seconds
     while time.monotonic() < ends:
-        worst = max(worst, time.time() - uploaded_until(backups))
-        time.sleep(0.05)
+        worst = max(worst, time.time() - uploaded_until(cluster))
+        time.sleep(0.25)
     print(f"at most {worst:.1f} s were at risk in {options.seconds} s;"
           f" {sum(not path.exists() for path in expired):,} of {len(expired):,} expired files were deleted", flush=True)
     if options.restore:
-        print(run(kvsnap, "restore", f"rclone:{REMOTE}", "--identity", key, f"--at=@{int(uploaded_until(backups))}",
+        print(run(kvsnap, "restore", f"rclone:{REMOTE}", "--identity", key, f"--at=@{int(uploaded_until(cluster))}",
                   "--data-dir", cluster.directory / "restored"))
 
 

@@ -108,8 +108,9 @@ class Packages(unittest.TestCase):
 
     def test_4_the_services_for_backups_work(self):
         self.assertEqual(run("systemctl is-enabled kvd-archive.service kvd-backup.timer", 1), "disabled\ndisabled\n")
-        run("systemctl start kvd-archive.service kvd-backup.service")
+        run("systemctl start kvd-backup.service && systemctl start kvd-archive.service")
         run("until ls /var/lib/kvd-backup/log/*.kvlog; do sleep 0.1; done")
+        run("timeout 300 sh -c 'until kvsnap status; do sleep 1; done'")
         run("systemctl start kvd-backup-test.service")
         run("systemctl stop kvd-archive.service")
         self.assertEqual(len(run("ls /var/lib/kvd-backup/*.snap").split()), 1)

@@ -52,7 +52,11 @@ class Portable(unittest.TestCase):
         self.assertEqual(main_process(), before, "the watchdog has ended it")
 
         run("echo '# mine' | tee -a /etc/kvd/kvd.conf /etc/default/kvd-backup")
+        run("kvsnap setup")
+        service = run("systemctl show --value --property MainPID kvd-archive")
         run(upgrade)
+        run("timeout 300 sh -c 'until kvsnap status; do sleep 1; done'")
+        self.assertNotIn(run("systemctl show --value --property MainPID kvd-archive"), (service, "0\n"))
         self.assertNotIn(main_process(), (before, "0"))
         self.assertEqual(run("kvctl get a; systemctl is-enabled kvd"), "a\nb\nenabled\n")
         self.assertEqual(run("tail -qn 1 /etc/kvd/kvd.conf /etc/default/kvd-backup"), "# mine\n" * 2)

@@ -54,7 +54,7 @@ kvd_package(kvd kvd database "fault-tolerant key-value store with the etcd API"
 kvd_package(kvctl kvctl database "command line client of kvd and etcd"
   "kvctl reads, writes and watches keys, takes locks and leases, and\nadministers clusters.")
 kvd_package(kv-tools kv-tools database "offline tools for the snapshots and logs of kvd"
-  "kvsnap reads backups and restores clusters from them. kvwal reads, repairs and\narchives the log of a server. Services for regular backups are included.")
+  "kvsnap reads backups and restores clusters from them. kvwal reads, repairs and\narchives the log of a server. A service for continuous backups is included.")
 # Debian already has a package for another libraft. The names end with the version in the SONAME.
 if(BUILD_SHARED_LIBS)
   set(version ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
@@ -82,7 +82,7 @@ endif()
 set(CPACK_DEBIAN_KVD_PACKAGE_DEPENDS "systemd | systemd-standalone-sysusers | systemd-sysusers")
 set(CPACK_DEBIAN_KVD_PACKAGE_RECOMMENDS "kvctl")
 set(CPACK_DEBIAN_KVD_PACKAGE_SUGGESTS "kv-tools")
-set(CPACK_DEBIAN_KV-TOOLS_PACKAGE_SUGGESTS "age, rclone")
+set(CPACK_DEBIAN_KV-TOOLS_PACKAGE_SUGGESTS "age, rclone (>= 1.59)")
 set(debian ${CMAKE_CURRENT_SOURCE_DIR}/debian)
 set(CPACK_DEBIAN_KVD_PACKAGE_CONTROL_EXTRA
   ${debian}/preinst ${debian}/postinst ${debian}/prerm ${debian}/postrm)

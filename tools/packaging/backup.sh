@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs the command of kvd-backup.service or of kvd-backup-test.service, for machines without systemd.
+# Makes or tests one backup, for example from cron.
 #
 # usage: backup save|test, with the settings of /etc/default/kvd-backup in the environment
 set -eu

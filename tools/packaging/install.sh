@@ -47,7 +47,7 @@ install_kvd() {
   if systemd_runs; then
     systemctl daemon-reload
     # A start waits for a majority of the members, some of which may be down. After a minute, it continues in the background.
-    timeout 60 systemctl try-restart kvd.service 'kvd@*.service' kvd-archive.service kvd-upload.service || (($? == 124)) ||
+    timeout 60 systemctl try-restart kvd.service 'kvd@*.service' kvd-archive.service kvd-upload.service kvd-backup.timer || (($? == 124)) ||
       fail "kvd was upgraded, but a service has not started again; see: journalctl -u 'kvd*'"
   fi
   echo "kvd is installed in $PREFIX."

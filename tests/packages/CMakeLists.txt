@@ -21,7 +21,16 @@ if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")
   kvd_command_test(packages NEEDS machines COMMAND ${DEBIAN} ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/packages_test.py ${DIRECTORY})
   kvd_command_test(archive_and_rpm NEEDS machines
     COMMAND ${DEBIAN} ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/portable_test.py ${DIRECTORY})
-  set_tests_properties(packages archive_and_rpm PROPERTIES LABELS packages FIXTURES_REQUIRED "packages;bare_debian")
+  set(OLD ${CMAKE_CURRENT_BINARY_DIR}/sources-0.2.0)
+  kvd_command_test(backup_units NEEDS machines COMMAND sh -c "
+    ${CMAKE_SOURCE_DIR}/tests/support/sources_of.sh 4c9a7d458550d10d5192f79f177eab6126880f2f ${OLD} && exec \"$@\"" sh
+    ${DEBIAN} ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/backup_units_test.py ${DIRECTORY} ${OLD})
+  # A sample. Beside other tests, the time until an alarm says nothing; `tools/dev accidents` checks it.
+  kvd_command_test(backup_accidents NEEDS machines COMMAND ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/accidents_test.py
+    --packages ${DIRECTORY} --slack 240 --accidents 3 --only disk-unmounted key-commented-out steps-as-root)
+  set_tests_properties(backup_units backup_accidents PROPERTIES COST 500)  # they mostly wait, so they start early
+  set_tests_properties(packages archive_and_rpm backup_units backup_accidents
+    PROPERTIES LABELS packages FIXTURES_REQUIRED "packages;bare_debian")
 
   kvd_command_test(image_made NEEDS dpkg COMMAND ${CMAKE_SOURCE_DIR}/tools/devkit/image.sh ${DIRECTORY} ${CMAKE_BINARY_DIR}/image)
   set_tests_properties(image_made PROPERTIES LABELS packages FIXTURES_REQUIRED packages FIXTURES_SETUP image)

@@ -1,0 +1,112 @@
+#!/usr/bin/env python3
+"""Tests that backups go on through an upgrade from release 0.2.0 and a rollback, and tests `kvsnap setup` under systemd.
+
+usage: debian.sh --bare /usr/bin/python3 -B backup_units_test.py PACKAGES OLD
+
+OLD has the packages of that release. Or it has its sources, whose units and scripts are then packaged with today's programs.
+The tests run on the same machine, and each one depends on those before it.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import unittest
+from pathlib import Path
+
+from backup_machine import SETTINGS, BackupMachine
+
+OLD, PACKAGES = Path(sys.argv.pop()), Path(sys.argv.pop())
+UNITS = "kvd-archive.service kvd-backup.timer kvd-backup-test.timer"
+
+
+def old_packages() -> Path:
+    if any(OLD.glob("*.deb")):
+        return OLD
+    directory, content = (Path(os.environ["MACHINES"]) / name for name in ("old", "content"))
+    shutil.copytree(PACKAGES, directory, ignore=shutil.ignore_patterns("kv-tools*", "*.tar.gz", "*.rpm"))
+    subprocess.run(["dpkg-deb", "--raw-extract", *PACKAGES.glob("kv-tools_*.deb"), content], check=True)
+    for unit in (OLD / "tools/systemd").glob("kvd-*"):
+        shutil.copy(unit, content / "usr/lib/systemd/system")
+    for script in (OLD / "tools/packaging/debian/kv_tools").iterdir():
+        Path(shutil.copy(script, content / "DEBIAN")).chmod(0o755)
+    shutil.copy(OLD / "tools/packaging/backup.default", content / SETTINGS[1:])
+    control = content / "DEBIAN/control"
+    control.write_text(re.sub(r"(?m)^Version: .*", "Version: 0.2.0", control.read_text()))
+    subprocess.run(["dpkg-deb", "-Znone", "--build", content, directory], check=True, stdout=subprocess.DEVNULL)
+    return directory
+
+
+class BackupUnits(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.old = old_packages()
+        cls.machine = BackupMachine(cls.old)
+        cls.machine.directory = "/var/lib/kvd-backup"
+        cls.shell = cls.machine.run
+
+    def assert_backups_go_on(self, *commands: str) -> None:
+        """`commands` are those that run as the main processes of the units."""
+        key = self.machine.write()
+        for place in self.machine.destinations():
+            self.machine.wait_for(f"{self.machine.restore_command(place)}; kvsnap get restored {key}")
+        processes = set(self.shell("systemctl show --value --property MainPID kvd-archive kvd-upload").split()) - {"0"}
+        self.assertCountEqual([self.shell(f"cat /proc/{process}/cmdline").split("\0")[1] for process in processes], commands)
+        self.assertEqual(self.machine.unencrypted_files(), [])
+
+    def test_1_the_old_units_work(self):
+        self.shell(f"printf '%s\\n' REMOTE={self.machine.remote} ENCRYPT_TO=$(age-keygen -y key) >>{SETTINGS}; chmod 600 {SETTINGS}")
+        self.shell(f"systemctl enable --now {UNITS}")
+        self.assert_backups_go_on("archive", "upload")
+
+    def test_2_after_an_upgrade_one_process_goes_on(self):
+        self.machine.install(PACKAGES)
+        self.assert_backups_go_on("serve")
+        self.machine.wait_for("kvsnap status")
+        self.shell("systemctl start kvd-backup; systemctl start kvd-backup-test")
+        self.assertEqual(self.shell(f"systemctl is-active {UNITS} kvd-upload"), "active\n" * 4)
+        self.assertEqual(self.shell(f"stat -c '%U %G %a' {SETTINGS}"), "root kvd 640\n")
+
+    def test_3_after_a_rollback_the_old_units_go_on(self):
+        self.machine.install(self.old)
+        self.assert_backups_go_on("archive", "upload")
+        self.assertEqual(self.shell(f"systemctl is-enabled {UNITS}"), "enabled\n" * 3)
+        self.shell("systemctl start kvd-backup")
+
+    def test_4_a_machine_with_only_the_timer_gets_the_service(self):
+        self.shell("systemctl disable --now kvd-archive")
+        self.machine.install(PACKAGES)
+        self.assert_backups_go_on("serve")
+
+    def test_5_a_failed_setup_leaves_the_settings_and_the_service(self):
+        before = self.shell(f"cat {SETTINGS}*")
+        self.shell("age-keygen -o other")
+        self.assertIn("is unchanged", self.shell("kvsnap setup --keep-days 3 --identity other", 77))
+        # Only root has this remote.
+        self.shell("! RCLONE_CONFIG_OWN_TYPE=webdav RCLONE_CONFIG_OWN_URL=http://127.0.0.1:8080 kvsnap setup --remote own:bucket/kvd")
+        self.assertIn("parent directory", self.shell("kvsnap setup --to /mnt/absent/kvd", 73))
+        self.assertIn("private key", self.shell("kvsnap setup --encrypt-to key", 78))
+        self.assertIn("is empty", self.shell("kvsnap setup --encrypt-to ''", 64))
+        self.assertEqual(self.shell(f"cat {SETTINGS}*"), before)
+        self.assert_backups_go_on("serve")
+
+    def test_6_setup_changes_only_what_it_is_given_and_enables_the_service(self):
+        before = self.shell(f"cat {SETTINGS}")
+        self.shell(f"echo ' export KEEP_DAYS=5 # mine' >>{SETTINGS}; systemctl stop kvd-archive")
+        self.shell("systemctl clean --what state kvd-archive kvd-backup kvd-backup-test kvd-upload || true")
+        self.shell("ls /var/lib/kvd-backup/*.snap; mv /var/lib/kvd-backup /mnt/backup/kvd; ln -s /mnt/backup/kvd /var/lib/kvd-backup")
+        self.assertIn("The private key was not tested", self.shell("kvsnap setup --keep-days 3"))
+        self.assertEqual(self.shell(f"cat {SETTINGS}*"), before.replace("KEEP_DAYS=14", "KEEP_DAYS=3"))
+        self.assertEqual(self.shell(f"systemctl is-enabled kvd-archive; stat -c '%G %a' {SETTINGS}"), "enabled\nkvd 640\n")
+        self.assert_backups_go_on("serve")
+
+    def test_7_a_restore_needs_no_paths(self):
+        self.shell("systemctl stop kvd; mkdir lost; mv /var/lib/kvd/* lost; kvsnap restore; systemctl start kvd")
+        self.assertCountEqual(self.shell("kvctl --timeout 5m get key- --prefix --keys-only").split(), self.machine.written)
+        self.assert_backups_go_on("serve")
+        self.machine.wait_for("kvsnap status")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2, failfast=True)

@@ -92,16 +92,18 @@ class Interruptions(BackupTest):
         numbers = random.Random(SEED)
         cases = [(call, number, way) for call, number in steps
                  for way in (numbers.choice(("INT", "TERM", "HUP")), "KILL", *["power"] * bool(self.disk))]
-        chosen, hits = cases if STEPS == "all" else numbers.sample(cases, min(int(STEPS), len(cases))), 0
-        for call, number, way in chosen:
+        hits = 0
+        for call, number, way in numbers.sample(cases, len(cases)):
+            if str(hits) == STEPS:
+                break
             with self.subTest(f"{way} at {call} {number}"):
                 reset()
                 name = "KILL" if way == "power" else way
                 done = (self.traced(command, RUN=str(number), SIGNAL=name) if call == "run" else
                         self.traced(command, f"--inject={call}:signal={name}:when={number}"))
+                hits += done.returncode != OK
                 # The number of steps can differ a little between runs.
                 self.assertIn(done.returncode, (OK, -signal.Signals[f"SIG{name}"]), done.stderr)
-                hits += done.returncode != OK
                 if way == "power":
                     cut_power()
                 if name != "KILL":

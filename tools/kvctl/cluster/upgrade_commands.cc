@@ -1,4 +1,5 @@
 // upgrade status, upgrade confirm, and etcdctl's spelling of the latter: downgrade cancel.
+#include <algorithm>
 #include <chrono>
 #include <string>
 #include <thread>
@@ -47,6 +48,7 @@ Outcome<ExitCode> run_upgrade_status(Context& context) {
     const std::string build = build_of(member);
     rows.push_back({member.name(), member.role(), build.empty() ? "unknown" : build});
   }
+  std::ranges::sort(rows);
   out << '\n' << draw_columns({"member", "role", "version"}, rows);
   return kExitOk;
 }
@@ -67,8 +69,10 @@ Outcome<bool> confirm_upgrade(Context& context) {
     if (state.stage == Stage::kNone || state.stage == Stage::kMigrationPostponed) return is_sent;
     if (is_sent && state.stage != Stage::kUnconfirmed && !has_unused_commands(*cluster)) return true;
     if (state.stage != Stage::kUnconfirmed)
-      return refuse(kExitNo,
-                    "no upgrade can be confirmed now (" + state.text + "); see: kvctl upgrade status");
+      return refuse(kExitNo, std::string(state.stage == Stage::kEtcdDowngrade
+                                             ? state.text
+                                             : "not all members report the same version") +
+                                 "; run: kvctl upgrade status");
     const auto response = context.client.call(request);
     if (response && !std::exchange(is_sent, true)) continue;
     if (!response && !response.error().text.contains("no inflight downgrade job"))

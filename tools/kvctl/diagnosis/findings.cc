@@ -246,12 +246,16 @@ class Examination {
                         return metric.ends_with("bytes") ? bytes_text(*value) : seconds_text(*value);
                       });
     }
+    // Without its metrics, kvd tells only the version of etcd's API.
+    const bool is_kvd = std::ranges::any_of(
+        cluster_.members, [](const MemberReport& member) { return build_of(member).starts_with("kvd"); });
     compare_members("the members run different versions",
                     "install the same version on all members, one at a time; see UPGRADES in kvd(8)",
-                    [](const MemberReport& member) {
+                    [is_kvd](const MemberReport& member) {
                       const auto& builds = member.metrics.series("kvd_build_info");
                       if (!builds.empty()) return builds.front().label("version");
-                      return member.status ? member.status->version() : "";
+                      return member.status && !(is_kvd && member.metrics.empty()) ? member.status->version()
+                                                                                  : "";
                     });
     const UpgradeState upgrade = upgrade_state(cluster_);
     if (upgrade.stage == UpgradeState::Stage::kUnconfirmed) {

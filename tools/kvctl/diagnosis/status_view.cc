@@ -74,10 +74,14 @@ const MemberReport* latest_leader(const ClusterReport& cluster) {
   return found == cluster.members.end() ? nullptr : &*found;
 }
 
-std::string leader_answer(const ClusterReport& cluster) {
+std::string leader_answer(const ClusterStatus& status) {
+  const ClusterReport& cluster = status.now;
   const MemberReport* leader = latest_leader(cluster);
   if (leader == nullptr) return "none";
   if (!leader->status) return leader->name() + ", which does not respond";
+  if (const auto read = status.reads.find(leader->member.id());
+      read != status.reads.end() && !read->second.empty())
+    return leader->name() + ", but no quorum has confirmed it";
   return leader->name() + " (term " + std::to_string(leader->status->raftterm()) + ", revision " +
          std::to_string(cluster.revision()) + ")";
 }
@@ -167,7 +171,7 @@ std::string status_screen(const ClusterStatus& status, std::size_t columns) {
     screen += wrapped(label, printable(text), columns);
   };
   add("Health   ", health_answer(status, problems).text);
-  add("Leader   ", leader_answer(status.now));
+  add("Leader   ", leader_answer(status));
   add("Storage  ", storage_answer(status.now));
   add("Backups  ", backups_answer(status).text);
   add("Upgrade  ", upgrade.text);

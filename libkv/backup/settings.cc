@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "libraft/base/durable_file.h"
+#include "libraft/base/duration.h"
 #include "libraft/base/units.h"
 
 namespace kv::backup {
@@ -189,14 +190,15 @@ Parsed<std::string> keys_setting(std::string_view value) {
 
 Parsed<std::uint64_t> days_setting(std::string_view value) {
   if (const auto days = raft::parse_number<std::uint32_t>(value)) return *days;
+  constexpr std::chrono::days kOneDay{1};
+  if (const auto time = raft::parse_duration_with_unit(value); time && (*time % kOneDay).count() == 0)
+    return static_cast<std::uint64_t>(*time / kOneDay);
   return std::unexpected("must be a whole number, such as 14");
 }
 
 Parsed<std::chrono::milliseconds> duration_setting(std::string_view value) {
-  const auto days = raft::parse_number<std::uint16_t>(value.substr(0, value.size() - 1));
-  if (value.ends_with('d') && days.value_or(0) > 0) return std::chrono::days(*days);
-  const auto duration = raft::parse_duration(value);
-  if (duration && *duration >= std::chrono::milliseconds(1) && value.back() > '9')
+  const auto duration = raft::parse_duration_with_unit(value);
+  if (duration && *duration >= std::chrono::milliseconds(1))
     return std::chrono::floor<std::chrono::milliseconds>(*duration);
   return std::unexpected("must be a positive duration with a unit, such as 30s, 5m, 12h or 7d");
 }

@@ -68,7 +68,6 @@ inline Failure mark_not_applied(Failure failure) {
 
 // The output formats that commands accept.
 inline constexpr std::array kTextFormat = {Format::kSimple};
-inline constexpr std::array kLineFormats = {Format::kSimple, Format::kJsonl};
 inline constexpr std::array kJsonFormats = {Format::kSimple, Format::kJson, Format::kJsonl};
 inline constexpr std::array kNumberFormats = {Format::kSimple, Format::kJson, Format::kJsonl, Format::kRaw};
 inline constexpr std::array kTableFormats = {Format::kSimple, Format::kJson, Format::kJsonl, Format::kTable};

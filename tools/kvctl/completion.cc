@@ -1,6 +1,7 @@
 // Shell completion for kvctl, including keys, members, leases, users and roles from the cluster.
 #include "libkv/client/pages.h"
 #include "tools/common/cli/options.h"
+#include "tools/common/cluster/contexts.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/settings.h"
@@ -79,6 +80,7 @@ std::vector<std::string> find_roles(Client& client) {
 /// completion cannot prompt for it.
 std::vector<std::string> find_values(const std::vector<std::string>& words, const Environment& environment,
                                      std::string_view placeholder, const std::string& begin) {
+  if (placeholder.ends_with("CONTEXT")) return context_names(environment);
   const bool keys = placeholder == "KEY" || placeholder == "RANGE_END" || placeholder.starts_with("PREFIX");
   const auto find_names = placeholder == "MEMBER"  ? find_members
                           : placeholder == "LEASE" ? find_leases

@@ -48,7 +48,7 @@ constexpr std::array kSalvage = {choice_option(
 
 constexpr std::array kVerify = {kArchiveOption, kContextOption};
 constexpr OptionSpec kKeepDays =
-    count_option("keep-days", "N", "delete what is not needed to restore the last N days");
+    measured_option("keep-days", Measure::kDays, "delete what is not needed to restore the last DAYS days");
 constexpr OptionSpec kTimeout =
     duration_option("timeout", "how long to wait until the member confirms that it is current", "10s");
 constexpr OptionSpec kConfig =

@@ -15,6 +15,7 @@
 #include "libkv/version/version.h"
 #include "tools/common/cli/completion.h"
 #include "tools/common/cli/help.h"
+#include "tools/common/cluster/contexts.h"
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/descriptors.h"
@@ -64,6 +65,9 @@ Outcome<void> run_command(const Program& program, const Command& command,
 Outcome<void> dispatch(const Program& program, std::vector<std::string> words) {
   CompletionTables tables{.commands = {}, .common = program.common};
   for (const Command& command : program.commands) tables.commands.push_back(command.spec);
+  tables.source = [](std::string_view placeholder, const std::string& /*begin*/) {
+    return placeholder == "CONTEXT" ? context_names(process_environment) : std::vector<std::string>();
+  };
   if (const auto text = completion_output(program.name, words, tables)) return answer(*text);
   // The options of a command can come before its name.
   std::vector<OptionSpec> options(program.common.begin(), program.common.end());

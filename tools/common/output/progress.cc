@@ -6,6 +6,8 @@
 #include <iostream>
 #include <utility>
 
+#include "tools/common/output/text.h"
+
 namespace tools {
 namespace {
 
@@ -44,13 +46,15 @@ std::string Progress::line(std::uint64_t done, std::uint64_t total,
     const double fraction = std::min(1.0, static_cast<double>(done) / static_cast<double>(total));
     text += bar(fraction) + ' ' + std::to_string(static_cast<int>(fraction * 100)) + "%  ";
   }
-  text += std::to_string(done);
-  if (total > 0) text += '/' + std::to_string(total);
-  text += ' ' + unit_;
-  if (elapsed.count() >= 0.5) {
-    text +=
-        "  " + std::to_string(static_cast<std::uint64_t>(static_cast<double>(done) / elapsed.count())) + "/s";
-  }
+  const bool is_size = unit_ == "bytes";
+  const auto amount = [is_size](std::uint64_t count) {
+    return is_size ? format_bytes(count) : std::to_string(count);
+  };
+  text += amount(done);
+  if (total > 0) text += '/' + amount(total);
+  if (!is_size) text += ' ' + unit_;
+  if (elapsed.count() >= 0.5)
+    text += "  " + amount(static_cast<std::uint64_t>(static_cast<double>(done) / elapsed.count())) + "/s";
   return text;
 }
 

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "libraft/base/duration.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
 
@@ -17,6 +18,7 @@ using raft::format_bytes;
 using raft::format_duration;
 using raft::format_fixed;
 using raft::format_hex;
+using raft::parse_duration_with_unit;
 using raft::parse_integer;
 using raft::parse_number;
 using raft::printable;
@@ -24,11 +26,7 @@ using raft::printable_text;
 using raft::quote;
 using raft::shell_word;
 
-/// Parses a duration of at most 100 years: in Go's format ("300ms", "1.5h", "1m30s"), with days and weeks
-/// ("7d", "2w"), or in words ("1 day 2 hours").
-std::optional<std::chrono::nanoseconds> parse_duration_with_unit(std::string_view text);
-
-/// Also accepts a number of seconds without a unit.
+/// Like parse_duration_with_unit(), but also accepts a number of seconds without a unit.
 std::optional<std::chrono::nanoseconds> parse_duration(std::string_view text);
 
 /// Parses a number of bytes: "4096", in powers of 1000 ("20 kB", "1.5GB", "2G"), or in powers of 1024

@@ -29,7 +29,7 @@ constexpr std::array kCreateOptions = {
     text_option("initial-cluster", "LIST", "the members and their peer URLs, as for kvd"),
     text_option("client", "LIST", "also create certificates for the users with these names"),
     text_option("output-dir", "DIR", "directory for the files", "certs"),
-    count_option("days", "N", "validity of the certificates", "3650"),
+    measured_option("days", Measure::kDays, "validity of the certificates", "3650"),
 };
 constexpr std::int64_t kDaysMax = 36500;
 /// A new CA outlives its first certificates by this time, so that it can sign their renewals.

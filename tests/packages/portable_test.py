@@ -52,6 +52,8 @@ class Portable(unittest.TestCase):
         self.assertEqual(main_process(), before, "the watchdog has ended it")
 
         run("echo '# mine' | tee -a /etc/kvd/kvd.conf /etc/default/kvd-backup")
+        self.assertIn("is unchanged", run("! kvsnap setup --remote nowhere:bucket --encrypt-to none"))
+        self.assertEqual(run("find /var/lib/kvd -name 'archiver-*' ! -name '*.lock' ! -name '*.new'"), "", "they would raise an alarm")
         run("kvsnap setup")
         service = run("systemctl show --value --property MainPID kvd-archive")
         run(upgrade)

@@ -1,6 +1,5 @@
 // kvsnap setup: tries new settings for backups as the service's user, then stores them and starts the
 // service.
-#include <fcntl.h>
 #include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -21,11 +20,17 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/backup/remote_plan.h"
 #include "libkv/backup/settings.h"
+#include "libkv/directory/backup_notes.h"
+#include "libkv/directory/data_directory.h"
 #include "libraft/base/durable_file.h"
+#include "tools/backups/place.h"
 #include "tools/backups/remote.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/atomic_file.h"
+#include "tools/common/files/scratch_directory.h"
+#include "tools/common/output/text.h"
 #include "tools/common/process/child.h"
 #include "tools/common/process/signals.h"
 #include "tools/kvsnap/commands.h"
@@ -36,6 +41,9 @@ namespace {
 constexpr const char* kServiceUnit = "kvd-archive.service";
 /// What systemd gives to a service.
 constexpr const char* kServicePath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+constexpr const char* kSetupSuffix = ".setup";
+/// Nothing may expire by settings that are only being tried.
+constexpr const char* kTrialKeepDays = "36500";
 constexpr std::chrono::minutes kServiceStartMax{2};
 constexpr std::chrono::seconds kServiceCheckInterval{2};
 constexpr auto kSettingOfOption = std::to_array<std::pair<const char*, const char*>>({
@@ -103,20 +111,89 @@ Outcome<void> check_new_settings(const kv::backup::Settings& settings, const Par
   return {};
 }
 
-/// Creates a directory for the service, or hands over an empty one such as a new disk. A directory with
-/// files keeps its owner, as it may be shared. The parent is not created: its disk may not be mounted.
-Outcome<void> provide_directory(const std::string& path, const struct stat& owner) {
-  if (::mkdir(path.c_str(), S_IRWXU) != 0 && errno == ENOENT)
-    return refuse(kExitCantCreate,
-                  path + ": its parent directory does not exist; mount or create that first");
-  const auto files = raft::list_directory(path);
-  const auto is_of_new_disk = [](const auto& file) { return file.filename() == "lost+found"; };
-  // On NFS, root may have fewer rights than the service. The trial shows whether the directory is usable.
-  if (::geteuid() == 0 && files && std::ranges::all_of(*files, is_of_new_disk) &&
-      ::chown(path.c_str(), owner.st_uid, owner.st_gid) != 0)
-    std::cout << path << ": its owner cannot be changed\n";
-  return {};
+/// Keeps a key that nobody has from reaching the remote.
+Outcome<void> check_key_pair(const std::string& encrypt_to, const std::string& identity) {
+  ScratchDirectory work;
+  TRY(work.create("setup"));
+  const std::string sample = work.path() + "/sample";
+  const std::string encrypted = sample + std::string(kv::backup::kEncryptedSuffix);
+  TRY_ASSIGN(const Recipients recipients, Recipients::read(encrypt_to));
+  TRY(recipients.encrypt("/dev/null", encrypted));
+  const Outcome<void> opened = PrivateKey(identity).unpack(encrypted, sample);
+  if (opened) return {};
+  return refuse(opened.error().exit,
+                "--identity does not open what is encrypted to ENCRYPT_TO: " + opened.error().text);
 }
+
+/// What a trial changes outside of the backups themselves. It is undone at the end, unless keep() was called.
+class TrialChanges {
+ public:
+  /// `home` has the service's notes. They are replaced by renaming, so a second link preserves each.
+  explicit TrialChanges(std::string home) : home_(std::move(home)), notes_(list_notes()) {
+    for (const std::string& note : notes_) {
+      std::filesystem::remove(note + kSetupSuffix, ignored_);
+      std::filesystem::create_hard_link(note, note + kSetupSuffix, ignored_);
+    }
+  }
+  TrialChanges(const TrialChanges&) = delete;
+  TrialChanges& operator=(const TrialChanges&) = delete;
+  ~TrialChanges() {
+    if (!is_kept_) undo();
+    for (const std::string& note : notes_) std::filesystem::remove(note + kSetupSuffix, ignored_);
+  }
+
+  void keep() { is_kept_ = true; }
+
+  /// Creates a directory for the service, or hands over an empty one such as a new disk. One with files may
+  /// be shared, and keeps its owner, as does the target of a link. The parent is not created: its disk may
+  /// not be mounted.
+  Outcome<void> provide_directory(std::filesystem::path path, const struct stat& owner) {
+    if (!path.has_filename()) path = path.parent_path();
+    if (::mkdir(path.c_str(), S_IRWXU) == 0) {
+      created_.push_back(path);
+    } else if (errno == ENOENT) {
+      return refuse(kExitCantCreate,
+                    path.string() + ": its parent directory does not exist; mount or create that first");
+    }
+    const auto files = raft::list_directory(path.string());
+    const auto is_of_new_disk = [](const auto& file) { return file.filename() == "lost+found"; };
+    // On NFS, root may have fewer rights than the service. The trial shows whether the directory is usable.
+    if (struct stat old{}; files && std::ranges::all_of(*files, is_of_new_disk) &&
+                           ::lstat(path.c_str(), &old) == 0 && S_ISDIR(old.st_mode) &&
+                           ::lchown(path.c_str(), owner.st_uid, owner.st_gid) == 0)
+      handed_over_.emplace_back(path, old);
+    return {};
+  }
+
+ private:
+  [[nodiscard]] std::vector<std::string> list_notes() const {
+    std::vector<std::string> notes;
+    for (const auto& path : raft::list_directory(home_).value_or(raft::Paths())) {
+      if (path.filename().string().starts_with(kv::kArchiverPrefix) && !path.has_extension())
+        notes.push_back(path.string());
+    }
+    return notes;
+  }
+
+  /// A directory to which the trial has written stays the service's, for the next attempt.
+  void undo() {
+    for (const std::string& note : list_notes())
+      if (std::ranges::find(notes_, note) == notes_.end()) std::filesystem::remove(note, ignored_);
+    for (const std::string& note : notes_) std::filesystem::rename(note + kSetupSuffix, note, ignored_);
+    for (const auto& [path, old] : handed_over_) {
+      if (std::filesystem::is_empty(path, ignored_) && ::lchown(path.c_str(), old.st_uid, old.st_gid) != 0)
+        print_warning(path.string() + ": its owner could not be restored");
+    }
+    for (const auto& path : created_) ::rmdir(path.c_str());
+  }
+
+  const std::string home_;
+  const std::vector<std::string> notes_;
+  raft::Paths created_;
+  std::vector<std::pair<std::filesystem::path, struct stat>> handed_over_;
+  std::error_code ignored_;
+  bool is_kept_ = false;
+};
 
 /// Writes `text` to `draft`. If not everybody may read the settings in `path`, only the service's group may
 /// read the draft, since it can contain credentials.
@@ -160,11 +237,11 @@ class Setup {
   Outcome<void> apply(const std::string& text, const std::string& identity) const {
     Notifier notifier;
     SignalCatcher signals(notifier);  // Ctrl-C must not leave the service stopped
-    TRY(write_draft(draft_, text, path_, owner_.st_gid));
+    TRY(write_draft(draft_, with_setting(text, "KEEP_DAYS", kTrialKeepDays), path_, owner_.st_gid));
     const bool has_run = has_unit_ && systemctl({"show", "--value", "--property=ActiveState"})
                                           .value_or("")
                                           .starts_with("activ");  // or activating, between restarts
-    Outcome<void> tried = try_and_store(notifier, signals, identity);
+    Outcome<void> tried = try_and_store(notifier, signals, text, identity);
     if (!tried) {
       ::unlink(draft_.c_str());
       if (has_run) TRY(systemctl({"start"}));
@@ -215,7 +292,8 @@ class Setup {
     return words;
   }
 
-  Outcome<void> try_and_store(Notifier& notifier, SignalCatcher& signals, const std::string& identity) const {
+  Outcome<void> try_and_store(Notifier& notifier, SignalCatcher& signals, const std::string& text,
+                              const std::string& identity) const {
     const auto run = [&](std::vector<std::string> words, const std::string& what) -> Outcome<void> {
       std::cout << "Running " << what << std::endl;
       words.push_back("--config=" + draft_);
@@ -226,9 +304,10 @@ class Setup {
       if (child->exit_code() == 0) return {};
       return refuse(static_cast<ExitCode>(child->exit_code()), what + " has failed");
     };
-    TRY(provide_directory(settings_.backup_dir, owner_));
-    if (settings_.remote.starts_with('/')) TRY(provide_directory(settings_.remote, owner_));
     if (has_unit_) TRY(systemctl({"stop"}));
+    TrialChanges changes(kv::DataDirectory(settings_.data_dir).home());
+    TRY(changes.provide_directory(settings_.backup_dir, owner_));
+    if (settings_.remote.starts_with('/')) TRY(changes.provide_directory(settings_.remote, owner_));
     TRY(run(trial_command(), "the trial as the service's user"));
     if (!identity.empty()) {
       // No service runs meanwhile, so the copy ages for as long as the trial and this test take.
@@ -236,13 +315,16 @@ class Setup {
                std::string(kRemotePrefix) + settings_.remote},
               "the test of the key"));
     }
-    return outcome_of(raft::rename_durably(draft_, resolved(path_)));
+    TRY(write_draft(draft_, text, path_, owner_.st_gid));
+    TRY(raft::rename_durably(draft_, resolved(path_)));
+    changes.keep();
+    return {};
   }
 
   const std::string path_;
   const kv::backup::Settings settings_;
   const struct stat owner_;  // of the data directory
-  const std::string draft_ = resolved(path_) + ".setup";
+  const std::string draft_ = resolved(path_) + kSetupSuffix;
   const std::string program_ = resolved("/proc/self/exe");
   const bool has_unit_ = has_unit_for(path_);
 };
@@ -259,8 +341,9 @@ Outcome<void> setup(const ParsedOptions& parsed) {
   const kv::backup::Settings settings = kv::backup::parse_settings(text);
   TRY(check_new_settings(settings, parsed));
   const std::string identity = parsed.text("identity");
-  if (!identity.empty() && identity != "-" && ::access(identity.c_str(), R_OK) != 0)
-    return refuse_errno(kExitNoInput, identity);
+  // Standard input can be read only once.
+  if (!identity.empty() && identity != "-" && settings.encrypt_to != kv::backup::kSettingOff)
+    TRY(check_key_pair(settings.encrypt_to, identity));
   struct stat owner{};
   if (::stat((settings.data_dir + "/member").c_str(), &owner) != 0 && errno == ENOENT)
     return refuse(kExitNoInput,
@@ -274,8 +357,9 @@ Outcome<void> setup(const ParsedOptions& parsed) {
   if (settings.remote.empty()) {
     std::cout << "There is no remote copy. To add one: kvsnap setup --remote PATH --encrypt-to KEY\n";
   } else if (identity.empty() && settings.encrypt_to != kv::backup::kSettingOff) {
-    std::cout << "The private key was not tested. Where you keep it, run:\n  kvsnap test " << kRemotePrefix
-              << settings.remote << " --identity FILE --max-loss 26h\n";
+    std::cout << "The private key was not tested. Where you keep it, run:\n  kvsnap test "
+              << (settings.remote.starts_with('/') ? kRemotePrefix : "") << settings.remote
+              << " --identity FILE --max-loss 26h\n";
   }
   return {};
 }

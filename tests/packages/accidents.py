@@ -48,7 +48,7 @@ ACCIDENTS = {
     "misspelt-at-start": edit("s/^REMOTE/REMOT/", RESTART, must_alarm=True),
     "settings-deleted": Accident(f"mv {SETTINGS} settings", f"mv settings {SETTINGS}"),
     "wrong-data-dir": edit("s|^DATA_DIR=.*|DATA_DIR=/var/lib/etcd|"),
-    "wrong-bucket": edit("s/far:bucket/far:bukcet/", changes={"remote": "far:bukcet/kvd"}, must_alarm=True),
+    "misspelt-remote": edit("s/far:bucket/fra:bucket/", must_alarm=True),
     "remote-without-name": edit("s/far:bucket/bucket/", must_alarm=True),
     "remote-dropped": edit("/^REMOTE/d; /^ENCRYPT_TO/d", changes={"remote": ""}),
     "verbose-rclone": Accident(f"echo RCLONE_LOG_LEVEL=DEBUG >>{SETTINGS}"),

@@ -79,10 +79,21 @@ class BackupUnits(unittest.TestCase):
         self.machine.install(PACKAGES)
         self.assert_backups_go_on("serve")
 
+    def test_4_settings_in_a_drop_in_are_not_overridden(self):
+        folder = "/etc/systemd/system/kvd-backup.service.d"
+        self.shell(f"mkdir {folder}; printf '%s\\n' [Service] ExecStartPost=true >{folder}/own.conf; systemctl restart kvd-archive")
+        self.shell(f"printf '%s\\n' ExecStart= 'ExecStart=kvsnap backup --keep-days 90' >>{folder}/own.conf")
+        self.shell("! systemctl restart kvd-archive")
+        self.machine.wait_for("journalctl | grep 'own.conf replaces'")
+        self.shell(f"rm -r {folder}")
+        self.assert_backups_go_on("serve")
+
     def test_5_a_failed_setup_leaves_the_settings_and_the_service(self):
         before = self.shell(f"cat {SETTINGS}*")
         self.shell("age-keygen -o other")
-        self.assertIn("is unchanged", self.shell("kvsnap setup --keep-days 3 --identity other", 77))
+        self.assertIn("does not open", self.shell("kvsnap setup --identity other", 77))
+        self.shell("mkdir /mnt/unmounted; echo 'none /mnt/unmounted tmpfs nofail 0 0' >>/etc/fstab; ! kvsnap setup --to /mnt/unmounted")
+        self.assertEqual(self.shell("sed -i '$d' /etc/fstab; stat -c %U /mnt/unmounted; ls -A /mnt/unmounted"), "root\n")
         # Only root has this remote.
         self.shell("! RCLONE_CONFIG_OWN_TYPE=webdav RCLONE_CONFIG_OWN_URL=http://127.0.0.1:8080 kvsnap setup --remote own:bucket/kvd")
         self.assertIn("parent directory", self.shell("kvsnap setup --to /mnt/absent/kvd", 73))

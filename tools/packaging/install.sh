@@ -28,7 +28,7 @@ copy_files() {
     # Running programs keep their old files, and a full disk leaves no file cut short.
     cp -P "$file" "$PREFIX/$file.new"
     [[ -L $file ]] || chmod u=rwX,go=rX "$PREFIX/$file.new"
-    [[ $file != *.service ]] || sed -i "s|=/usr/bin/kv|=$PREFIX/bin/kv|" "$PREFIX/$file.new"
+    [[ $file != *.service ]] || sed -i "s|=/usr/bin/kv|=$PREFIX/bin/kv|; s| /usr/lib/kvd/| $PREFIX/lib/kvd/|" "$PREFIX/$file.new"
   done <<<"$files"
   while read -r file; do mv -f "$PREFIX/$file.new" "$PREFIX/$file"; done <<<"$files"
   [[ ! -e $MANIFEST ]] || sort $MANIFEST | comm -23 - <(echo "$files") | delete_files

@@ -56,6 +56,7 @@ fi
 # Restarts only what runs. A start waits for a majority of the members; after a minute, it continues in the background.
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || true
+  /usr/lib/kvd/check-drop-ins || true
   timeout 60 systemctl try-restart kvd.service 'kvd@*.service' kvd-archive.service kvd-upload.service kvd-backup.timer || true
 fi
 

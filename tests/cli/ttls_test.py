@@ -61,13 +61,16 @@ class Ttls(ScriptTestCase):
 
     def test_the_decimal_id_of_an_old_dump_finds_its_lease(self):
         self.put_leased("old", "dec:777")
-        self.kvctl("import", stdin=b'{"key":"old","value":"2","lease":"777"}')
+        self.kvctl("import", "--ttl=5", stdin=b'{"key":"old","value":"2","lease":"777"}')
+        self.assertIn("--ttl was not used", self.stderr)
         self.assertEqual(self.granted_ttl("old"), TTL)
 
     def test_another_lease_with_the_same_id_does_not_shorten_the_ttl(self):
         self.put_leased("short", "7", ttl=600)
-        self.kvctl("import", stdin=b'{"key":"x","value":"","lease":7,"ttl":9000}\n{"key":"y","value":"","lease":7,"ttl":9000}')
+        many = "".join(f'{{"key":"many/{lease}","value":"","lease":{lease},"ttl":900}}\n' for lease in range(5000, 5030)).encode()
+        self.kvctl("import", stdin=many + b'{"key":"x","value":"","lease":7,"ttl":9000}\n{"key":"y","value":"","lease":7,"ttl":9000}')
         self.assertEqual((self.granted_ttl("x"), self.granted_ttl("short"), self.lease("x")), (9000, 600, self.lease("y")))
+        self.assertEqual(self.granted_ttl("many/5029"), 900)
 
     def test_overwriting_a_key_that_expires_is_reported(self):
         revision = int(self.kvctl("put", "over", "0", "--print-rev"))

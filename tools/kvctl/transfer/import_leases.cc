@@ -10,6 +10,8 @@ namespace tools::kvctl {
 namespace {
 
 constexpr std::size_t kRememberedLeasesMax = 100'000;
+/// After so many, one list of all leases saves the round trips for those that do not exist.
+constexpr std::uint64_t kLookupsBeforeList = 20;
 /// Nobody renews a lease that has ended, so its locks and registrations must not stay.
 constexpr std::int64_t kEndedLeaseSeconds = 60;
 
@@ -29,11 +31,23 @@ Outcome<void> ImportLeases::settle(ImportLine& line) {
   return {};
 }
 
+bool ImportLeases::may_exist(std::int64_t lease) {
+  if (lease == 0 || client_ == nullptr) return false;
+  if (lookups_++ == kLookupsBeforeList) {
+    // Not every user may list them.
+    if (const auto list = client_->call(etcdserverpb::LeaseLeasesRequest())) {
+      listed_.emplace();
+      for (const auto& one : list->leases()) listed_->insert(one.id());
+    }
+  }
+  return !listed_ || listed_->contains(lease);
+}
+
 Outcome<ImportLeases::Choice> ImportLeases::choose(const ImportLine& line) {
   if (options_.permanent) return Choice{.fate = Fate::kPermanent};
   std::int64_t id = line.lease;
   for (const std::int64_t candidate : {line.lease, line.other_lease}) {
-    if (candidate == 0 || client_ == nullptr) continue;
+    if (!may_exist(candidate)) continue;
     etcdserverpb::LeaseTimeToLiveRequest request;
     request.set_id(candidate);
     TRY_ASSIGN(const auto found, client_->call(request));
@@ -74,6 +88,8 @@ std::string ImportLeases::describe(Fate fate) const {
 }
 
 void ImportLeases::report(std::ostream& out, bool quiet) const {
+  if (options_.ttl && !keys_.contains(Fate::kGivenTtl) && !quiet)
+    out << "note: --ttl was not used: it is only for keys that had a lease whose TTL is not known\n";
   for (const auto& [fate, keys] : keys_) {
     const bool is_warning = fate == Fate::kEnded || fate == Fate::kUnknownTtl;
     if (quiet && !is_warning) continue;

@@ -6,6 +6,7 @@
 #include <optional>
 #include <ostream>
 #include <random>
+#include <set>
 #include <string>
 #include <tuple>
 
@@ -43,6 +44,7 @@ class ImportLeases {
     std::string first;
   };
 
+  bool may_exist(std::int64_t lease);
   Outcome<Choice> choose(const ImportLine& line);
   [[nodiscard]] std::string describe(Fate fate) const;
 
@@ -51,6 +53,8 @@ class ImportLeases {
   std::mt19937_64 random_{std::random_device{}()};
   std::map<std::tuple<std::int64_t, std::int64_t, bool>, Choice>
       choices_;  // by what the input says of a lease
+  std::uint64_t lookups_ = 0;
+  std::optional<std::set<std::int64_t>> listed_;  // the leases of the cluster
   std::map<Fate, Keys> keys_;
   std::optional<std::int64_t> remaining_min_;  // seconds, among the existing leases
 };

@@ -51,6 +51,13 @@ class TwoClusters(KvctlTestCase):
         self.kvctl("del", "name", "--context=guest", code=NO_PERMISSION, ETCDCTL_USER="root:same")
         self.kvsnap("info", "context:guest", code=NO_PERMISSION, KVCTL_USER="root:same")
 
+    def test_a_command_under_a_lock_does_not_silently_use_another_cluster(self):
+        words = ("lock", "l", "--ttl=600", "--", testenv.binary("kvctl"), "get", "name", "-w", "raw")
+        self.assertEqual((self.kvctl(*words, KVCTL_CONTEXT="second"), self.stderr), (b"second", ""))
+        self.assertEqual((self.kvctl("--context=first", *words), self.stderr), (b"first", ""))
+        self.assertEqual(self.kvctl("--context=second", *words), b"first")
+        self.assertIn("does not inherit --context", self.stderr)
+
     def test_kvsnap_uses_contexts_but_only_for_clusters(self):
         self.assertEqual(self.kvsnap("get", f"http://{self.server.endpoint}", "name", "-w", "raw"), b"first")
         self.assertEqual(self.kvsnap("--context=second", "get", f"http://{self.other.endpoint}", "name", "-w", "raw"), b"second")

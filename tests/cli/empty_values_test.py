@@ -24,7 +24,7 @@ from cluster import Cluster
 INSIDE = "--inside"
 USAGE = 64
 ADDRESS_OPTIONS = ("--context", "--endpoints", "--discovery-srv")
-ENDLESS = {"watch", "make-mirror", "elect"}
+ENDLESS = {"watch", "make-mirror", "elect", "serve"}
 # Valid arguments by their names in the usage. All others are "mine", which is a key, a prefix, a user and a role.
 ARGUMENTS = {"RANGE_END": "minf", "N": "1", "TTL": "600", "ID": "1", "REVISION": "1", "DEST": "{mirror}", "FILE": "../new/file",
              "NEW-FILE": "../new/file", "SNAPSHOT": "../saved", "SNAPSHOT1": "../saved", "SNAPSHOT2": "../saved", "DAMAGED": "../saved",
@@ -175,6 +175,6 @@ if __name__ == "__main__":
         os.execv(unshare, [unshare, "--mount", "--net", sys.executable, "-B", __file__, INSIDE, *sys.argv[1:]])
     sys.argv.remove(INSIDE)
     subprocess.run([testenv.tool("ip", "iproute2"), "link", "set", "lo", "up"], check=True)
-    for hidden in filter(os.path.isdir, ("/etc/kvd", "/var/lib/kvd", "/var/backups", "/run/systemd", "/run/dbus")):
+    for hidden in filter(os.path.isdir, ("/etc/kvd", "/etc/default", "/var/lib/kvd", "/var/backups", "/run/systemd", "/run/dbus")):
         subprocess.run(["mount", "-t", "tmpfs", "-o", "ro", "hidden", hidden], check=True)
     unittest.main()

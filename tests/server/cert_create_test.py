@@ -133,7 +133,8 @@ class CertCreate(unittest.TestCase):
             self.assertEqual(done.returncode, code, (directory, done.stderr))
 
     def openssl(self, line: str) -> bool:
-        return subprocess.run([testenv.tool("openssl", "openssl"), *line.split()], cwd=self.certs, capture_output=True, check=False).returncode == 0
+        return subprocess.run([testenv.tool("openssl", "openssl"), *line.split()], cwd=self.certs,
+                              capture_output=True, check=False).returncode == 0
 
     def test_a_ca_outlasts_its_certificates(self):
         members = "n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380"

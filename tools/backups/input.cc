@@ -221,6 +221,7 @@ Outcome<int> open_for_reading(const std::string& path) {
 }
 
 Outcome<std::unique_ptr<Input>> open_input(const std::string& path) {
+  if (path.empty()) return refuse(kExitNoInput, "the path is an empty string");
   if (path == "-") return std::make_unique<FileInput>(STDIN_FILENO, "standard input");
   if (names_member(path)) return open_member(path, std::nullopt);
   if (is_remote(path))

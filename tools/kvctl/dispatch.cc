@@ -188,6 +188,16 @@ Outcome<ClientOptions> options_of(const CommandSpec& command, const std::vector<
   return ClientOptions{std::move(parsed), std::nullopt, ""};
 }
 
+/// A command that kvctl runs does not inherit --context, because it may be meant to work on another cluster.
+void note_cluster_of_child(const Context& context, const Environment& environment) {
+  if (context.command.empty() || context.options.origin("context") != "--context") return;
+  const auto child = parse_with_saved_settings({}, {}, environment);
+  if (!child || lists_endpoints(context.options.text("endpoints"), child->text("endpoints"))) return;
+  context.notify(
+      "note: the command does not inherit --context, so kvctl in it uses other servers; to choose the "
+      "cluster for both, set KVCTL_CONTEXT instead");
+}
+
 Outcome<ExitCode> run_command(const Command& command, const std::vector<std::string>& words,
                               const std::vector<std::string>& to_run, const Environment& environment,
                               Io& io) {
@@ -208,6 +218,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   settings.login_endpoints = parsed.login_endpoints;
   Client client(settings, settings.debug ? &io.err : nullptr);
   Context context{.settings = settings, .options = parsed, .command = to_run, .client = client, .io = io};
+  note_cluster_of_child(context, environment);
   auto outcome = command.run(context);
   if (!outcome && (outcome.error().exit == kExitNoPermission || outcome.error().exit == kExitUnavailable))
     outcome.error().text += parsed.unused;

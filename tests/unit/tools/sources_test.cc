@@ -32,7 +32,7 @@ class Sources : public testing::Test {
     static constexpr auto kOptions =
         concat(kServerOptions, kSecurityOptions,
                std::array{text_option("context", "", ""), text_option("auth-jwt-token", "", ""),
-                          text_option("discovery-srv", "", "")});
+                          text_option("discovery-srv", "", ""), text_option("discovery-srv-name", "", "")});
     std::map<std::string, std::string> variables = {{"KVCTL_CONFIG", file_}};
     std::vector<std::string> words;
     std::istringstream in(line);
@@ -111,6 +111,15 @@ TEST_F(Sources, AnEmptyValueIsOnlyRefusedWhereItMatters) {
   }
   EXPECT_EQ(chosen("KVCTL_ENDPOINTS= ETCDCTL_ENDPOINTS=b:1"), "64");
   EXPECT_EQ(chosen("KVCTL_ENDPOINTS=b:1 ETCDCTL_ENDPOINTS="), "b:1");
+}
+
+TEST_F(Sources, AnotherServiceSchemeOrContextGetsNoPassword) {
+  const std::string set = "ETCDCTL_DISCOVERY_SRV=d ETCDCTL_DISCOVERY_SRV_NAME=one ETCDCTL_USER=root:x ";
+  EXPECT_EQ(chosen(set + "--discovery-srv=d"), "d root:x");
+  EXPECT_EQ(chosen(set + "--discovery-srv-name=two"), "d");
+  EXPECT_EQ(chosen(set + "KVCTL_DISCOVERY_SRV=d KVCTL_DISCOVERY_SRV_NAME=two"), "d");
+  EXPECT_EQ(chosen("KVCTL_ENDPOINTS=https://b:1 KVCTL_USER=root:x --endpoints=http://b:1"), "http://b:1");
+  EXPECT_EQ(chosen("KVCTL_CONTEXT=asks ETCDCTL_CONTEXT=a ETCDCTL_PASSWORD=x"), "s:1 sam");
 }
 
 TEST_F(Sources, EtcdctlAppliesItsVariablesToAnyEndpoints) {

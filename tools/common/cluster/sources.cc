@@ -86,6 +86,8 @@ class SourceChooser {
     auto login_endpoints = scope == nullptr ? std::nullopt : std::optional(scope->endpoints());
 
     const OptionSource chosen = merge();
+    if (chosen.has("endpoints"))
+      TRY(kv::client::parse_endpoints(chosen.endpoints(), chosen.address().origin));
     for (const auto& [name, setting] : chosen.values) hidden_.erase(setting.origin);
     const Environment visible = [this](const std::string& name) {
       return hidden_.contains(name) ? std::nullopt : environment_(name);
@@ -171,11 +173,23 @@ class SourceChooser {
 
   Outcome<void> keep_what_is_for(const OptionSource& address) {
     if (kvctl_.has_address() && etcdctl_.has_address() && !etcdctl_.covers(address)) etcdctl_ = {};
+    const std::string their_context = environment_("ETCDCTL_CONTEXT").value_or("");
+    if (!their_context.empty() && their_context != context_name_) etcdctl_.drop_login();
+    // One domain can have several clusters.
+    const auto service_in = [](std::initializer_list<const OptionSource*> list) {
+      const auto* const found =
+          std::ranges::find_if(list, [](const auto* one) { return one->has("discovery-srv-name"); });
+      return found == list.end() ? std::string() : (*found)->get("discovery-srv-name").value;
+    };
     for (OptionSource* variables : {&kvctl_, &etcdctl_}) {
       const OptionSource* const scope = scope_of(*variables);
       const bool is_for_typed_user = scope == &context_ && !named_ && typed_.has("user");
+      if (scope == nullptr || is_for_typed_user) continue;
+      const bool is_other_service =
+          address.endpoints().empty() &&
+          service_in({variables, scope}) != service_in({&typed_, &kvctl_, &etcdctl_});
       // Certificates stay: they disclose no secret, and the other members of a cluster need them too.
-      if (scope != nullptr && !is_for_typed_user && !scope->covers(address)) variables->drop_login();
+      if (is_other_service || !scope->covers(address)) variables->drop_login();
     }
     // etcdctl prefers DNS to endpoints.
     const bool may_discover = as_etcdctl_ && (typed_.has("discovery-srv") || kvctl_.has("discovery-srv"));
@@ -334,7 +348,9 @@ bool lists_endpoints(const std::string& known, const std::string& wanted) {
   const auto listed = read(known);
   const auto asked = read(wanted);
   return !asked.empty() && std::ranges::all_of(asked, [&listed](const auto& one) {
-    return std::ranges::any_of(listed, [&one](const auto& other) { return same_address(one, other); });
+    return std::ranges::any_of(listed, [&one](const auto& other) {
+      return same_address(one, other) && (one.tls.value_or(true) || !other.tls.value_or(false));
+    });
   });
 }
 

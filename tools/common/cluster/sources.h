@@ -40,7 +40,8 @@ Outcome<kv::client::Settings> settings_of_context(const std::string& name, const
 
 bool same_address(const kv::client::Endpoint& a, const kv::client::Endpoint& b);
 
-/// Whether both are valid lists of endpoints, and `known` has all of `wanted`.
+/// Whether both are valid lists of endpoints, and `known` has all of `wanted`. An https URL does not stand
+/// for the same one with http.
 bool lists_endpoints(const std::string& known, const std::string& wanted);
 
 }  // namespace tools

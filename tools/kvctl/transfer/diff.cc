@@ -17,6 +17,7 @@ constexpr std::size_t kFileChunkBytes = 1U << 20U;
 /// The keys below `prefix` in a snapshot file, which is read completely. Fails with kExitNoInput or
 /// kExitData.
 Outcome<KeySequence> snapshot_side(const std::string& path, const std::string& prefix) {
+  if (path.empty()) return refuse(kExitNoInput, "the path is an empty string");
   std::ifstream in(path, std::ios::binary);
   if (!in) return refuse(kExitNoInput, path + ": cannot be read");
   kv::LiveKeys keys({.prefix = prefix});

@@ -133,6 +133,7 @@ Outcome<ExitCode> run_import(Context& context) {
   const auto import_stream = context.options.is_on("dry-run") ? check_only : import_from;
   const auto& arguments = context.options.arguments();
   if (arguments.empty()) return import_stream(context, context.input());
+  if (arguments[0].empty()) return refuse(kExitNoInput, "the path is an empty string");
   if (arguments[0] == "-") return import_stream(context, context.io.in);
   if (std::error_code ignored; std::filesystem::is_directory(arguments[0], ignored))
     return refuse(kExitNoInput,

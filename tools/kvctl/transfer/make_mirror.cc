@@ -205,7 +205,10 @@ Outcome<ExitCode> run_make_mirror(Context& context) {
   SignalCatcher signals(notifier);
   Client destination(settings);
   TRY_ASSIGN(const auto source_header, read_header(context.client, mapping.prefix));
-  TRY_ASSIGN(const auto destination_header, read_header(destination, mapping.destination));
+  auto reached = read_header(destination, mapping.destination);
+  if (!reached && reached.error().exit == kExitNoPermission)
+    reached.error().text += "; the destination has its own credentials: see --dest-user and --dest-context";
+  TRY_ASSIGN(const auto destination_header, std::move(reached));
   if (source_header.cluster_id() == destination_header.cluster_id() && source_header.cluster_id() != 0 &&
       (mapping.destination.starts_with(mapping.prefix) || mapping.prefix.starts_with(mapping.destination))) {
     return refuse_usage(

@@ -25,9 +25,10 @@ StepState judge_step(const StepRecord& step, std::uint64_t now) {
 }
 
 std::vector<StepReport> judge_service(const ServiceRecord& service, bool has_these_settings,
-                                      std::uint64_t now) {
-  const bool runs =
-      unless_future(service.written, now) + std::min(kServiceSilenceMax, service.max_loss) >= now;
+                                      std::chrono::milliseconds max_loss, std::uint64_t now) {
+  const bool runs = unless_future(service.written, now) +
+                        std::min(kServiceSilenceMax, static_cast<std::uint64_t>(max_loss.count())) >=
+                    now;
   std::vector<StepReport> steps = {
       {Step::kService, runs ? StepState::kOk : StepState::kStopped, service.written, ""}};
   if (!runs) return steps;
@@ -60,7 +61,11 @@ std::uint64_t remote_id(const Settings& settings) {
 
 Report judge(const ReportInput& input, std::uint64_t now) {
   const auto& [settings, service, archivers, expects_service] = input;
-  if (settings && settings->is_off()) return {};
+  if (settings && settings->is_off()) {
+    ArchiverReports by_hand = archivers;
+    if (service) by_hand.erase(service->archive);
+    return judge_archivers(by_hand);
+  }
   const bool is_asked_for = settings && (expects_service || settings->asks_for_backups());
   if (!is_asked_for && !service) return judge_archivers(archivers);
 
@@ -76,7 +81,7 @@ Report judge(const ReportInput& input, std::uint64_t now) {
   report.archive = unless_future(proven.complete_until, now);
   if (remote != 0) report.remote = is_applied ? unless_future(proven.uploaded_until.value_or(0), now) : 0;
   if (service) {
-    report.steps = judge_service(*service, is_applied, now);
+    report.steps = judge_service(*service, is_applied, report.max_loss, now);
   } else if (!archivers.contains(archive)) {
     report.steps.push_back({Step::kService, StepState::kNeverStarted, 0, ""});
   }

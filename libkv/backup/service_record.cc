@@ -19,7 +19,8 @@ std::string encode_service_record(const ServiceRecord& record) {
   std::ostringstream text;
   text.imbue(std::locale::classic());
   text << kRecordHead << record.written << ' ' << record.archive << ' ' << record.remote << ' '
-       << record.max_loss << ' ' << std::quoted(record.mount) << '\n';
+       << record.max_loss << ' ' << std::quoted(record.mount) << ' ' << std::quoted(record.remote_mount)
+       << ' ' << record.keep_days << '\n';
   for (const auto& [step, one] : record.steps) {
     text << step_name(step) << ' ' << one.succeeded << ' ' << one.due << ' ' << one.deadline << ' '
          << std::quoted(one.error.substr(0, kRecordedErrorBytesMax)) << '\n';
@@ -32,7 +33,8 @@ std::optional<ServiceRecord> decode_service_record(std::string_view text) {
   std::istringstream words{std::string(text.substr(kRecordHead.size()))};
   words.imbue(std::locale::classic());
   ServiceRecord record;
-  words >> record.written >> record.archive >> record.remote >> record.max_loss >> std::quoted(record.mount);
+  words >> record.written >> record.archive >> record.remote >> record.max_loss >>
+      std::quoted(record.mount) >> std::quoted(record.remote_mount) >> record.keep_days;
   for (std::string name; words >> name;) {
     if (name == "end") return record;
     StepRecord one;

@@ -39,6 +39,8 @@ struct ServiceRecord {
   std::uint64_t remote = 0;    ///< their remote_id()
   std::uint64_t max_loss = 0;  ///< in milliseconds
   std::string mount;           ///< the mount point on which BACKUP_DIR was last seen; empty: it never was
+  std::string remote_mount;    ///< the same for a REMOTE that is a directory
+  std::uint64_t keep_days = 0;
   std::map<Step, StepRecord> steps;
 
   bool operator==(const ServiceRecord&) const = default;

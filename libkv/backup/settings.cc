@@ -260,7 +260,7 @@ Settings parse_settings(std::string_view text) {
     if (found) assigned[found->first] = {line, found->second};
     if (!found) errors[line] = found.error();
   }
-  Settings settings;
+  Settings settings{.has_keep_days = assigned.contains("KEEP_DAYS")};
   for (const auto& [name, last] : assigned) {
     const Parsed<void> applied = apply_setting(settings, name, last.second);
     if (!applied && errors.size() < kSettingErrorsMax) errors[last.first] = name + ": " + applied.error();
@@ -298,6 +298,9 @@ std::optional<Settings> read_settings(const std::string& path) {
   if (fd < 0) return Settings{.errors = {"cannot be read: " + std::generic_category().message(errno)}};
   const auto text = raft::read_at(fd, 0, kSettingsBytesMax + 1, path);
   ::close(fd);
+  // A write to a full disk leaves such a file, and its defaults would drop the remote without an alarm.
+  if (text && text->find_first_not_of(" \t\r\n") == std::string::npos)
+    return Settings{.errors = {"is empty"}};
   return text ? parse_settings(*text) : Settings{.errors = {"cannot be read: " + text.error().what}};
 }
 

@@ -25,6 +25,7 @@ struct Settings {
   std::string remote;      ///< as rclone takes it; empty: there is none
   std::string encrypt_to;  ///< empty if the file does not say, which is not the same as kSettingOff
   std::uint64_t keep_days = 14;
+  bool has_keep_days = false;  ///< otherwise that is the default
   std::chrono::milliseconds backup_interval = std::chrono::days(1);
   std::chrono::milliseconds test_interval = std::chrono::days(7);
   std::chrono::milliseconds upload_interval = std::chrono::seconds(5);

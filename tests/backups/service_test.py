@@ -45,6 +45,7 @@ class Service(BackupTest):
     def configure(self, *lines: str) -> None:
         draft = self.unused_path()
         draft.write_text("\n".join((f"DATA_DIR={self.server.data_dir}", f"BACKUP_DIR={self.backups}", "UPLOAD_INTERVAL=1s", *lines)))
+        draft.chmod(0o644)
         draft.replace(self.file)
 
     def remote_lines(self) -> tuple:
@@ -58,6 +59,9 @@ class Service(BackupTest):
     def put(self, key: str, value: bytes = b"v") -> None:
         with Api(self.server.endpoint) as api:
             api.put(key.encode(), value)
+
+    def backup_of(self, days_ago: int) -> Path:
+        return self.backups / time.strftime("%Y-%m-%dT000000Z.snap", time.gmtime(time.time() - days_ago * 86400))
 
     def series(self, name: str) -> list:
         found = re.findall(rf"^kvd_backup_{name}\{{(.*)\}} (\S+)$", self.server.http("/metrics", timeout=30)[1], re.MULTILINE)
@@ -90,6 +94,8 @@ class Service(BackupTest):
 
     def test_the_report_follows_the_settings_and_a_mistake_never_turns_encryption_off(self):
         remote, key = self.remote_lines()
+        self.file.write_text("")
+        self.run_tool("kvsnap", "serve", code=CONFIG)
         self.configure(remote)
         self.wait_for_alarm("service", "never-started")
         service = self.serve()
@@ -104,6 +110,9 @@ class Service(BackupTest):
         self.wait_until_well("remote")
         self.assertEqual(self.run_tool("kvsnap", "test", "--identity", self.key).count("1 keys were restored"), 2)
         self.run_tool("kvsnap", "upload", code=TEMPORARY)
+        self.run_tool("kvsnap", "backup", "--to", self.directory / "other")
+        self.run_tool("kvsnap", "upload", self.directory / "other", "--remote", self.storage)
+        self.assertEqual({path.suffix for path in self.storage.glob("*.snap.*")}, {".age"})
         self.run_tool("kvwal", "archive", self.server.data_dir, "--to", self.backups / "log", "--follow", code=TEMPORARY)
 
         self.configure(f"BACKUP_DIR={self.directory}/larger")
@@ -118,9 +127,13 @@ class Service(BackupTest):
         self.run_tool("kvsnap", "backup")
         self.run_tool("kvsnap", "upload")
         older = shutil.copytree(self.backups, self.unused_path())
-        self.configure(f"REMOTE={self.storage}")  # as on an upgraded machine
+        self.configure(f"REMOTE={self.storage}", "KEEP_DAYS=90")  # as on an upgraded machine
         self.put("k")
         self.assertIn("was read back", self.run_tool("kvsnap", "serve", "--once"))
+        self.configure(f"REMOTE={self.storage}")
+        for days in (40, 30):
+            shutil.copy(next(older.glob("*.snap")), self.backup_of(days))
+        self.assertEqual(self.run_tool("kvsnap", "prune"), "", "a missing line must not delete backups")
         self.server.kill()
         for lost in (self.server.data_dir, self.backups):
             shutil.rmtree(lost)
@@ -168,7 +181,7 @@ class Service(BackupTest):
         def fill() -> None:
             with suppress(OSError):
                 for days in range(1, 99):
-                    copy = self.backups / time.strftime("%Y-%m-%dT000000Z.snap", time.gmtime(time.time() - days * 86400))
+                    copy = self.backup_of(days)
                     shutil.copy(made, copy)
             copy.rename(self.backups / f"rest-{days}")
 
@@ -180,6 +193,11 @@ class Service(BackupTest):
         self.serve()
         eventually(lambda: self.places()["archive"] > 0, self.report)
 
+    def test_a_service_that_needs_its_member_ends_without_it(self):
+        self.server.kill()
+        self.run_tool("kvsnap", "serve", "--until-member-stops")
+        self.assertIn("its member is not running", self.said)
+
     def test_a_test_that_fails_or_hangs_and_a_stopped_service_are_alarms(self):
         rclone, trouble = self.directory / "rclone", self.directory / "trouble"
         rclone.write_text(f'#!/bin/sh\ncase "$*" in *" copy "*) . {trouble} ;; esac\nexec {testenv.tool("rclone", "rclone")} "$@"\n')
@@ -190,15 +208,16 @@ class Service(BackupTest):
         service = self.serve()
         self.wait_for_alarm("test", "failed", "InvalidObjectState")
         trouble.write_text("exec sleep 600")
-        self.configure(*lines, f"STEP_TIMEOUT={2 * testenv.time_scale():.0f}s", "MAX_LOSS=2s")
+        self.configure(*lines, f"STEP_TIMEOUT={2 * testenv.time_scale():.0f}s")
         eventually(lambda: self.states().get("test") == "hung", self.report)
         eventually(lambda: "hangs; the service starts again" in service.log.read_text(), service.log.read_text)
         end(service)
+        self.configure(*lines, "MAX_LOSS=2s")
         self.wait_for_alarm("service", "stopped")
 
     def test_root_leaves_only_files_of_the_user_of_the_member(self):
         try:
-            for path in (self.server.data_dir, self.server.data_dir / "member"):
+            for path in (self.directory, self.storage, self.server.directory, self.server.data_dir, self.server.data_dir / "member"):
                 os.chown(path, NOBODY, NOBODY)
         except OSError:
             self.skipTest("needs root")
@@ -206,7 +225,8 @@ class Service(BackupTest):
         self.run_tool("kvsnap", "backup")
         self.run_tool("kvwal", "archive", self.server.data_dir, "--to", self.backups / "log")
         self.run_tool("kvsnap", "upload")
-        self.assertEqual({path.stat().st_uid for path in (self.backups, *self.backups.rglob("*"))}, {NOBODY})
+        self.assertEqual({path.stat().st_uid for path in (self.backups, *self.backups.rglob("*"), *self.storage.rglob("*"))}, {NOBODY})
+        (self.directory / "own").mkdir()
         self.run_tool("kvsnap", "backup", "--to", self.directory / "own")
         self.assertEqual({path.stat().st_uid for path in (self.directory / "own").iterdir()}, {0})
 

@@ -36,12 +36,13 @@ Outcome<void> adopt_configured_remote(const BackupSettings& settings, UploadJob&
   const UploadJob configured = upload_job(settings);
   export_environment(settings);
   job.remote = configured.remote;
-  job.remote_id = configured.remote_id;
+  if (settings_of_directory(job.directory)) job.remote_id = configured.remote_id;
   if (job.recipients.empty()) job.recipients = configured.recipients;
   job.may_lack_key = configured.may_lack_key && job.recipients.empty();
   if (configured.may_lack_key || job.recipients == configured.recipients) return {};
   TRY_ASSIGN(const Recipients given, Recipients::read(job.recipients));
   TRY_ASSIGN(const Recipients wanted, Recipients::read(configured.recipients));
+  job.recipients = configured.recipients;
   if (given.id() == wanted.id()) return {};
   return refuse(kExitConfig, "--encrypt-to: differs from ENCRYPT_TO in " + settings_path() +
                                  "; change the keys there, or upload to another remote");
@@ -57,19 +58,21 @@ Outcome<UploadJob> read_upload_job(const ParsedOptions& parsed) {
     job.directory = parsed.arguments().front();
   }
   if (parsed.is_set("remote")) job.remote = Remote(parsed.text("remote")).place();
-  if (parsed.is_set("encrypt-to")) job.recipients = parsed.text("encrypt-to");
+  if (!parsed.text("encrypt-to").empty()) job.recipients = parsed.text("encrypt-to");
   if (parsed.is_set("interval")) job.interval = parsed.milliseconds("interval");
   job.keep_days = keep_days_or(parsed, job.keep_days);
-  job.may_lack_key = false;
+  job.may_lack_key = job.may_lack_key && job.recipients.empty();
   if (job.recipients == kSettingOff) job.recipients.clear();
   if (job.remote.empty()) return refuse_usage("--remote is missing: a path of rclone, such as s3:bucket/kvd");
   TRY(check_remote(job.remote, "--remote"));
   TRY(check_local(job.directory, "DIR"));
   if (job.interval.count() <= 0) return refuse_usage("--interval must be at least 1ms");
-  const auto settings = settings_of_directory(job.directory);
+  const auto settings = read_settings(settings_path());
+  const bool is_configured = settings && is_configured_remote(*settings, job.remote);
   // The line that is not understood may be the one with the key.
-  if (settings && job.recipients.empty()) TRY(check_settings(*settings));
-  if (settings && is_configured_remote(*settings, job.remote)) TRY(adopt_configured_remote(*settings, job));
+  if (settings && job.recipients.empty() && (is_configured || settings_of_directory(job.directory)))
+    TRY(check_settings(*settings));
+  if (is_configured) TRY(adopt_configured_remote(*settings, job));
   return job;
 }
 
@@ -123,7 +126,7 @@ Outcome<void> backup(const ParsedOptions& parsed) {
     job.data_dir = settings.data_dir;
     if (!parsed.is_set("to")) {
       job.to = settings.backup_dir;
-      job.keep_days = settings.keep_days;
+      job.keep_days = days_to_keep(settings);
     }
   } else {
     job.data_dir = parsed.arguments().front();
@@ -144,14 +147,18 @@ Outcome<void> prune(const ParsedOptions& parsed) {
   } else {
     return refuse_usage("--keep-days is missing: how many days must remain restorable");
   }
-  TRY(prune_directory(settings.backup_dir, *keep_days_or(parsed, settings.keep_days), std::nullopt,
+  TRY(prune_directory(settings.backup_dir, *keep_days_or(parsed, days_to_keep(settings)), std::nullopt,
                       std::cout));
   return {};
 }
 
 Outcome<void> upload(const ParsedOptions& parsed) {
-  TRY_ASSIGN(const UploadJob job, read_upload_job(parsed));
+  TRY_ASSIGN(UploadJob job, read_upload_job(parsed));
   TRY(check_readable(job.directory));
+  if (const auto settings = settings_of_directory(job.directory); settings && job.remote_id != 0) {
+    job.directory = settings->backup_dir;
+    act_as_service(*settings);
+  }
   TRY(begin_writing_to(job.directory));
   const Supervision supervision = supervision_by_hand(job.directory, job.remote_id != 0);
   if (parsed.is_on("follow")) return keep_uploading(job, supervision);

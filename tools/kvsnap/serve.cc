@@ -22,9 +22,8 @@
 #include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"
 #include "tools/backups/confirmation.h"
-#include "tools/backups/remote.h"
+#include "tools/backups/input.h"
 #include "tools/backups/service/archiver.h"
-#include "tools/backups/service/destination.h"
 #include "tools/backups/service/file_lock.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
@@ -111,7 +110,7 @@ class Service {
 
   Outcome<void> wait_for_member() {
     for (;; idle()) {
-      if (member_.identity()) create_files_as_owner_of(member_.top());
+      if (member_.identity()) act_as_service(settings_);
       Outcome<void> ready = lock();
       if (ready) ready = announce_archive(settings_);
       if (ready || runs_once_ || ready.error().exit == kExitTemporary) return ready;
@@ -129,12 +128,11 @@ class Service {
 
   void start() {
     export_environment(settings_);
-    const Remote remote(settings_.remote);
     auto earlier = read_service_record(member_.home());
     if (earlier && runs_once_) earlier->steps.clear();
     recorder_.emplace(settings_, earlier);
     std::cerr << "backing up " + settings_.data_dir + " to " + settings_.backup_dir +
-                     (settings_.remote.empty() ? "" : " and " + remote.place()) + "\n";
+                     (settings_.remote.empty() ? "" : " and " + settings_.remote) + "\n";
     start_steps(settings_, *recorder_);
   }
 

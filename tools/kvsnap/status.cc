@@ -16,6 +16,7 @@
 #include "tools/backups/summary.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/format.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvsnap/commands.h"
@@ -228,8 +229,16 @@ void add_report(const Question& question, Assessment& found) {
   const auto add = [&](const char* place, const std::string& location, std::optional<std::uint64_t> until) {
     if (until) found.destinations.push_back({place, location, *until, report.is_current(*until, now)});
   };
-  add("archive", question.settings->backup_dir, report.archive);
-  add("remote", question.settings->remote, report.remote);
+  const BackupSettings& settings = *question.settings;
+  const bool keeps_previous = input.service && !settings.errors.empty();
+  add("archive",
+      keeps_previous && input.service->archive != archive_id(settings) ? "the previous BACKUP_DIR"
+                                                                       : settings.backup_dir,
+      report.archive);
+  add("remote",
+      keeps_previous && input.service->remote != remote_id(settings) ? "the previous REMOTE"
+                                                                     : settings.remote,
+      report.remote);
   found.steps = std::move(report.steps);
 }
 
@@ -285,31 +294,35 @@ Outcome<void> verdict_of(const Assessment& found) {
 
 void print_status_text(const Assessment& found) {
   const Catalog& catalog = found.catalog;
-  for (const Period& period : periods_of(catalog)) {
-    std::cout << "cluster " << history_name(catalog, history_of(period)) << ": from "
-              << format_timestamp(period.from) << " to " << format_timestamp(period.until) << ", entries "
-              << period.first << " to " << period.last << '\n';
-  }
+  const auto print = [](std::string_view label, const std::string& text) {
+    std::cout << wrapped(label, printable_text(text), layout_columns(std::cout));
+  };
+  const auto label_of = [&](const Period& period) {
+    return "cluster " + history_name(catalog, history_of(period)) + ": ";
+  };
+  const auto span_of = [](const Period& period) {
+    return "from " + format_timestamp(period.from) + " to " + format_timestamp(period.until);
+  };
+  for (const Period& period : periods_of(catalog))
+    print(label_of(period), span_of(period) + ", entries " + std::to_string(period.first) + " to " +
+                                std::to_string(period.last));
   for (const Period& period : misdated_periods(catalog)) {
-    std::cout << "cluster " << history_name(catalog, history_of(period))
-              << (period.lacks_times ? ": times are not recorded" : ": a clock was wrong")
-              << ", so use --rev for states from " << format_timestamp(period.from) << " to "
-              << format_timestamp(period.until) << '\n';
+    const std::string reason = period.lacks_times ? "times are not recorded" : "a clock was wrong";
+    print(label_of(period), reason + ", so use --rev for states " + span_of(period));
   }
   const auto to_seconds = [](std::uint64_t time) { return format_timestamp(time - time % 1000); };
   for (const Destination& one : found.destinations) {
-    std::cout << printable_text(one.location) << (one.is_current ? ": " : ": AT RISK, ")
-              << (one.until == 0 ? "not proven to be complete" : "complete until " + to_seconds(one.until))
-              << '\n';
+    print("", one.location + (one.is_current ? ": " : ": AT RISK, ") +
+                  (one.until == 0 ? "not proven to be complete" : "complete until " + to_seconds(one.until)));
   }
   for (const StepReport& one : found.steps) {
-    std::cout << step_name(one.step) << ": " << state_name(one.state);
+    std::string text(state_name(one.state));
     if (one.succeeded != 0 && (one.is_problem() || one.step == Step::kSave || one.step == Step::kTest))
-      std::cout << (one.step == Step::kService ? ", last seen " : ", last success ")
-                << to_seconds(one.succeeded);
-    std::cout << (one.error.empty() ? "" : ": ") << printable_text(one.error) << '\n';
+      text += (one.step == Step::kService ? ", last seen " : ", last success ") + to_seconds(one.succeeded);
+    if (!one.error.empty()) text += ": " + one.error;
+    print(std::string(step_name(one.step)) + ": ", text);
   }
-  std::cout << found.risk.text() << '\n';
+  print("", found.risk.text());
 }
 
 Outcome<void> test_key(const BackupSettings& settings, std::uint64_t cluster, const std::string& identity) {
@@ -337,7 +350,6 @@ Outcome<void> test_restore(const ParsedOptions& parsed) {
   TRY(require_format("kvsnap test", format_of(parsed), {kSimple}));
   TRY_ASSIGN(const Question question, read_question(parsed));
   if (parsed.arguments().empty()) TRY(check_settings(*question.settings));
-  if (names_backups(question.location)) TRY(begin_writing_to(question.location));
   TRY_ASSIGN(const Assessment found, examine(question));
   print_status_text(found);
   if (!names_backups(question.location)) return found.files;
@@ -345,11 +357,16 @@ Outcome<void> test_restore(const ParsedOptions& parsed) {
       newest_backup(found.catalog, found.risk.history) == nullptr ? "" : found.risk.name;
   const std::string identity = parsed.text("identity");
   const bool tests_remote = parsed.arguments().empty() && !question.settings->remote.empty();
-  TRY(test_backups(question.location, history, tests_remote ? "" : identity));
-  if (tests_remote)
-    TRY(identity.empty() ? read_back(*question.settings)
-                         : test_key(*question.settings, found.risk.history.cluster, identity));
-  return found.files;
+  // The key comes first and root stays root, because the user of the service must never see it.
+  Outcome<void> remote;
+  if (tests_remote && !identity.empty())
+    remote = test_key(*question.settings, found.risk.history.cluster, identity);
+  if (question.has_service && identity.empty()) act_as_service(*question.settings);
+  const std::string& location = question.settings ? question.settings->backup_dir : question.location;
+  if (!is_remote(location)) TRY(begin_writing_to(location));
+  TRY(test_backups(location, history, tests_remote ? "" : identity));
+  if (tests_remote && identity.empty()) remote = read_back(*question.settings);
+  return remote ? found.files : remote;
 }
 
 }  // namespace tools::kvsnap

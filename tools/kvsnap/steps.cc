@@ -2,13 +2,14 @@
 #include "tools/kvsnap/steps.h"
 
 #include <fcntl.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <fstream>
 #include <functional>
 #include <iostream>
+#include <string_view>
 #include <thread>
 #include <utility>
 
@@ -36,8 +37,8 @@ constexpr std::chrono::seconds kStepPause{1};
 constexpr std::chrono::seconds kStepRetryPauseMax{8};
 /// A long step that keeps failing must not keep the disk busy.
 constexpr int kPausePerFailedTime = 3;
-/// With less, the archive has no room for another segment.
-constexpr std::uint64_t kFreeBytesMin = 64U << 20U;
+/// A test that fails after so long has moved much data, and is only repeated after STEP_TIMEOUT.
+constexpr std::chrono::minutes kCostlyTest{1};
 constexpr std::chrono::seconds kPruneIntervalIfFull{30};
 
 /// A time in the future means that the clock was set back.
@@ -46,10 +47,11 @@ bool has_elapsed(std::uint64_t since, std::chrono::milliseconds interval) {
   return since > now + kClockSlack || now >= since + static_cast<std::uint64_t>(interval.count());
 }
 
-bool is_nearly_full(const std::string& directory) {
-  struct statvfs disk{};
-  return ::statvfs(directory.c_str(), &disk) == 0 && disk.f_blocks != 0 &&
-         (disk.f_bavail * disk.f_frsize < kFreeBytesMin || (disk.f_files != 0 && disk.f_favail == 0));
+bool has_header_of_age(const std::string& path) {
+  constexpr std::string_view kHeader = "age-encryption.org/";
+  std::string found(kHeader.size(), '\0');
+  std::ifstream(path, std::ios::binary).read(found.data(), std::ssize(found));
+  return found == kHeader;
 }
 
 /// Runs one step for ever. Thread: its own.
@@ -72,8 +74,9 @@ class StepRunner {
         continue;
       }
       finish(refuse(done.error()));
-      if (!is_continuous())
-        std::this_thread::sleep_for(kPausePerFailedTime * (std::chrono::steady_clock::now() - began));
+      const auto took = std::chrono::steady_clock::now() - began;
+      if (!is_continuous()) std::this_thread::sleep_for(kPausePerFailedTime * took);
+      if (step_ == Step::kTest && took > kCostlyTest) std::this_thread::sleep_for(settings_.step_timeout);
       std::this_thread::sleep_for(
           std::exchange(retry_pause_, std::min(2 * retry_pause_, kStepRetryPauseMax)));
     }
@@ -87,7 +90,14 @@ class StepRunner {
     return refuse(archive_log(job, supervision()).error());
   }
 
-  Attempt upload() { return refuse(keep_uploading(upload_job(settings_), supervision()).error()); }
+  Attempt upload() {
+    UploadJob job = upload_job(settings_);
+    job.keep_days = recorder_.record().keep_days;
+    Failure failure = keep_uploading(job, supervision()).error();
+    if (constexpr std::string_view kOption = "--encrypt-to"; failure.text.starts_with(kOption))
+      failure.text.replace(0, kOption.size(), settings_path() + ": ENCRYPT_TO");
+    return refuse(failure);
+  }
 
   /// Goes by the files, so a backup that was made by hand or by another member counts.
   Attempt save() {
@@ -111,19 +121,16 @@ class StepRunner {
   Attempt prune() {
     const StepRecord own = recorder_.record(Step::kPrune);
     const StepRecord saved = recorder_.record(Step::kSave);
-    const bool is_full = is_nearly_full(settings_.backup_dir);
+    const bool is_full =
+        names_lack_of_room(saved.error) || names_lack_of_room(recorder_.record(Step::kArchive).error);
     const bool has_news = std::exchange(last_save_, saved.succeeded) != saved.succeeded;
-    // A backup can fail for lack of room long before the disk is full.
-    const auto interval = is_full               ? kPruneIntervalIfFull
-                          : saved.error.empty() ? settings_.backup_interval
-                                                : settings_.step_timeout;
+    const auto interval = is_full ? kPruneIntervalIfFull : settings_.backup_interval;
     if (own.error.empty() && !has_news && !has_elapsed(own.succeeded, interval)) return std::nullopt;
     // A full disk may have no room for the archive's directory.
-    if (!is_full || file_id(settings_.backup_dir) == FileId()) TRY(prepare_directory());
+    if (!is_full) TRY(prepare_directory());
     TRY_ASSIGN(const History history, current_history());
-    const bool needs_room = is_full || !saved.error.empty();
-    TRY(prune_directory(settings_.backup_dir, settings_.keep_days,
-                        needs_room ? std::nullopt : std::optional(history.cluster), std::cerr));
+    TRY(prune_directory(settings_.backup_dir, recorder_.record().keep_days,
+                        is_full ? std::nullopt : std::optional(history.cluster), std::cerr));
     return std::optional(raft::wall_clock_now());
   }
 
@@ -168,8 +175,11 @@ class StepRunner {
     const std::string& directory = settings_.backup_dir;
     const std::string mount = mount_point_of(directory);
     TRY(check_in_place(directory, recorder_.record().mount));
-    if (step_ == Step::kUpload && settings_.remote.starts_with('/'))
-      TRY(check_in_place(settings_.remote, ""));
+    if (step_ == Step::kUpload && settings_.remote.starts_with('/')) {
+      const std::string remote_mount = mount_point_of(settings_.remote);
+      TRY(check_mounted(settings_.remote, recorder_.record().remote_mount));
+      recorder_.set_remote_mount(remote_mount);
+    }
     for (const std::string& path : {directory, settings_.archive()}) {
       const auto created = raft::create_directories_durably(path);
       if (created && ::faccessat(AT_FDCWD, path.c_str(), R_OK | W_OK | X_OK, AT_EACCESS) == 0) continue;
@@ -200,7 +210,7 @@ UploadJob upload_job(const BackupSettings& settings) {
   return {.directory = settings.backup_dir,
           .remote = settings.remote,
           .recipients = settings.encrypt_to == kSettingOff ? "" : settings.encrypt_to,
-          .keep_days = settings.keep_days,
+          .keep_days = days_to_keep(settings),
           .interval = settings.upload_interval,
           .remote_id = remote_id(settings),
           .may_lack_key = settings.encrypt_to.empty()};
@@ -220,8 +230,8 @@ Outcome<void> read_back(const BackupSettings& settings) {
   TRY(work.create_in(settings.backup_dir, "test"));
   TRY(remote.download({newest->path}, work.path()));
   const std::string file = work.path() + "/" + newest->path;
-  if (file_state(file).bytes == 0)
-    return refuse(kExitData, remote.place() + ": lists " + newest->path + ", but does not deliver it");
+  if (recipients.encrypts() ? !has_header_of_age(file) : file_state(file).bytes == 0)
+    return refuse(kExitData, remote.place() + ": lists " + newest->path + ", but does not deliver it intact");
   if (!recipients.encrypts()) TRY(verify_path(file));
   std::cout << remote.place() + ": OK, the newest backup was read back" +
                    (recipients.encrypts() ? "; to test the key as well, run: kvsnap test --identity FILE\n"

@@ -121,9 +121,14 @@ def restore_directory(world, numbers):
 
 @operation(every=5)
 def archive(world, numbers):
-    """Archives the log of some member for a while. All use the same directory."""
+    """Archives the log of some member for a while, alone or as a step of the backup service. All use the same directory."""
     machine = world.some_member(numbers)
     command = [testenv.binary("kvwal"), "archive", machine.data_dir, "--to", world.directory / "backups" / "log", "--follow"]
+    if numbers.random() < 0.5:
+        settings = machine.directory / "kvd-backup"
+        settings.write_text(f"DATA_DIR={machine.data_dir}\nBACKUP_DIR={world.directory}/backups\nKEEP_DAYS=99999\nBACKUP_INTERVAL=1m\n")
+        command = [testenv.binary("kvsnap"), "serve", "--config", settings]
+        world.note("as the service")
     with open(machine.directory / "archiver.log", "ab") as log:
         process = machine.launch(command, stdout=log, stderr=log)
     try:

@@ -52,6 +52,8 @@ TEST_F(BackupReport, DestinationsThatAreNotConfiguredRaiseNoAlarm) {
   input.settings->remote.clear();
   EXPECT_EQ(alarms(), "");
   input.settings->backup_dir = kSettingOff;
+  EXPECT_EQ(alarms(), "archive;") << "without the service, an archiver by hand counts";
+  input.archivers.erase(1);
   EXPECT_EQ(alarms(2 * kTime), "");
 }
 

@@ -16,7 +16,7 @@ namespace {
 TEST(BackupSettings, DefaultsAskForNothing) {
   const Settings settings =
       parse_settings("DATA_DIR=/var/lib/kvd\nBACKUP_DIR=/var/lib/kvd-backup/\nKEEP_DAYS=14\n#REMOTE=a:b\n");
-  EXPECT_EQ(settings, Settings());
+  EXPECT_EQ(settings, Settings{.has_keep_days = true});
   EXPECT_FALSE(settings.asks_for_backups());
   EXPECT_TRUE(parse_settings("REMOTE=a:b").asks_for_backups());
   EXPECT_TRUE(parse_settings("REMOTE=a:b\nBACKUP_DIR=none").is_off());
@@ -28,6 +28,7 @@ TEST(BackupSettings, EveryWayToWriteThemGivesTheSameResult) {
                           .remote = "s3:bucket/kvd",
                           .encrypt_to = "ssh-rsa AAAAbc== me@host",
                           .keep_days = 3,
+                          .has_keep_days = true,
                           .backup_interval = std::chrono::minutes(90),
                           .test_interval = std::chrono::days(2),
                           .environment = {{"AWS_SECRET_ACCESS_KEY", "a$b;c="}}};

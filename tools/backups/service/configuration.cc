@@ -2,11 +2,13 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdlib>
 #include <iostream>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "libkv/backup/report.h"
 #include "libkv/directory/data_directory.h"
@@ -61,6 +63,29 @@ bool is_configured_remote(const BackupSettings& settings, const std::string& pla
 void export_environment(const BackupSettings& settings) {
   for (const auto& [name, value] : settings.environment) ::setenv(name.c_str(), value.c_str(), 1);
   if (::access(kRcloneConfig, F_OK) == 0) ::setenv("RCLONE_CONFIG", kRcloneConfig, 0);
+}
+
+void act_as_service(const BackupSettings& settings) {
+  export_environment(settings);
+  const std::string member = kv::DataDirectory(settings.data_dir).top();
+  std::vector<std::string> read = {settings_path()};
+  std::vector<std::string> written = {member, settings.backup_dir, settings.archive()};
+  if (settings.encrypt_to.starts_with('/'))
+    read.push_back(settings.encrypt_to.substr(0, settings.encrypt_to.find(',')));
+  if (settings.remote.starts_with('/')) {
+    written.push_back(settings.remote);
+  } else if (!settings.remote.empty()) {
+    const char* const remotes = std::getenv("RCLONE_CONFIG");
+    read.emplace_back(remotes == nullptr ? kRcloneConfig : remotes);
+  }
+  become_owner_of(member, read, written);
+  export_environment(settings);  // they can have another HOME
+}
+
+std::uint64_t days_to_keep(const BackupSettings& settings) {
+  if (settings.has_keep_days) return settings.keep_days;
+  const auto record = read_service_record(kv::DataDirectory(settings.data_dir).home());
+  return std::max(settings.keep_days, record ? record->keep_days : 0);
 }
 
 std::string service_lock_path(const std::string& data_dir) {

@@ -1,6 +1,7 @@
 // How the settings of the backup service apply to commands, and how its steps run with and without it.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -23,6 +24,12 @@ std::optional<BackupSettings> settings_of_directory(const std::string& directory
 bool is_configured_remote(const BackupSettings& settings, const std::string& place);
 /// Sets the variables for rclone. Call it before starting threads.
 void export_environment(const BackupSettings& settings);
+
+/// Also makes root the user of the service, so that rclone and age run as that user too. If that user cannot
+/// reach the configured files, it stays root, and only creates its own files for that user.
+void act_as_service(const BackupSettings& settings);
+/// Returns KEEP_DAYS. If that line has gone missing, its default does not shorten what the service has kept.
+std::uint64_t days_to_keep(const BackupSettings& settings);
 
 /// The file that the running service has locked.
 std::string service_lock_path(const std::string& data_dir);

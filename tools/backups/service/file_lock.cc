@@ -2,13 +2,11 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <chrono>
 #include <thread>
-#include <utility>
 
 namespace tools {
 namespace {
@@ -20,24 +18,20 @@ constexpr std::chrono::milliseconds kLockAgainAfter{100};
 }  // namespace
 
 Outcome<bool> FileLock::take(const std::string& path) {
-  struct stat held{};
-  struct stat found{};
-  if (::fstat(fd_, &held) == 0 && ::stat(path.c_str(), &found) == 0 && held.st_ino == found.st_ino &&
-      held.st_dev == found.st_dev)
-    return true;
+  if (file_ != FileId() && file_ == file_id(path)) return true;
   release();
-  fd_ = ::open(path.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  if (fd_ < 0) return refuse_errno(kExitCantCreate, path);
-  for (int attempt = 1; attempt <= kLockAttemptsMax; ++attempt) {
-    if (::flock(fd_, LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) return true;
+  for (int attempt = 1; !lock_.take(path); ++attempt) {
+    if (errno != EWOULDBLOCK) return refuse_errno(kExitCantCreate, path);
+    if (attempt == kLockAttemptsMax) return false;
     std::this_thread::sleep_for(kLockAgainAfter);
   }
-  release();
-  return false;
+  file_ = file_id(path);
+  return true;
 }
 
 void FileLock::release() {
-  if (fd_ >= 0) ::close(std::exchange(fd_, -1));
+  lock_.release();
+  file_ = {};
 }
 
 bool FileLock::is_held(const std::string& path) {

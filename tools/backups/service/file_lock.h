@@ -3,18 +3,15 @@
 
 #include <string>
 
+#include "tools/backups/service/destination.h"
 #include "tools/common/cli/outcome.h"
+#include "tools/common/files/leftovers.h"
 
 namespace tools {
 
 /// Where the file system has no locks, everybody gets it. Thread: one.
 class FileLock {
  public:
-  FileLock() = default;
-  FileLock(const FileLock&) = delete;
-  FileLock& operator=(const FileLock&) = delete;
-  ~FileLock() { release(); }
-
   /// Creates and locks the file, also again after it was deleted or replaced. Returns false if another
   /// process holds the lock.
   Outcome<bool> take(const std::string& path);
@@ -23,7 +20,8 @@ class FileLock {
   static bool is_held(const std::string& path);
 
  private:
-  int fd_ = -1;
+  UseLock lock_;
+  FileId file_;  // that is locked
 };
 
 }  // namespace tools

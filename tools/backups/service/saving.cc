@@ -4,6 +4,7 @@
 
 #include <cerrno>
 #include <memory>
+#include <system_error>
 #include <thread>
 #include <vector>
 
@@ -88,13 +89,17 @@ Outcome<void> write_backup(const SaveJob& job, kv::Confirmation& confirmed, std:
 
 }  // namespace
 
+bool names_lack_of_room(const std::string& error) {
+  return error.contains(std::generic_category().message(ENOSPC)) ||
+         error.contains(std::generic_category().message(EDQUOT));
+}
+
 Outcome<void> save_backup(const SaveJob& job, std::ostream& out) {
   kv::Confirmation confirmed;
   Outcome<void> saved = write_backup(job, confirmed, out);
   if (!job.keep_days || confirmed.cluster == 0) return saved;
-  const bool may_lack_room =
-      !saved && (saved.error().exit == kExitIo || saved.error().exit == kExitCantCreate);
-  if (may_lack_room && prune_directory(job.to, *job.keep_days, std::nullopt, out).value_or(1) != 0)
+  if (!saved && names_lack_of_room(saved.error().text) &&
+      prune_directory(job.to, *job.keep_days, std::nullopt, out).value_or(1) != 0)
     saved = write_backup(job, confirmed, out);
   if (saved) TRY(prune_directory(job.to, *job.keep_days, confirmed.cluster, out));
   return saved;
@@ -105,6 +110,7 @@ Outcome<std::size_t> prune_directory(const std::string& directory, std::uint64_t
   TRY_ASSIGN(Backups backups, Backups::open(directory));
   if (backups.remote) return refuse_usage("kvsnap upload --keep-days deletes the expired files of a remote");
   remove_abandoned_scratch(directory);
+  for (const Unfinished& one : backups.catalog.unfinished) remove_abandoned(Leftover::kFile, one.path);
   const auto own_files = [&] { return cluster ? part_of(backups.catalog, *cluster) : backups.catalog; };
   const std::uint64_t cutoff = expiry_cutoff(own_files(), keep_days);
   Outcome<void> intact = backups.leave_out_damaged(cutoff);
@@ -113,6 +119,8 @@ Outcome<std::size_t> prune_directory(const std::string& directory, std::uint64_t
     if (::unlink(path.c_str()) != 0 && errno != ENOENT) return refuse_errno(kExitIo, path);
     out << path + ": deleted\n";
   }
+  if (!intact && intact.error().exit == kExitData)
+    intact.error().text += "; to end this error, move the file out of " + directory;
   if (!intact) return refuse(intact.error());
   return expired.size();
 }

@@ -20,6 +20,9 @@ struct SaveJob {
   std::chrono::milliseconds timeout = std::chrono::seconds(10);  ///< for the member's confirmation
 };
 
+/// Whether an error message says that a disk is full, or a quota is exceeded.
+bool names_lack_of_room(const std::string& error);
+
 /// Saves and verifies the state of a member that confirms that it is current. Names the files on `out`.
 Outcome<void> save_backup(const SaveJob& job, std::ostream& out);
 

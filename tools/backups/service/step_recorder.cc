@@ -26,7 +26,9 @@ StepRecorder::StepRecorder(const BackupSettings& settings, const std::optional<S
                      {Step::kTest, settings.test_interval + settings.step_timeout}},
       record_{.archive = archive_id(settings),
               .remote = remote_id(settings),
-              .max_loss = static_cast<std::uint64_t>(settings.max_loss.count())} {
+              .max_loss = static_cast<std::uint64_t>(settings.max_loss.count()),
+              .keep_days = days_to_keep(settings)} {
+  if (earlier && earlier->remote == record_.remote) record_.remote_mount = earlier->remote_mount;
   if (earlier && earlier->archive == record_.archive) {
     record_.mount = earlier->mount;
     if (earlier->remote == record_.remote) record_.steps = earlier->steps;
@@ -74,6 +76,11 @@ void StepRecorder::finish(Step step, const Outcome<void>& result, std::uint64_t 
 void StepRecorder::set_mount(const std::string& mount) {
   const std::lock_guard lock(mutex_);
   record_.mount = mount;
+}
+
+void StepRecorder::set_remote_mount(const std::string& mount) {
+  const std::lock_guard lock(mutex_);
+  record_.remote_mount = mount;
 }
 
 ServiceRecord StepRecorder::record() const {

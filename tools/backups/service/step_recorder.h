@@ -28,6 +28,7 @@ class StepRecorder {
   void skip(Step step);
   void finish(Step step, const Outcome<void>& result, std::uint64_t time);
   void set_mount(const std::string& mount);
+  void set_remote_mount(const std::string& mount);
 
   [[nodiscard]] kv::backup::ServiceRecord record() const;
   [[nodiscard]] kv::backup::StepRecord record(Step step) const { return record().steps[step]; }

@@ -67,7 +67,7 @@ const std::vector<Case> kCases = {
        stop(cluster, 2);
        set_metric(cluster, 0, R"(etcd_network_active_peers{Local="1",Remote="3"})", "1");
      },
-     kWarning, "c", "the leader can: connection refused", "systemctl status kvd"},
+     kWarning, "c", "is connected to it: connection refused", "systemctl status kvd"},
     {"a remote copy that is behind",
      [](auto& cluster) {
        const std::string name = "\nkvd_backup_complete_timestamp_seconds";

@@ -23,12 +23,6 @@ ExitCode exit_code_of(const EndpointResults& results) {
   return failures == std::ssize(results) ? results.front().error().exit : kExitNo;
 }
 
-void report_failure(Context& context, std::string_view what, const Endpoint& endpoint,
-                    const Failure& failure) {
-  context.io.err << "Failed to get the " << what << " of endpoint " << endpoint.text << " (" << failure.text
-                 << ")\n";
-}
-
 ExitCode print_results(Context& context, std::string_view what, const std::vector<std::string>& heading,
                        const std::vector<Endpoint>& endpoints, const EndpointResults& results) {
   std::vector<ListItem> successful;
@@ -36,7 +30,8 @@ ExitCode print_results(Context& context, std::string_view what, const std::vecto
     if (results[i]) {
       successful.push_back(*results[i]);
     } else {
-      report_failure(context, what, endpoints[i], results[i].error());
+      context.io.err << "Failed to get the " << what << " of endpoint " << endpoints[i].text << " ("
+                     << results[i].error().text << ")\n";
     }
   }
   print_list(context.io.out, context.settings.format, heading, successful);
@@ -57,7 +52,7 @@ Outcome<ExitCode> print_status_screen(Context& context, const std::vector<std::s
   TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
   const Client client(context.client, context.settings);
   auto pending = std::async(std::launch::async, [&] { return query_all(client, endpoints, query); });
-  const auto status = read_status(context.client);
+  auto status = read_status(context.client);
   const EndpointResults results = pending.get();
   const ExitCode exit = exit_code_of(results);
   if (exit != kExitOk && exit != kExitNo) {
@@ -69,14 +64,14 @@ Outcome<ExitCode> print_status_screen(Context& context, const std::vector<std::s
     context.notify("the cluster as a whole cannot be checked: " + status.error().text);
     return print_results(context, "status", heading, endpoints, results);
   }
-  context.io.out << status_screen(*status, layout_columns(context.io.out)) << std::flush;
   for (std::size_t i = 0; i < results.size(); ++i) {
     const auto explains = [&](const MemberReport& member) {
       return !member.status && member.endpoint.ends_with(endpoints[i].text);
     };
     if (!results[i] && std::ranges::none_of(status->now.members, explains))
-      report_failure(context, "status", endpoints[i], results[i].error());
+      status->failed_endpoints.push_back(endpoints[i].text);
   }
+  context.io.out << status_screen(*status, layout_columns(context.io.out)) << std::flush;
   return exit;
 }
 

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "libkv/rpc/http/http_get.h"
+#include "libraft/base/url.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/keys/history.h"
@@ -53,11 +55,26 @@ std::string describe_problem(const Member& member, const std::vector<Endpoint>& 
   return "it has not published a client URL";
 }
 
-/// Whether it is worth requesting the list of alarms. etcd replicates this request, so it needs a quorum.
-bool reports_alarm(const MemberReport& member) {
-  return member.status && std::ranges::any_of(member.status->errors(), [](const std::string& error) {
-           return error.contains("alarm:");
-         });
+/// Reads the alarms from the errors in the status, "memberID:7 alarm:NOSPACE", because the request for their
+/// list needs a quorum. If there is a leader, only its status counts: other members may be behind.
+std::vector<etcdserverpb::AlarmMember> reported_alarms(const ClusterReport& cluster) {
+  std::vector<etcdserverpb::AlarmMember> alarms;
+  std::set<std::string> seen;
+  for (const MemberReport& member : cluster.members) {
+    if (!member.status || (cluster.leader() != nullptr && !member.leads())) continue;
+    for (const std::string& error : member.status->errors()) {
+      etcdserverpb::AlarmMember alarm;
+      for (const std::string_view field : raft::split_list(error, ' ')) {
+        const std::string value(field.substr(field.find(':') + 1));
+        auto type = etcdserverpb::NONE;
+        if (field.starts_with("memberID:"))
+          alarm.set_memberid(parse_number<std::uint64_t>(value).value_or(0));
+        if (field.starts_with("alarm:") && etcdserverpb::AlarmType_Parse(value, &type)) alarm.set_alarm(type);
+      }
+      if (alarm.alarm() != etcdserverpb::NONE && seen.insert(error).second) alarms.push_back(alarm);
+    }
+  }
+  return alarms;
 }
 
 }  // namespace
@@ -159,9 +176,7 @@ Outcome<ClusterReport> read_cluster(Client& client) {
     if (reports[i].status && reports[i].status->header().cluster_id() != members.header().cluster_id())
       cluster.foreign_endpoints.push_back(endpoints[i].text);
   }
-  if (!std::ranges::any_of(cluster.members, reports_alarm)) return cluster;
-  TRY_ASSIGN(const auto alarms, client.call(etcdserverpb::AlarmRequest()));
-  cluster.alarms.assign(alarms.alarms().begin(), alarms.alarms().end());
+  cluster.alarms = reported_alarms(cluster);
   return cluster;
 }
 

@@ -312,7 +312,8 @@ class Examination {
           "start it, or run: kvctl member remove " + member_argument(member));
     } else if (leader_reaches(member)) {
       add(Severity::kWarning, member.name(),
-          "this machine cannot reach it, although the leader can: " + member.problem, on_machine);
+          "this machine cannot reach it, although the leader is connected to it: " + member.problem,
+          on_machine);
     } else {
       add(Severity::kError, member.name(), "it does not respond: " + member.problem, on_machine);
     }

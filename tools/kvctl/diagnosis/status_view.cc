@@ -34,6 +34,10 @@ std::vector<Finding> problems_of(const ClusterStatus& status) {
       problems.push_back(
           {Severity::kError, member.name(), "a linearizable read failed: " + read->second, ""});
   }
+  for (const std::string& endpoint : status.failed_endpoints)
+    problems.insert(
+        problems.begin(),
+        {Severity::kWarning, "", "the endpoint " + endpoint + " gives no status; check --endpoints", ""});
   std::ranges::stable_sort(problems, std::ranges::greater(), &Finding::severity);
   return problems;
 }

@@ -11,6 +11,8 @@ namespace {
 
 /// Time limit for connecting and for each request, because the user waits for the result.
 constexpr std::chrono::milliseconds kTimeLimit{300};
+/// Servers check passwords slowly on purpose.
+constexpr std::chrono::milliseconds kLoginTime{700};
 constexpr int kPagesMax = 8;
 
 /// Returns the common options of the command line and their values, without the word that is being completed.
@@ -94,6 +96,7 @@ std::vector<std::string> find_values(const std::vector<std::string>& words, cons
   auto settings = read_settings(*parsed);
   if (!settings || !read_credentials(*parsed, "user", "password", {}, *settings)) return {};
   settings->timeout = settings->dial_timeout = kTimeLimit;
+  if (!settings->password.empty()) settings->timeout += kLoginTime;
   Client client(*settings);
   return keys ? find_keys(client, begin) : find_names(client);
 }
@@ -111,7 +114,7 @@ extern const CommandList kCompletionCommand = {Command(
     run_completion, kTextFormat,
     {.name = "completion",
      .arguments = "bash|zsh|fish",
-     .summary = "Print the script that completes kvctl's command lines in a shell.",
+     .summary = "Print the script that completes kvctl's command lines in a shell",
      .details =
          "The Debian package installs it. Keys, members, leases, users and roles come from the cluster.",
      .examples = "source <(kvctl completion bash)\n"

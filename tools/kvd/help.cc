@@ -77,6 +77,7 @@ void use_options_for_help(std::vector<std::string>& words) {
   // After an option, it could be a value.
   if (words.back() == "-h" && (words.size() == 1 || !words[words.size() - 2].starts_with('-')))
     words.back() = "--help";
+  if (words == std::vector<std::string>{"completion", "--help"}) words = {"--help"};
   if (words == std::vector<std::string>{"config", "--help"}) words.insert(words.begin() + 1, "check");
 }
 
@@ -103,7 +104,7 @@ std::string help_text(std::string_view command) {
   return text +
          "\nExample\n"
          "  kvd --name node1 --data-dir /var/lib/kvd\n\n"
-         "See kvd(8) for details, and for further options of etcd that kvd accepts.\n";
+         "See kvd(8) for details, for kvd completion, and for further options of etcd.\n";
 }
 
 }  // namespace tools::kvd

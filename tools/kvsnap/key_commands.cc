@@ -68,8 +68,11 @@ Outcome<kv::LiveKeyMap> keys_in(const ParsedOptions& parsed, kv::LiveKeyOptions 
 
 Outcome<void> list(const ParsedOptions& parsed) {
   TRY(require_format("kvsnap ls", format_of(parsed), {kSimple, kTable, kJson, kJsonl}));
-  TRY_ASSIGN(kv::LiveKeyMap keys,
-             keys_in(parsed, {.prefix = parsed.text("prefix"), .values = kv::LiveKeyValues::kDiscard}));
+  const bool has_argument = parsed.arguments().size() > 1;
+  if (has_argument && parsed.is_set("prefix"))
+    return refuse_usage("PREFIX and --prefix cannot be used together");
+  const std::string prefix = has_argument ? parsed.arguments()[1] : parsed.text("prefix");
+  TRY_ASSIGN(kv::LiveKeyMap keys, keys_in(parsed, {.prefix = prefix, .values = kv::LiveKeyValues::kDiscard}));
   const std::int64_t limit = parsed.number("limit");
   if (limit != 0) keys.erase(std::ranges::next(keys.begin(), limit, keys.end()), keys.end());
   print_keys(parsed, keys, false);

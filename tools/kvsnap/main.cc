@@ -125,7 +125,7 @@ constexpr auto kCommands = std::to_array<Command>({
                   "kvctl snapshot save - | tee backup.snap | kvsnap verify -"},
      verify},
     {{.name = "ls",
-      .arguments = "SNAPSHOT",
+      .arguments = "SNAPSHOT [PREFIX]",
       .summary = "List the keys in a snapshot",
       .details = kWhere,
       .options = kList,

@@ -27,7 +27,8 @@ std::string program_help(const Program& program) {
   std::string text = std::string(program.usage) + "\nCommands:\n";
   for (const Command& command : program.commands) text += help_line(command.spec.name, command.spec.summary);
   return text + "\nOptions:\n" + option_list(program.common) + "\nRun \"" + std::string(program.name) +
-         " COMMAND --help\" for the options of a command.\n";
+         " COMMAND --help\" for the options of a command.\n" + "For the completion in a shell, run \"" +
+         std::string(program.name) + " completion bash|zsh|fish\".\n";
 }
 
 /// For command lines whose whole result is a text.
@@ -79,7 +80,10 @@ Outcome<void> dispatch(const Program& program, std::vector<std::string> words) {
   if (word == "help") {
     words.erase(words.begin() + static_cast<std::ptrdiff_t>(positions.front()));
     words.insert(words.begin(), "--help");
-    return dispatch(program, std::move(words)) ? Outcome<void>() : answer_help(program_help(program));
+    const Outcome<void> found = dispatch(program, std::move(words));
+    if (found) return {};
+    TRY(answer_help(program_help(program)));
+    return refuse(kExitOk, found.error().text);
   }
   const auto continues = [&](const Command& command) { return command.spec.name.starts_with(word + " "); };
   if (positions.size() > 1 && std::ranges::any_of(program.commands, continues)) {

@@ -171,6 +171,18 @@ class Interruptions(BackupTest):
         self.assertEqual(self.temporary_files(), [])
         self.members("z", f"--data-dir={data}")[0].start().wait_healthy(60)
 
+    def test_a_link_in_place_of_the_working_directory_is_not_followed(self):
+        pipe, partial = self.directory / "pipe", self.place / "data.partial"
+        os.mkfifo(pipe)
+        process = self.launch(testenv.binary("kvsnap"), "restore", pipe, "--data-dir", self.place / "data")
+        self.enterContext(open(pipe, "r+b", buffering=0))
+        wait_until(lambda: f" {process.pid} " in Path("/proc/locks").read_text(), "the lock")
+        partial.rename(self.place / "moved")
+        partial.symlink_to(self.backups)
+        process.terminate()
+        process.wait(60)
+        self.assertEqual(self.restored(self.backups), KEYS)
+
     def test_test(self):
         self.sweep(("kvsnap", "test", self.uploaded(), "--identity", self.key, "--max-loss=24h"), lambda: None)
 

@@ -113,13 +113,8 @@ Outcome<void> check_empty(const std::string& path) {
 Outcome<void> give_to_owner_of(const std::string& path, const std::string& partial) {
   struct stat owner{};
   if (::geteuid() != 0 || ::stat(path.c_str(), &owner) != 0 || owner.st_uid == 0) return {};
-  std::error_code error;
-  for (fs::recursive_directory_iterator file(partial, error), end; !error && file != end;
-       file.increment(error)) {
-    if (::lchown(file->path().c_str(), owner.st_uid, owner.st_gid) != 0)
-      return refuse_errno(kExitIo, file->path().string());
-  }
-  if (error) return refuse(kExitIo, partial + ": " + error.message());
+  if (!give_contents_to(partial, owner.st_uid, owner.st_gid))
+    return refuse(kExitIo, partial + ": its files cannot be given to the owner of " + path);
   return {};
 }
 

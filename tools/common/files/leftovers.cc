@@ -1,5 +1,6 @@
 #include "tools/common/files/leftovers.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/file.h>
@@ -13,13 +14,14 @@
 #include <chrono>
 #include <climits>
 #include <filesystem>
+#include <functional>
+#include <memory>
 #include <mutex>
 #include <string_view>
-#include <system_error>
 #include <thread>
 #include <utility>
+#include <vector>
 
-#include "libraft/base/durable_file.h"
 #include "tools/common/process/signals.h"
 
 namespace tools {
@@ -81,17 +83,51 @@ void catch_interruptions() {
   }
 }
 
+struct DirectoryCloser {
+  void operator()(DIR* directory) const { ::closedir(directory); }
+};
+using OpenDirectory = std::unique_ptr<DIR, DirectoryCloser>;
+
+OpenDirectory open_unless_link(int parent, const char* name) {
+  const int fd = ::openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+  OpenDirectory directory(fd < 0 ? nullptr : ::fdopendir(fd));
+  if (fd >= 0 && !directory) ::close(fd);
+  return directory;
+}
+
+using EntryAction = std::function<bool(int parent, const char* name)>;
+
+/// Acts on each directory after its contents. Returns whether all actions have worked.
+bool act_on_contents(const OpenDirectory& directory, const EntryAction& act, const std::string& except = "") {
+  if (!directory) return false;
+  std::vector<std::string> names;
+  while (const dirent* entry = ::readdir(directory.get())) names.emplace_back(entry->d_name);
+  const int fd = ::dirfd(directory.get());
+  bool has_worked = true;
+  for (const std::string& name : names) {
+    if (name == "." || name == ".." || name == except) continue;
+    if (const OpenDirectory inner = open_unless_link(fd, name.c_str()))
+      has_worked = act_on_contents(inner, act) && has_worked;
+    has_worked = act(fd, name.c_str()) && has_worked;
+  }
+  return has_worked;
+}
+
+bool remove_entry(int parent, const char* name) {
+  return ::unlinkat(parent, name, 0) == 0 || ::unlinkat(parent, name, AT_REMOVEDIR) == 0;
+}
+
 }  // namespace
 
-bool UseLock::take(const std::string& path) {
+bool UseLock::take(const std::string& path, int directory) {
   release();
-  fd_ = ::open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  fd_ = ::openat(directory, path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
   if (fd_ < 0) return false;
   const bool is_taken = ::flock(fd_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
   // The previous holder may have renamed or removed the file.
   struct stat named{};
   struct stat open{};
-  if (!is_taken && ::stat(path.c_str(), &named) == 0 && ::fstat(fd_, &open) == 0 &&
+  if (!is_taken && ::fstatat(directory, path.c_str(), &named, 0) == 0 && ::fstat(fd_, &open) == 0 &&
       named.st_dev == open.st_dev && named.st_ino == open.st_ino)
     return true;
   release();
@@ -105,24 +141,29 @@ void UseLock::release() {
 
 bool remove_siblings(const std::string& file) {
   const std::filesystem::path kept(file);
-  const auto paths = raft::list_directory(kept.parent_path());
-  if (!paths) return false;
-  bool has_worked = true;
-  for (const std::filesystem::path& path : *paths) {
-    std::error_code error;
-    if (path.filename() != kept.filename()) std::filesystem::remove_all(path, error);
-    has_worked = has_worked && !error;
-  }
-  return has_worked;
+  return act_on_contents(open_unless_link(AT_FDCWD, kept.parent_path().c_str()), remove_entry,
+                         kept.filename());
+}
+
+bool give_contents_to(const std::string& directory, uid_t user, gid_t group) {
+  return act_on_contents(open_unless_link(AT_FDCWD, directory.c_str()), [&](int parent, const char* name) {
+    return ::fchownat(parent, name, user, group, AT_SYMLINK_NOFOLLOW) == 0;
+  });
 }
 
 void remove_abandoned(Leftover what, const std::string& file) {
   UseLock lock;
-  if (!lock.take(file)) return;
-  if (what != Leftover::kFile) remove_siblings(file);
-  if (what != Leftover::kSiblings) ::unlink(file.c_str());
+  if (what == Leftover::kFile) {
+    if (lock.take(file)) ::unlink(file.c_str());
+    return;
+  }
+  const std::filesystem::path path(file);
+  const OpenDirectory directory = open_unless_link(AT_FDCWD, path.parent_path().c_str());
+  if (!directory || !lock.take(path.filename(), ::dirfd(directory.get()))) return;
+  if (!act_on_contents(directory, remove_entry, path.filename()) || what == Leftover::kSiblings) return;
+  remove_entry(::dirfd(directory.get()), path.filename().c_str());
   lock.release();  // NFS keeps an open file in its directory
-  if (what == Leftover::kDirectory) ::rmdir(std::filesystem::path(file).parent_path().c_str());
+  ::rmdir(path.parent_path().c_str());
 }
 
 void enable_removal_on_signal(std::span<char*> command_line) {

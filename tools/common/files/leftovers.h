@@ -1,6 +1,9 @@
 // Removes the temporary files of a program that is interrupted.
 #pragma once
 
+#include <fcntl.h>
+#include <sys/types.h>
+
 #include <cstddef>
 #include <optional>
 #include <span>
@@ -17,7 +20,7 @@ class UseLock {
   UseLock& operator=(const UseLock&) = delete;
 
   /// Creates the file if necessary. On failure, errno is EWOULDBLOCK if another process has it.
-  [[nodiscard]] bool take(const std::string& path);
+  [[nodiscard]] bool take(const std::string& path, int directory = AT_FDCWD);
   void release();
   [[nodiscard]] int fd() const { return fd_; }
 
@@ -32,10 +35,15 @@ enum class Leftover : char {
   kSiblings = 's',   ///< everything else in its directory
 };
 
+// These follow no link in place of the directory or in it, because root uses them where other users can
+// write.
+
 /// Does nothing if the file is locked.
 void remove_abandoned(Leftover what, const std::string& file);
 /// Removes everything else in the directory of `file`. Returns whether that has worked.
 bool remove_siblings(const std::string& file);
+/// Changes the owner of everything in a directory. Returns whether that has worked.
+bool give_contents_to(const std::string& directory, uid_t user, gid_t group);
 
 /// Call it first in main() to enable RemovedOnSignal. A handler cannot remove files that other threads and
 /// child processes are still writing. So it executes the program again, which ends all of these, and this

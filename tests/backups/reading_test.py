@@ -74,6 +74,8 @@ class Reading(BackupTest):
         keys = {name: self.make_key(self.directory / name) for name in ("one", "two")}
         self.upload()
         self.try_key("one", NO_PERMISSION)
+        self.try_key("", USAGE)
+        self.run_tool("kvsnap", "test", self.backups, "--identity=one", code=USAGE)
         for current, other in (("one", "two"), ("two", "one"), ("one", "two")):
             self.upload("--encrypt-to", keys[current])
             self.assertIn("earlier files remain", self.said)
@@ -81,6 +83,15 @@ class Reading(BackupTest):
         self.try_key("one", OK)
         self.wrap("age", 'case "$*" in *--output=/dev/null*) ;; *) echo disk quota exceeded >&2; exit 1 ;; esac')
         self.try_key("one", IO_ERROR)
+
+    def test_damage_is_not_blamed_on_the_key_of_an_older_copy(self):
+        self.archive_keys(self.server, "second")
+        self.upload("--encrypt-to", self.make_key(self.directory / "old"))
+        before = set(self.storage.glob("log/*"))
+        self.upload("--encrypt-to", self.make_key(self.directory / "new"))
+        for path in set(self.storage.glob("log/*")) - before:
+            path.write_bytes(path.read_bytes()[:-8] + bytes(8))
+        self.restored(REMOTE, "--identity=new", code=DATA)
 
     def test_warnings_are_passed_on_and_variables_hide_nothing(self):
         for kind in ("ed25519", "ecdsa"):

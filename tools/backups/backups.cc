@@ -129,6 +129,7 @@ Outcome<void> fetch_log(const Backups& backups, const Backup& backup, Target& ta
   std::set<std::string> failed;
   std::set<std::uint64_t> wrong_keys;
   std::optional<Failure> unreadable;
+  bool is_damaged = false;  // then it is not the reason that other copies need another key
   for (int relistings = 0; !target.time || end.time <= *target.time;) {
     std::erase_if(
         pieces, [&](const Piece& one) { return failed.contains(one.path) || wrong_keys.contains(one.key); });
@@ -159,13 +160,14 @@ Outcome<void> fetch_log(const Backups& backups, const Backup& backup, Target& ta
         return refuse(added.error());
       print_warning(added.error().text);
       failed.insert(piece.path);
+      is_damaged = is_damaged || exit == kExitData;
       if (exit != kExitData) unreadable = added.error();
       if (exit != kExitData && piece.key != 0) wrong_keys.insert(piece.key);
       break;
     }
   }
   if (end.index >= promised || (target.time && end.time > *target.time)) return {};
-  if (unreadable && !target.revision && !target.time) return refuse(*unreadable);
+  if (unreadable && !is_damaged && !target.revision && !target.time) return refuse(*unreadable);
   target.archive_end = raft::Index(promised);
   return {};
 }

@@ -200,6 +200,8 @@ Outcome<std::string> Remote::rclone(const std::vector<std::string>& arguments,
   if (done.exit_code == kRcloneNoDirectory && arguments.front() == "lsf" && done.output.empty())
     return refuse(kExitNoInput,
                   place_ + ": the bucket does not exist; check the spelling, or create it first");
+  if (done.error.contains("section in config file"))
+    done.error += "; check the name of the remote, or set RCLONE_CONFIG, for example to /etc/kvd/rclone.conf";
   return refuse(kExitUnavailable, place_ + ": rclone " + arguments.front() + " has failed: " + done.error);
 }
 
@@ -207,9 +209,8 @@ Outcome<void> Remote::check_bucket() const {
   const std::size_t colon = place_.rfind(':');
   if (colon == std::string::npos || place_.starts_with('/')) return {};
   const std::string root = as_folder(place_.substr(0, place_.find('/', colon + 2)));
-  const auto features = rclone({"backend", "features", "--", root});
-  if (features && features->contains("\"BucketBased\": true"))
-    TRY(rclone({"lsf", "--dirs-only", "--", root}));
+  TRY_ASSIGN(const std::string features, rclone({"backend", "features", "--", root}));
+  if (features.contains("\"BucketBased\": true")) TRY(rclone({"lsf", "--dirs-only", "--", root}));
   return {};
 }
 
@@ -258,6 +259,7 @@ Outcome<std::string> Remote::upload(const std::string& file, const std::string& 
   if (!sent) return refuse(sent.error());
   // rclone does not sync local files.
   if (place_.starts_with('/') || !place_.contains(':')) {
+    static_cast<void>(raft::sync_path(place_ + "/.."));  // the folder may be new, and its parent unreadable
     for (const std::string& path : {target, target.substr(0, target.rfind('/') + 1), place_}) {
       // Another uploader may have merged and deleted it already.
       if (const auto synced = raft::sync_path(path); !synced && ::access(path.c_str(), F_OK) == 0)

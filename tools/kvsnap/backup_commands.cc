@@ -1,4 +1,7 @@
 // kvsnap backup, prune, upload and restore: takes what their arguments leave out from the settings.
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <cstdint>
 #include <cstdlib>
 #include <iostream>
@@ -6,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "libraft/base/durable_file.h"
 #include "tools/backups/backups.h"
 #include "tools/backups/service/configuration.h"
 #include "tools/backups/service/saving.h"
@@ -102,7 +106,18 @@ Outcome<std::string> choose_restore_source(const BackupSettings& settings) {
   if (near && near->last >= far->last && !hides_history) return directory;
   return refuse_usage(settings.remote + ": has writes that " + directory +
                       " lacks; compare the two with kvsnap status, and name one, as in: kvsnap restore " +
-                      shell_word(remote));
+                      shell_word(settings.remote));
+}
+
+/// A restore by root gives its files to the owner of their directory, which must be the user of the service.
+Outcome<void> create_missing_data_dir(const BackupSettings& settings) {
+  const char* const path = settings.data_dir.c_str();
+  struct stat owner{};
+  if (::geteuid() != 0 || ::stat(settings.backup_dir.c_str(), &owner) != 0 || owner.st_uid == 0 ||
+      ::mkdir(path, S_IRWXU) != 0)
+    return {};
+  if (::lchown(path, owner.st_uid, owner.st_gid) != 0) return refuse_errno(kExitCantCreate, path);
+  return outcome_of(raft::sync_path(settings.data_dir + "/.."));
 }
 
 }  // namespace
@@ -181,6 +196,7 @@ Outcome<void> restore_with_settings(const ParsedOptions& parsed, const OptionTab
   if (!settings) return refuse(settings.error());
   TRY_ASSIGN(std::string source, has_source ? Outcome<std::string>(parsed.arguments().front())
                                             : choose_restore_source(*settings));
+  if (!has_target) TRY(create_missing_data_dir(*settings));
   tools::Settings values;
   for (const OptionSpec& one : tables.all()) {
     if (one.alias_of.empty())

@@ -92,10 +92,12 @@ class SalvageOutput {
     report << "  " << rewriter_->users() << " users were found, " << (has_root ? "with" : "without")
            << " root\n";
     if (choice_.empty() || (choice_ == "keep" && !has_root)) {
-      return refuse_usage(std::string("nothing was saved, because authentication is in doubt; choose "
-                                      "--auth=reset (only root, with a new password)") +
-                          (has_root ? ", --auth=keep (enabled, with the users that were found)" : "") +
-                          " or --auth=off (anybody can read and write all keys)");
+      return refuse_usage(
+          std::string("nothing was saved, because ") +
+          (choice_.empty() ? "authentication is in doubt" : "--auth=keep needs the user root") +
+          "; choose --auth=reset (only root, with a new password)" +
+          (has_root ? ", --auth=keep (enabled, with the users that were found)" : "") +
+          " or --auth=off (anybody can read and write all keys)");
     }
     TRY(file_.write(rest));
     if (choice_ == "reset") {

@@ -265,6 +265,8 @@ Outcome<Assessment> examine(const Question& question) {
   if (const auto chosen = choose_backups(catalog, {});
       !chosen && chosen.error().code == raft::ErrorCode::kInvalidArgument)
     print_warning("the newest history does not continue the others, so a restore needs --history");
+  if (result && catalog.backups.empty() && catalog.pieces.empty() && is_remote(location))
+    result = refuse(kExitNoInput, location + ": does not exist, or contains no backup; check the spelling");
   if (result && catalog.backups.empty())
     result = refuse(kExitNoInput, location + ": contains no backup" + kServiceAdvice);
   if (result && !found.risk.is_acceptable()) {
@@ -348,6 +350,8 @@ Outcome<void> status(const ParsedOptions& parsed) {
 /// The result is that of this test, whatever the service reports about its own.
 Outcome<void> test_restore(const ParsedOptions& parsed) {
   TRY(require_format("kvsnap test", format_of(parsed), {kSimple}));
+  if (parsed.is_set("identity") && parsed.text("identity").empty())
+    return refuse_usage("--identity is empty");
   TRY_ASSIGN(const Question question, read_question(parsed));
   if (parsed.arguments().empty()) TRY(check_settings(*question.settings));
   TRY_ASSIGN(const Assessment found, examine(question));

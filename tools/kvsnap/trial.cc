@@ -16,8 +16,8 @@ Outcome<void> test_backups(const std::string& location, const std::string& histo
                            const std::string& identity, std::optional<std::uint64_t> key) {
   const bool is_local = !is_remote(location);
   if (is_local && !identity.empty())
-    print_warning(location + ": is not encrypted, so " + identity +
-                  " is not tested; specify the remote to test it");
+    return refuse_usage(location +
+                        ": is not encrypted, so it cannot test --identity; specify the remote instead");
   ScratchDirectory work;
   TRY(is_local ? work.create_in(location, "test") : work.create("test", "/var/tmp"));
   std::vector<std::string> words = {"--data-dir=" + work.path() + "/data"};
@@ -27,7 +27,8 @@ Outcome<void> test_backups(const std::string& location, const std::string& histo
   TRY_ASSIGN(const ParsedOptions options, parse_options({kRestoreOptions, {}}, words));
   TRY(restore_with(options, Trial{.key = key}));
   TRY_ASSIGN(const SnapshotSummary found, verify_path(work.path() + "/data"));
-  std::cout << location << ": OK, " << found.mark.live_keys << " keys were restored and verified\n";
+  std::cout << Remote(location).place() << ": OK, " << found.mark.live_keys
+            << " keys were restored and verified\n";
   return {};
 }
 

@@ -94,6 +94,9 @@ class BackupUnits(unittest.TestCase):
         self.assertIn("does not open", self.shell("kvsnap setup --identity other", 77))
         self.shell("mkdir /mnt/unmounted; echo 'none /mnt/unmounted tmpfs nofail 0 0' >>/etc/fstab; ! kvsnap setup --to /mnt/unmounted")
         self.assertEqual(self.shell("sed -i '$d' /etc/fstab; stat -c %U /mnt/unmounted; ls -A /mnt/unmounted"), "root\n")
+        backups = self.shell("kvsnap backup >&2; find /var/lib/kvd-backup/{,log} -maxdepth 1 -name '*.snap'").split()
+        self.assertIn("is unchanged", self.shell("kvsnap setup --keep-days 0 --identity - <other", 77))
+        self.shell(f"ls {' '.join(backups)}")
         # Only root has this remote.
         self.shell("! RCLONE_CONFIG_OWN_TYPE=webdav RCLONE_CONFIG_OWN_URL=http://127.0.0.1:8080 kvsnap setup --remote own:bucket/kvd")
         self.assertIn("parent directory", self.shell("kvsnap setup --to /mnt/absent/kvd", 73))

@@ -9,6 +9,7 @@
 #include "libkv/client/error.h"
 #include "libkv/client/settings.h"
 #include "libkv/rpc/status.h"
+#include "libraft/base/descriptors.h"
 
 namespace kv::client {
 
@@ -47,6 +48,11 @@ bool is_expired_session(const rpc::Status& status);
 /// message of the status, or the reason why a watch was cancelled. An empty token means that the call was
 /// sent without one, before authentication was enabled.
 KV_EXPORT bool is_refused_token(std::string_view message, std::string_view token);
+
+/// Whether waiting for the cluster can help.
+inline bool is_outage(const Error& error) {
+  return error.is_temporary() && !raft::is_final_lack_of_descriptors(error.text);
+}
 
 inline constexpr const char* kOtherCluster =
     "the endpoints belong to different clusters, so the watch cannot continue";

@@ -5,6 +5,7 @@
 
 #include "libkv/client/error_class.h"
 #include "libkv/client/lease_renewer.h"
+#include "libraft/base/descriptors.h"
 #include "libraft/base/thread_name.h"
 
 namespace kv::client {
@@ -78,11 +79,12 @@ void Lease::keep_alive(BootClock::time_point renewed) {
   LeaseRenewer renewer(client_);
   BootClock::time_point next = renewed + ttl_ / 3;
   std::string last_error = "no response";
+  bool is_hopeless = false;  // the last error is not the fault of the cluster
   while (!lost_.stop_requested()) {
     const BootClock::time_point lost_at = renewed + ttl_ - margin();
     const BootClock::time_point now = BootClock::now();
     const bool is_overdue = now >= lost_at;
-    if (std::unique_lock lock(mutex_); is_overdue && !tolerates_outages_) {
+    if (std::unique_lock lock(mutex_); is_overdue && (is_hopeless || !tolerates_outages_)) {
       lock.unlock();
       return abandon("the lease could not be renewed in time: " + last_error);
     }
@@ -93,6 +95,8 @@ void Lease::keep_alive(BootClock::time_point renewed) {
     const auto left = is_overdue ? ttl_ : std::chrono::ceil<milliseconds>(lost_at - now);
     const Until until{SteadyTime::clock::now() + left, lost()};
     auto response = renewer.renew(id_, std::max(kRenewMin, std::min(left, ttl_ / 3)), until);
+    is_hopeless = !response && (response.error().code == ErrorCode::kNoPermission ||
+                                raft::is_final_lack_of_descriptors(response.error().text));
     if (!response) {
       last_error = response.error().text;
       next = BootClock::now() + kRenewPause;

@@ -32,7 +32,7 @@ class KV_EXPORT Lease {
   Result<void> revoke(const Until& until = {});
   /// Stops renewing the lease, which counts as lost from now on.
   void abandon(std::string reason);
-  /// From now on, the lease is lost only when a server reports that it does not exist, so it may expire
+  /// From now on, the lease does not count as lost while the cluster is unavailable, so it may expire
   /// unnoticed. For a lease that guards nothing exclusive.
   void tolerate_outages();
   /// Undoes tolerate_outages(), unless renewals are failing at the moment. Returns whether it did.

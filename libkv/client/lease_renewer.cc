@@ -14,6 +14,8 @@ namespace {
 
 using etcdserverpb::LeaseKeepAliveResponse;
 
+constexpr std::chrono::milliseconds kAskAgainPause{200};
+
 /// With `may_repeat`, a request whose token is refused is sent once more, with a new one.
 Result<LeaseKeepAliveResponse> send_renewal(StreamConnection& connection, std::int64_t lease,
                                             const Until& until, bool may_repeat = true) {
@@ -70,21 +72,28 @@ Result<LeaseKeepAliveResponse> LeaseRenewer::renew(std::int64_t lease, std::chro
     renewal->awaited.erase(index);
     renewal->changed.notify_all();
   };
-  for (std::size_t i = 0; i < routes_.size() && !limit.is_over(); ++i) {
+  std::unique_lock lock(renewal->mutex);
+  const auto is_settled = [&] { return renewal->outcome || renewal->awaited.empty(); };
+  for (std::size_t i = 0; !routes_.empty() && !renewal->outcome && !limit.is_over(); ++i) {
+    // While an endpoint is silent, those that have refused are asked again.
+    if (i > 0 && i % routes_.size() == 0 &&
+        (renewal->changed.wait_until(lock, limit.stop,
+                                     std::min(limit.deadline, SteadyTime::clock::now() + kAskAgainPause),
+                                     is_settled) ||
+         limit.is_over()))
+      break;
     const std::size_t index = (preferred_ + i) % routes_.size();
+    if (renewal->awaited.contains(index)) continue;
+    lock.unlock();
     routes_[index].request = {};
-    std::unique_lock lock(renewal->mutex);
+    lock.lock();
     renewal->awaited.insert(index);
     routes_[index].request = std::jthread(ask, index);
     const SteadyTime next =
         std::min(limit.deadline, SteadyTime::clock::now() + timeout / std::ssize(routes_));
     renewal->changed.wait_until(lock, limit.stop, next,
                                 [&] { return renewal->outcome || !renewal->awaited.contains(index); });
-    if (renewal->outcome) break;
   }
-  std::unique_lock lock(renewal->mutex);
-  renewal->changed.wait_until(lock, limit.stop, limit.deadline,
-                              [&] { return renewal->outcome || renewal->awaited.empty(); });
   if (renewal->outcome) preferred_ = renewal->source;
   auto outcome = renewal->outcome;
   lock.unlock();

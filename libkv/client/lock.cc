@@ -187,7 +187,7 @@ Result<void> observe_leaders(Client& client, const std::string& name, const Lead
   for (std::int64_t revision = 0;;) {
     const auto changed = follow_leader(client, name, revision, report_once, until, notices, has_responded);
     if (until.is_over() || (changed && !*changed)) return {};
-    if (!changed && has_responded && changed.error().is_temporary()) {
+    if (!changed && has_responded && is_outage(changed.error())) {
       pause_for(kLockRetryPause, until);
       continue;
     }

@@ -79,6 +79,25 @@ class Outages(LongRunningTestCase):
         self.kvctl("wait", "key", "back/service")
         self.assertEqual([(one.process.poll(), one.out) for one in commands], [(None, b""), (None, b""), (None, b"began\n")])
 
+    def test_a_waiter_whose_lease_is_revoked_gives_up(self):
+        self.kvctl("put", "cancel/first", "in the way")
+        waiter = self.start("lock", "cancel", "--ttl=600", "echo", "ran")
+        wait_until(lambda: self.waiters("cancel") == 2, "it is in the queue")
+        key = self.kvctl("get", "cancel/", "--prefix", "--keys-only", "--sort-by=CREATE").split()[1]
+        self.kvctl("lease", "revoke", key.removeprefix(b"cancel/"))
+        self.kvctl("del", "cancel/first")
+        self.assertEqual((waiter.end(), waiter.out), (LOST, b""))
+
+    def test_the_machines_of_a_rollout_come_back_after_their_leases_have_expired(self):
+        machines = [self.start("rollout", "run", "roll", "--machine=a", *SERVICE)]
+        machines[0].wait_for(b"began")
+        machines.append(self.start("rollout", "run", "roll", "--machine=b", *SERVICE))
+        for number, keys in ((signal.SIGCONT, 2), (signal.SIGSTOP, 0), (signal.SIGCONT, 2)):
+            for machine in machines:
+                machine.process.send_signal(number)
+            wait_until(lambda keys=keys: time.sleep(0.2) or self.waiters("roll/machines") == keys, f"{keys} keys")
+        self.assertEqual(self.kvctl("rollout", "status", "roll"), b"a, running\nb, waiting\n")
+
     def test_the_first_response_counts_whichever_endpoint_it_comes_from(self):
         self.kvctl("put", "marked", "1")
         self.kvctl("lease", "grant", "600", "--id=abcdef")

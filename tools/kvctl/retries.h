@@ -31,7 +31,7 @@ class Retries {
     for (;;) {
       auto result = request();
       if (result) reported_.reset();
-      if (result || !result.error().is_temporary() || until.is_over()) return result;
+      if (result || !is_outage(result.error()) || until.is_over()) return result;
       pause(result.error(), until);
     }
   }

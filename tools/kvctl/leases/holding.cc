@@ -34,7 +34,11 @@ Outcome<ExitCode> run_while_held(Context& context, HeldResource& held, Environme
                                                       .variables = std::move(variables),
                                                       .grace = lease.margin(),
                                                       .deadline = deadline}));
+  bool was_in_doubt = false;
   pass_signals(held.notifier, held.signals, *child, [&] {
+    const bool is_in_doubt = !held.is_exclusive && held.may_have_expired();
+    if (!std::exchange(was_in_doubt, is_in_doubt) && is_in_doubt)
+      context.notify("the lease could not be renewed and may have expired; the command goes on");
     if (raft::BootClock::now() < deadline && deadline < lease.valid_until())
       child->set_deadline(deadline = lease.valid_until());
     return held.is_lost();
@@ -92,17 +96,20 @@ Outcome<ExitCode> run_with_lock(
         Acquired found = lock.acquire(until);
         is_patient = is_patient || lock.lease().id() != 0;
         const bool may_go_on = !found && is_patient && !until.is_over();
-        queues_again = may_go_on && (held.is_lost() || found.error().code == ErrorCode::kNotFound ||
-                                     is_other_cluster(found.error()));
-        if (queues_again) {
-          context.notify(what + ": queuing again: " + found.error().text);
-          return kExitOk;
+        const bool is_gone = may_go_on && (held.is_lost() || found.error().code == ErrorCode::kNotFound);
+        queues_again = is_gone ? held.may_have_expired() || deadline != SteadyTime::max()
+                               : may_go_on && is_other_cluster(found.error());
+        if (queues_again) return kExitOk;
+        if (!may_go_on || !is_outage(found.error())) {
+          auto result = action(lock, held, std::move(found));
+          queues_again = held.queues_again && !until.is_over();
+          return result;
         }
-        if (!may_go_on || !found.error().is_temporary()) return action(lock, held, std::move(found));
         retries.pause(found.error(), until);
       }
     });
     if (!queues_again) return outcome;
+    context.notify(what + ": the place in the queue was lost; queuing again");
   }
 }
 

@@ -20,11 +20,14 @@ inline constexpr std::chrono::seconds kCleanUpTimeout{5};
 struct HeldResource {
   std::string what;  ///< for messages, such as "lock"
   Lease& lease;
-  bool is_exclusive = true;  ///< the command must have ended before the lease can expire
+  bool is_exclusive = true;   ///< the command must have ended before the lease can expire
+  bool queues_again = false;  ///< makes run_with_lock() start over
   Notifier notifier{};
   SignalCatcher signals{notifier};
 
   [[nodiscard]] bool is_lost() const { return lease.lost().stop_requested(); }
+  /// If not, a lease that is gone was revoked on purpose.
+  [[nodiscard]] bool may_have_expired() const { return raft::BootClock::now() >= lease.valid_until(); }
   [[nodiscard]] std::string loss_message() const { return what + " lost: " + lease.loss_reason(); }
 };
 

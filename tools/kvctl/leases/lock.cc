@@ -240,8 +240,8 @@ extern const CommandList kLeaseRunCommand = {Command(
      .details = "Creates a lease, renews it while COMMAND runs, and revokes it at the end. COMMAND\n"
                 "finds the ID of the lease in the environment variable KV_LEASE.\n"
                 "\n"
-                "COMMAND goes on while the cluster is unavailable. If the lease has expired or was\n"
-                "revoked, COMMAND is terminated, and kvctl exits with code 122. Otherwise the exit code\n"
+                "COMMAND goes on while the cluster is unavailable. Once a server reports that the lease\n"
+                "is gone, COMMAND is terminated, and kvctl exits with code 122. Otherwise the exit code\n"
                 "is that of COMMAND. To announce a service, use kvctl register.",
      .options = kLeaseRunOptions,
      .examples = "kvctl lease run -- sh -c 'kvctl put scratch/a 1 --lease \"$KV_LEASE\"; exec ./job'",

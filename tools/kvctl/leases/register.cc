@@ -63,7 +63,7 @@ class Registration {
       if (kept || until.is_over()) continue;
       if (kept.error().code == ErrorCode::kNotFound) break;  // the lease
       if (kept.error().code == ErrorCode::kCompacted) continue;
-      const bool is_refused = !kept.error().is_temporary();
+      const bool is_refused = !is_outage(kept.error());
       if (report_attempt(is_refused ? kept : Result<void>()) && is_refused) return false;
       retries.pause(kept.error(), until);
     }

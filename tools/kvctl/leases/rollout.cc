@@ -7,8 +7,10 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <set>
+#include <stop_token>
 #include <string>
-#include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -25,6 +27,7 @@ namespace {
 constexpr const char* kSlotTaken = "started";
 /// How often a waiting machine looks for failures of others.
 constexpr std::chrono::seconds kRolloutReportInterval{5};
+constexpr std::chrono::milliseconds kPresenceInterval{250};
 
 struct RolloutMachine {
   std::int64_t slot_revision = 0;  ///< when its slot was last written; 0: it has none
@@ -47,6 +50,7 @@ struct RolloutMachine {
 struct RolloutState {
   std::int64_t revision = 0;
   std::map<std::string, RolloutMachine> machines;
+  std::set<std::string> lock_keys;
 
   [[nodiscard]] bool has_stuck_machine() const {
     return std::ranges::any_of(machines, [](const auto& one) { return one.second.is_stuck(); });
@@ -83,6 +87,7 @@ Result<RolloutState> read_rollout(const Context& context, const Until& until) {
   for (const auto& kv : found.responses(1).response_range().kvs()) {
     const std::string rest = kv.key().substr(locks.size());
     state.machines[rest.substr(0, rest.find('/'))].is_alive = true;
+    state.lock_keys.insert(kv.key());
   }
   return state;
 }
@@ -90,16 +95,17 @@ Result<RolloutState> read_rollout(const Context& context, const Until& until) {
 /// The part of one machine in a rollout. All its writes are conditional, so they can be repeated.
 class RolloutStep {
  public:
-  RolloutStep(const Context& context, const std::string& machine, HeldResource& held)
+  RolloutStep(const Context& context, const std::string& machine, const Lock& lock, HeldResource& held)
       : context_(context),
         machine_(machine),
         key_(slots_prefix(context) + machine),
+        lock_(lock),
         held_(held),
         retries_(context, "rollout") {}
 
-  /// `began` is the revision at which kvctl was started.
-  Outcome<ExitCode> run(std::int64_t began, SteadyTime deadline) {
-    TRY_ASSIGN(const std::int64_t taken, take_slot(began, {deadline, held_.signals.interrupted()}));
+  Outcome<ExitCode> run(SteadyTime deadline) {
+    TRY_ASSIGN(const std::int64_t taken, take_slot({deadline, held_.signals.interrupted()}));
+    const std::jthread presence([this](const std::stop_token& stop) { stay_present(stop); });
     auto outcome = run_to_end(context_, held_.notifier, held_.signals);
     const int exit = outcome ? *outcome : outcome.error().exit;
     Txn txn;
@@ -119,23 +125,42 @@ class RolloutStep {
   }
 
  private:
+  /// Takes the lock of the machine again whenever it is lost.
+  void stay_present(const std::stop_token& stop) const {
+    const auto await_loss = [&stop](const Lease& lease) {
+      while (!stop.stop_requested() && !lease.lost().stop_requested())
+        pause_for(kPresenceInterval, {.stop = stop});
+    };
+    for (await_loss(held_.lease); !stop.stop_requested(); pause_for(kPresenceInterval, {.stop = stop})) {
+      Lock lock(context_.client, {.name = machines_prefix(context_) + machine_, .value = own_identity()});
+      if (!lock.acquire({.stop = stop})) continue;
+      lock.lease().tolerate_outages();
+      await_loss(lock.lease());
+    }
+  }
+
   Result<etcdserverpb::TxnResponse> commit(const Txn& txn, const Until& until) {
     return retries_.persist(
         [&] { return context_.client.call(txn.request, until, kv::Idempotency::kIdempotent); }, until);
   }
 
   /// Returns the revision at which the slot was taken. A slot from an earlier run is taken over.
-  Outcome<std::int64_t> take_slot(std::int64_t began, const Until& until) {
+  Outcome<std::int64_t> take_slot(const Until& until) {
     const Until interrupted{.stop = until.stop};
     const KeyRange slots = prefix_range(slots_prefix(context_));
     bool has_tried = false;
     for (std::string reported;;) {
       TRY_ASSIGN(const RolloutState state,
                  retries_.persist([&] { return read_rollout(context_, interrupted); }, until));
+      if (!state.lock_keys.contains(lock_.key())) {
+        held_.queues_again = held_.may_have_expired();
+        return refuse(kExitLost,
+                      "no slot was taken: the key " + quote(lock_.key()) + " has expired or was deleted");
+      }
       const auto own = state.machines.find(machine_);
       const std::int64_t written = own == state.machines.end() ? 0 : own->second.slot_revision;
       // Otherwise machines with the same name would pass a slot on, from one failure to the next.
-      if (written > began && !has_tried)
+      if (written > lock_.fencing_token() && !has_tried)
         return refuse(kExitConflict, "another run on " + quote(machine_) +
                                          " has just failed; every machine needs its own --machine");
       const auto holders = state.holders();
@@ -143,8 +168,10 @@ class RolloutStep {
         auto none_was_taken = mod_revision_of(slots.key) < state.revision + 1;
         none_was_taken.set_range_end(slots.range_end);
         Txn txn;
+        txn.when(create_revision_of(lock_.key()) == lock_.fencing_token());
         txn.when(none_was_taken).when(mod_revision_of(key_) == written).then(put_op(key_, kSlotTaken));
-        TRY_ASSIGN(const auto response, commit(txn, interrupted));
+        const SteadyTime limit = std::max(until.deadline, SteadyTime::clock::now() + kCleanUpTimeout);
+        TRY_ASSIGN(const auto response, commit(txn, {limit, until.stop}));
         if (response.succeeded()) return response.header().revision();
         has_tried = true;
         continue;
@@ -166,6 +193,7 @@ class RolloutStep {
   const Context& context_;
   const std::string machine_;
   const std::string key_;
+  const Lock& lock_;
   HeldResource& held_;
   Retries retries_;
 };
@@ -200,7 +228,7 @@ Outcome<ExitCode> run_rollout(Context& context) {
       return refuse(kExitTimeout, "another run on " + quote(machine) + " has not ended in time");
     if (!found) return refuse(found.error());
     lock.lease().tolerate_outages();
-    return RolloutStep(context, machine, held).run(lock.fencing_token(), deadline);
+    return RolloutStep(context, machine, lock, held).run(deadline);
   };
   return run_with_lock(
       context, "rollout",

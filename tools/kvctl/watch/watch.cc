@@ -265,7 +265,7 @@ Outcome<ExitCode> run_on_change(const Context& context, const WatchArguments& ar
                                                  {{"KV_REV", std::to_string(keys.revision)}}, keys.lines));
     if (exit != 0 || runs == arguments.limit) return static_cast<ExitCode>(exit);
     auto changed = retries.persist(read_changed, {deadline});
-    if (!changed && changed.error().is_temporary())
+    if (!changed && is_outage(changed.error()))
       return refuse(kExitTimeout,
                     "timed out after " + std::to_string(runs) + " runs: " + changed.error().text);
     TRY_ASSIGN(keys, std::move(changed));

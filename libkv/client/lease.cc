@@ -17,6 +17,7 @@ using std::chrono::milliseconds;
 constexpr milliseconds kMarginMax{5000};
 /// The pause after a failed renewal.
 constexpr milliseconds kRenewPause{200};
+constexpr const char* kNeverTried = "this process was suspended or delayed";
 constexpr int kGrantsMax = 3;
 constexpr milliseconds kRenewMin{100};
 /// The longest wait without looking at the clock, which may have advanced while the system was suspended.
@@ -78,7 +79,7 @@ void Lease::keep_alive(BootClock::time_point renewed) {
   raft::set_thread_name("kv-lease");
   LeaseRenewer renewer(client_);
   BootClock::time_point next = renewed + ttl_ / 3;
-  std::string last_error = "no response";
+  std::string last_error = kNeverTried;
   bool is_hopeless = false;  // the last error is not the fault of the cluster
   while (!lost_.stop_requested()) {
     const BootClock::time_point lost_at = renewed + ttl_ - margin();
@@ -104,6 +105,7 @@ void Lease::keep_alive(BootClock::time_point renewed) {
     } else if (response->ttl() <= 0) {
       abandon("the lease has expired or was revoked");
     } else {
+      last_error = kNeverTried;
       renewed = now;
       valid_until_ = now + ttl_;
       next = now + ttl_ / 3;

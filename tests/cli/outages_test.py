@@ -7,7 +7,7 @@ import socket
 import time
 import unittest
 
-from cli_test import OK, UNAVAILABLE
+from cli_test import NO, OK, UNAVAILABLE
 from long_running_test import LOST, LongRunningTestCase
 
 from lossy_proxy import LossyProxy
@@ -97,6 +97,12 @@ class Outages(LongRunningTestCase):
                 machine.process.send_signal(number)
             wait_until(lambda keys=keys: time.sleep(0.2) or self.waiters("roll/machines") == keys, f"{keys} keys")
         self.assertEqual(self.kvctl("rollout", "status", "roll"), b"a, running\nb, waiting\n")
+
+    def test_an_interrupted_step_of_a_rollout_is_no_success(self):
+        step = self.start("rollout", "run", "cut", "--machine=a", "sh", "-c", "trap 'exit 0' TERM; sleep 600 & echo began; wait")
+        step.wait_for(b"began")
+        self.assertEqual(step.end(signal.SIGTERM), -signal.SIGTERM)
+        self.assertEqual(self.kvctl("rollout", "status", "cut", code=NO), b"a, failed: exit code 143\n")
 
     def test_the_first_response_counts_whichever_endpoint_it_comes_from(self):
         self.kvctl("put", "marked", "1")

@@ -386,6 +386,7 @@ class Configuration(Recipe):
 
     def unusual_data(self):
         self.begin_with_a_good_file()
+        (self.directory / "a/app.conf").chmod(0o600)
         unfit = (b"\xff\x01\xfe", b"two\nlines\n\n", b"a\0b")
         for value in UNUSUAL:
             if value not in unfit:
@@ -397,6 +398,7 @@ class Configuration(Recipe):
             expect.assertEqual((self.file(), self.errors("a").count("config/bad is not one line")), (before, count))
         self.kvctl("del", "config/bad")
         self.arrives(b"90")
+        expect.assertEqual({(self.directory / "a" / name).stat().st_mode & 0o777 for name in ("app.conf", "app.conf.good")}, {0o600})
 
     def crowd(self):
         self.begin_with_a_good_file(CROWD)

@@ -122,6 +122,11 @@ class Input(ScriptTestCase):
         change_once = 'cat; kvctl put "$KV_KEY" again --if-version 1 >&2 || true'
         self.assertEqual(self.kvctl("consume", "q/", "--stdin", "--", "sh", "-c", change_once), b"a\0b\nagain")
         self.assertEqual(self.values("q/"), {})
+        for job in "ab":
+            self.kvctl("put", "q/1", job)
+            self.kvctl("consume", "q/", "--failed", "bad/", "--", "false")
+        self.assertEqual(list(self.values("bad/").values()), ["a", "b"])
+        self.kvctl("lock", "q", "kvctl", "consume", "q/", "--", "true", code=USAGE)
 
 
 class CommandLines(ScriptTestCase):

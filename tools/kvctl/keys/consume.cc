@@ -38,6 +38,8 @@ Outcome<ExitCode> run_consume(Context& context) {
     return refuse_usage("COMMAND is missing; usage: kvctl consume PREFIX -- COMMAND [ARG...]");
   if (moves && (failed.starts_with(prefix) || prefix.starts_with(failed)))
     return refuse_usage("--failed must not be empty or overlap with PREFIX");
+  if (process_environment("KV_LOCK_KEY").value_or("").starts_with(prefix))
+    return refuse_usage("the key of the lock starts with PREFIX too; choose another name for the lock");
   Retries retries(context, "consume");
   const auto send = [&](const auto& request) {
     return retries.persist([&] { return context.client.call(request, {}, kv::Idempotency::kIdempotent); });
@@ -54,8 +56,12 @@ Outcome<ExitCode> run_consume(Context& context) {
     // A key that was changed in the meantime is a new job.
     Txn txn;
     txn.when(mod_revision_of(job.key()) == job.mod_revision()).then(remove_op({job.key()}));
-    const std::string destination = failed + job.key().substr(prefix.size());
-    if (!is_done) txn.then(put_op(destination, job.value(), job.lease()));
+    std::string destination = failed + job.key().substr(prefix.size());
+    if (!is_done) {
+      TRY_ASSIGN(const auto earlier, send(get_op({destination}).request_range()));
+      if (!earlier.kvs().empty()) destination.append(".").append(std::to_string(job.mod_revision()));
+      txn.then(put_op(destination, job.value(), job.lease()));
+    }
     TRY_ASSIGN(const auto response, send(txn.request));
     if (!is_done)
       context.notify("consume: " + problem +

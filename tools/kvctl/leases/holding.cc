@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "tools/common/process/descriptors.h"
 #include "tools/kvctl/retries.h"
 
 namespace tools::kvctl {
@@ -54,13 +55,15 @@ Outcome<ExitCode> run_while_held(Context& context, HeldResource& held, Environme
   return refuse(kExitLost, held.loss_message() + "; the command was terminated");
 }
 
-Outcome<ExitCode> run_to_end(const Context& context, Notifier& notifier, SignalCatcher& signals) {
+Outcome<ExitCode> run_to_end(const Context& context, Notifier& notifier, SignalCatcher& signals,
+                             bool must_complete) {
   if (std::unique_lock lock(notifier.mutex); context.command.empty() || signals.pending()) {
     notifier.changed.wait(lock, [&] { return signals.pending(); });
     return exit_code_of_signal(*signals.take());
   }
   TRY_ASSIGN(const auto child, Child::start(notifier, {.words = context.command}));
-  pass_signals(notifier, signals, *child);
+  const int number = pass_signals(notifier, signals, *child);
+  if (must_complete && number != 0 && child->exit_code() == 0) return exit_code_of_signal(number);
   return static_cast<ExitCode>(child->exit_code());
 }
 
@@ -94,6 +97,8 @@ Outcome<ExitCode> run_with_lock(
       const Until until{deadline, held.signals.interrupted()};
       for (;;) {
         Acquired found = lock.acquire(until);
+        if (!found && raft::is_final_lack_of_descriptors(found.error().text))
+          return refuse(lack_of_descriptors());
         is_patient = is_patient || lock.lease().id() != 0;
         const bool may_go_on = !found && is_patient && !until.is_over();
         const bool is_gone = may_go_on && (held.is_lost() || found.error().code == ErrorCode::kNotFound);

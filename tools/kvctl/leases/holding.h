@@ -38,8 +38,10 @@ struct HeldResource {
 /// SIGTERM and, after lease.margin(), SIGKILL.
 Outcome<ExitCode> run_while_held(Context& context, HeldResource& held, EnvironmentVariables variables);
 
-/// The same for a command that goes on whatever happens in the cluster.
-Outcome<ExitCode> run_to_end(const Context& context, Notifier& notifier, SignalCatcher& signals);
+/// The same for a command that goes on whatever happens in the cluster. With `must_complete`, a command that
+/// succeeds after a signal counts as ended by it.
+Outcome<ExitCode> run_to_end(const Context& context, Notifier& notifier, SignalCatcher& signals,
+                             bool must_complete);
 
 /// Calls `action`, which grants `lease`, while signals are caught. Afterwards, revokes the lease. If that
 /// fails, prints a notice, because the lease remains until it expires.

@@ -119,7 +119,7 @@ Outcome<ExitCode> run_register(Context& context) {
   SignalCatcher signals(notifier);
   Registration registration(context, notifier, key, std::move(value), ttl);
   TRY(registration.await_first_attempt(signals));
-  return run_to_end(context, notifier, signals);
+  return run_to_end(context, notifier, signals, /*must_complete=*/false);
 }
 
 }  // namespace

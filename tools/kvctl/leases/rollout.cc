@@ -106,7 +106,7 @@ class RolloutStep {
   Outcome<ExitCode> run(SteadyTime deadline) {
     TRY_ASSIGN(const std::int64_t taken, take_slot({deadline, held_.signals.interrupted()}));
     const std::jthread presence([this](const std::stop_token& stop) { stay_present(stop); });
-    auto outcome = run_to_end(context_, held_.notifier, held_.signals);
+    auto outcome = run_to_end(context_, held_.notifier, held_.signals, /*must_complete=*/true);
     const int exit = outcome ? *outcome : outcome.error().exit;
     Txn txn;
     txn.when(mod_revision_of(key_) == taken);

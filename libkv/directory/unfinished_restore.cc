@@ -27,7 +27,7 @@ std::optional<std::string> find_unfinished_restore(const std::string& data_dir) 
     if (is_restore_directory(partial)) return partial;
   }
   // With an empty marker, it is for another data directory, which is called "restore".
-  const std::string partial = parent + kPartialInside;
+  std::string partial = parent + kPartialInside;
   if (partial != own && std::filesystem::file_size(partial + kRestoreMarker, error) > 0 && !error)
     return partial;
   return std::nullopt;

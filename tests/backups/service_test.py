@@ -19,7 +19,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv  # noqa: E402
 from api import Api  # noqa: E402
-from backups import CONFIG, NO_INPUT, USAGE, BackupTest, end, start  # noqa: E402
+from backups import CONFIG, DATA, NO_INPUT, USAGE, BackupTest, end, start  # noqa: E402
 from mounts import enter_namespace, mount_volume  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
@@ -121,6 +121,17 @@ class Service(BackupTest):
         self.configure("BACKUP_DIR=none")
         eventually(lambda: not self.places() and not self.states(), self.states)
         self.assertIsNone(service.poll())
+
+    def test_damage_on_an_encrypted_remote_is_found_without_the_key(self):
+        self.configure(*self.remote_lines())
+        self.run_tool("kvsnap", "backup")
+        self.put("k")
+        self.run_tool("kvsnap", "serve", "--once")
+        for path in self.storage.glob("log/*.age"):
+            content = path.read_bytes()
+            path.write_bytes(content[:-1] + bytes([content[-1] ^ 1]))
+        self.run_tool("kvsnap", "test", code=DATA)
+        self.assertIn("has damaged files, such as log/", self.said)
 
     def test_a_restore_without_paths_never_takes_the_older_copy(self):
         self.configure(f"REMOTE={self.storage}", "ENCRYPT_TO=none")

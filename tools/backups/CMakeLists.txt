@@ -6,5 +6,5 @@ kvd_module(tools_backups
 # The parts of the backup service that kvsnap and kvwal share.
 kvd_module(tools_backup_service
   SOURCES service/archiver.cc service/base_backups.cc service/configuration.cc service/destination.cc service/file_lock.cc
-    service/saving.cc service/step_recorder.cc service/upload_progress.cc
+    service/saving.cc service/sent_checksums.cc service/step_recorder.cc service/upload_progress.cc
   LINKS tools_backups)

@@ -243,13 +243,16 @@ Outcome<bool> Remote::has_all(const std::vector<std::string>& names) const {
 }
 
 Outcome<std::string> Remote::upload(const std::string& file, const std::string& stem,
-                                    const Recipients& recipients, const std::string& scratch) const {
+                                    const Recipients& recipients, const std::string& scratch,
+                                    const BeforeSending& before) const {
   if (recipients.encrypts()) TRY(recipients.encrypt(file, scratch));
   const std::string source = local_path(recipients.encrypts() ? scratch : file);
   // On SFTP, the uploads of two members to one name would be mixed.
   static const std::uint64_t kWriter = std::random_device()();
   std::string name =
       stored_name(stem, file_state(source).bytes, recipients.encrypts(), has_short_name(stem) ? 0 : kWriter);
+  // Another member may store its own file under a short name.
+  if (before && !has_short_name(stem)) TRY(before(name, source));
   const std::string target = as_folder(place_) + name;
   // By default, rclone first creates the bucket, even a misspelt one.
   // A complete file is never written again, because a restore may be reading it.

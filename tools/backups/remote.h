@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -57,9 +58,12 @@ class Remote {
   [[nodiscard]] Outcome<kv::backup::Catalog> list() const;
   /// Whether all these files exist now, and are complete.
   [[nodiscard]] Outcome<bool> has_all(const std::vector<std::string>& names) const;
+  /// Receives the name and the file that is about to be stored under it.
+  using BeforeSending = std::function<Outcome<void>(const std::string& name, const std::string& file)>;
   /// Uploads a file, and returns its name. It is first encrypted to `scratch`.
   [[nodiscard]] Outcome<std::string> upload(const std::string& file, const std::string& stem,
-                                            const Recipients& recipients, const std::string& scratch) const;
+                                            const Recipients& recipients, const std::string& scratch,
+                                            const BeforeSending& before = {}) const;
   /// Copies files, as they are, into a directory. Those that do not exist are left out.
   [[nodiscard]] Outcome<void> download(const std::vector<std::string>& names,
                                        const std::string& directory) const;

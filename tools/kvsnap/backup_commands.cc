@@ -83,7 +83,7 @@ Outcome<UploadJob> read_upload_job(const ParsedOptions& parsed) {
 /// Prefers the directory, which is ahead of the remote unless it is an old copy or that of a new machine.
 Outcome<std::string> choose_restore_source(const BackupSettings& settings) {
   const std::string& directory = settings.backup_dir;
-  const std::string remote = std::string(kRemotePrefix) + settings.remote;
+  std::string remote = std::string(kRemotePrefix) + settings.remote;
   Outcome<void> usable = check_backup_dir(settings);
   if (usable) usable = check_readable(directory);
   if (usable && !names_backups(directory)) usable = refuse(kExitNoInput, directory + ": contains no backup");

@@ -33,6 +33,8 @@ using std::chrono::milliseconds;
 /// The default of --max-loss with an archive, and with only a backup every day.
 constexpr std::chrono::minutes kLossWithArchive{1};
 constexpr std::chrono::hours kLossWithoutArchive{26};
+constexpr const char* kIdleAdvice =
+    "; an idle cluster uploads nothing, so compare with its member: --data-dir DIR";
 constexpr const char* kServiceAdvice = "; run: systemctl status kvd-archive";
 
 /// What the command is asked about, by its arguments and the settings.
@@ -239,6 +241,9 @@ void add_report(const Question& question, Assessment& found) {
       keeps_previous && input.service->remote != remote_id(settings) ? "the previous REMOTE"
                                                                      : settings.remote,
       report.remote);
+  // The directory may be gone, and with it the note about the remote.
+  if (!found.risk.loss && found.risk.has_remote && report.remote > 0U)
+    found.risk.remote_loss = milliseconds(now - std::min(now, *report.remote));
   found.steps = std::move(report.steps);
 }
 
@@ -271,7 +276,8 @@ Outcome<Assessment> examine(const Question& question) {
     result = refuse(kExitNoInput, location + ": contains no backup" + kServiceAdvice);
   if (result && !found.risk.is_acceptable()) {
     result = refuse(kExitNo, location + ": is not current: more is at risk than --max-loss, " +
-                                 format_duration(found.risk.loss_max) + kServiceAdvice);
+                                 format_duration(found.risk.loss_max) +
+                                 (backups.remote && !member ? kIdleAdvice : kServiceAdvice));
   }
   if (question.settings && !question.settings->errors.empty()) result = check_settings(*question.settings);
   if (question.has_service) add_report(question, found);

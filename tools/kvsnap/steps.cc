@@ -12,6 +12,7 @@
 #include <string_view>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "libkv/backup/backup_directory.h"
 #include "libkv/directory/data_directory.h"
@@ -21,6 +22,8 @@
 #include "tools/backups/service/archiver.h"
 #include "tools/backups/service/destination.h"
 #include "tools/backups/service/saving.h"
+#include "tools/backups/service/sent_checksums.h"
+#include "tools/backups/service/upload_progress.h"
 #include "tools/backups/summary.h"
 #include "tools/common/files/scratch_directory.h"
 #include "tools/common/output/text.h"
@@ -228,12 +231,25 @@ Outcome<void> read_back(const BackupSettings& settings) {
                   remote.place() + ": has no backup of cluster " + id_text(cluster) + " for ENCRYPT_TO");
   ScratchDirectory work;
   TRY(work.create_in(settings.backup_dir, "test"));
-  TRY(remote.download({newest->path}, work.path()));
-  const std::string file = work.path() + "/" + newest->path;
-  if (recipients.encrypts() ? !has_header_of_age(file) : file_state(file).bytes == 0)
-    return refuse(kExitData, remote.place() + ": lists " + newest->path + ", but does not deliver it intact");
-  if (!recipients.encrypts()) TRY(verify_path(file));
-  std::cout << remote.place() + ": OK, the newest backup was read back" +
+  std::vector<std::string> names = {newest->path};
+  for (const Piece& one :
+       choose_pieces(part_of(files, cluster, newest->branch).pieces, newest->index, std::nullopt))
+    names.push_back(one.path);
+  TRY(remote.download(names, work.path()));
+  const SentChecksums sent(upload_directory(BackupDirectory(settings.backup_dir), settings.remote));
+  std::erase_if(names, [&](const std::string& name) {
+    const std::string file = work.path() + "/" + name;
+    const bool is_piece = name != newest->path;
+    if (file_id(file) == FileId()) return is_piece;  // it may have been merged meanwhile
+    if (sent.knows(name)) return sent.matches(name, file);
+    return recipients.encrypts() ? has_header_of_age(file) : is_piece || verify_path(file).has_value();
+  });
+  for (const std::string& name : names) print_warning(remote.place() + ": " + name + " is damaged");
+  if (!names.empty()) {
+    return refuse(kExitData, remote.place() + ": has damaged files, such as " + names.front() +
+                                 "; delete them there, and the service sends them again");
+  }
+  std::cout << remote.place() + ": OK, the newest backup was read back with its log" +
                    (recipients.encrypts() ? "; to test the key as well, run: kvsnap test --identity FILE\n"
                                           : "\n");
   return {};

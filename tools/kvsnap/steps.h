@@ -28,7 +28,7 @@ Outcome<std::uint64_t> upload_once(const UploadJob& job);
 /// Only returns with a failure: at the start, or from `supervision`.
 Outcome<void> keep_uploading(const UploadJob& job, const Supervision& supervision);
 
-/// Downloads the newest backup from the configured remote. Without the private key, no more can be tested.
+/// Downloads the files of the newest state from the configured remote, and compares them with what was sent.
 Outcome<void> read_back(const BackupSettings& settings);
 
 /// Reads the notes in the data directory.

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cerrno>
 #include <fstream>
+#include <functional>
 #include <future>
 #include <map>
 #include <memory>
@@ -20,6 +21,7 @@
 #include "tools/backups/backups.h"
 #include "tools/backups/external.h"
 #include "tools/backups/service/file_lock.h"
+#include "tools/backups/service/sent_checksums.h"
 #include "tools/backups/service/upload_progress.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/scratch_directory.h"
@@ -196,7 +198,8 @@ Outcome<Catalog> Sender::send(Backup backup) const {
   ScratchDirectory scratch;
   TRY(scratch.create_in(work, "backup"));
   TRY_ASSIGN(backup.path,
-             remote.upload(backup.path, remote_stem(backup), recipients, scratch.path() + "/backup.age"));
+             remote.upload(backup.path, remote_stem(backup), recipients, scratch.path() + "/backup.age",
+                           std::bind_front(SentChecksums::add, work)));
   return Catalog{.backups = {std::move(backup)}};
 }
 
@@ -225,7 +228,8 @@ Outcome<Catalog> Sender::send(const IndexSet::Range& range, Form form) const {
   piece.undated = undated_for(local, piece.first);
   piece.bytes = file_state(path).bytes;
   if (form == Form::kShortName) piece.key = 0;
-  TRY_ASSIGN(piece.path, remote.upload(path, remote_stem(piece), recipients, path + ".age"));
+  TRY_ASSIGN(piece.path, remote.upload(path, remote_stem(piece), recipients, path + ".age",
+                                       std::bind_front(SentChecksums::add, work)));
   return Catalog{.pieces = {std::move(piece)}};
 }
 

@@ -43,8 +43,10 @@ Outcome<void> check_settings(const BackupSettings& settings) {
 Outcome<BackupSettings> machine_settings() {
   const auto settings = read_settings(settings_path());
   if (settings && !settings->is_off()) return *settings;
-  return refuse_usage("an argument is missing, and " + settings_path() +
-                      (settings ? " turns backups off" : " does not exist") + "; see --help");
+  if (settings)
+    return refuse_usage(settings_path() +
+                        ": backups are turned off; to use earlier ones, specify their place");
+  return refuse_usage("an argument is missing, and " + settings_path() + " does not exist; see --help");
 }
 
 std::optional<BackupSettings> settings_of_directory(const std::string& directory) {

@@ -162,11 +162,14 @@ class Examination {
           "kvd-recovery(7)");
     }
     if (voters == 1) {
-      add(Severity::kNote, "",
-          "the cluster has one voting member: it is unavailable while this member is stopped, and the data "
-          "is "
-          "lost with its disk",
-          "kvctl snapshot save FILE, or add two members: kvctl member add NAME --peer-urls URL");
+      const bool has_backups = std::ranges::any_of(cluster_.members, [](const MemberReport& one) {
+        return one.metrics.sum("kvd_backup_complete_timestamp_seconds").value_or(0) > 0;
+      });
+      const std::string text =
+          "the cluster has one voting member: it is unavailable while this member is stopped";
+      const std::string advice = "add two members: kvctl member add NAME --peer-urls URL";
+      add(Severity::kNote, "", has_backups ? text : text + ", and the data is lost with its disk",
+          has_backups ? advice : "kvctl snapshot save FILE, or " + advice);
     } else if (voters % 2 == 0) {
       add(voters == 2 ? Severity::kWarning : Severity::kNote, "",
           "with " + std::to_string(voters) +

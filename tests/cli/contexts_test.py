@@ -57,6 +57,8 @@ class TwoClusters(KvctlTestCase):
         self.assertEqual((self.kvctl("--context=first", *words), self.stderr), (b"first", ""))
         self.assertEqual(self.kvctl("--context=second", *words), b"first")
         self.assertIn("does not inherit --context", self.stderr)
+        self.kvctl("--endpoints", self.other.endpoint, "--user=root:same", *words)
+        self.assertIn("does not inherit", self.stderr)
 
     def test_kvsnap_uses_contexts_but_only_for_clusters(self):
         self.assertEqual(self.kvsnap("get", f"http://{self.server.endpoint}", "name", "-w", "raw"), b"first")

@@ -188,14 +188,19 @@ Outcome<ClientOptions> options_of(const CommandSpec& command, const std::vector<
   return ClientOptions{std::move(parsed), std::nullopt, ""};
 }
 
-/// A command that kvctl runs does not inherit --context, because it may be meant to work on another cluster.
+/// A command that kvctl runs inherits no options, because it may be meant to work on another cluster.
 void note_cluster_of_child(const Context& context, const Environment& environment) {
-  if (context.command.empty() || context.options.origin("context") != "--context") return;
+  if (context.command.empty() || context.io.is_called_etcdctl) return;
   const auto child = parse_with_saved_settings({}, {}, environment);
-  if (!child || lists_endpoints(context.options.text("endpoints"), child->text("endpoints"))) return;
+  if (!child) return;
+  const std::string ours = context.options.text("endpoints");
+  const std::string theirs = child->text("endpoints");
+  if (lists_endpoints(ours, theirs) || lists_endpoints(theirs, ours)) return;
+  const bool child_uses_context = child->origin("endpoints") == "--endpoints";
+  if (!child_uses_context && context.options.origin("context") != "--context") return;
   context.notify(
-      "note: the command does not inherit --context, so kvctl in it uses other servers; to choose the "
-      "cluster for both, set KVCTL_CONTEXT instead");
+      "note: the command does not inherit --context or --endpoints, so kvctl in it uses other servers; to "
+      "choose the cluster for both, set KVCTL_CONTEXT or KVCTL_ENDPOINTS instead");
 }
 
 Outcome<ExitCode> run_command(const Command& command, const std::vector<std::string>& words,

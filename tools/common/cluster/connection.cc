@@ -71,9 +71,10 @@ Outcome<void> read_credentials(const ParsedOptions& parsed, std::string_view use
     return refuse_usage("--" + std::string(password_option) + " requires a user name in " + option);
   }
   if (settings.user.empty() || !settings.password.empty()) return {};
-  const std::string need = option + " requires a password: use NAME:PASSWORD, --" +
-                           std::string(password_option) +
-                           " or its environment variable, or run kvctl on a terminal";
+  const std::string need =
+      option + " requires a password: use NAME:PASSWORD, --" + std::string(password_option) +
+      " or its environment variable, or run kvctl on a terminal. The variable is not used for a second "
+      "cluster, or if it is set together with another context, address or user";
   if (!ask_secret) return refuse_usage(need);
   auto answer = ask_secret("Password of " + settings.user + ": ");
   if (!answer) return refuse(answer.error().exit == kExitUsage ? Failure{kExitUsage, need} : answer.error());

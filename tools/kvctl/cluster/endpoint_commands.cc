@@ -50,7 +50,7 @@ Outcome<ExitCode> query_and_print(Context& context, std::string_view what,
 Outcome<ExitCode> print_status_screen(Context& context, const std::vector<std::string>& heading,
                                       const EndpointQuery& query) {
   TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
-  const Client client(context.client, context.settings);
+  const Client client(context.client, context.client.settings());
   auto pending = std::async(std::launch::async, [&] { return query_all(client, endpoints, query); });
   auto status = read_status(context.client);
   const EndpointResults results = pending.get();

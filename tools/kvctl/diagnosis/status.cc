@@ -56,7 +56,7 @@ bool is_well(const ClusterReport& cluster) {
 Outcome<ExitCode> print_overview(Context& context) {
   // The lag is measured against what was committed at the first report.
   TRY_ASSIGN(const ClusterReport before, read_cluster(context.client));
-  Client client(context.client, settings_for_updates(context.settings));
+  Client client(context.client, settings_for_updates(context.client.settings()));
   TRY_ASSIGN(const ClusterReport now, read_cluster(client));
   for (const std::string& line : overview_lines(before, now)) context.io.out << line << '\n';
   if (is_well(now)) return kExitOk;

@@ -141,7 +141,7 @@ constexpr std::chrono::milliseconds kKeyInterval{50};
 class Observer {
  public:
   explicit Observer(const Context& context)
-      : context_(context), client_(context.client, settings_for_updates(context.settings)) {}
+      : context_(context), client_(context.client, settings_for_updates(context.client.settings())) {}
 
   /// Returns the lines to show. The first ones have no rates. Fails if no member can be reached.
   Outcome<std::vector<std::string>> observe() {

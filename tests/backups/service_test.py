@@ -127,11 +127,13 @@ class Service(BackupTest):
         self.run_tool("kvsnap", "backup")
         self.put("k")
         self.run_tool("kvsnap", "serve", "--once")
-        for path in self.storage.glob("log/*.age"):
+        self.run_tool("kvsnap", "upload", self.backups, "--remote", f":local:{self.storage}", code=CONFIG)
+        for path in self.storage.rglob("*.age"):
             content = path.read_bytes()
             path.write_bytes(content[:-1] + bytes([content[-1] ^ 1]))
         self.run_tool("kvsnap", "test", code=DATA)
-        self.assertIn("has damaged files, such as log/", self.said)
+        self.assertRegex(self.said, r"\.kvlog\.\S+ is damaged")
+        self.assertRegex(self.said, r"\.snap\.\S+ is damaged")
 
     def test_a_restore_without_paths_never_takes_the_older_copy(self):
         self.configure(f"REMOTE={self.storage}", "ENCRYPT_TO=none")

@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <cstdlib>
 #include <iostream>
@@ -9,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "libkv/backup/remote_plan.h"
 #include "libraft/base/durable_file.h"
 #include "tools/backups/backups.h"
 #include "tools/backups/service/configuration.h"
@@ -52,6 +54,16 @@ Outcome<void> adopt_configured_remote(const BackupSettings& settings, UploadJob&
                                  "; change the keys there, or upload to another remote");
 }
 
+/// rclone can reach the configured remote under other names, so only its files show that a key was forgotten.
+Outcome<void> check_key_is_not_forgotten(const std::string& remote) {
+  const Catalog listing = Remote(remote).list().value_or(Catalog());
+  if (std::ranges::none_of(listing.backups,
+                           [](const Backup& one) { return one.path.ends_with(kEncryptedSuffix); }))
+    return {};
+  return refuse(kExitConfig,
+                remote + ": has encrypted backups; specify --encrypt-to KEYS, or --encrypt-to none");
+}
+
 Outcome<UploadJob> read_upload_job(const ParsedOptions& parsed) {
   UploadJob job{.interval = parsed.milliseconds("interval")};
   if (parsed.arguments().empty()) {
@@ -77,6 +89,9 @@ Outcome<UploadJob> read_upload_job(const ParsedOptions& parsed) {
   if (settings && job.recipients.empty() && (is_configured || settings_of_directory(job.directory)))
     TRY(check_settings(*settings));
   if (is_configured) TRY(adopt_configured_remote(*settings, job));
+  if (settings && !upload_job(*settings).recipients.empty() && job.recipients.empty() &&
+      parsed.text("encrypt-to") != kSettingOff)
+    TRY(check_key_is_not_forgotten(job.remote));
   return job;
 }
 

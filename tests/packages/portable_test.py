@@ -79,6 +79,14 @@ class Portable(unittest.TestCase):
         same_files = "cd old && find bin lib share -type f | xargs -I @ cmp @ /usr/@"
         self.check_life_cycle("/usr", f"{RPM} -i old.rpm && {same_files}", f"{RPM} -U kvd-99.0-*.rpm", f"{RPM} -e kvd")
 
+    def test_the_archive_is_not_installed_where_a_purge_would_delete_its_settings(self):
+        (HOME / "removed/DEBIAN").mkdir(parents=True)
+        (HOME / "removed/DEBIAN/control").write_text("Package: kvd\nVersion: 0.1\nArchitecture: all\nMaintainer: kvd\nDescription: kvd\n")
+        run("install /bin/true removed/DEBIAN/postrm && dpkg-deb --build removed && dpkg -i removed.deb && dpkg --remove kvd")
+        self.addCleanup(run, "dpkg --purge kvd kv-tools")
+        self.assertIn("dpkg --purge kvd kv-tools", run("! old/install.sh"))
+        self.assertFalse(exists("/usr/local/bin/kvd"))
+
     def test_no_package_is_installed_behind_the_archive(self):
         run("old/install.sh")
         self.assertIn("install.sh --remove", run(f"! {RPM} -i old.rpm"))

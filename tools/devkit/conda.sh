@@ -19,11 +19,12 @@ conda_create() {
   done
   local create=(env HOME="$cache" XDG_CACHE_HOME="$cache/cache" MAMBA_ROOT_PREFIX="$cache/root" CONDA_PKGS_DIRS="$cache/pkgs"
     timeout --foreground "${CONDA_SECONDS:-600}"
-    "$conda" create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge "$@")
-  if "${create[@]}" >/dev/null || { rm -rf "$prefix" && "${create[@]}" >/dev/null; }; then
+    "$conda" create --yes --prefix "$prefix" --override-channels --channel conda-forge "$@")
+  if "${create[@]}" &>"$cache/log" || { rm -rf "$prefix" && "${create[@]}" &>"$cache/log"; }; then
     echo "$*" >"$prefix/fetched"
   else
-    say "${conda##*/} could not fetch them"
+    tail -n 15 "$cache/log" >&2
+    say "${conda##*/} could not fetch them; a mirror or a proxy can be set in ~/.condarc"
     rm -rf "$prefix"
     return 1
   fi

@@ -36,6 +36,10 @@ copy_files() {
 }
 
 install_kvd() {
+  # Purging a removed package later would delete the settings and disable the units of this installation.
+  [[ -e $MANIFEST ]] || ! grep -q '^Status: .* \(installed\|config-files\)$' < <(dpkg-query --status kvd kv-tools 2>/dev/null) ||
+    fail "a package of kvd is installed, or has left its settings; upgrade it, or else save /etc/kvd and /etc/default/kvd-backup," \
+      "run \"dpkg --purge kvd kv-tools\", which keeps the data, and put them back"
   [[ ! -e /usr/bin/kvd ]] || fail "a package of kvd is installed; upgrade it, or remove it first"
   command -v systemd-sysusers >/dev/null || fail "this system has no systemd; the programs in $PWD also run without installation"
   bin/kvd --version >/dev/null || fail "the programs do not run here; nothing was installed"
@@ -50,7 +54,7 @@ install_kvd() {
     timeout 60 systemctl try-restart kvd.service 'kvd@*.service' kvd-archive.service kvd-upload.service kvd-backup.timer || (($? == 124)) ||
       fail "kvd was upgraded, but a service has not started again; see: journalctl -u 'kvd*'"
   fi
-  echo "kvd is installed in $PREFIX."
+  echo "kvd is installed in $PREFIX, and its guides in $PREFIX/share/doc/kvd."
   systemctl --quiet is-active kvd 2>/dev/null || echo "Check /etc/kvd/kvd.conf, and then run: systemctl enable --now kvd"
 }
 

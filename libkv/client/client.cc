@@ -249,6 +249,10 @@ std::optional<Result<std::string>> Client::try_endpoints(CallState& state, std::
   return std::nullopt;
 }
 
+milliseconds Client::attempt_timeout(const CallState& state) const {
+  return std::max(milliseconds(1), std::chrono::ceil<milliseconds>(state.until.deadline - hooks_.now()));
+}
+
 bool Client::is_over(const CallState& state) const {
   return state.until.stop.stop_requested() || hooks_.now() >= state.until.deadline;
 }
@@ -306,10 +310,8 @@ Client::Attempt Client::attempt(CallState& state, std::size_t index, std::size_t
 
 void Client::send_to(rpc::Channel& channel, CallState& state, std::size_t index) {
   rpc::CallOptions options;
-  if (state.until.deadline != SteadyTime::max()) {
-    options.timeout = state.timeouts[index] =
-        std::max(milliseconds(1), std::chrono::ceil<milliseconds>(state.until.deadline - hooks_.now()));
-  }
+  if (state.until.deadline != SteadyTime::max())
+    options.timeout = state.timeouts[index] = attempt_timeout(state);
   if (state.write_id) options.metadata = state.write_id->metadata();
   if (!state.token.empty()) options.metadata.emplace_back("token", state.token);
   // Makes a member without a leader refuse the write immediately. Otherwise it would keep the write until

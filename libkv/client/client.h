@@ -132,6 +132,7 @@ class KV_EXPORT Client {
   /// Makes one attempt. If the token is refused, requests a new one and repeats the attempt, at most
   /// kRefreshesMax times.
   Result<Attempt> attempt_with_token(CallState& state, std::size_t index, std::size_t endpoints_left);
+  std::chrono::milliseconds attempt_timeout(const CallState& state) const;
   [[nodiscard]] bool is_over(const CallState& state) const;
   raft::Result<std::shared_ptr<rpc::Channel>> channel_to(std::size_t index, const CallState& state);
   Error describe(const CallState& state) const;

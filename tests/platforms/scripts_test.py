@@ -42,7 +42,7 @@ class Scripts(unittest.TestCase):
         tree = self.work / "tree"
         for name in ("tools/devkit", "tests/platforms"):
             shutil.copytree(ROOT / name, tree / name)
-        for name in ("cat", "rm", "mkdir", "env", "timeout"):
+        for name in ("cat", "rm", "mkdir", "env", "timeout", "tail"):
             (self.work / name).symlink_to(shutil.which(name))
         return shutil.copy(ROOT / "tools/dev", tree / "tools")
 
@@ -56,12 +56,17 @@ class Scripts(unittest.TestCase):
         self.imitate("id", "echo 1000")
         for name in ("sudo", "dpkg", "dpkg-query", "apt-get"):
             self.imitate(name, "exit 1")
-        self.imitate("mamba", 'mkdir "$5"; echo "home $HOME" >&2')
+        self.imitate("mamba", 'mkdir "$4"; echo fetched >>"$HOME/calls"')
         self.imitate("cmake", 'echo "compiler $CXX" >&2')
-        for fetches in (1, 0):
+        for _ in range(2):
             code, said = self.run_script(dev, "build", HOME=str(self.work))
-            self.assertEqual((code, said.count(f"home {conda}/cache")), (0, fetches), said)
+            self.assertEqual((code, (conda / "cache/calls").read_text()), (0, "fetched\n"), said)
             self.assertIn(f"compiler {conda}/env/bin/g++", said)
+
+    def test_a_failed_download_shows_its_cause(self):
+        self.imitate("mamba", "echo no route; exit 1")
+        code, said = self.run_script(self.bare_tree(), "build", HOME=str(self.work))
+        self.assertEqual((code, said.count("no route")), (1, 1), said)
 
     def test_apt_takes_the_headers_that_match_an_installed_library(self):
         self.imitate("id", "echo 0")
@@ -125,7 +130,8 @@ class Scripts(unittest.TestCase):
             shutil.copytree(ROOT / name, tree / name)
         shutil.copy(ROOT / "tools/dev", tree / "tools")
         ruff = re.search(r"RUFF=(\S+)", (ROOT / "tools/devkit/install.sh").read_text())[1]
-        for name in ("unpacked/etcd-client", "unpacked/etcd-server", "unpacked/patroni", f"ruff/ruff-{ruff}.dist-info"):
+        unpacked = re.findall(r"(?m)^\w+ (\S+) .* unpack$", (ROOT / "tools/devkit/packages").read_text())
+        for name in (*(f"unpacked/{package}" for package in unpacked), f"ruff/ruff-{ruff}.dist-info"):
             (tree / "build/deps" / name).mkdir(parents=True)
         fails = f'! echo "${{0##*/}} ${{2##*/}} $*" | grep -qsf {self.work}/FAILS'
         note = f'echo "${{0##*/}} ${{2##*/}}" >>{tree}/calls'

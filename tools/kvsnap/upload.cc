@@ -102,7 +102,7 @@ class Uploader {
   [[nodiscard]] std::uint64_t cutoff_for(std::uint64_t cluster) const;
   void take_listing(Catalog listing);
   void add_sent(const Catalog& files);
-  Outcome<void> send_newest();
+  Outcome<void> send_newest(const std::function<void()>& after_piece = [] {});
   /// Returns false if the remote lacks no backup and no older entry.
   bool start_older();
   Outcome<void> finish_older();
@@ -294,7 +294,7 @@ Outcome<void> Uploader::run_round() {
   keep_listing();
   next_round_ = Clock::now() + settings_.interval;
   TRY(look());
-  Outcome<void> sent = send_newest();
+  Outcome<void> sent = send_newest([this] { note_progress(); });  // under load, a round has several
   note_progress();
   if (listed_ && needs_tidying_ && (!tidying_.valid() || is_ready(tidying_))) start_tidying();
   while ((older_.valid() || start_older()) && older_.wait_until(next_round_) == std::future_status::ready) {
@@ -427,7 +427,7 @@ void Uploader::add_sent(const Catalog& files) {
   ++files_;
 }
 
-Outcome<void> Uploader::send_newest() {
+Outcome<void> Uploader::send_newest(const std::function<void()>& after_piece) {
   for (;;) {
     const Sender sender = sender_for(cluster_);
     const auto range = missing_files(sender.local, sender.stored, 0).newest;
@@ -437,6 +437,7 @@ Outcome<void> Uploader::send_newest() {
     const Piece& piece = sent.pieces.front();
     TRY(kv::write_note(settings_.work + kSentNote,
                        {piece.cluster, piece.branch, piece.key, piece.last.index}));
+    after_piece();
   }
 }
 

@@ -28,9 +28,9 @@ platform_minimal() {
 
 # The newest clang with the newest libraries. Its warnings do not depend on the optimisation.
 platform_clang() (
-  local packages prefix=$CONDA/clang build=$ROOT/build/clang
-  mapfile -t packages < <(conda_packages)
-  conda_create "$prefix" "$CONDA/cache" "${packages[@]}" clangxx || fail "test platforms clang: needs micromamba, mamba or conda"
+  local wanted prefix=$CONDA/clang build=$ROOT/build/clang
+  mapfile -t wanted < <(conda_packages)
+  conda_create "$prefix" "$CONDA/cache" "${wanted[@]}" clangxx || fail "test platforms clang: needs micromamba, mamba or conda"
   export PATH=$prefix/bin:$PATH PKG_CONFIG_LIBDIR=$prefix/lib/pkgconfig
   step "clang configure" cmake -S "$ROOT" -B "$build" --preset release -DCMAKE_CXX_COMPILER="$prefix/bin/clang++" \
     -DCMAKE_CXX_FLAGS_RELEASE=-O0 -DCMAKE_PREFIX_PATH="$prefix" '-DCMAKE_IGNORE_PREFIX_PATH=/;/usr;/usr/local'

@@ -18,7 +18,7 @@ struct ClusterStatus {
   /// The results of linearizable reads, by member ID: an error, or empty if the read has succeeded.
   std::map<std::uint64_t, std::string> reads;
   std::chrono::sys_seconds time;
-  std::vector<std::string> failed_endpoints = {};  ///< of the user, other than those of members that are down
+  std::vector<std::string> failed_endpoints;  ///< of the user, other than those of members that are down
 };
 
 /// Calls a cluster healthy only if all voting members have served a read and doctor has nothing to warn of.

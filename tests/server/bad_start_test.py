@@ -69,7 +69,7 @@ class WrongOptions(unittest.TestCase):
         for option, value in (("--heartbeat-interval", "soon"), ("--heartbeat-interval", "0"),
                               ("--election-timeout", "99"), ("--election-timeout", "60000"),
                               ("--max-request-bytes", "-1"), ("--max-txn-ops", "many"), ("--log-level", "loud"),
-                              ("--log-format", "xml"), ("--grpc-keepalive-interval", "2 weeks"),
+                              ("--log-format", "xml"), ("--grpc-keepalive-interval", "2 fortnights"),
                               ("--pre-vote", "maybe"), ("--listen-client-urls", "ftp://127.0.0.1:1"),
                               ("--listen-peer-urls", "http://127.0.0.1"), ("--listen-peer-urls", "http://127.0.0.1:99999"),
                               ("--initial-cluster", "other=http://127.0.0.1:2380"),

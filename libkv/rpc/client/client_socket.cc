@@ -6,6 +6,7 @@
 #include <boost/asio/local/stream_protocol.hpp>
 
 #include "libkv/rpc/client/client_connection.h"
+#include "libraft/socket/listener.h"
 #include "libraft/socket/lookup.h"
 
 namespace kv::rpc {

@@ -9,6 +9,7 @@
 
 #include "libkv/export.h"
 #include "libraft/base/result.h"
+#include "libraft/core/membership.h"
 
 namespace leveldb {
 class Env;
@@ -16,12 +17,7 @@ class Env;
 
 namespace kv {
 
-struct Identity {
-  std::uint64_t cluster = 0;
-  std::uint64_t member = 0;
-
-  bool operator==(const Identity&) const = default;
-};
+using Identity = raft::Identity;
 
 /// Returns a random number other than 0, such as the ID for a new cluster.
 KV_EXPORT std::uint64_t draw_id();

@@ -2,6 +2,8 @@
 // (§6).
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -55,6 +57,43 @@ struct MembershipTarget {
   std::vector<std::pair<NodeId, NodeId>> replacements;
 
   bool operator==(const MembershipTarget&) const = default;
+};
+
+/// The member that a data directory belongs to.
+struct Identity {
+  std::uint64_t cluster = 0;
+  std::uint64_t member = 0;
+
+  bool operator==(const Identity&) const = default;
+};
+
+/// A row of the member table, from which the MembershipTarget follows.
+struct MemberInfo {
+  NodeId id;
+  std::string name;  ///< empty until the member has started and published its name
+  std::vector<std::string> peer_urls;
+  std::vector<std::string> client_urls;
+  bool learner = false;
+  /// Whether this learner becomes a voting member automatically when it has caught up with the leader.
+  bool promote_when_caught_up = false;
+  /// The voting member that is removed when this one has become a voting member.
+  std::optional<NodeId> replaces = {};
+  /// The peer URLs are from the member itself, or from a copy of it, and not from an administrator.
+  bool has_announced_urls = false;
+
+  bool operator==(const MemberInfo&) const = default;
+};
+
+/// The URLs at which other members can reach this one.
+struct OwnPeerUrls {
+  /// The configured URLs, sorted.
+  std::vector<std::string> urls;
+  /// If not empty, the configured URLs are new and must still be announced to the cluster. Contains the lists
+  /// of URLs that they may replace, each sorted. If the member table contains any other URLs, an
+  /// administrator has set them, and they are kept.
+  std::vector<std::vector<std::string>> replaces;
+
+  bool operator==(const OwnPeerUrls&) const = default;
 };
 
 /// Encodes a membership as in the payload of EntryType::kConfiguration entries. State machines and snapshots

@@ -8,6 +8,7 @@
 // They exchange batches through queues. No lock is held during I/O.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -118,7 +119,16 @@ class RAFT_EXPORT Driver {
 
  private:
   friend class DriverStages;
-  const std::unique_ptr<Impl> impl_;
+  friend class NodeParticipant;
+
+  /// A Node hands out its driver before it knows which member it is. Until adopt(), that driver accepts
+  /// nothing and has an empty status.
+  Driver();
+  /// Takes the place of `started`, which no other thread may use. At most once.
+  void adopt(Driver& started);
+
+  std::unique_ptr<Impl> impl_;
+  std::atomic<bool> is_started_ = false;  // impl_ is set
 };
 
 }  // namespace raft

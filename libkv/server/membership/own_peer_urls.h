@@ -4,17 +4,10 @@
 #include <string>
 #include <vector>
 
+#include "libraft/core/membership.h"
+
 namespace kv {
 
-struct OwnPeerUrls {
-  /// The configured URLs, sorted.
-  std::vector<std::string> urls;
-  /// If not empty, the configured URLs are new and must still be announced to the cluster. Contains the lists
-  /// of URLs that they may replace, each sorted. If the member table contains any other URLs, an
-  /// administrator has set them, and they are kept.
-  std::vector<std::vector<std::string>> replaces;
-
-  bool operator==(const OwnPeerUrls&) const = default;
-};
+using OwnPeerUrls = raft::OwnPeerUrls;
 
 }  // namespace kv

@@ -227,7 +227,7 @@ class Moves(unittest.TestCase):
                 third.kill()
 
     def test_a_cluster_moves_while_clients_use_it(self):
-        """With a snapshot, as MIGRATION FROM ETCD in kvd(8) describes for other machines."""
+        """With a snapshot, as man/guides/moving-from-etcd.md describes for other machines."""
         with Cluster("etcd", 3) as cluster:
             first = cluster.servers[0]
             new = Server(kind="kvd", name="a", directory=self.directory / "a", client_port=first.client_port,

@@ -266,7 +266,7 @@ class Long(Stages):
         eventually(lambda: self.plane.api.find(f"/api/v1/namespaces/{name}/serviceaccounts/default"), "the controllers work")
 
     def move_to_etcd(self) -> None:
-        stop, save, restore, tell_kubeadm = self.plane.guide.blocks("Go back to etcd")
+        stop, save, restore, tell_kubeadm = self.plane.guide.blocks("Rollback to etcd")
         with self.stage("move to etcd", replaced=(mirrors("etcd|kube-apiserver"),), changed=(KUBEADM_CONFIG,)):
             self.on_all_nodes(stop)
             self.plane.first.type(save)

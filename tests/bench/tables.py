@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from functools import cache, partial
 from typing import Callable, Iterator
 
+import commands
 import failover
 import fairness
 import floods
@@ -137,6 +138,10 @@ def leader_failures(kind: str, settings: Settings) -> Iterator[Figure]:
             results = failover.measure(cluster, fault, rounds, {"api": []})
         pauses = [result.pause for result in results if result.pause is not None]
         yield Figure(f"no writes after the leader was {text}", 1000 * statistics.median(pauses), "ms")
+
+
+def single_commands(kind: str, settings: Settings) -> Iterator[Figure]:
+    return commands.measure(kind, settings.etcd, settings.seconds)
 
 
 def impaired_member(kind: str, settings: Settings) -> Iterator[Figure]:
@@ -278,6 +283,7 @@ TABLES = {
                      OBJECTS_TARGETS | {"random: a member's disk, for an update": 1.1, "pods, steady: the same, defragmented": 1.7}
                      | {"300 watchers of 6 x 500 kB: peak memory": 4}),
     "requests": Table("Puts and gets of 256-byte values; load: connections x concurrent requests on each", requests),
+    "commands": Table("kvctl and etcdctl as whole processes, with the endpoints of three members", single_commands, commands.TARGETS),
     "kubernetes": Table("The storage layer of the API server of Kubernetes, three members, 1,000-byte objects", kubernetes,
                         faster(2, *(f"{name}, {shape}" for name in ("create", "update", "get") for shape in ("1 x 1", "8 x 16")))),
     "large": Table("A store with many keys", large,

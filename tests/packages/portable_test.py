@@ -56,7 +56,8 @@ class Portable(unittest.TestCase):
         self.assertEqual(run("find /var/lib/kvd -name 'archiver-*' ! -name '*.lock' ! -name '*.new'"), "", "they would raise an alarm")
         run("kvsnap setup")
         service = run("systemctl show --value --property MainPID kvd-archive")
-        run(upgrade)
+        run(f"chgrp kvd /etc/kvd && chmod 750 /etc/kvd && {upgrade}")
+        self.assertEqual(run("stat -c '%G %a' /etc/kvd"), "kvd 750\n")
         run("timeout 300 sh -c 'until kvsnap status; do sleep 1; done'")
         self.assertNotIn(run("systemctl show --value --property MainPID kvd-archive"), (service, "0\n"))
         self.assertNotIn(main_process(), (before, "0"))
@@ -67,7 +68,9 @@ class Portable(unittest.TestCase):
         run(remove)
         run("old/kvctl get a", UNAVAILABLE)
         self.assertEqual(run("find /usr/{bin,lib,local,share} /etc/systemd -xdev -regex '.*/_?kv\\(d\\|ctl\\|snap\\|wal\\)[^/]*'"), "")
-        run("grep mine /etc/kvd/kvd.conf* && old/kvwal grep a /var/lib/kvd")
+        run(f"old/kvwal grep a /var/lib/kvd && ({install})")
+        self.assertEqual(run("tail -qn 1 /etc/kvd/kvd.conf /etc/default/kvd-backup"), "# mine\n" * 2)
+        run(remove)
         run("rm -r /etc/kvd /etc/default/kvd-backup* /var/lib/kvd* && userdel kvd")
 
     def test_the_archive_as_a_service(self):
@@ -78,6 +81,19 @@ class Portable(unittest.TestCase):
         self.assertNotIn(".so", run("rpm -qp --provides old.rpm"))
         same_files = "cd old && find bin lib share -type f | xargs -I @ cmp @ /usr/@"
         self.check_life_cycle("/usr", f"{RPM} -i old.rpm && {same_files}", f"{RPM} -U kvd-99.0-*.rpm", f"{RPM} -e kvd")
+
+    def test_an_existing_account_and_linked_settings_are_used(self):
+        for install, remove in (("ln -s old/install.sh link && ./link", "./link --remove"), (f"{RPM} -i old.rpm", f"{RPM} -e kvd")):
+            run(f"useradd -N kvd && mkdir /etc/kvd && ln -s /mnt/kvd.conf /etc/kvd && {install}")
+            self.assertIn("kvd", run("id -Gn kvd").split())
+            self.assertEqual(run("readlink /etc/kvd/kvd.conf"), "/mnt/kvd.conf\n")
+            run(f"{remove} && rm -r /etc/kvd /etc/default/kvd-backup /var/lib/kvd && userdel kvd && groupdel kvd")
+
+    def test_an_installation_on_a_full_disk_leaves_no_file(self):
+        run("mount -t tmpfs -o size=1M small /usr/local")
+        self.addCleanup(run, "umount /usr/local && rm -r /etc/kvd /etc/default/kvd-backup")
+        self.assertIn("nothing was installed", run("! old/install.sh"))
+        self.assertEqual(run("find /usr/local ! -type d"), "")
 
     def test_the_archive_is_not_installed_where_a_purge_would_delete_its_settings(self):
         (HOME / "removed/DEBIAN").mkdir(parents=True)

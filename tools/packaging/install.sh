@@ -26,7 +26,10 @@ copy_files() {
   while read -r file; do
     mkdir -p "$PREFIX/${file%/*}"
     # Running programs keep their old files, and a full disk leaves no file cut short.
-    cp -P "$file" "$PREFIX/$file.new"
+    cp -P "$file" "$PREFIX/$file.new" || {
+      echo "${files//$'\n'/$'.new\n'}.new" | delete_files
+      fail "nothing was installed or upgraded"
+    }
     [[ -L $file ]] || chmod u=rwX,go=rX "$PREFIX/$file.new"
     [[ $file != *.service ]] || sed -i "s|=/usr/bin/kv|=$PREFIX/bin/kv|; s| /usr/lib/kvd/| $PREFIX/lib/kvd/|" "$PREFIX/$file.new"
   done <<<"$files"
@@ -34,6 +37,9 @@ copy_files() {
   [[ ! -e $MANIFEST ]] || sort $MANIFEST | comm -23 - <(echo "$files") | delete_files
   echo "$files" >$MANIFEST
 }
+
+# A link stays even if its target is missing, as on a volume that is not mounted yet.
+install_default() { [[ -e $1 || -L $1 ]] || install -D -m 644 "share/kvd/${1##*/}" "$1"; }
 
 install_kvd() {
   # Purging a removed package later would delete the settings and disable the units of this installation.
@@ -43,8 +49,8 @@ install_kvd() {
   [[ ! -e /usr/bin/kvd ]] || fail "a package of kvd is installed; upgrade it, or remove it first"
   command -v systemd-sysusers >/dev/null || fail "this system has no systemd; the programs in $PWD also run without installation"
   bin/kvd --version >/dev/null || fail "the programs do not run here; nothing was installed"
-  [[ -e $MANIFEST || -e /etc/kvd/kvd.conf ]] || install -D -m 644 share/kvd/kvd.conf /etc/kvd/kvd.conf
-  [[ -e /etc/default/kvd-backup ]] || install -D -m 644 share/kvd/kvd-backup /etc/default/kvd-backup
+  [[ -e $MANIFEST ]] || install_default /etc/kvd/kvd.conf
+  install_default /etc/default/kvd-backup
   copy_files
   systemd-sysusers $PREFIX/lib/sysusers.d/kvd.conf
   systemd-tmpfiles --create $PREFIX/lib/tmpfiles.d/kvd.conf
@@ -78,5 +84,5 @@ case $* in
     ;;
 esac
 [[ $EUID -eq 0 ]] || fail "run this as root"
-cd "$(dirname "${BASH_SOURCE[0]}")"
+cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")"
 $action

@@ -17,7 +17,7 @@ License: Apache-2.0
 # The bundled libraries must not satisfy the dependencies of other packages.
 AutoReqProv: no
 Requires: glibc >= %{kvd_glibc}
-Requires(post): systemd
+Requires(post): coreutils, systemd
 
 %description
 kvd is a key-value store for configuration and coordination. It replicates
@@ -29,8 +29,6 @@ whose licences are in /usr/share/licenses/kvd.
 mkdir -p "%{buildroot}/usr"
 cd "%{kvd_tree}"
 cp -a bin lib share "%{buildroot}/usr"
-install -D -p -m 644 share/kvd/kvd.conf "%{buildroot}/etc/kvd/kvd.conf"
-install -D -p -m 644 share/kvd/kvd-backup "%{buildroot}/etc/default/kvd-backup"
 
 %pre
 if [ -e /usr/local/share/kvd/installed-files ]; then
@@ -39,6 +37,10 @@ if [ -e /usr/local/share/kvd/installed-files ]; then
 fi
 
 %post
+# The settings are not files of the package: rpm would reset their permissions, and rename them at a removal.
+install_default() { [ -e "$1" ] || [ -L "$1" ] || install -D -m 644 "/usr/share/kvd/${1##*/}" "$1"; }
+[ "$1" != 1 ] || install_default /etc/kvd/kvd.conf
+install_default /etc/default/kvd-backup
 systemd-sysusers kvd.conf
 systemd-tmpfiles --create kvd.conf || true
 
@@ -62,9 +64,6 @@ fi
 
 %files
 %defattr(-,root,root,-)
-%dir /etc/kvd
-%config(noreplace) /etc/kvd/kvd.conf
-%config(noreplace) /etc/default/kvd-backup
 /usr/bin/*
 /usr/lib/kvd
 /usr/lib/systemd/system/*

@@ -173,6 +173,8 @@ Result<std::unique_ptr<leveldb::DB>> open_database(const leveldb::Options& optio
   ASSIGN_OR_RETURN(const auto repaired, repair_logs(*options.env, path, mode));
   if (truncated_files != nullptr)
     truncated_files->insert(truncated_files->end(), repaired.begin(), repaired.end());
+  // LevelDB would ignore a failure, and then report a missing file.
+  if (!options.env->FileExists(path)) RETURN_IF_ERROR(to_result(options.env->CreateDir(path), path));
   leveldb::DB* opened = nullptr;
   const leveldb::Status status = leveldb::DB::Open(options, path, &opened);
   std::unique_ptr<leveldb::DB> database(opened);

@@ -5,7 +5,6 @@
 #include <filesystem>
 #include <vector>
 
-#include "libraft/base/descriptors.h"
 #include "libraft/base/thread_name.h"
 #include "libraft/disk/files.h"
 #include "libraft/disk/gradual_release.h"
@@ -58,7 +57,7 @@ class PosixEnv final : public leveldb::EnvWrapper {
   /// directory.
   Status LockFile(const std::string& path, leveldb::FileLock** lock) override {
     Status status = with_descriptor([&] { return target()->LockFile(path, lock); });
-    if (status.ok() || status.IsNotFound() || names_lack_of_descriptors(status.ToString())) return status;
+    if (!status.ToString().contains("lock " + path)) return status;  // it may have failed to open the file
     return Status::IOError(path, "in use by another process (" + status.ToString() + ")");
   }
   /// LevelDB's background thread runs these functions in order, and would otherwise have the name of the

@@ -319,6 +319,33 @@ int in_child(Attempt attempt) {
   return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
+TEST(DiskEnv, NoSpaceForTheDirectoryOfADatabaseIsNotDamage) {
+  struct FullOnce final : leveldb::EnvWrapper {
+    using EnvWrapper::EnvWrapper;
+    leveldb::Status CreateDir(const std::string& path) override {
+      if (calls++ > 0) return target()->CreateDir(path);
+      return leveldb::Status::IOError(path, "No space left on device");
+    }
+    int calls = 0;
+  };
+  TemporaryDirectory directory;
+  const auto disk = make_posix_env({});
+  FullOnce full(disk.get());
+  FailStopEnv env(&full);
+  const auto database =
+      open_database(database_options(&env), directory.path() + "/db", LogRecoveryMode::kTolerateTornTail);
+  ASSERT_FALSE(database);
+  EXPECT_EQ(database.error().code, ErrorCode::kNoSpace) << database.error().what;
+}
+
+TEST(DiskEnv, ALockFileThatCannotBeOpenedIsNotInUse) {
+  TemporaryDirectory directory;
+  leveldb::FileLock* held = nullptr;
+  const leveldb::Status status = make_disk_env({})->LockFile(directory.path(), &held);
+  EXPECT_TRUE(status.IsIOError());
+  EXPECT_FALSE(status.ToString().contains("in use")) << status.ToString();
+}
+
 TEST(DiskEnv, ASecondProcessIsRefused) {
   TemporaryDirectory directory;
   const auto env = make_disk_env({});

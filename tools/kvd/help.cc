@@ -53,7 +53,7 @@ std::string move_help_text() {
       "       kvd move --back --data-dir DIR\n\n"
       "Lets kvd take the place of a member of etcd, in the same data directory and with the\n"
       "same settings. Run it on each machine, in any order. It checks the settings, keeps\n"
-      "etcd's files, and prints the way back. If etcd is stopped, it converts the data at\n"
+      "etcd's files, and prints how to roll back. If etcd is stopped, it converts the data at\n"
       "once; otherwise the next start of kvd does.\n\n";
   for (const OptionSpec& option : kMoveOptions) text += line_of(option);
   return text + "\nSee MIGRATION FROM ETCD in kvd(8).\n";

@@ -172,7 +172,7 @@ raft::Result<void> move_command(const Config& config, const Manifest& manifest) 
     if (config.directory().is_moving())
       std::puts(description ? "Next, start kvd with the settings of etcd."
                             : "Next, stop etcd and start kvd with the same settings: it then converts the "
-                              "data.\nAfter that, kvd move prints the result and the way back.");
+                              "data.\nAfter that, kvd move prints the result and how to roll back.");
     return {};
   }
   RETURN_IF_ERROR(write_manifest(manifest));

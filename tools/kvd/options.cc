@@ -307,7 +307,7 @@ const auto kOptions = std::to_array<Option>({
               "list members without login (Patroni)"),
     heading("Monitoring and logging"),
     supported("listen-metrics-urls", kText, &Config::listen_metrics_urls,
-              "more URLs for /metrics and the health pages"),
+              "more URLs for /metrics and the health checks"),
     choice("log-level", &Config::log_level, kLogLevels, "debug, info, warn or error",
            {.kind = kChoice, .empty_is_default = true}, plain_log_level),
     choice("log-format", &Config::log_json, {{"console", false}, {"json", true}},

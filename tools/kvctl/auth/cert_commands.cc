@@ -396,19 +396,19 @@ Outcome<ExitCode> run_create(Context& context) {
 
 }  // namespace
 
-extern const CommandList kCertCreateCommand = {Command(
-    run_create, kTextFormat,
-    {.name = "cert create",
-     .summary = "Create certificates for the members and the clients of a cluster",
-     .details = "Creates an authority, and for each member a directory with its certificate, its key\n"
-                "and a configuration file for kvd. The directory client is for kvctl. Prints the\n"
-                "commands that set up the machines.\n"
-                "\n"
-                "If DIR has an authority already, only what is missing is created: for members that\n"
-                "join, for users, or for a member whose directory was moved away to renew it.",
-     .options = kCreateOptions,
-     .examples = "kvctl cert create \\\n"
-                 "  --initial-cluster n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380",
-     .offline = true})};
+extern const CommandList kCertCreateCommand = {
+    Command(run_create, kTextFormat,
+            {.name = "cert create",
+             .summary = "Create certificates for the members and the clients of a cluster",
+             .details = "Creates a CA, and for each member a directory with its certificate, its key\n"
+                        "and a configuration file for kvd. The directory client is for kvctl. Prints the\n"
+                        "commands that set up the machines.\n"
+                        "\n"
+                        "If DIR has a CA already, only what is missing is created: for members that\n"
+                        "join, for users, or for a member whose directory was moved away to renew it.",
+             .options = kCreateOptions,
+             .examples = "kvctl cert create \\\n"
+                         "  --initial-cluster n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380",
+             .offline = true})};
 
 }  // namespace tools::kvctl

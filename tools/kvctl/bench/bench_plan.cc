@@ -44,7 +44,7 @@ constexpr std::array kBenchPlanOptions = {
     count_option("span", "N", "end a range after N numbers of keys (0: at the last key)"),
     count_option("rev", "N", "read keys and ranges at this revision (0: latest)"),
     text_option("prefix", "PREFIX", "prefix of all keys", "bench/"),
-    measured_option("ttl", Measure::kSeconds, "time to live of leases", "60"),
+    measured_option("ttl", Measure::kSeconds, "TTL of leases", "60"),
     count_option("writers", "N", "number of concurrent puts for the watch benchmark", "1"),
     count_option("nodes", "N", "number of nodes for the kubernetes benchmark", "1000"),
     OptionSpec{.name = "find-max",

@@ -18,7 +18,7 @@ constexpr std::array kImportOptions = {
     choice_option("mode", "MODE", "overwrite|create",
                   "overwrite existing keys, or create: write only new keys", "overwrite"),
     OptionSpec{.name = "dry-run", .help = "check the input without writing anything"},
-    text_option("ttl", "TIME", "time to live of leases for which the input has none"),
+    text_option("ttl", "TIME", "TTL of leases for which the input has none"),
     OptionSpec{.name = "permanent", .help = "write keys that had a lease without one"},
 };
 

@@ -68,7 +68,8 @@ class Portable(unittest.TestCase):
         run(remove)
         run("old/kvctl get a", UNAVAILABLE)
         self.assertEqual(run("find /usr/{bin,lib,local,share} /etc/systemd -xdev -regex '.*/_?kv\\(d\\|ctl\\|snap\\|wal\\)[^/]*'"), "")
-        run(f"old/kvwal grep a /var/lib/kvd && ({install})")
+        run("old/kvwal grep a /var/lib/kvd")
+        self.assertIn("kvsnap setup", run(install), "the removal has turned the backups off")
         self.assertEqual(run("tail -qn 1 /etc/kvd/kvd.conf /etc/default/kvd-backup"), "# mine\n" * 2)
         run(remove)
         run("rm -r /etc/kvd /etc/default/kvd-backup* /var/lib/kvd* && userdel kvd")
@@ -83,7 +84,7 @@ class Portable(unittest.TestCase):
         self.check_life_cycle("/usr", f"{RPM} -i old.rpm && {same_files}", f"{RPM} -U kvd-99.0-*.rpm", f"{RPM} -e kvd")
 
     def test_an_existing_account_and_linked_settings_are_used(self):
-        for install, remove in (("ln -s old/install.sh link && ./link", "./link --remove"), (f"{RPM} -i old.rpm", f"{RPM} -e kvd")):
+        for install, remove in (("ln -s old/install.sh link && sh link", "./link --remove"), (f"{RPM} -i old.rpm", f"{RPM} -e kvd")):
             run(f"useradd -N kvd && mkdir /etc/kvd && ln -s /mnt/kvd.conf /etc/kvd && {install}")
             self.assertIn("kvd", run("id -Gn kvd").split())
             self.assertEqual(run("readlink /etc/kvd/kvd.conf"), "/mnt/kvd.conf\n")

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Part of the archive. Installs or upgrades kvd in /usr/local as a systemd service, or removes it. Settings and data always stay.
-set -euo pipefail
+[ -n "${BASH_VERSION:-}" ] || exec bash "$0" "$@" # started with sh
+set -euo pipefail +o posix
 umask 022
 
 readonly PREFIX=/usr/local
@@ -62,6 +63,7 @@ install_kvd() {
   fi
   echo "kvd is installed in $PREFIX, and its guides in $PREFIX/share/doc/kvd."
   systemctl --quiet is-active kvd 2>/dev/null || echo "Check /etc/kvd/kvd.conf, and then run: systemctl enable --now kvd"
+  systemctl --quiet is-enabled kvd-archive.service kvd-backup.timer 2>/dev/null || echo "Backups are off. To turn them on, run: kvsnap setup"
 }
 
 remove_kvd() {

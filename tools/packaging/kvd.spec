@@ -43,6 +43,7 @@ install_default() { [ -e "$1" ] || [ -L "$1" ] || install -D -m 644 "/usr/share/
 install_default /etc/default/kvd-backup
 systemd-sysusers kvd.conf
 systemd-tmpfiles --create kvd.conf || true
+[ "$1" != 1 ] || echo "Check /etc/kvd/kvd.conf, and then run: systemctl enable --now kvd. To turn backups on, run: kvsnap setup"
 
 %preun
 if [ "$1" = 0 ]; then
@@ -59,7 +60,8 @@ fi
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || true
   /usr/lib/kvd/check-drop-ins || true
-  timeout 60 systemctl try-restart kvd.service 'kvd@*.service' kvd-archive.service kvd-upload.service kvd-backup.timer || true
+  timeout 60 systemctl try-restart kvd.service 'kvd@*.service' kvd-archive.service kvd-upload.service kvd-backup.timer || [ $? = 124 ] ||
+    echo "kvd: a service has not started again; see: journalctl -u 'kvd*'" >&2
 fi
 
 %files

@@ -208,7 +208,7 @@ Result<std::string> Client::retry_until_deadline(CallState& state) {
                                  ? state.until.deadline
                                  : std::min(state.until.deadline, state.began + settings_.dial_timeout);
     if ((state.open.empty() && hooks_.now() + pause >= limit) ||
-        (!state.reached && raft::is_final_lack_of_descriptors(join(state.descriptions))))
+        (!state.reached && raft::is_final_shortage(join(state.descriptions))))
       return std::unexpected(describe(state));
     wait(state, pause);
     pause = std::min(pause * 2, kPauseMax);

@@ -165,8 +165,7 @@ bool is_refused_token(std::string_view message, std::string_view token) {
 
 bool await_restart(const Settings& settings, SteadyTime began, std::string_view faults, const Until& until) {
   const bool is_late = settings.timeout.count() != 0 && SteadyTime::clock::now() >= began + settings.timeout;
-  if (is_late || !settings.waits_for_servers || is_tls_mismatch(faults) ||
-      raft::is_final_lack_of_descriptors(faults))
+  if (is_late || !settings.waits_for_servers || is_tls_mismatch(faults) || raft::is_final_shortage(faults))
     return false;
   pause_for(std::chrono::milliseconds(200), until);
   return true;

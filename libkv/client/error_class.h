@@ -51,7 +51,7 @@ KV_EXPORT bool is_refused_token(std::string_view message, std::string_view token
 
 /// Whether waiting for the cluster can help.
 inline bool is_outage(const Error& error) {
-  return error.is_temporary() && !raft::is_final_lack_of_descriptors(error.text);
+  return error.is_temporary() && !raft::is_final_shortage(error.text);
 }
 
 inline constexpr const char* kOtherCluster =

@@ -6,7 +6,7 @@
 #include "libkv/client/error_class.h"
 #include "libkv/client/lease_renewer.h"
 #include "libraft/base/descriptors.h"
-#include "libraft/base/thread_name.h"
+#include "libraft/base/thread.h"
 
 namespace kv::client {
 namespace {
@@ -46,7 +46,9 @@ Result<void> Lease::grant(std::chrono::seconds ttl, const Until& until) {
     ttl_ = std::chrono::seconds(response.ttl());
   }
   valid_until_ = sent + ttl_;
-  keep_alive_thread_ = std::thread([this, sent] { keep_alive(sent); });
+  auto thread = raft::start_thread("kv-lease", [this, sent] { keep_alive(sent); });
+  if (!thread) return fail(ErrorCode::kTemporary, thread.error().text());  // the unused lease expires
+  keep_alive_thread_ = std::move(*thread);
   return {};
 }
 
@@ -76,7 +78,6 @@ milliseconds Lease::margin() const {
 }
 
 void Lease::keep_alive(BootClock::time_point renewed) {
-  raft::set_thread_name("kv-lease");
   LeaseRenewer renewer(client_);
   BootClock::time_point next = renewed + ttl_ / 3;
   std::string last_error = kNeverTried;
@@ -97,7 +98,7 @@ void Lease::keep_alive(BootClock::time_point renewed) {
     const Until until{SteadyTime::clock::now() + left, lost()};
     auto response = renewer.renew(id_, std::max(kRenewMin, std::min(left, ttl_ / 3)), until);
     is_hopeless = !response && (response.error().code == ErrorCode::kNoPermission ||
-                                raft::is_final_lack_of_descriptors(response.error().text));
+                                raft::is_final_shortage(response.error().text));
     if (!response) {
       last_error = response.error().text;
       next = BootClock::now() + kRenewPause;

@@ -62,7 +62,7 @@ class KV_EXPORT Lease {
   mutable std::mutex mutex_;  // guards the next two members
   bool tolerates_outages_ = false;
   std::string loss_reason_;
-  std::thread keep_alive_thread_;
+  std::jthread keep_alive_thread_;
 };
 
 }  // namespace kv::client

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "libkv/client/error_class.h"
+#include "libraft/base/thread.h"
 
 namespace kv::client {
 namespace {
@@ -87,8 +88,14 @@ Result<LeaseKeepAliveResponse> LeaseRenewer::renew(std::int64_t lease, std::chro
     lock.unlock();
     routes_[index].request = {};
     lock.lock();
+    auto thread =
+        raft::start_thread("kv-renewal", [ask, index](const std::stop_token& stop) { ask(stop, index); });
+    if (!thread) {
+      if (!renewal->outcome) renewal->outcome = fail(ErrorCode::kTemporary, thread.error().text());
+      continue;
+    }
     renewal->awaited.insert(index);
-    routes_[index].request = std::jthread(ask, index);
+    routes_[index].request = std::move(*thread);
     const SteadyTime next =
         std::min(limit.deadline, SteadyTime::clock::now() + timeout / std::ssize(routes_));
     renewal->changed.wait_until(lock, limit.stop, next,

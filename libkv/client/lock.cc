@@ -6,7 +6,7 @@
 #include "libkv/client/error_class.h"
 #include "libkv/client/txn.h"
 #include "libkv/client/watcher.h"
-#include "libraft/base/thread_name.h"
+#include "libraft/base/thread.h"
 #include "libraft/base/units.h"
 
 namespace kv::client {
@@ -80,7 +80,10 @@ Result<RangeResponse> Lock::acquire(const Until& until) {
   auto entry = wait_for_turn({until.deadline, either.get_token()});
   if (lease_.lost().stop_requested()) return fail(ErrorCode::kLost, lease_.loss_reason());
   if (entry && !watch_thread_.joinable()) {
-    watch_thread_ = std::jthread([this, revision = entry->header().revision()] { watch_entry(revision); });
+    auto thread = raft::start_thread(
+        "kv-lock", [this, revision = entry->header().revision()] { watch_entry(revision); });
+    if (!thread) return fail(ErrorCode::kTemporary, thread.error().text());
+    watch_thread_ = std::move(*thread);
   }
   return entry;
 }
@@ -151,12 +154,14 @@ Result<RangeResponse> Lock::read_entry(const Until& until) {
 }
 
 void Lock::watch_entry(std::int64_t revision) {
-  raft::set_thread_name("kv-lock");
   const Until until{.stop = lease_.lost()};
   while (!until.is_over()) {
     const auto gone = await_deletion(client_, {key_}, revision, until);
     if (gone) break;
-    if (gone.error().is_temporary()) continue;
+    if (gone.error().is_temporary()) {
+      pause_for(kLockRetryPause, until);
+      continue;
+    }
     if (gone.error().code != ErrorCode::kCompacted) return;  // the loss of the lease is still detected
     const auto found = read_entry(until);
     if (!found && found.error().is_temporary()) continue;

@@ -81,11 +81,8 @@ Result<bool> Watcher::open(const Until& until) {
     if (created) return true;
     not_before_ = Clock::now() + pause;
     if (until.is_over()) return false;
-    const auto lacks_descriptors = [](const auto& one) {
-      return raft::is_final_lack_of_descriptors(one.second);
-    };
-    if (!was_created_ && std::ranges::any_of(errors_, lacks_descriptors))
-      return std::unexpected(make_failure());
+    const auto is_shortage = [](const auto& one) { return raft::is_final_shortage(one.second); };
+    if (!was_created_ && std::ranges::any_of(errors_, is_shortage)) return std::unexpected(make_failure());
     const auto is_hopeless = [](const auto& one) { return is_tls_mismatch(one.second); };
     const bool waits =
         reached_ || (settings_.waits_for_servers && !std::ranges::all_of(errors_, is_hopeless));

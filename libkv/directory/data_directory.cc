@@ -12,6 +12,7 @@
 #include "libkv/directory/layout.h"
 #include "libkv/directory/link_tree.h"
 #include "libkv/directory/unfinished_restore.h"
+#include "libraft/base/descriptors.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/database.h"
@@ -60,7 +61,7 @@ using layout::real_path;
 /// files then move to a directory in it, as they do if it is shared with a log of etcd, which stays.
 raft::Result<void> set_log_aside(const std::string& log, const std::string& suffix) {
   std::vector<std::string> names;
-  leveldb::Env::Default()->GetChildren(log, &names);
+  RETURN_IF_ERROR(raft::to_result(leveldb::Env::Default()->GetChildren(log, &names), log));
   const bool is_shared =
       std::ranges::any_of(names, [](const std::string& name) { return name.ends_with(".wal"); });
   const std::string real = real_path(log);
@@ -77,6 +78,12 @@ raft::Result<void> compare(const std::string& path, const Identity& found, const
               "belongs to " + describe(found) + ", but this is " + describe(identity) +
                   "; use another --data-dir, or the --initial-cluster and --initial-cluster-token that it "
                   "was created with");
+}
+
+/// Callers take a file that cannot be read for missing or empty, so a lack of descriptors must be recorded.
+leveldb::Status noted(leveldb::Status status) {
+  if (status.IsIOError()) raft::note_if_lack_of_descriptors(status.ToString());
+  return status;
 }
 
 }  // namespace
@@ -171,11 +178,12 @@ leveldb::Env& DataDirectory::files() const {
 bool DataDirectory::exists(const std::string& path, bool if_unknown) const {
   if (files().FileExists(path)) return true;
   std::vector<std::string> names;
-  return files().GetChildren(path, &names).IsIOError() ? if_unknown : !names.empty();
+  return noted(files().GetChildren(path, &names)).IsIOError() ? if_unknown : !names.empty();
 }
 
 raft::Result<void> DataDirectory::remove(const std::string& path) const {
   if (!exists(path)) return {};
+  RETURN_IF_ERROR(raft::NoDescriptorWait::check());
   RETURN_IF_ERROR(raft::to_result(files().RemoveFile(path), path));
   return disk_ != nullptr ? raft::Result<void>() : raft::sync_path(std::filesystem::path(path).parent_path());
 }
@@ -344,9 +352,11 @@ raft::Result<void> DataDirectory::replace_identity(const Identity& identity) con
 raft::Result<Identity> DataDirectory::identity() const {
   const std::string path = identity_file();
   std::string text;
-  const bool is_read = leveldb::ReadFileToString(&files(), path, &text).ok();
+  const leveldb::Status status = noted(leveldb::ReadFileToString(&files(), path, &text));
   if (text == layout::kGuard && path != identity_file()) return identity();  // it has just been migrated
-  if (is_read) return parse(path, text);
+  if (status.ok()) return parse(path, text);
+  if (raft::names_lack_of_descriptors(status.ToString()))
+    return fail(ErrorCode::kUnavailable, path, status.ToString());
   if (has_placeholder() && !exists(states())) {
     return fail(ErrorCode::kNotFound, member(),
                 "has only placeholders; kvd 0.2 and older keep the data beside this folder");
@@ -380,7 +390,7 @@ raft::Result<void> DataDirectory::set_aside_if_ordered() const {
 
 raft::Result<std::shared_ptr<void>> DataDirectory::lock_log() const {
   leveldb::FileLock* lock = nullptr;
-  if (files().LockFile(log() + "/LOCK", &lock).ok())
+  if (noted(files().LockFile(log() + "/LOCK", &lock)).ok())
     return std::shared_ptr<void>(lock, [env = &files()](leveldb::FileLock* held) { env->UnlockFile(held); });
   return fail(ErrorCode::kUnavailable, log(),
               "is in use by a running kvd, or cannot be written; stop it first");
@@ -389,7 +399,7 @@ raft::Result<std::shared_ptr<void>> DataDirectory::lock_log() const {
 std::optional<std::string> DataDirectory::read(const std::string& path) const {
   if (!exists(path)) return std::nullopt;
   std::string text;
-  return leveldb::ReadFileToString(&files(), path, &text).ok() ? text : "";
+  return noted(leveldb::ReadFileToString(&files(), path, &text)).ok() ? text : "";
 }
 
 raft::Result<void> DataDirectory::write(const std::string& path, std::string_view text) const {

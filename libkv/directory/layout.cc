@@ -11,6 +11,7 @@
 #include <system_error>
 
 #include "libkv/directory/mount_point.h"
+#include "libraft/base/descriptors.h"
 #include "libraft/base/durable_file.h"
 
 namespace kv::layout {
@@ -98,6 +99,7 @@ raft::Result<void> create_private(const std::string& path) {
 raft::Result<void> remove_tree(const std::string& path) {
   std::error_code error;
   if (!fs::exists(fs::symlink_status(path, error))) return {};
+  RETURN_IF_ERROR(raft::NoDescriptorWait::check());
   fs::remove_all(path, error);
   if (error) return raft::fail(raft::ErrorCode::kIo, path, error.message());
   return raft::sync_path(fs::path(path).parent_path());

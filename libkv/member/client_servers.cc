@@ -6,6 +6,7 @@
 #include "libkv/api/auth/http_access.h"
 #include "libkv/gateway/gateway.h"
 #include "libkv/member/node_options.h"
+#include "libkv/rpc/server/prepare.h"
 #include "libkv/version/version.h"
 
 namespace kv::member {
@@ -128,6 +129,7 @@ void ClientServers::serve_clients() {
 
 raft::Result<void> ClientServers::bind(kv::rpc::Server& rpc_server, const char* option,
                                        const std::vector<Url>& urls) const {
+  RETURN_IF_ERROR(kv::rpc::prepare(rpc_server));
   for (auto url = urls.begin(); url != urls.end(); ++url) {
     const auto has_same_address = [&](const Url& other) { return same_address(other, *url); };
     if (std::any_of(urls.begin(), url, has_same_address)) continue;

@@ -30,8 +30,9 @@
 #include "libkv/server/server.h"
 #include "libkv/server/space/disk_monitor.h"
 #include "libkv/version/version.h"
+#include "libraft/base/descriptors.h"
 #include "libraft/base/detached.h"
-#include "libraft/base/thread_name.h"
+#include "libraft/base/thread.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/budget.h"
@@ -420,6 +421,7 @@ void RunningNode::save_index() {
 }
 
 void RunningNode::stop(milliseconds limit) {
+  const raft::NoDescriptorWait no_wait;
   const bool is_orderly = participant_ && limit.count() > 0;
   // Transfer leadership while the peers can still be informed, then close the connections of clients.
   if (is_orderly) participant_->server().resign_leadership(limit / 2);
@@ -436,8 +438,13 @@ void RunningNode::stop(milliseconds limit) {
 /// Runs a member that is ready, until it fails or this object is destroyed. Thread-safe.
 class BackgroundMember {
  public:
-  BackgroundMember(std::unique_ptr<Member> member, const raft::LogSink& log)
-      : member_(std::move(member)), thread_([this, log](const std::stop_token& stop) { run(log, stop); }) {}
+  explicit BackgroundMember(std::unique_ptr<Member> member) : member_(std::move(member)) {}
+
+  raft::Result<void> start(const raft::LogSink& log) {
+    const auto body = [this, log](const std::stop_token& stop) { run(log, stop); };
+    ASSIGN_OR_RETURN(thread_, raft::start_thread("kv-member", body));
+    return {};
+  }
 
   raft::Result<int> open_socket() {
     const std::lock_guard lock(mutex_);
@@ -447,7 +454,6 @@ class BackgroundMember {
 
  private:
   void run(const raft::LogSink& log, const std::stop_token& stop) {
-    raft::set_thread_name("kv-member");
     const auto ran = member_->run_until([&] { return stop.stop_requested(); });
     if (!ran) {
       const std::lock_guard lock(mutex_);
@@ -467,16 +473,17 @@ class BackgroundMember {
 
 raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink log, StartProgress progress,
                                                     const std::stop_token& stop) {
-  RETURN_IF_ERROR(prepare_start(config));
+  const raft::NoDescriptorWait no_wait;
+  RETURN_IF_ERROR(no_wait.checked(prepare_start(config)));
   if (!log) log = [](raft::LogLevel, std::string_view) {};
   if (!progress.step) progress.step = [](const std::string&) {};
   if (!progress.waiting) progress.waiting = progress.step;
-  ASSIGN_OR_RETURN(const bool finished,
-                   finish_recovery(config.data_dir, config.directory().log(), progress.step));
+  ASSIGN_OR_RETURN(const bool finished, no_wait.checked(finish_recovery(
+                                            config.data_dir, config.directory().log(), progress.step)));
   if (finished)
     log_event(log, raft::LogLevel::kWarning, "recovery-completed", {{"data_dir", config.data_dir}});
   auto node = std::make_unique<RunningNode>(std::move(config), std::move(log));
-  RETURN_IF_ERROR(node->start(std::move(progress), stop));
+  RETURN_IF_ERROR(no_wait.checked(node->start(std::move(progress), stop)));
   return node;
 }
 
@@ -485,7 +492,8 @@ raft::Result<std::unique_ptr<client::Client>> embed(Config config, const raft::L
   ASSIGN_OR_RETURN(auto member, Member::start(std::move(config), log, {}, stop));
   RETURN_IF_ERROR(member->run_until([&] { return member->ready() || stop.stop_requested(); }));
   if (stop.stop_requested()) return raft::fail(raft::ErrorCode::kCancelled, "the start", "was cancelled");
-  const auto running = std::make_shared<BackgroundMember>(std::move(member), log);  // shared by its clients
+  const auto running = std::make_shared<BackgroundMember>(std::move(member));  // shared by its clients
+  RETURN_IF_ERROR(running->start(log));
   settings.endpoints = {{.text = "embedded", .host = "embedded", .tls = false}};
   settings.open_socket = [running] { return running->open_socket(); };
   return std::make_unique<client::Client>(std::move(settings));

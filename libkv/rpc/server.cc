@@ -15,6 +15,7 @@
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/loop/transport.h"
 #include "libkv/rpc/server/connection_room.h"
+#include "libkv/rpc/server/prepare.h"
 #include "libkv/rpc/server/server_worker.h"
 #include "libraft/base/check.h"
 #include "libraft/base/source_address.h"
@@ -85,6 +86,7 @@ class ServerImpl final : public Server {
   void start() override;
   void drain(std::chrono::milliseconds limit) override;
   raft::Result<int> open_socket() override;
+  raft::Result<void> prepare();
 
  private:
   void add(Method method) {
@@ -114,6 +116,7 @@ class ServerImpl final : public Server {
   WantedRoom missing_room_;
   Clock::time_point next_search_;
   bool started_ = false;
+  raft::Result<void> start_result_;
 
   std::mutex mutex_;  // held while drain() checks the workers, so that it misses no progress
   std::condition_variable changed_;
@@ -128,9 +131,15 @@ ServerImpl::ServerImpl(ServerOptions options, ServerObserver observer, raft::Log
   }
 }
 
+raft::Result<void> ServerImpl::prepare() {
+  for (const auto& worker : workers_) RETURN_IF_ERROR(worker->loop().prepare());
+  return shared_.slow_tasks->start();
+}
+
 /// The thread of the first worker accepts the connections of all workers.
 raft::Result<std::unique_ptr<raft::Listener>> ServerImpl::make_listener(
     const std::optional<TlsOptions>& tls) {
+  RETURN_IF_ERROR(prepare());
   raft::ListenerOptions options{.tls = std::nullopt,
                                 .timeouts = {},
                                 .clients = "new clients",
@@ -212,6 +221,8 @@ raft::Result<void> ServerImpl::listen_unix(const std::string& path, std::optiona
 
 void ServerImpl::start() {
   RAFT_CHECK(!started_);
+  start_result_ = prepare();  // cannot fail if there is a listener
+  if (!start_result_) return;
   started_ = true;
   for (const auto& listener : listeners_) {
     listener->start(
@@ -228,6 +239,7 @@ void ServerImpl::start() {
 }
 
 raft::Result<int> ServerImpl::open_socket() {
+  RETURN_IF_ERROR(start_result_);
   int ends[2];
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
     return raft::fail(raft::ErrorCode::kUnavailable, "socketpair", std::system_category().message(errno));
@@ -303,6 +315,10 @@ void ServerImpl::stop() {
 }
 
 }  // namespace
+
+raft::Result<void> prepare(Server& server) {
+  return static_cast<ServerImpl&>(server).prepare();
+}
 
 std::unique_ptr<Server> Server::create(ServerOptions options, ServerObserver observer, raft::LogSink log) {
   return std::make_unique<ServerImpl>(options, std::move(observer), std::move(log));

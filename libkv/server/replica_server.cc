@@ -337,10 +337,9 @@ raft::Result<void> Member::start() {
                                }});
     return {};
   }
-  space_.start();
-  damage_.start();
-  watches_.start();
-  return {};
+  RETURN_IF_ERROR(space_.start());
+  RETURN_IF_ERROR(damage_.start());
+  return watches_.start();
 }
 
 void Member::move_leader(raft::NodeId target, TransferDone done) {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "libraft/base/check.h"
-#include "libraft/base/thread_name.h"
+#include "libraft/base/thread.h"
 
 namespace kv {
 namespace {
@@ -66,9 +66,11 @@ WatchService::WatchService(const HubOptions& options, WatchServiceCallbacks call
     : callbacks_(std::move(callbacks)),
       hub_(options, callbacks_.view().revision(), callbacks_.view().compacted_revision()) {}
 
-void WatchService::start() {
+raft::Result<void> WatchService::start() {
   reader_.emplace(raft::Worker::Options{.name = "watch-history"});
-  sender_ = std::thread([this] { run_sender(); });
+  RETURN_IF_ERROR(reader_->start());
+  ASSIGN_OR_RETURN(sender_, raft::start_thread("watch-events", [this] { run_sender(); }));
+  return {};
 }
 
 bool WatchService::send_events() {
@@ -187,7 +189,6 @@ bool WatchService::push(Message message) {
 }
 
 void WatchService::run_sender() {
-  raft::set_thread_name("watch-events");
   for (;;) {
     std::deque<Message> messages = take(
         has_more_history_ ? Clock::time_point() : ticked_at_ + hub_.time_to_next_tick().value_or(kSleepMax));

@@ -17,6 +17,7 @@
 #include "libkv/mvcc/read_view.h"
 #include "libkv/server/member_component.h"
 #include "libkv/watch/hub.h"
+#include "libraft/base/result.h"
 #include "libraft/base/worker.h"
 
 namespace kv {
@@ -43,7 +44,7 @@ class WatchService final : public Watches, public MemberComponent {
   ~WatchService() override { WatchService::stop_threads(); }
 
   /// Starts the threads. Other functions may be called before.
-  void start();
+  raft::Result<void> start();
   /// For the simulator, instead of start(): one turn of the thread that sends events. Returns whether the
   /// next one is due at once.
   bool send_events();
@@ -109,7 +110,7 @@ class WatchService final : public Watches, public MemberComponent {
   WatchCounts counts_;
   std::optional<ChangesOp> requested_read_;
   std::optional<ReadView> kept_for_read_;  // before_compaction_ when the read was requested
-  std::thread sender_;
+  std::jthread sender_;
   std::optional<raft::Worker> reader_;  // set by start()
 };
 

@@ -1,29 +1,65 @@
 // What this process does when it has no free file descriptor. Thread-safe.
 #pragma once
 
+#include <chrono>
+#include <stop_token>
 #include <string_view>
 
+#include "libraft/base/result.h"
 #include "libraft/export.h"
 
 namespace raft {
 
-/// By default, databases and clients wait for a descriptor, as a server gets some back when connections end.
-/// A tool would wait in vain for those that it holds itself.
-RAFT_EXPORT void set_waits_for_descriptors(bool waits);
-RAFT_EXPORT bool waits_for_descriptors();
+/// Sets how long an open database waits for a descriptor, because its first error is final. The default is 30
+/// seconds, as a server gets descriptors back when connections end. A tool would wait in vain for those that
+/// it holds itself. With 0, clients do not retry either.
+RAFT_EXPORT void set_descriptor_wait(std::chrono::milliseconds limit);
+/// Returns that limit, or 0 if one of the following two classes forbids the calling thread to wait.
+RAFT_EXPORT std::chrono::milliseconds descriptor_wait();
 
-/// Records that a file of a database could not be opened for lack of descriptors.
-void note_lack_of_descriptors();
-RAFT_EXPORT bool has_lacked_descriptors();
+/// While it exists, the calling thread waits for descriptors only until `stop` is requested.
+class RAFT_EXPORT DescriptorWaitUntil {
+ public:
+  explicit DescriptorWaitUntil(std::stop_token stop);
+  ~DescriptorWaitUntil();
+  DescriptorWaitUntil(const DescriptorWaitUntil&) = delete;
+  DescriptorWaitUntil& operator=(const DescriptorWaitUntil&) = delete;
+
+ private:
+  const std::stop_token stop_;
+  const std::stop_token* const outer_;
+};
+
+/// For starting and stopping: while it exists, the calling thread does not wait for descriptors. Once it has
+/// lacked one, it changes no more files, because it may have taken a file for missing, empty or damaged.
+class RAFT_EXPORT NoDescriptorWait {
+ public:
+  NoDescriptorWait();
+  ~NoDescriptorWait();
+  NoDescriptorWait(const NoDescriptorWait&) = delete;
+  NoDescriptorWait& operator=(const NoDescriptorWait&) = delete;
+
+  /// Fails with kUnavailable if the calling thread has such an object, and has lacked a descriptor since.
+  static Result<void> check();
+
+  /// Returns `result`, unless check() fails.
+  template <class T>
+  Result<T> checked(Result<T> result) const {
+    RETURN_IF_ERROR(check());
+    return result;
+  }
+};
 
 /// Whether the text of an error contains that of EMFILE or ENFILE.
 inline bool names_lack_of_descriptors(std::string_view error) {
   return error.contains("Too many open files");
 }
 
-/// Whether an error is a lack of descriptors that this process does not wait out.
-inline bool is_final_lack_of_descriptors(std::string_view error) {
-  return !waits_for_descriptors() && names_lack_of_descriptors(error);
-}
+/// Records the error with which a file of a member could not be opened, if it is a lack of descriptors.
+RAFT_EXPORT void note_if_lack_of_descriptors(std::string_view error);
+RAFT_EXPORT bool has_lacked_descriptors();
+
+/// Whether an error is a lack of descriptors or threads that this process does not wait out.
+RAFT_EXPORT bool is_final_shortage(std::string_view error);
 
 }  // namespace raft

@@ -3,28 +3,25 @@
 
 #include <future>
 #include <memory>
+#include <string>
 #include <string_view>
-#include <system_error>
 #include <thread>
 #include <utility>
 
-#include "libraft/base/thread_name.h"
+#include "libraft/base/thread.h"
 
 namespace raft {
 
-/// Calls `function` on a new thread with the literal `name`. Nothing ever waits for that thread, not even the
+/// Calls `function` on a new thread with this `name`. Nothing ever waits for that thread, not even the
 /// destructor of the future, so `function` must own all that it uses, and the caller must limit the number of
 /// calls in progress. If no thread can be created, the calling one does the work.
 template <class Function>
 auto run_detached(std::string_view name, Function function) {
   const auto task = std::make_shared<std::packaged_task<decltype(function())()>>(std::move(function));
   auto result = task->get_future();
-  try {
-    std::thread([task, name] {
-      set_thread_name(name);
-      (*task)();
-    }).detach();
-  } catch (const std::system_error&) {
+  if (auto thread = start_thread(std::string(name), [task] { (*task)(); })) {
+    thread->detach();
+  } else {
     (*task)();
   }
   return result;

@@ -8,10 +8,13 @@
 #include <cstdio>
 #include <cstring>
 
+#include "libraft/base/descriptors.h"
+
 namespace raft {
 namespace {
 
 Result<void> system_error(const std::string& path, int error) {
+  note_if_lack_of_descriptors(std::strerror(error));
   const auto code = error == ENOSPC || error == EDQUOT ? ErrorCode::kNoSpace : ErrorCode::kIo;
   return fail(code, path, std::strerror(error));
 }
@@ -40,6 +43,7 @@ Result<void> sync_path(const std::string& path) {
 }
 
 Result<void> write_durably(const std::string& path, std::string_view text) {
+  RETURN_IF_ERROR(NoDescriptorWait::check());
   const std::string temporary = path + ".new";
   const int fd =
       ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, S_IRUSR | S_IWUSR);
@@ -51,6 +55,7 @@ Result<void> write_durably(const std::string& path, std::string_view text) {
 }
 
 Result<void> rename_durably(const std::string& from, const std::string& to) {
+  RETURN_IF_ERROR(NoDescriptorWait::check());
   if (::rename(from.c_str(), to.c_str()) != 0) return system_error(to, errno);
   return sync_parent(to);
 }
@@ -90,6 +95,7 @@ Result<Paths> list_directory(const std::string& path, ErrorCode if_missing) {
   for (std::filesystem::directory_iterator at(path, error), end; !error && at != end; at.increment(error))
     paths.push_back(at->path());
   if (!error) return paths;
+  note_if_lack_of_descriptors(error.message());
   return fail(error == std::errc::no_such_file_or_directory ? if_missing : ErrorCode::kIo, path,
               error.message());
 }

@@ -1,12 +1,25 @@
 #include "libraft/base/worker.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
-#include "libraft/base/thread_name.h"
+#include "libraft/base/thread.h"
 #include "libraft/base/thread_priority.h"
 
 namespace raft {
+
+Result<void> Worker::start() {
+  const std::lock_guard lock(mutex_);
+  return threads_.empty() && !stop_.stop_requested() ? add_thread() : Result<void>();
+}
+
+Result<void> Worker::add_thread() {
+  const std::string number = options_.threads_max > 1 ? "-" + std::to_string(threads_.size()) : "";
+  ASSIGN_OR_RETURN(auto thread, start_thread(options_.name + number, [this] { run(); }));
+  threads_.push_back(std::move(thread));
+  return {};
+}
 
 void Worker::add(Task task) {
   const std::lock_guard lock(mutex_);
@@ -17,12 +30,11 @@ void Worker::add(Task task) {
   }
   waiting_.push_back(std::move(task));
   if (threads_.size() < std::min(running_ + waiting_.size(), options_.threads_max))
-    threads_.emplace_back([this, number = threads_.size()] { run(number); });
+    std::ignore = add_thread();
   changed_.notify_one();
 }
 
-void Worker::run(std::size_t number) {
-  set_thread_name(options_.name + (options_.threads_max > 1 ? "-" + std::to_string(number) : ""));
+void Worker::run() {
   if (options_.has_low_priority) lower_thread_priority();
   for (std::unique_lock lock(mutex_);;) {
     changed_.wait(lock, [this] { return stop_.stop_requested() || !waiting_.empty(); });

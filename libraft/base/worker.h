@@ -10,6 +10,7 @@
 #include <thread>
 #include <vector>
 
+#include "libraft/base/result.h"
 #include "libraft/export.h"
 
 namespace raft {
@@ -31,12 +32,17 @@ class RAFT_EXPORT Worker {
   explicit Worker(Options options) : options_(std::move(options)) {}
   ~Worker() { stop(); }
 
+  /// Creates the first thread, unless it exists. Fails like start_thread(), and can then be called again.
+  Result<void> start();
+  /// Creates another thread if all are busy and the system permits it. So the task is certain to run only if
+  /// start() has succeeded.
   void add(Task task);
   /// Drops the waiting tasks and all later ones, and waits for the running ones. A task must not call it.
   void stop();
 
  private:
-  void run(std::size_t number);
+  Result<void> add_thread();  // requires the lock
+  void run();
 
   const Options options_;
   std::stop_source stop_;

@@ -5,7 +5,7 @@
 #include <filesystem>
 #include <vector>
 
-#include "libraft/base/thread_name.h"
+#include "libraft/disk/database_thread.h"
 #include "libraft/disk/files.h"
 #include "libraft/disk/gradual_release.h"
 
@@ -14,7 +14,7 @@ namespace {
 
 using leveldb::Status;
 
-/// Uses LevelDB's default Env for everything else: threads, time, sequential reads and locks.
+/// Uses LevelDB's default Env for everything else: time, sequential reads and locks.
 class PosixEnv final : public leveldb::EnvWrapper {
  public:
   explicit PosixEnv(const DiskOptions& options)
@@ -56,15 +56,13 @@ class PosixEnv final : public leveldb::EnvWrapper {
   /// LevelDB's error only names the failed system call. This one adds that another process uses the
   /// directory.
   Status LockFile(const std::string& path, leveldb::FileLock** lock) override {
+    if (Status started = start_database_thread(); !started.ok()) return started;
     Status status = with_descriptor([&] { return target()->LockFile(path, lock); });
     if (!status.ToString().contains("lock " + path)) return status;  // it may have failed to open the file
     return Status::IOError(path, "in use by another process (" + status.ToString() + ")");
   }
-  /// LevelDB's background thread runs these functions in order, and would otherwise have the name of the
-  /// thread that happened to start it.
   void Schedule(void (*function)(void*), void* argument) override {
-    target()->Schedule([](void*) { set_thread_name("leveldb"); }, nullptr);
-    target()->Schedule(function, argument);
+    run_on_database_thread(function, argument);
   }
 
  private:

@@ -35,8 +35,7 @@ constexpr std::uint64_t kZeroedBytes = 256U << 10U;
 /// After a larger write, no zeros are written. The next write is probably large too and would overwrite them,
 /// so the disk would write twice as much.
 constexpr std::uint64_t kSmallWriteBytesMax = 32U << 10U;
-/// How long to wait for a free file descriptor, and how often to look for one.
-constexpr std::chrono::seconds kDescriptorWaitMax{30};
+/// How often to look for a free file descriptor.
 constexpr std::chrono::milliseconds kDescriptorPollInterval{10};
 
 Status errno_status(const std::string& path, int error) {
@@ -250,12 +249,13 @@ bool ReadAhead::is_active() {
 }
 
 Status with_descriptor(const std::function<Status()>& open) {
-  const auto limit = std::chrono::steady_clock::now() + kDescriptorWaitMax;
+  if (const auto usable = NoDescriptorWait::check(); !usable) return Status::IOError(usable.error().text());
+  const auto began = std::chrono::steady_clock::now();
   for (;;) {
     Status status = open();
     if (!status.IsIOError() || !names_lack_of_descriptors(status.ToString())) return status;
-    if (!waits_for_descriptors() || std::chrono::steady_clock::now() >= limit) {
-      note_lack_of_descriptors();
+    if (std::chrono::steady_clock::now() >= began + descriptor_wait()) {
+      note_if_lack_of_descriptors(status.ToString());
       return status;
     }
     std::this_thread::sleep_for(kDescriptorPollInterval);

@@ -15,8 +15,8 @@
 namespace raft {
 
 /// Calls `open` until there is a free file descriptor. Nothing is wrong with the disk if there is none, and
-/// nothing has happened yet, so the call can be repeated, unlike after other errors. Calls it only once
-/// unless waits_for_descriptors().
+/// nothing has happened yet, so the call can be repeated, unlike after other errors. Gives up after
+/// descriptor_wait().
 leveldb::Status with_descriptor(const std::function<leveldb::Status()>& open);
 
 /// Syncs the directory that contains `path`, which makes its creation, renaming or removal durable.

@@ -8,7 +8,6 @@
 #include <chrono>
 #include <csignal>
 #include <memory>
-#include <system_error>
 #include <utility>
 
 #include "libraft/disk/disk_env.h"
@@ -78,16 +77,12 @@ int GradualRelease::hold(const std::string& path) {
 void GradualRelease::release(int held) {
   if (held < 0) return;
   if (files_taken >= files_released + kFilesMax || std::cmp_greater(size_of(held), slack_for(held)) ||
-      !is_unused(held)) {
+      !is_unused(held) || !worker_.start()) {
     ::close(held);
     return;
   }
-  try {
-    worker_.add(
-        {[taken = std::make_shared<TakenFile>(held)](const auto& stop) { shorten(taken->file, stop); }});
-  } catch (const std::system_error&) {
-    worker_.stop();  // the system permits no more threads, so files are released at once from now on
-  }
+  worker_.add(
+      {[taken = std::make_shared<TakenFile>(held)](const auto& stop) { shorten(taken->file, stop); }});
 }
 
 void await_released_space() {

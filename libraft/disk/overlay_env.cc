@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "libraft/disk/database.h"
+#include "libraft/disk/database_thread.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/files.h"
 #include "libraft/disk/log_format.h"
@@ -267,6 +268,9 @@ Status OverlayEnv::RenameFile(const std::string& from, const std::string& to) {
 }
 
 Status OverlayEnv::LockFile(const std::string& /*path*/, leveldb::FileLock** lock) {
+  if (work_ == OverlayWork::kRun) {
+    if (Status started = start_database_thread(); !started.ok()) return started;
+  }
   *lock = std::make_unique<NoLock>().release();
   return Status::OK();
 }

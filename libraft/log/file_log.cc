@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "libraft/base/check.h"
+#include "libraft/base/descriptors.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_files.h"
@@ -129,7 +130,7 @@ Result<void> FileLog::start() {
   files_->use_root(root_.get());
   RETURN_IF_ERROR(remove_unlisted_segments());
   worker_.emplace(*options_.env, options_.path, files_->numbers(), options_.has_segment_thread);
-  return {};
+  return worker_->start();
 }
 
 void FileLog::initialise() {
@@ -380,10 +381,7 @@ Result<void> FileLog::truncate_prefix(EntryId base) {
   return {};
 }
 
-}  // namespace
-
-Result<std::unique_ptr<LogStore>> open_log_store(const LogOptions& given) {
-  LogOptions options = given;
+Result<std::unique_ptr<LogStore>> open_file_log(LogOptions options) {
   std::unique_ptr<leveldb::Env> env;
   if (options.env == nullptr) {
     env = make_disk_env({});
@@ -396,6 +394,13 @@ Result<std::unique_ptr<LogStore>> open_log_store(const LogOptions& given) {
   auto log = std::make_unique<FileLog>(std::move(env), std::move(options), lock);
   RETURN_IF_ERROR(log->start());
   return log;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<LogStore>> open_log_store(const LogOptions& options) {
+  const NoDescriptorWait no_wait;
+  return no_wait.checked(open_file_log(options));
 }
 
 }  // namespace raft

@@ -9,6 +9,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,8 @@ class SegmentWorker {
   SegmentWorker(const SegmentWorker&) = delete;
   SegmentWorker& operator=(const SegmentWorker&) = delete;
 
+  /// Must succeed before any work is requested.
+  Result<void> start() { return thread_ ? thread_->start() : Result<void>(); }
   /// Requests the next segment, unless this was done already.
   void prepare(std::uint64_t sequence);
   /// Returns the next segment; null if it is not ready. Fails if any work has failed.
@@ -51,6 +54,7 @@ class SegmentWorker {
   const std::string log_;
   std::vector<std::uint64_t> numbers_;  // only used by jobs
   bool requested_ = false;              // only used by the caller
+  std::stop_source closing_;
 
   std::mutex mutex_;  // guards the following members
   std::condition_variable running_changed_;

@@ -9,18 +9,18 @@
 #include <mutex>
 #include <optional>
 #include <random>
-#include <system_error>
 #include <thread>
 #include <utility>
 
 #include "libraft/base/check.h"
-#include "libraft/base/thread_name.h"
+#include "libraft/base/thread.h"
 #include "libraft/core/describe.h"
 #include "libraft/net/codec.h"
 #include "libraft/net/net_context.h"
 #include "libraft/net/peer.h"
 #include "libraft/net/peer_listener.h"
 #include "libraft/net/peer_url.h"
+#include "libraft/socket/event_loop.h"
 
 namespace raft {
 namespace {
@@ -90,8 +90,9 @@ class AsioTransport::Impl {
   mutable std::mutex mutex;  // guards peers, random
   std::map<NodeId, PeerConnections> peers;
 
-  std::mutex lifecycle;  // guards thread, stopped
-  std::thread thread;
+  std::mutex lifecycle;  // guards thread, listens, stopped
+  std::jthread thread;
+  bool listens = false;  // start() is repeated if it gets no thread
   bool stopped = false;
 };
 
@@ -101,7 +102,7 @@ Result<void> AsioTransport::start_without_thread(ReceiveHandler receive, Disconn
   if (impl_->stopped) return fail(ErrorCode::kUnavailable, "transport", "it was stopped");
   impl_->context.receive = std::move(receive);
   impl_->context.disconnected = disconnected ? std::move(disconnected) : [](NodeId) {};
-  asio::post(impl_->io, [this] { impl_->listener.start(); });
+  if (!std::exchange(impl_->listens, true)) asio::post(impl_->io, [this] { impl_->listener.start(); });
   return {};
 }
 
@@ -109,16 +110,11 @@ Result<void> AsioTransport::start(ReceiveHandler receive, DisconnectHandler disc
   RETURN_IF_ERROR(start_without_thread(std::move(receive), std::move(disconnected)));
   std::lock_guard lock(impl_->lifecycle);
   if (impl_->stopped) return fail(ErrorCode::kUnavailable, "transport", "it was stopped");
-  try {
-    impl_->thread = std::thread([this]() noexcept { impl_->run(); });
-  } catch (const std::system_error& error) {
-    return fail(ErrorCode::kUnavailable, "transport", std::string("no thread: ") + error.what());
-  }
+  ASSIGN_OR_RETURN(impl_->thread, start_thread("raft-net", [this] { impl_->run(); }));
   return {};
 }
 
 void AsioTransport::Impl::run() {
-  set_thread_name("raft-net");
   context.io_thread.store(std::this_thread::get_id());
   io.run();
 }
@@ -263,7 +259,7 @@ AsioTransport::~AsioTransport() {
   stop();
 }
 
-Result<std::unique_ptr<AsioTransport>> AsioTransport::create(AsioTransportOptions options) try {
+Result<std::unique_ptr<AsioTransport>> AsioTransport::create(AsioTransportOptions options) {
   RETURN_IF_ERROR(check(options));
   std::optional<TlsContext> client_context;
   std::optional<TlsContext> server_context;
@@ -276,15 +272,13 @@ Result<std::unique_ptr<AsioTransport>> AsioTransport::create(AsioTransportOption
     ASSIGN_OR_RETURN(server_context, server_tls(*options.tls, options.log));
   }
   auto impl = std::make_unique<Impl>(options, std::move(client_context), std::move(server_context));
+  RETURN_IF_ERROR(open_event_loop(impl->io));
   RETURN_IF_ERROR(impl->listener.open(options.listen_urls));
   auto transport = std::make_unique<AsioTransport>(std::move(impl));
   for (const auto& [id, urls] : options.peer_urls) RETURN_IF_ERROR(transport->set_peer_urls(id, urls));
   if (!options.peer_urls.empty()) return transport;
   for (const PeerAddress& peer : options.peers) RETURN_IF_ERROR(transport->set_peer(peer));
   return transport;
-} catch (const std::system_error& error) {
-  // Asio and OpenSSL throw exceptions if the process has run out of file descriptors or memory.
-  return fail(ErrorCode::kUnavailable, "transport", error.what());
 }
 
 bool AsioTransport::connected(NodeId peer) const {

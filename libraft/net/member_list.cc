@@ -4,13 +4,13 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
-#include <system_error>
 #include <utility>
 
 #include "libraft/base/check.h"
 #include "libraft/base/detached.h"
 #include "libraft/net/frame.h"
 #include "libraft/net/peer_url.h"
+#include "libraft/socket/event_loop.h"
 #include "libraft/socket/lookup.h"
 #include "libraft/socket/stream.h"
 
@@ -158,6 +158,7 @@ class AsioMemberListClient final : public MemberListClient {
   explicit AsioMemberListClient(std::optional<TlsContext> tls)
       : tls_(std::move(tls)), work_(io_.get_executor()) {}
 
+  Result<void> open() { return open_event_loop(io_); }
   void request(const Endpoint& endpoint, const std::string& body, std::chrono::milliseconds timeout,
                Done done) override {
     request_url(url_at(endpoint, tls_.has_value()), body, timeout, std::move(done));
@@ -193,14 +194,14 @@ void MemberListClient::request_url(const Url& url, const std::string& body, std:
   request(endpoint_of(url), body, timeout, std::move(done));
 }
 
-Result<std::unique_ptr<MemberListClient>> MemberListClient::create(const std::optional<TlsOptions>& tls) try {
+Result<std::unique_ptr<MemberListClient>> MemberListClient::create(const std::optional<TlsOptions>& tls) {
   std::optional<TlsContext> context;
   if (tls) {
     ASSIGN_OR_RETURN(context, TlsContext::for_client(*tls));
   }
-  return std::make_unique<AsioMemberListClient>(std::move(context));
-} catch (const std::system_error& error) {
-  return fail(ErrorCode::kUnavailable, "requests to other members", error.what());
+  auto client = std::make_unique<AsioMemberListClient>(std::move(context));
+  RETURN_IF_ERROR(client->open());
+  return client;
 }
 
 }  // namespace raft

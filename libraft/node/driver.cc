@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "libraft/base/log_event.h"
-#include "libraft/base/thread_name.h"
+#include "libraft/base/thread.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/quorum.h"
 #include "libraft/disk/space.h"
@@ -110,10 +110,11 @@ Result<std::unique_ptr<Driver>> Driver::start(const ReplicaOptions& options, Dri
     impl.begin_steps();
     return driver;
   }
-  impl.raft_thread = std::thread(&Impl::run_raft, &impl);
-  impl.log_thread = std::thread(&Impl::run_log, &impl);
-  impl.apply_thread = std::thread(&Impl::run_apply, &impl);
-  impl.snapshot_thread = std::thread(&Impl::run_snapshots, &impl);
+  ASSIGN_OR_RETURN(impl.snapshot_thread, start_thread("snapshots", [&impl] { impl.run_snapshots(); }));
+  ASSIGN_OR_RETURN(impl.apply_thread, start_thread("apply", [&impl] { impl.run_apply(); }));
+  ASSIGN_OR_RETURN(impl.log_thread, start_thread("log", [&impl] { impl.run_log(); }));
+  // Last, so that a driver that fails to start has sent nothing.
+  ASSIGN_OR_RETURN(impl.raft_thread, start_thread("raft", [&impl] { impl.run_raft(); }));
   return driver;
 }
 
@@ -136,6 +137,8 @@ Driver::~Driver() {
 void Driver::stop() {
   if (!is_started_) return;
   std::lock_guard lock(impl_->stop_mutex);
+  for (auto* thread : {&impl_->log_thread, &impl_->apply_thread, &impl_->snapshot_thread})
+    thread->request_stop();  // ends a wait for descriptors
   impl_->inbox->close();
   if (impl_->raft_thread.joinable()) impl_->raft_thread.join();
   impl_->sole_voter_end = UINT64_MAX;
@@ -226,7 +229,6 @@ std::uint64_t Driver::peer_losses() const {
 }
 
 void Driver::Impl::run_raft() {
-  set_thread_name("raft");
   begin_steps();
   for (ReplicaInput input; inbox->take(input, wait_limit());) step(input);
 }
@@ -360,7 +362,6 @@ void Driver::Impl::publish_membership() {
 }
 
 void Driver::Impl::run_log() {
-  set_thread_name("log");
   const auto wait_for_jobs = [&] {
     if (stored_commit >= last_written) return log_jobs.pop_all(taken_jobs);
     return log_jobs.pop_all_until(taken_jobs, Clock::now() + kCommitDelay);
@@ -416,7 +417,6 @@ void Driver::Impl::report_writes() {
 }
 
 void Driver::Impl::run_apply() {
-  set_thread_name("apply");
   std::vector<ApplyItem> items;
   BackgroundWork background = BackgroundWork::kMore;
   const auto wait_for_items = [&] {
@@ -444,7 +444,6 @@ BackgroundWork Driver::Impl::apply(std::vector<ApplyItem>& items) {
 }
 
 void Driver::Impl::run_snapshots() {
-  set_thread_name("snapshots");
   for (std::vector<SnapshotJob> jobs; snapshot_jobs.pop_all(jobs);) run_jobs(jobs);
 }
 

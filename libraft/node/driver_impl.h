@@ -83,10 +83,10 @@ struct Driver::Impl {
   std::atomic<std::uint64_t> peer_losses = 0;
 
   std::mutex stop_mutex;  // held while threads are joined
-  std::thread raft_thread;
-  std::thread log_thread;
-  std::thread apply_thread;
-  std::thread snapshot_thread;
+  std::jthread raft_thread;
+  std::jthread log_thread;
+  std::jthread apply_thread;
+  std::jthread snapshot_thread;
 };
 
 }  // namespace raft

@@ -10,6 +10,7 @@
 #include <mutex>
 #include <utility>
 
+#include "libraft/base/descriptors.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
 #include "libraft/net/asio_transport.h"
@@ -246,7 +247,8 @@ Result<void> Node::Impl::start(MemoryState& state) {
 
 Result<std::unique_ptr<Node>> Node::start(NodeOptions options, MemoryState& state) {
   auto node = std::make_unique<Node>(std::make_unique<Impl>(std::move(options)));
-  RETURN_IF_ERROR(node->impl_->start(state));
+  const NoDescriptorWait no_wait;
+  RETURN_IF_ERROR(no_wait.checked(node->impl_->start(state)));
   return node;
 }
 

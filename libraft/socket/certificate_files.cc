@@ -10,6 +10,8 @@
 #include <cstring>
 #include <ctime>
 
+#include "libraft/base/descriptors.h"
+
 namespace raft {
 namespace {
 
@@ -26,6 +28,7 @@ Result<File> open(const std::string& path) {
   File file(BIO_new_file(path.c_str(), "rb"), BIO_free);
   if (!file) {
     const std::string reason = std::strerror(errno);
+    note_if_lack_of_descriptors(reason);
     ERR_clear_error();
     return fail(ErrorCode::kInvalidArgument, path, reason);
   }

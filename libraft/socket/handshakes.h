@@ -9,6 +9,7 @@
 #include <mutex>
 #include <string>
 
+#include "libraft/base/result.h"
 #include "libraft/base/worker.h"
 #include "libraft/export.h"
 
@@ -29,6 +30,8 @@ class RAFT_EXPORT Handshakes {
              std::function<void(const std::string& source)> on_ended);
   ~Handshakes() { stop(); }
 
+  /// See Worker::start().
+  Result<void> start() { return worker_.start(); }
   /// Runs the first step of a handshake on one of the threads. `source` is the source_of() the client.
   void begin(const std::string& source, Step step) { add(source, std::move(step), false); }
   /// Runs a later step. They precede the first steps of other handshakes from the same source, because

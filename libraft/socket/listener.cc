@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "libraft/base/check.h"
+#include "libraft/base/descriptors.h"
 #include "libraft/base/source_address.h"
 
 namespace raft {
@@ -52,14 +53,15 @@ bool is_socket(const std::string& path) {
   return ::lstat(path.c_str(), &found) == 0 && S_ISSOCK(found.st_mode);
 }
 
-/// Returns true if no process listens on the socket any more: only then is a connection refused. Connects
+/// Tries to connect to a socket. This is refused only if no process listens on it any more. Connects
 /// without blocking, because a server that hangs and has a full backlog would block the attempt.
-bool is_stale(asio::io_context& io, const stream_protocol::endpoint& address) {
-  stream_protocol::socket socket(io, stream_protocol());
+error_code try_to_connect(asio::io_context& io, const stream_protocol::endpoint& address) {
+  stream_protocol::socket socket(io);
   error_code error;
-  socket.native_non_blocking(true, error);
+  socket.open(stream_protocol(), error);
+  if (!error) socket.native_non_blocking(true, error);
   if (!error) socket.connect(address, error);
-  return error == asio::error::connection_refused;
+  return error;
 }
 
 /// Returns the address of the other side or, for Unix domain sockets, its user and process. Returns an empty
@@ -129,6 +131,8 @@ Result<std::vector<tcp::acceptor>> listen(asio::io_context& io, Addresses addres
     tcp::acceptor acceptor(io);
     if (const error_code error = open(acceptor, address, true); !error) {
       acceptors.push_back(std::move(acceptor));
+    } else if (names_lack_of_descriptors(error.message())) {
+      return fail(ErrorCode::kUnavailable, describe(address), "cannot listen: " + error.message());
     } else {
       log_event(log, LogLevel::kInfo, "listen-address-skipped",
                 {{"address", describe(address)}, {"reason", error.message()}});
@@ -163,7 +167,10 @@ Result<UnixListener> listen_unix(asio::io_context& io, const std::string& path) 
   if (!error) acceptor.bind(address, error);
   if (error == asio::error::address_in_use) {
     if (!is_socket(path)) return refuse("cannot listen: the file exists and is not a socket");
-    if (!is_stale(io, address)) return refuse("cannot listen: another process is listening on it");
+    error = try_to_connect(io, address);
+    if (names_lack_of_descriptors(error.message())) return refuse("cannot listen: " + error.message());
+    if (error != asio::error::connection_refused)
+      return refuse("cannot listen: another process is listening on it");
     ::unlink(path.c_str());
     acceptor.bind(address, error);
   }
@@ -196,6 +203,7 @@ TlsUse Listener::usual_tls_use() const {
 
 Result<std::uint16_t> Listener::listen(const Endpoint& endpoint, TlsUse tls) {
   RAFT_CHECK(tls == TlsUse::kNone || options_.tls.has_value());
+  if (handshakes_) RETURN_IF_ERROR(handshakes_->start());
   ASSIGN_OR_RETURN(Addresses addresses, resolve(endpoint));
   ASSIGN_OR_RETURN(auto acceptors, raft::listen(io_, std::move(addresses), options_.log));
   error_code ignored;  // cannot fail for a socket that has just been bound
@@ -207,6 +215,7 @@ Result<std::uint16_t> Listener::listen(const Endpoint& endpoint, TlsUse tls) {
 }
 
 Result<void> Listener::listen_unix(const std::string& path) {
+  if (handshakes_) RETURN_IF_ERROR(handshakes_->start());
   ASSIGN_OR_RETURN(UnixListener bound, raft::listen_unix(io_, path));
   accept_loops_.push_back(std::make_unique<AcceptLoop>(io_, std::move(bound.acceptor), usual_tls_use()));
   files_.push_back(std::move(bound.file));

@@ -5,6 +5,7 @@
 #include <openssl/x509.h>
 
 #include <array>
+#include <cerrno>
 #include <cstdlib>
 #include <filesystem>
 #include <system_error>
@@ -20,17 +21,28 @@ constexpr std::array kCaBundles{
     "/etc/ssl/cert.pem",
 };
 
+/// OpenSSL ignores a default file that it cannot open, so only errno tells why.
+Result<void> check_errno() {
+  if (errno != EMFILE && errno != ENFILE) return {};
+  return fail(ErrorCode::kUnavailable, "the system's CAs", std::generic_category().message(errno));
+}
+
 }  // namespace
 
-void trust_system_cas(SSL_CTX* context) {
+Result<void> trust_system_cas(SSL_CTX* context) {
+  errno = 0;
   SSL_CTX_set_default_verify_paths(context);
-  if (std::getenv(X509_get_default_cert_file_env()) != nullptr) return;
+  RETURN_IF_ERROR(check_errno());
+  if (std::getenv(X509_get_default_cert_file_env()) != nullptr) return {};
   for (const char* bundle : kCaBundles) {
     std::error_code ignored;
-    if (std::filesystem::equivalent(bundle, X509_get_default_cert_file(), ignored)) return;  // loaded above
-    if (SSL_CTX_load_verify_file(context, bundle) == 1) return;
+    if (std::filesystem::equivalent(bundle, X509_get_default_cert_file(), ignored))
+      return {};  // loaded above
+    if (SSL_CTX_load_verify_file(context, bundle) == 1) return {};
     ERR_clear_error();
+    RETURN_IF_ERROR(check_errno());
   }
+  return {};
 }
 
 }  // namespace raft

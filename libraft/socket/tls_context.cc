@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "libraft/base/check.h"
+#include "libraft/base/descriptors.h"
 #include "libraft/base/detached.h"
 #include "libraft/base/text.h"
 #include "libraft/socket/certificate_rules.h"
@@ -144,7 +145,7 @@ Result<AsioTlsContext> load_client(const TlsOptions& options, const char* protoc
   const std::string& key_file = own ? options.client_key_file : options.key_file;
   if (!cert_file.empty()) RETURN_IF_ERROR(use_certificate(context, cert_file, key_file));
   if (options.trusted_ca_file.empty()) {
-    trust_system_cas(native);
+    RETURN_IF_ERROR(trust_system_cas(native));
   } else {
     RETURN_IF_ERROR(trust(context, options.trusted_ca_file));
   }
@@ -198,6 +199,8 @@ class TlsContext::Loaded {
     for (;; std::this_thread::sleep_for(kLoadRetryDelay)) {
       states_ = current_states(files_);  // first, so that later changes are noticed
       auto loaded = load_(options_, protocols_);
+      if (!loaded && names_lack_of_descriptors(loaded.error().what))
+        return fail(ErrorCode::kUnavailable, loaded.error().where, loaded.error().what);
       if (!loaded && Clock::now() < deadline && has_changed_within(replacement_time)) continue;
       ASSIGN_OR_RETURN(context_, std::move(loaded));
       next_check_ = Clock::now() + kCheckInterval;

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Under every limit of open files, a program either does its work or names the cause. It neither waits nor blames the data."""
+"""Under every limit of open files or threads, a program either does its work or names the cause. It neither waits nor blames the data."""
 
 import subprocess
 import sys
@@ -11,20 +11,27 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 import testenv  # noqa: E402
 from api import Api  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from thread_limit import as_user_without_processes  # noqa: E402
+from waiting import wait_until  # noqa: E402
 
 EXIT_UNAVAILABLE, EXIT_OS = 69, 71
 
 
 class FewDescriptors(unittest.TestCase):
+    LOWEST, CAUSE = 6, "Too many open files"
+
+    def limited(self, limit):
+        return ["prlimit", f"--nofile={limit}"]
+
     def raise_limit_until_it_works(self, program, *arguments):
         with self.subTest(program=program, arguments=arguments):
-            for limit in range(6, 100):
-                done = subprocess.run(["prlimit", f"--nofile={limit}", testenv.binary(program), *arguments], text=True,
+            for limit in range(self.LOWEST, 100):
+                done = subprocess.run([*self.limited(limit), testenv.binary(program), *arguments], text=True,
                                       capture_output=True, env=testenv.environment(), timeout=25 * testenv.time_scale(), check=False)
                 if done.returncode == 0:
                     return
-                self.assertIn(done.returncode, (EXIT_UNAVAILABLE, EXIT_OS), f"{limit} files: {done.stderr}")
-                self.assertIn("Too many open files", done.stderr)
+                self.assertIn(done.returncode, (EXIT_UNAVAILABLE, EXIT_OS), f"limit {limit}: {done.stderr}")
+                self.assertRegex(done.stderr, self.CAUSE)
                 self.assertNotIn("damaged", done.stdout + done.stderr)
                 self.assertNotIn("saved and verified", done.stdout)
             self.fail("no limit is enough")
@@ -48,6 +55,31 @@ class FewDescriptors(unittest.TestCase):
             check("kvd", "recover", *server.command()[1:])
             with Api(server.start().wait_healthy().endpoint) as api:
                 self.assertEqual(api.range(b"key").kvs[0].value, b"value")
+
+
+@unittest.skipUnless(as_user_without_processes(), "needs root")
+class FewThreads(FewDescriptors):
+    LOWEST, CAUSE = 1, "cannot create a thread|cannot start a process"
+
+    def limited(self, limit):
+        return [*as_user_without_processes(), "prlimit", f"--nproc={limit}"]
+
+    def test_server(self):
+        with Cluster("kvd", 1) as cluster:
+            server = cluster.servers[0]
+            server.terminate()
+            for limit in range(1, 100):
+                with subprocess.Popen([*self.limited(limit), *server.command()], stderr=subprocess.PIPE, text=True,
+                                      env=testenv.environment()) as process:
+                    try:
+                        wait_until(lambda: process.poll() is not None or server.is_healthy(), "kvd serves or exits", 60)
+                        if process.poll() is None:
+                            return
+                    finally:
+                        process.kill()
+                    self.assertRegex(process.stderr.read(), self.CAUSE)
+                    self.assertEqual(process.returncode, EXIT_OS)
+            self.fail("no limit is enough")
 
 
 if __name__ == "__main__":

@@ -14,6 +14,7 @@ SNAKE = re.compile(r"^[a-z][a-z0-9_]*$")
 LEFTOVER = re.compile(r"\b(?:TO" r"DO|FIX" r"ME|XX" r"X|HA" r"CK)\b|^#if 0|^<{7} |^>{7} ", re.MULTILINE)
 OWNERSHIP = re.compile(r"(?<![\w.])new\s+[\w:(]|(?<![\w.=])\s*\bdelete\s+\w|\bdelete\[\]")
 RESULT = re.compile(r"std::expected<[^;{}]*,\s*(?:raft::)?Error>")
+THREAD = re.compile(r"std::(?:async|j?thread(?: \w+)?)[({](?![)}])|std::thread \w+;|\bthread_\(\[")
 SLEEP = re.compile(r"\bsleep_(?:for|until)\s*\(|\busleep\s*\(|(?<![\w.])sleep\s*\(")
 
 
@@ -85,6 +86,8 @@ def check_sources(paths: list, allowed) -> list:
             report("ownership", path, "uses new or delete")
         if "GetSnapshot(" in code and not path.startswith("tests/"):
             report("snapshot", path, "takes a snapshot of LevelDB, with which deleted rows come back (libraft/disk/README.md#f5)")
+        if THREAD.search(code) and path.startswith(("libraft/", "libkv/")) and "/example/" not in path and path != "libraft/base/thread.cc":
+            report("thread", path, "throws if it gets no thread; use start_thread(), from libraft/base/thread.h")
         if SLEEP.search(code) and path.startswith(("tests/unit/", "tests/support/")):
             report("sleep", path, "sleeps; tests wait for conditions")
     return errors

@@ -19,9 +19,11 @@
 #include "libkv/member/member.h"
 #include "libkv/member/recovery.h"
 #include "libkv/version/version.h"
+#include "libraft/base/descriptors.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/log_event.h"
 #include "libraft/base/text.h"
+#include "libraft/base/thread.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/lookup.h"
 #include "tools/common/cli/help.h"
@@ -59,6 +61,7 @@ constexpr milliseconds kPollIntervalAtStart{20};
 /// Returns the exit code for an error of a member. systemd and scripts depend on it.
 int exit_code(const raft::Error& error) {
   using enum raft::ErrorCode;
+  if (error.what.contains(raft::kNoThread) || raft::names_lack_of_descriptors(error.what)) return kExitOs;
   if (error.code == kInvalidArgument || error.code == kMismatch || error.code == kLimit) return kExitConfig;
   if (error.code == kTimeout || error.code == kCancelled) return kExitTemporary;
   return failure_of(error).exit;
@@ -440,6 +443,7 @@ int main_with(std::vector<std::string> arguments) {
 
 int main(int argc, char** argv) {
   raft::raise_open_files_limit();
+  tools::exit_on_lack_of_threads();
   tools::kvd::tune_allocator();
   // protobuf would write a line to standard error for every invalid string that a client sends.
   tools::silence_protobuf();

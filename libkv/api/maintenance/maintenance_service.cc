@@ -79,6 +79,7 @@ void hash_later(const Context& context, const rpc::CallPtr& call, std::int64_t r
     hash<Response>(context, call, revision, stop);
   };
   with_caller(context, call, [call, &reads, read](const Caller&) {
+    if (!reads.start()) return call->finish({rpc::Code::kUnavailable, "the server has run out of threads"});
     reads.add({.run = read, .is_abandoned = [call] { return call->cancelled(); }});
   });
 }

@@ -127,6 +127,8 @@ class SnapshotSender : private SnapshotCall {
 }  // namespace
 
 void SnapshotStreams::add(SnapshotCall call) {
+  if (!thread_.start())
+    return call.call->finish({rpc::Code::kUnavailable, "the server has run out of threads"});
   const std::lock_guard lock(mutex_);
   waiting_.push_back(std::move(call));
   if (!std::exchange(is_running_, true))

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <thread>
 #include <utility>
@@ -14,7 +15,7 @@
 
 #include "libkv/rpc/grpc/gzip.h"
 #include "libraft/base/queue.h"
-#include "libraft/base/thread_name.h"
+#include "libraft/base/thread.h"
 
 namespace kv::api {
 
@@ -26,15 +27,17 @@ class MetricsRenderer {
  public:
   using Receive = std::function<void(const std::shared_ptr<const std::string>& page)>;
 
-  explicit MetricsRenderer(std::function<std::string()> render)
-      : render_(std::move(render)), thread_([this] { run(); }) {}
+  explicit MetricsRenderer(std::function<std::string()> render) : render_(std::move(render)) {
+    ensure_thread();  // now, because a process that has run out of threads must be monitored too
+  }
   /// Waits until all requests have received their page.
   ~MetricsRenderer() { waiting_.close(); }
 
   /// Calls `receive` on the thread with a page that was rendered after this call. Requests that wait at the
-  /// same time share it. `gzip`: the page is compressed. Returns false if too many are waiting.
+  /// same time share it. `gzip`: the page is compressed. Returns false if too many are waiting, or if there
+  /// is no thread.
   [[nodiscard]] bool request(Receive receive, bool gzip = false) {
-    return waiting_.push(Request{std::move(receive), gzip});
+    return ensure_thread() && waiting_.push(Request{std::move(receive), gzip});
   }
 
  private:
@@ -50,8 +53,14 @@ class MetricsRenderer {
   static constexpr int kPauseFactor = 3;
   static constexpr std::chrono::milliseconds kPauseMax{100};
 
+  bool ensure_thread() {
+    const std::lock_guard lock(mutex_);
+    if (!thread_.joinable())
+      thread_ = raft::start_thread("metrics", [this] { run(); }).value_or(std::jthread());
+    return thread_.joinable();
+  }
+
   void run() {
-    raft::set_thread_name("metrics");
     std::vector<Request> requests;
     while (waiting_.pop_all(requests)) {
       const auto began = Clock::now();
@@ -68,6 +77,7 @@ class MetricsRenderer {
 
   const std::function<std::string()> render_;
   raft::BatchQueue<Request> waiting_{kPageRequestsMax};
+  std::mutex mutex_;     // guards thread_
   std::jthread thread_;  // last, because it uses the other members
 };
 

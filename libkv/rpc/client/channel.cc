@@ -94,6 +94,8 @@ std::unique_ptr<ClientLoop> ClientLoop::create() {
 raft::Result<std::shared_ptr<Channel>> Channel::connect(ClientLoop& loop, ChannelOptions options) {
   const auto connect_limit = SteadyClock::now() + options.connect_timeout;
   auto& client_loop = static_cast<ClientLoopImpl&>(loop);
+  RETURN_IF_ERROR(client_loop.loop().prepare());
+  client_loop.loop().start();
   auto& context = client_loop.loop().context();
   if (options.open_socket) {
     ASSIGN_OR_RETURN(const int descriptor, options.open_socket());

@@ -182,7 +182,7 @@ class ClientConnection final : public Flushable, private TransportEvents, privat
 /// functions must be called on the event loop's thread.
 class ClientLoopImpl final : public ClientLoop {
  public:
-  ClientLoopImpl() : loop_("kv-rpc-client") { loop_.start(); }
+  ClientLoopImpl() : loop_("kv-rpc-client") {}
 
   ~ClientLoopImpl() override {
     loop_.stop([this] {

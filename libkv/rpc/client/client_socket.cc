@@ -6,6 +6,7 @@
 #include <boost/asio/local/stream_protocol.hpp>
 
 #include "libkv/rpc/client/client_connection.h"
+#include "libraft/socket/event_loop.h"
 #include "libraft/socket/listener.h"
 #include "libraft/socket/lookup.h"
 
@@ -43,6 +44,7 @@ raft::Result<raft::StreamSocket> connect_socket(boost::asio::io_context& context
                                                 const ServerAddress& address, const std::string& where,
                                                 SteadyClock::time_point limit) {
   boost::asio::io_context connecting;
+  RETURN_IF_ERROR(raft::open_event_loop(connecting));
   raft::StreamSocket socket(connecting);
   error_code error;
   socket.async_connect(address, [&error](const error_code& outcome) { error = outcome; });

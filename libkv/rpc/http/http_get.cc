@@ -10,6 +10,7 @@
 #include "libkv/rpc/client/client_connection.h"
 #include "libkv/rpc/client/client_socket.h"
 #include "libkv/rpc/http/http_text.h"
+#include "libraft/socket/event_loop.h"
 
 namespace kv::rpc {
 namespace {
@@ -78,6 +79,7 @@ raft::Result<HttpPage> http_get(const ChannelOptions& server, const std::string&
   const auto attempt = [&](const ServerAddress& address,
                            SteadyClock::time_point attempt_limit) -> raft::Result<void> {
     boost::asio::io_context context;
+    RETURN_IF_ERROR(raft::open_event_loop(context));
     ASSIGN_OR_RETURN(raft::StreamSocket socket, connect_socket(context, address, where, attempt_limit));
     raft::Stream stream(std::move(socket));
     if (tls) stream.use_tls(*tls, host_of(server));

@@ -4,11 +4,15 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
+#include <future>
+#include <optional>
 #include <thread>
 #include <utility>
 
 #include "libkv/rpc/limits.h"
-#include "libraft/base/thread_name.h"
+#include "libraft/base/check.h"
+#include "libraft/base/thread.h"
+#include "libraft/socket/event_loop.h"
 
 namespace kv::rpc {
 
@@ -57,8 +61,12 @@ void Inbox::close() {
 struct Loop::Parts {
   boost::asio::io_context context{1};
   boost::asio::executor_work_guard<boost::asio::io_context::executor_type> guard{context.get_executor()};
-  boost::asio::steady_timer timer{context};
-  std::thread thread;
+  std::optional<boost::asio::steady_timer> timer;  // needs the descriptors of the context
+  std::promise<void> started;
+  std::jthread thread;
+  std::mutex mutex;  // guards the following members
+  bool is_prepared = false;
+  bool is_started = false;
 };
 
 Loop::Turn::Turn(Loop& loop) : loop_(loop) {
@@ -85,12 +93,24 @@ Loop::~Loop() {
   inbox_->close();  // also if the thread was never started: push() must not use the destroyed event loop
 }
 
-void Loop::start() {
-  parts_->thread = std::thread([this] {
-    raft::set_thread_name(name_);
+raft::Result<void> Loop::prepare() {
+  const std::lock_guard lock(parts_->mutex);
+  if (parts_->is_prepared) return {};
+  RETURN_IF_ERROR(raft::open_event_loop(parts_->context));
+  const auto run = [this] {
+    parts_->started.get_future().wait();
     inbox_->adopt_thread();
     parts_->context.run();
-  });
+  };
+  ASSIGN_OR_RETURN(parts_->thread, raft::start_thread(name_, run));
+  parts_->is_prepared = true;
+  return {};
+}
+
+void Loop::start() {
+  const std::lock_guard lock(parts_->mutex);
+  RAFT_CHECK(parts_->is_prepared);
+  if (!std::exchange(parts_->is_started, true)) parts_->started.set_value();
 }
 
 void Loop::stop(const std::function<void()>& last) {
@@ -103,6 +123,7 @@ void Loop::stop(const std::function<void()>& last) {
     }
     parts_->context.stop();
   });
+  start();
   parts_->thread.join();
 }
 
@@ -120,8 +141,9 @@ void Loop::set_wake() {
   const auto when = timers_.next_wake();
   wake_at_ = when.value_or(Clock::time_point::max());
   if (!when) return;
-  parts_->timer.expires_at(*when);
-  parts_->timer.async_wait([this](const boost::system::error_code& error) {
+  if (!parts_->timer) parts_->timer.emplace(parts_->context);
+  parts_->timer->expires_at(*when);
+  parts_->timer->async_wait([this](const boost::system::error_code& error) {
     if (!error) on_wake();
   });
 }

@@ -16,6 +16,7 @@
 #include "libkv/rpc/loop/timers.h"
 #include "libkv/rpc/status.h"
 #include "libraft/base/delayed_wakeups.h"
+#include "libraft/base/result.h"
 
 namespace boost::asio {
 class io_context;
@@ -107,8 +108,9 @@ class Flushable : public std::enable_shared_from_this<Flushable> {
 };
 
 /// An event loop. A turn is the processing of one event: a ready socket, a timer, or the messages in the
-/// inbox. Output is sent at the end of a turn, so that many responses need only one system call. start(),
-/// stop(), inbox() and context() are thread-safe; all other functions may only be called during a turn.
+/// inbox. Output is sent at the end of a turn, so that many responses need only one system call. prepare(),
+/// start(), stop(), inbox() and context() are thread-safe; all other functions may only be called during a
+/// turn.
 class Loop {
  public:
   using Clock = std::chrono::steady_clock;
@@ -131,6 +133,10 @@ class Loop {
   explicit Loop(std::string name);
   ~Loop();
 
+  /// Acquires the file descriptors and the thread, unless it has them. Must succeed before context() gets a
+  /// socket. After an error, it can be called again.
+  raft::Result<void> prepare();
+  /// Lets the thread run, after prepare(). Further calls have no effect.
   void start();
   /// Runs `last` on the event loop's thread, closes the inbox and ends the thread. Further calls have no
   /// effect.

@@ -16,6 +16,7 @@
 #include "libkv/rpc/server.h"
 #include "libkv/rpc/server/client_memory.h"
 #include "libkv/rpc/server/fair_queue.h"
+#include "libraft/base/result.h"
 #include "libraft/base/worker.h"
 
 namespace kv::rpc {
@@ -71,6 +72,8 @@ class SlowTasks {
   SlowTasks(ClientMemory& memory, std::size_t threads);
   ~SlowTasks() { stop(); }
 
+  /// Must succeed before the first task is added.
+  raft::Result<void> start() { return threads_.start(); }
   void add(std::shared_ptr<Account> account, SlowTask task);
   /// Continues the waiting tasks for which there is memory now, and drops abandoned ones.
   void resume();

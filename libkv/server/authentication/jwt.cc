@@ -13,8 +13,10 @@
 #include <boost/json/object.hpp>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
+#include <cerrno>
 #include <cmath>
 #include <cstdint>
+#include <cstring>
 #include <fstream>
 #include <limits>
 #include <mutex>
@@ -22,6 +24,7 @@
 
 #include "libkv/server/authentication/token_table.h"
 #include "libraft/base/base64.h"
+#include "libraft/base/descriptors.h"
 #include "libraft/base/text.h"
 
 namespace kv {
@@ -83,6 +86,7 @@ double seconds_of(Jwt::Clock::time_point time) {
 
 raft::Result<std::string> read_key_file(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
+  if (!in) raft::note_if_lack_of_descriptors(std::strerror(errno));
   std::string text(kKeyFileBytesMax + 1, '\0');
   in.read(text.data(), static_cast<std::streamsize>(text.size()));
   text.resize(static_cast<std::size_t>(in.gcount()));

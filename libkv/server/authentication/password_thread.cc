@@ -47,7 +47,7 @@ bool PasswordThread::add(Work work) {
   std::optional<Work> displaced;
   {
     const std::lock_guard lock(mutex_);
-    if (stopping_) return false;
+    if (stopping_ || !worker_->start()) return false;
     const std::size_t turn = turn_of(work);
     if (waiting_.size() >= waiting_max_) {
       if (waiting_.empty() || waiting_.back().turn <= turn) return false;

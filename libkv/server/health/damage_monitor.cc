@@ -4,7 +4,7 @@
 #include <condition_variable>
 #include <ctime>
 
-#include "libraft/base/thread_name.h"
+#include "libraft/base/thread.h"
 #include "libraft/base/thread_priority.h"
 
 namespace kv {
@@ -22,12 +22,12 @@ std::chrono::nanoseconds processor_time_of_thread() {
 
 }  // namespace
 
-void DamageMonitor::start() {
-  thread_ = std::jthread([this](const std::stop_token& stop) { run(stop); });
+raft::Result<void> DamageMonitor::start() {
+  ASSIGN_OR_RETURN(thread_, raft::start_thread("verify", [this](const std::stop_token& stop) { run(stop); }));
+  return {};
 }
 
 void DamageMonitor::run(const std::stop_token& stop) {
-  raft::set_thread_name("verify");
   raft::lower_thread_priority();
   std::mutex unshared;
   std::unique_lock lock(unshared);

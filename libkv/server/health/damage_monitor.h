@@ -16,6 +16,7 @@
 #include "libkv/server/health/condition.h"
 #include "libkv/server/member_component.h"
 #include "libkv/server/member_context.h"
+#include "libraft/base/result.h"
 
 namespace kv {
 
@@ -37,7 +38,7 @@ class DamageMonitor final : public MemberComponent {
       : options_(std::move(options)), context_(context), machine_(machine) {}
 
   /// Starts the thread that calls check().
-  void start();
+  raft::Result<void> start();
   /// Verifies everything once. Returns kCancelled if that was given up.
   raft::Result<void> check(const std::stop_token& stop = {});
   /// Set while the last complete check has found damage.

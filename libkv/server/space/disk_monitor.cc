@@ -5,7 +5,7 @@
 
 #include "libkv/machine/tables/alarm_table.h"
 #include "libkv/server/membership/reconfiguration.h"
-#include "libraft/base/thread_name.h"
+#include "libraft/base/thread.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/budget.h"
 
@@ -100,9 +100,8 @@ DiskMonitor::DiskMonitor(Measure measure, std::chrono::milliseconds election_tim
       context_(context),
       machine_(machine) {}
 
-void DiskMonitor::start() {
-  thread_ = std::jthread([this](const std::stop_token& stop) {
-    raft::set_thread_name("disk-space");
+raft::Result<void> DiskMonitor::start() {
+  const auto run = [this](const std::stop_token& stop) {
     TombstonesInReserve tombstones;
     std::uint64_t kept = 0;  // the part of `promised_` that is for the work after the next compaction
     for (std::vector<int> requests; !stop.stop_requested();) {
@@ -118,7 +117,9 @@ void DiskMonitor::start() {
       requests.clear();
       requested_checks_.pop_all_until(requests, Clock::now() + kDiskCheckInterval);
     }
-  });
+  };
+  ASSIGN_OR_RETURN(thread_, raft::start_thread("disk-space", run));
+  return {};
 }
 
 void DiskMonitor::stop() {

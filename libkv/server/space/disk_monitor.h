@@ -13,6 +13,7 @@
 #include "libkv/machine/state_machine.h"
 #include "libkv/server/member_context.h"
 #include "libraft/base/queue.h"
+#include "libraft/base/result.h"
 #include "libraft/disk/disk_env.h"
 
 namespace kv {
@@ -31,7 +32,7 @@ class DiskMonitor {
               const KvStateMachine& machine);
   ~DiskMonitor() { stop(); }
 
-  void start();
+  raft::Result<void> start();
   void stop();
   /// Measures the disk now.
   void check();

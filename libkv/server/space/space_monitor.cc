@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "libkv/machine/tables/alarm_table.h"
-#include "libraft/base/thread_name.h"
+#include "libraft/base/thread.h"
 #include "libraft/base/units.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/disk/space.h"
@@ -103,8 +103,14 @@ void SpaceMonitor::defragment(const DefragmentDone& done) {
   if (!defragmentations_.push(DefragmentDone(done))) done(stopped());
 }
 
+raft::Result<void> SpaceMonitor::start() {
+  RETURN_IF_ERROR(disk_.start());
+  ASSIGN_OR_RETURN(thread_,
+                   raft::start_thread("maintenance", [this](const std::stop_token& stop) { run(stop); }));
+  return {};
+}
+
 void SpaceMonitor::run(const std::stop_token& stop) {
-  raft::set_thread_name("maintenance");
   const auto should_continue = [&stop] { return !stop.stop_requested(); };
   while (should_continue()) {
     maintain(should_continue);

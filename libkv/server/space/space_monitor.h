@@ -34,10 +34,7 @@ class SpaceMonitor final : public MemberComponent {
   ~SpaceMonitor() override { SpaceMonitor::stop_threads(); }
 
   /// Starts the background threads. Called when the member has started.
-  void start() {
-    disk_.start();
-    thread_ = std::jthread(std::bind_front(&SpaceMonitor::run, this));
-  }
+  raft::Result<void> start();
 
   [[nodiscard]] bool admits(const Operation& operation) const;
   /// See DiskMonitor.

@@ -63,6 +63,7 @@ TEST(Loop, ABusyObjectHasOneTurnBeforeTheNextObject) {
                                          loop.flush_next_turn(*busy);
                                          wait_for_turns();
                                        })));
+  ASSERT_TRUE(loop.prepare());
   loop.start();
   done.get_future().wait();
   loop.stop({});

@@ -39,7 +39,7 @@ TEST(SpaceMonitor, LogsWhyDiskSpaceWasNotReleased) {
   env.cut_power(0);
   testing::FakeMemberContext context(raft::NodeId(1));
   SpaceMonitor monitor({}, context, *machine);
-  monitor.start();
+  ASSERT_TRUE(monitor.start());
   EXPECT_FALSE(defragment(monitor));
   monitor.stop_threads();
   ASSERT_EQ(context.lines.size(), 1U);
@@ -75,7 +75,7 @@ TEST(SpaceMonitor, APhysicalCompactionAndADefragmentationWaitUntilTheRecordsAreD
   EXPECT_FALSE(has_compacted_records());
 
   leave_a_compacted_record();
-  monitor.start();
+  ASSERT_TRUE(monitor.start());
   std::atomic<bool> is_done = false;
   monitor.defragment([&is_done](const auto&) { is_done = true; });
   while (!is_done) step();
@@ -102,7 +102,7 @@ TEST(SpaceMonitor, ADefragmentationSaysWhatRemainsAndFailsAfterTheStop) {
   const auto machine = *KvStateMachine::open({.env = &env, .path = "/snap"});
   testing::FakeMemberContext context(raft::NodeId(1));
   SpaceMonitor monitor({}, context, *machine);
-  monitor.start();
+  ASSERT_TRUE(monitor.start());
   apply_next(*machine, RaiseVersionOp{.version = kCompactedResultsVersion - 1, .members = {}});
   EXPECT_TRUE(defragment(monitor)->contains("until the upgrade"));
   apply_next(*machine, RaiseVersionOp{.version = kCompactedResultsVersion, .members = {}});
@@ -179,7 +179,7 @@ TEST_F(FullDisks, VotersThatAreDownHaveNoHeadroomOnceADiskIsFull) {
 TEST_F(FullDisks, NothingCanBeAddedIfTheVotersWithSpaceAreNoMajority) {
   report(4);
   own_is_full_ = true;
-  monitor_.start();
+  ASSERT_TRUE(monitor_.start());
   EXPECT_TRUE(becomes(true));
   own_is_full_ = false;
   EXPECT_TRUE(becomes(false));

@@ -93,7 +93,7 @@ class WatchServiceTest : public ::testing::Test {
         HubOptions{}, WatchServiceCallbacks{.view = [this] { return machine_->view(); },
                                             .has_leader = [] { return true; },
                                             .has_diverged = [this] { return diverged_.load(); }});
-    service_->start();
+    EXPECT_TRUE(service_->start());
   }
 
   /// Applies a put and passes the changes on, as a member does.

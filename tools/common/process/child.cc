@@ -45,9 +45,9 @@ std::vector<std::string> environment_with(const EnvironmentVariables& variables)
 }
 
 Failure cannot_run(const std::string& program, int error) {
-  const ExitCode exit = error == ENOENT || error == ENOTDIR  ? kExitNotFound
-                        : error == EAGAIN || error == ENOMEM ? kExitOs
-                                                             : kExitCannotRun;
+  const ExitCode exit = error == ENOENT || error == ENOTDIR ? kExitNotFound
+                        : error == ENOMEM                   ? kExitOs
+                                                            : kExitCannotRun;
   return {exit, program + ": " + std::generic_category().message(error)};
 }
 
@@ -119,8 +119,9 @@ Outcome<std::unique_ptr<Child>> Child::start(Notifier& notifier, const ChildOpti
   close(errors[0]);
   if (!failed) return std::make_unique<Child>(notifier, pid, control[0], std::move(terminal));
   close(control[0]);
-  if (pid < 0) return refuse(kExitOs, "cannot start a process: " + std::generic_category().message(error));
-  waitpid(pid, nullptr, 0);
+  if (pid >= 0) waitpid(pid, nullptr, 0);
+  if (pid < 0 || error == EAGAIN)
+    return refuse(kExitOs, "cannot start a process: " + std::generic_category().message(error));
   return refuse(cannot_run(options.words[0], error));
 }
 

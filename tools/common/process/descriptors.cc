@@ -7,8 +7,13 @@
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
+#include <exception>
 #include <mutex>
 #include <string>
+#include <system_error>
+#include <utility>
+
+#include "libraft/base/thread.h"
 
 namespace tools {
 namespace {
@@ -18,13 +23,13 @@ constexpr std::size_t kDescriptorsToBegin = 7;
 
 std::terminate_handler usual_terminate = nullptr;
 
-/// An exception on another thread cannot reach run_with_descriptors().
-void exit_if_descriptors_are_lacking() {
+/// The stack is not unwound, because destructors could wait for the thread that does not exist.
+void exit_if_threads_are_lacking() {
   try {
     if (const auto thrown = std::current_exception()) std::rethrow_exception(thrown);
-  } catch (const std::exception& error) {
-    if (raft::names_lack_of_descriptors(error.what())) {
-      std::fprintf(stderr, "Error: %s\n", lack_of_descriptors().text.c_str());
+  } catch (const std::system_error& error) {
+    if (error.code() == std::errc::resource_unavailable_try_again) {
+      std::fprintf(stderr, "Error: %s\n", std::string(raft::kNoThread).c_str());
       std::_Exit(kExitOs);
     }
   } catch (...) {
@@ -35,10 +40,14 @@ void exit_if_descriptors_are_lacking() {
 
 }  // namespace
 
-bool begin_without_waiting() {
+void exit_on_lack_of_threads() {
   static std::once_flag once;
-  std::call_once(once, [] { usual_terminate = std::set_terminate(exit_if_descriptors_are_lacking); });
-  raft::set_waits_for_descriptors(false);
+  std::call_once(once, [] { usual_terminate = std::set_terminate(exit_if_threads_are_lacking); });
+}
+
+bool begin_without_waiting() {
+  exit_on_lack_of_threads();
+  raft::set_descriptor_wait({});
   std::array<int, kDescriptorsToBegin> opened{};
   bool has_enough = true;
   for (int& one : opened) {
@@ -49,6 +58,15 @@ bool begin_without_waiting() {
     if (one >= 0) ::close(one);
   }
   return has_enough;
+}
+
+Failure with_true_cause(Failure failure) {
+  // Scripts must still learn that a write may have been applied, or that a lock was lost.
+  if (failure.exit == kExitUnknown || failure.exit == kExitLost) return failure;
+  if (failure.text.contains(raft::kNoThread)) return {kExitOs, std::string(raft::kNoThread)};
+  const bool could_not_connect =
+      failure.exit == kExitUnavailable && raft::names_lack_of_descriptors(failure.text);
+  return could_not_connect ? lack_of_descriptors() : std::move(failure);
 }
 
 Failure lack_of_descriptors() {

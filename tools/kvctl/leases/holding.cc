@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "tools/common/process/descriptors.h"
+#include "libraft/base/descriptors.h"
 #include "tools/kvctl/retries.h"
 
 namespace tools::kvctl {
@@ -97,8 +97,7 @@ Outcome<ExitCode> run_with_lock(
       const Until until{deadline, held.signals.interrupted()};
       for (;;) {
         Acquired found = lock.acquire(until);
-        if (!found && raft::is_final_lack_of_descriptors(found.error().text))
-          return refuse(lack_of_descriptors());
+        if (!found && raft::is_final_shortage(found.error().text)) return refuse(kExitOs, found.error().text);
         is_patient = is_patient || lock.lease().id() != 0;
         const bool may_go_on = !found && is_patient && !until.is_over();
         const bool is_gone = may_go_on && (held.is_lost() || found.error().code == ErrorCode::kNotFound);

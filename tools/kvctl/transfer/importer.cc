@@ -75,6 +75,7 @@ Outcome<void> Importer::enqueue_batch() {
     unwritten_keys_.clear();
     for (const ImportLine& line : current_batch_.lines) unwritten_keys_.insert(line.key);
   }
+  TRY(worker_.start());
   ++batches_in_flight_;
   worker_.add({[this, batch = std::exchange(current_batch_, {})](auto&) { write(batch); }});
   return {};

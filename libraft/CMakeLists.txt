@@ -9,14 +9,16 @@ endif()
 add_subdirectory(base)
 add_subdirectory(core)
 add_subdirectory(founding)
+add_subdirectory(membership)
 add_subdirectory(socket)
 add_subdirectory(disk)
 add_subdirectory(log)
 add_subdirectory(net)
+add_subdirectory(cluster)
 add_subdirectory(node)
 
 kvd_library(raft
-  LINKS raft_node raft_founding
+  LINKS raft_node
   DESCRIPTION "Raft consensus for C++ programs that replicate a state machine"
   HEADERS libraft/core/describe.h libraft/log/log_store.h libraft/net/asio_transport.h libraft/node/driver.h
           libraft/node/node.h)

@@ -16,32 +16,13 @@
 #include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/database.h"
+#include "libraft/membership/identity.h"
 
 namespace kv {
 namespace {
 
 using raft::ErrorCode;
 using raft::fail;
-
-// The complete file, with two hexadecimal numbers. Later formats change the first line.
-constexpr const char* kFormat = "kvd data directory, format 1\ncluster %016llx\nmember %016llx\n";
-
-std::string render(const Identity& identity) {
-  char text[128];
-  std::snprintf(text, sizeof(text), kFormat, static_cast<unsigned long long>(identity.cluster),
-                static_cast<unsigned long long>(identity.member));
-  return text;
-}
-
-raft::Result<Identity> parse(const std::string& path, const std::string& found) {
-  unsigned long long cluster = 0;
-  unsigned long long member = 0;
-  if (std::sscanf(found.c_str(), kFormat, &cluster, &member) != 2 || found != render({cluster, member})) {
-    return fail(ErrorCode::kMismatch, path,
-                "has a format that this version does not support; the data directory was not changed");
-  }
-  return Identity{cluster, member};
-}
 
 /// The file has two lines: the data directory and its log. A copy of the directory must not use that log.
 constexpr const char* kLogPlace = "/wal-dir";
@@ -150,8 +131,8 @@ DataDirectory DataDirectory::find(const std::string& root) {
 }
 
 raft::Result<void> DataDirectory::record_log(const Identity& identity) const {
-  if (read(log() + kLogOwner) != render(identity))
-    RETURN_IF_ERROR(write(log() + kLogOwner, render(identity)));
+  if (read(log() + kLogOwner) != raft::encode_identity(identity))
+    RETURN_IF_ERROR(write(log() + kLogOwner, raft::encode_identity(identity)));
   const bool inside = real_path(log()) == real_path(DataDirectory(root_, "", disk_).log());
   const std::string place = inside ? "" : real_path(root_) + "\n" + real_path(log()) + "\n";
   return read(home() + kLogPlace).value_or("") == place ? raft::Result<void>()
@@ -217,7 +198,8 @@ raft::Result<void> DataDirectory::check_log(const Identity& identity) const {
         "has a restored member that was copied over an older one, so their files are mixed; move this "
         "folder away, and copy or restore again");
   }
-  if (!has_log() && (!is_first_start() || exists(states()))) {
+  if (raft::is_log_lost(
+          {.has_log = has_log(), .has_state = exists(states()), .is_first_start = is_first_start()})) {
     const std::string place = disk_ == nullptr ? read(home() + kLogPlace).value_or("") : "";
     const std::size_t line = place.find('\n') + 1;
     const std::string last = line == 0 ? "" : " in " + place.substr(line, place.size() - line - 1);
@@ -238,7 +220,7 @@ raft::Result<void> DataDirectory::check_log(const Identity& identity) const {
 raft::Result<void> DataDirectory::check_log_owner(const Identity& identity) const {
   const std::string text = read(log() + kLogOwner).value_or("");
   if (text.empty()) return {};
-  ASSIGN_OR_RETURN(const Identity owner, parse(log() + kLogOwner, text));
+  ASSIGN_OR_RETURN(const Identity owner, raft::decode_identity(log() + kLogOwner, text));
   // A recovery changes the cluster, and keeps the log.
   if (owner == identity) return {};
   if (owner.member == identity.member && (exists(recovery_file()) || exists(last_recovery_file()))) return {};
@@ -346,7 +328,7 @@ std::uint64_t draw_id() {
 }
 
 raft::Result<void> DataDirectory::replace_identity(const Identity& identity) const {
-  return write(identity_file(), render(identity));
+  return write(identity_file(), raft::encode_identity(identity));
 }
 
 raft::Result<Identity> DataDirectory::identity() const {
@@ -354,7 +336,7 @@ raft::Result<Identity> DataDirectory::identity() const {
   std::string text;
   const leveldb::Status status = noted(leveldb::ReadFileToString(&files(), path, &text));
   if (text == layout::kGuard && path != identity_file()) return identity();  // it has just been migrated
-  if (status.ok()) return parse(path, text);
+  if (status.ok()) return raft::decode_identity(path, text);
   if (raft::names_lack_of_descriptors(status.ToString()))
     return fail(ErrorCode::kUnavailable, path, status.ToString());
   if (has_placeholder() && !exists(states())) {

@@ -1,11 +1,12 @@
 #include "libkv/member/last_start.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
+#include "libkv/member/cluster_config.h"
 #include "libraft/base/checksum.h"
 #include "libraft/base/units.h"
+#include "libraft/cluster/founding_file.h"
 
 namespace kv::member {
 namespace {
@@ -23,9 +24,6 @@ constexpr std::string_view kChecksum = "checksum ";
 /// Maximum number of replaced lists of URLs. There is one for each change that has not been announced to the
 /// cluster yet.
 constexpr std::size_t kReplacedMax = 8;
-
-/// The longest election timeout that kvd accepts.
-constexpr std::chrono::milliseconds kPromiseMax{50000};
 
 using Urls = std::vector<std::string>;
 
@@ -123,16 +121,22 @@ bool are_default_urls(const Urls& peer_urls) {
   return peer_urls == Urls{"http://localhost:2380"};
 }
 
-raft::Result<void> keep_earlier_promise(const Config& config) {
+raft::Result<void> check_join_token(const Config& config, const Identity& identity) {
+  const auto& token = config.join_token;
+  if (!token) return {};
   const DataDirectory directory = config.directory();
-  const std::string text = directory.read(directory.promise_file()).value_or("");
-  std::uint32_t earlier_ms = 0;
-  std::from_chars(text.data(), text.data() + text.size(), earlier_ms);
-  const std::chrono::milliseconds earlier(earlier_ms);
-  const auto promise = config.lease_reads ? config.election_timeout : std::chrono::milliseconds(0);
-  if (promise == earlier) return {};
-  if (promise < earlier) config.environment.sleep(std::min(earlier, kPromiseMax));
-  return directory.write(directory.promise_file(), std::to_string(promise.count()) + "\n");
+  const auto founding = read_founding_file(MemberFiles(directory));
+  const bool replaces = founding && founding->state.self.member.value() == token->member;
+  // A recovery changes the ID of the cluster, and keeps that of the member.
+  const bool cluster_fits =
+      token->cluster == identity.cluster || directory.read(directory.last_recovery_file());
+  if (cluster_fits && (token->member == identity.member || replaces)) return {};
+  return fail(ErrorCode::kMismatch, config.data_dir,
+              "belongs to member " + raft::format_hex(identity.member) + " of cluster " +
+                  raft::format_hex(identity.cluster) + ", but --token is for member " +
+                  raft::format_hex(token->member) + " of cluster " + raft::format_hex(token->cluster) +
+                  "; use another --data-dir; if you have restored this one, replace --token and --peer by "
+                  "the name and the URLs of this member");
 }
 
 }  // namespace kv::member

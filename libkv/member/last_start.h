@@ -37,11 +37,10 @@ LastStart make_last_start(const std::optional<LastStart>& last, const Config& co
 raft::Result<void> check_owner(const std::string& name, const std::vector<std::string>& peer_urls,
                                const Config& config);
 
+/// Returns kMismatch if --token is for another member than `identity`, which owns the data directory.
+raft::Result<void> check_join_token(const Config& config, const Identity& identity);
+
 /// Returns whether these are the peer URLs of a member that was restored or started without any.
 bool are_default_urls(const std::vector<std::string>& peer_urls);
-
-/// With lease reads, a member promises the leader not to vote for an election timeout. If the last start
-/// promised more than this one does, waits until that has passed. Records the promise of this start.
-raft::Result<void> keep_earlier_promise(const Config& config);
 
 }  // namespace kv::member

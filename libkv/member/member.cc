@@ -88,6 +88,25 @@ std::chrono::sys_seconds utc_now(const Config& config) {
   return std::chrono::floor<std::chrono::seconds>(config.environment.wall_time());
 }
 
+std::vector<kv::api::PeerMetrics> peer_metrics(const raft::PeerTransport& transport) {
+  std::vector<kv::api::PeerMetrics> all;
+  for (const raft::PeerCounters& peer : transport.counters().peers) {
+    all.push_back({.peer = raft::describe(peer.peer),
+                   .connected = peer.connected,
+                   .bytes_sent = peer.bytes_sent,
+                   .send_failures = peer.messages_dropped,
+                   .bytes_received = peer.bytes_received});
+  }
+  return all;
+}
+
+void observe_round_trips(const raft::PeerTransport& transport, kv::api::Metrics& metrics) {
+  for (const raft::PeerCounters& peer : transport.counters().peers) {
+    if (!peer.connected || peer.round_trip_us == 0) continue;
+    metrics.observe_round_trip(raft::describe(peer.peer), std::chrono::microseconds(peer.round_trip_us));
+  }
+}
+
 /// What a member does for backups: it confirms that its data is current, keeps log entries for archivers,
 /// notes wrong clocks, and shows the report of the backups in its metrics.
 /// Reads and answers the notes of the tools (FORMAT.md#notes-for-backups). It must outlive the server.
@@ -261,8 +280,8 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
   RETURN_IF_ERROR(participant->start(stop));
   participant_ = std::move(participant);
   migrate_if_confirmed();
-  RETURN_IF_ERROR(
-      client_servers_->listen(participant_->server(), [this] { return participant_->peers().metrics(); }));
+  RETURN_IF_ERROR(client_servers_->listen(participant_->server(),
+                                          [this] { return peer_metrics(participant_->transport()); }));
   rearm_force_option(config_, log_);
   serve_clients_if_due();
   return {};
@@ -270,9 +289,7 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
 
 /// Binds the ports for peers and clients, and releases them.
 raft::Result<void> RunningNode::check_ports() const {
-  ASSIGN_OR_RETURN(auto options, transport_options(config_, {.self = raft::NodeId(1)}, log_));
-  const auto transport = config_.environment.transport(std::move(options));
-  if (!transport) return raft::fail(with_option_name("listen-peer-urls", transport.error()));
+  RETURN_IF_ERROR(raft::check_peer_port(make_cluster_config(config_), log_));
   return client_servers_->check_ports();
 }
 
@@ -408,7 +425,7 @@ raft::Result<void> RunningNode::tick() {
   if (expiries_.valid() && raft::is_ready(expiries_)) report_expiries(expiries_.get());
   if (now < next_sample_) return {};
   next_sample_ = now + kSampleInterval;
-  participant_->peers().observe_round_trips(*metrics_);
+  observe_round_trips(participant_->transport(), *metrics_);
   return {};
 }
 

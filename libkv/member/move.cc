@@ -5,9 +5,10 @@
 
 #include "libkv/etcd/move/move.h"
 #include "libkv/machine/tables/ids.h"
-#include "libkv/member/first_start.h"
+#include "libkv/member/cluster_config.h"
 #include "libkv/member/last_start.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/cluster/first_start.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/disk_env.h"
 
@@ -15,6 +16,7 @@ namespace kv::member {
 namespace {
 
 using move::MoveFiles;
+using raft::FoundingFile;
 
 /// How often the files of a running etcd are read before an error counts.
 constexpr int kLiveReadsMax = 5;
@@ -99,8 +101,8 @@ raft::Result<move::Converted> convert_member(const Config& config, const MoveFil
   // The data of an earlier move, after which the cluster went back to etcd.
   if (directory.read(directory.identity_file())) RETURN_IF_ERROR(directory.order_set_aside());
   RETURN_IF_ERROR(directory.set_aside_if_ordered());
-  founding.etcd = {.cluster = etcd.cluster, .last = etcd.last, .converted = converted->applied.index};
-  RETURN_IF_ERROR(write_founding_file(directory, founding));
+  founding.imported = {.cluster = etcd.cluster, .last = etcd.last, .converted = converted->applied.index};
+  RETURN_IF_ERROR(write_founding_file(MemberFiles(directory), founding));
   RETURN_IF_ERROR(directory.lock_out_etcd());
   return converted;
 }
@@ -126,8 +128,8 @@ raft::Result<Config> founding_config(Config config, const FoundingFile& founding
 }
 
 raft::Result<FoundingFile> read_founding_of_move(const DataDirectory& directory) {
-  auto founding = read_founding_file(directory);
-  if (founding && founding->etcd) return std::move(*founding);
+  auto founding = read_founding_file(MemberFiles(directory));
+  if (founding && founding->imported) return std::move(*founding);
   return raft::fail(raft::ErrorCode::kCorruption, directory.founding_file(),
                     "is missing or damaged; go back to etcd with kvd move --back, and move again");
 }
@@ -180,15 +182,16 @@ raft::Result<void> finish_move(const Config& config, const raft::LogSink& log, c
   if (!directory.read(directory.identity_file())) {
     RETURN_IF_ERROR(check_not_forced(config, founding.members.size()));
     ASSIGN_OR_RETURN(const Config of_etcd, founding_config(config, founding));
-    FirstStart first_start(of_etcd, log, progress.waiting, founding.etcd);
+    const raft::ClusterConfig cluster = make_cluster_config(of_etcd);
+    raft::FirstStart first_start(cluster, log, progress.waiting, founding.imported);
     RETURN_IF_ERROR(first_start.run(stop));
     ASSIGN_OR_RETURN(founding, read_founding_of_move(directory));
   }
   ASSIGN_OR_RETURN(const Identity identity, directory.identity());
   const raft::Founders& founders = founding.state.founders;
-  const bool is_newest = founding.etcd && identity.member == founding.state.self.member.value() &&
-                         std::ranges::find_first_of(founders, founding.etcd->newer) == founders.end();
-  RETURN_IF_ERROR(is_newest ? adopt_state(files, founding.etcd->converted) : remove_converted(files));
+  const bool is_newest = founding.imported && identity.member == founding.state.self.member.value() &&
+                         std::ranges::find_first_of(founders, founding.imported->newer) == founders.end();
+  RETURN_IF_ERROR(is_newest ? adopt_state(files, founding.imported->converted) : remove_converted(files));
   log_event(log, raft::LogLevel::kInfo, "moved-from-etcd",
             {{"msg", is_newest ? "the cluster starts from the data of this member"
                                : "the data comes from another member"},

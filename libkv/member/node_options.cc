@@ -4,9 +4,7 @@
 #include <chrono>
 #include <limits>
 
-#include "libkv/member/peer_schemes.h"
 #include "libkv/server/space/space_policy.h"
-#include "libraft/net/peer_url.h"
 
 namespace kv::member {
 namespace {
@@ -79,10 +77,6 @@ raft::Result<void> complete_config(Config& config) {
   return {};
 }
 
-milliseconds scaled(const Config& config, milliseconds usual) {
-  return std::max(usual, usual * config.election_timeout.count() / 1000);
-}
-
 DescriptorLimits descriptor_limits(std::size_t open_files_max) {
   const std::size_t all = std::min<std::size_t>(open_files_max, std::numeric_limits<int>::max());
   const std::size_t peers = all - raft::disk_files_max(all);
@@ -90,28 +84,6 @@ DescriptorLimits descriptor_limits(std::size_t open_files_max) {
   return {.clients = static_cast<int>(monitoring - kMonitoringFiles),
           .monitoring = static_cast<int>(monitoring),
           .peers = static_cast<int>(peers)};
-}
-
-raft::Result<raft::AsioTransportOptions> transport_options(const Config& config,
-                                                           const MemberList& member_list, raft::LogSink log) {
-  raft::AsioTransportOptions options;
-  options.self = member_list.self;
-  options.cluster_id = member_list.cluster;
-  // The endpoints are for transports of programs (Environment::transport), which need not know URLs.
-  options.listen_urls = config.listen_peer_urls;
-  options.listen = raft::endpoints_of(options.listen_urls);
-  for (const kv::MemberInfo& member : member_list.members) {
-    if (member.id == member_list.self) continue;
-    ASSIGN_OR_RETURN(options.peer_urls[member.id], urls_to_dial(config, member.peer_urls));
-    options.peers.push_back({member.id, raft::endpoints_of(options.peer_urls[member.id])});
-  }
-  options.limits.descriptors_max = descriptor_limits().peers;
-  options.limits.scale_to(config.election_timeout);
-  options.tls = peer_tls_of(config);
-  options.verify_peer_hosts = config.verify_peer_hosts;
-  options.random_seed = config.environment.random();
-  options.log = std::move(log);
-  return options;
 }
 
 kv::ReplicaServerOptions server_options(const Config& config, const MemberList& member_list,

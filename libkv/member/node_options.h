@@ -4,8 +4,8 @@
 #include <functional>
 #include <string_view>
 
+#include "libkv/member/cluster_config.h"
 #include "libkv/member/config.h"
-#include "libkv/member/member_list.h"
 #include "libkv/server/replica_server.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/net/asio_transport.h"
@@ -22,14 +22,6 @@ struct Adjustments {
 
 /// Fills in what follows from other fields. Returns kInvalidArgument if a member cannot run with `config`.
 raft::Result<void> complete_config(Config& config);
-
-/// Returns a time limit for responses of other members. `usual` suits an election timeout of up to 1 s, and
-/// grows with a longer one, as the limits of the transport do.
-std::chrono::milliseconds scaled(const Config& config, std::chrono::milliseconds usual);
-
-/// The options for the connections to peers. Returns kInvalidArgument if a peer URL is invalid.
-raft::Result<raft::AsioTransportOptions> transport_options(const Config& config,
-                                                           const MemberList& member_list, raft::LogSink log);
 
 kv::ReplicaServerOptions server_options(const Config& config, const MemberList& member_list,
                                         const kv::OwnPeerUrls& peer_urls);

@@ -5,13 +5,6 @@
 #include "libraft/net/peer_url.h"
 
 namespace kv::member {
-namespace {
-
-bool listens_only_with_tls(const Config& config) {
-  return std::ranges::all_of(config.listen_peer_urls, &Url::has_tls);
-}
-
-}  // namespace
 
 std::optional<raft::TlsOptions> peer_tls_of(const Config& config) {
   const raft::TlsOptions& tls = config.peer_tls;
@@ -20,28 +13,6 @@ std::optional<raft::TlsOptions> peer_tls_of(const Config& config) {
       !(tls.cert_file + tls.client_cert_file + tls.trusted_ca_file).empty() || tls.skip_verification;
   if (is_set && tls.cert_file.empty() == tls.key_file.empty()) return tls;
   return std::nullopt;
-}
-
-raft::Result<std::vector<Url>> urls_to_dial(const Config& config, const std::vector<std::string>& peer_urls) {
-  std::vector<Url> urls;
-  const auto add = [&urls](const Url& url) {
-    if (std::ranges::count(urls, url) == 0) urls.push_back(url);
-  };
-  for (const std::string& text : peer_urls) {
-    ASSIGN_OR_RETURN(const Url url, raft::parse_url(text));
-    add(url);
-    if (!url.has_tls() && listens_only_with_tls(config)) add(raft::with_other_scheme(url));
-  }
-  return urls;
-}
-
-std::vector<std::string> without_outdated_http(const Config& config, std::vector<std::string> urls) {
-  if (!listens_only_with_tls(config)) return urls;
-  for (std::string& text : urls) {
-    if (const auto url = raft::parse_url(text); url && !url->has_tls())
-      text = raft::with_other_scheme(*url).text();
-  }
-  return urls;
 }
 
 std::vector<std::string> urls_with_wrong_scheme(const Config& config, std::vector<std::string> urls) {

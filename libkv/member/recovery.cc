@@ -15,17 +15,17 @@
 #include "libkv/machine/states/complete_state.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/machine/tables/member_table.h"
-#include "libkv/member/founding_file.h"
+#include "libkv/member/cluster_config.h"
 #include "libkv/member/last_start.h"
-#include "libkv/member/member_list.h"
-#include "libkv/server/membership/reconfiguration.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
+#include "libraft/cluster/founding_file.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
+#include "libraft/membership/reconfiguration.h"
 
 namespace kv::member {
 namespace {
@@ -103,17 +103,17 @@ raft::Result<std::shared_ptr<void>> lock_log(const DataDirectory& directory) {
 raft::Result<kv::CompleteState> apply_log(const RecoveryOptions& options, leveldb::Env& env,
                                           const DataDirectory& directory, const Identity& identity) {
   options.progress("reading the log and the database");
-  return kv::open_complete_state({.env = &env,
-                                  .paths = {.states = directory.states(), .log = directory.log()},
-                                  .cluster_id = identity.cluster,
-                                  .self = raft::NodeId(identity.member),
-                                  .initial_members = members_of_first_state(directory, identity),
-                                  .uncommitted = true,
-                                  .progress = [&options](raft::Index applied, raft::Index last) {
-                                    options.progress("applying the log: entry " +
-                                                     std::to_string(applied.value()) + " of " +
-                                                     std::to_string(last.value()));
-                                  }});
+  return kv::open_complete_state(
+      {.env = &env,
+       .paths = {.states = directory.states(), .log = directory.log()},
+       .cluster_id = identity.cluster,
+       .self = raft::NodeId(identity.member),
+       .initial_members = raft::members_of_first_state(MemberFiles(directory), identity),
+       .uncommitted = true,
+       .progress = [&options](raft::Index applied, raft::Index last) {
+         options.progress("applying the log: entry " + std::to_string(applied.value()) + " of " +
+                          std::to_string(last.value()));
+       }});
 }
 
 /// Writes the state to `path` as that of a new cluster with one member.
@@ -210,7 +210,8 @@ raft::Result<kv::MemberInfo> take_self(std::vector<kv::MemberInfo>& members, con
 
 /// Asks a member for a read that its leader confirms, for long enough that an election can end.
 bool confirms_a_read(const Config& config, const kv::MemberInfo& member) {
-  MemberListQuery query(config, encode_join_request(config.environment.random()));
+  const raft::ClusterConfig cluster = make_cluster_config(config);
+  raft::MemberListQuery query(cluster, raft::encode_join_request(config.environment.random()));
   const auto deadline = config.environment.now() + 3 * config.election_timeout;
   while (config.environment.now() < deadline && query.ask(member.peer_urls, kProbeTimeout)) {
     const auto response = query.next(kProbeTimeout);
@@ -357,7 +358,7 @@ void log_recovery(const Recovery& recovery, const raft::LogSink& log) {
 RecoveryOptions recovery_options(const Config& config, RecoveryProgress progress) {
   const auto is_running = [&config](std::uint64_t cluster, const kv::MemberInfo& member) {
     const auto is_of_cluster = [cluster](const MemberList& list) { return list.cluster == cluster; };
-    return any_member_list(config, member.peer_urls, is_of_cluster, kProbeTimeout);
+    return raft::any_member_list(make_cluster_config(config), member.peer_urls, is_of_cluster, kProbeTimeout);
   };
   return {.data_dir = config.data_dir,
           .wal_dir = config.directory().log(),

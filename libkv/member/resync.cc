@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
-#include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/membership/reconfiguration.h"
 
 namespace kv::member {
 namespace {

@@ -11,6 +11,7 @@
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/member/last_start.h"
 #include "libkv/member/recovery.h"
+#include "libraft/cluster/participant.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/fail_stop_env.h"
 #include "libraft/disk/tables.h"
@@ -63,13 +64,12 @@ raft::Result<void> verify_files_once(leveldb::Env& env, const DataDirectory& dir
 
 raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const MemberList& list,
                                                      const Adjustments& adjust, const raft::LogSink& log,
-                                                     const std::function<void(const std::string&)>& step) {
+                                                     const std::function<void(const std::string&)>& step,
+                                                     const std::optional<Formats>& formats) {
   const DataDirectory directory = config.directory();
   const Identity identity{.cluster = list.cluster, .member = list.self.value()};
-  if (directory.state() == DataDirectory::State::kEmpty) RETURN_IF_ERROR(directory.begin_first_start());
-  RETURN_IF_ERROR(directory.claim(identity));
-  RETURN_IF_ERROR(directory.check_log(identity));
-  if (list.formats && list.formats->is_flat && list.formats->command_version < kMemberFolderVersion)
+  RETURN_IF_ERROR(raft::claim_directory(MemberFiles(directory), identity));
+  if (formats && formats->is_flat && formats->command_version < kMemberFolderVersion)
     RETURN_IF_ERROR(use_flat_layout(directory));
   auto storage = std::make_unique<Storage>();
   Storage& self = *storage;

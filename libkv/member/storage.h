@@ -5,11 +5,12 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "libkv/machine/state_machine.h"
+#include "libkv/member/cluster_config.h"
 #include "libkv/member/config.h"
-#include "libkv/member/member_list.h"
 #include "libkv/member/node_options.h"
 #include "libraft/log/log_store.h"
 
@@ -22,7 +23,8 @@ class Storage {
   /// Errors: kMismatch, kCorruption (a part is missing or damaged), and those of the disk.
   static raft::Result<std::unique_ptr<Storage>> open(const Config& config, const MemberList& list,
                                                      const Adjustments& adjust, const raft::LogSink& log,
-                                                     const std::function<void(const std::string&)>& step);
+                                                     const std::function<void(const std::string&)>& step,
+                                                     const std::optional<Formats>& formats = {});
 
   [[nodiscard]] raft::LogStore& log() const { return *log_; }
   [[nodiscard]] KvStateMachine& machine() const { return *machine_; }

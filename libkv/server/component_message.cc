@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "libraft/base/bytes.h"
+#include "libraft/cluster/peer_url_announcer.h"
 
 namespace kv {
 namespace {
@@ -15,11 +16,7 @@ constexpr std::size_t kComponentMessageHeaderBytes = 2;
 constexpr std::uint32_t kFirstHashVersion = 1;
 constexpr std::uint64_t kHashVersionMax = 0xffffffff;
 
-/// Whether the text can be a URL. Received URLs are written to the log and must not contain line breaks.
-bool is_url(std::string_view text) {
-  const auto visible = [](unsigned char c) { return c > 0x20 && c != 0x7f; };
-  return !text.empty() && text.size() <= kPeerUrlBytesMax && std::ranges::all_of(text, visible);
-}
+static_assert(kPeerUrlsMax == raft::kReportedUrlsMax && kPeerUrlBytesMax == raft::kReportedUrlBytesMax);
 
 }  // namespace
 
@@ -138,27 +135,11 @@ std::optional<StateHashMessage> decode_state_hash_message(const ComponentMessage
 }
 
 std::string encode_peer_urls_message(const std::vector<std::string>& urls) {
-  std::string bytes;
-  raft::ByteWriter writer(bytes);
-  const std::size_t count = std::min(urls.size(), kPeerUrlsMax);
-  writer.varint(count);
-  for (std::size_t i = 0; i < count; ++i) writer.bytes(urls[i]);
-  return bytes;
+  return raft::encode_peer_urls(urls);
 }
 
 std::optional<std::vector<std::string>> decode_peer_urls_message(const ComponentMessage& received) {
-  if (received.is_response) return std::nullopt;
-  raft::ByteReader reader(received.body);
-  const std::uint64_t count = reader.varint();
-  if (count == 0 || count > kPeerUrlsMax) return std::nullopt;
-  std::vector<std::string> urls;
-  for (std::uint64_t i = 0; i < count; ++i) {
-    const std::string_view url = reader.bytes();
-    if (!is_url(url)) return std::nullopt;
-    urls.emplace_back(url);
-  }
-  if (!reader.done()) return std::nullopt;
-  return urls;
+  return received.is_response ? std::nullopt : raft::decode_peer_urls(received.body);
 }
 
 }  // namespace kv

@@ -11,9 +11,6 @@
 #include "libkv/server/leases/lease_service.h"
 #include "libkv/server/member_context.h"
 #include "libkv/server/membership/membership_manager.h"
-#include "libkv/server/membership/peer_directory.h"
-#include "libkv/server/membership/peer_url_announcer.h"
-#include "libkv/server/membership/reconfiguration.h"
 #include "libkv/server/membership/version_monitor.h"
 #include "libkv/server/requests/applied_terms.h"
 #include "libkv/server/requests/election_waiters.h"
@@ -22,6 +19,8 @@
 #include "libkv/server/server_runner.h"
 #include "libkv/server/space/space_monitor.h"
 #include "libkv/server/watch_service.h"
+#include "libraft/cluster/peer_directory.h"
+#include "libraft/membership/reconfiguration.h"
 #include "libraft/node/driver.h"
 #include "libraft/node/state_machine.h"
 
@@ -82,14 +81,10 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
         peers_(options.replica.self, events_.peers_changed),
         members_({.strict_reconfig_check = options.strict_reconfig_check,
                   .replace_lost_members = options.replace_lost_members,
-                  .promotions = forwarding_options(options, kPromotionRequestsMax)},
+                  .promotions = forwarding_options(options, kPromotionRequestsMax),
+                  .peer_urls = options.peer_urls,
+                  .peer_urls_updated = events_.peer_urls_updated},
                  *this, machine(), peers_),
-        peer_urls_(options.peer_urls, *this,
-                   {.urls_reported = [this](raft::NodeId id,
-                                            const auto& urls) { peers_.set_reported_urls(id, urls); },
-                    .updated = events_.peer_urls_updated,
-                    .peers = [this] { return peers_.all(); },
-                    .may_share_urls = [this] { return machine().command_version() >= kSwappedUrlsVersion; }}),
         auth_(auth_options(options), *this),
         space_({.quota_bytes = options.quota_bytes,
                 .disk_space = options.disk_space,
@@ -100,7 +95,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
         requests_(options_, {.machine = machine(),
                              .divergence = divergence_,
                              .versions = versions_,
-                             .members = members_,
+                             .members = members_.changes(),
                              .leader = leader_,
                              .space = space_}) {}
 
@@ -189,10 +184,10 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   bool alive() override;
   void resign_leadership(std::chrono::milliseconds limit) override;
   std::string replace_lost_member(raft::NodeId lost, std::uint64_t nonce) override {
-    return members_.replace_lost(lost, nonce);
+    return members_.changes().replace_lost(lost, nonce);
   }
   bool removed() const override { return peers_.is_removed(); }
-  void confirm_removal() override { members_.confirm_removal(); }
+  void confirm_removal() override { members_.changes().confirm_removal(); }
   void add_peer_urls(raft::NodeId member, const std::vector<std::string>& urls) override {
     peers_.add_urls(member, urls);
   }
@@ -258,9 +253,8 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   WatchService watches_;
   LeaseService leases_;
   VersionMonitor versions_;
-  PeerDirectory peers_;
+  raft::PeerDirectory peers_;
   MembershipManager members_;
-  PeerUrlAnnouncer peer_urls_;
   Authenticator auth_;
   SpaceMonitor space_;
   HealthMonitor health_{{.election_timeout = election_timeout(options_),
@@ -285,9 +279,8 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
       {watches_},                            // a watch that is created now does not deliver the write
       {leases_, {kKeepAlive, kTimeToLive}},  // a new lease is listed
       {versions_, {kVersion}},
-      {members_, {kPromotion}},  // a new member can connect
-      {peer_urls_, {kPeerUrls}},
-      {auth_},  // a new token is valid
+      {members_, {kPromotion, kPeerUrls}},  // a new member can connect
+      {auth_},                              // a new token is valid
       {space_, {kDiskNearlyFull, kClock}},
       {health_},
       {damage_},

@@ -129,9 +129,9 @@ class ReplicaServer : public KvServer {
   virtual void make_own_token(AuthenticateDone done) = 0;
   /// A server asks for the place of the member `lost`. It has the peer URLs of that member, but an empty data
   /// directory, which is identified by `nonce`. If this member is the leader and `lost` is not connected,
-  /// adds a member with the ID successor_id() (libkv/machine/tables/ids.h) that replaces it. Returns for the
-  /// operator of the server what happens or prevents it, or an empty string if another member is the leader.
-  /// Does not block, and may be called repeatedly.
+  /// adds a member with the ID successor_id() (libraft/membership/identity.h) that replaces it. Returns for
+  /// the operator of the server what happens or prevents it, or an empty string if another member is the
+  /// leader. Does not block, and may be called repeatedly.
   virtual std::string replace_lost_member(raft::NodeId lost, std::uint64_t nonce) = 0;
   /// Whether this member knows that it was removed from the cluster. The process should then stop.
   [[nodiscard]] virtual bool removed() const = 0;

@@ -4,11 +4,13 @@ kvd_module(raft_node
     driver.cc
     inbox.cc
     compaction_policy.cc
-    member_table.cc
+    member_commands.cc
     memory_state_machine.cc
     node.cc
+    node_directory.cc
+    node_participant.cc
     replica.cc
     snapshot_worker.cc
     snapshot_receiver.cc
     snapshot_senders.cc
-  LINKS raft_core raft_log raft_net)
+  LINKS raft_cluster raft_core raft_log raft_net)

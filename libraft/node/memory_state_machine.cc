@@ -16,12 +16,14 @@ namespace {
 constexpr std::uint32_t kFormat = 1;
 /// Only used after the members were changed, because older versions cannot read it.
 constexpr std::uint32_t kFormatWithMembers = 2;
+/// Likewise after a member was replaced.
+constexpr std::uint32_t kFormatWithSuccessors = 3;
 
 std::string encode_state(const SnapshotInfo& info, const MemberTable& members, std::string_view state) {
   std::string file;
   ByteWriter writer(file);
-  const bool has_members = !members.members.empty();
-  writer.u32(has_members ? kFormatWithMembers : kFormat);
+  const bool has_members = !members.list().empty();
+  writer.u32(has_successors(members) ? kFormatWithSuccessors : has_members ? kFormatWithMembers : kFormat);
   writer.u64(info.last.index.value());
   writer.u64(info.last.term.value());
   writer.u64(info.configuration.index.value());
@@ -38,7 +40,7 @@ struct DecodedState {
   std::string_view state;  // a view into the file
 };
 
-Result<DecodedState> decode_state(std::string_view file, const std::string& path) {
+Result<DecodedState> decode_state(std::string_view file, const std::string& path, bool has_tls = false) {
   constexpr std::size_t kChecksumBytes = 8;
   if (file.size() < kChecksumBytes) return fail(ErrorCode::kCorruption, path, "the state is cut short");
   const std::string_view body = file.substr(0, file.size() - kChecksumBytes);
@@ -47,7 +49,7 @@ Result<DecodedState> decode_state(std::string_view file, const std::string& path
   }
   ByteReader reader(body);
   const std::uint32_t format = reader.u32();
-  if (format != kFormat && format != kFormatWithMembers) {
+  if (format < kFormat || format > kFormatWithSuccessors) {
     return fail(ErrorCode::kMismatch, path, "the state has format " + std::to_string(format));
   }
   DecodedState decoded;
@@ -55,8 +57,8 @@ Result<DecodedState> decode_state(std::string_view file, const std::string& path
   decoded.info.last.term = Term(reader.u64());
   decoded.info.configuration.index = Index(reader.u64());
   ASSIGN_OR_RETURN(decoded.info.configuration.members, decode_membership(reader.bytes()));
-  if (format == kFormatWithMembers) {
-    ASSIGN_OR_RETURN(decoded.members, decode_member_table(reader.bytes()));
+  if (format >= kFormatWithMembers) {
+    ASSIGN_OR_RETURN(decoded.members, decode_member_table(reader.bytes(), has_tls));
   }
   decoded.state = reader.bytes();
   if (!reader.done()) return fail(ErrorCode::kCorruption, path, "the state is malformed");
@@ -127,8 +129,8 @@ std::string encode_command(CommandId id, std::string_view command) {
   return payload;
 }
 
-std::string encode_command(CommandId id, const MemberChange& change) {
-  return encode_command(CommandId(), encode_command(id, encode_member_change(change)));
+std::string encode_command(CommandId id, const MemberCommand& change) {
+  return encode_command(CommandId(), encode_command(id, encode_member_command(change)));
 }
 
 MemoryStateMachine::MemoryStateMachine(MemoryStateMachineOptions options, MemoryState& state, Applied applied)
@@ -161,10 +163,10 @@ Result<void> MemoryStateMachine::load() {
 }
 
 Result<void> MemoryStateMachine::take(std::string_view file, const std::string& path) {
-  ASSIGN_OR_RETURN(DecodedState decoded, decode_state(file, path));
+  ASSIGN_OR_RETURN(DecodedState decoded, decode_state(file, path, options_.has_tls));
   RETURN_IF_ERROR(state_.load(decoded.state));
-  position_ = std::move(decoded.info);
   const std::lock_guard lock(members_mutex_);
+  position_ = std::move(decoded.info);
   members_ = std::move(decoded.members);
   return {};
 }
@@ -175,7 +177,7 @@ EntryId MemoryStateMachine::applied() const {
 }
 
 Configuration MemoryStateMachine::configuration() const {
-  std::lock_guard lock(mutex_);
+  std::lock_guard lock(members_mutex_);
   return position_.configuration;
 }
 
@@ -198,27 +200,34 @@ Result<std::pair<CommandId, Result<std::string>>> MemoryStateMachine::apply_comm
   if (changes_members) id = {.run = reader.u64(), .number = reader.u64()};
   if (!reader.ok()) return fail(ErrorCode::kCorruption, "log", "a command has no number");
   if (!changes_members) return std::pair(id, Result<std::string>(state_.apply(reader.rest())));
-  ASSIGN_OR_RETURN(const MemberChange change, decode_member_change(reader.rest()));
+  ASSIGN_OR_RETURN(const MemberCommand change, decode_member_command(reader.rest()));
   const std::lock_guard lock(members_mutex_);
-  const Result<void> changed = members_.apply(change);
+  const Result<void> changed = apply_member_command(members_, change, options_.has_tls);
   return std::pair(id, changed ? Result<std::string>() : Result<std::string>(fail(changed.error())));
 }
 
 Result<void> MemoryStateMachine::apply(std::span<const Entry> entries) {
   std::vector<std::pair<CommandId, Result<std::string>>> results;
+  bool is_changed = false;
   {
     std::lock_guard lock(mutex_);
     for (const Entry& entry : entries) {
       RAFT_CHECK(entry.index == position_.last.index.next());
       if (entry.type == EntryType::kConfiguration) {
+        const std::lock_guard guard(members_mutex_);
         ASSIGN_OR_RETURN(position_.configuration.members, decode_membership(entry.bytes()));
         position_.configuration.index = entry.index;
+        members_.configured(position_.configuration.members);
+        is_changed = true;
       } else if (entry.type == EntryType::kCommand) {
         ASSIGN_OR_RETURN(results.emplace_back(), apply_command(entry.bytes()));
       }
       position_.last = {entry.index, entry.term};
     }
+    const std::lock_guard guard(members_mutex_);
+    is_changed |= !members_.take_changed().empty();
   }
+  if (is_changed) options_.members_changed();
   for (auto& [id, result] : results) applied_(id, std::move(result));
   return {};
 }
@@ -244,6 +253,7 @@ Result<void> MemoryStateMachine::install(std::unique_ptr<SnapshotSink> received)
   RAFT_CHECK(text != nullptr);
   std::lock_guard lock(mutex_);
   RETURN_IF_ERROR(take(text->keep_file(), path_));
+  options_.members_changed();
   return to_result(options_.env->RenameFile(received_path_, path_), path_);
 }
 

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <utility>
 
-#include "libraft/node/member_table.h"
+#include "libraft/node/member_commands.h"
 #include "libraft/node/node.h"
 #include "libraft/node/state_machine.h"
 
@@ -28,16 +28,19 @@ struct CommandId {
   std::uint64_t number = 0;
 };
 [[nodiscard]] std::string encode_command(CommandId id, std::string_view command);
-[[nodiscard]] std::string encode_command(CommandId id, const MemberChange& change);
+[[nodiscard]] std::string encode_command(CommandId id, const MemberCommand& change);
 
 struct MemoryStateMachineOptions {
   leveldb::Env* env = nullptr;  ///< not owned
   std::string directory;
   EntryId log_base;            ///< the base of the log that was opened
   SnapshotInfo initial_state;  ///< the initial position and membership of a new cluster
+  bool has_tls = false;        ///< decides the scheme of the URLs in the member table
+  /// Called on the apply thread when the member table or the configuration has changed, before Applied.
+  std::function<void()> members_changed = [] {};
 };
 
-/// Thread: as described in StateMachine. `read` and `members` may be called from any thread.
+/// Thread: as described in StateMachine. `read`, `members` and `configuration` may be called from any thread.
 class MemoryStateMachine final : public StateMachine {
  public:
   /// Called on the apply thread with the result of each command.
@@ -53,7 +56,8 @@ class MemoryStateMachine final : public StateMachine {
   [[nodiscard]] Result<void> apply(std::span<const Entry> entries) override;
   [[nodiscard]] Configuration configuration() const override;
   [[nodiscard]] std::optional<MembershipTarget> membership_target() const override {
-    return members().target();
+    const MemberTable table = members();
+    return table.list().empty() ? std::nullopt : std::optional(table.target());
   }
   [[nodiscard]] Result<void> sync() override;
   [[nodiscard]] Result<std::unique_ptr<SnapshotSource>> open_snapshot() override;
@@ -79,7 +83,7 @@ class MemoryStateMachine final : public StateMachine {
   mutable std::mutex mutex_;  // guards the members below
   MemoryState& state_;
   SnapshotInfo position_;
-  mutable std::mutex members_mutex_;  // also guards the member below; taken after mutex_
+  mutable std::mutex members_mutex_;  // also guards position_.configuration and members_; taken after mutex_
   MemberTable members_;
 };
 

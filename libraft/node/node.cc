@@ -1,53 +1,23 @@
 #include "libraft/node/node.h"
 
-#include <leveldb/env.h>
-
 #include <algorithm>
+#include <atomic>
 #include <condition_variable>
-#include <filesystem>
 #include <future>
-#include <map>
 #include <mutex>
+#include <thread>
 #include <utility>
 
 #include "libraft/base/descriptors.h"
-#include "libraft/disk/disk_env.h"
-#include "libraft/log/log_store.h"
-#include "libraft/net/asio_transport.h"
-#include "libraft/node/memory_state_machine.h"
+#include "libraft/base/thread.h"
+#include "libraft/core/describe.h"
+#include "libraft/node/node_participant.h"
 
 namespace raft {
 namespace {
 
-/// A new cluster counts its creation as the first entry, which is in no log (LogOptions::first_base).
-constexpr EntryId kInitialBase{Index(1), Term(1)};
-
-Result<AsioTransportOptions> transport_options(const NodeOptions& options, std::uint64_t seed) {
-  AsioTransportOptions network;
-  network.self = options.self;
-  network.cluster_id = options.cluster_id;
-  for (const PeerAddress& member : options.members) {
-    if (member.id == options.self) {
-      network.listen = member.endpoints;
-    } else {
-      network.peers.push_back(member);
-    }
-  }
-  if (network.listen.empty()) {
-    return fail(ErrorCode::kInvalidArgument, "raft options", "`members` has no address of `self`");
-  }
-  network.tls = options.tls;
-  network.random_seed = seed;
-  network.log = options.log;
-  return network;
-}
-
-Configuration initial_configuration(const NodeOptions& options) {
-  Configuration initial{.index = kInitialBase.index, .members = {}};
-  for (const PeerAddress& member : options.members) initial.members.voters.push_back(member.id);
-  std::ranges::sort(initial.members.voters);
-  return initial;
-}
+/// Between the calls of Participant::maintain(), and between checks whether a removal is safe.
+constexpr std::chrono::milliseconds kMaintenanceInterval{100};
 
 /// Waits for the result of a request that `begin` starts. The promise is shared, because the thread that
 /// completes it may still use it after the waiting thread has continued.
@@ -60,195 +30,118 @@ Result<std::string> wait_for_result(Begin begin) {
 
 }  // namespace
 
-/// Commands and reads that are not completed yet, by their numbers, which increase.
-/// Thread: any. Callbacks run without the lock.
-class PendingRequests {
- public:
-  using Clock = std::chrono::steady_clock;
+/// The threads of a node, besides those of its driver.
+struct Node::Impl final : NodeParticipant {
+  using NodeParticipant::NodeParticipant;
 
-  explicit PendingRequests(Clock::duration timeout) : timeout_(timeout) {}
-
-  /// Returns the number of the request. After close(), it calls `done` with the error and returns nothing.
-  std::optional<std::uint64_t> add(Node::Done done) {
-    std::unique_lock lock(mutex_);
-    if (!closed_) {
-      requests_.emplace(++last_, Request{Clock::now() + timeout_, std::move(done)});
-      return last_;
-    }
-    const Error why = *closed_;
-    lock.unlock();
-    done(fail(why));
-    return std::nullopt;
-  }
-
-  void complete(std::uint64_t number, Result<std::string> result) {
-    std::unique_lock lock(mutex_);
-    const auto found = requests_.extract(number);
-    lock.unlock();
-    if (found) found.mapped().done(std::move(result));
-  }
-
-  void expire(Clock::time_point now) {
-    fail_until(now, {ErrorCode::kTimeout, "raft", "not completed in time; a command may still be applied"});
-  }
-
-  /// Fails all pending and all later requests with `why`. Only the first call determines the error.
-  void close(const Error& why) {
-    {
-      std::lock_guard lock(mutex_);
-      if (!closed_) closed_ = why;
-    }
-    fail_until(Clock::time_point::max(), why);
-  }
+  Result<void> start();
+  void stop();
+  Result<void> remove(NodeId id);
+  /// Whether this node has stopped because it was removed.
+  [[nodiscard]] bool has_left() const { return has_left_; }
 
  private:
-  struct Request {
-    Clock::time_point deadline;
-    Node::Done done;
-  };
+  void join_cluster(const std::stop_token& token);
+  void keep_maintaining(const std::stop_token& token);
+  void end(const Error& error);
+  Result<void> await_safe_removal(NodeId id);
 
-  /// Fails the requests whose deadlines are not after `time`, starting with the oldest.
-  void fail_until(Clock::time_point time, const Error& why) {
-    std::vector<Request> ended;
-    {
-      std::lock_guard lock(mutex_);
-      while (!requests_.empty() && requests_.begin()->second.deadline <= time) {
-        ended.push_back(std::move(requests_.begin()->second));
-        requests_.erase(requests_.begin());
-      }
-    }
-    for (const Request& request : ended) request.done(fail(why));
-  }
-
-  const Clock::duration timeout_;
-  std::mutex mutex_;  // guards the members below
-  std::uint64_t last_ = 0;
-  std::map<std::uint64_t, Request> requests_;
-  std::optional<Error> closed_;
+  std::atomic<bool> has_left_ = false;
+  std::mutex stop_mutex_;  // held while the threads are joined
+  std::jthread joiner_;    // only while a node with an empty directory waits for others
+  std::jthread maintainer_;
 };
 
-struct Node::Impl {
-  Result<void> start(MemoryState& state);
-  [[nodiscard]] DriverEvents events();
-  template <class Command>
-  void propose(const Command& command, Done done);
-  Result<void> change_members(MemberChange::Kind kind, const PeerAddress& member);
-  void update_peers();
-
-  const NodeOptions options;
-  /// Different for each start of each member.
-  const std::uint64_t run =
-      static_cast<std::uint64_t>(std::chrono::system_clock::now().time_since_epoch().count()) ^
-      (options.self.value() << 48U);
-  PendingRequests pending_requests{options.request_timeout};
-  std::unique_ptr<leveldb::Env> env;
-  std::unique_ptr<LogStore> log;
-  std::unique_ptr<MemoryStateMachine> machine;
-  std::unique_ptr<AsioTransport> transport;
-  std::vector<PeerAddress> peers = options.members;  // as the transport has them; thread: raft
-
-  std::mutex mutex;  // guards the following two members
-  Membership membership;
-  bool stopped = false;
-  std::condition_variable changed;
-
-  std::unique_ptr<Driver> driver;
-};
-
-template <class Command>
-void Node::Impl::propose(const Command& command, Done done) {
-  const auto number = pending_requests.add(std::move(done));
-  if (!number) return;
-  auto payload = std::make_shared<const std::string>(encode_command({run, *number}, command));
-  if (!driver->propose(std::move(payload))) {
-    pending_requests.complete(*number, fail(ErrorCode::kUnavailable, "raft", "too many commands wait"));
-  }
-}
-
-Result<void> Node::Impl::change_members(MemberChange::Kind kind, const PeerAddress& member) {
-  const MemberChange change{.kind = kind, .member = member, .initial = options.members};
-  RETURN_IF_ERROR(wait_for_result([&](Done done) { propose(change, std::move(done)); }));
+Result<void> Node::Impl::start() {
+  ASSIGN_OR_RETURN(const bool needs_others, prepare());
+  if (!needs_others) RETURN_IF_ERROR(open({}));
+  ASSIGN_OR_RETURN(maintainer_, start_thread("raft-member", [this](const std::stop_token& token) {
+                     keep_maintaining(token);
+                   }));
+  if (!needs_others) return {};
+  ASSIGN_OR_RETURN(joiner_,
+                   start_thread("raft-join", [this](const std::stop_token& token) { join_cluster(token); }));
   return {};
 }
 
-/// Thread: raft.
-void Node::Impl::update_peers() {
-  std::unique_lock lock(mutex);
-  std::vector<PeerAddress> wanted = machine->members().addresses(options.members, membership);
-  lock.unlock();
-  if (wanted == peers) return;
-  for (const PeerAddress& peer : peers) {
-    const bool remains = std::ranges::find(wanted, peer.id, &PeerAddress::id) != wanted.end();
-    if (peer.id != options.self && !remains) transport->remove_peer(peer.id);
-  }
-  for (const PeerAddress& peer : wanted) {
-    const bool is_known = std::ranges::find(peers, peer) != peers.end();
-    // The table accepts only addresses that the transport does.
-    if (peer.id != options.self && !is_known) static_cast<void>(transport->set_peer(peer));
-  }
-  peers = std::move(wanted);
+void Node::Impl::join_cluster(const std::stop_token& token) {
+  const auto opened = open(token);
+  if (!opened && !token.stop_requested()) end(opened.error());
 }
 
-DriverEvents Node::Impl::events() {
-  return {.reads_ready =
-              [this](std::span<const std::uint64_t> tickets) {
-                for (const std::uint64_t ticket : tickets) pending_requests.complete(ticket, std::string());
-              },
-          .status_changed = {},
-          .membership_changed =
-              [this](const Membership& now) {
-                const std::lock_guard lock(mutex);
-                membership = now;
-                changed.notify_all();
-              },
-          .ticked =
-              [this](PendingRequests::Clock::time_point now) {
-                pending_requests.expire(now);
-                update_peers();
-              },
-          .failed =
-              [this](const Error& error) {
-                pending_requests.close(error);
-                if (options.failed) options.failed(error);
-              }};
+void Node::Impl::keep_maintaining(const std::stop_token& token) {
+  std::mutex mutex;
+  std::condition_variable_any never;
+  // A failure is recorded and reported even if the program stops the node at once.
+  while (!token.stop_requested() || (is_open() && failure() != nullptr)) {
+    if (!is_open()) {
+      expire_requests();
+    } else if (const auto maintained = maintain(); !maintained) {
+      return end(maintained.error());
+    } else if (is_replaced()) {
+      return end({ErrorCode::kMismatch, options().directory,
+                  "has the data of a member that was replaced; start the node again, and it joins without "
+                  "this data"});
+    }
+    std::unique_lock lock(mutex);
+    never.wait_for(lock, token, kMaintenanceInterval, [] { return false; });
+  }
 }
 
-Result<void> Node::Impl::start(MemoryState& state) {
-  ASSIGN_OR_RETURN(AsioTransportOptions network, transport_options(options, run));
-  ASSIGN_OR_RETURN(transport, AsioTransport::create(std::move(network)));
-  env = make_disk_env({});
-  std::error_code ignored;  // open_log_store() reports a missing directory
-  std::filesystem::create_directories(std::filesystem::path(options.directory).parent_path(), ignored);
-  env->CreateDir(options.directory);
-  const SnapshotInfo initial =
-      options.joins ? SnapshotInfo() : SnapshotInfo{kInitialBase, initial_configuration(options)};
-  ASSIGN_OR_RETURN(
-      log,
-      open_log_store({.env = env.get(), .path = options.directory + "/log", .first_base = initial.last}));
-  ASSIGN_OR_RETURN(machine, MemoryStateMachine::open({.env = env.get(),
-                                                      .directory = options.directory,
-                                                      .log_base = log->initial_state().base,
-                                                      .initial_state = initial},
-                                                     state, [this](CommandId id, Result<std::string> result) {
-                                                       if (id.run == run)
-                                                         pending_requests.complete(id.number,
-                                                                                   std::move(result));
-                                                     }));
-  ReplicaOptions replica = options.replica;
-  replica.self = options.self;
-  replica.seed = run;
-  ASSIGN_OR_RETURN(
-      driver, Driver::start(replica, {log.get(), machine.get(), transport.get(), transport.get()}, events(),
-                            options.log));
-  return transport->start_without_thread(
-      [this](NodeId from, std::vector<Message> messages) { driver->receive(from, std::move(messages)); },
-      [this](NodeId peer) { driver->disconnected(peer); });
+/// A removal is no failure: the program has asked for it.
+void Node::Impl::end(const Error& error) {
+  const bool has_failed = failure() != nullptr || is_replaced() || !is_removed();
+  log_event(log(), has_failed ? LogLevel::kError : LogLevel::kInfo, "node-stopped",
+            {{"reason", error.text()}});
+  has_left_ = !has_failed;
+  close(error);
+  if (has_failed && options().failed) options().failed(error);
+}
+
+void Node::Impl::stop() {
+  const std::lock_guard lock(stop_mutex_);
+  joiner_ = {};
+  maintainer_ = {};
+  close({ErrorCode::kCancelled, "raft", "the node was stopped"});
+}
+
+/// Connections may still be under way, so a refusal only counts after the request timeout.
+Result<void> Node::Impl::await_safe_removal(NodeId id) {
+  const auto is_needed = [&](const MemberInfo& member) {
+    return program_id(member) == id &&
+           changes().check_change({MemberChange::Kind::kRemove, member}) == ChangeRefusal::kUnhealthy;
+  };
+  for (const auto deadline = Clock::now() + options().request_timeout;;
+       std::this_thread::sleep_for(kMaintenanceInterval)) {
+    RETURN_IF_ERROR(wait_for_result([this](Done done) { request_read(std::move(done)); }));
+    if (std::ranges::none_of(known_members(), is_needed)) return {};
+    if (Clock::now() < deadline) continue;
+    return fail(
+        ErrorCode::kUnavailable, "member " + describe(id),
+        "is needed, because no majority of the others is connected; start or remove those that are down");
+  }
+}
+
+Result<void> Node::Impl::remove(NodeId id) {
+  RETURN_IF_ERROR(await_safe_removal(id));
+  // Older releases do not tell a member that its removal is complete.
+  const bool can_know = id != options().self || are_upgraded_except(id);
+  RETURN_IF_ERROR(wait_for_result([&](Done done) {
+    propose_change({.kind = MemberCommand::Kind::kRemove, .member = {.id = id}}, std::move(done));
+  }));
+  if (!can_know) return {};
+  RETURN_IF_ERROR(wait_for_result([this](const Done& done) {
+    changes().await_configuration(std::nullopt, [done](const Result<void>& configured) {
+      configured ? done(std::string()) : done(fail(configured.error()));
+    });
+  }));
+  return {};
 }
 
 Result<std::unique_ptr<Node>> Node::start(NodeOptions options, MemoryState& state) {
-  auto node = std::make_unique<Node>(std::make_unique<Impl>(std::move(options)));
   const NoDescriptorWait no_wait;
-  RETURN_IF_ERROR(no_wait.checked(node->impl_->start(state)));
+  auto node = std::make_unique<Node>(std::make_unique<Impl>(std::move(options), state));
+  RETURN_IF_ERROR(no_wait.checked(node->impl_->start()));
   return node;
 }
 
@@ -262,7 +155,7 @@ void Node::propose(std::string_view command, Done done) {
   if (command.size() > kPayloadBytesMax - sizeof(CommandId)) {
     return done(fail(ErrorCode::kLimit, "raft", "the command is larger than kPayloadBytesMax"));
   }
-  impl_->propose(command, std::move(done));
+  impl_->propose_command(command, std::move(done));
 }
 
 Result<std::string> Node::propose(std::string_view command) {
@@ -270,58 +163,53 @@ Result<std::string> Node::propose(std::string_view command) {
 }
 
 Result<void> Node::read(const std::function<void()>& reader) {
-  const auto ready = wait_for_result([&](Done done) {
-    const auto ticket = impl_->pending_requests.add(std::move(done));
-    if (ticket && !impl_->driver->read(*ticket)) {
-      impl_->pending_requests.complete(*ticket, fail(ErrorCode::kUnavailable, "raft", "too many reads wait"));
-    }
-  });
-  if (!ready) return fail(ready.error());
-  impl_->machine->read(reader);
+  RETURN_IF_ERROR(wait_for_result([this](Done done) { impl_->request_read(std::move(done)); }));
+  impl_->machine().read(reader);
   return {};
 }
 
 Result<void> Node::add_member(const PeerAddress& member) {
-  return impl_->change_members(MemberChange::Kind::kAdd, member);
+  // Nodes that join later could not start with an address that is not valid.
+  for (const std::string& url : member_at(member, false).peer_urls) RETURN_IF_ERROR(parse_url(url));
+  RETURN_IF_ERROR(
+      wait_for_result([&](Done done) { impl_->propose_change({.member = member}, std::move(done)); }));
+  return {};
 }
 
 Result<void> Node::remove_member(NodeId id) {
-  RETURN_IF_ERROR(impl_->change_members(MemberChange::Kind::kRemove, {.id = id, .endpoints = {}}));
-  if (id == impl_->options.self) return {};
-  std::unique_lock lock(impl_->mutex);
-  const auto is_gone = [&] { return !impl_->membership.has(id); };
-  impl_->changed.wait_for(lock, impl_->options.request_timeout, [&] { return is_gone() || impl_->stopped; });
-  if (!is_gone()) {
-    return fail(impl_->stopped ? ErrorCode::kCancelled : ErrorCode::kTimeout, "raft",
-                "the member is being removed, but the others still need it");
-  }
-  lock.unlock();
-  // The new configuration may only be in this log. A second removal changes nothing, and is committed after
-  // it.
-  return impl_->change_members(MemberChange::Kind::kRemove, {.id = id, .endpoints = {}});
+  const Result<void> removed = impl_->remove(id);
+  return id == impl_->options().self && impl_->has_left() ? Result<void>() : removed;
 }
 
 std::vector<PeerAddress> Node::members() const {
-  MemberTable table = impl_->machine->members();
-  if (table.members.empty()) return impl_->options.members;
-  return std::move(table.members);
+  std::vector<PeerAddress> addresses;
+  for (const MemberInfo& member : impl_->known_members()) {
+    if (!member.replaces) addresses.push_back({program_id(member), address_of(member).endpoints});
+  }
+  std::ranges::sort(addresses, {}, &PeerAddress::id);
+  return addresses;
 }
 
 std::optional<NodeId> Node::leader() const {
-  return impl_->driver->status().leader;
+  const std::optional<NodeId> id = impl_->driver().status().leader;
+  const std::vector<MemberInfo> known = impl_->known_members();
+  const MemberInfo* const member = id && !impl_->has_left() ? find_member(known, *id) : nullptr;
+  return member != nullptr ? std::optional(program_id(*member)) : std::nullopt;
+}
+
+std::optional<NodeId> Node::raft_id(NodeId id) const {
+  const std::vector<MemberInfo> known = impl_->known_members();
+  const MemberInfo* const newest =
+      find_lost_member(known, [id](const MemberInfo& member) { return program_id(member) == id; });
+  return newest != nullptr ? std::optional(newest->id) : std::nullopt;
 }
 
 Driver& Node::driver() {
-  return *impl_->driver;
+  return impl_->driver();
 }
 
 void Node::stop() {
-  if (impl_->driver) impl_->driver->stop();
-  if (impl_->transport) impl_->transport->stop();
-  impl_->pending_requests.close({ErrorCode::kCancelled, "raft", "the node was stopped"});
-  const std::lock_guard lock(impl_->mutex);
-  impl_->stopped = true;
-  impl_->changed.notify_all();
+  impl_->stop();
 }
 
 }  // namespace raft

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -42,8 +43,10 @@ inline constexpr std::size_t kStateBytesMax = 1U << 30U;
 
 struct NodeOptions {
   NodeId self;  ///< this member, which must be one of `members`
-  /// The initial members of the cluster; the same list on each of them. It need not be updated when members
-  /// are added or removed. With `joins`: this member and all current ones.
+  /// The initial members of the cluster; the same IDs on each of them. It need not be updated when members
+  /// are added or removed, but a node with an empty directory must find a running member here. With `joins`:
+  /// this member and all current ones. This node listens at its own address, and reaches the others in this
+  /// list only at theirs.
   std::vector<PeerAddress> members;
   std::string directory;         ///< the data directory of this member; created if it does not exist
   std::uint64_t cluster_id = 1;  ///< members with different cluster IDs refuse to connect to each other
@@ -59,6 +62,10 @@ struct NodeOptions {
   /// This is not an initial member. It gets the state from the others, once Node::add_member was called
   /// there.
   bool joins = false;
+  /// A new cluster starts when all initial members run. If this is not 0, so many are enough after three
+  /// seconds; it must be a majority. Set it only for the first start: with it, nodes that have lost their
+  /// disks can bootstrap a second cluster.
+  std::size_t bootstrap_expect = 0;
 };
 
 /// Thread: all methods may be called from any thread, except from the callbacks, which run on threads of the
@@ -70,6 +77,11 @@ class RAFT_EXPORT Node {
 
   /// Loads the state and joins the cluster, without waiting for a leader. `state` must outlive the node. Pass
   /// it as the program constructed it, in the same initial state on every member.
+  ///
+  /// A node with an empty directory does not vote until the others have told it that the cluster is new, or
+  /// have accepted it as a new member (libraft/README.md). That happens in the background, and requests wait
+  /// for it. Errors: kInvalidArgument, kUnavailable (the port is in use), kMismatch (the data is that of
+  /// another node or cluster), kCorruption (a part of it is missing or damaged), and those of the disk.
   static Result<std::unique_ptr<Node>> start(NodeOptions options, MemoryState& state);
   struct Impl;
   explicit Node(std::unique_ptr<Impl> impl);  ///< used by start()
@@ -92,17 +104,24 @@ class RAFT_EXPORT Node {
   /// endpoints. Other errors as for propose(); the call can safely be repeated. No member may run a version
   /// of libraft without this method.
   [[nodiscard]] Result<void> add_member(const PeerAddress& member);
-  /// Removes a member, which may be down or the leader, and waits until the others no longer need it. A
-  /// member that removes itself cannot know this, and does not wait. kNotFound if there is no such member;
-  /// kInvalidArgument if it is the last one. Otherwise like add_member().
+  /// Removes a member, which may be down or the leader, and waits until the others no longer need it. From
+  /// then on, its requests fail with kMismatch. kUnavailable if the others have no connected majority;
+  /// kNotFound if there is no such member; kInvalidArgument if it is the last one. Otherwise like
+  /// add_member().
   [[nodiscard]] Result<void> remove_member(NodeId id);
-  /// The members according to the changes that this member has applied. Driver::membership tells which vote.
+  /// The members, sorted by ID, according to the changes that this member has applied. Driver::membership
+  /// tells which vote.
   [[nodiscard]] std::vector<PeerAddress> members() const;
 
   /// The current leader, if this member knows it.
   [[nodiscard]] std::optional<NodeId> leader() const;
-  /// The driver, for example to get the status or to transfer the leadership.
+  /// The driver, for example to get the status or to transfer the leadership. Its status is empty until this
+  /// node belongs to a cluster.
   [[nodiscard]] Driver& driver();
+  /// The ID that the driver and the log lines use for a member; nothing if there is no such member. It
+  /// differs from `id` once the member has lost its disk, because Raft must not take it for the one that has
+  /// voted.
+  [[nodiscard]] std::optional<NodeId> raft_id(NodeId id) const;
 
   /// Leaves the network and stops all threads. Pending commands and reads fail with kCancelled. It may be
   /// called again.

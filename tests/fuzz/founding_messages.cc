@@ -1,4 +1,4 @@
-#include "libkv/member/member_list.h"
+#include "libkv/member/cluster_config.h"
 #include "libraft/base/check.h"
 #include "tests/fuzz/target.h"
 
@@ -9,25 +9,26 @@ const Target kFoundingMessages{
     .name = "founding_messages",
     .parse =
         [](std::string_view input) {
-          using namespace kv::member;
-          static_cast<void>(decode_member_list(input));
-          if (const auto request = decode_founding_request(input))
-            RAFT_CHECK(decode_founding_request(encode_founding_request(*request)) == *request);
-          if (const auto response = decode_founding_response(input))
-            RAFT_CHECK(decode_founding_response(encode_founding_response(*response)).value() == *response);
+          static_cast<void>(kv::member::decode_formats(input, 7));
+          static_cast<void>(raft::decode_member_list(kv::member::member_codec(), input));
+          if (const auto request = raft::decode_founding_request(input))
+            RAFT_CHECK(raft::decode_founding_request(raft::encode_founding_request(*request)) == *request);
+          if (const auto response = raft::decode_founding_response(input))
+            RAFT_CHECK(raft::decode_founding_response(raft::encode_founding_response(*response)).value() ==
+                       *response);
         },
     .corpus =
         [] {
           const raft::Founder founder{.member = raft::NodeId(10), .nonce = 11};
-          const std::string members = kv::member::encode_member_list(
-              7, {{.id = founder.member, .name = "a", .peer_urls = {"http://a:1"}}});
+          const std::string members =
+              raft::encode_member_list(kv::member::member_codec(), 7,
+                                       {{.id = founder.member, .name = "a", .peer_urls = {"http://a:1"}}});
           return std::vector<std::string>{
               members,
-              kv::member::encode_founding_request(
-                  {.sender = founder, .ready = 5, .replaces = raft::NodeId(12)}),
-              kv::member::encode_founding_response(
-                  {.token = "t", .initial_cluster = "a=http://a:1", .etcd_log = raft::EntryId()}),
-              kv::member::encode_founding_response({.member_list = members, .replacement = "in progress"})};
+              raft::encode_founding_request({.sender = founder, .ready = 5, .replaces = raft::NodeId(12)}),
+              raft::encode_founding_response(
+                  {.token = "t", .initial_cluster = "a=http://a:1", .imported_log = raft::EntryId()}),
+              raft::encode_founding_response({.member_list = members, .replacement = "in progress"})};
         },
 };
 

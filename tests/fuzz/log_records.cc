@@ -4,7 +4,7 @@
 #include "libraft/disk/repair.h"
 #include "libraft/log/record.h"
 #include "libraft/log/segment.h"
-#include "libraft/node/member_table.h"
+#include "libraft/node/member_commands.h"
 #include "tests/fuzz/target.h"
 
 namespace fuzz {
@@ -20,8 +20,9 @@ const Target kLogRecords{
           raft::read_write_batch(input, [](std::string_view, const std::optional<std::string_view>&) {});
           static_cast<void>(raft::decode_entry(raft::Index(1), input));
           static_cast<void>(raft::decode_state(1, input));
-          static_cast<void>(raft::decode_member_change(input));
-          static_cast<void>(raft::decode_member_table(input));
+          static_cast<void>(raft::decode_member_command(input));
+          static_cast<void>(raft::decode_member_table(input, false));
+          static_cast<void>(raft::decode_member_info(input));
           // With a correct checksum, the rest of the record is decoded as well.
           std::string record(input);
           raft::ByteWriter(record).u64(raft::checksum(input));
@@ -42,8 +43,11 @@ const Target kLogRecords{
           const std::string list = raft::encode_segment_list({.numbers = {0, 2}, .sequence = 1});
           const raft::PeerAddress member{raft::NodeId(1), {{"host", 1}}};
           return std::vector<std::string>{
-              raft::encode_member_change({.member = member, .initial = {member}}),
-              raft::encode_member_table({.members = {member}, .removed = {member}}),
+              raft::encode_member_command({.member = member, .initial = {member}}),
+              raft::encode_member_table(
+                  raft::MemberTable({raft::member_at(member, false),
+                                     {.id = raft::NodeId(2), .name = "1", .peer_urls = {"http://[::1]:1"}}},
+                                    {{raft::NodeId(3), {}}})),
               list.substr(0, list.size() - kChecksumBytes),
               entry,
               entry.substr(0, entry.size() - kChecksumBytes),

@@ -9,11 +9,13 @@ MODULES = {
     "libraft/base": ("raft_base", []),
     "libraft/core": ("raft_core", ["raft_base"]),
     "libraft/founding": ("raft_founding", ["raft_base", "raft_core"]),
+    "libraft/membership": ("raft_membership", ["raft_base", "raft_core"]),
     "libraft/socket": ("raft_socket", ["raft_base"]),
     "libraft/disk": ("raft_disk", ["raft_base"]),
     "libraft/log": ("raft_log", ["raft_base", "raft_core", "raft_disk"]),
     "libraft/net": ("raft_net", ["raft_base", "raft_core", "raft_socket"]),
-    "libraft/node": ("raft_node", ["raft_base", "raft_core", "raft_log", "raft_net"]),
+    "libraft/cluster": ("raft_cluster", ["raft_founding", "raft_membership", "raft_net"]),
+    "libraft/node": ("raft_node", ["raft_base", "raft_cluster", "raft_core", "raft_log", "raft_net"]),
     "libkv/version": ("kv_version", []),
     "libkv/etcd/bbolt": ("kv_bbolt", ["raft_base"]),
     "libkv/mvcc": ("kv_mvcc", ["raft_base", "raft_core", "raft_disk"]),
@@ -22,7 +24,7 @@ MODULES = {
     "libkv/lease": ("kv_lease", ["raft_base", "kv_mvcc"]),
     "libkv/session": ("kv_session", ["raft_base", "kv_mvcc"]),
     "libkv/auth": ("kv_auth", ["raft_base", "kv_mvcc"]),
-    "libkv/machine": ("kv_machine", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_auth", "kv_lease", "kv_mvcc", "kv_session", "kv_snapshot"]),
+    "libkv/machine": ("kv_machine", ["raft_base", "raft_core", "raft_disk", "raft_log", "raft_membership", "kv_auth", "kv_lease", "kv_mvcc", "kv_session", "kv_snapshot"]),
     "libkv/salvage": ("kv_salvage", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_auth", "kv_lease", "kv_machine", "kv_mvcc", "kv_snapshot"]),
     "libkv/etcd": ("kv_etcd", ["raft_base", "raft_core", "raft_disk", "kv_auth", "kv_bbolt", "kv_lease", "kv_machine", "kv_mvcc", "kv_proto", "kv_snapshot"]),
     "libkv/server": ("kv_server", ["raft_base", "raft_core", "raft_node", "kv_mvcc", "kv_auth", "kv_lease", "kv_session", "kv_machine", "kv_watch"]),
@@ -32,17 +34,17 @@ MODULES = {
     "libkv/client": ("kv_client", ["raft_base", "kv_proto", "kv_rpc"]),
     "libkv/api": ("kv_api", ["raft_base", "kv_proto", "kv_rpc", "kv_server", "kv_machine", "kv_auth", "kv_etcd", "kv_lease", "kv_mvcc", "kv_session", "kv_snapshot", "kv_version", "kv_watch"]),
     "libkv/gateway": ("kv_gateway", ["kv_api", "kv_json"]),
-    "libkv/directory": ("kv_directory", ["raft_core", "raft_disk"]),
+    "libkv/directory": ("kv_directory", ["raft_disk", "raft_membership"]),
     "libkv/backup": ("kv_backup", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_directory", "kv_machine", "kv_snapshot"]),
     "libkv/etcd/move": ("kv_move", ["kv_api", "kv_directory"]),
-    "libkv/member": ("kv_member", ["kv_backup", "kv_client", "kv_directory", "kv_gateway", "kv_move", "raft_founding"]),
+    "libkv/member": ("kv_member", ["kv_backup", "kv_client", "kv_directory", "kv_gateway", "kv_move", "raft_cluster"]),
     "tools/common": ("tools_common", ["raft_base", "kv_client", "kv_json", "kv_version"]),
     "tools/backups": ("tools_backups", ["kv_backup", "kv_etcd", "kv_member", "kv_salvage", "tools_common"]),
     "tools/backups/service": ("tools_backup_service", ["tools_backups"]),
 }
 # These modules use the data types of core, but not the algorithm.
 CORE_TYPE_HEADERS = {f"libraft/core/{name}.h" for name in ("types", "message", "membership", "status", "describe")}
-CORE_TYPES_ONLY = ("libraft/founding", "libraft/log", "libraft/net")
+CORE_TYPES_ONLY = ("libraft/founding", "libraft/log", "libraft/membership", "libraft/net")
 # Headers with interfaces that other modules implement without linking the module, and the module that they count as.
 INTERFACE_HEADERS = {"libraft/node/snapshot.h": "libraft/core"}
 # Defines the macro that marks the exports of a library. All modules of the library may include it.
@@ -64,7 +66,7 @@ EXTERNAL_LIBRARIES = {
     "crypt.h": "PkgConfig::CRYPT",
     "yaml-cpp/": "PkgConfig::YAML",
 }
-PURE = ("libraft/core/", "libraft/founding/", "libkv/mvcc/", "libkv/watch/", "libkv/lease/", "libkv/session/", "libkv/auth/", "libkv/machine/", "libraft/node/replica.")
+PURE = ("libraft/core/", "libraft/founding/", "libraft/membership/", "libkv/mvcc/", "libkv/watch/", "libkv/lease/", "libkv/session/", "libkv/auth/", "libkv/machine/", "libraft/node/replica.")
 IMPURE_INCLUDES = {
     "atomic", "barrier", "condition_variable", "ctime", "filesystem", "fstream", "future", "iostream", "latch",
     "mutex", "random", "semaphore", "shared_mutex", "stop_token", "thread", "time.h", "unistd.h", "pthread.h",

@@ -8,9 +8,10 @@
 #include "libkv/directory/data_directory.h"
 #include "libkv/machine/states/complete_state.h"
 #include "libkv/machine/states/state_directory.h"
-#include "libkv/member/founding_file.h"
+#include "libkv/member/cluster_config.h"
 #include "libkv/mvcc/storage/database.h"
 #include "libkv/salvage/member_salvager.h"
+#include "libraft/cluster/founding_file.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/overlay_env.h"
 #include "libraft/disk/read_only.h"
@@ -68,7 +69,8 @@ struct DirectoryInput final : Input {
   kv::DataDirectory directory;
   kv::Identity identity;
   kv::MemberPaths paths{.states = directory.states(), .log = directory.log()};
-  std::vector<kv::MemberInfo> initial_members = kv::member::members_of_first_state(directory, identity);
+  std::vector<kv::MemberInfo> initial_members =
+      raft::members_of_first_state(kv::member::MemberFiles(directory), identity);
   std::unique_ptr<leveldb::Env> disk = raft::make_posix_env({});
   raft::OverlayEnv files{disk.get(), raft::OverlayWork::kRun};  // as they were at one moment
   raft::OverlayEnv applied{&files, raft::OverlayWork::kRun};    // with the entries of the log

@@ -15,8 +15,9 @@
 #include "libkv/machine/state_machine.h"
 #include "libkv/machine/states/complete_state.h"
 #include "libkv/machine/states/state_directory.h"
-#include "libkv/member/founding_file.h"
+#include "libkv/member/cluster_config.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/cluster/founding_file.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/overlay_env.h"
 #include "libraft/log/log_store.h"
@@ -54,12 +55,12 @@ Outcome<RepairPlan> read_database(const std::string& data_dir, const kv::Identit
   const auto disk = raft::make_posix_env({});
   raft::OverlayEnv env(disk.get(), raft::OverlayWork::kRun);
   TRY(kv::pin_member(env, {.states = states, .log = states}));
-  const auto machine =
-      kv::open_state_for_log({.env = &env,
-                              .paths = {.states = states},
-                              .cluster_id = identity.cluster,
-                              .initial_members = kv::member::members_of_first_state(data_dir, identity)},
-                             log_base);
+  const auto machine = kv::open_state_for_log(
+      {.env = &env,
+       .paths = {.states = states},
+       .cluster_id = identity.cluster,
+       .initial_members = raft::members_of_first_state(kv::member::MemberFiles(data_dir), identity)},
+      log_base);
   if (!machine) {
     return refuse(failure_of(machine.error()).exit,
                   machine.error().text() +

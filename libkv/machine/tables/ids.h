@@ -17,10 +17,6 @@ KV_EXPORT std::uint64_t member_id(std::vector<std::string> peer_urls, const std:
 /// member at the same URLs gets another ID.
 KV_EXPORT std::uint64_t member_id(std::vector<std::string> peer_urls, std::int64_t unix_seconds);
 
-/// The ID of a member that replaces one at the same URLs whose data was lost. `nonce` is the random number of
-/// its new data directory.
-KV_EXPORT std::uint64_t successor_id(std::vector<std::string> peer_urls, std::uint64_t nonce);
-
 /// The ID of a cluster: the first eight bytes of the SHA-1 hash of the sorted IDs of its initial members.
 KV_EXPORT std::uint64_t cluster_id(std::vector<std::uint64_t> member_ids);
 

@@ -9,15 +9,37 @@
 #include "libraft/core/describe.h"
 
 namespace kv {
-namespace {
 
-/// The interval at which the connections are checked.
-constexpr std::chrono::milliseconds kConnectionCheckInterval{250};
+using ChangeKind = raft::MemberChange::Kind;
 
-}  // namespace
+std::optional<raft::MemberChange> change_of(const Operation& operation) {
+  if (const auto* const op = std::get_if<AddMemberOp>(&operation))
+    return raft::MemberChange{ChangeKind::kAdd, op->member};
+  if (const auto* const op = std::get_if<RemoveMemberOp>(&operation))
+    return raft::MemberChange{ChangeKind::kRemove, {.id = op->member}};
+  if (const auto* const op = std::get_if<UpdateMemberOp>(&operation))
+    return raft::MemberChange{ChangeKind::kUpdate, {.id = op->member, .peer_urls = op->peer_urls}};
+  if (const auto* const op = std::get_if<PromoteMemberOp>(&operation))
+    return raft::MemberChange{ChangeKind::kPromote, {.id = op->member}};
+  return std::nullopt;
+}
+
+Operation operation_of(const raft::MemberChange& change) {
+  switch (change.kind) {
+    case ChangeKind::kAdd:
+      return AddMemberOp{.member = change.member};
+    case ChangeKind::kRemove:
+      return RemoveMemberOp{change.member.id};
+    case ChangeKind::kUpdate:
+      return UpdateMemberOp{change.member.id, change.member.peer_urls};
+    case ChangeKind::kPromote:
+      return PromoteMemberOp{change.member.id};
+  }
+  std::unreachable();
+}
 
 MembershipManager::MembershipManager(const Options& options, MemberContext& context,
-                                     const KvStateMachine& machine, PeerDirectory& peers)
+                                     const KvStateMachine& machine, raft::PeerDirectory& peers)
     : options_(options),
       context_(context),
       machine_(machine),
@@ -33,7 +55,14 @@ MembershipManager::MembershipManager(const Options& options, MemberContext& cont
                            if (view && context_.is_leader()) reply(check_promotion(learner));
                          });
                        }}),
-      connections_(context.self()) {
+      changes_({.strict_reconfig_check = options.strict_reconfig_check,
+                .request_timeout = options.promotions.request_timeout},
+               context.self(), *this),
+      announcer_(options.peer_urls, *this,
+                 {.urls_reported = std::bind_front(&raft::PeerDirectory::set_reported_urls, &peers),
+                  .updated = options.peer_urls_updated,
+                  .peers = [this] { return peers_.all(); },
+                  .may_share_urls = [this] { return machine_.command_version() >= kSwappedUrlsVersion; }}) {
   update();
 }
 
@@ -44,7 +73,7 @@ void MembershipManager::update() {
                  .configuration = machine_.configuration().members,
                  .removed = machine_.was_removed(context_.self()),
                  .removed_members = machine_.removed_members()});
-  answer_waiting();
+  changes_.on_changed();
 }
 
 /// The member table changes with membership commands, and with the configurations that complete such a
@@ -55,37 +84,31 @@ void MembershipManager::on_applied(AppliedBatch& batch) {
   if (configured || batch.holds<MembersResult>()) update();
 }
 
+void MembershipManager::on_message(raft::NodeId from, const ComponentMessage& message) {
+  if (message.kind == ComponentMessageKind::kPromotion) return promotions_.on_message(from, message);
+  if (auto urls = decode_peer_urls_message(message)) announcer_.on_urls(from, std::move(*urls));
+}
+
 void MembershipManager::on_tick(Clock::time_point now) {
   promotions_.on_tick(now);
-  if (now - connections_checked_at_ < kConnectionCheckInterval) return;
-  connections_checked_at_ = now;
-  connections_.update(now, context_.members(), [this](raft::NodeId id) { return context_.connected(id); });
-  answer_waiting(now);
-  withdraw_replacement(now);
+  changes_.on_tick(now);
+  announcer_.on_tick(now);
 }
 
 void MembershipManager::fail_requests() {
   promotions_.fail_requests();
-  is_stopped_ = true;
-  answer_waiting();
+  changes_.stop();
 }
 
-void MembershipManager::confirm_removal() {
-  is_removal_confirmed_ = true;
-  answer_waiting();
-}
-
-/// A command only changes the member table. Until the configuration has followed, the quorum is the old one.
 template <class Result, class Done>
 void MembershipManager::answer_when_configured(std::optional<raft::NodeId> voter, Result result, Done done) {
-  const auto answer = [result = std::move(result), done = std::move(done)](const auto& failure) {
-    done(failure ? std::unexpected(*failure) : result);
-  };
-  {
-    const std::lock_guard lock(mutex_);
-    waiting_.push_back({voter, answer, Clock::now() + options_.promotions.request_timeout});
-  }
-  answer_waiting();
+  changes_.await_configuration(
+      voter, [result = std::move(result), done = std::move(done)](const raft::Result<void>& configured) {
+        if (configured) return done(result);
+        const bool is_stopped = configured.error().code == raft::ErrorCode::kCancelled;
+        done(std::unexpected(RequestFailure{is_stopped ? ServerError::kStopped : ServerError::kTimeout,
+                                            Stage::kProposed, configured.error().what}));
+      });
 }
 
 /// A repeated removal, which finds no member, waits as well.
@@ -103,59 +126,26 @@ ReadDone MembershipManager::after_removals(const ReadDone& done) {
   };
 }
 
-void MembershipManager::answer_waiting(Clock::time_point now) {
-  std::unique_lock lock(mutex_);
-  if (waiting_.empty()) return;
-  const raft::Membership committed = machine_.configuration().members;
-  const bool needs_removed = std::ranges::any_of(machine_.removed_members(), [&](raft::NodeId id) {
-    return committed.has(id) && !(id == context_.self() && is_removal_confirmed_);
-  });
-  const auto is_complete = [&](const Waiting& one) {
-    return one.voter ? committed.is_voter(*one.voter) && !committed.joint() : !needs_removed;
-  };
-  std::vector<Waiting> ended;
-  std::erase_if(waiting_, [&](const Waiting& one) {
-    const bool ends = is_complete(one) || now >= one.deadline || is_stopped_;
-    if (ends) ended.push_back(one);
-    return ends;
-  });
-  lock.unlock();
-  const RequestFailure failure{
-      is_stopped_ ? ServerError::kStopped : ServerError::kTimeout, Stage::kProposed,
-      "the change has begun, but is not complete; keep all members running until it is"};
-  for (const Waiting& one : ended) one.answer(is_complete(one) ? std::nullopt : std::optional(failure));
-}
-
-/// A member whose volume was not mounted can return before its successor has caught up. That one is gone
-/// then, because both have the same address. Only a successor that an administrator has added has no name.
-void MembershipManager::withdraw_replacement(Clock::time_point now) {
-  if (!context_.is_leader()) return;
-  const std::vector<MemberInfo> members = context_.members();
-  for (const MemberInfo& successor : members) {
-    const MemberInfo* const back = successor.replaces ? find_member(members, *successor.replaces) : nullptr;
-    if (back == nullptr || !successor.learner || successor.name.empty() ||
-        back->peer_urls != successor.peer_urls)
-      continue;
-    const bool has_returned = connections_.connection_state(now, back->id) == ConnectionState::kActive;
-    if (!has_returned || context_.connected(successor.id) || is_replacing_.exchange(true)) continue;
-    context_.report(raft::LogLevel::kInfo, "replacement-withdrawn",
-                    {{"member", raft::describe(back->id)}, {"msg", "it runs with its data again"}});
-    context_.propose(RemoveMemberOp{successor.id}, [this](const auto&) { is_replacing_ = false; });
-  }
-}
-
 std::optional<ServerError> MembershipManager::check_change(const Operation& operation) const {
-  if (!options_.strict_reconfig_check) return std::nullopt;
-  const auto now = Clock::now();
-  return check_reconfiguration(context_.members(), operation,
-                               [&](raft::NodeId id) { return connections_.connection_state(now, id); });
+  const auto change = change_of(operation);
+  const auto refusal = change ? changes_.check_change(*change) : std::nullopt;
+  if (!refusal) return std::nullopt;
+  switch (*refusal) {
+    case raft::ChangeRefusal::kNotEnoughStarted:
+      return ServerError::kNotEnoughStarted;
+    case raft::ChangeRefusal::kUnhealthy:
+      return ServerError::kUnhealthy;
+    case raft::ChangeRefusal::kLearnerNotReady:
+      return ServerError::kLearnerNotReady;
+  }
+  std::unreachable();
 }
 
 /// The decision of the leader: only the leader knows how far a learner has caught up. If the member does not
 /// exist or is not a learner, the promotion is allowed here, and the member table rejects it.
 PromotionVerdict MembershipManager::check_promotion(raft::NodeId learner) const {
   const Operation operation = PromoteMemberOp{learner};
-  if (learner_to_promote(context_.members(), operation) &&
+  if (learner_to_promote(context_.members(), *change_of(operation)) &&
       std::ranges::count(context_.caught_up_peers(), learner) == 0) {
     return PromotionVerdict::kNotInSync;
   }
@@ -171,10 +161,15 @@ void MembershipManager::change(Operation operation, WriteDone done, const WriteO
   }
   if (std::holds_alternative<RemoveMemberOp>(operation))
     done = after_configuration(std::nullopt, std::move(done));
-  if (const auto error = check_change(operation)) {
-    return done(std::unexpected(RequestFailure{*error, Stage::kQueued}));
-  }
-  context_.write(std::move(operation), std::move(done), options);
+  // The table of this member may lack a name that is committed already.
+  const bool may_be_behind = check_change(operation) == ServerError::kNotEnoughStarted &&
+                             context_.has_leader() && changes_.quorum_connected();
+  const auto decide = [this, operation = std::move(operation), done = std::move(done), options] {
+    if (const auto error = check_change(operation))
+      return done(std::unexpected(RequestFailure{*error, Stage::kQueued}));
+    context_.write(operation, done, options);
+  };
+  may_be_behind ? context_.read([decide](const auto&) { decide(); }) : decide();
 }
 
 void MembershipManager::promote(const PromoteMemberOp& op, WriteDone done, const WriteOptions& options) {
@@ -187,44 +182,26 @@ void MembershipManager::promote(const PromoteMemberOp& op, WriteDone done, const
       });
 }
 
-/// The new member does not count before it has caught up and can vote. Until then, the lost one remains a
-/// member, so this is safe even if it was not lost.
-std::string MembershipManager::replace_lost(raft::NodeId lost, std::uint64_t nonce) {
-  if (!context_.is_leader()) return context_.has_leader() ? "" : "the cluster has no leader";
-  const std::vector<MemberInfo> members = context_.members();
-  const std::optional<Operation> op = replacement_of(members, lost, nonce, machine_.command_version());
-  if (!op) return "";
-  const std::vector<std::string>& peer_urls = find_member(members, lost)->peer_urls;
-  const auto* const add = std::get_if<AddMemberOp>(&*op);
-  if (!options_.replace_lost_members) {
-    const std::string reason = "the leader has --replace-lost-members=false; ";
-    if (add == nullptr) return reason + "run kvctl member remove " + raft::describe(lost);
-    return reason + "stop this member, run kvctl member replace " + raft::describe(lost) +
-           " NAME --peer-urls=" + raft::shell_word(raft::comma_list(peer_urls)) +
-           " and start this member with the settings that the command prints";
-  }
-  if (context_.connected(lost)) return "that member is running, with another data directory";
-  // A member that was added and has not joined yet has no vote, so the majority does not depend on it.
-  const bool has_vote = raft::is_in(machine_.configuration().members.voters, lost);
-  if (has_vote && check_change(*op))
-    return "the leader is waiting until a majority has been connected for some seconds";
-  if (is_replacing_.exchange(true)) return "the leader is changing the members";
-  raft::LogFields lost_member{{"member", raft::describe(lost)}};
-  if (add != nullptr) lost_member.push_back({"replaced_by", raft::describe(add->member.id)});
-  lost_member.push_back({"peer_urls", raft::comma_list(peer_urls)});
-  lost_member.push_back({"msg", "it runs with an empty data directory, and joins again as a new member"});
-  context_.report(raft::LogLevel::kWarning, "member-lost", lost_member);
-  context_.propose(*op, [this](const auto&) { is_replacing_ = false; });
-  return add == nullptr ? "the leader is removing the learner whose data was lost"
-                        : "the leader is adding the new member";
+std::string MembershipManager::objection_to(const raft::MemberChange& change, const MemberInfo& lost) const {
+  if (options_.replace_lost_members) return "";
+  const std::string reason = "the leader has --replace-lost-members=false; ";
+  if (change.kind == ChangeKind::kRemove)
+    return reason + "run kvctl member remove " + raft::describe(lost.id);
+  return reason + "stop this member, run kvctl member replace " + raft::describe(lost.id) +
+         " NAME --peer-urls=" + raft::shell_word(raft::comma_list(lost.peer_urls)) +
+         " and start this member with the settings that the command prints";
 }
 
-bool MembershipManager::quorum_connected() const {
-  const std::vector<MemberInfo> members = context_.members();
-  const std::size_t connected = count_voters(members, [this](const MemberInfo& member) {
-    return member.id == context_.self() || context_.connected(member.id);
-  });
-  return 2 * connected > count_voters(members);
+void MembershipManager::read(std::function<void(bool)> done) {
+  context_.read([done = std::move(done)](const auto& view) { done(view.has_value()); });
+}
+
+void MembershipManager::propose(const raft::MemberChange& change, std::function<void()> done) {
+  context_.propose(operation_of(change), [done = std::move(done)](const auto&) { done(); });
+}
+
+void MembershipManager::send_urls(raft::NodeId to, const std::vector<std::string>& urls) {
+  context_.send(to, {.kind = ComponentMessageKind::kPeerUrls, .body = encode_peer_urls_message(urls)});
 }
 
 }  // namespace kv

@@ -22,7 +22,6 @@
 #include "libkv/machine/state_machine.h"
 #include "libkv/server/divergence/divergence_detector.h"
 #include "libkv/server/member_component.h"
-#include "libkv/server/membership/membership_manager.h"
 #include "libkv/server/membership/version_monitor.h"
 #include "libkv/server/replica_server.h"
 #include "libkv/server/requests/leader_tracker.h"
@@ -30,6 +29,7 @@
 #include "libkv/server/requests/proposed_writes.h"
 #include "libkv/server/server.h"
 #include "libkv/server/space/space_monitor.h"
+#include "libraft/cluster/membership_manager.h"
 #include "libraft/node/driver.h"
 
 namespace kv {
@@ -42,7 +42,7 @@ class Requests final : public MemberComponent {
     const KvStateMachine& machine;
     const DivergenceDetector& divergence;
     const VersionMonitor& versions;
-    const MembershipManager& members;
+    const raft::MembershipManager& members;
     const LeaderTracker& leader;
     SpaceMonitor& space;
   };

@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "libkv/machine/tables/alarm_table.h"
-#include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/thread.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/budget.h"
+#include "libraft/membership/reconfiguration.h"
 
 namespace kv {
 namespace {

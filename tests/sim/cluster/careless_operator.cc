@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "libkv/server/membership/reconfiguration.h"
+#include "libraft/membership/reconfiguration.h"
 #include "tests/sim/cluster/cluster.h"
 
 namespace sim {
@@ -103,7 +103,7 @@ void Servers::tidy_up() {
       if (const Node* const own = machine.server->member()) return is_on(machine) && own->self() == member.id;
       // After a swap, two lost members can have its address.
       const kv::MemberInfo* const lost =
-          kv::find_lost_member(members, raft::texts(machine.server->settings().listen_peer_urls));
+          raft::find_lost_member(members, raft::texts(machine.server->settings().listen_peer_urls));
       return is_on(machine) && lost != nullptr && (lost->id == member.id || lost->replaces == member.id);
     });
     if (!has_server) cluster_.clients().write(*leader, kv::RemoveMemberOp{member.id}, kSecond);

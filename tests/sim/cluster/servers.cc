@@ -4,10 +4,10 @@
 #include <array>
 #include <utility>
 
-#include "libkv/member/founding_file.h"
-#include "libkv/server/membership/reconfiguration.h"
+#include "libraft/cluster/founding_file.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/effects.h"
+#include "libraft/membership/reconfiguration.h"
 #include "tests/sim/cluster/cluster.h"
 
 namespace sim {
@@ -57,7 +57,7 @@ void Servers::start(const std::vector<raft::NodeId>& members, const std::vector<
     if (cluster_.options().founding) {
       kv::member::Config config = machine.server->settings();
       configure(machine, config);
-      machine.server->set_address(kv::member::initial_member_list(config).self);
+      machine.server->set_address(raft::initial_member_list(kv::member::make_cluster_config(config)).self);
       machine.server->start();
     } else if (!raft::is_in(later, machine.number)) {
       start_founder(machine);
@@ -270,7 +270,7 @@ bool Servers::may_lose(const Machine& machine) {
 bool Servers::is_named(raft::NodeId member) {
   return std::ranges::any_of(cluster_.running(), [member](const Node* node) {
     const std::vector<kv::MemberInfo> table = node->machine().members();
-    const kv::MemberInfo* const entry = kv::find_member(table, member);
+    const kv::MemberInfo* const entry = raft::find_member(table, member);
     return entry != nullptr && !entry->name.empty();
   });
 }
@@ -378,7 +378,7 @@ void Servers::interrupt(Random& random, bool empty) {
     return machine.server->disk().cut_power(random.below(kFirstStartStepsMax));
   restart(machine);
   // The others may already have founded the cluster with a server that was ready.
-  const auto file = kv::member::read_founding_file(machine.server->settings().directory());
+  const auto file = raft::read_founding_file(kv::member::MemberFiles(machine.server->settings().directory()));
   const bool was_ready = file && !file->state.founders.empty();
   if (empty && (!was_ready || may_lose(machine))) {
     machine.lost_data = machine.lost_data || was_ready;

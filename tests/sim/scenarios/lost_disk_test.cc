@@ -3,8 +3,9 @@
 #include <algorithm>
 
 #include "libkv/machine/command_version.h"
-#include "libkv/server/membership/reconfiguration.h"
+#include "libkv/server/membership/membership_manager.h"
 #include "libraft/core/describe.h"
+#include "libraft/membership/reconfiguration.h"
 #include "tests/sim/run/seed.h"
 #include "tests/sim/scenarios/scenario.h"
 
@@ -75,10 +76,10 @@ TEST(LostDisk, ThatIsEmptiedAgainWhileTheNewMemberBecomesAVoterHeals) {
       return learner.has_value();
     });
     if (!added) return s.cluster().fail("the leader does not add a new member");
-    const auto command = kv::replacement_of(members_at_leader(s), learner->id, 1, kv::kSupportedVersion);
+    const auto command = raft::replacement_of(members_at_leader(s), learner->id, 1, true);
     s.await_voter(learner->id);
     if (s.cluster().failed()) return;
-    s.cluster().clients().write(s.leader(), *command, 5 * kSecond);
+    s.cluster().clients().write(s.leader(), kv::operation_of(*command), 5 * kSecond);
     ASSERT_TRUE(s.cluster().servers().empty_disk(learner->id));
     const bool replaced = s.cluster().run_until(
         120 * kSecond, [&] { return s.cluster().servers().complete() && !has_member(s, learner->id); });

@@ -1,23 +1,26 @@
-// The file and the messages with which the initial members found a cluster (libkv/member/FORMAT.md).
+// The file and the messages with which the initial members found a cluster (libraft/cluster/FORMAT.md).
 #include <gtest/gtest.h>
 
 #include <fstream>
 #include <iterator>
 
-#include "libkv/member/founding_file.h"
-#include "libkv/member/member_list.h"
+#include "libkv/member/cluster_config.h"
+#include "libraft/cluster/founding_file.h"
 #include "tests/support/temporary_directory.h"
 
 namespace kv::member {
 namespace {
 
+using raft::FoundingFile;
+using raft::FoundingRequest;
+using raft::FoundingResponse;
 using raft::NodeId;
 using raft::testing::TemporaryDirectory;
 
 const raft::Founder kFirst{.member = NodeId(0xa), .nonce = 0x11};
 const raft::Founder kSecond{.member = NodeId(0xb), .nonce = 0x22};
 
-/// The example in libkv/member/FORMAT.md.
+/// The example in libraft/cluster/FORMAT.md.
 FoundingFile sample_file() {
   return {.options = 0x33,
           .members = {{.id = kFirst.member, .peer_urls = {"http://a:1"}}},
@@ -30,25 +33,25 @@ std::string content(const std::string& path) {
 }
 
 TEST(Formats, PrecedeTheListOfMembers) {
-  const std::string list = encode_member_list(0xc1, sample_file().members);
+  const std::string list = raft::encode_member_list(member_codec(), 0xc1, sample_file().members);
   const std::string bytes = encode_formats({.command_version = 9, .is_flat = false}) + list;
   EXPECT_EQ(bytes.substr(0, 6), std::string("\x04\x09\0\0\0\0", 6));
-  const auto decoded = decode_member_list(bytes);
-  ASSERT_TRUE(decoded && decoded->formats);
-  EXPECT_EQ(decoded->formats->command_version, 9U);
-  EXPECT_FALSE(decoded->formats->is_flat);
-  EXPECT_EQ(decoded->cluster, 0xc1U);
-  EXPECT_FALSE(decode_member_list(list)->formats) << "as an older release responds";
+  const auto decoded = decode_formats(bytes, 0xc1);
+  ASSERT_TRUE(decoded);
+  EXPECT_EQ(decoded->command_version, 9U);
+  EXPECT_FALSE(decoded->is_flat);
+  EXPECT_FALSE(decode_formats(bytes, 0xc2));
+  EXPECT_EQ(decode_formats(list, 0xc1).value().command_version, 0U) << "as an older release responds";
   for (std::size_t size = 0; size < bytes.size(); ++size)
-    EXPECT_FALSE(decode_member_list(bytes.substr(0, size))) << size;
+    EXPECT_FALSE(decode_formats(bytes.substr(0, size), 0xc1)) << size;
 }
 
 TEST(FoundingFile, IsReadAsItWasWritten) {
   const TemporaryDirectory directory;
   ASSERT_TRUE(DataDirectory(directory.path()).prepare());
-  EXPECT_FALSE(read_founding_file(directory.path()));
-  ASSERT_TRUE(write_founding_file(directory.path(), sample_file()));
-  EXPECT_EQ(read_founding_file(directory.path()), sample_file());
+  EXPECT_FALSE(read_founding_file(MemberFiles(directory.path())));
+  ASSERT_TRUE(write_founding_file(MemberFiles(directory.path()), sample_file()));
+  EXPECT_EQ(read_founding_file(MemberFiles(directory.path())), sample_file());
   EXPECT_EQ(content(directory.path() + "/member/snap/db/founding"),
             "kvd founding, format 1\n"
             "options 0000000000000033\n"
@@ -59,70 +62,71 @@ TEST(FoundingFile, IsReadAsItWasWritten) {
   FoundingFile two = sample_file();
   two.members.push_back({.id = kSecond.member, .peer_urls = {"http://b:1", "http://b:2"}});
   two.state.founders.push_back(kSecond);
-  ASSERT_TRUE(write_founding_file(directory.path(), two));
-  EXPECT_EQ(read_founding_file(directory.path()), two);
+  ASSERT_TRUE(write_founding_file(MemberFiles(directory.path()), two));
+  EXPECT_EQ(read_founding_file(MemberFiles(directory.path())), two);
 }
 
 TEST(FoundingFile, IsIgnoredIfItIsDamaged) {
   const TemporaryDirectory directory;
   ASSERT_TRUE(DataDirectory(directory.path()).prepare());
   const std::string path = directory.path() + "/member/snap/db/founding";
-  ASSERT_TRUE(write_founding_file(directory.path(), sample_file()));
+  ASSERT_TRUE(write_founding_file(MemberFiles(directory.path()), sample_file()));
   const std::string whole = content(path);
   for (std::size_t at = 0; at < whole.size(); ++at) {
     std::ofstream(path, std::ios::binary) << whole.substr(0, at);
-    ASSERT_FALSE(read_founding_file(directory.path())) << at;
+    ASSERT_FALSE(read_founding_file(MemberFiles(directory.path()))) << at;
     std::string changed = whole;
     changed[at] = static_cast<char>(changed[at] ^ 1);
     std::ofstream(path, std::ios::binary) << changed;
-    ASSERT_FALSE(read_founding_file(directory.path())) << at;
+    ASSERT_FALSE(read_founding_file(MemberFiles(directory.path()))) << at;
   }
 }
 
 TEST(FoundingMessage, ARequestIsEncodedAsDocumented) {
   FoundingRequest request{.sender = kFirst, .ready = 5, .replaces = NodeId(7)};
-  const std::string bytes = encode_founding_request(request);
+  const std::string bytes = raft::encode_founding_request(request);
   EXPECT_EQ(bytes, std::string("\x01"
                                "\x0a\0\0\0\0\0\0\0\x11\0\0\0\0\0\0\0\x05\0\0\0\0\0\0\0\x07\0\0\0\0\0\0\0",
                                33));
-  EXPECT_EQ(decode_founding_request(bytes), request);
+  EXPECT_EQ(raft::decode_founding_request(bytes), request);
   for (std::size_t size = 0; size < bytes.size(); ++size)
-    EXPECT_FALSE(decode_founding_request(bytes.substr(0, size)));
-  EXPECT_FALSE(decode_founding_request(bytes + "x"));
-  EXPECT_FALSE(decode_founding_request("\x02" + bytes.substr(1)));
+    EXPECT_FALSE(raft::decode_founding_request(bytes.substr(0, size)));
+  EXPECT_FALSE(raft::decode_founding_request(bytes + "x"));
+  EXPECT_FALSE(raft::decode_founding_request("\x02" + bytes.substr(1)));
   request.replaces.reset();
-  EXPECT_EQ(decode_founding_request(encode_founding_request(request)), request);
+  EXPECT_EQ(raft::decode_founding_request(raft::encode_founding_request(request)), request);
 }
 
 TEST(FoundingMessage, AResponseIsEncodedAsDocumented) {
   const FoundingResponse waiting{
       .report = {.sender = kFirst, .founders = {kFirst}}, .token = "t", .initial_cluster = "a=http://a:1"};
-  const std::string bytes = encode_founding_response(waiting);
+  const std::string bytes = raft::encode_founding_response(waiting);
   EXPECT_EQ(bytes, std::string("\x02\0\0\0\0\0\0\0\0\x0a\0\0\0\0\0\0\0\x11\0\0\0\0\0\0\0"
                                "\x01\x0a\0\0\0\0\0\0\0\x11\0\0\0\0\0\0\0",
                                42) +
                        std::string("\x01t\x0c"
                                    "a=http://a:1\0\0",
                                    17));
-  EXPECT_EQ(decode_founding_response(bytes), waiting);
+  EXPECT_EQ(raft::decode_founding_response(bytes), waiting);
   for (std::size_t size = 0; size < bytes.size(); ++size)
-    EXPECT_FALSE(decode_founding_response(bytes.substr(0, size))) << size;
-  EXPECT_FALSE(decode_founding_response(bytes + "x"));
+    EXPECT_FALSE(raft::decode_founding_response(bytes.substr(0, size))) << size;
+  EXPECT_FALSE(raft::decode_founding_response(bytes + "x"));
   const FoundingResponse founded{.report = {.cluster = 9, .sender = kSecond, .founders = {kFirst, kSecond}},
                                  .member_list = "members",
                                  .replacement = "in progress"};
-  EXPECT_EQ(decode_founding_response(encode_founding_response(founded)), founded);
+  EXPECT_EQ(raft::decode_founding_response(raft::encode_founding_response(founded)), founded);
 }
 
 TEST(FoundingMessage, AnOlderVersionRespondsWithItsListOfMembers) {
   const std::string bytes("\x01\x09\0\0\0\0\0\0\0\0", 10);
-  const auto response = decode_founding_response(bytes);
+  const auto response = raft::decode_founding_response(bytes);
   ASSERT_TRUE(response);
   EXPECT_EQ(response->report.cluster, 9U);
   EXPECT_EQ(response->member_list, bytes);
-  EXPECT_TRUE(response->replacement.contains("older version"));
-  EXPECT_TRUE(response->replacement.ends_with("start this member with the settings that the command prints"));
-  EXPECT_FALSE(decode_founding_response(std::string("\x03\x09\0\0\0\0\0\0\0\0", 10)));
+  const std::string advice = make_cluster_config({}).wording.with_older_version;
+  EXPECT_TRUE(advice.contains("older version"));
+  EXPECT_TRUE(advice.ends_with("start this member with the settings that the command prints"));
+  EXPECT_FALSE(raft::decode_founding_response(std::string("\x03\x09\0\0\0\0\0\0\0\0", 10)));
 }
 
 }  // namespace

@@ -8,6 +8,9 @@
 #include <fstream>
 #include <iterator>
 
+#include "libkv/member/cluster_config.h"
+#include "libraft/cluster/participant.h"
+
 namespace kv::member {
 namespace {
 
@@ -83,10 +86,10 @@ TEST_F(LastStartFile, AStartWithoutLeaseReadsWaitsForThePromiseOfTheLastOne) {
   std::chrono::milliseconds waited{0};
   config.environment.sleep = [&](std::chrono::milliseconds time) { waited += time; };
   config.lease_reads = true;
-  ASSERT_TRUE(keep_earlier_promise(config));
+  ASSERT_TRUE(keep_earlier_promise(make_cluster_config(config)));
   config.lease_reads = false;
   for (int start = 0; start < 2; ++start) {
-    ASSERT_TRUE(keep_earlier_promise(config));
+    ASSERT_TRUE(keep_earlier_promise(make_cluster_config(config)));
     EXPECT_EQ(waited, config.election_timeout);
   }
 }

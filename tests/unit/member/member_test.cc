@@ -10,8 +10,8 @@
 #include "libkv/client/txn.h"
 #include "libkv/client/watcher.h"
 #include "libkv/machine/command_version.h"
+#include "libkv/member/cluster_config.h"
 #include "libkv/member/embed.h"
-#include "libkv/member/member_list.h"
 #include "tests/support/fault_env.h"
 #include "tests/support/temporary_directory.h"
 #include "tools/kvd/config.h"
@@ -60,8 +60,9 @@ class NewerClusterClient final : public raft::MemberListClient {
     const MemberList list{.cluster = 0xc1,
                           .members = {{.id = raft::NodeId(1), .peer_urls = {"http://127.0.0.1:1"}}},
                           .is_current = true};
-    done(body == kFormatsRequest ? formats + encode_member_list(list.cluster, list.members)
-                                 : encode_join_response(list));
+    done(body == kFormatsRequest
+             ? formats + raft::encode_member_list(member_codec(), list.cluster, list.members)
+             : raft::encode_join_response(member_codec(), list));
   }
   void run_until(std::chrono::steady_clock::time_point) override {}
   void wake() override {}

@@ -164,8 +164,8 @@ TEST_F(MemoryStateMachineTest, TheFileKeepsItsOldFormatUntilTheMembersChange) {
   EXPECT_EQ(format(), 1);
   EXPECT_EQ(machine->membership_target(), std::nullopt);
 
-  const MemberChange change{.member = {NodeId(2), {{"two", 2}, {"::1", 65'535}}},
-                            .initial = {{NodeId(1), {{"one", 1}}}}};
+  const MemberCommand change{.member = {NodeId(2), {{"two", 2}, {"::1", 65'535}}},
+                             .initial = {{NodeId(1), {{"one", 1}}}}};
   Entry add = command(3, "");
   add.payload = std::make_shared<const std::string>(encode_command({.run = 7, .number = 3}, change));
   ASSERT_TRUE(machine->apply(std::vector{add}) && machine->sync());
@@ -173,7 +173,7 @@ TEST_F(MemoryStateMachineTest, TheFileKeepsItsOldFormatUntilTheMembersChange) {
   TextState loaded;
   const auto again = open(loaded).value();
   EXPECT_EQ(loaded.text, "a");
-  EXPECT_EQ(again->members().members, (std::vector{change.initial.front(), change.member}));
+  EXPECT_EQ(addresses_of(again->members().list()), (std::vector{change.initial.front(), change.member}));
   EXPECT_EQ(again->membership_target()->voters, (std::vector{NodeId(1), NodeId(2)}));
 }
 

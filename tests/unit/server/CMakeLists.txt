@@ -19,12 +19,9 @@ kvd_test(server_test
     lease_server_test.cc
     lost_member_test.cc
     passwords_test.cc
-    peer_directory_test.cc
-    peer_url_announcer_test.cc
     state_hash_message_test.cc
     promotion_test.cc
     proposed_writes_test.cc
-    reconfiguration_test.cc
     replica_server_test.cc
     session_server_test.cc
     space_monitor_test.cc

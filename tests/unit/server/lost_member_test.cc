@@ -5,7 +5,8 @@
 
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/tables/ids.h"
-#include "libkv/server/membership/reconfiguration.h"
+#include "libraft/membership/identity.h"
+#include "libraft/membership/reconfiguration.h"
 #include "tests/unit/server/members_fixture.h"
 
 namespace kv {
@@ -71,7 +72,7 @@ TEST_F(LostMember, IsReplacedByANewOneAtTheSameUrls) {
   TestMember& leader = leader_without_the_lost_one();
   TestMember& follower = &leader == members_[0].get() ? *members_[1] : *members_[0];
   EXPECT_EQ(ask_until_ready(follower), "") << "only the leader decides";
-  const raft::NodeId successor(successor_id(kUrls, kNonce));
+  const raft::NodeId successor(raft::successor_id(kUrls, kNonce));
   EXPECT_EQ(ask(leader), "the leader is adding the new member");
   const auto added = await(leader, successor, true);
   ASSERT_TRUE(added);
@@ -84,8 +85,8 @@ TEST_F(LostMember, IsReplacedByANewOneAtTheSameUrls) {
 TEST_F(LostMember, IsReplacedAlthoughTheNewMemberIsLostBeforeItCanVote) {
   start_three(true);
   TestMember& leader = leader_without_the_lost_one();
-  const raft::NodeId first(successor_id(kUrls, kNonce));
-  const raft::NodeId second(successor_id(kUrls, kNonce + 1));
+  const raft::NodeId first(raft::successor_id(kUrls, kNonce));
+  const raft::NodeId second(raft::successor_id(kUrls, kNonce + 1));
   ask(leader);
   ASSERT_TRUE(await(leader, first, true));
   EXPECT_EQ(find_lost_member(leader.server->members(), kUrls)->id, first);
@@ -99,8 +100,8 @@ TEST_F(LostMember, IsReplacedAlthoughTheNewMemberIsLostBeforeItCanVote) {
 TEST_F(LostMember, IsReplacedInTwoStepsBeforeCommandVersion5) {
   start_three(true, kInheritedUrlsVersion - 1);
   TestMember& leader = leader_without_the_lost_one();
-  const raft::NodeId first(successor_id(kUrls, kNonce));
-  const raft::NodeId second(successor_id(kUrls, kNonce + 1));
+  const raft::NodeId first(raft::successor_id(kUrls, kNonce));
+  const raft::NodeId second(raft::successor_id(kUrls, kNonce + 1));
   ask(leader);
   ASSERT_TRUE(await(leader, first, true));
   EXPECT_EQ(find_lost_member(leader.server->members(), kUrls)->id, first);

@@ -32,6 +32,23 @@ TEST(PromotionMessage, EncodesTheExampleInFormatMdAndRejectsOtherBytes) {
   EXPECT_FALSE(read(bytes.substr(0, 18) + "\x03"));
 }
 
+using Addition = testing::Members;
+
+TEST_F(Addition, IsNotRefusedBecauseAFollowerLacksCommittedNames) {
+  for (std::uint64_t id = 1; id <= 3; ++id) members_.push_back(std::make_unique<TestMember>(network_, id, 3));
+  TestMember& behind = *members_[2];
+  behind.options_.replica.core.election_ticks = 100'000;  // it keeps its leader while it is cut off
+  for (const auto& member : members_) member->start();
+  leader();
+  ASSERT_TRUE(behind.read());
+  network_.isolate(behind.self(), true);
+  for (const auto& member : members_)
+    ASSERT_TRUE(leader().write(PublishMemberOp{member->self(), "started", {}}));
+  network_.isolate(behind.self(), false);
+  const auto added = behind.change(AddMemberOp{.member = {.id = raft::NodeId(4)}});
+  EXPECT_TRUE(added && added->result);
+}
+
 /// Three voters and the learner 4, which is not started at first.
 class Promotion : public testing::Members {
  protected:

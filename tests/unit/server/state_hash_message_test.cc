@@ -63,5 +63,22 @@ TEST(StateHashMessage, TheFirstReleaseOnlyAcceptsHashVersion1) {
   EXPECT_FALSE(first_release_accepts(whole_message(message)));
 }
 
+TEST(PeerUrlsMessage, EncodesTheUrlsExampleInFormatMdAndRejectsOtherBytes) {
+  using Urls = std::vector<std::string>;
+  const std::string bytes = encode_component_message(
+      {.kind = ComponentMessageKind::kPeerUrls, .body = encode_peer_urls_message({"http://b:1"})});
+  EXPECT_EQ(bytes, std::string("\x01\x06\x01\x0ahttp://b:1"));
+  const auto decoded = [](const std::string& body) {
+    return decode_peer_urls_message({.kind = ComponentMessageKind::kPeerUrls, .body = body});
+  };
+  EXPECT_EQ(decoded(bytes.substr(2)), Urls{"http://b:1"});
+  for (std::size_t size = 2; size < bytes.size(); ++size) EXPECT_FALSE(decoded(bytes.substr(2, size - 2)));
+  EXPECT_FALSE(decoded(bytes.substr(2) + "x"));
+  EXPECT_FALSE(decoded(std::string(1, '\0')));
+  EXPECT_FALSE(decoded(encode_peer_urls_message({std::string(kPeerUrlBytesMax + 1, 'a')})));
+  EXPECT_FALSE(decoded(encode_peer_urls_message({"http://b:1\nevent=forged"})));
+  EXPECT_EQ(decoded(encode_peer_urls_message(Urls(100, "u")))->size(), kPeerUrlsMax);
+}
+
 }  // namespace
 }  // namespace kv

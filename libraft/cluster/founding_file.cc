@@ -1,4 +1,4 @@
-#include "libkv/member/founding_file.h"
+#include "libraft/cluster/founding_file.h"
 
 #include <string_view>
 
@@ -6,8 +6,10 @@
 #include "libraft/base/units.h"
 #include "libraft/base/url.h"
 
-namespace kv::member {
+namespace raft {
 namespace {
+
+constexpr const char* kFoundingFile = "founding";
 
 // Each line begins with one of these words. All numbers have 16 hexadecimal digits.
 constexpr std::string_view kFoundingFormat = "kvd founding, format 1\n";
@@ -15,17 +17,17 @@ constexpr std::string_view kOptionsWord = "options";
 constexpr std::string_view kSelfWord = "self";
 constexpr std::string_view kMemberWord = "member";
 constexpr std::string_view kFounderWord = "founder";
-constexpr std::string_view kEtcdWord = "etcd";
-constexpr std::string_view kEtcdLogWord = "etcd-log";
+constexpr std::string_view kImportWord = "etcd";
+constexpr std::string_view kImportLogWord = "etcd-log";
 constexpr std::string_view kNewerWord = "newer";
 constexpr std::string_view kChecksumWord = "checksum";
 
 std::string padded_hex(std::uint64_t number) {
-  return raft::format_hex(number, 16);
+  return format_hex(number, 16);
 }
 
 std::uint64_t number(std::string_view digits) {
-  return raft::parse_number<std::uint64_t>(digits, 16).value_or(0);
+  return parse_number<std::uint64_t>(digits, 16).value_or(0);
 }
 
 void append(std::string& text, std::string_view word, std::uint64_t first, const std::string& second) {
@@ -36,37 +38,38 @@ std::string render(const FoundingFile& file) {
   std::string text(kFoundingFormat);
   append(text, kOptionsWord, file.options, "");
   append(text, kSelfWord, file.state.self.member.value(), padded_hex(file.state.self.nonce));
-  for (const kv::MemberInfo& member : file.members)
-    append(text, kMemberWord, member.id.value(), raft::comma_list(member.peer_urls));
-  for (const raft::Founder& founder : file.state.founders)
+  for (const MemberInfo& member : file.members)
+    append(text, kMemberWord, member.id.value(), comma_list(member.peer_urls));
+  for (const Founder& founder : file.state.founders)
     append(text, kFounderWord, founder.member.value(), padded_hex(founder.nonce));
-  if (file.etcd) {
-    append(text, kEtcdWord, file.etcd->cluster, padded_hex(file.etcd->converted.value()));
-    append(text, kEtcdLogWord, file.etcd->last.index.value(), padded_hex(file.etcd->last.term.value()));
-    for (const raft::Founder& other : file.etcd->newer)
+  if (file.imported) {
+    append(text, kImportWord, file.imported->cluster, padded_hex(file.imported->converted.value()));
+    append(text, kImportLogWord, file.imported->last.index.value(),
+           padded_hex(file.imported->last.term.value()));
+    for (const Founder& other : file.imported->newer)
       append(text, kNewerWord, other.member.value(), padded_hex(other.nonce));
   }
-  append(text, kChecksumWord, raft::checksum(text), "");
+  append(text, kChecksumWord, checksum(text), "");
   return text;
 }
 
 /// Does not check the format. The caller compares the file with what render() writes for the result.
 FoundingFile parse_founding(std::string_view text) {
   FoundingFile file;
-  for (const std::string_view line : raft::split_list(text, '\n')) {
-    auto words = raft::split_list(line, ' ');
+  for (const std::string_view line : split_list(text, '\n')) {
+    auto words = split_list(line, ' ');
     words.resize(3);
-    const raft::NodeId id(number(words[1]));
+    const NodeId id(number(words[1]));
     if (words[0] == kOptionsWord) file.options = number(words[1]);
     if (words[0] == kSelfWord) file.state.self = {id, number(words[2])};
     if (words[0] == kFounderWord) file.state.founders.push_back({id, number(words[2])});
-    if (words[0] == kEtcdWord)
-      file.etcd = {.cluster = id.value(), .converted = raft::Index(number(words[2]))};
-    if (words[0] == kEtcdLogWord && file.etcd)
-      file.etcd->last = {raft::Index(id.value()), raft::Term(number(words[2]))};
-    if (words[0] == kNewerWord && file.etcd) file.etcd->newer.push_back({id, number(words[2])});
+    if (words[0] == kImportWord)
+      file.imported = {.cluster = id.value(), .converted = Index(number(words[2]))};
+    if (words[0] == kImportLogWord && file.imported)
+      file.imported->last = {Index(id.value()), Term(number(words[2]))};
+    if (words[0] == kNewerWord && file.imported) file.imported->newer.push_back({id, number(words[2])});
     if (words[0] != kMemberWord) continue;
-    const auto urls = raft::split_list(words[2]);
+    const auto urls = split_list(words[2]);
     file.members.push_back({.id = id, .peer_urls = {urls.begin(), urls.end()}});
   }
   return file;
@@ -74,21 +77,21 @@ FoundingFile parse_founding(std::string_view text) {
 
 }  // namespace
 
-std::optional<FoundingFile> read_founding_file(const DataDirectory& directory) {
-  const std::string text = directory.read(directory.founding_file()).value_or("");
+std::optional<FoundingFile> read_founding_file(const MemberDirectory& directory) {
+  const std::string text = directory.read(kFoundingFile).value_or("");
   FoundingFile file = parse_founding(text);
   return text == render(file) ? std::optional(std::move(file)) : std::nullopt;
 }
 
-std::vector<kv::MemberInfo> members_of_first_state(const DataDirectory& directory, const Identity& owner) {
+std::vector<MemberInfo> members_of_first_state(const MemberDirectory& directory, const Identity& owner) {
   auto file = read_founding_file(directory);
-  const bool is_founder = file && !file->etcd && file->state.self.member.value() == owner.member &&
-                          raft::founded_cluster(file->state.founders) == owner.cluster;
-  return is_founder ? std::move(file->members) : std::vector<kv::MemberInfo>();
+  const bool is_founder = file && !file->imported && file->state.self.member.value() == owner.member &&
+                          founded_cluster(file->state.founders) == owner.cluster;
+  return is_founder ? std::move(file->members) : std::vector<MemberInfo>();
 }
 
-raft::Result<void> write_founding_file(const DataDirectory& directory, const FoundingFile& file) {
-  return directory.write(directory.founding_file(), render(file));
+Result<void> write_founding_file(const MemberDirectory& directory, const FoundingFile& file) {
+  return directory.write(kFoundingFile, render(file));
 }
 
-}  // namespace kv::member
+}  // namespace raft

@@ -1,11 +1,9 @@
-#include "libkv/server/membership/peer_directory.h"
+#include "libraft/cluster/peer_directory.h"
 
 #include <gtest/gtest.h>
 
-namespace kv {
+namespace raft {
 namespace {
-
-using raft::NodeId;
 
 MemberInfo member(std::uint64_t id, bool learner = false) {
   return {.id = NodeId(id), .peer_urls = {"http://h" + std::to_string(id)}, .learner = learner};
@@ -70,8 +68,8 @@ TEST_F(PeerDirectoryTest, ARemovedMemberRemainsAPeerWhileItIsInTheCurrentConfigu
 }
 
 TEST_F(PeerDirectoryTest, ARemovedMemberRemainsAPeerWhileItIsInTheAppliedConfiguration) {
-  const raft::Membership both{.voters = {NodeId(1), NodeId(2)}, .outgoing = {}, .learners = {}};
-  const raft::Membership alone{.voters = {NodeId(1)}, .outgoing = {}, .learners = {}};
+  const Membership both{.voters = {NodeId(1), NodeId(2)}, .outgoing = {}, .learners = {}};
+  const Membership alone{.voters = {NodeId(1)}, .outgoing = {}, .learners = {}};
   directory_.update({.members = {member(1), member(2)}, .configuration = both, .removed = false});
   directory_.update({.members = {member(1)}, .configuration = both, .removed = false});
   directory_.configured(alone);
@@ -99,4 +97,4 @@ TEST(PeerDirectory, WorksWithoutACallback) {
 }
 
 }  // namespace
-}  // namespace kv
+}  // namespace raft

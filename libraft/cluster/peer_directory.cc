@@ -1,17 +1,17 @@
-#include "libkv/server/membership/peer_directory.h"
+#include "libraft/cluster/peer_directory.h"
 
 #include <algorithm>
 #include <ranges>
 #include <utility>
 
-#include "libkv/server/membership/reconfiguration.h"
 #include "libraft/base/url.h"
+#include "libraft/membership/reconfiguration.h"
 
-namespace kv {
+namespace raft {
 namespace {
 
 /// Empty if the member is not in the list.
-std::vector<std::string> urls_in(const std::vector<MemberInfo>& members, raft::NodeId id) {
+std::vector<std::string> urls_in(const std::vector<MemberInfo>& members, NodeId id) {
   const MemberInfo* const member = find_member(members, id);
   return member == nullptr ? std::vector<std::string>() : member->peer_urls;
 }
@@ -30,25 +30,24 @@ void PeerDirectory::update(AppliedState applied) {
   notify();
 }
 
-void PeerDirectory::set_reported_urls(raft::NodeId member, const std::vector<std::string>& urls) {
+void PeerDirectory::set_reported_urls(NodeId member, const std::vector<std::string>& urls) {
   std::lock_guard lock(mutex_);
-  if (reported_urls_.size() >= raft::kMembersMax && !reported_urls_.contains(member)) return;
+  if (reported_urls_.size() >= kMembersMax && !reported_urls_.contains(member)) return;
   reported_urls_[member] = urls;
   notify();
 }
 
-void PeerDirectory::add_urls(raft::NodeId member, const std::vector<std::string>& urls) {
-  if (!std::ranges::includes(raft::sorted(urls_in(all(), member)), raft::sorted(urls)))
-    set_reported_urls(member, urls);
+void PeerDirectory::add_urls(NodeId member, const std::vector<std::string>& urls) {
+  if (!std::ranges::includes(sorted(urls_in(all(), member)), sorted(urls))) set_reported_urls(member, urls);
 }
 
-void PeerDirectory::configured(const raft::Membership& membership) {
+void PeerDirectory::configured(const Membership& membership) {
   std::lock_guard lock(mutex_);
   membership_ = membership;
   notify();
 }
 
-bool PeerDirectory::is_member(raft::NodeId id) const {
+bool PeerDirectory::is_member(NodeId id) const {
   const std::lock_guard lock(mutex_);
   return find_member(applied_.members, id) != nullptr || is_configured(id);
 }
@@ -59,7 +58,7 @@ std::vector<MemberInfo> PeerDirectory::all() const {
 }
 
 /// Requires the lock.
-bool PeerDirectory::is_configured(raft::NodeId id) const {
+bool PeerDirectory::is_configured(NodeId id) const {
   return membership_.has(id) || applied_.configuration.has(id);
 }
 
@@ -68,9 +67,9 @@ bool PeerDirectory::is_configured(raft::NodeId id) const {
 /// removal. Requires the lock.
 void PeerDirectory::notify() {
   std::erase_if(reported_urls_, [this](const auto& one) {
-    return raft::is_in(applied_.removed_members, one.first) && !is_configured(one.first);
+    return is_in(applied_.removed_members, one.first) && !is_configured(one.first);
   });
-  std::map<raft::NodeId, MemberInfo> peers;
+  std::map<NodeId, MemberInfo> peers;
   for (const MemberInfo& member : applied_.members) peers.emplace(member.id, member);
   for (const MemberInfo& member : peers_) {
     if (is_configured(member.id)) peers.emplace(member.id, member);
@@ -86,4 +85,4 @@ void PeerDirectory::notify() {
   if (peers_changed_) peers_changed_(peers_);
 }
 
-}  // namespace kv
+}  // namespace raft

@@ -1,24 +1,55 @@
 // Tests that a member whose peer URLs have changed reports them to the other members and updates the member
 // table.
-#include "libkv/server/membership/peer_url_announcer.h"
+#include "libraft/cluster/peer_url_announcer.h"
 
 #include <gtest/gtest.h>
 
-#include "libkv/server/component_message.h"
-#include "tests/unit/server/fake_member_context.h"
+#include "libraft/cluster/membership_manager.h"
 
-namespace kv {
+namespace raft {
 namespace {
 
-using raft::NodeId;
 using Urls = std::vector<std::string>;
 using std::chrono::seconds;
 
-constexpr MemberComponent::Clock::time_point kBegan{seconds(100)};
+constexpr PeerUrlAnnouncer::Clock::time_point kBegan{seconds(100)};
 
-std::string message_with(const Urls& urls) {
-  return encode_component_message(
-      {.kind = ComponentMessageKind::kPeerUrls, .body = encode_peer_urls_message(urls)});
+/// Member 1, a follower. Records what it is asked to do.
+struct RecordingContext final : ClusterContext {
+  NodeId self() const override { return NodeId(1); }
+  std::vector<MemberInfo> members() const override { return table; }
+  std::vector<NodeId> removed_members() const override { return {}; }
+  Membership configuration() const override { return {}; }
+  bool inherits_urls() const override { return true; }
+  std::string objection_to(const MemberChange&, const MemberInfo&) const override { return ""; }
+  bool has_leader() const override { return true; }
+  bool is_leader() const override { return false; }
+  bool connected(NodeId) const override { return reaches_others; }
+  void read(std::function<void(bool)> done) override { reads.push_back(std::move(done)); }
+  void propose(const MemberChange& change, std::function<void()>) override { proposed.push_back(change); }
+  void send_urls(NodeId to, const Urls& urls) override { sent.emplace_back(to, urls); }
+  void report(LogLevel, std::string_view, const LogFields&) const override {}
+
+  std::vector<MemberInfo> table;
+  bool reaches_others = true;
+  std::vector<std::function<void(bool)>> reads;
+  std::vector<MemberChange> proposed;
+  std::vector<std::pair<NodeId, Urls>> sent;
+};
+
+MemberChange update_to(const std::string& url) {
+  return {MemberChange::Kind::kUpdate, {.id = NodeId(1), .peer_urls = {url}}};
+}
+
+TEST(MembershipManager, JudgesAChangeByTheConnectionsOfThisMoment) {
+  RecordingContext context;
+  for (const std::uint64_t id : {1, 2, 3}) context.table.push_back({.id = NodeId(id), .name = "started"});
+  MembershipManager manager({}, NodeId(1), context);
+  const MemberChange add{.member = {.id = NodeId(4)}};
+  EXPECT_EQ(manager.check_change(add), std::nullopt) << "no tick has seen the connections yet";
+  manager.on_tick(kBegan);
+  context.reaches_others = false;
+  EXPECT_EQ(manager.check_change(add), ChangeRefusal::kUnhealthy);
 }
 
 /// This is member 1, whose URL in the member table is "old". There is also a member 2.
@@ -38,10 +69,10 @@ class PeerUrlAnnouncerTest : public ::testing::Test {
   }
   /// Completes the waiting linearizable reads.
   void answer_reads() {
-    for (const ReadDone& done : std::exchange(context_.reads, {})) done(ReadView(nullptr));
+    for (const auto& done : std::exchange(context_.reads, {})) done(true);
   }
 
-  testing::FakeMemberContext context_{NodeId(1)};
+  RecordingContext context_;
   std::vector<std::pair<NodeId, Urls>> reported_urls_;
   int updated_count_ = 0;
   bool may_share_urls_ = true;
@@ -51,11 +82,11 @@ TEST_F(PeerUrlAnnouncerTest, NewUrlsAreSentToTheOthersAndUpdatedInTheMemberTable
   PeerUrlAnnouncer announcer = make_announcer({.urls = {"new"}, .replaces = {{"old"}}});
   announcer.on_tick(kBegan);
   ASSERT_EQ(context_.sent.size(), 1U);
-  EXPECT_EQ(context_.sent[0], std::pair(NodeId(2), message_with({"new"})));
+  EXPECT_EQ(context_.sent[0], std::pair(NodeId(2), (Urls{"new"})));
   EXPECT_TRUE(context_.proposed.empty()) << "the table may be behind";
   answer_reads();
   ASSERT_EQ(context_.proposed.size(), 1U);
-  EXPECT_EQ(std::get<UpdateMemberOp>(context_.proposed[0]), (UpdateMemberOp{NodeId(1), {"new"}}));
+  EXPECT_EQ(context_.proposed[0], update_to("new"));
   EXPECT_EQ(updated_count_, 0) << "it may be lost";
   context_.table[0].peer_urls = {"new"};
   announcer.on_tick(kBegan + seconds(1));
@@ -69,7 +100,7 @@ TEST_F(PeerUrlAnnouncerTest, NewUrlsAreSentToTheOthersAndUpdatedInTheMemberTable
 TEST_F(PeerUrlAnnouncerTest, ALostProposalIsRepeated) {
   PeerUrlAnnouncer announcer = make_announcer({.urls = {"new"}, .replaces = {{"old"}}});
   announcer.on_tick(kBegan);
-  context_.reads.back()(std::unexpected(RequestFailure{ServerError::kTimeout, Stage::kQueued}));
+  context_.reads.back()(false);
   context_.reads.clear();
   for (int again = 1; again < 3; ++again) {
     announcer.on_tick(kBegan + seconds(again));
@@ -86,7 +117,7 @@ TEST_F(PeerUrlAnnouncerTest, UrlsThatAnAdministratorHasSetAreKept) {
   EXPECT_TRUE(context_.proposed.empty());
   EXPECT_EQ(updated_count_, 1);
   announcer.on_tick(kBegan + seconds(1));
-  EXPECT_EQ(context_.sent.back().second, message_with({"by hand", "new"}));
+  EXPECT_EQ(context_.sent.back().second, (Urls{"by hand", "new"}));
 }
 
 TEST_F(PeerUrlAnnouncerTest, UrlsThatACopyHasAnnouncedAreTakenBack) {
@@ -98,7 +129,7 @@ TEST_F(PeerUrlAnnouncerTest, UrlsThatACopyHasAnnouncedAreTakenBack) {
   announcer.on_tick(kBegan + seconds(1));
   answer_reads();
   ASSERT_EQ(context_.proposed.size(), 1U);
-  EXPECT_EQ(std::get<UpdateMemberOp>(context_.proposed[0]), (UpdateMemberOp{NodeId(1), {"old"}}));
+  EXPECT_EQ(context_.proposed[0], update_to("old"));
 }
 
 TEST_F(PeerUrlAnnouncerTest, WaitsWhileAnotherMemberUsesTheUrls) {
@@ -117,8 +148,8 @@ TEST_F(PeerUrlAnnouncerTest, TakesTheUrlsOfAMemberThatHasMovedAwayOnceAllSupport
   auto now = kBegan;
   const auto proposals_after_report = [&](const std::string& url, bool may_share) {
     may_share_urls_ = may_share;
-    const std::string body = encode_peer_urls_message({url});
-    announcer.on_message(NodeId(2), {.kind = ComponentMessageKind::kPeerUrls, .body = body});
+    const Urls urls{url};
+    announcer.on_urls(NodeId(2), urls);
     announcer.on_tick(now += seconds(1));
     answer_reads();
     return context_.proposed.size();
@@ -130,32 +161,16 @@ TEST_F(PeerUrlAnnouncerTest, TakesTheUrlsOfAMemberThatHasMovedAwayOnceAllSupport
 
 TEST_F(PeerUrlAnnouncerTest, ReportedUrlsAreOnlyUsedForUnreachableMembers) {
   PeerUrlAnnouncer announcer = make_announcer({});
-  const std::string body = encode_peer_urls_message({"elsewhere"});
-  announcer.on_message(NodeId(2), {.kind = ComponentMessageKind::kPeerUrls, .body = body});
+  const Urls urls{"elsewhere"};
+  announcer.on_urls(NodeId(2), urls);
   announcer.on_tick(kBegan);
   EXPECT_TRUE(reported_urls_.empty());
   context_.reaches_others = false;
-  announcer.on_message(NodeId(2), {.kind = ComponentMessageKind::kPeerUrls, .body = body});
+  announcer.on_urls(NodeId(2), urls);
   announcer.on_tick(kBegan + seconds(1));
   EXPECT_EQ(reported_urls_, (std::vector<std::pair<NodeId, Urls>>{{NodeId(2), {"elsewhere"}}}));
   EXPECT_TRUE(context_.reads.empty()) << "it has nothing to announce itself";
 }
 
-TEST(PeerUrlsMessage, EncodesTheUrlsExampleInFormatMdAndRejectsOtherBytes) {
-  const std::string bytes = encode_component_message(
-      {.kind = ComponentMessageKind::kPeerUrls, .body = encode_peer_urls_message({"http://b:1"})});
-  EXPECT_EQ(bytes, std::string("\x01\x06\x01\x0ahttp://b:1"));
-  const auto decoded = [](const std::string& body) {
-    return decode_peer_urls_message({.kind = ComponentMessageKind::kPeerUrls, .body = body});
-  };
-  EXPECT_EQ(decoded(bytes.substr(2)), Urls{"http://b:1"});
-  for (std::size_t size = 2; size < bytes.size(); ++size) EXPECT_FALSE(decoded(bytes.substr(2, size - 2)));
-  EXPECT_FALSE(decoded(bytes.substr(2) + "x"));
-  EXPECT_FALSE(decoded(std::string(1, '\0')));
-  EXPECT_FALSE(decoded(encode_peer_urls_message({std::string(kPeerUrlBytesMax + 1, 'a')})));
-  EXPECT_FALSE(decoded(encode_peer_urls_message({"http://b:1\nevent=forged"})));
-  EXPECT_EQ(decoded(encode_peer_urls_message(Urls(100, "u")))->size(), kPeerUrlsMax);
-}
-
 }  // namespace
-}  // namespace kv
+}  // namespace raft

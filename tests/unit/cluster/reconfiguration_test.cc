@@ -1,14 +1,14 @@
-#include "libkv/server/membership/reconfiguration.h"
+#include "libraft/membership/reconfiguration.h"
 
 #include <gtest/gtest.h>
 
-#include "libkv/machine/command_version.h"
+#include "libraft/cluster/membership_manager.h"
 
-namespace kv {
+namespace raft {
 namespace {
 
 using namespace std::chrono_literals;
-using raft::NodeId;
+using Kind = MemberChange::Kind;
 using Members = std::vector<MemberInfo>;
 
 MemberInfo started(std::uint64_t id) {
@@ -21,7 +21,7 @@ MemberInfo learner(std::uint64_t id, const std::string& name = "l") {
   return {.id = NodeId(id), .name = name, .learner = true};
 }
 
-AddMemberOp adding(bool as_learner = false) {
+MemberChange adding(bool as_learner = false) {
   return {.member = {.id = NodeId(99), .learner = as_learner}};
 }
 
@@ -42,21 +42,21 @@ TEST(Reconfiguration, ASecondMemberCanAlwaysBeAdded) {
 
 TEST(Reconfiguration, AVoterCanBeAddedIfTheStartedMembersRemainAMajority) {
   EXPECT_EQ(check_reconfiguration({started(1), unstarted(2)}, adding(), kAllActive),
-            ServerError::kNotEnoughStarted);
+            ChangeRefusal::kNotEnoughStarted);
   EXPECT_EQ(check_reconfiguration({started(1), started(2)}, adding(), kAllActive), std::nullopt);
   EXPECT_EQ(check_reconfiguration({started(1), started(2), unstarted(3)}, adding(), kAllActive),
-            ServerError::kNotEnoughStarted);
+            ChangeRefusal::kNotEnoughStarted);
   EXPECT_EQ(check_reconfiguration({started(1), started(2), learner(3)}, adding(), kAllActive), std::nullopt)
       << "learners do not count";
 }
 
 TEST(Reconfiguration, NoMemberCanBeAddedWhileTooFewAreConnected) {
   const Members three = {started(1), started(2), started(3)};
-  EXPECT_EQ(check_reconfiguration(three, adding(), all_active_except({3})), ServerError::kUnhealthy)
+  EXPECT_EQ(check_reconfiguration(three, adding(), all_active_except({3})), ChangeRefusal::kUnhealthy)
       << "3 of 4 are needed";
   EXPECT_EQ(check_reconfiguration(three, adding(), all_active_except({}, {3})), std::nullopt)
       << "member 3 may have been promoted a moment ago";
-  EXPECT_EQ(check_reconfiguration(three, adding(true), all_active_except({3})), ServerError::kUnhealthy);
+  EXPECT_EQ(check_reconfiguration(three, adding(true), all_active_except({3})), ChangeRefusal::kUnhealthy);
   EXPECT_EQ(check_reconfiguration({started(1), started(2), started(3), started(4)}, adding(),
                                   all_active_except({4})),
             std::nullopt);
@@ -64,7 +64,7 @@ TEST(Reconfiguration, NoMemberCanBeAddedWhileTooFewAreConnected) {
 
 TEST(Reconfiguration, ALearnerCanBeAddedWhateverMembersHaveStarted) {
   EXPECT_EQ(check_reconfiguration({started(1), unstarted(2)}, adding(true), kAllActive), std::nullopt);
-  AddMemberOp replacing = adding();
+  MemberChange replacing = adding();
   replacing.member.replaces = NodeId(2);
   EXPECT_EQ(check_reconfiguration({started(1), unstarted(2)}, replacing, kAllActive), std::nullopt)
       << "whoever replaces another learns first";
@@ -72,76 +72,76 @@ TEST(Reconfiguration, ALearnerCanBeAddedWhateverMembersHaveStarted) {
 
 TEST(Reconfiguration, ADisconnectedMemberCanBeReplaced) {
   const Members three = {started(1), started(2), started(3)};
-  AddMemberOp replacing = adding();
+  MemberChange replacing = adding();
   replacing.member.replaces = NodeId(3);
   EXPECT_EQ(check_reconfiguration(three, replacing, all_active_except({3})), std::nullopt);
-  EXPECT_EQ(check_reconfiguration(three, replacing, all_active_except({2, 3})), ServerError::kUnhealthy);
+  EXPECT_EQ(check_reconfiguration(three, replacing, all_active_except({2, 3})), ChangeRefusal::kUnhealthy);
 }
 
 TEST(Reconfiguration, TheLastVoterCannotLeave) {
-  EXPECT_EQ(check_reconfiguration({started(1)}, RemoveMemberOp{NodeId(1)}, kAllActive),
-            ServerError::kNotEnoughStarted);
-  EXPECT_EQ(check_reconfiguration({started(1), learner(2)}, RemoveMemberOp{NodeId(1)}, kAllActive),
-            ServerError::kNotEnoughStarted);
+  EXPECT_EQ(check_reconfiguration({started(1)}, {Kind::kRemove, {NodeId(1)}}, kAllActive),
+            ChangeRefusal::kNotEnoughStarted);
+  EXPECT_EQ(check_reconfiguration({started(1), learner(2)}, {Kind::kRemove, {NodeId(1)}}, kAllActive),
+            ChangeRefusal::kNotEnoughStarted);
 }
 
 TEST(Reconfiguration, AVoterCanBeRemovedIfAMajorityOfTheOthersHasStarted) {
   const Members members = {started(1), unstarted(2), unstarted(3)};
-  EXPECT_EQ(check_reconfiguration(members, RemoveMemberOp{NodeId(1)}, kAllActive),
-            ServerError::kNotEnoughStarted);
-  EXPECT_EQ(check_reconfiguration(members, RemoveMemberOp{NodeId(2)}, all_active_except({2, 3})),
-            ServerError::kNotEnoughStarted);
-  EXPECT_EQ(check_reconfiguration({started(1), started(2), unstarted(3)}, RemoveMemberOp{NodeId(3)},
+  EXPECT_EQ(check_reconfiguration(members, {Kind::kRemove, {NodeId(1)}}, kAllActive),
+            ChangeRefusal::kNotEnoughStarted);
+  EXPECT_EQ(check_reconfiguration(members, {Kind::kRemove, {NodeId(2)}}, all_active_except({2, 3})),
+            ChangeRefusal::kNotEnoughStarted);
+  EXPECT_EQ(check_reconfiguration({started(1), started(2), unstarted(3)}, {Kind::kRemove, {NodeId(3)}},
                                   all_active_except({3})),
             std::nullopt);
 }
 
 TEST(Reconfiguration, AnActiveVoterCanBeRemovedIfAMajorityOfTheOthersIsActive) {
   const Members three = {started(1), started(2), started(3)};
-  EXPECT_EQ(check_reconfiguration(three, RemoveMemberOp{NodeId(2)}, all_active_except({3})),
-            ServerError::kUnhealthy);
-  EXPECT_EQ(check_reconfiguration(three, RemoveMemberOp{NodeId(2)}, all_active_except({}, {3})),
-            ServerError::kUnhealthy)
+  EXPECT_EQ(check_reconfiguration(three, {Kind::kRemove, {NodeId(2)}}, all_active_except({3})),
+            ChangeRefusal::kUnhealthy);
+  EXPECT_EQ(check_reconfiguration(three, {Kind::kRemove, {NodeId(2)}}, all_active_except({}, {3})),
+            ChangeRefusal::kUnhealthy)
       << "connected a moment ago is not enough";
-  EXPECT_EQ(check_reconfiguration(three, RemoveMemberOp{NodeId(3)}, all_active_except({3})), std::nullopt)
+  EXPECT_EQ(check_reconfiguration(three, {Kind::kRemove, {NodeId(3)}}, all_active_except({3})), std::nullopt)
       << "who is away decides nothing";
-  EXPECT_EQ(check_reconfiguration(three, RemoveMemberOp{NodeId(2)}, kAllActive), std::nullopt);
+  EXPECT_EQ(check_reconfiguration(three, {Kind::kRemove, {NodeId(2)}}, kAllActive), std::nullopt);
 }
 
 TEST(Reconfiguration, ALearnerCanAlwaysBeRemoved) {
-  EXPECT_EQ(check_reconfiguration({started(1), unstarted(2), learner(3)}, RemoveMemberOp{NodeId(3)},
+  EXPECT_EQ(check_reconfiguration({started(1), unstarted(2), learner(3)}, {Kind::kRemove, {NodeId(3)}},
                                   all_active_except({1, 2, 3})),
             std::nullopt);
 }
 
 TEST(Reconfiguration, OtherErrorsAreLeftToTheMemberTable) {
-  EXPECT_EQ(check_reconfiguration({started(1)}, RemoveMemberOp{NodeId(9)}, all_active_except({9})),
+  EXPECT_EQ(check_reconfiguration({started(1)}, {Kind::kRemove, {NodeId(9)}}, all_active_except({9})),
             std::nullopt);
-  EXPECT_EQ(check_reconfiguration({started(1)}, PromoteMemberOp{NodeId(9)}, all_active_except({9})),
+  EXPECT_EQ(check_reconfiguration({started(1)}, {Kind::kPromote, {NodeId(9)}}, all_active_except({9})),
             std::nullopt);
-  EXPECT_EQ(check_reconfiguration({started(1)}, PromoteMemberOp{NodeId(1)}, kAllActive), std::nullopt);
-  EXPECT_EQ(check_reconfiguration({unstarted(1)}, UpdateMemberOp{NodeId(1), {}}, all_active_except({1})),
+  EXPECT_EQ(check_reconfiguration({started(1)}, {Kind::kPromote, {NodeId(1)}}, kAllActive), std::nullopt);
+  EXPECT_EQ(check_reconfiguration({unstarted(1)}, {Kind::kUpdate, {NodeId(1)}}, all_active_except({1})),
             std::nullopt);
 }
 
 TEST(Reconfiguration, APromotionRequiresThatTheLearnerAndAMajorityHaveStarted) {
-  EXPECT_EQ(check_reconfiguration({started(1), learner(2)}, PromoteMemberOp{NodeId(2)}, kAllActive),
+  EXPECT_EQ(check_reconfiguration({started(1), learner(2)}, {Kind::kPromote, {NodeId(2)}}, kAllActive),
             std::nullopt);
-  EXPECT_EQ(check_reconfiguration({started(1), learner(2, "")}, PromoteMemberOp{NodeId(2)}, kAllActive),
-            ServerError::kLearnerNotReady);
-  EXPECT_EQ(check_reconfiguration({started(1), unstarted(2)}, PromoteMemberOp{NodeId(2)}, kAllActive),
-            ServerError::kLearnerNotReady);
+  EXPECT_EQ(check_reconfiguration({started(1), learner(2, "")}, {Kind::kPromote, {NodeId(2)}}, kAllActive),
+            ChangeRefusal::kLearnerNotReady);
+  EXPECT_EQ(check_reconfiguration({started(1), unstarted(2)}, {Kind::kPromote, {NodeId(2)}}, kAllActive),
+            ChangeRefusal::kLearnerNotReady);
   EXPECT_EQ(check_reconfiguration({started(1), unstarted(3), unstarted(4), unstarted(5), learner(2)},
-                                  PromoteMemberOp{NodeId(2)}, kAllActive),
-            ServerError::kNotEnoughStarted);
+                                  {Kind::kPromote, {NodeId(2)}}, kAllActive),
+            ChangeRefusal::kNotEnoughStarted);
 }
 
 TEST(Reconfiguration, OnlyLearnersArePromotedAndOnlyVotersCanLead) {
   const Members members = {started(1), learner(2)};
-  EXPECT_EQ(learner_to_promote(members, PromoteMemberOp{NodeId(1)}), std::nullopt);
-  EXPECT_EQ(learner_to_promote(members, PromoteMemberOp{NodeId(2)}), NodeId(2));
-  EXPECT_EQ(learner_to_promote(members, PromoteMemberOp{NodeId(3)}), std::nullopt);
-  EXPECT_EQ(learner_to_promote(members, RemoveMemberOp{NodeId(2)}), std::nullopt);
+  EXPECT_EQ(learner_to_promote(members, {Kind::kPromote, {NodeId(1)}}), std::nullopt);
+  EXPECT_EQ(learner_to_promote(members, {Kind::kPromote, {NodeId(2)}}), NodeId(2));
+  EXPECT_EQ(learner_to_promote(members, {Kind::kPromote, {NodeId(3)}}), std::nullopt);
+  EXPECT_EQ(learner_to_promote(members, {Kind::kRemove, {NodeId(2)}}), std::nullopt);
   EXPECT_TRUE(may_lead(members, NodeId(1)));
   EXPECT_FALSE(may_lead(members, NodeId(2)));
   EXPECT_FALSE(may_lead(members, NodeId(3)));
@@ -154,9 +154,9 @@ TEST(Reconfiguration, NoMemberIsRemovedBecauseItsDataWasLost) {
   successor.replaces = NodeId(3);
   const Members members = {started(1), started(2), started(3), successor};
   for (const MemberInfo& lost : members) {
-    const auto operation = replacement_of(members, lost.id, 7, kInheritedUrlsVersion);
-    ASSERT_TRUE(operation && std::holds_alternative<AddMemberOp>(*operation)) << lost.id.value();
-    EXPECT_EQ(std::get<AddMemberOp>(*operation).member.replaces, lost.id);
+    const auto operation = replacement_of(members, lost.id, 7, true);
+    ASSERT_TRUE(operation && operation->kind == Kind::kAdd) << lost.id.value();
+    EXPECT_EQ(operation->member.replaces, lost.id);
   }
 }
 
@@ -182,4 +182,4 @@ TEST(ConnectionTracker, MeasuresFromTheFirstCheckThatFoundTheConnection) {
 }
 
 }  // namespace
-}  // namespace kv
+}  // namespace raft

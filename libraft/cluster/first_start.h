@@ -4,6 +4,7 @@
 // all situations.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -12,42 +13,44 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "libkv/member/config.h"
-#include "libkv/member/founding_file.h"
-#include "libkv/member/member_list.h"
 #include "libraft/base/log_event.h"
 #include "libraft/base/result.h"
+#include "libraft/cluster/config.h"
+#include "libraft/cluster/founding_file.h"
+#include "libraft/cluster/member_list.h"
+#include "libraft/export.h"
 #include "libraft/founding/founding.h"
 #include "libraft/net/asio_transport.h"
 #include "libraft/net/member_list.h"
 
-namespace kv::member {
-
-/// Takes the place of --initial-cluster-token in the IDs of members that have moved from etcd.
-inline constexpr const char* kMovedToken = "moved from etcd";
+namespace raft {
 
 /// Says that members of `cluster` look for a peer at the address of a member that is alone, and what to do.
-std::string describe_former_cluster(std::uint64_t cluster);
+std::string describe_former_cluster(const ClusterConfig& config, std::uint64_t cluster);
 
 /// As long as this object exists, it listens on the peer port and answers the other members.
-class FirstStart {
+class RAFT_EXPORT FirstStart {
  public:
   using Progress = std::function<void(const std::string&)>;
 
   /// Whether this is an initial member whose data directory does not belong to a cluster yet.
-  static bool is_due(const Config& config);
+  static bool is_due(const ClusterConfig& config);
 
   /// `waiting` is called with a description of what this member waits for. `config` must exist longer than
-  /// this object. With `etcd`, only members that move from the same cluster of etcd found the cluster.
-  FirstStart(const Config& config, raft::LogSink log, Progress waiting, std::optional<EtcdOrigin> etcd = {});
-  /// Opens the peer port, waits for the other members as long as necessary, and returns the member that the
+  /// this object. With `imported`, only members that have data of the same cluster found the cluster.
+  FirstStart(const ClusterConfig& config, LogSink log, Progress waiting,
+             std::optional<ImportedLog> imported = {});
+  /// Opens the peer port and the data directory, unless that was done already.
+  Result<void> open();
+  /// Calls open(), waits for the other members as long as necessary, and returns the member that the
   /// data directory belongs to from now on. Errors: kUnavailable (the port is in use), kMismatch (the data
   /// directory is not empty), kInvalidArgument (certificates), kCancelled (`stop`), and those of the disk.
-  raft::Result<MemberList> run(const std::stop_token& stop);
+  Result<MemberList> run(const std::stop_token& stop);
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -57,27 +60,25 @@ class FirstStart {
     std::string name;
     std::vector<std::string> urls;  // sorted
     std::vector<Url> endpoints;
-    std::optional<raft::NodeId> member = {};  // its ID, if it is an initial member
-    std::uint64_t requests = 0;               // number sent
-    bool is_pending = false;                  // the last request is not done
+    std::optional<NodeId> member = {};  // its ID, if it is an initial member
+    std::uint64_t requests = 0;         // number sent
+    bool is_pending = false;            // the last request is not done
     Clock::time_point asked_at = {};
     Clock::time_point ask_at = {};
-    bool was_asked = false;            // it has responded, or failed to do so
-    raft::FoundingReport report = {};  // its last response
-    std::string problem = {};          // why it has not responded as expected
-    std::string replacement = {};      // what it said about the replacement of this member
+    bool was_asked = false;        // it has responded, or failed to do so
+    FoundingReport report = {};    // its last response
+    std::string problem = {};      // why it has not responded as expected
+    std::string replacement = {};  // what it said about the replacement of this member
   };
 
-  raft::Result<void> open();
-  void add_peer(const std::string& name, const std::vector<std::string>& urls,
-                std::optional<raft::NodeId> member);
+  void add_peer(const std::string& name, const std::vector<std::string>& urls, std::optional<NodeId> member);
   void ask_peers();
   void ask(Peer& peer);
-  void on_response(Peer& peer, const raft::Result<std::string>& bytes);
-  std::string on_cluster(const raft::FoundingReport& report, const std::string& member_list);
+  void on_response(Peer& peer, const Result<std::string>& bytes);
+  std::string on_cluster(const FoundingReport& report, const std::string& member_list);
   [[nodiscard]] std::string find_difference(const FoundingResponse& response) const;
-  void compare_etcd_logs(const FoundingResponse& response);
-  raft::Result<void> store();
+  void compare_imported_logs(const FoundingResponse& response);
+  Result<void> store();
   void publish_state();
   void publish(const FoundingResponse& response);
   std::string respond(std::string_view request);
@@ -85,21 +86,21 @@ class FirstStart {
   [[nodiscard]] std::string waits_for() const;
   [[nodiscard]] Clock::time_point next_event() const;
 
-  const Config& config_;
-  const raft::LogSink log_;
+  const ClusterConfig& config_;
+  const LogSink log_;
   const Progress waiting_;
   const MemberList initial_;
-  const std::optional<EtcdOrigin> etcd_;
+  const std::optional<ImportedLog> imported_;
   const std::string token_;  // which all founders have
-  const Clock::time_point started_ = config_.environment.now();
+  const Clock::time_point started_ = config_.now();
   FoundingFile file_;
-  std::optional<raft::Founding> founding_;
+  std::optional<Founding> founding_;
   std::list<Peer> peers_;  // requests refer to them
   /// The cluster that exists without this member, its founders as far as they are known, and the member in it
   /// that has the peer URLs of this one.
   std::optional<std::uint64_t> cluster_;
-  raft::Founders founders_;
-  std::optional<raft::NodeId> replaces_;
+  Founders founders_;
+  std::optional<NodeId> replaces_;
   std::optional<MemberList> joined_;  // the replacement is complete
   std::string logged_;                // what report() has logged last, and when
   Clock::time_point logged_at_;
@@ -108,11 +109,10 @@ class FirstStart {
 
   std::mutex mutex_;  // guards the following members
   FoundingResponse response_;
-  std::map<raft::NodeId, FoundingRequest>
-      requests_;  // of initial members, since the last call of ask_peers()
+  std::map<NodeId, FoundingRequest> requests_;  // of initial members, since the last call of ask_peers()
 
-  std::unique_ptr<raft::MemberListClient> client_;
-  std::unique_ptr<raft::PeerTransport> transport_;  // last, because its thread uses the other members
+  std::unique_ptr<MemberListClient> client_;
+  std::unique_ptr<PeerTransport> transport_;  // last, because its thread uses the other members
 };
 
-}  // namespace kv::member
+}  // namespace raft

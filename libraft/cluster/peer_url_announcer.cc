@@ -1,24 +1,23 @@
-#include "libkv/server/membership/peer_url_announcer.h"
+#include "libraft/cluster/peer_url_announcer.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "libkv/server/membership/reconfiguration.h"
+#include "libraft/base/bytes.h"
 #include "libraft/base/url.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/membership.h"
+#include "libraft/membership/reconfiguration.h"
 
-namespace kv {
+namespace raft {
 namespace {
 
 constexpr std::chrono::milliseconds kPeerUrlsInterval{1000};
 
-using raft::comma_list;
-using raft::sorted;
 using Urls = std::vector<std::string>;
 
 /// Returns another member that already uses one of these URLs, or null.
-const MemberInfo* find_owner(const std::vector<MemberInfo>& members, raft::NodeId self, const Urls& urls) {
+const MemberInfo* find_owner(const std::vector<MemberInfo>& members, NodeId self, const Urls& urls) {
   const auto holds = [&](const MemberInfo& member) {
     return member.id != self && std::ranges::find_first_of(member.peer_urls, urls) != member.peer_urls.end();
   };
@@ -26,16 +25,43 @@ const MemberInfo* find_owner(const std::vector<MemberInfo>& members, raft::NodeI
   return found == members.end() ? nullptr : &*found;
 }
 
+/// Whether the text can be a URL. Received URLs are written to the log and must not contain line breaks.
+bool is_url(std::string_view text) {
+  const auto visible = [](unsigned char c) { return c > 0x20 && c != 0x7f; };
+  return !text.empty() && text.size() <= kReportedUrlBytesMax && std::ranges::all_of(text, visible);
+}
+
 }  // namespace
 
+std::string encode_peer_urls(const std::vector<std::string>& urls) {
+  std::string bytes;
+  ByteWriter writer(bytes);
+  const std::size_t count = std::min(urls.size(), kReportedUrlsMax);
+  writer.varint(count);
+  for (std::size_t i = 0; i < count; ++i) writer.bytes(urls[i]);
+  return bytes;
+}
+
+std::optional<std::vector<std::string>> decode_peer_urls(std::string_view bytes) {
+  ByteReader reader(bytes);
+  const std::uint64_t count = reader.varint();
+  if (count == 0 || count > kReportedUrlsMax) return std::nullopt;
+  std::vector<std::string> urls;
+  for (std::uint64_t i = 0; i < count; ++i) {
+    const std::string_view url = reader.bytes();
+    if (!is_url(url)) return std::nullopt;
+    urls.emplace_back(url);
+  }
+  if (!reader.done()) return std::nullopt;
+  return urls;
+}
+
 /// The transport must not be called while it delivers a message, so the URLs are used at the next tick.
-void PeerUrlAnnouncer::on_message(raft::NodeId from, const ComponentMessage& message) {
-  auto urls = decode_peer_urls_message(message);
-  if (!urls) return;
+void PeerUrlAnnouncer::on_urls(NodeId from, std::vector<std::string> urls) {
   const std::lock_guard lock(mutex_);
-  if (reported_urls_.size() >= raft::kMembersMax) reported_urls_.clear();
-  reported_urls_[from] = *urls;
-  if (new_urls_.size() < raft::kMembersMax) new_urls_[from] = std::move(*urls);
+  if (reported_urls_.size() >= kMembersMax) reported_urls_.clear();
+  reported_urls_[from] = urls;
+  if (new_urls_.size() < kMembersMax) new_urls_[from] = std::move(urls);
 }
 
 void PeerUrlAnnouncer::on_tick(Clock::time_point now) {
@@ -61,14 +87,15 @@ void PeerUrlAnnouncer::send_urls() {
     if (std::ranges::count(urls, url) == 0) urls.push_back(url);
   }
   if (urls.empty()) return;
-  const std::string body = encode_peer_urls_message(urls);
-  context_.send_to_others(members, {.kind = ComponentMessageKind::kPeerUrls, .body = body});
+  for (const MemberInfo& member : members) {
+    if (member.id != context_.self()) context_.send_urls(member.id, urls);
+  }
 }
 
 /// After a linearizable read, the local member table contains all earlier changes.
 void PeerUrlAnnouncer::announce() {
-  context_.read([this](const auto& view) {
-    if (view) propose_unless_changed();
+  context_.read([this](bool succeeded) {
+    if (succeeded) propose_unless_changed();
     is_updating_ = false;
   });
 }
@@ -80,7 +107,7 @@ void PeerUrlAnnouncer::propose_unless_changed() {
   const Urls known = sorted(self->peer_urls);
   if (known == own_.urls) return finish_update();
   if (!self->has_announced_urls && std::ranges::count(own_.replaces, known) == 0) {
-    context_.report(raft::LogLevel::kWarning, "peer-urls-ignored",
+    context_.report(LogLevel::kWarning, "peer-urls-ignored",
                     {{"urls", comma_list(own_.urls)},
                      {"current", comma_list(known)},
                      {"reason", "the cluster has newer peer URLs for this member"}});
@@ -89,15 +116,16 @@ void PeerUrlAnnouncer::propose_unless_changed() {
   const MemberInfo* const owner = find_owner(members, self->id, own_.urls);
   if (owner != nullptr && !has_moved_away(owner->id)) {
     if (has_warned_.exchange(true)) return;
-    return context_.report(raft::LogLevel::kWarning, "peer-urls-in-use",
+    return context_.report(LogLevel::kWarning, "peer-urls-in-use",
                            {{"urls", comma_list(own_.urls)},
-                            {"member", raft::describe(owner->id)},
+                            {"member", describe(owner->id)},
                             {"action", "announcing them once that member has other URLs"}});
   }
   // The next tick checks whether the member table has changed.
-  context_.report(raft::LogLevel::kInfo, "peer-urls-announced",
+  context_.report(LogLevel::kInfo, "peer-urls-announced",
                   {{"urls", comma_list(own_.urls)}, {"replaces", comma_list(known)}});
-  context_.propose(UpdateMemberOp{self->id, own_.urls}, [](const auto&) {});
+  context_.propose({.kind = MemberChange::Kind::kUpdate, .member = {.id = self->id, .peer_urls = own_.urls}},
+                   [] {});
 }
 
 /// Whether a copy of this member has run elsewhere, and has announced its URLs.
@@ -108,7 +136,7 @@ bool PeerUrlAnnouncer::is_displaced() const {
 }
 
 /// Members that have swapped their addresses would otherwise wait for each other.
-bool PeerUrlAnnouncer::has_moved_away(raft::NodeId member) const {
+bool PeerUrlAnnouncer::has_moved_away(NodeId member) const {
   if (!callbacks_.may_share_urls || !callbacks_.may_share_urls()) return false;
   const std::lock_guard lock(mutex_);
   const auto reported = reported_urls_.find(member);
@@ -120,4 +148,4 @@ void PeerUrlAnnouncer::finish_update() {
   if (is_update_due_.exchange(false) && callbacks_.updated) callbacks_.updated();
 }
 
-}  // namespace kv
+}  // namespace raft

@@ -2,28 +2,38 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <functional>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
-#include "libkv/server/member_component.h"
-#include "libkv/server/member_context.h"
-#include "libkv/server/membership/own_peer_urls.h"
+#include "libraft/cluster/context.h"
+#include "libraft/export.h"
 
-namespace kv {
+namespace raft {
 
-/// The functions of the member that this class uses, besides MemberContext.
+inline constexpr std::size_t kReportedUrlsMax = 16;
+inline constexpr std::size_t kReportedUrlBytesMax = 512;
+
+/// Includes only the first kReportedUrlsMax URLs.
+RAFT_EXPORT std::string encode_peer_urls(const std::vector<std::string>& urls);
+/// Returns nothing if `bytes` is malformed.
+RAFT_EXPORT std::optional<std::vector<std::string>> decode_peer_urls(std::string_view bytes);
+
+/// The functions of the member that this class uses, besides ClusterContext.
 struct PeerUrlAnnouncerCallbacks {
   /// Another member listens at `urls`, and cannot be reached at the URLs in the member table.
-  std::function<void(raft::NodeId member, const std::vector<std::string>& urls)> urls_reported;
+  std::function<void(NodeId member, const std::vector<std::string>& urls)> urls_reported;
   /// The member table contains this member's new URLs, or others that an administrator has set.
   /// OwnPeerUrls::replaces can be cleared. May be null.
   std::function<void()> updated;
   /// Returns the members, and those that are being removed as far as their URLs are known.
   std::function<std::vector<MemberInfo>()> peers;
-  /// Returns whether the cluster has kSwappedUrlsVersion. May be null.
+  /// Returns whether the member table accepts announced URLs that another member still has. May be null.
   std::function<bool()> may_share_urls = {};
 };
 
@@ -31,38 +41,39 @@ struct PeerUrlAnnouncerCallbacks {
 /// log. This requires a leader, but a member at a new address cannot be reached by the others, and so does
 /// not learn of the leader. Therefore every member also sends its URLs to all others once a second. They use
 /// them to reach members to which they have no connection. That includes members that are being removed:
-/// their votes may still be needed, but before kRemovedUrlsVersion, the state has lost their URLs.
+/// their votes may still be needed, but the state of an older version has lost their URLs.
 /// Thread-safe.
-class PeerUrlAnnouncer final : public MemberComponent {
+class RAFT_EXPORT PeerUrlAnnouncer {
  public:
-  PeerUrlAnnouncer(OwnPeerUrls own, MemberContext& context, PeerUrlAnnouncerCallbacks callbacks)
+  using Clock = std::chrono::steady_clock;
+
+  PeerUrlAnnouncer(OwnPeerUrls own, ClusterContext& context, PeerUrlAnnouncerCallbacks callbacks)
       : own_(std::move(own)),
         context_(context),
         callbacks_(std::move(callbacks)),
         is_update_due_(!own_.replaces.empty()) {}
 
-  // MemberComponent
-  void on_message(raft::NodeId from, const ComponentMessage& message) override;
-  void on_tick(Clock::time_point now) override;
+  void on_urls(NodeId from, std::vector<std::string> urls);
+  void on_tick(Clock::time_point now);
 
  private:
   void send_urls();
   void announce();
   void propose_unless_changed();
   [[nodiscard]] bool is_displaced() const;
-  [[nodiscard]] bool has_moved_away(raft::NodeId member) const;
+  [[nodiscard]] bool has_moved_away(NodeId member) const;
   void finish_update();
 
   const OwnPeerUrls own_;
-  MemberContext& context_;
+  ClusterContext& context_;
   const PeerUrlAnnouncerCallbacks callbacks_;
   Clock::time_point sent_at_;              // only for on_tick()
   std::atomic<bool> is_update_due_;        // the member table must still be updated
   std::atomic<bool> is_updating_ = false;  // an update is in progress
   std::atomic<bool> has_warned_ = false;
-  mutable std::mutex mutex_;                                        // guards the following members
-  std::map<raft::NodeId, std::vector<std::string>> reported_urls_;  // by the others
-  std::map<raft::NodeId, std::vector<std::string>> new_urls_;       // those since the last tick
+  mutable std::mutex mutex_;                                  // guards the following members
+  std::map<NodeId, std::vector<std::string>> reported_urls_;  // by the others
+  std::map<NodeId, std::vector<std::string>> new_urls_;       // those since the last tick
 };
 
-}  // namespace kv
+}  // namespace raft

@@ -1,0 +1,134 @@
+#include "libkv/member/cluster_config.h"
+
+#include <memory>
+#include <vector>
+
+#include "libkv/machine/tables/ids.h"
+#include "libkv/machine/tables/member_table.h"
+#include "libkv/member/node_options.h"
+#include "libkv/member/peer_schemes.h"
+#include "libkv/member/resync.h"
+#include "libraft/base/bytes.h"
+#include "libraft/base/escape.h"
+#include "libraft/cluster/peer_schemes.h"
+
+namespace kv::member {
+namespace {
+
+std::string describe_cluster(const Config& config) {
+  std::vector<std::string> items;
+  for (const auto& [name, urls] : config.initial_cluster) {
+    for (const std::string& url : raft::sorted(urls))
+      items.push_back(std::string(name).append("=").append(url));
+  }
+  return raft::comma_list(items);
+}
+
+raft::Wording wording_of(const std::string& name, const std::string& own_urls) {
+  const std::string add = "kvctl member add " + raft::shell_word(name);
+  return {.initial_cluster = "--initial-cluster",
+          .token = "--initial-cluster-token",
+          .bootstrap_expect = "--bootstrap-expect",
+          .join_token = "--token",
+          .join_peers = "--peer",
+          .listen_urls = "--listen-peer-urls",
+          .own_place_setting = "--initial-advertise-peer-urls",
+          .own_place = "the peer URLs " + own_urls,
+          .to_add = add + " --peer-urls=" + raft::shell_word(own_urls),
+          .to_add_with_token = add + " --promote --peer-urls=" + raft::shell_word(own_urls),
+          .after_removal = "run kvctl member add and use an empty --data-dir",
+          .after_lost_history =
+              "read them with kvwal dump, and see OLD DATA DIRECTORY STARTED in kvd-recovery(7)",
+          .with_older_version =
+              "a member that runs an older version of kvd cannot do this; stop this member, run kvctl member "
+              "replace, and start this member with the settings that the command prints",
+          .import_source = "etcd",
+          .to_import = "run kvd move",
+          .after_earlier_import =
+              "if that cluster is left from an earlier move, stop kvd on its members, and restart this one"};
+}
+
+}  // namespace
+
+raft::MemberCodec member_codec() {
+  return {.encode = member_row,
+          .decode = [](std::string_view key, std::string_view value) -> raft::Result<MemberInfo> {
+            ASSIGN_OR_RETURN(DecodedMember decoded, decode_member(key, value));
+            return std::move(decoded.member);
+          }};
+}
+
+raft::ClusterConfig make_cluster_config(const Config& config) {
+  const DataDirectory directory = config.directory();
+  const std::vector<std::string> own = raft::sorted(texts(config.initial_advertise_peer_urls));
+  raft::ClusterConfig cluster{
+      .now = config.environment.now,
+      .sleep = config.environment.sleep,
+      .random = config.environment.random,
+      .transport = config.environment.transport,
+      .member_list_client = config.environment.member_list_client,
+      .directory = std::make_shared<MemberFiles>(directory),
+      .name = config.name,
+      .data_dir = config.data_dir,
+      .listen_peer_urls = config.listen_peer_urls,
+      .own_urls = config.initial_advertise_peer_urls,
+      .tls = peer_tls_of(config),
+      .verify_peer_hosts = config.verify_peer_hosts,
+      .limits = {.descriptors_max = descriptor_limits().peers},
+      .election_timeout = config.election_timeout,
+      .lease_reads = config.lease_reads,
+      .initial_cluster = config.initial_cluster,
+      .token = config.initial_cluster_token,
+      .initial_cluster_text = describe_cluster(config),
+      .bootstrap_expect = config.bootstrap_expect,
+      .joins = config.joins,
+      .join_token = config.join_token,
+      .join_peers = config.join_peers,
+      .has_lost_data = directory.read(former_peers_file(directory)).has_value(),
+      .replace_lost_members = config.replace_lost_members,
+      .is_own = [own](const MemberInfo& member) { return raft::sorted(member.peer_urls) == own; },
+      .codec = member_codec(),
+      .wording = wording_of(config.name, raft::comma_list(own))};
+  for (const auto& [name, urls] : config.initial_cluster) {
+    cluster.initial_ids.emplace(name, member_id(urls, config.initial_cluster_token));
+    // The ID of an initial member depends on the token and its URLs, whose schemes may have changed since.
+    for (const auto& former : {urls, with_other_schemes(urls)}) {
+      cluster.expected_ids.emplace_back(member_id(former, config.initial_cluster_token));
+      cluster.expected_ids.emplace_back(member_id(former, kMovedToken));
+    }
+  }
+  return cluster;
+}
+
+std::string encode_formats(const Formats& formats) {
+  std::string bytes(kFormatsRequest);
+  raft::ByteWriter writer(bytes);
+  writer.u32(formats.command_version);
+  writer.u8(formats.is_flat ? 1 : 0);
+  return bytes;
+}
+
+std::optional<Formats> decode_formats(std::string_view response, std::uint64_t cluster) {
+  Formats formats;
+  if (response.starts_with(kFormatsRequest)) {
+    raft::ByteReader reader(response.substr(kFormatsRequest.size()));
+    formats = {.command_version = reader.u32(), .is_flat = reader.u8() == 1};
+    response = reader.rest();
+  }
+  const auto list = raft::decode_member_list(member_codec(), response);
+  return list && list->cluster == cluster && !list->members.empty() ? std::optional(formats) : std::nullopt;
+}
+
+std::optional<Formats> ask_for_formats(const raft::ClusterConfig& config, std::uint64_t cluster) {
+  raft::MemberListQuery query(config, std::string(kFormatsRequest));
+  const auto urls = raft::urls_to_dial(config, raft::peer_urls_in_settings(config));
+  if (!urls || !query.ask(texts(*urls))) return std::nullopt;
+  while (!query.is_done()) {
+    const auto response = query.next(raft::kRequestTimeout);
+    if (const auto formats = response ? decode_formats(response->bytes, cluster) : std::nullopt)
+      return formats;
+  }
+  return std::nullopt;
+}
+
+}  // namespace kv::member

@@ -1,0 +1,380 @@
+#include "libraft/cluster/first_start.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "libraft/base/checksum.h"
+#include "libraft/base/escape.h"
+#include "libraft/cluster/peers.h"
+#include "libraft/core/describe.h"
+#include "libraft/core/membership.h"
+#include "libraft/membership/identity.h"
+#include "libraft/membership/reconfiguration.h"
+
+namespace raft {
+namespace {
+
+using std::chrono::milliseconds;
+
+/// The interval between requests to a member: at first, when several members are being started, and later.
+constexpr milliseconds kIntervalAtFirst{100};
+constexpr milliseconds kInterval{1000};
+constexpr std::chrono::seconds kAtFirst{10};
+/// A member that has changed is asked at once, but not more often than this.
+constexpr milliseconds kIntervalMin{10};
+/// With bootstrap_expect, the other initial members get this time to start, so that they do not have to be
+/// added later.
+constexpr std::chrono::seconds kWaitForAll{3};
+/// Maximum number of entries in ImportedLog::newer. A member gets another one whenever it converts its data
+/// again.
+constexpr std::size_t kNewerMax = 1024;
+constexpr std::chrono::seconds kLogInterval{10};
+constexpr std::chrono::seconds kLogIntervalMin{1};
+
+/// The founded_cluster() of those for which a member is ready; 0 if it is not ready.
+std::uint64_t ready_for(const Founders& founders) {
+  return founders.empty() ? 0 : founded_cluster(founders);
+}
+
+}  // namespace
+
+std::string describe_former_cluster(const ClusterConfig& config, std::uint64_t cluster) {
+  return "members of cluster " + describe(NodeId(cluster)) +
+         " expect one of theirs at this address, so it has probably lost its data; to join them again, start "
+         "it with an empty data directory and all members in " +
+         config.wording.initial_cluster + "; to have a new cluster, stop them";
+}
+
+bool FirstStart::is_due(const ClusterConfig& config) {
+  return !config.joins && !config.directory->read("identity");
+}
+
+FirstStart::FirstStart(const ClusterConfig& config, LogSink log, Progress waiting,
+                       std::optional<ImportedLog> imported)
+    : config_(config),
+      log_(std::move(log)),
+      waiting_(std::move(waiting)),
+      initial_(initial_member_list(config)),
+      imported_(std::move(imported)),
+      token_(config.token + (imported_ ? " " + describe(NodeId(imported_->cluster)) : "")) {}
+
+Result<void> FirstStart::open() {
+  if (transport_) return {};
+  const std::size_t expected = config_.joins ? 0 : config_.bootstrap_expect;
+  if (expected > initial_.members.size() || (expected > 0 && expected <= initial_.members.size() / 2)) {
+    return fail(ErrorCode::kInvalidArgument, config_.wording.bootstrap_expect,
+                "must be 0, or a majority of " + config_.wording.initial_cluster);
+  }
+  ASSIGN_OR_RETURN(auto options, transport_options(config_, {.self = initial_.self}, log_));
+  options.member_list = [this](std::string_view request) { return respond(request); };
+  options.on_other_cluster = [this](std::uint64_t cluster, NodeId) { former_cluster_ = cluster; };
+  // This port only says what this member waits for. Its own requests go to the hosts in the settings,
+  // whose certificates are verified.
+  options.verify_peer_hosts = false;
+  ASSIGN_OR_RETURN(auto transport, bind_peer_port(config_, std::move(options)));
+  RETURN_IF_ERROR(config_.directory->prepare());
+  ASSIGN_OR_RETURN(client_, config_.member_list_client(config_.tls));
+
+  const std::uint64_t options_hash = checksum(token_ + " " + config_.initial_cluster_text);
+  // If the file is all that is left of a member, its nonce would let that member vote again.
+  auto stored = config_.directory->is_first_start() ? read_founding_file(*config_.directory) : std::nullopt;
+  if (stored && stored->options == options_hash && stored->state.self.member == initial_.self) {
+    file_ = std::move(*stored);
+  } else {
+    file_ = {.options = options_hash,
+             .members = initial_.members,
+             .state = {.self = {.member = initial_.self, .nonce = config_.random()}, .founders = {}},
+             .imported = imported_};
+  }
+  std::vector<NodeId> members;
+  for (const MemberInfo& member : initial_.members) members.push_back(member.id);
+  if (config_.joins) members.emplace_back();  // never responds, so nothing is founded
+  founding_.emplace(members, file_.state);
+  file_.state = founding_->state();
+  RETURN_IF_ERROR(write_founding_file(*config_.directory, file_));
+  RETURN_IF_ERROR(config_.directory->begin_first_start());
+  for (const auto& [name, urls] : config_.initial_cluster) {
+    if (name != config_.name) add_peer(name, urls, config_.initial_ids.at(name));
+  }
+  for (const std::string& url : config_.join_peers) add_peer(config_.wording.join_peers, {url}, std::nullopt);
+  publish_state();
+  transport_ = std::move(transport);
+  return transport_->start([](NodeId, const std::vector<Message>&) {});
+}
+
+void FirstStart::add_peer(const std::string& name, const std::vector<std::string>& urls,
+                          std::optional<NodeId> member) {
+  Peer peer{.name = name, .urls = sorted(urls), .endpoints = {}, .member = member};
+  if (auto parsed = parse_urls(comma_list(peer.urls))) peer.endpoints = std::move(*parsed);
+  const bool known = std::ranges::find(peers_, peer.urls, &Peer::urls) != peers_.end();
+  if (!known && !peer.endpoints.empty() && peers_.size() < kMembersMax) peers_.push_back(std::move(peer));
+}
+
+Result<MemberList> FirstStart::run(const std::stop_token& stop) {
+  RETURN_IF_ERROR(open());
+  const std::stop_callback wake_at_stop(stop, [this] { client_->wake(); });
+  if (initial_.members.size() == 1 && !config_.joins && !imported_) {
+    // Members on other machines cannot have had a peer with one of these addresses.
+    const auto is_local = [](const Url& url) {
+      return url.host == "localhost" || url.host == "127.0.0.1" || url.host == "::1";
+    };
+    if (!std::ranges::all_of(config_.own_urls, is_local))
+      config_.sleep(scaled(config_, 2 * TransportLimits().reconnect_delay_max));
+    if (former_cluster_ != 0)
+      return fail(ErrorCode::kMismatch, config_.data_dir, describe_former_cluster(config_, former_cluster_));
+  }
+  while (!founding_->cluster() && !joined_) {
+    if (stop.stop_requested()) return fail(ErrorCode::kCancelled, config_.data_dir, waits_for());
+    // During an import, clients wait, so those that do not respond at once are added later.
+    if (!config_.joins && config_.bootstrap_expect > 0 &&
+        (imported_ || config_.now() - started_ >= scaled(config_, kWaitForAll)))
+      founding_->accept(config_.bootstrap_expect);
+    ask_peers();
+    report();
+    client_->run_until(next_event());
+    RETURN_IF_ERROR(store());
+  }
+  MemberList member_list = joined_ ? std::move(*joined_) : initial_;
+  if (!joined_) member_list.cluster = *founding_->cluster();
+  RETURN_IF_ERROR(config_.directory->claim({member_list.cluster, member_list.self.value()}));
+  if (joined_) {
+    file_.state.founders = founders_;  // so that this member can tell others
+    RETURN_IF_ERROR(write_founding_file(*config_.directory, file_));
+  }
+  publish({.report = {.cluster = member_list.cluster, .sender = {}, .founders = file_.state.founders},
+           .member_list = encode_member_list(config_.codec, member_list.cluster, member_list.members)});
+  const bool founded = member_list.is_initial_member;
+  log_event(log_, LogLevel::kInfo, founded ? "cluster-founded" : "member-replaced",
+            {{"cluster", describe(NodeId(member_list.cluster))},
+             {"member", describe(member_list.self)},
+             founded ? LogField{"members", std::to_string(file_.state.founders.size())}
+                     : LogField{"msg", "joins with a new ID, because the data directory was empty"}});
+  return member_list;
+}
+
+/// If the state has changed, makes it durable, and then tells the other members.
+Result<void> FirstStart::store() {
+  if (file_.state == founding_->state()) return {};
+  file_.state = founding_->state();
+  RETURN_IF_ERROR(write_founding_file(*config_.directory, file_));
+  publish_state();
+  for (Peer& peer : peers_) peer.ask_at = {};
+  return {};
+}
+
+void FirstStart::publish_state() {
+  publish({.report = {.sender = file_.state.self, .founders = file_.state.founders},
+           .token = token_,
+           .initial_cluster = config_.initial_cluster_text,
+           .imported_log = imported_ ? std::optional(imported_->last) : std::nullopt});
+}
+
+void FirstStart::publish(const FoundingResponse& response) {
+  const std::lock_guard lock(mutex_);
+  response_ = response;
+}
+
+/// Called on the thread of the transport.
+std::string FirstStart::respond(std::string_view bytes) {
+  const auto request = decode_founding_request(bytes);
+  const std::lock_guard lock(mutex_);
+  if (decode_join_request(bytes) && response_.report.cluster)
+    return encode_join_response(config_.codec, {.cluster = *response_.report.cluster, .is_current = false});
+  if (!request) return response_.member_list;
+  if (find_member(initial_.members, request->sender.member) != nullptr) {
+    requests_[request->sender.member] = *request;
+    client_->wake();
+  }
+  return encode_founding_response(response_);
+}
+
+void FirstStart::ask_peers() {
+  std::map<NodeId, FoundingRequest> requests;
+  {
+    const std::lock_guard lock(mutex_);
+    requests.swap(requests_);
+  }
+  const auto now = config_.now();
+  for (Peer& peer : peers_) {
+    const auto request = peer.member ? requests.find(*peer.member) : requests.end();
+    const bool has_changed =
+        request != requests.end() && (request->second.sender != peer.report.sender ||
+                                      request->second.ready != ready_for(peer.report.founders));
+    if (has_changed) peer.ask_at = std::min(peer.ask_at, peer.asked_at + kIntervalMin);
+    if (peer.ask_at <= now && !peer.is_pending) ask(peer);
+  }
+}
+
+/// One request at a time, so that every response counts, however long it takes.
+void FirstStart::ask(Peer& peer) {
+  peer.asked_at = config_.now();
+  peer.ask_at = Clock::time_point::max();
+  peer.is_pending = true;
+  const FoundingRequest request{
+      .sender = file_.state.self,
+      .ready = ready_for(file_.state.founders),
+      // One of the founders may still find out that this member is one as well.
+      .replaces = cluster_ && std::ranges::all_of(peers_, &Peer::was_asked) ? replaces_ : std::nullopt};
+  client_->request_url(
+      peer.endpoints[++peer.requests % peer.endpoints.size()], encode_founding_request(request),
+      scaled(config_, kRequestTimeout), [this, &peer](const Result<std::string>& response) {
+        peer.is_pending = false;
+        const auto now = config_.now();
+        peer.ask_at = std::min(peer.ask_at, now + (now - started_ < kAtFirst ? kIntervalAtFirst : kInterval));
+        on_response(peer, response);
+      });
+}
+
+void FirstStart::on_response(Peer& peer, const Result<std::string>& bytes) {
+  peer.was_asked = true;
+  const auto response = bytes ? decode_founding_response(*bytes) : fail(bytes.error());
+  const auto ignore = [&](std::string problem) {
+    peer.problem = std::move(problem);
+    if (peer.member) founding_->on_silence(*peer.member);
+  };
+  if (!response) return ignore(response.error().what);
+  const FoundingReport& report = response->report;
+  if (!report.cluster) {
+    if (const std::string difference = find_difference(*response); !difference.empty())
+      return ignore(difference);
+    if (report.sender.member != peer.member) return ignore("another member responds at this address");
+    if (file_.imported) compare_imported_logs(*response);
+  }
+  peer.problem = report.founders.empty() ? "it waits as well" : "";
+  peer.report = report;
+  const bool is_older = response->member_list == *bytes;
+  peer.replacement = is_older ? config_.wording.with_older_version : response->replacement;
+  if (peer.member) founding_->on_report(*peer.member, report);
+  if (!config_.joins && !founding_->excluded()) {
+    cluster_.reset();
+  } else if (report.cluster) {
+    peer.problem = on_cluster(report, response->member_list);
+  }
+}
+
+/// Notes a member whose imported log is more up to date (section 5.4.1 of the Raft paper); of equal logs,
+/// that of the higher ID counts. store() writes this together with the first list of founders that has that
+/// member.
+void FirstStart::compare_imported_logs(const FoundingResponse& response) {
+  const EntryId other = response.imported_log.value_or(EntryId());
+  const Founder& sender = response.report.sender;
+  Founders& newer = file_.imported->newer;
+  if (std::tie(other.term, other.index, sender.member) <=
+      std::tie(imported_->last.term, imported_->last.index, initial_.self))
+    return;
+  if (std::ranges::count(newer, sender) == 0) newer.push_back(sender);
+  if (newer.size() > kNewerMax) newer.erase(newer.begin());
+}
+
+/// Returns how the options of another member differ from those of this one; empty if they do not.
+std::string FirstStart::find_difference(const FoundingResponse& response) const {
+  if (imported_ && response.token != token_)
+    return "it has no data of this cluster of " + config_.wording.import_source;
+  if (response.token != token_)
+    return "its " + config_.wording.token + " is " + response.token + ", but here it is " + token_;
+  const std::string& own_cluster = config_.initial_cluster_text;
+  if (response.initial_cluster == own_cluster) return "";
+  const auto own = split_list(own_cluster);
+  const auto others = split_list(response.initial_cluster);
+  const auto missing_in = [](const auto& list, const auto& other) {
+    std::vector<std::string> items;
+    for (const std::string_view item : other) {
+      if (std::ranges::find(list, item) == list.end()) items.emplace_back(item);
+    }
+    return items.empty() ? "nothing else" : comma_list(items);
+  };
+  return "its " + config_.wording.initial_cluster + " has " + missing_in(own, others) + ", but here it has " +
+         missing_in(others, own);
+}
+
+/// A cluster exists without this member. Returns why this member cannot belong to it, or an empty string.
+std::string FirstStart::on_cluster(const FoundingReport& report, const std::string& bytes) {
+  const std::uint64_t cluster = *report.cluster;
+  const auto member_list = decode_member_list(config_.codec, bytes);
+  if (!member_list) return member_list.error().text();
+  // The members of a restored cluster have other IDs, and no founders.
+  const auto is_known = [&](NodeId id) {
+    return find_member(member_list->members, id) != nullptr ||
+           std::ranges::count(report.founders, id, &Founder::member) != 0;
+  };
+  const bool is_expected =
+      config_.expected_ids.empty() || std::ranges::any_of(config_.expected_ids, is_known);
+  if (config_.join_token && config_.join_token->cluster != cluster) return "it belongs to another cluster";
+  if (!config_.joins && !report.founders.empty() && !is_expected) {
+    return "it belongs to cluster " + describe(NodeId(cluster)) + ", which has another " +
+           config_.wording.token + " or " + config_.wording.initial_cluster;
+  }
+  cluster_ = cluster;
+  founders_ = report.founders;
+  replaces_.reset();
+  const std::vector<MemberInfo>& members = member_list->members;
+  for (const MemberInfo& member : members) {
+    if (config_.is_own(member) &&
+        member.id.value() == successor_id(member.peer_urls, file_.state.self.nonce)) {
+      joined_ = MemberList{.cluster = cluster, .self = member.id, .members = members};
+      break;
+    }
+    if (!config_.is_own(member))
+      add_peer(member.name, config_.urls_of(member), std::nullopt);  // it may be the leader
+  }
+  if (const auto* const lost = find_lost_member(members, config_.is_own)) replaces_ = lost->id;
+  return "";
+}
+
+/// Says what this member waits for: always to the service manager, and from time to time in the log.
+void FirstStart::report() {
+  const auto now = config_.now();
+  const std::string text = printable(waits_for());  // has text from other members
+  waiting_(text);
+  const auto since = now - std::max(logged_at_, started_);
+  if (since < kLogIntervalMin || (text == logged_ && since < kLogInterval)) return;
+  log_event(log_, LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
+  logged_ = text;
+  logged_at_ = now;
+}
+
+std::string FirstStart::waits_for() const {
+  const Wording& words = config_.wording;
+  if (cluster_) {
+    const std::string text =
+        (imported_ ? "the data of " + words.import_source + " is converted" : "the data directory is empty") +
+        std::string(", but cluster ") + describe(NodeId(*cluster_)) + " exists";
+    if (!replaces_) {
+      return text + " and has no member with " + words.own_place + "; add it: " + words.to_add;
+    }
+    const auto said =
+        std::ranges::find_if(peers_, [](const Peer& peer) { return !peer.replacement.empty(); });
+    return text + "; waiting to replace member " + describe(*replaces_) + " there" +
+           (said == peers_.end() ? "" : ": " + said->replacement) +
+           (imported_ ? "; " + words.after_earlier_import : "");
+  }
+  if (config_.joins) return "the data directory is empty; waiting for the other members to respond";
+  std::string list;
+  const std::vector<NodeId> awaited = founding_->awaited();
+  for (const Peer& peer : peers_) {
+    if (!peer.member || std::ranges::find(awaited, *peer.member) == awaited.end()) continue;
+    list += (list.empty() ? "" : ", ") + (imported_ ? "the member" : peer.name) + " at " +
+            comma_list(peer.urls) + (peer.problem.empty() ? "" : " (" + peer.problem + ")");
+  }
+  if (imported_)
+    return "waiting until a majority has moved from " + words.import_source + "; " + words.to_import +
+           " for " + list;
+  const std::size_t majority = (config_.initial_cluster.size() / 2) + 1;
+  const bool has_majority = awaited.size() + majority <= config_.initial_cluster.size();
+  return "waiting for " + list + " to found the cluster" +
+         (has_majority && config_.bootstrap_expect == 0
+              ? "; if the cluster has never run, a majority can start it with " + words.bootstrap_expect +
+                    "=" + std::to_string(majority)
+              : "");
+}
+
+FirstStart::Clock::time_point FirstStart::next_event() const {
+  auto next = config_.now() + kLogIntervalMin;
+  for (const Peer& peer : peers_) {
+    if (!peer.is_pending) next = std::min(next, peer.ask_at);
+  }
+  return next;
+}
+
+}  // namespace raft

@@ -1,0 +1,49 @@
+// The file `founding` in the data directory of an initial member: what it must remember while the cluster is
+// being founded (libraft/founding), and later who has founded it (FORMAT.md).
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "libraft/base/result.h"
+#include "libraft/cluster/config.h"
+#include "libraft/core/membership.h"
+#include "libraft/export.h"
+#include "libraft/founding/founding.h"
+
+namespace raft {
+
+/// The member of another Raft system whose data this one has converted, as kvd does with that of etcd.
+struct ImportedLog {
+  std::uint64_t cluster = 0;
+  EntryId last;     ///< of its log
+  Index converted;  ///< the last entry that the converted state has applied
+  Founders newer;   ///< those whose data is preferred to that of this member
+
+  bool operator==(const ImportedLog&) const = default;
+};
+
+struct FoundingFile {
+  /// A hash of the options that describe the initial cluster. With other options, the founding begins again.
+  std::uint64_t options = 0;
+  /// The initial members, with their IDs and peer URLs.
+  std::vector<MemberInfo> members;
+  FoundingState state;
+  std::optional<ImportedLog> imported = {};
+
+  bool operator==(const FoundingFile&) const = default;
+};
+
+/// Returns nothing if the file does not exist, is damaged, or was written by a newer version. It is then as
+/// if the data directory had been lost before the cluster was founded, which is safe.
+RAFT_EXPORT std::optional<FoundingFile> read_founding_file(const MemberDirectory& directory);
+RAFT_EXPORT Result<void> write_founding_file(const MemberDirectory& directory, const FoundingFile& file);
+
+/// Returns the members from which the owner of the directory creates its first state. Empty unless it has
+/// founded its cluster without data: the first state of all others comes from a leader, a backup or an
+/// import.
+RAFT_EXPORT std::vector<MemberInfo> members_of_first_state(const MemberDirectory& directory,
+                                                           const Identity& owner);
+
+}  // namespace raft

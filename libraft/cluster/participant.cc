@@ -1,0 +1,234 @@
+#include "libraft/cluster/participant.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include "libraft/base/escape.h"
+#include "libraft/base/units.h"
+#include "libraft/cluster/founding_file.h"
+#include "libraft/core/describe.h"
+#include "libraft/core/effects.h"
+#include "libraft/membership/reconfiguration.h"
+
+namespace raft {
+namespace {
+
+/// How long a member that has founded a cluster alone also gives way to former peers that know it by another
+/// ID, as those of a restored cluster do. Later, a wrong URL in some other cluster must not stop it.
+constexpr std::chrono::minutes kProbation{10};
+
+/// Maximum number of joining servers whose requests are remembered.
+constexpr std::size_t kJoinRequestsMax = 64;
+
+/// The longest election timeout for which a start waits.
+constexpr std::chrono::milliseconds kPromiseMax{50000};
+
+/// A restart must not let a snapshot overwrite the only copy of lost entries.
+constexpr const char* kLostHistoryFile = "lost-history-";
+constexpr const char* kFormerClusterFile = "former-cluster";
+constexpr const char* kPromiseFile = "lease-reads";
+
+}  // namespace
+
+Result<void> check_former_cluster(const MemberDirectory& directory) {
+  const auto text = directory.read(kFormerClusterFile);
+  if (!text) return {};
+  return fail(ErrorCode::kMismatch, directory.path(kFormerClusterFile), *text + " and remove this file");
+}
+
+Result<void> claim_directory(const MemberDirectory& directory, const Identity& identity) {
+  if (!directory.read("identity")) RETURN_IF_ERROR(directory.begin_first_start());
+  RETURN_IF_ERROR(directory.claim(identity));
+  return directory.check_log(identity);
+}
+
+Result<void> keep_earlier_promise(const ClusterConfig& config) {
+  const MemberDirectory& directory = *config.directory;
+  const std::string text = directory.read(kPromiseFile).value_or("");
+  std::uint32_t earlier_ms = 0;
+  std::from_chars(text.data(), text.data() + text.size(), earlier_ms);
+  const std::chrono::milliseconds earlier(earlier_ms);
+  const auto promise = config.lease_reads ? config.election_timeout : std::chrono::milliseconds(0);
+  if (promise == earlier) return {};
+  if (promise < earlier) config.sleep(std::min(earlier, kPromiseMax));
+  return directory.write(kPromiseFile, std::to_string(promise.count()) + "\n");
+}
+
+Result<void> Participant::begin_start(ClusterConfig config) {
+  config_ = std::move(config);
+  if (FirstStart::is_due(config_)) return first_start_.emplace(config_, log_, waiting_).open();
+  return config_.directory->check_usable();
+}
+
+Result<void> Participant::finish_start(const std::stop_token& stop) {
+  if (!first_start_) {
+    ASSIGN_OR_RETURN(list_, find_member_list(stop));
+    if (list_.is_lost) first_start_.emplace(config_, log_, waiting_);
+  }
+  if (first_start_) {
+    ASSIGN_OR_RETURN(list_, first_start_->run(stop));
+  }
+  RETURN_IF_ERROR(on_identified());
+  if (const auto lost = config_.directory->read(own_file(kLostHistoryFile)))
+    return fail(ErrorCode::kCorruption, config_.directory->path(own_file(kLostHistoryFile)), *lost);
+  // The peer port comes first. If it is in use, another process may be using the data directory as well. At
+  // the first start it is open already, and answers the members that have not founded the cluster yet.
+  if (!first_start_) RETURN_IF_ERROR(open_peer_port());
+  RETURN_IF_ERROR(open_storage(first_start_.has_value()));
+  RETURN_IF_ERROR(keep_earlier_promise(config_));
+  if (first_start_) {
+    first_start_.reset();
+    probation_end_ = config_.now() + kProbation;
+    RETURN_IF_ERROR(open_peer_port());
+  }
+  peers_.emplace(config_, list_, has_new_urls(), *transport_, log_);
+  RETURN_IF_ERROR(start_replica());
+  is_running_ = true;
+  return transport_->start_without_thread(
+      [this](NodeId from, std::vector<Message> messages) { receive(from, std::move(messages)); },
+      [this](NodeId peer) { disconnected(peer); });
+}
+
+/// Returns which member this is, except at the first start of an initial member.
+Result<MemberList> Participant::find_member_list(const std::stop_token& stop) {
+  const auto identity = config_.directory->identity();
+  if (!identity && identity.error().code != ErrorCode::kNotFound) return fail(identity.error());
+  if (identity) {
+    ASSIGN_OR_RETURN(MemberList owner, check_owner(*identity));
+    return founded_member_list(*config_.directory, *identity).value_or(std::move(owner));
+  }
+  if (config_.has_lost_data) return MemberList{.is_lost = true};
+  const auto waiting = [this, logged = std::string()](const std::string& reason) mutable {
+    const std::string text = printable(reason);  // has text from other members
+    waiting_(text);
+    if (std::exchange(logged, text) != text)
+      log_event(log_, LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
+  };
+  return member_list_for_joining(config_, waiting, stop);
+}
+
+std::string Participant::own_file(const char* prefix) const {
+  return prefix + format_hex(list_.cluster) + "-" + describe(list_.self);
+}
+
+void Participant::stop_transport() {
+  first_start_.reset();
+  if (transport_) transport_->stop();
+}
+
+void Participant::on_failure(const Error& error) {
+  failure_ = error;
+  has_failed_ = true;
+}
+
+Result<void> Participant::open_peer_port() {
+  ASSIGN_OR_RETURN(auto options, transport_options(config_, list_, log_));
+  const auto founding = read_founding_file(*config_.directory);
+  if (founding && founded_cluster(founding->state.founders) == list_.cluster)
+    founders_ = founding->state.founders;
+  options.member_list = [this](std::string_view request) { return respond_to_member_list_request(request); };
+  options.is_removed = [this](NodeId id) { return was_removed(id); };
+  options.on_other_cluster = std::bind_front(&Participant::on_other_cluster, this, false);
+  options.on_other_leader = std::bind_front(&Participant::on_other_cluster, this, true);
+  options.is_leader = [this] { return is_running_ && is_current_leader(); };
+  options.on_unknown_peer = [this] { peers_->on_unknown_peer(); };
+  options.on_removed = [this](const std::string&) { removed_.store(true, std::memory_order_relaxed); };
+  ASSIGN_OR_RETURN(transport_, bind_peer_port(config_, std::move(options)));
+  return {};
+}
+
+/// Responds to a server that wants to join the cluster, or that has not founded one yet.
+std::string Participant::respond_to_member_list_request(std::string_view bytes) {
+  if (const auto nonce = decode_join_request(bytes)) return respond_to_join_request(*nonce);
+  std::string listed = encode_member_list(config_.codec, list_.cluster, members());
+  const auto request = decode_founding_request(bytes);
+  if (!request) return respond(bytes) + listed;
+  return encode_founding_response(
+      {.report = {.cluster = list_.cluster, .sender = {.member = list_.self}, .founders = founders_},
+       .member_list = std::move(listed),
+       .replacement = request->replaces ? replace_lost(*request->replaces, request->sender.nonce) : ""});
+}
+
+/// This member may be behind. After a linearizable read, which the leader confirms, it knows everything that
+/// had happened when the server asked for the first time.
+std::string Participant::respond_to_join_request(std::uint64_t nonce) {
+  std::unique_lock lock(mutex_);
+  if (join_requests_.size() >= kJoinRequestsMax) join_requests_.clear();
+  const auto [request, is_new] = join_requests_.try_emplace(nonce, false);
+  const bool is_current = request->second;
+  lock.unlock();
+  if (is_new) {
+    read([this, nonce](bool succeeded) {
+      const std::lock_guard guard(mutex_);
+      join_requests_.erase(nonce);
+      if (succeeded) join_requests_.emplace(nonce, true);
+    });
+  }
+  return encode_join_response(config_.codec, {.cluster = list_.cluster,
+                                              .members = members(),
+                                              .is_current = is_current,
+                                              .voters = configuration().voters});
+}
+
+/// A member that is not the leader may have missed that this server was removed from its cluster. It is only
+/// believed while nothing was written here. A cluster that was restored or recovered has no founders, so its
+/// former members cannot stop it.
+void Participant::on_other_cluster(bool is_leader, std::uint64_t cluster, NodeId wanted) {
+  const bool is_alone = founders_.size() == 1 && members().size() == 1;
+  const bool is_new = config_.now() < probation_end_;
+  const bool is_believed = is_leader ? is_new || wanted == list_.self : is_new && !has_data();
+  if (is_alone && is_believed) former_cluster_ = cluster;
+}
+
+Result<void> Participant::maintain() {
+  if (has_failed_ && failure_.where == LostHistory::kPlace) {
+    std::string text = failure_.what + "; " + config_.wording.after_lost_history;
+    if (const auto noted = config_.directory->write(own_file(kLostHistoryFile), failure_.where + " " + text);
+        !noted)
+      text += ". Do not start this member before, as it may overwrite them: " + noted.error().text();
+    return fail(failure_.code, failure_.where, text);
+  }
+  if (has_failed_) return fail(failure_);
+  if (is_removed()) return on_removed();
+  RETURN_IF_ERROR(
+      config_.directory->check_unchanged({.cluster = list_.cluster, .member = list_.self.value()}));
+  if (former_cluster_ != 0) {
+    RETURN_IF_ERROR(
+        config_.directory->write(kFormerClusterFile, describe_former_cluster(config_, former_cluster_)));
+    return check_former_cluster(*config_.directory);
+  }
+  const std::vector<MemberInfo> known = members();
+  peers_->log_names(known);
+  // A new member has no table of members until it has received a snapshot.
+  peers_->look_up(has_leader(), std::bind_front(&Participant::add_urls, this),
+                  known.empty() ? list_.members : known, config_.now());
+  return {};
+}
+
+/// If this server has run without its volume, or was removed and added again, a new member has
+/// taken its place. It then replaces that one in turn.
+Result<void> Participant::on_removed() {
+  confirm_removal();
+  if (is_replaced_) return {};
+  const auto has_successor = [this](const MemberList& list) {
+    const MemberInfo* const other = find_lost_member(list.members, config_.is_own);
+    if (list.cluster != list_.cluster || other == nullptr || other->id == list_.self) return false;
+    // It may not have run, or was stopped before the cluster had its name.
+    if (!other->name.empty()) return other->name == config_.name;
+    return !other->learner || other->promote_when_caught_up || other->replaces.has_value();
+  };
+  if (!config_.replace_lost_members ||
+      !any_member_list(config_, peer_urls_in_settings(config_), has_successor)) {
+    return fail(
+        ErrorCode::kMismatch, config_.data_dir,
+        "this member was removed from the cluster; to add it again, " + config_.wording.after_removal);
+  }
+  RETURN_IF_ERROR(config_.directory->order_set_aside());
+  log_event(log_, LogLevel::kWarning, "old-data-set-aside",
+            {{"msg", "this member was replaced, and joins again"}, {"data_dir", config_.data_dir}});
+  is_replaced_ = true;
+  return {};
+}
+
+}  // namespace raft

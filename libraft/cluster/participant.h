@@ -1,0 +1,153 @@
+// The part of a member that takes part in the cluster: it finds out which member this is, opens the peer
+// port, answers servers that want to join, finds the other members, and notices when it must stop. Node and
+// kvd derive from it and add their storage. It uses only the machine in ClusterConfig, so the simulator runs
+// it as well.
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "libraft/cluster/config.h"
+#include "libraft/cluster/first_start.h"
+#include "libraft/cluster/member_list.h"
+#include "libraft/cluster/peers.h"
+#include "libraft/export.h"
+#include "libraft/founding/founding.h"
+
+namespace raft {
+
+/// Returns kMismatch if former peers have stopped this member, because it had bootstrapped a second cluster.
+RAFT_EXPORT Result<void> check_former_cluster(const MemberDirectory& directory);
+
+/// Makes the directory that of this member, and checks that it may open or create its log there.
+RAFT_EXPORT Result<void> claim_directory(const MemberDirectory& directory, const Identity& identity);
+
+/// With lease reads, a member promises the leader not to vote for an election timeout. If the last start
+/// promised more than this one does, waits until that has passed. Records the promise of this start.
+Result<void> keep_earlier_promise(const ClusterConfig& config);
+
+/// Used by one thread at a time. A derived class must stop its replica and the transport in its destructor.
+class RAFT_EXPORT Participant {
+ public:
+  using Clock = std::chrono::steady_clock;
+
+  virtual ~Participant() = default;
+  Participant(const Participant&) = delete;
+  Participant& operator=(const Participant&) = delete;
+  Participant(Participant&&) = delete;
+  Participant& operator=(Participant&&) = delete;
+
+  /// Whether this member has learned that it was removed from the cluster. Thread-safe.
+  [[nodiscard]] bool is_removed() const { return is_running_ && (removed_ || was_removed(list_.self)); }
+  /// The error with which the replica has stopped, or null. Thread-safe.
+  [[nodiscard]] const Error* failure() const { return has_failed_ ? &failure_ : nullptr; }
+  /// Only from start_replica() on.
+  [[nodiscard]] PeerTransport& transport() const { return *transport_; }
+
+ protected:
+  /// `waiting` is told what a start waits for.
+  Participant(LogSink log, FirstStart::Progress waiting)
+      : log_(std::move(log)), waiting_(std::move(waiting)) {}
+
+  /// The part of a start that waits for nobody.
+  Result<void> begin_start(ClusterConfig config);
+  /// The rest of it. With an empty directory, it waits for other members until `stop` is requested.
+  Result<void> finish_start(const std::stop_token& stop);
+  /// Must be called a few times a second after the start. After an error, or once is_replaced(), the member
+  /// must be stopped.
+  Result<void> maintain();
+  /// Only after the replica has stopped.
+  void stop_transport();
+
+  /// The replica has stopped. Called once, by any thread.
+  void on_failure(const Error& error);
+  /// For PeerDirectory::PeersChanged.
+  void connect(const std::vector<MemberInfo>& peers) { peers_->connect(peers); }
+
+  [[nodiscard]] const ClusterConfig& cluster_config() const { return config_; }
+  [[nodiscard]] const LogSink& log() const { return log_; }
+  /// As known at the start.
+  [[nodiscard]] const MemberList& list() const { return list_; }
+  /// Whether it is known who has bootstrapped the cluster. It is not after a restore.
+  [[nodiscard]] bool has_founders() const { return !founders_.empty(); }
+  /// Whether start_replica() has succeeded. Thread-safe.
+  [[nodiscard]] bool is_running() const { return is_running_; }
+  /// Whether another member has the place of this one. The next start sets the data aside, and joins again.
+  [[nodiscard]] bool is_replaced() const { return is_replaced_; }
+  /// The name of a file that no longer applies after a recovery or a replacement.
+  [[nodiscard]] std::string own_file(const char* prefix) const;
+
+ private:
+  // The steps of a start, in this order.
+
+  /// Checks that the settings are those of the member that owns the directory. Returns that member as it is
+  /// if the directory has no file `founding`.
+  virtual Result<MemberList> check_owner(const Identity& owner) = 0;
+  /// list() is known, and nothing is open yet.
+  virtual Result<void> on_identified() { return {}; }
+  /// Calls claim_directory(), and opens the log and the state. `is_new`: a FirstStart has just ended.
+  virtual Result<void> open_storage(bool is_new) = 0;
+  /// Whether the settings have new peer URLs for this member.
+  [[nodiscard]] virtual bool has_new_urls() const { return false; }
+  virtual Result<void> start_replica() = 0;
+
+  // The replica; called by any thread. See ClusterContext, MembershipManager and PeerDirectory.
+
+  virtual void receive(NodeId from, std::vector<Message> messages) = 0;
+  virtual void disconnected(NodeId peer) = 0;
+  [[nodiscard]] virtual std::vector<MemberInfo> members() const = 0;
+  [[nodiscard]] virtual Membership configuration() const = 0;
+  /// Whether the member has left both the table and the applied configuration.
+  [[nodiscard]] virtual bool was_removed(NodeId id) const = 0;
+  /// Whether a client has written anything.
+  [[nodiscard]] virtual bool has_data() const = 0;
+  [[nodiscard]] virtual bool has_leader() const = 0;
+  /// Whether this is the leader, and has applied all committed entries, so that it knows the members.
+  [[nodiscard]] virtual bool is_current_leader() const = 0;
+  virtual void read(std::function<void(bool)> done) = 0;
+  virtual std::string replace_lost(NodeId lost, std::uint64_t nonce) = 0;
+  virtual void confirm_removal() = 0;
+  virtual void add_urls(NodeId member, const std::vector<std::string>& urls) = 0;
+  /// Returns what precedes the list of members in the response to a request that the program has defined.
+  [[nodiscard]] virtual std::string respond(std::string_view /*request*/) const { return ""; }
+
+  Result<MemberList> find_member_list(const std::stop_token& stop);
+  Result<void> open_peer_port();
+  std::string respond_to_member_list_request(std::string_view bytes);
+  std::string respond_to_join_request(std::uint64_t nonce);
+  void on_other_cluster(bool is_leader, std::uint64_t cluster, NodeId wanted);
+  Result<void> on_removed();
+
+  const LogSink log_;
+  const FirstStart::Progress waiting_;
+  ClusterConfig config_;
+  MemberList list_;
+  Founders founders_;
+  Clock::time_point probation_end_;
+  bool is_replaced_ = false;
+
+  // Set by other threads.
+  Error failure_{};  // once, before has_failed_
+  std::atomic<bool> has_failed_ = false;
+  std::atomic<bool> removed_ = false;              // reported by a peer
+  std::atomic<std::uint64_t> former_cluster_ = 0;  // whose members look for this one, which is alone
+  std::atomic<bool> is_running_ = false;
+  std::mutex mutex_;                             // guards the following member
+  std::map<std::uint64_t, bool> join_requests_;  // by nonce: whether the read for it has succeeded
+
+  std::optional<FirstStart> first_start_;
+  std::unique_ptr<PeerTransport> transport_;
+  std::optional<Peers> peers_;
+};
+
+}  // namespace raft

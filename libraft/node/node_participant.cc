@@ -1,0 +1,379 @@
+#include "libraft/node/node_participant.h"
+
+#include <leveldb/env.h>
+
+#include <algorithm>
+#include <random>
+#include <ranges>
+#include <thread>
+#include <variant>
+
+#include "libraft/base/check.h"
+#include "libraft/disk/disk_env.h"
+#include "libraft/log/log_store.h"
+#include "libraft/net/peer_url.h"
+
+namespace raft {
+namespace {
+
+/// A new cluster counts its creation as the first entry, which is in no log (LogOptions::first_base).
+constexpr EntryId kInitialBase{Index(1), Term(1)};
+
+/// The first byte of a PeerMessage with the URLs of its sender.
+constexpr std::string_view kUrlsMessage = "\x01";
+
+std::uint64_t draw_number() {
+  std::random_device device;
+  return std::uniform_int_distribution<std::uint64_t>(1)(device);
+}
+
+Result<void> check_node_options(const NodeOptions& options) {
+  const auto invalid = [](const std::string& what) {
+    return fail(ErrorCode::kInvalidArgument, "raft options", what);
+  };
+  const std::vector<PeerAddress>& members = options.members;
+  if (std::ranges::count(members, options.self, &PeerAddress::id) == 0)
+    return invalid("`members` has no address of `self`");
+  for (const PeerAddress& member : members) {
+    if (member.id == NodeId() || member.endpoints.empty())
+      return invalid("each of `members` needs an ID other than 0, and an endpoint");
+    if (member.id != options.self)
+      RETURN_IF_ERROR(parse_urls(comma_list(member_at(member, false).peer_urls)));
+  }
+  if (options.directory.empty()) return invalid("`directory` must be set");
+  if (const auto faults = options.replica.core.validate(); !faults.empty()) return invalid(faults.front());
+  return {};
+}
+
+/// The key of each member is NodeOptions::cluster_id, so that no node joins a cluster with another one.
+MemberCodec codec_of_nodes(const std::string& token) {
+  return {
+      .encode = [token](const MemberInfo& member) { return std::pair(token, encode_member_info(member)); },
+      .decode = [token](std::string_view key, std::string_view value) -> Result<MemberInfo> {
+        if (key == token) return decode_member_info(value);
+        return fail(ErrorCode::kMismatch, "`cluster_id`",
+                    "is " + token + ", but a node in `members` has another one");
+      }};
+}
+
+Wording wording_of_nodes(const std::string& name) {
+  return {.initial_cluster = "`members`",
+          .token = "`cluster_id`",
+          .bootstrap_expect = "bootstrap_expect",
+          .listen_urls = "`members`",
+          .own_place_setting = "`self`",
+          .own_place = "the ID " + name,
+          .to_add = "call add_member() on another node; the ID of a removed member cannot be used again",
+          .after_removal = "call add_member() with a new ID, and use an empty directory",
+          .after_lost_history = "keep a copy of its directory, and start it with an empty one"};
+}
+
+}  // namespace
+
+NodeParticipant::NodeParticipant(NodeOptions options, MemoryState& state)
+    : Participant(options.log, [](const std::string&) {}),
+      options_(std::move(options)),
+      listed_(members_at(options_.members, options_.tls.has_value())),
+      state_(state),
+      directory_(std::make_shared<NodeDirectory>(options_.directory,
+                                                 Identity{options_.cluster_id, options_.self.value()})),
+      run_(draw_number()) {}
+
+NodeParticipant::~NodeParticipant() = default;
+
+/// Nodes may know each other by different addresses: one listens on all interfaces, or is behind a proxy. So
+/// they compare only IDs, and an address in the options is preferred to all others.
+ClusterConfig NodeParticipant::make_config() const {
+  const std::string name = member_name(options_.self);
+  const std::string token = std::to_string(options_.cluster_id);
+  const std::vector<Url> own =
+      urls_at(std::ranges::find(options_.members, options_.self, &PeerAddress::id)->endpoints,
+              options_.tls.has_value());
+  ClusterConfig config{
+      .now = Clock::now,
+      .sleep = [](std::chrono::milliseconds time) { std::this_thread::sleep_for(time); },
+      .random = draw_number,
+      .transport = AsioTransport::create,
+      .member_list_client = MemberListClient::create,
+      .directory = directory_,
+      .name = name,
+      .data_dir = options_.directory,
+      .listen_peer_urls = own,
+      .own_urls = own,
+      .tls = options_.tls,
+      .election_timeout = options_.replica.core.election_ticks * options_.replica.tick,
+      .lease_reads = options_.replica.core.lease_reads,
+      .token = token,
+      .bootstrap_expect = options_.bootstrap_expect,
+      .joins = options_.joins,
+      .waits_until_added = true,
+      .is_own = [this](const MemberInfo& member) { return program_id(member) == options_.self; },
+      .urls_of =
+          [this](const MemberInfo& member) {
+            const MemberInfo* const listed = find_member(listed_, program_id(member));
+            return (listed != nullptr ? *listed : member).peer_urls;
+          },
+      .codec = codec_of_nodes(token),
+      .wording = wording_of_nodes(name)};
+  for (const MemberInfo& member : listed_) {
+    config.initial_cluster[member_name(member.id)] = member.peer_urls;
+    config.initial_ids[member_name(member.id)] = member.id;
+  }
+  const auto names = std::views::keys(config.initial_ids);
+  config.initial_cluster_text = comma_list({names.begin(), names.end()});
+  return config;
+}
+
+Result<bool> NodeParticipant::prepare() {
+  RETURN_IF_ERROR(check_node_options(options_));
+  ClusterConfig config = make_config();
+  RETURN_IF_ERROR(check_peer_port(config, log()));
+  RETURN_IF_ERROR(directory_->update());
+  RETURN_IF_ERROR(directory_->prepare());
+  RETURN_IF_ERROR(check_former_cluster(*directory_));
+  RETURN_IF_ERROR(begin_start(std::move(config)));
+  const auto identity = directory_->identity();
+  if (!identity && identity.error().code != ErrorCode::kNotFound) return fail(identity.error());
+  return !identity && (options_.joins || listed_.size() > 1);
+}
+
+Result<void> NodeParticipant::open(const std::stop_token& stop) {
+  RETURN_IF_ERROR(finish_start(stop));
+  const std::lock_guard lock(held_mutex_);
+  for (const auto& [number, submit] : std::exchange(held_, {})) {
+    if (requests_.contains(number) && !submit(number)) reject(number);
+  }
+  is_open_ = true;
+  return {};
+}
+
+void NodeParticipant::close(const Error& why) {
+  driver_.stop();
+  stop_transport();
+  requests_.close(why);
+  if (changes_) changes_->stop();
+}
+
+Result<MemberList> NodeParticipant::check_owner(const Identity& owner) {
+  RETURN_IF_ERROR(directory_->check_options());
+  return MemberList{.cluster = owner.cluster, .self = NodeId(owner.member)};
+}
+
+/// A directory of a release up to 0.2 does not record them.
+std::vector<MemberInfo> NodeParticipant::initial_members() const {
+  std::vector<MemberInfo> initial = list().is_initial_member ? list().members : listed_;
+  for (MemberInfo& member : initial) member.peer_urls = cluster_config().urls_of(member);
+  return initial;
+}
+
+Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
+  const Identity owner{.cluster = list().cluster, .member = self().value()};
+  RETURN_IF_ERROR(claim_directory(*directory_, owner));
+  env_ = make_disk_env({});
+  ASSIGN_OR_RETURN(log_store_,
+                   open_log_store({.env = env_.get(),
+                                   .path = directory_->log(),
+                                   .first_base = list().is_initial_member ? kInitialBase : EntryId()}));
+  RETURN_IF_ERROR(directory_->record_log(owner));
+  MemoryStateMachineOptions machine{.env = env_.get(),
+                                    .directory = options_.directory,
+                                    .log_base = log_store_->initial_state().base,
+                                    .has_tls = options_.tls.has_value(),
+                                    .members_changed = [this] { on_members_changed(); }};
+  if (machine.log_base == kInitialBase) {
+    machine.initial_state = {
+        kInitialBase,
+        {.index = kInitialBase.index, .members = {.voters = MemberTable(initial_members()).target().voters}}};
+  }
+  const auto applied = [this](CommandId id, Result<std::string> result) {
+    if (id.run == run_) requests_.complete(id.number, std::move(result));
+  };
+  ASSIGN_OR_RETURN(machine_, MemoryStateMachine::open(std::move(machine), state_, applied));
+  return {};
+}
+
+Result<void> NodeParticipant::start_replica() {
+  ClusterContext& context = *this;
+  addresses_.emplace(self(), [this](const std::vector<MemberInfo>& peers) { connect(peers); });
+  changes_.emplace(
+      MembershipManager::Options{.request_timeout = options_.request_timeout, .trusts_new_connections = true},
+      self(), context);
+  announcer_.emplace(OwnPeerUrls{.urls = sorted(texts(cluster_config().own_urls))}, context,
+                     PeerUrlAnnouncerCallbacks{
+                         .urls_reported = std::bind_front(&PeerDirectory::set_reported_urls, &*addresses_),
+                         .peers = [this] { return addresses_->all(); }});
+  on_members_changed();
+  ReplicaOptions replica = options_.replica;
+  replica.self = self();
+  replica.seed = run_;
+  ASSIGN_OR_RETURN(const auto started,
+                   Driver::start(replica, {log_store_.get(), machine_.get(), &transport(), &transport()},
+                                 events(), log()));
+  driver_.adopt(*started);
+  return {};
+}
+
+DriverEvents NodeParticipant::events() {
+  return {.reads_ready =
+              [this](std::span<const std::uint64_t> tickets) {
+                for (const std::uint64_t ticket : tickets) requests_.complete(ticket, std::string());
+              },
+          .membership_changed = [this](const Membership& now) { addresses_->configured(now); },
+          .ticked =
+              [this](Clock::time_point now) {
+                requests_.expire(now);
+                changes_->on_tick(now);
+                announcer_->on_tick(now);
+              },
+          .failed =
+              [this](const Error& error) {
+                on_failure(error);
+                requests_.close(error);
+              }};
+}
+
+void NodeParticipant::on_members_changed() {
+  std::vector<MemberInfo> peers;
+  for (const auto& source : {machine_->members().peers(), list().members, listed_}) {
+    for (const MemberInfo& member : source) {
+      if (find_member(peers, member.id) == nullptr && !was_removed(member.id)) peers.push_back(member);
+    }
+  }
+  addresses_->update(
+      {.members = std::move(peers), .configuration = configuration(), .removed_members = removed_members()});
+  changes_->on_changed();
+}
+
+/// A node publishes no name. It counts as a learner until it can vote, and as started from then on.
+std::vector<MemberInfo> NodeParticipant::members() const {
+  const Membership applied = configuration();
+  std::vector<MemberInfo> all = machine_->members().list();
+  if (all.empty() && !applied.voters.empty()) all = initial_members();
+  for (MemberInfo& member : all) {
+    member.learner = member.promote_when_caught_up = !applied.is_voter(member.id);
+    if (!member.learner) member.name = member_name(program_id(member));
+  }
+  return all;
+}
+
+std::vector<MemberInfo> NodeParticipant::known_members() const {
+  if (!is_running()) return listed_;
+  if (std::vector<MemberInfo> applied = members(); !applied.empty()) return applied;
+  return list().members.empty() ? listed_ : list().members;
+}
+
+std::vector<NodeId> NodeParticipant::removed_members() const {
+  const MemberTable table = machine_->members();
+  const auto ids = std::views::keys(table.removed());
+  return {ids.begin(), ids.end()};
+}
+
+bool NodeParticipant::was_removed(NodeId id) const {
+  return machine_->members().removed().contains(id) && !configuration().has(id);
+}
+
+/// In a cluster of one member, the creation and each election add one entry and one term.
+bool NodeParticipant::has_data() const {
+  const EntryId last = driver_.status().last;
+  return last.index.value() > last.term.value();
+}
+
+/// Only clusters that an older release has created have the configured ID.
+bool NodeParticipant::are_upgraded_except(NodeId id) const {
+  if (list().cluster != options_.cluster_id || has_successors(machine_->members())) return true;
+  const std::vector<MemberInfo> all = members();
+  const std::lock_guard lock(upgraded_mutex_);
+  return std::ranges::all_of(all, [&](const MemberInfo& member) {
+    return member.id == self() || program_id(member) == id || upgraded_.contains(member.id);
+  });
+}
+
+std::string NodeParticipant::objection_to(const MemberChange& /*change*/, const MemberInfo& lost) const {
+  if (are_upgraded_except(program_id(lost))) return "";
+  return "the leader is waiting until all other members run libraft 0.3 or later";
+}
+
+void NodeParticipant::receive(NodeId from, std::vector<Message> messages) {
+  std::erase_if(messages, [&](const Message& message) {
+    const auto* const own = std::get_if<PeerMessage>(&message);
+    if (own == nullptr || own->bytes == nullptr || !own->bytes->starts_with(kUrlsMessage)) return false;
+    if (auto urls = decode_peer_urls(std::string_view(*own->bytes).substr(kUrlsMessage.size())))
+      announcer_->on_urls(from, std::move(*urls));
+    const std::lock_guard lock(upgraded_mutex_);
+    if (upgraded_.size() < kMembersMax) upgraded_.insert(from);
+    return true;
+  });
+  if (!messages.empty()) driver_.receive(from, std::move(messages));
+}
+
+void NodeParticipant::disconnected(NodeId peer) {
+  driver_.disconnected(peer);
+  const std::lock_guard lock(upgraded_mutex_);
+  upgraded_.erase(peer);
+}
+
+void NodeParticipant::send_urls(NodeId to, const std::vector<std::string>& urls) {
+  auto bytes = std::make_shared<const std::string>(std::string(kUrlsMessage) + encode_peer_urls(urls));
+  transport().send(to, {PeerMessage{.bytes = std::move(bytes)}});
+}
+
+void NodeParticipant::request(Submit submit, Node::Done done) {
+  const auto number = requests_.add(std::move(done));
+  if (!number) return;
+  if (!is_open_) {
+    const std::lock_guard lock(held_mutex_);
+    if (!is_open_ && held_.size() < options_.replica.held_proposals_max) {
+      held_.emplace_back(*number, std::move(submit));
+      return;
+    }
+  }
+  if (!is_open_ || !submit(*number)) reject(*number);
+}
+
+void NodeParticipant::reject(std::uint64_t number) {
+  requests_.complete(number, fail(ErrorCode::kUnavailable, "raft", "too many requests wait"));
+}
+
+void NodeParticipant::expire_requests() {
+  requests_.expire(Clock::now());
+  const std::lock_guard lock(held_mutex_);
+  while (!held_.empty() && !requests_.contains(held_.front().first)) held_.pop_front();
+}
+
+void NodeParticipant::propose_command(std::string_view command, Node::Done done) {
+  const auto submit = [this](std::string_view bytes, std::uint64_t number) {
+    return driver_.propose(std::make_shared<const std::string>(encode_command({run_, number}, bytes)));
+  };
+  // Only a command that may have to wait is copied.
+  if (!is_open_) return request(std::bind_front(submit, std::string(command)), std::move(done));
+  request([&](std::uint64_t number) { return submit(command, number); }, std::move(done));
+}
+
+void NodeParticipant::propose_change(MemberCommand command, Node::Done done) {
+  request(
+      [this, command = std::move(command)](std::uint64_t number) mutable {
+        command.initial = addresses_of(initial_members());
+        return driver_.propose(std::make_shared<const std::string>(encode_command({run_, number}, command)));
+      },
+      std::move(done));
+}
+
+void NodeParticipant::request_read(Node::Done done) {
+  request([this](std::uint64_t ticket) { return driver_.read(ticket); }, std::move(done));
+}
+
+void NodeParticipant::read(std::function<void(bool)> done) {
+  request_read([done = std::move(done)](const Result<std::string>& result) { done(result.has_value()); });
+}
+
+/// A node announces no new URLs, so the only automatic changes are a replacement and its withdrawal.
+void NodeParticipant::propose(const MemberChange& change, std::function<void()> done) {
+  const std::optional<NodeId> lost = change.member.replaces;
+  RAFT_CHECK(change.kind == (lost ? MemberChange::Kind::kAdd : MemberChange::Kind::kRemove));
+  propose_change({.kind = lost ? MemberCommand::Kind::kReplace : MemberCommand::Kind::kRemove,
+                  .member = address_of(change.member),
+                  .lost = lost.value_or(NodeId())},
+                 [done = std::move(done)](const Result<std::string>&) { done(); });
+}
+
+}  // namespace raft

@@ -1,0 +1,129 @@
+// Adds to a Participant what a Node stores and runs: the log, the state in memory, and the driver.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "libraft/cluster/context.h"
+#include "libraft/cluster/membership_manager.h"
+#include "libraft/cluster/participant.h"
+#include "libraft/cluster/peer_directory.h"
+#include "libraft/cluster/peer_url_announcer.h"
+#include "libraft/node/memory_state_machine.h"
+#include "libraft/node/node.h"
+#include "libraft/node/node_directory.h"
+#include "libraft/node/pending_requests.h"
+
+namespace raft {
+
+/// Node::Impl derives from this class, and adds the threads that start and maintain it. The public functions
+/// are thread-safe.
+class NodeParticipant : public Participant, private ClusterContext {
+ public:
+  NodeParticipant(NodeOptions options, MemoryState& state);
+  ~NodeParticipant() override;
+
+  // These requests wait until the start is complete, but not longer than the request timeout.
+  void propose_command(std::string_view command, Node::Done done);
+  void propose_change(MemberCommand command, Node::Done done);
+  void request_read(Node::Done done);
+
+  /// The members, as far as they are known. Before there is a state, those that the start has found.
+  [[nodiscard]] std::vector<MemberInfo> known_members() const;
+  /// Whether all other members, except those with this program_id(), are known to run release 0.3 or later.
+  [[nodiscard]] bool are_upgraded_except(NodeId id) const;
+  [[nodiscard]] const NodeOptions& options() const { return options_; }
+  [[nodiscard]] Driver& driver() { return driver_; }
+  /// The following two functions require that a request has succeeded.
+  [[nodiscard]] const MemoryStateMachine& machine() const { return *machine_; }
+  [[nodiscard]] MembershipManager& changes() { return *changes_; }
+
+ protected:
+  /// Checks the options, the port and the directory. Returns whether open() needs other members.
+  Result<bool> prepare();
+  Result<void> open(const std::stop_token& stop);
+  [[nodiscard]] bool is_open() const { return is_open_; }
+  void expire_requests();
+  /// Fails all requests, also later ones, and stops the driver and the transport.
+  void close(const Error& why);
+
+ private:
+  /// Passes the request with this number to the driver, and returns whether that has room for it.
+  using Submit = std::function<bool(std::uint64_t number)>;
+
+  // Participant
+  Result<MemberList> check_owner(const Identity& owner) override;
+  Result<void> open_storage(bool is_new) override;
+  Result<void> start_replica() override;
+  void receive(NodeId from, std::vector<Message> messages) override;
+  void disconnected(NodeId peer) override;
+  bool was_removed(NodeId id) const override;
+  bool has_data() const override;
+  bool is_current_leader() const override { return is_leader() && driver_.backlog() == 0; }
+  std::string replace_lost(NodeId lost, std::uint64_t nonce) override {
+    return changes_->replace_lost(lost, nonce);
+  }
+  void confirm_removal() override { changes_->confirm_removal(); }
+  void add_urls(NodeId member, const std::vector<std::string>& urls) override {
+    addresses_->add_urls(member, urls);
+  }
+
+  // Participant and ClusterContext
+  std::vector<MemberInfo> members() const override;
+  Membership configuration() const override { return machine_->configuration().members; }
+  bool has_leader() const override { return driver_.status().leader.has_value(); }
+  void read(std::function<void(bool)> done) override;
+
+  // ClusterContext
+  NodeId self() const override { return list().self; }
+  std::vector<NodeId> removed_members() const override;
+  bool inherits_urls() const override { return true; }
+  std::string objection_to(const MemberChange& change, const MemberInfo& lost) const override;
+  bool is_leader() const override { return driver_.status().role == RoleName::kLeader; }
+  bool connected(NodeId member) const override { return transport().connected(member); }
+  void propose(const MemberChange& change, std::function<void()> done) override;
+  void send_urls(NodeId to, const std::vector<std::string>& urls) override;
+  void report(LogLevel level, std::string_view event, const LogFields& fields) const override {
+    log_event(log(), level, event, fields);
+  }
+
+  [[nodiscard]] ClusterConfig make_config() const;
+  [[nodiscard]] std::vector<MemberInfo> initial_members() const;
+  [[nodiscard]] DriverEvents events();
+  void on_members_changed();
+  void request(Submit submit, Node::Done done);
+  void reject(std::uint64_t number);
+
+  const NodeOptions options_;
+  const std::vector<MemberInfo> listed_;  // in the options
+  MemoryState& state_;
+  const std::shared_ptr<const NodeDirectory> directory_;  // shared with the ClusterConfig
+  const std::uint64_t run_;                               // different for each start of each member
+  PendingRequests requests_{options_.request_timeout};
+
+  std::atomic<bool> is_open_ = false;
+  std::mutex held_mutex_;                              // guards the following member, and changes of is_open_
+  std::deque<std::pair<std::uint64_t, Submit>> held_;  // at most ReplicaOptions::held_proposals_max
+  mutable std::mutex upgraded_mutex_;                  // guards the following member
+  std::set<NodeId> upgraded_;  // peers that have reported their URLs since they connected
+
+  std::unique_ptr<leveldb::Env> env_;
+  std::unique_ptr<LogStore> log_store_;
+  std::unique_ptr<MemoryStateMachine> machine_;
+  std::optional<PeerDirectory> addresses_;
+  std::optional<MembershipManager> changes_;
+  std::optional<PeerUrlAnnouncer> announcer_;
+  Driver driver_;
+};
+
+}  // namespace raft

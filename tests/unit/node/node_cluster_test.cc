@@ -1,0 +1,312 @@
+// Nodes whose disks are lost or mixed up, and whose members change while they are down.
+#include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <map>
+#include <mutex>
+#include <thread>
+
+#include "libraft/node/node.h"
+#include "tests/support/temporary_directory.h"
+#include "tests/support/wait_limit.h"
+
+namespace raft {
+namespace {
+
+namespace fs = std::filesystem;
+
+/// A set of letters, so that a command may be repeated.
+struct Letters final : MemoryState {
+  std::string apply(std::string_view command) override {
+    return text.contains(command) ? text : text += command;
+  }
+  [[nodiscard]] std::string save() const override { return text; }
+  [[nodiscard]] Result<void> load(std::string_view saved) override {
+    text = saved;
+    return {};
+  }
+  std::string text;
+};
+
+class NodeCluster : public ::testing::Test {
+ protected:
+  /// Each process has a loopback address of its own, so the ports are free.
+  static PeerAddress address(int id) {
+    const auto pid = static_cast<unsigned>(::getpid());
+    const std::string host = "127." + std::to_string(1 + (pid >> 16U)) + "." +
+                             std::to_string((pid >> 8U) & 255U) + "." + std::to_string(pid & 255U);
+    return {NodeId(id), {{host, static_cast<std::uint16_t>(19'100 + id)}}};
+  }
+  [[nodiscard]] std::string path(int id) const { return directory_.path() + "/" + std::to_string(id); }
+
+  /// The members up to `initial_` are the initial ones. A later one lists itself and those before it.
+  NodeOptions options_of(int id) {
+    NodeOptions own{.self = NodeId(id),
+                    .directory = path(id),
+                    .request_timeout = std::chrono::seconds(1),
+                    .joins = id > initial_};
+    for (int member = 1; member <= std::max(id, initial_); ++member) own.members.push_back(address(member));
+    own.replica.core.election_ticks = 30;
+    own.replica.core.election_jitter_ticks = 15;
+    own.replica.core.heartbeat_ticks = 2;
+    own.log = [this, id](LogLevel, std::string_view line) {
+      const std::lock_guard lock(mutex_);
+      logs_[id].append(line).append("\n");
+    };
+    own.failed = [log = own.log](const Error& error) { log(LogLevel::kError, "FAILED " + error.text()); };
+    return own;
+  }
+  /// Returns the code of the error, if there is one.
+  std::optional<ErrorCode> try_start(const NodeOptions& own) {
+    const auto id = static_cast<int>(own.self.value());
+    stop(id);
+    auto started = raft::Node::start(own, running_[id].letters);
+    if (!started) return started.error().code;
+    running_[id].node = std::move(*started);
+    return std::nullopt;
+  }
+  void start(int id) { ASSERT_EQ(try_start(options_of(id)), std::nullopt); }
+  void stop(int id) { running_.erase(id); }
+  void wipe(int id) {
+    stop(id);
+    fs::remove_all(path(id));
+  }
+  void start_cluster() {
+    for (int id = 1; id <= initial_; ++id) start(id);
+    write(1, "a");
+    for (int id = 1; id <= initial_; ++id) ASSERT_EQ(read(id), "a");
+  }
+  raft::Node& node(int id) { return *running_.at(id).node; }
+
+  template <class Attempt>
+  static bool eventually(Attempt attempt) {
+    const auto limit = std::chrono::steady_clock::now() + testing::kWaitLimit;
+    while (!attempt()) {
+      if (HasFailure() || std::chrono::steady_clock::now() > limit) return false;
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+    return true;
+  }
+  void write(int id, const char* letter) {
+    EXPECT_TRUE(eventually([&] { return node(id).propose(letter); }));
+  }
+  std::string read(int id) {
+    std::string seen;
+    EXPECT_TRUE(eventually([&] { return node(id).read([&] { seen = running_.at(id).letters.text; }); }));
+    return seen;
+  }
+  void add(int id) {
+    EXPECT_TRUE(eventually([&] { return node(1).add_member(address(id)); }));
+  }
+  bool has_logged(int id, std::string_view text) {
+    const std::lock_guard lock(mutex_);
+    return logs_[id].contains(text);
+  }
+  bool logs(int id, std::string_view text) {
+    return eventually([&] { return has_logged(id, text); });
+  }
+  void await_vote(int id) {
+    EXPECT_TRUE(eventually([&] {
+      const Membership now = node(id).driver().membership();
+      return !now.joint() && now.learners.empty() &&
+             now.is_voter(node(id).raft_id(NodeId(id)).value_or(NodeId()));
+    }));
+    write(id, "a");  // commits the configuration
+  }
+  void make_leader(int id) {
+    EXPECT_TRUE(eventually([&] {
+      for (const auto& [other, one] : running_) {
+        if (other != id && one.node->leader() == NodeId(other))
+          one.node->driver().transfer_leadership(one.node->raft_id(NodeId(id)));
+      }
+      return node(id).leader() == NodeId(id);
+    }));
+  }
+  void TearDown() override {
+    running_.clear();
+    if (!HasFailure()) return;
+    for (const auto& [id, log] : logs_) ADD_FAILURE() << "log of node " << id << ":\n" << log;
+  }
+
+  struct Running {
+    Letters letters;
+    std::unique_ptr<raft::Node> node;
+  };
+  int initial_ = 3;
+  const testing::TemporaryDirectory directory_;
+  std::mutex mutex_;  // guards the following member
+  std::map<int, std::string> logs_;
+  std::map<int, Running> running_;
+};
+
+TEST_F(NodeCluster, AnEmptyDiskDoesNotVoteAndIsReplacedUnderTheSameId) {
+  start_cluster();
+  stop(3);
+  write(1, "b");
+  stop(1);
+  wipe(2);
+  start(3);
+  start(2);
+  const Driver& early = node(2).driver();
+  ASSERT_TRUE(logs(2, "the cluster has no leader"));
+  EXPECT_EQ(node(3).leader(), std::nullopt);
+  EXPECT_EQ(early.status(), CoreStatus());
+
+  start(1);
+  EXPECT_EQ(read(2), "ab");
+  await_vote(2);
+  EXPECT_NE(early.status(), CoreStatus());
+  EXPECT_NE(node(2).raft_id(NodeId(2)), NodeId(2));
+  EXPECT_EQ(node(2).members(), (std::vector{address(1), address(2), address(3)}));
+  start(2);
+  make_leader(2);
+  ASSERT_TRUE(eventually([&] { return node(1).remove_member(NodeId(2)); }));
+  EXPECT_EQ(node(1).members(), (std::vector{address(1), address(3)}));
+}
+
+TEST_F(NodeCluster, ANodeThatHasJoinedIsReplacedAndItsOldDataIsSetAside) {
+  start_cluster();
+  start(4);  // before it is added
+  add(4);
+  await_vote(4);
+  stop(4);
+  fs::rename(path(4), path(9));
+  start(4);
+  await_vote(4);
+  EXPECT_NE(node(4).raft_id(NodeId(4)), NodeId(4));
+  write(4, "b");
+
+  wipe(4);
+  fs::rename(path(9), path(4));
+  start(4);
+  ASSERT_TRUE(logs(4, "FAILED"));
+  start(4);
+  EXPECT_EQ(read(4), "ab");
+  EXPECT_TRUE(fs::exists(path(4) + "/log.replaced-1"));
+}
+
+TEST_F(NodeCluster, ForeignAndIncompleteDirectoriesAreRefused) {
+  start_cluster();
+  running_.clear();
+  NodeOptions wrong = options_of(3);
+  wrong.cluster_id = 2;
+  EXPECT_EQ(try_start(wrong), ErrorCode::kMismatch);
+  wrong = options_of(3);
+  wrong.directory = path(2);
+  EXPECT_EQ(try_start(wrong), ErrorCode::kMismatch);
+  fs::remove(path(1) + "/identity");
+  EXPECT_EQ(try_start(options_of(1)), ErrorCode::kMismatch);
+  fs::remove_all(path(3) + "/log");
+  EXPECT_EQ(try_start(options_of(3)), ErrorCode::kCorruption);
+  fs::rename(path(2) + "/log", path(3) + "/log");
+  EXPECT_EQ(try_start(options_of(3)), ErrorCode::kMismatch);
+}
+
+TEST_F(NodeCluster, TwoClustersWithTheSameOptionsDoNotMix) {
+  start_cluster();
+  running_.clear();
+  fs::rename(path(3), path(9));
+  wipe(1);
+  wipe(2);
+  start_cluster();
+  wipe(3);
+  fs::rename(path(9), path(3));
+  start(3);
+  EXPECT_TRUE(logs(3, "event=peer-rejected"));
+  EXPECT_EQ(node(3).leader(), std::nullopt);
+
+  add(4);
+  NodeOptions other = options_of(4);
+  other.cluster_id = 2;
+  ASSERT_EQ(try_start(other), std::nullopt);
+  EXPECT_TRUE(logs(4, "`cluster_id`: is 2"));
+}
+
+TEST_F(NodeCluster, ANodeFindsALeaderThatWasAddedWhileItWasDown) {
+  start_cluster();
+  stop(3);
+  add(4);
+  start(4);
+  make_leader(4);
+  write(4, "b");
+  start(3);
+  EXPECT_EQ(read(3), "ab");
+  EXPECT_EQ(node(3).members().size(), 4U);
+}
+
+TEST_F(NodeCluster, ARemovedNodeMayBeStoppedAtOnce) {
+  start_cluster();
+  make_leader(1);
+  ASSERT_TRUE(eventually([&] { return node(3).remove_member(NodeId(1)); }));
+  stop(1);
+  make_leader(2);
+  ASSERT_TRUE(eventually([&] { return node(3).remove_member(NodeId(3)); }));
+  EXPECT_TRUE(eventually([&] { return node(3).propose("c").error().code == ErrorCode::kMismatch; }));
+  stop(3);
+  EXPECT_FALSE(has_logged(3, "FAILED"));
+  write(2, "b");
+}
+
+TEST_F(NodeCluster, ARemovalThatWouldCostTheQuorumIsRefused) {
+  start_cluster();
+  stop(3);
+  start(1);  // so it has never been connected to node 3
+  write(1, "b");
+  Result<void> removed;
+  EXPECT_TRUE(eventually([&] {
+    return (removed = node(1).remove_member(NodeId(2))) || removed.error().code == ErrorCode::kUnavailable;
+  }));
+  EXPECT_FALSE(removed);
+  EXPECT_TRUE(eventually([&] { return node(1).remove_member(NodeId(3)); }));
+}
+
+TEST_F(NodeCluster, TheFirstNodeOfAGrownClusterDoesNotKeepASecondOne) {
+  initial_ = 1;
+  start_cluster();
+  for (const int id : {2, 3}) {
+    add(id);
+    start(id);
+    await_vote(id);
+  }
+  wipe(1);
+  // On a slow machine, the others connect only after the start.
+  if (try_start(options_of(1)) != ErrorCode::kMismatch) {
+    ASSERT_TRUE(logs(1, "FAILED"));
+  }
+  wipe(1);
+  initial_ = 3;
+  start(1);
+  EXPECT_EQ(read(1), "a");
+}
+
+TEST_F(NodeCluster, AMajorityBootstrapsOnlyIfThatIsAllowed) {
+  for (const int id : {1, 2}) start(id);
+  ASSERT_TRUE(logs(1, "bootstrap_expect=2"));
+  for (const int id : {1, 2}) {
+    NodeOptions own = options_of(id);
+    own.bootstrap_expect = 1;
+    EXPECT_EQ(try_start(own), ErrorCode::kInvalidArgument);
+    own.bootstrap_expect = 2;
+    ASSERT_EQ(try_start(own), std::nullopt);
+  }
+  write(1, "a");
+  start(3);
+  EXPECT_EQ(read(3), "a");
+}
+
+TEST_F(NodeCluster, OtherMembersInTheOptionsDoNotChangeTheVotersButOtherAddressesCount) {
+  start_cluster();
+  running_.clear();
+  for (const int id : {1, 2}) {
+    NodeOptions own = options_of(id);
+    std::swap(own.members[0].endpoints, own.members[1].endpoints);
+    own.members.push_back(address(4));
+    ASSERT_EQ(try_start(own), std::nullopt);
+  }
+  EXPECT_EQ(read(1), "a");
+  EXPECT_EQ(node(1).driver().membership().voters.size(), 3U);
+}
+
+}  // namespace
+}  // namespace raft

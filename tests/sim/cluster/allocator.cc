@@ -1,5 +1,5 @@
 // Replaces operator new and delete, so that the block that was released last is used next. It is then still
-// in the processor's cache, whereas malloc goes through many others first. The simulator has only one thread.
+// in the processor's cache, whereas malloc goes through many others first.
 #include <array>
 #include <cstdlib>
 #include <new>
@@ -16,7 +16,7 @@ constexpr std::size_t kReusedBytesMax = 1024;
 
 /// The blocks that were released with this size, or null if such blocks are not kept.
 FreeBlock** free_blocks(std::size_t bytes) {
-  static std::array<FreeBlock*, kReusedBytesMax + 1> lists{};
+  thread_local std::array<FreeBlock*, kReusedBytesMax + 1> lists{};
   return bytes >= sizeof(FreeBlock) && bytes <= kReusedBytesMax ? &lists[bytes] : nullptr;
 }
 

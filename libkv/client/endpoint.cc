@@ -66,7 +66,9 @@ Result<Endpoint> parse_endpoint(std::string_view text) {
 
 Result<std::vector<Endpoint>> parse_endpoints(std::string_view list, std::string_view name) {
   std::vector<Endpoint> endpoints;
-  for (const std::string_view item : raft::split_list(list)) {
+  for (std::string_view item : raft::split_list(list)) {
+    // etcdctl reads the list as CSV, so scripts pass on the quotes of jq or of "-w fields".
+    if (item.size() > 2 && item.front() == '"' && item.back() == '"') item = item.substr(1, item.size() - 2);
     if (item.empty()) continue;
     ASSIGN_OR_RETURN(Endpoint endpoint, parse_endpoint(item));
     endpoints.push_back(std::move(endpoint));

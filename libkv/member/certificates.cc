@@ -6,6 +6,7 @@
 
 #include "libraft/base/durable_file.h"
 #include "libraft/socket/new_certificate.h"
+#include "libraft/socket/tls_context.h"
 
 namespace kv::member {
 namespace {
@@ -93,7 +94,10 @@ raft::Result<void> create_own_certificates(const Config& config, sys_seconds now
   const auto create = [&](const raft::TlsOptions& tls, const std::vector<Url>& urls) -> raft::Result<void> {
     const auto existing = raft::validity_of(tls.cert_file, raft::CertificateUse::kIdentity);
     const bool is_current = existing && !expiry_warning({.file = {}, .validity = *existing}, now);
-    if (is_current && std::filesystem::exists(tls.key_file)) return {};
+    raft::TlsOptions pair;
+    pair.cert_file = tls.cert_file;
+    pair.key_file = tls.key_file;
+    if (is_current && raft::TlsContext::for_client(pair, nullptr, nullptr, {})) return {};
     return create_certificate(tls, urls, std::chrono::duration_cast<std::chrono::days>(years));
   };
   if (config.creates_client_certificate) {

@@ -27,6 +27,13 @@ LookupResult ask_system(const Endpoint& endpoint) try {
   return {.addresses = {}, .error = error.code()};
 }
 
+/// A URL has "%25" in front of the zone of an IPv6 address (RFC 6874).
+std::string with_plain_zone(std::string host) {
+  const auto at = host.find("%25");
+  if (at != std::string::npos && at + 3 < host.size()) host.erase(at + 1, 2);
+  return host;
+}
+
 }  // namespace
 
 std::string describe(const Endpoint& endpoint) {
@@ -41,7 +48,7 @@ Lookups& Lookups::of_process() {
 
 Lookup Lookups::begin(const Endpoint& endpoint) {
   boost::system::error_code not_an_address;
-  const auto address = boost::asio::ip::make_address(endpoint.host, not_an_address);
+  const auto address = boost::asio::ip::make_address(with_plain_zone(endpoint.host), not_an_address);
   if (!not_an_address) {
     std::promise<LookupResult> known;
     known.set_value({.addresses = {boost::asio::ip::tcp::endpoint(address, endpoint.port)}, .error = {}});

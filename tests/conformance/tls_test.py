@@ -218,6 +218,16 @@ class OnlyKvd(TlsTest):
         for event in ("client-refused", "peer-connection-closed"):
             self.assertEqual(len(server.wait_for_log(re.compile(f"event={event} {reason}"))), 1, server.log_tail())
 
+    def test_a_self_signed_certificate_is_replaced_if_its_key_is_damaged(self):
+        server = self.server("n1", "--auto-tls", "--peer-auto-tls").start().wait_healthy()
+        server.kill()
+        damaged, intact = sorted(self.directory.glob("**/fixtures/*/key.pem"))
+        damaged.write_text("")
+        before = intact.read_text()
+        server.start().wait_healthy()
+        self.assertIn("PRIVATE KEY", damaged.read_text())
+        self.assertEqual(intact.read_text(), before)
+
     def test_files_that_expire_soon_are_reported(self):
         server = self.started()
         file, metric = self.path("server.pem"), "kvd_certificate_expiry_timestamp_seconds"

@@ -38,6 +38,15 @@ TEST_F(SlowLookupTest, DelaysNoOtherName) {
   EXPECT_EQ(slow.get().addresses.size(), 1U);
 }
 
+TEST_F(SlowLookupTest, TheZoneOfAnAddressMayBeEscaped) {
+  const auto zone = [this](const char* host) {
+    return lookups_.resolve({host, 1}, soon()).value().front().address().to_v6().scope_id();
+  };
+  EXPECT_NE(zone("fe80::1%lo"), 0U);
+  EXPECT_EQ(zone("fe80::1%25lo"), zone("fe80::1%lo"));
+  EXPECT_EQ(zone("fe80::1%25"), 25U);
+}
+
 TEST_F(SlowLookupTest, EndsForTheCallerAtItsLimitAndIsNotBegunTwice) {
   for (int i = 0; i < 3; ++i) {
     const auto found = lookups_.resolve({"slow", 1}, std::chrono::steady_clock::now());

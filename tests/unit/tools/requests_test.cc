@@ -83,6 +83,8 @@ TEST(PutRequest, LeasesAreHexadecimal) {
 
 TEST(Endpoint, IsParsedInEveryForm) {
   EXPECT_EQ(parse_endpoint("h"), (Endpoint{"h", "h", 2379, std::nullopt}));
+  EXPECT_EQ(kv::client::parse_endpoints("\"http://a:1\", \"b:2\"").value(),
+            kv::client::parse_endpoints("http://a:1,b:2").value());
   EXPECT_EQ(parse_endpoint("h:1"), (Endpoint{"h:1", "h", 1, std::nullopt}));
   EXPECT_EQ(parse_endpoint("http://h:1/"), (Endpoint{"http://h:1/", "h", 1, false}));
   EXPECT_EQ(parse_endpoint("https://[::1]:9"), (Endpoint{"https://[::1]:9", "::1", 9, true}));

@@ -20,6 +20,11 @@ std::unexpected<Failure> bad_txn(std::string_view text) {
   return refuse(kExitData, printable(text));
 }
 
+std::unexpected<Failure> unbalanced_quotes(std::string_view line) {
+  return refuse(kExitData,
+                "unbalanced quotes: " + printable(line) + " (write a line break as \\n, in double quotes)");
+}
+
 std::string_view trim(std::string_view text) {
   const auto first = text.find_first_not_of(kBlanks);
   if (first == std::string_view::npos) return {};
@@ -78,7 +83,7 @@ std::optional<std::string> take_operand(std::string_view text) {
 Outcome<std::string> take_word(std::string_view& rest, std::string_view line) {
   if (rest.starts_with('"')) {
     auto word = unquote(rest);
-    if (!word) return bad_txn("unbalanced quotes: " + std::string(line));
+    if (!word) return unbalanced_quotes(line);
     return std::move(*word);
   }
   std::size_t length = rest.find_first_of(kBlanks);
@@ -86,7 +91,7 @@ Outcome<std::string> take_word(std::string_view& rest, std::string_view line) {
   if (rest.starts_with('\'')) {
     rest.remove_prefix(1);
     length = rest.find('\'');
-    if (length == std::string_view::npos) return bad_txn("unbalanced quotes: " + std::string(line));
+    if (length == std::string_view::npos) return unbalanced_quotes(line);
     skip = 1;
   }
   std::string word(rest.substr(0, length));

@@ -3,7 +3,7 @@ kvd_module(kv_server
     component_message.cc replica_server.cc watch_service.cc
     authentication/auth_failure_log.cc authentication/authenticator.cc authentication/jwt.cc
     authentication/login_attempt_limiter.cc authentication/password_thread.cc authentication/passwords.cc
-    authentication/token_table.cc
+    authentication/password_cache.cc authentication/token_table.cc
     divergence/divergence_detector.cc divergence/state_comparison.cc
     health/condition.cc health/damage_monitor.cc health/health_monitor.cc
     leases/lease_service.cc leases/lease_timers.cc

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/server/authentication/password_cache.h"
 #include "libraft/base/source_address.h"
 
 namespace kv {
@@ -40,11 +41,14 @@ Authenticator::Authenticator(const AuthenticatorOptions& options, MemberContext&
     : options_(options),
       context_(context),
       tokens_(options.tokens),
+      verified_(std::make_unique<PasswordCache>()),
       attempts_(options.attempts),
       failures_(context),
       revision_(context.auth()->revision()),
       applied_(context.applied().index.value()),
       passwords_(options.passwords_max) {}
+
+Authenticator::~Authenticator() = default;
 
 void Authenticator::authenticate(Credentials credentials, AuthenticateDone done) {
   std::string source = raft::source_of(credentials.client);
@@ -156,13 +160,27 @@ void Authenticator::verify(const AttemptPtr& attempt, const AuthTable& table, st
     attempts_.failed(given.user, attempt->source, now);
     return attempt->done(failure(ServerError::kNoPasswordUser));
   }
-  if (!is_right) {
-    is_right = verify_password(given.password, user == nullptr ? dummy_hash() : user->password_hash);
-    last_check_ = Clock::now() - now;
-  }
-  if (!*is_right || user == nullptr) return refuse(attempt, KvError::kAuthFailed);
+  if (!is_right) is_right = matches(given, user);
+  if (!*is_right) return refuse(attempt, KvError::kAuthFailed);
   if (options_.jwt) return issue_jwt(attempt, table.revision());
   register_token(attempt, table.revision());
+}
+
+/// The cache is only asked here, where a miss is sure to cost a bcrypt and to count as a failure. If it
+/// answered ahead of the queue, a client could cancel each guess that is not accepted at once, and would pay
+/// nothing for it.
+bool Authenticator::matches(const Credentials& given, const User* user) {
+  const std::string hash = user == nullptr ? dummy_hash() : user->password_hash;
+  const PasswordCache::Login login{.user = given.user, .password = given.password, .stored_hash = hash};
+  // Otherwise, logins in quick succession would displace the tokens of other clients.
+  const bool has_room_for_tokens = tokens_.size() < options_.tokens.tokens_max / 2;
+  if (has_room_for_tokens && verified_->contains(login, PasswordCache::Clock::now())) return true;
+  const auto began = Clock::now();
+  const bool is_right = verify_password(given.password, hash) && user != nullptr;
+  last_check_ = Clock::now() - began;
+  ++full_checks_;
+  if (is_right) verified_->add(login, PasswordCache::Clock::now());
+  return is_right;
 }
 
 std::string Authenticator::dummy_hash() {
@@ -281,8 +299,14 @@ void Authenticator::process_outcomes(std::span<const AppliedCommand> outcomes, r
     if (const auto* const made = std::get_if<AuthenticateResult>(&*one.outcome.result)) {
       tokens_.add(made->token_digest, made->user, one.index, TokenTable::Clock::now());
     } else if (const auto* const changed = std::get_if<AuthResult>(&*one.outcome.result)) {
-      if (!changed->enabled) tokens_.clear();
-      if (!changed->invalidated_user.empty()) tokens_.drop_user(changed->invalidated_user);
+      if (!changed->enabled) {
+        tokens_.clear();
+        verified_->clear();
+      }
+      if (!changed->invalidated_user.empty()) {
+        tokens_.drop_user(changed->invalidated_user);
+        verified_->drop_user(changed->invalidated_user);
+      }
       revision_.store(changed->revision, std::memory_order_release);
     }
   }
@@ -293,6 +317,7 @@ void Authenticator::process_outcomes(std::span<const AppliedCommand> outcomes, r
 /// The snapshot may contain changes that invalidated tokens, so all tokens are removed.
 void Authenticator::on_snapshot_installed() {
   tokens_.clear();
+  verified_->clear();
   revision_.store(context_.auth()->revision(), std::memory_order_release);
   process_outcomes({}, context_.applied().index);
 }
@@ -313,6 +338,7 @@ void Authenticator::on_tick(Clock::time_point now) {
   if (now - swept_at_ >= kTokenSweepInterval) {
     swept_at_ = now;
     tokens_.expire(TokenTable::Clock::now());
+    verified_->expire(PasswordCache::Clock::now());
   }
   if (waiting_count_.load() == 0) return;
   std::vector<Waiting> late;

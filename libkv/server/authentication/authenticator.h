@@ -29,6 +29,8 @@
 
 namespace kv {
 
+class PasswordCache;
+
 struct AuthenticatorOptions {
   TokenOptions tokens;
   /// Issues the tokens of clients, if they are to be JWTs. Shared, because it is the same after a restart of
@@ -45,6 +47,7 @@ struct AuthenticatorOptions {
 class KV_EXPORT Authenticator final : public MemberComponent {
  public:
   Authenticator(const AuthenticatorOptions& options, MemberContext& context);
+  ~Authenticator() override;
 
   /// See KvServer.
   void authenticate(Credentials credentials, AuthenticateDone done);
@@ -56,6 +59,8 @@ class KV_EXPORT Authenticator final : public MemberComponent {
   void await_principal(std::string_view token, std::string_view client, PrincipalDone done);
   [[nodiscard]] std::uint64_t revision() const { return revision_.load(std::memory_order_acquire); }
   [[nodiscard]] AuthCounts counts() const;
+  /// The number of passwords that were verified with bcrypt, and not found in the cache.
+  [[nodiscard]] std::uint64_t full_checks() const { return full_checks_.load(); }
 
   /// Processes the outcomes of a batch whose last entry is `last`. Called on the apply thread.
   void process_outcomes(std::span<const AppliedCommand> outcomes, raft::Index last);
@@ -97,6 +102,7 @@ class KV_EXPORT Authenticator final : public MemberComponent {
   [[nodiscard]] bool check_attempt_limit(const AttemptPtr& attempt);
   [[nodiscard]] bool is_too_late(const Attempt& attempt, Clock::time_point now) const;
   void verify(const AttemptPtr& attempt, const AuthTable& table, std::optional<bool>& is_right);
+  [[nodiscard]] bool matches(const Credentials& given, const User* user);
   void issue_jwt(const AttemptPtr& attempt, std::uint64_t revision);
   void register_token(const AttemptPtr& attempt, std::uint64_t revision);
   void on_token_registered(const AttemptPtr& attempt, const std::string& secret,
@@ -109,6 +115,7 @@ class KV_EXPORT Authenticator final : public MemberComponent {
   const AuthenticatorOptions options_;
   MemberContext& context_;
   TokenTable tokens_;
+  const std::unique_ptr<PasswordCache> verified_;  // a pointer, because its header is not installed
   LoginAttemptLimiter attempts_;
   AuthFailureLog failures_;
   std::string dummy_hash_;  // a hash for users that do not exist, which takes as long to verify; only for the
@@ -120,6 +127,7 @@ class KV_EXPORT Authenticator final : public MemberComponent {
   /// no such token is ever used with the new revision.
   std::atomic<std::uint64_t> revision_;
   std::atomic<std::uint64_t> applied_;
+  std::atomic<std::uint64_t> full_checks_ = 0;
   std::atomic<std::size_t> waiting_count_ = 0;     // the size of waiting_
   std::mutex mutex_;                               // guards the following members
   std::multimap<std::uint64_t, Waiting> waiting_;  // by the log index in the token

@@ -18,6 +18,7 @@ kvd_test(server_test
     lease_message_test.cc
     lease_server_test.cc
     lost_member_test.cc
+    password_cache_test.cc
     passwords_test.cc
     state_hash_message_test.cc
     promotion_test.cc

@@ -143,6 +143,51 @@ TEST_F(AuthenticatorTest, ADivergedMemberCanIssueATokenForItself) {
   EXPECT_EQ(principal->user, "root");
 }
 
+TEST_F(AuthenticatorTest, ARightPasswordCostsOneBcryptAndEachWrongOneAnother) {
+  for (std::uint64_t round = 1; round <= 3; ++round) {
+    EXPECT_TRUE(authenticate("alice", "wonder"));
+    EXPECT_FALSE(authenticate("alice", "wrong"));
+    EXPECT_FALSE(authenticate("nobody", ""));  // the password of the dummy hash
+    EXPECT_EQ(authenticator().full_checks(), 1 + 2 * round);
+  }
+}
+
+TEST_F(AuthenticatorTest, ARememberedPasswordIsVoidAsSoonAsTheTableChanges) {
+  EXPECT_TRUE(authenticate("alice", "wonder"));
+  AuthTable changed = *table();
+  EXPECT_TRUE(changed.change_password("alice", *hash_password("land", kBcryptCostMin)));
+  publish(changed);
+  EXPECT_FALSE(authenticate("alice", "wonder"));
+  EXPECT_TRUE(authenticate("alice", "land"));
+  EXPECT_TRUE(changed.delete_user("alice"));
+  publish(changed);
+  EXPECT_FALSE(authenticate("alice", "land"));
+}
+
+TEST_F(AuthenticatorTest, ForgetsPasswordsWhenItInvalidatesTokens) {
+  EXPECT_TRUE(authenticate("alice", "wonder"));
+  apply_change(++index_, {.enabled = true, .invalidated_user = "alice"});
+  EXPECT_TRUE(authenticate("alice", "wonder"));
+  apply_change(++index_, {.enabled = false});
+  EXPECT_TRUE(authenticate("alice", "wonder"));
+  authenticator().on_snapshot_installed();
+  EXPECT_TRUE(authenticate("alice", "wonder"));
+  EXPECT_EQ(authenticator().full_checks(), 4U);
+}
+
+TEST_F(AuthenticatorTest, ARememberedPasswordDoesNotPassTheLimitOfAttempts) {
+  options_.attempts = {.burst = 1, .per_second = 0};
+  EXPECT_TRUE(authenticate("alice", "wonder"));
+  EXPECT_FALSE(authenticate("alice", "wrong"));
+  EXPECT_FALSE(authenticate("alice", "wonder"));
+}
+
+TEST_F(AuthenticatorTest, RememberedPasswordsFillOnlyHalfOfTheTokenTable) {
+  options_.tokens.tokens_max = 8;
+  for (int i = 0; i < 6; ++i) EXPECT_TRUE(authenticate("alice", "wonder"));
+  EXPECT_EQ(authenticator().full_checks(), 3U);
+}
+
 TEST_F(AuthenticatorTest, IssuesATokenWithTheIndexOfItsEntry) {
   const TokenAnswer token = authenticate("alice", "wonder");
   ASSERT_TRUE(token);

@@ -82,6 +82,14 @@ bool has_name(const OptionSpec& spec, std::string_view name) {
   return name.starts_with(spec.name.substr(0, spec.name.size() - 1));
 }
 
+/// Describing all options to Boost would take longer than a request.
+bool may_occur(const OptionSpec& spec, const std::vector<std::string>& words) {
+  return spec.letter != 0 || spec.name.ends_with('*') ||
+         std::ranges::any_of(words, [&](const std::string& word) {
+           return word.starts_with('-') && word.contains(spec.name);
+         });
+}
+
 /// Returns the element of `choices` that equals `text`, ignoring case, or an empty string if there is none.
 std::string_view find_choice(std::string_view text, std::string_view choices) {
   for (const std::string_view choice : split_list(choices, '|')) {
@@ -222,8 +230,11 @@ std::expected<std::vector<CommandLineItem>, CommandLineError> read_command_line(
   try {
     // For Boost, all options have a value, because OptionReader gives one to switches.
     po::options_description description;
-    for (const std::string_view name : tables.names())
-      description.add_options()(std::string(name).c_str(), po::value<std::string>());  // it owns the value
+    for (const OptionSpec& spec : tables.all()) {
+      if (!may_occur(spec, words) || tables.find(spec.name) != &spec) continue;
+      description.add_options()(std::string(spec.name).c_str(),
+                                po::value<std::string>());  // it owns the value
+    }
     const auto result = po::command_line_parser(words)
                             .options(description)
                             .style(style::unix_style & ~style::allow_guessing)

@@ -25,6 +25,7 @@ add_subdirectory(member)
 kvd_library(kv
   LINKS kv_api kv_backup kv_client kv_gateway kv_member kv_salvage
   ON raft
+  CLIENT_PART kv-client kv_client kv_json kv_proto kv_rpc kv_rpc_tls_loader kv_version
   DESCRIPTION "kvd's key-value store, server and client, for embedding"
   HEADERS libkv/api/context.h libkv/api/http_pages.h libkv/gateway/gateway.h libkv/rpc/client.h libkv/rpc/server.h
           libkv/server/replica_server.h libkv/api/proto/election.pb.h libkv/api/proto/health.pb.h

@@ -12,3 +12,8 @@ kvd_module(kv_rpc
     server/connection_room.cc server/large_requests.cc server/server_connection.cc server/server_worker.cc
     server/slow_tasks.cc server/stall_monitor.cc server/stall_rule.cc
   LINKS raft_base raft_socket Boost::headers PkgConfig::NGHTTP2 ZLIB::ZLIB)
+
+if(BUILD_SHARED_LIBS)
+  kvd_module(kv_rpc_tls_loader SOURCES tls_loader.cc LINKS raft_socket)
+  target_compile_definitions(kv_rpc_tls_loader PRIVATE KVD_TLS_LIBRARY="libraft.so.${KVD_SOVERSION}")
+endif()

@@ -66,9 +66,10 @@ endfunction()
 # that they depend on, except for the modules in the library ON, which it links to. It exports the symbols that are marked with
 # the macro in its export.h and permitted by its exports.map. The binary interface may change with each minor version before 1.0,
 # so the SONAME contains it. Without BUILD_SHARED_LIBS, the target kvd::${NAME} stands for the static modules.
+# CLIENT_PART PART MODULE... moves the modules that clients need into lib${PART}.so, so that a client loads nothing else.
 # The other arguments are described in libraft/install/library.cmake.
 function(kvd_library name)
-  cmake_parse_arguments(LIBRARY "" "ON;DESCRIPTION" "LINKS;HEADERS;PKGCONFIG;PACKAGES" ${ARGN})
+  cmake_parse_arguments(LIBRARY "" "ON;DESCRIPTION" "LINKS;CLIENT_PART;HEADERS;PKGCONFIG;PACKAGES" ${ARGN})
   if(BUILD_SHARED_LIBS)
     kvd_shared_library()
   else()
@@ -81,33 +82,55 @@ function(kvd_library name)
   target_compile_features(${name} INTERFACE cxx_std_23)
 endfunction()
 
-function(kvd_shared_library)
-  kvd_resolve_links(modules objects external ${LIBRARY_LINKS})
-  list(FILTER modules INCLUDE REGEX "^${name}_")
-  list(TRANSFORM modules REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>")
-  add_library(${name} SHARED ${modules})
-  target_link_libraries(${name} PUBLIC ${LIBRARY_ON} PRIVATE kvd_flags ${external})
+# kvd_shared_object(NAME OBJECT...): lib${NAME}.so, with the exports.map of the current directory.
+function(kvd_shared_object name)
+  add_library(${name} SHARED ${ARGN})
+  target_link_libraries(${name} PRIVATE kvd_flags ${CMAKE_DL_LIBS})
   target_link_options(${name} PRIVATE
     -Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/exports.map -Wl,-Bsymbolic-functions -Wl,--no-undefined)
   set_target_properties(${name} PROPERTIES
     LINKER_LANGUAGE CXX
     LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/exports.map
     VERSION ${PROJECT_VERSION}
-    SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
+    SOVERSION ${KVD_SOVERSION})
+endfunction()
+
+function(kvd_shared_library)
+  kvd_resolve_links(modules objects external ${LIBRARY_LINKS})
+  list(POP_FRONT LIBRARY_CLIENT_PART part)
+  list(FILTER modules INCLUDE REGEX "^${name}_")
+  list(REMOVE_ITEM modules ${LIBRARY_CLIENT_PART})
+  list(TRANSFORM modules REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>")
+  list(TRANSFORM LIBRARY_CLIENT_PART REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>")
+  kvd_shared_object(${part} ${LIBRARY_CLIENT_PART})
+  kvd_shared_object(${name} ${modules})
+  set_target_properties(${name} PROPERTIES KVD_CLIENT_PART ${part})
+  if(LIBRARY_ON)
+    get_target_property(lower_part ${LIBRARY_ON} KVD_CLIENT_PART)
+    target_link_libraries(${part} PUBLIC ${lower_part})
+    # The part loads that library for TLS. Others' programs list it anyway, as they may be packaged with what ldd prints.
+    target_link_options(${name} INTERFACE "LINKER:--push-state,--no-as-needed,$<TARGET_FILE:$<TARGET_NAME:${LIBRARY_ON}>>,--pop-state")
+  endif()
+  target_link_libraries(${part} PRIVATE ${external})
+  target_link_libraries(${name} PUBLIC ${part} ${LIBRARY_ON} PRIVATE ${external})
   if(KVD_INSTALL)
     kvd_install_library()
   endif()
 endfunction()
 
-# kvd_tool(NAME [STATIC_MODULES] SOURCES ... LINKS ...): a program in bin/. It uses the shared libraries for all that it needs
+# kvd_tool(NAME [STATIC_MODULES|CLIENT] SOURCES ... LINKS ...): a program in bin/. It uses the shared libraries for all that it needs
 # of libraft and libkv. With STATIC_MODULES, it links to the modules themselves. This is for tests that use functions that are
-# not exported.
+# not exported. With CLIENT, it links only to the client parts of the libraries.
 function(kvd_tool name)
-  cmake_parse_arguments(TOOL "STATIC_MODULES" "" "SOURCES;LINKS" ${ARGN})
+  cmake_parse_arguments(TOOL "STATIC_MODULES;CLIENT" "" "SOURCES;LINKS" ${ARGN})
   if(BUILD_SHARED_LIBS AND NOT TOOL_STATIC_MODULES)
     kvd_resolve_links(modules objects external ${TOOL_LINKS})
     list(APPEND TOOL_SOURCES ${objects})
-    set(TOOL_LINKS kv raft ${external})
+    if(TOOL_CLIENT)
+      set(TOOL_LINKS kv-client ${external} ${CMAKE_DL_LIBS})
+    else()
+      set(TOOL_LINKS kv raft ${external})
+    endif()
   endif()
   add_executable(${name} ${TOOL_SOURCES})
   target_link_libraries(${name} PRIVATE kvd_flags kvd_warnings ${TOOL_LINKS})

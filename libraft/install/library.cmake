@@ -1,7 +1,7 @@
 # The installation part of kvd_library(NAME [ON LIBRARY] DESCRIPTION ... HEADERS ... [PKGCONFIG ...] [PACKAGES ...]). It creates
 # two components:
-#   lib${NAME}      the library lib/lib${NAME}.so.0.3
-#   lib${NAME}-dev  HEADERS and the headers that they include, in include/kvd; lib/kvd/lib${NAME}.so for the linker;
+#   lib${NAME}      the library lib/lib${NAME}.so.0.3, and its client part
+#   lib${NAME}-dev  HEADERS and the headers that they include, in include/kvd; the linker script lib/kvd/lib${NAME}.so;
 #                   kvd-${NAME}.pc for pkg-config; and for find_package kvd-${NAME}, with the target kvd::${NAME}
 # Everything except the library itself has kvd in its path, because other packages also contain a libraft.so and a raft.h.
 # PKGCONFIG and PACKAGES name the dependencies of HEADERS for pkg-config and for find_package.
@@ -10,16 +10,18 @@ include(CMakePackageConfigHelpers)
 function(kvd_install_library)
   set(package kvd-${name})
   set(dev COMPONENT lib${name}-dev)
-  set(so_version ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
+  set(kept "")
   set(here ${KVD_ROOT}/libraft/install)
   if(LIBRARY_ON)
     list(PREPEND LIBRARY_PACKAGES kvd-${LIBRARY_ON})
     list(PREPEND LIBRARY_PKGCONFIG "kvd-${LIBRARY_ON} = ${PROJECT_VERSION}")
+    # As in kvd_shared_library().
+    set(kept " -Wl,--push-state,--no-as-needed,\${libdir}/lib${LIBRARY_ON}.so.${KVD_SOVERSION},--pop-state")
     get_target_property(without ${LIBRARY_ON} KVD_HEADERS)
   endif()
 
   target_include_directories(${name} INTERFACE $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}/kvd>)
-  install(TARGETS ${name} EXPORT ${package}
+  install(TARGETS ${name} ${part} EXPORT ${package}
     LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT lib${name} NAMELINK_SKIP)
 
   set_target_properties(${name} PROPERTIES KVD_HEADERS "${LIBRARY_HEADERS}")
@@ -31,8 +33,9 @@ function(kvd_install_library)
     set(DESTINATION \"${CMAKE_INSTALL_INCLUDEDIR}/kvd\")
     include(\"${here}/headers.cmake\")" ${dev})
 
-  file(CREATE_LINK ../lib${name}.so.${so_version} ${CMAKE_CURRENT_BINARY_DIR}/lib${name}.so SYMBOLIC)
-  install(FILES ${CMAKE_CURRENT_BINARY_DIR}/lib${name}.so DESTINATION ${CMAKE_INSTALL_LIBDIR}/kvd ${dev})
+  # With this script, -l${name} stands for both files.
+  file(CONFIGURE OUTPUT lib${name}.ld CONTENT "INPUT(../lib${name}.so.${KVD_SOVERSION} ../lib${part}.so.${KVD_SOVERSION})\n")
+  install(FILES ${CMAKE_CURRENT_BINARY_DIR}/lib${name}.ld RENAME lib${name}.so DESTINATION ${CMAKE_INSTALL_LIBDIR}/kvd ${dev})
 
   file(RELATIVE_PATH to_include /${CMAKE_INSTALL_LIBDIR} /${CMAKE_INSTALL_INCLUDEDIR})
   list(JOIN LIBRARY_PKGCONFIG ", " requires)

@@ -60,6 +60,6 @@ RAFT_EXPORT std::chrono::steady_clock::time_point next_attempt_deadline(
     std::chrono::steady_clock::time_point limit, std::size_t left);
 
 /// Returns the reason for the log and for errors: "cannot resolve the host name: ...".
-[[nodiscard]] std::string describe_lookup_error(const boost::system::error_code& error);
+[[nodiscard]] RAFT_EXPORT std::string describe_lookup_error(const boost::system::error_code& error);
 
 }  // namespace raft

@@ -20,9 +20,7 @@
 #include "libraft/export.h"
 #include "libraft/socket/handshakes.h"
 #include "libraft/socket/tls_context.h"
-
-// OpenSSL's X509. Its headers are not needed here.
-struct x509_st;
+#include "libraft/socket/tls_session.h"
 
 namespace raft {
 
@@ -54,6 +52,8 @@ class RAFT_EXPORT Stream {
   /// Must be called on the connected socket before data is transferred. Without TLS, `done` is called
   /// immediately.
   void async_handshake(std::function<void(const error_code&)> done);
+  /// Whether an error of this stream comes from TLS, and not from the network.
+  [[nodiscard]] bool is_tls_error(const error_code& error) const { return tls_ && tls_->is_tls_error(error); }
   /// Returns why the handshake has failed, with the subject of the certificate if that was refused.
   [[nodiscard]] std::string describe_handshake_error(const error_code& error) const;
 
@@ -127,7 +127,7 @@ class RAFT_EXPORT Stream {
 
  private:
   using HandshakeHandler = std::function<void(const error_code&)>;
-  /// What a call of SSL_do_handshake() has returned.
+  /// What a call of TlsSession::handshake() has returned.
   struct HandshakeStep {
     bool complete = false;
     error_code error;
@@ -140,14 +140,12 @@ class RAFT_EXPORT Stream {
   HandshakeStep handshake_step();
   void after_handshake_step(const HandshakeStep& step, HandshakeHandler done);
   void client_has_answered();
-  /// Null if the other side has no certificate, or if it was not verified.
-  [[nodiscard]] const x509_st* verified_certificate() const;
 
   StreamSocket socket_;
   std::string refused_certificate_;        // see record_refused_certificate()
   std::optional<TlsContext> tls_context_;  // until the handshake begins
   std::string host_;                       // see use_tls()
-  TlsConnection tls_;                      // null for plain connections, and after close()
+  std::unique_ptr<TlsSession> tls_;        // null for plain connections, and after close()
   bool tls_is_optional_ = false;           // until the first byte has arrived
 
   std::shared_ptr<Handshakes> handshakes_;  // shared with the listener and its other connections; may be null
@@ -168,7 +166,7 @@ class RAFT_EXPORT Stream {
 RAFT_EXPORT bool closed_by_peer(const boost::system::error_code& error);
 
 /// The options are optimisations, so errors are ignored. TCP options always fail on Unix domain sockets.
-void set_option(StreamSocket& socket, int level, int option, int value);
+RAFT_EXPORT void set_option(StreamSocket& socket, int level, int option, int value);
 
 /// When the kernel closes a TCP connection because the other machine does not respond.
 struct TcpTimeouts {

@@ -24,6 +24,7 @@
 #include "libraft/base/detached.h"
 #include "libraft/base/text.h"
 #include "libraft/socket/certificate_rules.h"
+#include "libraft/socket/openssl_session.h"
 #include "libraft/socket/system_cas.h"
 #include "libraft/socket/tls_options.h"
 
@@ -174,7 +175,7 @@ void FreeTls::operator()(ssl_st* connection) const {
 }
 
 /// The files, as they were when they were last loaded.
-class TlsContext::Loaded {
+class TlsContext::Loaded final : public TlsSessionSource, public std::enable_shared_from_this<Loaded> {
  public:
   using Load = Result<AsioTlsContext> (*)(const TlsOptions& options, const char* protocols);
 
@@ -189,7 +190,7 @@ class TlsContext::Loaded {
   }
 
   /// OpenSSL frees its state when the process exits, so a check should have ended by then.
-  ~Loaded() {
+  ~Loaded() override {
     if (check_.valid()) check_.wait_for(kCheckInterval);
   }
 
@@ -208,7 +209,11 @@ class TlsContext::Loaded {
     }
   }
 
-  void refresh(Clock::time_point now) {
+  std::unique_ptr<TlsSession> open(const std::string& host, int socket, std::string& refusal) override {
+    return make_openssl_session(TlsContext(shared_from_this()).begin(host), socket, refusal);
+  }
+
+  void refresh(Clock::time_point now) override {
     const std::unique_lock lock(mutex_, std::try_to_lock);  // begin() may be waiting for a check
     if (!lock) return;
     finish_check(now);
@@ -327,13 +332,14 @@ Result<TlsContext> TlsContext::for_client(TlsOptions options, const char* protoc
   return TlsContext(std::move(loaded));
 }
 
-void TlsContext::refresh() const {
-  loaded_->refresh(Clock::now());
+const TlsFactories* raft_tls_factories() {
+  static constexpr TlsFactories kFactories{TlsContext::for_server, TlsContext::for_client};
+  return &kFactories;
 }
 
 TlsConnection TlsContext::begin(const std::string& host, Clock::time_point now,
                                 std::chrono::milliseconds wait_max) const {
-  TlsConnection connection = loaded_->begin(now, wait_max);
+  TlsConnection connection = static_cast<Loaded&>(*loaded_).begin(now, wait_max);
   if (!connection) throw std::bad_alloc();
   SSL* const ssl = connection.get();
   if (SSL_is_server(ssl) == 1) {

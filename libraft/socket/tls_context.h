@@ -21,6 +21,23 @@ struct RAFT_EXPORT FreeTls {
 };
 using TlsConnection = std::unique_ptr<ssl_st, FreeTls>;
 
+class TlsSession;
+
+/// The part of a TlsContext that streams and listeners use. They do not link to its implementation.
+class TlsSessionSource {
+ public:
+  TlsSessionSource() = default;
+  TlsSessionSource(const TlsSessionSource&) = delete;
+  TlsSessionSource& operator=(const TlsSessionSource&) = delete;
+  virtual ~TlsSessionSource() = default;
+
+  /// See TlsContext::refresh().
+  virtual void refresh(std::chrono::steady_clock::time_point now) = 0;
+  /// Runs the result of TlsContext::begin() on `socket`. `refusal` gets the reason if the other side's
+  /// certificate is refused, and must outlive the session.
+  virtual std::unique_ptr<TlsSession> open(const std::string& host, int socket, std::string& refusal) = 0;
+};
+
 /// Certificates are loaded here, for members and clients of both libraries, and every TLS connection gets its
 /// certificates from begin(). When the files have changed on disk, new connections use the new ones; this is
 /// checked at most once a second. Sessions cannot be resumed, because a resumed session would not verify
@@ -46,7 +63,8 @@ class RAFT_EXPORT TlsContext {
 
   /// Checks the files in the background, at most once in kCheckInterval. Never waits: the next call, or
   /// begin(), uses the result.
-  void refresh() const;
+  void refresh() const { loaded_->refresh(Clock::now()); }
+  [[nodiscard]] TlsSessionSource& sessions() const { return *loaded_; }
 
   /// Returns the state of a new connection, before its handshake. `host` is the name or address that the
   /// certificate of the server must contain; empty for servers. If the files cannot be checked within
@@ -56,9 +74,17 @@ class RAFT_EXPORT TlsContext {
 
  private:
   class Loaded;
-  explicit TlsContext(std::shared_ptr<Loaded> loaded) : loaded_(std::move(loaded)) {}
+  explicit TlsContext(std::shared_ptr<TlsSessionSource> loaded) : loaded_(std::move(loaded)) {}
 
-  std::shared_ptr<Loaded> loaded_;  // shared by the listeners and connections that use the same files
+  /// A Loaded, shared by the listeners and connections that use the same files.
+  std::shared_ptr<TlsSessionSource> loaded_;
 };
+
+/// For libkv-client.so, which looks these up when it first needs TLS.
+struct TlsFactories {
+  decltype(&TlsContext::for_server) for_server;
+  decltype(&TlsContext::for_client) for_client;
+};
+extern "C" RAFT_EXPORT const TlsFactories* raft_tls_factories();
 
 }  // namespace raft

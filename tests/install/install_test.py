@@ -4,8 +4,10 @@
 KVD_BIN_DIR selects the build."""
 
 import collections
+import os
 import platform
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -84,6 +86,7 @@ int main() {
 """)
         self.build("kvd-kv", source, self.work / "all")
         run(self.work / "all", LD_LIBRARY_PATH=str(self.lib))
+        self.assertIn("libssl", run("ldd", self.work / "all", LD_LIBRARY_PATH=str(self.lib)), "a client may need it later")
 
     def test_only_the_listed_headers_are_installed(self):
         listed = re.findall(r"^(\S+\.h)( documented)?$", (ROOT / "tests/install/headers.txt").read_text(), re.MULTILINE)
@@ -106,7 +109,7 @@ int main() {
         self.assertEqual(printed, "swapped to 2\nwatched 1\nlisted k/a\nremoved 1\nheld by me\n1 member\ndownloaded\nrevision 6\n")
 
     def libraries(self) -> dict:
-        return {name: self.lib / f"lib{name}.so.0.3" for name in ("raft", "kv")}
+        return {name: self.lib / f"lib{name}.so.0.3" for name in ("raft", "raft-base", "kv", "kv-client", "kvctl-commands")}
 
     def programs(self) -> list:
         return [bin_dir() / name for name in PROGRAMS]
@@ -114,12 +117,45 @@ int main() {
     def test_sonames_and_dependencies(self):
         for name, path in self.libraries().items():
             self.assertIn(f"Library soname: [lib{name}.so.0.3]", run("readelf", "-d", path))
-        for path in [self.libraries()["kv"], *self.programs()]:
+        for path in [self.libraries()["kvctl-commands"], *(path for path in self.programs() if path.name != "kvctl")]:
             self.assertIn("Shared library: [libraft.so.0.3]", run("readelf", "-d", path), path)
-        for path in self.programs():
             self.assertIn("Shared library: [libkv.so.0.3]", run("readelf", "-d", path), path)
+        self.assertIn("Shared library: [libraft.so.0.3]", run("readelf", "-d", self.libraries()["kv"]))
+        self.assertIn("Shared library: [libkv-client.so.0.3]", run("readelf", "-d", bin_dir() / "kvctl"))
         # Only libkv uses nghttp2, so kvctl does not depend on it directly.
         self.assertNotIn("libnghttp2", run("readelf", "-d", bin_dir() / "kvctl"))
+
+    def kvctl(self, prefix: Path, words: str, **variables) -> subprocess.CompletedProcess:
+        """Runs it against a port on which nothing listens."""
+        variables |= {"KVCTL_ENDPOINTS": f"127.0.0.1:{free_port()}", "KVCTL_DIAL_TIMEOUT": "10ms", "LD_LIBRARY_PATH": ""}
+        return subprocess.run([prefix / "bin/kvctl", *words.split()], capture_output=True, text=True, env=environment(**variables),
+                              check=False)
+
+    def test_kvctl_loads_only_what_a_command_needs(self):
+        tls = {"raft", "crypto", "leveldb"}
+        everything = tls | {"kv", "kvctl-commands", "boost_json", "zstd"}
+        for words, needed in {"get a": set(), "-w json --user a:b put bench 1": set(), "endpoint --debug health": set(),
+                              f"get a --endpoints https://127.0.0.1:{free_port()}": tls,
+                              "snapshot status missing": everything, "--snapshot get diff": everything, "help": everything,
+                              "completion bash": everything, "mistyped": everything}.items():
+            loaded = re.findall(r"calling init: .*/lib([^/]+)\.so", self.kvctl(self.prefix, words, LD_DEBUG="files").stderr)
+            self.assertIn("kv-client", loaded)
+            self.assertEqual(everything & set(loaded), needed, words)
+
+    def test_kvctl_names_a_library_that_is_missing(self):
+        prefix = self.work / "incomplete"
+        shutil.copytree(self.prefix, prefix, symlinks=True, copy_function=os.link, ignore=shutil.ignore_patterns("libraft.so.*"))
+        for words, code in (("help", 71), (f"get a --endpoints https://127.0.0.1:{free_port()}", 69)):
+            done = self.kvctl(prefix, words)
+            self.assertIn("cannot load a library of kvd: libraft.so.0.3", done.stderr)
+            self.assertEqual(done.returncode, code)
+
+    def test_a_plain_lkv_finds_both_parts_of_the_library(self):
+        source, program = self.work / "plain.cc", self.work / "plain"
+        source.write_text("#include <libkv/rpc/client.h>\n#include <libkv/server/passwords.h>\n"
+                          'int main() { return kv::rpc::ClientLoop::create() && kv::is_hashable("a") ? 0 : 1; }\n')
+        run("c++", "-std=c++23", f"-I{self.prefix}/include/kvd", source, f"-L{self.lib}/kvd", "-lkv", "-o", program)
+        run(program, LD_LIBRARY_PATH=str(self.lib))
 
     def test_no_file_conflicts_with_debians_libraft(self):
         """Debian's libraft-dev has files with these names."""
@@ -153,10 +189,11 @@ int main() {
                 self.assertRegex(symbols, r"__\w+_chk")
 
     def test_only_marked_symbols_are_exported(self):
-        others = {"raft": "boost::asio::",
+        others = {"raft": "boost::asio::|raft_tls_factories$", "kvctl": "boost::asio::|kvctl_main$",
                   "kv": "boost::asio::|google::protobuf::Arena::|descriptor_table_libkv_|grpc::health::v1::|kvd::|"
-                        "authpb::|mvccpb::|etcdserverpb::|v3lockpb::|v3electionpb::"}
-        for name, path in self.libraries().items():
+                        "authpb::|leasepb::|mvccpb::|etcdserverpb::|v3lockpb::|v3electionpb::"}
+        for library, path in self.libraries().items():
+            name = library.split("-")[0]
             source = "".join(p.read_text() for p in (ROOT / f"lib{name}").rglob("*.h"))
             marked = set(re.findall(rf"{name.upper()}_EXPORT (?:[^;{{(]*?)(~?\w+)(?: final)?(?: :[^;{{(]*)? ?[({{]", source))
             listings = (run("nm", form, "--defined-only", "--no-sort", path).splitlines() for form in ("-D", "-DC"))
@@ -172,7 +209,11 @@ int main() {
 
     def test_a_process_has_one_copy_of_each_variable(self):
         """Each library and program has its own copy of a variable in a header, unless all of them export it."""
-        binaries = [*self.libraries().values(), bin_dir() / "kvd"]
+        *libraries, commands = self.libraries().values()
+        for program in (bin_dir() / "kvd", commands):
+            self.check_copies([*libraries, program])
+
+    def check_copies(self, binaries: list):
         copies = collections.defaultdict(list)
         for path in binaries:
             exported = {line.split()[-1] for line in run("nm", "-D", "--defined-only", path).splitlines()}

@@ -42,6 +42,8 @@ MODULES = {
     "tools/backups": ("tools_backups", ["kv_backup", "kv_etcd", "kv_member", "kv_salvage", "tools_common"]),
     "tools/backups/service": ("tools_backup_service", ["tools_backups"]),
 }
+# Further targets in the folders of modules, for code that goes into another shared library.
+PARTS = {"raft_socket_plain", "kv_rpc_tls_loader"}
 # These modules use the data types of core, but not the algorithm.
 CORE_TYPE_HEADERS = {f"libraft/core/{name}.h" for name in ("types", "message", "membership", "status", "describe")}
 CORE_TYPES_ONLY = ("libraft/founding", "libraft/log", "libraft/membership", "libraft/net")
@@ -118,7 +120,7 @@ def check_links(lists: dict) -> list:
             if link in targets and link not in permitted:
                 errors.append(f"{module}/CMakeLists.txt: {target} links {link}; it may link {', '.join(permitted)}")
     for name in lists:
-        if name.startswith(("raft_", "kv_", "tools_")) and name not in targets:
+        if name.startswith(("raft_", "kv_", "tools_")) and name not in targets | PARTS:
             errors.append(f"{name} is a module that tests/tidy/modules.py does not know")
     return errors
 

@@ -22,6 +22,10 @@ write_checksums() (
 # dynamic linker. Those that are not kvd's are in DIRECTORY. Leaves out names that match PATTERN.
 libraries() {
   local files=("${PROGRAMS[@]/#/$UNPACKED/usr/bin/}") next name path
+  # kvctl loads this one itself. The link has its SONAME.
+  for path in "$UNPACKED/$LIBRARIES"/libkvctl-commands.so.*; do
+    [[ ! -L $path ]] || { files+=("$path") && echo "$path"; }
+  done
   for ((next = 0; next < ${#files[@]}; next++)); do
     for name in $(patchelf --print-needed "${files[next]}"); do
       [[ ! $name =~ ${2:-^$} ]] || continue

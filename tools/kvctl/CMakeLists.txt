@@ -2,11 +2,28 @@
 add_library(System::resolv INTERFACE IMPORTED GLOBAL)
 target_link_libraries(System::resolv INTERFACE resolv)
 
-# Everything except main(), so that the tests can link to it. A new command needs no change here.
+# A new command needs no change here. Those that need more than the client parts of the libraries, and the long-running ones in
+# the same folders, are not in the program itself (main.cc).
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
-list(FILTER sources EXCLUDE REGEX "/main.cc$")
-kvd_module(kvctl_lib
+file(GLOB library_sources CONFIGURE_DEPENDS auth/cert*.cc bench/*.cc transfer/*.cc)
+list(REMOVE_ITEM sources ${library_sources} ${CMAKE_CURRENT_SOURCE_DIR}/main.cc)
+kvd_module(kvctl_client
   SOURCES ${sources}
   NO_UNITY_BUILD cluster/discovery.cc  # resolv.h has macros such as DELETE
-  LINKS tools_backups tools_common raft_socket kv_client kv_rpc kv_etcd kv_proto kv_snapshot Boost::json System::resolv)
-kvd_tool(kvctl SOURCES main.cc LINKS kvctl_lib)
+  LINKS tools_common raft_disk kv_client kv_rpc kv_proto System::resolv)
+# Everything except main(), so that the tests can link to it. The halves refer to each other, so one archive has both.
+kvd_module(kvctl_lib
+  SOURCES ${library_sources} $<TARGET_OBJECTS:kvctl_client>
+  LINKS kvctl_client tools_backups raft_socket kv_etcd kv_snapshot Boost::json)
+
+if(NOT BUILD_SHARED_LIBS)
+  kvd_tool(kvctl SOURCES main.cc LINKS kvctl_lib)
+  return()
+endif()
+kvd_resolve_links(library_modules library_objects library_links kvctl_lib)
+kvd_shared_object(kvctl-commands ${library_objects})
+target_link_libraries(kvctl-commands PRIVATE kv ${library_links})
+kvd_tool(kvctl CLIENT SOURCES main.cc LINKS kvctl_client)
+target_include_directories(kvctl SYSTEM PRIVATE ${PROJECT_BINARY_DIR}/proto)
+target_compile_definitions(kvctl PRIVATE KVCTL_LIBRARY="libkvctl-commands.so.${KVD_SOVERSION}")
+add_dependencies(kvctl kvctl-commands)

@@ -102,6 +102,9 @@ using CommandList = std::vector<Command>;
 /// All commands, in the order of `kvctl help`. commands.cc names their lists.
 std::span<const Command> commands();
 
+/// Whether `words` names one of commands(), and would do the same if there were more of them.
+bool needs_only_known_command(const std::vector<std::string>& words);
+
 /// Runs the command line `words`, without the name of the program, and returns the exit code.
 int run(std::vector<std::string> words, const Environment& environment, Io& io);
 

@@ -291,6 +291,19 @@ Outcome<ExitCode> print_help(std::ostream& out, const std::vector<std::string>& 
   return kExitOk;
 }
 
+bool needs_only_known_command(const std::vector<std::string>& words) {
+  const OptionTables common{{}, common_options()};
+  std::string name;
+  for (const std::size_t position : find_arguments(words, common, 2)) {
+    name += (name.empty() ? "" : " ") + words[position];
+    if (find_command(name) == nullptr) continue;
+    // The name might be the value of another command's option.
+    const std::vector before(words.begin(), words.begin() + static_cast<std::ptrdiff_t>(position));
+    return name != "help" && name != "completion" && read_command_line(before, common).has_value();
+  }
+  return false;
+}
+
 int run(std::vector<std::string> words, const Environment& environment, Io& io) {
   set_terminal(io.out, io.out_is_terminal);
   if (io.out_is_terminal && !io.is_called_etcdctl) set_layout_columns(io.out, terminal_columns());

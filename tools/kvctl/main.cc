@@ -1,33 +1,37 @@
 // kvctl: the command-line client for kvd and etcd.
-#include <unistd.h>
+//
+// Loading libraries takes most of the time of a short command. So in a build with shared libraries, the
+// program contains only commands that need no more than a client. It passes every other command line to
+// KVCTL_LIBRARY, which is the same code with all commands.
+#include "tools/kvctl/process.h"
+
+#ifdef KVCTL_LIBRARY
 
 #include <iostream>
-#include <string>
-#include <string_view>
 
-#include "tools/common/cli/password.h"
-#include "tools/common/files/leftovers.h"
-#include "tools/common/output/protobuf_log.h"
-#include "tools/common/process/signals.h"
-#include "tools/common/process/supervisor.h"
+#include "libraft/base/library.h"
 #include "tools/kvctl/command.h"
 
+namespace tools::kvctl {
+
+// The commands that only the library has.
+extern const CommandList kBenchCommand{}, kCertCreateCommand{}, kCheckPerfCommand{}, kDiffCommand{},
+    kExportCommand{}, kImportCommand{}, kMakeMirrorCommand{}, kRestoreKeysCommand{}, kSnapshotCommands{};
+
+}  // namespace tools::kvctl
+
 int main(int argc, char** argv) {
-  tools::enable_removal_on_signal({argv, argv + argc});
-  tools::record_inheritance({argv, argv + argc});
-  // protobuf would write to standard error that a name is not UTF-8; the server reports it.
-  tools::silence_protobuf();
-  std::ios::sync_with_stdio(false);
-  std::cin.tie(nullptr);
-  tools::kvctl::Io io{.in = std::cin,
-                      .out = std::cout,
-                      .err = std::cerr,
-                      .err_is_terminal = isatty(STDERR_FILENO) == 1,
-                      .ask_secret = tools::read_password_from_terminal,
-                      .in_is_terminal = isatty(STDIN_FILENO) == 1,
-                      .out_is_terminal = isatty(STDOUT_FILENO) == 1,
-                      .is_called_etcdctl = std::string_view(argv[0]).ends_with("etcdctl")};
-  const int exit = tools::kvctl::run({argv + 1, argv + argc}, tools::process_environment, io);
-  tools::end_by_caught_signal(exit);
-  return exit;
+  if (tools::kvctl::needs_only_known_command({argv + 1, argv + argc})) return kvctl_main(argc, argv);
+  const auto with_all_commands = raft::load_function<decltype(kvctl_main)>(KVCTL_LIBRARY, "kvctl_main");
+  if (with_all_commands) return (*with_all_commands)(argc, argv);
+  std::cerr << "Error: " << with_all_commands.error().text() << "; install kvctl with all its libraries\n";
+  return tools::kExitOs;
 }
+
+#else
+
+int main(int argc, char** argv) {
+  return kvctl_main(argc, argv);
+}
+
+#endif

@@ -3,8 +3,9 @@
 
 # Information for dpkg-shlibdeps about the libraries of kvd, which are not installed yet.
 set(shlibs "")
-foreach(library raft kv)
-  string(TOUPPER CPACK_DEBIAN_LIB${library}_PACKAGE_NAME name)
+foreach(library raft raft-base kv kv-client)
+  string(REGEX MATCH "^[a-z]+" component lib${library})
+  string(TOUPPER CPACK_DEBIAN_${component}_PACKAGE_NAME name)
   if(${name} MATCHES "([0-9.]+)$")
     string(APPEND shlibs "lib${library} ${CMAKE_MATCH_1} ${${name}} (>= ${CPACK_PACKAGE_VERSION})\n")
   endif()
@@ -22,6 +23,8 @@ foreach(component ${CPACK_COMPONENTS_ALL})
   endif()
   if(component MATCHES "^lib[a-z]+$")
     configure_file(${CMAKE_CURRENT_LIST_DIR}/debian/library.lintian-overrides ${root}/lintian/overrides/${name} COPYONLY)
+  elseif(component STREQUAL "kvctl" AND shlibs)
+    configure_file(${CMAKE_CURRENT_LIST_DIR}/debian/kvctl.lintian-overrides ${root}/lintian/overrides/${name} COPYONLY)
   endif()
   # The libraries are in a standard directory.
   file(GLOB binaries ${root}/../bin/* ${root}/../lib/*/*.so.${CPACK_PACKAGE_VERSION})

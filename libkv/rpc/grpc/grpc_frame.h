@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "libkv/export.h"
 #include "libkv/rpc/status.h"
 
 namespace kv::rpc {
@@ -18,7 +19,7 @@ constexpr std::size_t kFramePrefixBytes = 5;
 std::string frame_prefix(std::size_t size);
 
 /// The status of a call whose message exceeds the limit.
-Status message_too_large(std::size_t size, std::size_t limit);
+KV_EXPORT Status message_too_large(std::size_t size, std::size_t limit);
 
 /// Splits a byte stream into messages. Only messages that span several calls of next() are copied. Holds at
 /// most one message, and never reserves more than eight times the received bytes.

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "libkv/export.h"
 #include "libkv/rpc/status.h"
 
 namespace kv::rpc {
@@ -15,7 +16,7 @@ namespace kv::rpc {
 constexpr std::chrono::hours kTimeoutMax{24 * 365 * 10};
 
 /// Parses one to eight digits and a unit (H, M, S, m, u or n). Returns nothing if the text is malformed.
-std::optional<std::chrono::nanoseconds> parse_timeout(std::string_view text);
+KV_EXPORT std::optional<std::chrono::nanoseconds> parse_timeout(std::string_view text);
 
 /// Formats a timeout with the finest unit, from milliseconds on, for which eight digits suffice. Negative
 /// timeouts become zero.

@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "libkv/export.h"
+
 namespace kv::rpc {
 
 enum class GunzipError { kTooLarge, kBroken };
@@ -14,6 +16,6 @@ enum class GunzipError { kTooLarge, kBroken };
 std::expected<std::string, GunzipError> gunzip(std::string_view compressed, std::size_t bytes_max);
 
 /// Compresses less than 4 GiB, at the fastest level.
-std::string gzip(std::string_view bytes);
+KV_EXPORT std::string gzip(std::string_view bytes);
 
 }  // namespace kv::rpc

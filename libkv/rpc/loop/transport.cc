@@ -5,7 +5,6 @@
 #include <sys/socket.h>
 
 #include <boost/asio/post.hpp>
-#include <boost/asio/ssl/error.hpp>
 #include <utility>
 
 #include "libraft/socket/stream.h"
@@ -28,7 +27,7 @@ void Transport::start(TransportEvents& events) {
 void Transport::on_handshake(const error_code& error) {
   if (events_ == nullptr) return;
   Loop::Turn turn(loop_);
-  if (error.category() == boost::asio::error::get_ssl_category()) {
+  if (stream_->is_tls_error(error)) {
     const std::string reason = stream_->describe_handshake_error(error);
     events_->on_refused(reason);
     return fail(reason);

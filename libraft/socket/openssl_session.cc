@@ -1,0 +1,182 @@
+#include "libraft/socket/openssl_session.h"
+
+#include <openssl/bio.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <boost/asio/error.hpp>
+#include <boost/asio/ssl/error.hpp>
+#include <cerrno>
+#include <new>
+#include <utility>
+
+#include "libraft/socket/certificate_rules.h"
+
+namespace raft {
+namespace {
+
+namespace asio = boost::asio;
+using boost::system::error_code;
+
+/// After so many bytes, write() returns, so that other connections are served as well.
+constexpr std::size_t kTlsWriteBytesMax = 256U << 10U;
+
+/// A flag of our BIO. The kernel then collects the records of one write, instead of sending a packet for
+/// each.
+constexpr int kMoreRecordsFollow = 1 << 20;
+
+int send_without_signal(BIO* bio, const char* data, int size) {
+  BIO_clear_retry_flags(bio);
+  const auto socket = static_cast<int>(BIO_get_fd(BIO_next(bio), nullptr));
+  const int flags = MSG_NOSIGNAL | (BIO_test_flags(bio, kMoreRecordsFollow) != 0 ? MSG_MORE : 0);
+  const auto sent = static_cast<int>(::send(socket, data, static_cast<std::size_t>(size), flags));
+  if (sent < 0 && BIO_sock_should_retry(sent) != 0) BIO_set_retry_write(bio);
+  return sent;
+}
+
+/// A filter in front of OpenSSL's own access to sockets, which ends the process with SIGPIPE if it writes to
+/// a lost connection.
+const BIO_METHOD* socket_without_signal() {
+  static const BIO_METHOD* const method = [] {
+    BIO_METHOD* const made = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_FILTER, "socket without SIGPIPE");
+    if (made == nullptr) throw std::bad_alloc();
+    BIO_meth_set_ctrl(made, [](BIO* bio, int command, long number, void* pointer) {
+      return BIO_next(bio) == nullptr ? 0 : BIO_ctrl(BIO_next(bio), command, number, pointer);
+    });
+    BIO_meth_set_read(made, [](BIO* bio, char* data, int size) {
+      const int received = BIO_read(BIO_next(bio), data, size);
+      BIO_clear_retry_flags(bio);
+      BIO_copy_next_retry(bio);
+      return received;
+    });
+    BIO_meth_set_write(made, send_without_signal);
+    return made;
+  }();
+  return method;
+}
+
+/// OpenSSL reports errors through the thread's error queue and errno. Old ones must not be mistaken for new
+/// ones.
+void forget_errors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();  // which is slow even if there are none
+  errno = 0;
+}
+
+/// Returns why a call has failed, with the messages that Asio has for it. If the call would have blocked,
+/// returns no error, and sets `waits_for`.
+error_code explain(const SSL* tls, int result, TlsSession::Wait& waits_for) {
+  const int system_error = errno;
+  switch (SSL_get_error(tls, result)) {
+    case SSL_ERROR_WANT_READ:
+      waits_for = asio::socket_base::wait_read;
+      return {};
+    case SSL_ERROR_WANT_WRITE:
+      waits_for = asio::socket_base::wait_write;
+      return {};
+    case SSL_ERROR_ZERO_RETURN:
+      return asio::error::eof;
+    case SSL_ERROR_SYSCALL:
+      if (system_error == 0) return stream_truncated();
+      return {system_error, asio::error::get_system_category()};
+    default:
+      break;
+  }
+  const unsigned long error = ERR_get_error();
+  if (ERR_GET_REASON(error) == SSL_R_UNEXPECTED_EOF_WHILE_READING) {
+    return stream_truncated();
+  }
+  return {static_cast<int>(error), asio::error::get_ssl_category()};
+}
+
+class OpensslSession final : public TlsSession {
+ public:
+  explicit OpensslSession(TlsConnection connection) : tls_(std::move(connection)) {}
+
+  bool handshake(error_code& error, Wait& waits_for) override {
+    forget_errors();
+    const int result = SSL_do_handshake(tls_.get());
+    if (result != 1) error = explain(tls_.get(), result, waits_for);
+    return result == 1;
+  }
+
+  std::size_t read(std::span<char> into, error_code& error, Wait& waits_for) override {
+    std::size_t count = 0;
+    forget_errors();
+    const int result = SSL_read_ex(tls_.get(), into.data(), into.size(), &count);
+    if (result != 1) error = explain(tls_.get(), result, waits_for);
+    return count;
+  }
+
+  std::size_t write(std::string_view bytes, error_code& error, Wait& waits_for) override {
+    std::size_t written = 0;
+    BIO* const bio = SSL_get_wbio(tls_.get());
+    for (const std::size_t end = std::min(bytes.size(), kTlsWriteBytesMax); written < end;) {
+      const std::string_view rest = bytes.substr(written);
+      std::size_t count = 0;
+      forget_errors();
+      if (end - written > SSL3_RT_MAX_PLAIN_LENGTH) BIO_set_flags(bio, kMoreRecordsFollow);
+      const int result = SSL_write_ex(tls_.get(), rest.data(), rest.size(), &count);
+      BIO_clear_flags(bio, kMoreRecordsFollow);
+      if (result != 1) {
+        error = explain(tls_.get(), result, waits_for);
+        break;
+      }
+      written += count;
+    }
+    return written;
+  }
+
+  [[nodiscard]] bool has_pending() const override { return SSL_has_pending(tls_.get()) == 1; }
+
+  [[nodiscard]] bool is_tls_error(const error_code& error) const override {
+    return error.category() == asio::error::get_ssl_category();
+  }
+
+  [[nodiscard]] std::string_view protocol() const override {
+    const unsigned char* name = nullptr;
+    unsigned length = 0;
+    SSL_get0_alpn_selected(tls_.get(), &name, &length);
+    return {reinterpret_cast<const char*>(name), length};
+  }
+
+  [[nodiscard]] std::string certificate_name() const override {
+    const x509_st* const certificate = verified_certificate();
+    return certificate == nullptr ? "" : selected_name_of(tls_.get(), certificate);
+  }
+
+  [[nodiscard]] std::string certificate_subject() const override {
+    const x509_st* const certificate = verified_certificate();
+    return certificate == nullptr ? "" : subject_of(certificate);
+  }
+
+  [[nodiscard]] bool certificate_is_valid_for(const std::string& host) const override {
+    const x509_st* const certificate = verified_certificate();
+    return certificate != nullptr && is_valid_for_host(certificate, host);
+  }
+
+ private:
+  /// SSL_get_verify_result() also returns X509_V_OK if no certificate was verified.
+  [[nodiscard]] const x509_st* verified_certificate() const {
+    if (SSL_get_verify_result(tls_.get()) != X509_V_OK) return nullptr;
+    if ((SSL_get_verify_mode(tls_.get()) & SSL_VERIFY_PEER) == 0) return nullptr;
+    return SSL_get0_peer_certificate(tls_.get());
+  }
+
+  TlsConnection tls_;
+};
+
+}  // namespace
+
+std::unique_ptr<TlsSession> make_openssl_session(TlsConnection connection, int socket, std::string& refusal) {
+  BIO* const bio = BIO_new(socket_without_signal());
+  if (bio == nullptr) throw std::bad_alloc();
+  BIO_push(bio, BIO_new_socket(socket, BIO_NOCLOSE));
+  if (BIO_next(bio) == nullptr) throw std::bad_alloc();
+  SSL_set_bio(connection.get(), bio, bio);
+  record_refused_certificate(connection.get(), refusal);
+  return std::make_unique<OpensslSession>(std::move(connection));
+}
+
+}  // namespace raft

@@ -23,7 +23,7 @@ import scale
 import testenv
 from api import Api, rpc_pb2
 from cluster import Cluster
-from load import Figure, arguments, bench, fill, resident_mib
+from load import Figure, arguments, bench, cpu_seconds, fill, resident_mib
 from objects import seconds_to_start
 from server import Server
 
@@ -79,6 +79,23 @@ def requests(kind: str, settings: Settings) -> Iterator[Figure]:
                     yield Figure(name, found["calls_per_second"], "/s")
                     yield Figure(f"{name}: p99", found["latency_ms"]["p99"], "ms")
                     yield Figure(f"{name}: processor time", found["cpu_us"], "us")
+
+
+def idle(kind: str, settings: Settings) -> Iterator[Figure]:
+    """By default, each row lasts 10 s, which is the longest period of a member's regular work."""
+    seconds = 2 * settings.seconds
+    with cluster_of(kind, 3, settings) as cluster:
+
+        def cpu_share(name: str, action: Callable[[], object]) -> Figure:
+            used, began = cpu_seconds(cluster.servers), time.monotonic()
+            action()
+            return Figure(name, 100 * (cpu_seconds(cluster.servers) - used) / (time.monotonic() - began), "%")
+
+        cluster.leader()
+        time.sleep(settings.seconds)  # for the work that follows a start
+        yield cpu_share("CPU of three idle members", lambda: time.sleep(seconds))
+        yield cpu_share("CPU at 50 puts a second",
+                        lambda: bench(cluster, "put", rate=50, connections=3, streams=1, warm_up="0s", duration=f"{seconds}s"))
 
 
 def newest_revision(server: Server) -> int:
@@ -286,6 +303,8 @@ TABLES = {
     "commands": Table("kvctl and etcdctl as whole processes, with the endpoints of three members", single_commands, commands.TARGETS),
     "kubernetes": Table("The storage layer of the API server of Kubernetes, three members, 1,000-byte objects", kubernetes,
                         faster(2, *(f"{name}, {shape}" for name in ("create", "update", "get") for shape in ("1 x 1", "8 x 16")))),
+    "idle": Table("Three members with little or no load, in percent of one CPU core", idle,
+                  {"CPU of three idle members": 2, "CPU at 50 puts a second": 2.5}),
     "large": Table("A store with many keys", large,
                    {f"page of {PAGE} keys, older revision": 300, f"range of {RANGE} keys": 5, "memory after the writes": 4, "start": 10}),
     "failures": Table("Failures of the leader of three members", leader_failures),

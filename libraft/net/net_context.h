@@ -68,6 +68,8 @@ struct NetContext : AsioTransportOptions {
   /// For each connected peer whose ID another process has used: the number of that process, and
   /// PeerCounters::pongs when it was first refused. I/O thread only.
   std::map<NodeId, std::pair<std::uint64_t, std::uint64_t>> refused_processes = {};
+  /// All connections count their intervals from this time, so one wake-up serves them all.
+  std::chrono::steady_clock::time_point created = std::chrono::steady_clock::now();
 
   /// Detects a dead peer within about tcp_user_timeout: probes begin after half of it without data, and four
   /// of them fit into the other half.

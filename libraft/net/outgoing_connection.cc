@@ -15,6 +15,9 @@ namespace {
 namespace asio = boost::asio;
 using Clock = std::chrono::steady_clock;
 
+/// No message waits for an unused connection for entries or snapshots, so it is checked less often.
+constexpr int kPingsSkippedWhileUnused = 3;
+
 /// Returns the kernel's statistics; zeros if there are none.
 tcp_info tcp_statistics(StreamSocket& socket) {
   tcp_info info{};
@@ -87,9 +90,16 @@ void OutgoingConnection::check_connection() {
     const auto delay = static_cast<std::uint64_t>(liveness_->delay(now) / std::chrono::microseconds(1));
     if (is_main) stats_->delay_us = delay;
     if (target_.kind == ConnectionKind::kEntries) stats_->entries_delay_us = delay;
-    if (liveness_->begin_ping(now)) ping();
+    if (pings_to_skip_ > 0 && liveness_->delay(now) < check_interval()) {
+      --pings_to_skip_;
+    } else if (liveness_->begin_ping(now)) {
+      ping();
+      if (!is_main && !is_writing()) pings_to_skip_ = kPingsSkippedWhileUnused;
+    }
   }
-  start_timer(check_interval());
+  // The common time of all connections that is nearest to one interval from now.
+  const Clock::duration interval = check_interval();
+  start_timer((interval * 3 / 2) - ((Clock::now() - context_.created + (interval / 2)) % interval));
 }
 
 void OutgoingConnection::ping() {
@@ -139,6 +149,7 @@ void OutgoingConnection::on_tls_handshake(const error_code& error) {
 
 bool OutgoingConnection::write(std::string& frame) {
   RAFT_CHECK(may_write());
+  pings_to_skip_ = 0;
   error_code reported_later;  // by on_written()
   const std::size_t now = stream_.write_some(frame, reported_later);
   stats_->bytes_sent += now;

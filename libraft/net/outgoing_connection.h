@@ -153,6 +153,7 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   std::optional<Liveness> liveness_;     // none if the version of the peer has no pings
   bool ping_waits_ = false;              // for the end of the frame that is being written
   bool fell_silent_ = false;
+  int pings_to_skip_ = 0;  // while the connection is not used
 };
 
 }  // namespace raft

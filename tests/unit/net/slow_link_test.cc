@@ -133,6 +133,23 @@ TEST(SlowLink, AConnectionThatAcceptsWritesButIsSilentIsReplaced) {
   }
 }
 
+TEST(SlowLink, AnUnusedConnectionThatFallsSilentLaterIsReplaced) {
+  AsioTransportOptions options = member_options(1);
+  options.limits.silence_timeout = 200ms;
+  Member member(std::move(options));
+  RawListener listener;
+  member.add_peer(2, listener.port());
+  member.start();
+  RawSocket main = accept_connection(listener, ConnectionKind::kMessages);
+  RawSocket entries = accept_connection(listener, ConnectionKind::kEntries);
+  if (entries.receive()) entries.send(make_frame(FrameType::kPong));
+  const auto deadline = std::chrono::steady_clock::now() + 60s;
+  while (main.receive() && std::chrono::steady_clock::now() < deadline)
+    main.send(make_frame(FrameType::kPong));
+  EXPECT_LT(std::chrono::steady_clock::now(), deadline);
+  EXPECT_TRUE(member.wait_logged("the connection is open, but the peer does not respond on it"));
+}
+
 TEST(SlowLink, TheReceiverAnswersPingsAndConfirmsPartsOfAFrame) {
   Member member(1);
   member.start();

@@ -27,12 +27,14 @@
 #include "libkv/member/node_options.h"
 #include "libkv/member/participant.h"
 #include "libkv/member/recovery.h"
+#include "libkv/member/space_gauge.h"
 #include "libkv/server/server.h"
 #include "libkv/server/space/disk_monitor.h"
 #include "libkv/version/version.h"
 #include "libraft/base/descriptors.h"
 #include "libraft/base/detached.h"
 #include "libraft/base/thread.h"
+#include "libraft/base/waiter.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/budget.h"
@@ -48,8 +50,9 @@ using std::chrono::milliseconds;
 
 /// Whether `free` bytes are enough to write the state's write buffers to tables. Their log files show how
 /// large they are at most.
-bool has_room_to_flush(const std::string& states, std::uint64_t free) {
+bool has_room_to_flush(const Config& config, std::uint64_t free) {
   if (free >= raft::budget::kBaseBytes) return true;
+  const std::string states = config.directory().states();
   std::uint64_t needed = raft::budget::kSmallBytes;
   std::error_code error;
   for (std::filesystem::recursive_directory_iterator at(states, error), end; !error && at != end;
@@ -68,6 +71,7 @@ bool has_room_to_flush(const std::string& states, std::uint64_t free) {
 constexpr milliseconds kSampleInterval{4000};
 
 constexpr milliseconds kTickInterval{20};
+constexpr milliseconds kBackgroundTickInterval{200};
 constexpr milliseconds kEmbeddedStopTimeout{5000};
 
 /// The time in which a removed member sends its last responses, such as the one to its own removal.
@@ -120,20 +124,27 @@ class BackupSupport {
         clock_(cluster),
         archived_(archived_by_all(read_archiver_reports(directory_.home(), cluster_))) {}
 
-  /// Called often, by one thread.
+  /// Called often, by one thread. Without writes and archivers, the notes are only read together with the
+  /// settings.
   void poll(KvServer& server, api::Metrics& metrics, std::chrono::steady_clock::time_point now) {
     if (now < next_poll_) return;
     next_poll_ = now + kNotesInterval;
-    if (now >= next_settings_read_) read_settings(now);
-    const std::string home = directory_.home();
-    report_input_.service = backup::read_service_record(home);
-    report_input_.archivers = read_archiver_reports(home, cluster_);
+    confirm_if_asked(server);
+    const raft::Index applied = server.status().applied;
+    const bool is_idle = std::exchange(applied_, applied) == applied;
+    if (now >= next_settings_read_) {
+      read_settings(now);
+    } else if (is_idle && report_input_.archivers.empty()) {
+      return;
+    }
+    home_ = directory_.home();
+    report_input_.service = backup::read_service_record(home_);
+    report_input_.archivers = read_archiver_reports(home_, cluster_);
     const backup::Report report = backup::judge(report_input_, raft::wall_clock_now());
     {
       const std::lock_guard lock(mutex_);
       archived_ = report.archive ? archived_by_all(report_input_.archivers) : std::nullopt;
     }
-    confirm_if_asked(server);
     if (now >= next_clock_check_) check_clock(server, now);
     api::BackupMetrics backups{
         .archive = report.archive, .remote = report.remote, .max_loss = report.max_loss};
@@ -173,7 +184,7 @@ class BackupSupport {
           .cluster = cluster_, .index = server.status().applied.value(), .time = read_at_};
       check_note(write_confirmation(directory_.home() + kConfirmationFile, answer));
     }
-    if (::unlink((directory_.home() + kConfirmRequestFile).c_str()) != 0 || read_.valid()) return;
+    if (::unlink((home_ + kConfirmRequestFile).c_str()) != 0 || read_.valid()) return;
     const auto succeeded = std::make_shared<std::promise<bool>>();
     read_ = succeeded->get_future();
     read_at_ = raft::wall_clock_now();
@@ -204,6 +215,8 @@ class BackupSupport {
   const DataDirectory directory_;
   const raft::LogSink log_;
   const std::uint64_t cluster_;
+  std::string home_ = directory_.home();  // a migration changes it
+  raft::Index applied_;                   // at the last poll
   std::chrono::steady_clock::time_point next_poll_;
   std::chrono::steady_clock::time_point next_clock_check_;
   std::chrono::steady_clock::time_point next_settings_read_;
@@ -258,6 +271,8 @@ class RunningNode final : public Member {
   std::optional<BackupSupport> backups_;              // only with the disk of the machine
   std::atomic<std::uint64_t> log_room_ = UINT64_MAX;  // see raft::DriverParts
   std::atomic<bool> could_flush_ = true;              // at the last measurement
+  SpaceGauge state_space_;
+  SpaceGauge log_space_;
   std::unique_ptr<Participant> participant_;
   std::optional<ClientServers> client_servers_;
   bool accepts_clients_ = false;
@@ -376,9 +391,11 @@ void RunningNode::report_expiries(const std::vector<CertificateExpiry>& expiries
 std::optional<raft::DiskSpace> RunningNode::measure_disk_space(const KvStateMachine& machine) {
   std::optional<raft::DiskSpace> fuller;
   std::optional<std::uint64_t> inodes;
-  const auto of_state = raft::disk_space(
-      config_.directory().states(), {.reserve_bytes = raft::budget::kBaseBytes + needed_for_expiry(machine)});
-  const auto of_log = raft::disk_space(config_.directory().log(), {});
+  const auto now = config_.environment.now();
+  const auto of_state =
+      state_space_.measure([this] { return config_.directory().states(); },
+                           {.reserve_bytes = raft::budget::kBaseBytes + needed_for_expiry(machine)}, now);
+  const auto of_log = log_space_.measure([this] { return config_.directory().log(); }, {}, now);
   for (const auto& space : {of_state, of_log}) {
     if (space && (!fuller || space->free + fuller->required < fuller->free + space->required)) fuller = space;
     if (space && space->free_inodes && (!inodes || *space->free_inodes < *inodes))
@@ -387,7 +404,7 @@ std::optional<raft::DiskSpace> RunningNode::measure_disk_space(const KvStateMach
   if (fuller) {
     // Entries are only removed from the log once the state is in tables.
     const bool can_flush = inodes.value_or(UINT64_MAX) >= raft::budget::kWorkInodes &&
-                           (!of_state || has_room_to_flush(config_.directory().states(), of_state->free));
+                           (!of_state || has_room_to_flush(config_, of_state->free));
     log_room_ =
         raft::budget::log_bytes_max(raft::budget::headroom(fuller->free, fuller->required), can_flush);
     if (could_flush_.exchange(can_flush) && !can_flush) {
@@ -471,7 +488,12 @@ class BackgroundMember {
 
  private:
   void run(const raft::LogSink& log, const std::stop_token& stop) {
-    const auto ran = member_->run_until([&] { return stop.stop_requested(); });
+    raft::SleepingWaiter waiter;
+    const std::stop_callback on_stop(stop, [&waiter] { waiter.wake(); });
+    const auto ran = member_->run_until([&] {
+      waiter.wait(kBackgroundTickInterval - kTickInterval);
+      return stop.stop_requested();
+    });
     if (!ran) {
       const std::lock_guard lock(mutex_);
       failure_ = ran.error();

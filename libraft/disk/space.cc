@@ -84,6 +84,15 @@ std::optional<std::uint64_t> free_bytes(const std::string& path) {
   return space ? std::optional(space->free) : std::nullopt;
 }
 
+std::optional<DiskSpace> refresh_free_space(const std::string& path, const DiskSpace& earlier) {
+  const auto space = space_at(path);
+  if (!space) return std::nullopt;
+  return DiskSpace{.free = space->free,
+                   .required = earlier.required,
+                   .low = earlier.low,
+                   .free_inodes = space->free_inodes};
+}
+
 std::uint64_t slack_for(int file) {
   struct statvfs measured{};
   const auto space = ::fstatvfs(file, &measured) == 0 ? space_of(measured) : std::nullopt;

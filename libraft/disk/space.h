@@ -13,6 +13,10 @@ namespace raft {
 /// Returns the free bytes on the disk of `path`, or nothing if it has no known limit.
 RAFT_EXPORT std::optional<std::uint64_t> free_bytes(const std::string& path);
 
+struct DiskSpace;
+/// Returns an `earlier` result of disk_space() with the current free bytes and inodes. Lists no files.
+RAFT_EXPORT std::optional<DiskSpace> refresh_free_space(const std::string& path, const DiskSpace& earlier);
+
 /// Returns budget::slack() for the disk of an open file.
 std::uint64_t slack_for(int file);
 

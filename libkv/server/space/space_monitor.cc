@@ -15,6 +15,7 @@ namespace kv {
 namespace {
 
 constexpr std::chrono::milliseconds kMaintenanceInterval{500};
+constexpr std::chrono::seconds kSettledMeasureInterval{2};
 /// The maximum time for which a rewrite waits until compacted records are deleted, because old views may
 /// still use them, and the interval at which it checks this.
 constexpr std::chrono::milliseconds kCompactionWaitMax{60000};
@@ -147,8 +148,22 @@ void SpaceMonitor::warn_if_near_quota(Clock::time_point now) {
                    {"action", "compact the history, delete keys, or raise --quota-backend-bytes"}});
 }
 
-SpacePolicy::Advice SpaceMonitor::check_disk_space(Clock::time_point now) {
+/// Returns the unused bytes. Measuring lists all files, so it is done less often once they have settled.
+std::uint64_t SpaceMonitor::measure_if_changing(Clock::time_point now) {
+  const raft::Index applied = machine_.state_hash().index;
+  const bool is_idle = std::exchange(measured_at_, applied) == applied && !machine_.compacting();
+  if (is_idle && now < settled_until_) return 0;
+  const std::uint64_t before = bytes_on_disk();
   measure();
+  const std::uint64_t unused = machine_.measure_unused_bytes();
+  const bool has_settled =
+      is_idle && unused == 0 && bytes_on_disk() == before && !(quota_ && is_near_quota(*quota_, before));
+  settled_until_ = has_settled ? now + kSettledMeasureInterval : now;
+  return unused;
+}
+
+SpacePolicy::Advice SpaceMonitor::check_disk_space(Clock::time_point now) {
+  const std::uint64_t unused = measure_if_changing(now);
   warn_if_near_quota(now);
   const ReadView view = machine_.view();
   const auto ignored = [](const auto&) {};
@@ -168,7 +183,7 @@ SpacePolicy::Advice SpaceMonitor::check_disk_space(Clock::time_point now) {
                                                        .alarm_active = raised.has_value(),
                                                        .raised_by_quota = raised && raised->automatic,
                                                        .absent_member_has_alarm = !of_absent.empty(),
-                                                       .unused_bytes = machine_.measure_unused_bytes(),
+                                                       .unused_bytes = unused,
                                                        .free = disk_.free(),
                                                        .headroom = disk_.headroom()});
   if (advice.clear_for_absent) {
@@ -222,6 +237,7 @@ raft::Result<void> SpaceMonitor::delete_and_rewrite(
                  "are not deleted yet: they are many, or a long read still needs them");
   if (is_deleted()) result = (machine_.*rewrite)(should_continue);
   is_rewriting_ = false;
+  settled_until_ = {};
   measure();
   disk_.check();
   if (result) {

@@ -83,6 +83,7 @@ class SpaceMonitor final : public MemberComponent {
   void run(const std::stop_token& stop);
   void maintain(const ShouldContinue& should_continue);
   SpacePolicy::Advice check_disk_space(Clock::time_point now);
+  std::uint64_t measure_if_changing(Clock::time_point now);
   void warn_if_near_quota(Clock::time_point now);
   raft::Result<std::string> defragment_now(const ShouldContinue& should_continue);
   /// Waits until the compacted records are deleted, and then calls `rewrite`: KvStateMachine::reclaim() or
@@ -104,6 +105,8 @@ class SpaceMonitor final : public MemberComponent {
   SpacePolicy policy_;              // only for the background thread
   Clock::time_point next_warning_;  // no warning is logged before this time; only for the background thread
   Clock::time_point next_postponed_warning_;  // likewise
+  Clock::time_point settled_until_;           // likewise; see measure_if_changing()
+  raft::Index measured_at_;                   // likewise; the applied index
   // Limited by the number of open calls.
   raft::BatchQueue<CompactionDone> compactions_{SIZE_MAX};
   raft::BatchQueue<DefragmentDone> defragmentations_{SIZE_MAX};

@@ -27,6 +27,9 @@
 namespace kv {
 namespace {
 
+/// Apart from leases, the components count in seconds. So their timers can share the wake-ups for heartbeats.
+constexpr std::chrono::milliseconds kTickDelayMax{150};
+
 std::chrono::milliseconds election_timeout(const ReplicaServerOptions& options) {
   return options.replica.core.election_ticks * options.replica.tick;
 }
@@ -76,7 +79,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
                                                         .has_leader = [this] { return has_leader(); },
                                                         .has_diverged = [this] { return has_diverged(); }}),
         leases_(lease_options(options), forwarding_options(options, kLeaseRequestsMax), *this,
-                machine().leases()),
+                machine().leases(), [this] { driver_->wake(); }),
         versions_(options.supported_version, *this, [this] { return machine().command_version(); }),
         peers_(options.replica.self, events_.peers_changed),
         members_({.strict_reconfig_check = options.strict_reconfig_check,
@@ -235,6 +238,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   [[nodiscard]] raft::Driver* started_driver() const {
     return started_driver_.load(std::memory_order_acquire);
   }
+  [[nodiscard]] std::chrono::nanoseconds sleep_max() const;
   void on_status_changed(const raft::CoreStatus& status);
   void on_diverged(const Divergence& found);
 
@@ -310,6 +314,7 @@ raft::Result<void> Member::start() {
             fail(error);
             components_.notify(&MemberComponent::fail_requests);
           },
+      .sleep_max = [this] { return sleep_max(); },
   };
   const raft::DriverParts parts{
       .log = parts_.log,
@@ -333,6 +338,13 @@ raft::Result<void> Member::start() {
   RETURN_IF_ERROR(space_.start());
   RETURN_IF_ERROR(damage_.start());
   return watches_.start();
+}
+
+std::chrono::nanoseconds Member::sleep_max() const {
+  // A new cluster agrees on its version at the first tick after the last report.
+  if (machine().command_version() == kBaseVersion) return {};
+  return std::min<std::chrono::nanoseconds>(kTickDelayMax,
+                                            leases_.time_to_deadline(MemberComponent::Clock::now()));
 }
 
 void Member::move_leader(raft::NodeId target, TransferDone done) {

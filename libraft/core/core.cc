@@ -220,6 +220,19 @@ void Core::change_role(RoleChange&& next) {
   role_ = std::move(*next);
 }
 
+std::uint32_t Core::quiet_ticks() const {
+  if (shared_.is_writing() || shared_.state_delay.busy()) return 0;
+  std::uint32_t quiet = 0;
+  if (const auto* leader = std::get_if<Leader>(&role_)) quiet = raft::quiet_ticks(*leader, shared_);
+  if (const auto* follower = std::get_if<Follower>(&role_)) quiet = raft::quiet_ticks(*follower, shared_);
+  const std::uint32_t heartbeat = shared_.options.heartbeat_ticks;
+  if (shared_.options.election_priority > 0)  // until it is announced again
+    quiet = std::min(quiet, heartbeat - 1 - static_cast<std::uint32_t>(shared_.tick % heartbeat));
+  // The state machine does not report when it is done. It is looked at long before it counts as slow.
+  if (shared_.last_applied < shared_.out.apply) quiet = std::min(quiet, heartbeat / 4);
+  return quiet;
+}
+
 CoreStatus Core::status() const {
   CoreStatus status{.role = RoleName::kFollower,
                     .term = shared_.term(),

@@ -23,6 +23,10 @@ class Core {
   /// one disk write and one message per peer, so throughput grows with the size of the batches.
   [[nodiscard]] Effects step(std::vector<Event> events);
 
+  /// The number of coming ticks that have no effects, unless another event arrives. They may be passed late,
+  /// but before any later event except Applied.
+  [[nodiscard]] std::uint32_t quiet_ticks() const;
+
   [[nodiscard]] CoreStatus status() const;
   /// The log, for example to get the entries to apply. Valid until the next step.
   [[nodiscard]] const LogView& log() const { return shared_.log; }

@@ -102,6 +102,14 @@ RoleChange on_tick(Follower& follower, SharedState& shared) {
   return campaign(shared, shared.options.pre_vote ? Campaign::kPreVote : Campaign::kElection);
 }
 
+/// Only while heartbeats arrive in time, so every election is timed tick by tick.
+std::uint32_t quiet_ticks(const Follower& follower, const SharedState& shared) {
+  const auto& voters = shared.membership().voters;
+  if (!follower.leader || (voters.size() == 1 && voters.front() == shared.self)) return 0;
+  const std::uint32_t overdue = std::min(shared.options.heartbeat_ticks * 3 / 2, follower.timeout_ticks);
+  return overdue - std::min(overdue, follower.elapsed_ticks + 1);
+}
+
 RoleChange on_leader_disconnected(Follower& follower, SharedState& shared) {
   // Only a pre-vote prevents that a leader is replaced because it has lost a single connection.
   if (!shared.options.pre_vote || !shared.options.check_quorum) return std::nullopt;

@@ -13,6 +13,8 @@ namespace raft {
 
 // follower.cc
 RoleChange on_tick(Follower& follower, SharedState& shared);
+/// The number of coming ticks in which on_tick() only counts, unless another event arrives.
+std::uint32_t quiet_ticks(const Follower& follower, const SharedState& shared);
 void on_propose(Follower& follower, SharedState& shared, std::vector<SharedBytes> payloads);
 void on_read(Follower& follower, SharedState& shared, std::uint64_t id);
 /// Returns false, and reports Effects::lost_history, if the leader has committed less than this member.
@@ -41,6 +43,7 @@ RoleChange answer_vote(SharedState& shared, NodeId from, const RequestVote& requ
 // leader.cc
 Role make_leader(SharedState& shared);
 RoleChange on_tick(Leader& leader, SharedState& shared);
+std::uint32_t quiet_ticks(const Leader& leader, const SharedState& shared);
 void on_propose(Leader& leader, SharedState& shared, std::vector<SharedBytes> payloads);
 /// `from`: the follower that sent the request; empty for this member's own clients.
 void on_read(Leader& leader, SharedState& shared, std::uint64_t id, std::optional<NodeId> from);

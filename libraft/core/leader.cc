@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <utility>
 
 #include "libraft/core/handlers.h"
@@ -121,6 +122,13 @@ RoleChange on_tick(Leader& leader, SharedState& shared) {
     }
   }
   return std::nullopt;
+}
+
+std::uint32_t quiet_ticks(const Leader& leader, const SharedState& shared) {
+  const bool may_hand_over = leader.transfer || leader.preferred_leader || is_slow(shared.delay_ms(), shared);
+  if (may_hand_over || leader.eager_ticks > 0) return 0;
+  return std::min(shared.options.heartbeat_ticks - leader.heartbeat_ticks - 1,
+                  shared.options.election_ticks - leader.quorum_ticks - 1);
 }
 
 void on_propose(Leader& leader, SharedState& shared, std::vector<SharedBytes> payloads) {

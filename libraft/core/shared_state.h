@@ -161,6 +161,8 @@ struct SharedState {
   [[nodiscard]] std::uint64_t to_ms(std::uint64_t ticks) const {
     return ticks * static_cast<std::uint64_t>(options.tick.count());
   }
+  /// Whether a write to the log is not durable yet.
+  [[nodiscard]] bool is_writing() const { return !pending_writes_.empty(); }
   /// Counts a tick for log_delay and state_delay.
   void measure_delays();
   /// The delay of this member's slowest part: the log, the state machine or the links.

@@ -40,8 +40,8 @@ void log_loss(const LogSink& log, const LostEntries& lost) {
 
 using Clock = std::chrono::steady_clock;
 
-/// Maximum number of ticks that the replica receives at once after a pause. More could cause needless
-/// elections.
+/// Maximum number of ticks that the replica receives at once after a pause, besides quiet ones. More could
+/// cause needless elections.
 constexpr std::uint32_t kTicksAtOnceMax = 3;
 /// Interval at which the state machine is asked again for background work that was blocked.
 constexpr std::chrono::milliseconds kBlockedWorkInterval{50};
@@ -98,6 +98,10 @@ Result<std::unique_ptr<Driver>> Driver::start(const ReplicaOptions& options, Dri
   set_default(events.reads_ready);
   set_default(events.status_changed);
   set_default(events.membership_changed);
+  if (!events.sleep_max) {
+    const auto limit = events.ticked ? std::chrono::nanoseconds() : std::chrono::nanoseconds::max();
+    events.sleep_max = [limit] { return limit; };
+  }
   set_default(events.ticked);
   set_default(events.failed);
   ASSIGN_OR_RETURN(
@@ -182,6 +186,11 @@ void Driver::transfer_leadership(std::optional<NodeId> target) {
   impl_->inbox->add([&](ReplicaInput& input) { input.transfer = TransferLeadership{target}; });
 }
 
+void Driver::wake() {
+  if (!is_started_) return;
+  impl_->inbox->add([](ReplicaInput&) {});
+}
+
 CoreStatus Driver::status() const {
   if (!is_started_) return {};
   std::lock_guard lock(impl_->status_mutex);
@@ -257,20 +266,32 @@ void Driver::Impl::step(ReplicaInput& input) {
   if (!dispatch(work)) return;
   // With learners, publish after every step, so that a learner can be promoted as soon as it has caught up.
   if (ticked || !replica.membership().learners.empty()) publish_membership();
-  if (ticked) events.ticked(Clock::now());
+  if (ticked) {
+    has_new_status = false;
+    events.ticked(Clock::now());
+  }
+  quiet_ticks = ticks_to_sleep();
   raft_steps.fetch_add(1, std::memory_order_relaxed);
 }
 
 /// Returns how long the raft thread may wait for input.
 std::chrono::nanoseconds Driver::Impl::wait_limit() const {
-  return next_tick - parts.now();
+  return next_tick + (quiet_ticks * options.tick) - parts.now();
+}
+
+std::uint32_t Driver::Impl::ticks_to_sleep() const {
+  const std::uint32_t quiet = replica.quiet_ticks();
+  // The application acts on these changes at the next tick. No other thread writes `membership`.
+  if (quiet == 0 || has_new_status || membership != replica.membership()) return 0;
+  return static_cast<std::uint32_t>(std::clamp<std::int64_t>(events.sleep_max() / options.tick, 0, quiet));
 }
 
 void Driver::Impl::add_due_ticks(ReplicaInput& input, BootClock::time_point now) {
-  while (next_tick <= now && input.ticks < kTicksAtOnceMax) {
+  while (next_tick <= now && input.ticks < quiet_ticks + kTicksAtOnceMax) {
     next_tick += options.tick;
     ++input.ticks;
   }
+  input.slept_ticks = std::min(input.ticks, quiet_ticks);
   if (next_tick > now) return;
   input.paused = true;
   next_tick = now + options.tick;  // the other missed ticks are dropped
@@ -338,6 +359,7 @@ void Driver::Impl::publish_status() {
   committed.store(now.commit.value(), std::memory_order_release);
   if (before.role == now.role && before.term == now.term && before.leader == now.leader) return;
   log_change(log, before, now);
+  has_new_status = true;
   events.status_changed(now);
 }
 

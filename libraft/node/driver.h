@@ -43,6 +43,10 @@ struct DriverEvents {
   /// A fatal error, usually of the disk: this member no longer takes part in the cluster. Called once.
   /// Thread: any.
   std::function<void(const Error&)> failed;
+  /// Returns for how long `ticked` need not be called. An idle member then sleeps through ticks, for less
+  /// than two heartbeat intervals. Called after each step; if the time becomes shorter in between, call
+  /// Driver::wake(). If null, `ticked` is called for every tick. Thread: raft.
+  std::function<std::chrono::nanoseconds()> sleep_max = nullptr;
 };
 
 /// The parts that a driver uses but does not own. They must outlive it.
@@ -92,6 +96,8 @@ class RAFT_EXPORT Driver {
   /// `peer` has closed its connection: for the transport's DisconnectHandler.
   void disconnected(NodeId peer);
   void transfer_leadership(std::optional<NodeId> target);
+  /// Lets the raft thread call DriverEvents::sleep_max again.
+  void wake();
 
   [[nodiscard]] CoreStatus status() const;
   [[nodiscard]] Membership membership() const;

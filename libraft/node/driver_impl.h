@@ -38,6 +38,7 @@ struct Driver::Impl {
   void write();
   void store_commit();
   [[nodiscard]] std::chrono::nanoseconds wait_limit() const;
+  [[nodiscard]] std::uint32_t ticks_to_sleep() const;
   void add_due_ticks(ReplicaInput& input, BootClock::time_point now);
   void add_membership_target(ReplicaInput& input);
   [[nodiscard]] RoundTrip round_trip_to_quorum() const;
@@ -53,6 +54,8 @@ struct Driver::Impl {
 
   Replica replica;                  // raft thread only
   BootClock::time_point next_tick;  // raft thread only
+  std::uint32_t quiet_ticks = 0;    // from next_tick on, that need no step; raft thread only
+  bool has_new_status = false;      // since the last tick; raft thread only
 
   // Log thread only.
   std::vector<LogJob> taken_jobs;

@@ -229,7 +229,9 @@ DriverEvents NodeParticipant::events() {
               [this](const Error& error) {
                 on_failure(error);
                 requests_.close(error);
-              }};
+              },
+          // A request times out at most 2 % late.
+          .sleep_max = [this] { return options_.request_timeout / 50; }};
 }
 
 void NodeParticipant::on_members_changed() {

@@ -27,6 +27,8 @@ class PendingReads {
     if (!tickets.empty()) is_due_ = true;
   }
 
+  [[nodiscard]] bool empty() const { return waiting_.empty(); }
+
   /// Counts a tick. If the last request has not been answered for a long time, another one is due.
   void tick() {
     if (++ticks_ >= retry_ticks_) is_due_ = true;

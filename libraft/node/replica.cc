@@ -80,6 +80,12 @@ bool Replica::is_caught_up(NodeId peer) const {
   return leader != nullptr && in_sync(*leader, core_.shared(), peer);
 }
 
+std::uint32_t Replica::quiet_ticks() const {
+  const bool is_waiting =
+      !reads_.empty() || !held_proposals_.empty() || !senders_.empty() || scheduled_ < to_apply_;
+  return is_waiting ? 0 : core_.quiet_ticks();
+}
+
 DiskDelays Replica::disk_delays() const {
   const SharedState& shared = core_.shared();
   return {.log = std::chrono::milliseconds(shared.to_ms(shared.log_delay.ticks())),
@@ -161,9 +167,11 @@ std::optional<Index> Replica::match_of_late_peer(NodeId peer) const {
 
 void Replica::add_events(ReplicaInput& input, std::vector<Event>& events) {
   events.emplace_back(WallTime{input.wall_time});
+  if (input.ticks > 0) events.emplace_back(Applied{applied_});
+  // After a heartbeat, these would shorten the election timeout and the promise for lease reads.
+  for (std::uint32_t i = 0; i < input.slept_ticks; ++i) events.emplace_back(Tick{});
   if (input.paused) events.emplace_back(Paused{});
   if (input.persisted) events.emplace_back(Persisted{*input.persisted});
-  if (input.ticks > 0) events.emplace_back(Applied{applied_});
   if (input.round_trip) events.emplace_back(*input.round_trip);
   if (input.target) events.emplace_back(std::move(*input.target));
   compact_log(input, events);
@@ -175,7 +183,7 @@ void Replica::add_events(ReplicaInput& input, std::vector<Event>& events) {
   for (std::uint32_t i = 0; i < input.ticks; ++i) {
     ++tick_;
     reads_.tick();
-    events.emplace_back(Tick{});
+    if (i >= input.slept_ticks) events.emplace_back(Tick{});
   }
   if (!input.proposals.empty()) events.emplace_back(Propose{std::move(input.proposals)});
   if (input.transfer) events.emplace_back(*input.transfer);
@@ -223,7 +231,7 @@ ReplicaWork Replica::step(ReplicaInput input) {
     }
   }
   std::vector<Event> events;
-  events.reserve(kUsualEvents);
+  events.reserve(kUsualEvents + input.slept_ticks);
   process_entries_read(input, events, work);
   add_events(input, events);
   Effects effects = core_.step(std::move(events));

@@ -48,6 +48,8 @@ struct ReplicaInput {
   std::optional<RetainedEntries> retained;  ///< only used together with `synced`
   std::vector<EntriesRead> entries_read;
   std::uint64_t log_room = UINT64_MAX;  ///< see DriverParts
+  /// How many of `ticks` had passed before the other input arrived. At most Replica::quiet_ticks().
+  std::uint32_t slept_ticks = 0;
 };
 
 /// Reads that may be served as soon as `index` is applied.
@@ -87,6 +89,9 @@ class Replica {
                                 const SnapshotInfo& state);
 
   ReplicaWork step(ReplicaInput input);
+  /// The number of coming ticks that cause no work, unless there is other input. They need no step of their
+  /// own.
+  [[nodiscard]] std::uint32_t quiet_ticks() const;
 
   [[nodiscard]] CoreStatus status() const { return core_.status(); }
   [[nodiscard]] const Core& core() const { return core_; }

@@ -26,9 +26,10 @@ struct AwaitedResets {
 }  // namespace
 
 LeaseService::LeaseService(const LeaseTimerOptions& timers, const ForwardedRequestsOptions& requests,
-                           MemberContext& context, const SharedLeaseTable& leases)
+                           MemberContext& context, const SharedLeaseTable& leases, std::function<void()> wake)
     : context_(context),
       leases_(leases),
+      wake_(std::move(wake)),
       requests_(requests, context,
                 {.encode = encode_lease_message,
                  .decode = decode_lease_message,
@@ -76,7 +77,8 @@ void LeaseService::renew(std::int64_t lease, Reply reply) {
       auto& [checkpoint, done] = proposals_.back();  // the next tick proposes it
       std::get<LeaseCheckpointOp>(checkpoint).leases.push_back({lease, 0});
       done.target<AwaitedResets>()->waiting.emplace_back([this, lease, reply] { renew(lease, reply); });
-      return;
+      lock.unlock();
+      return wake_();
     }
     case Renewal::kNotLeader:
       return;
@@ -152,6 +154,11 @@ void LeaseService::on_tick(Clock::time_point now) {
   probe_before_expiry(now);
   propose_due(now);
   requests_.on_tick(now);
+}
+
+LeaseService::Clock::duration LeaseService::time_to_deadline(Clock::time_point now) const {
+  const std::lock_guard lock(mutex_);
+  return probe_ || !proposals_.empty() ? Clock::duration() : timers_.time_to_deadline(now);
 }
 
 /// A leader that cannot renew leases must not revoke them. So leases that have ended expire only after a read

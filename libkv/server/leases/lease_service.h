@@ -28,9 +28,10 @@ inline constexpr std::size_t kLeaseRequestsMax = 65536;
 /// Thread-safe. Callbacks run without the lock.
 class LeaseService final : public MemberComponent {
  public:
-  /// `leases` are those of the state machine. Does not own its arguments.
+  /// `leases` are those of the state machine. Does not own its arguments. `wake` is called when
+  /// time_to_deadline() has dropped to zero.
   LeaseService(const LeaseTimerOptions& timers, const ForwardedRequestsOptions& requests,
-               MemberContext& context, const SharedLeaseTable& leases);
+               MemberContext& context, const SharedLeaseTable& leases, std::function<void()> wake);
 
   /// If the lease does not exist, keep_alive returns a TTL of 0, and time_to_live a TTL of -1.
   void keep_alive(std::int64_t lease, LeaseDone done) {
@@ -46,6 +47,9 @@ class LeaseService final : public MemberComponent {
   [[nodiscard]] bool is_leader_unreachable(Clock::time_point now) {
     return requests_.leader_silence(now) >= 2 * election_timeout_;
   }
+
+  /// For how long on_tick() has nothing to propose.
+  [[nodiscard]] Clock::duration time_to_deadline(Clock::time_point now) const;
 
   // MemberComponent
   void on_status_changed(const raft::CoreStatus& status) override;
@@ -76,6 +80,7 @@ class LeaseService final : public MemberComponent {
 
   MemberContext& context_;
   const SharedLeaseTable& leases_;
+  const std::function<void()> wake_;
   ForwardedRequests<LeaseMessage> requests_;
   const Clock::duration election_timeout_;
   raft::Term applied_term_;   // only for on_applied()

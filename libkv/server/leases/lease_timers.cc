@@ -191,6 +191,12 @@ LeaseTimers::Work LeaseTimers::tick(Time now) {
   return work;
 }
 
+LeaseTimers::Time::duration LeaseTimers::time_to_deadline(Time now) const {
+  Time first = by_expiry_.empty() ? Time::max() : by_expiry_.begin()->first;
+  if (!checkpoints_.empty()) first = std::min(first, std::max(checkpoints_.begin()->first, next_checkpoint_));
+  return first == Time::max() ? Time::duration::max() : first - active_time(now);
+}
+
 std::optional<LeaseCheckpointOp> LeaseTimers::due_checkpoint(Time now) {
   if (now < next_checkpoint_) return std::nullopt;
   LeaseCheckpointOp op{.term = *term_, .leases = {}};

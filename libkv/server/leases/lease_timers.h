@@ -89,6 +89,8 @@ class KV_EXPORT LeaseTimers {
     std::optional<LeaseCheckpointOp> checkpoint;
   };
   [[nodiscard]] Work tick(Time now);
+  /// The time until a lease ends or needs a checkpoint. Zero or negative if one does now.
+  [[nodiscard]] Time::duration time_to_deadline(Time now) const;
   void failed(const LeaseExpireOp& op, Time now);
 
   [[nodiscard]] std::size_t revokes_in_flight() const { return in_flight_.size(); }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <variant>
 #include <vector>
 
@@ -21,6 +22,7 @@ class DriverStages {
   [[nodiscard]] const Replica& replica() const { return impl_->replica; }
   /// The time after which step() is due even without input.
   [[nodiscard]] std::chrono::nanoseconds time_to_next_step() const { return impl_->wait_limit(); }
+  [[nodiscard]] std::uint64_t steps() const { return impl_->raft_steps; }
   void step() {
     if (ReplicaInput input; impl_->inbox->take(input, {})) impl_->step(input);
   }

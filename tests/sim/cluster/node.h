@@ -140,6 +140,7 @@ class Node final : private kv::ServerRunner {
   [[nodiscard]] const raft::Membership& membership() const { return driver_->replica().membership(); }
   [[nodiscard]] const kv::KvStateMachine& machine() const { return *machine_; }
   [[nodiscard]] const raft::Core& core() const { return driver_->replica().core(); }
+  [[nodiscard]] std::uint64_t steps() const { return driver_->steps(); }
   /// The user with the current auth revision, as a valid token of this member would identify it. Empty while
   /// authentication is disabled.
   [[nodiscard]] std::optional<kv::Principal> principal_of(const std::string& user) const;
@@ -184,6 +185,7 @@ class Node final : private kv::ServerRunner {
   void step();
   [[nodiscard]] std::chrono::nanoseconds time_to_tick() const;
   void schedule_tick();
+  void check_sleep();
   void raise_command_version();
   void check_addresses();
   void check_sender(raft::NodeId from);
@@ -236,7 +238,7 @@ class Node final : private kv::ServerRunner {
   /// Which events of the running process are scheduled.
   struct Due {
     bool step = false;
-    bool tick = false;
+    std::optional<Micros> tick;  ///< the time of the earliest one
     bool write = false;
     bool commit = false;
     bool apply = false;

@@ -1,6 +1,7 @@
 // The threads of a member's driver (tests/sim/cluster/driver_stages.h), in virtual time.
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "libraft/base/check.h"
 #include "libraft/core/describe.h"
@@ -40,14 +41,29 @@ std::chrono::nanoseconds Node::time_to_tick() const {
 }
 
 void Node::schedule_tick() {
-  if (due_.tick) return;
   const std::chrono::nanoseconds limit = time_to_tick();
-  if (limit.count() <= 0) return step();
-  due_.tick = true;
-  schedule(clock_.virtual_duration(limit), [this] {
-    due_.tick = false;
-    schedule_tick();
+  const Micros delay = limit.count() > 0 ? clock_.virtual_duration(limit) : 0;
+  const Micros time = context_.queue.now() + delay;
+  if (due_.tick && *due_.tick <= time) return;
+  due_.tick = time;
+  schedule(delay, [this, time] {
+    if (due_.tick != time) return;
+    due_.tick.reset();
+    if (time_to_tick().count() > 0) return schedule_tick();
+    check_sleep();
+    step();
   });
+}
+
+/// Checks with a copy of the core that the member has not slept through a deadline.
+void Node::check_sleep() {
+  const std::uint32_t quiet = driver_->replica().quiet_ticks();
+  if (quiet == 0) return;
+  raft::Core awake = core();
+  const raft::Effects effects = awake.step(std::vector<raft::Event>(quiet, raft::Tick{}));
+  if (!effects.sends.empty() || effects.persist || !effects.log_reads.empty() ||
+      !effects.reads_ready.empty() || awake.status() != core().status())
+    context_.verdict.fail("member " + describe(self_) + ": has slept through a tick that had work");
 }
 
 void Node::step() {

@@ -192,7 +192,6 @@ class Node {
     events.reads_ready = [this](std::span<const std::uint64_t> tickets) { machine.read_ready(tickets); };
     events.status_changed = [](const CoreStatus&) {};
     events.membership_changed = [](const Membership&) {};
-    events.ticked = [](std::chrono::steady_clock::time_point) {};
     events.failed = [this](const Error&) { machine.stopped(); };
     driver = *Driver::start(
         options_, {.log = &log, .machine = &machine, .transport = transport_.get(), .now = testing_clock},

@@ -83,6 +83,30 @@ TEST(Replica, AppliesAProposalOnceItIsDurable) {
   EXPECT_EQ(harness.applied_[1].bytes(), "put");
 }
 
+TEST(Replica, TicksThatWereSleptThroughDoNotShortenThePromiseToTheLeader) {
+  testing::MemoryLog log;
+  ReplicaOptions options = single_member_options();
+  options.core.lease_reads = true;
+  ReplicaHarness harness(options, log, state_of(3));
+  const auto heartbeat_after = [&](std::uint32_t ticks) {
+    ReplicaInput input;
+    input.ticks = input.slept_ticks = ticks;
+    input.messages.push_back(
+        {NodeId(2),
+         {AppendEntries{.term = Term(9), .previous = {}, .commit = {}, .round = 0, .entries = {}}}});
+    harness.step(std::move(input));
+    harness.settle();
+  };
+  harness.step({.ticks = 1});
+  EXPECT_EQ(harness.replica_.quiet_ticks(), 0U) << "there is no leader";
+  heartbeat_after(0);
+  ASSERT_GT(harness.replica_.quiet_ticks(), options.core.heartbeat_ticks);
+  heartbeat_after(options.core.heartbeat_ticks);
+  EXPECT_EQ(harness.replica_.core().shared().granted_lease_ticks, options.core.election_ticks);
+  harness.step({.ticks = 2 * options.core.heartbeat_ticks});
+  EXPECT_EQ(harness.replica_.quiet_ticks(), 0U) << "a heartbeat is overdue";
+}
+
 TEST(Replica, HoldsProposalsUntilThereIsALeader) {
   testing::MemoryLog log;
   ReplicaHarness harness(single_member_options(), log, state_of(1));

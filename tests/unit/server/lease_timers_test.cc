@@ -56,6 +56,17 @@ TEST_F(LeaseTimersTest, ALeaseExpiresAfterItsTtl) {
   EXPECT_EQ(pass(milliseconds(20)), Ids{1});
 }
 
+TEST_F(LeaseTimersTest, TheDeadlineIsTheNextCheckpointOrExpiry) {
+  lead();
+  EXPECT_GT(timers_.time_to_deadline(now_), std::chrono::hours(1));
+  timers_.granted(1, 4, now_);
+  ASSERT_EQ(timers_.time_to_deadline(now_), seconds(3));
+  EXPECT_EQ(pass(seconds(3)), Ids{});
+  EXPECT_EQ(checkpoints_.size(), 1U);
+  ASSERT_EQ(timers_.time_to_deadline(now_), seconds(1));
+  EXPECT_EQ(pass(seconds(1)), Ids{1});
+}
+
 TEST_F(LeaseTimersTest, AnExpiredLeaseIsRevokedFirstIfARenewalWaitsForThat) {
   lead();
   for (std::int64_t id = 1; id <= 1000; ++id) timers_.granted(id, 1, now_);

@@ -231,6 +231,12 @@ raft::Result<void> DataDirectory::check_log_owner(const Identity& identity) cons
 }
 
 raft::Result<void> DataDirectory::check_unchanged(const Identity& identity) const {
+  // The usual case, which looks up the layout as rarely as possible: a member asks several times a second.
+  const std::string folder = home();
+  const std::string expected = raft::encode_identity(identity);
+  if (read(folder + "/identity") == expected && read(log() + kLogOwner) == expected &&
+      exists(folder + "/snap"))
+    return {};
   for (const std::string& part : {identity_file(), log(), states()}) {
     if (!exists(part, true))
       return fail(ErrorCode::kCorruption, part, "was removed while the member was running");

@@ -450,6 +450,7 @@ void Member::receive(raft::NodeId from, std::vector<raft::Message> messages) {
 
 bool Member::alive() {
   const auto now = driver_->progress_counters();
+  driver_->wake();  // an idle member might not step before the next call
   return std::exchange(last_progress_, now).raft_steps != now.raft_steps &&
          std::ranges::none_of(conditions(), &Condition::is_fatal);
 }

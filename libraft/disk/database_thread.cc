@@ -1,6 +1,10 @@
 #include "libraft/disk/database_thread.h"
 
+#include <unistd.h>
+
+#include <map>
 #include <memory>
+#include <mutex>
 #include <stop_token>
 
 #include "libraft/base/worker.h"
@@ -8,10 +12,13 @@
 namespace raft {
 namespace {
 
-/// Never destroyed, as the destructor of another static object may close a database.
+/// Never destroyed, as the destructor of another static object may close a database. A child of fork() does
+/// not inherit the thread, so it gets its own.
 Worker& database_worker() {
-  static Worker* const worker = std::make_unique<Worker>(Worker::Options{.name = "leveldb"}).release();
-  return *worker;
+  static std::mutex mutex;
+  static auto* const workers = std::make_unique<std::map<pid_t, Worker>>().release();
+  const std::lock_guard lock(mutex);
+  return workers->try_emplace(::getpid(), Worker::Options{.name = "leveldb"}).first->second;
 }
 
 }  // namespace

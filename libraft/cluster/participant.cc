@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "libraft/base/descriptors.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
 #include "libraft/cluster/founding_file.h"
@@ -83,6 +84,7 @@ Result<void> Participant::finish_start(const std::stop_token& stop) {
     RETURN_IF_ERROR(open_peer_port());
   }
   peers_.emplace(config_, list_, has_new_urls(), *transport_, log_);
+  RETURN_IF_ERROR(NoDescriptorWait::check());  // a member that could not read its promise must not vote
   RETURN_IF_ERROR(start_replica());
   is_running_ = true;
   return transport_->start_without_thread(

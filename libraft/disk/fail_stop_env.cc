@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "libraft/base/descriptors.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/files.h"
@@ -82,6 +83,12 @@ Status wrap(Status opened, File** file, const auto&... arguments) {
   return opened;
 }
 
+/// For calls that change nothing. A member must not stop because it had no descriptor to measure or verify
+/// its files.
+Status remember_unless_shortage(FirstError& first_error, const Status& status) {
+  return status.ok() || names_lack_of_descriptors(status.ToString()) ? status : first_error.remember(status);
+}
+
 }  // namespace
 
 FailStopEnv::FailStopEnv(leveldb::Env* target)
@@ -105,7 +112,7 @@ Status FailStopEnv::NewSequentialFile(const std::string& path, leveldb::Sequenti
 }
 
 Status FailStopEnv::NewRandomAccessFile(const std::string& path, leveldb::RandomAccessFile** file) {
-  const Status opened = first_error_->remember(target()->NewRandomAccessFile(path, file));
+  const Status opened = remember_unless_shortage(*first_error_, target()->NewRandomAccessFile(path, file));
   return wrap<FailStopRandomFile>(opened, file, first_error_);
 }
 
@@ -122,7 +129,8 @@ Status FailStopEnv::NewAppendableFile(const std::string& path, leveldb::Writable
 }
 
 Status FailStopEnv::GetChildren(const std::string& directory, std::vector<std::string>* names) {
-  return first_error_->guard([&] { return target()->GetChildren(directory, names); });
+  if (failed()) return first_error_->status();
+  return remember_unless_shortage(*first_error_, target()->GetChildren(directory, names));
 }
 Status FailStopEnv::GetFileSize(const std::string& path, std::uint64_t* bytes) {
   return first_error_->guard([&] { return target()->GetFileSize(path, bytes); });

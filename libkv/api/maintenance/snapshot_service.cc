@@ -16,6 +16,7 @@
 #include "libkv/snapshot/digest.h"
 #include "libkv/snapshot/format.h"
 #include "libkv/snapshot/state_source.h"
+#include "libraft/base/descriptors.h"
 
 namespace kv::api {
 namespace {
@@ -55,7 +56,7 @@ class SnapshotSender : private SnapshotCall {
       return;
     }
     const auto opened = open();
-    const auto status = opened ? rpc::Status{} : rpc::Status{rpc::Code::kDataLoss, opened.error().text()};
+    const auto status = opened ? rpc::Status{} : status_of_failed_read(opened.error());
     if (context.audit != nullptr) context.audit->record_snapshot(*call, caller, status);
     if (!opened) finish(status);
   }
@@ -71,7 +72,7 @@ class SnapshotSender : private SnapshotCall {
     if (auto refusal = access_error(context, with_current_auth_revision(context, caller), Access::kAdmin))
       return finish(std::move(*refusal));
     auto bytes = etcd_ ? etcd_->read(kBlobBytes) : read_padded();
-    if (!bytes) return finish({rpc::Code::kDataLoss, bytes.error().text()});
+    if (!bytes) return finish(status_of_failed_read(bytes.error()));
     const std::optional<std::uint64_t> left = etcd_ ? etcd_->bytes_left() : own_bytes_left_;
     if (!bytes->empty()) send(std::move(*bytes), left.value_or(0));
     if (left != 0) return;
@@ -109,6 +110,11 @@ class SnapshotSender : private SnapshotCall {
     response.set_blob(std::move(blob));
     response.set_version(std::string(kClusterVersion));
     call->send(response.SerializeAsString());
+  }
+
+  static rpc::Status status_of_failed_read(const raft::Error& error) {
+    return {raft::names_lack_of_descriptors(error.what) ? rpc::Code::kUnavailable : rpc::Code::kDataLoss,
+            error.text()};
   }
 
   void finish(rpc::Status status) {

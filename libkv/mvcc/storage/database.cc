@@ -123,7 +123,7 @@ std::uint8_t Database::format() const {
 
 Database::Size Database::size() const {
   std::vector<std::string> files;
-  if (!env_->GetChildren(path_, &files).ok()) return {};
+  if (!env_->GetChildren(path_, &files).ok()) files.clear();  // the tables in use still count
   const auto tables = raft::tables_in_use(*root_);
   Size size{.unused = generations_->replaced_bytes() + generations_->copied_bytes()};
   for (const auto generations = generations_->list(); const Generation& one : *generations)

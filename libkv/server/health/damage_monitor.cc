@@ -4,6 +4,7 @@
 #include <condition_variable>
 #include <ctime>
 
+#include "libraft/base/descriptors.h"
 #include "libraft/base/thread.h"
 #include "libraft/base/thread_priority.h"
 
@@ -62,6 +63,8 @@ raft::Result<void> DamageMonitor::check(const std::stop_token& stop) {
     if (std::ranges::any_of(state, explains_error))
       verified = raft::fail(raft::ErrorCode::kCancelled, state.front(), "was replaced while it was verified");
   }
+  if (!verified && raft::names_lack_of_descriptors(verified.error().what))
+    verified.error().code = raft::ErrorCode::kCancelled;
   if (verified || verified.error().code != raft::ErrorCode::kCancelled) report(verified);
   return verified;
 }

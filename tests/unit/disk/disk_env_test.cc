@@ -19,6 +19,7 @@
 #include <string>
 #include <thread>
 
+#include "libraft/base/descriptors.h"
 #include "libraft/disk/budget.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/gradual_release.h"
@@ -291,6 +292,20 @@ TEST(DiskEnv, WaitsForAFreeDescriptor) {
   EXPECT_NE(create(*env, directory.path() + "/b.log"), nullptr);
   EXPECT_GE(std::chrono::steady_clock::now() - began, std::chrono::milliseconds(50));
   EXPECT_FALSE(env->failed());
+}
+
+TEST(DiskEnv, AReaderThatGetsNoDescriptorDoesNotStopTheWriters) {
+  TemporaryDirectory directory;
+  const auto env = make_disk_env({});
+  {
+    const NoDescriptorWait no_wait;
+    note_if_lack_of_descriptors("Too many open files");  // this thread opens nothing from now on
+    EXPECT_FALSE(names_in(*env, directory.path()));
+    const auto table = open_for_reading(*env, directory.path() + "/000001.ldb");
+    EXPECT_TRUE(!table && names_lack_of_descriptors(table.error().what));
+  }
+  EXPECT_FALSE(env->failed());
+  EXPECT_NE(create(*env, directory.path() + "/a.log"), nullptr);
 }
 
 /// libraft/disk/README.md#f7: if the file were mapped into memory, this would end the process with SIGBUS.

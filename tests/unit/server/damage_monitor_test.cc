@@ -83,6 +83,12 @@ TEST_F(DamageMonitorTest, FindsARecordThatHasComeBackAndLogsTheBeginningAndTheEn
   EXPECT_TRUE(context_.failures.empty()) << "the member keeps running";
 }
 
+TEST_F(DamageMonitorTest, ALackOfDescriptorsIsNoDamage) {
+  files_ = raft::fail(raft::ErrorCode::kIo, "identity", "IO error: identity: Too many open files");
+  EXPECT_EQ(damage(), "none");
+  EXPECT_TRUE(context_.lines.empty());
+}
+
 TEST_F(DamageMonitorTest, FindsAMissingRecord) {
   write_row({record_key({3, 0}), ""});
   EXPECT_NE(damage(), "none");

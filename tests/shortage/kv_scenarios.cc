@@ -1,0 +1,160 @@
+// The documented interface of libkv. embed() also covers Member and KvServer.
+#include <memory>
+#include <string>
+
+#include "libkv/client/lock.h"
+#include "libkv/client/snapshot.h"
+#include "libkv/client/watcher.h"
+#include "libkv/member/embed.h"
+#include "libraft/base/check.h"
+#include "tests/shortage/trial.h"
+
+namespace shortage {
+namespace {
+
+using kv::client::Client;
+using Used = kv::client::Result<void>;
+
+template <class T>
+raft::Result<void> translated(const kv::client::Result<T>& result) {
+  if (result) return {};
+  using enum kv::client::ErrorCode;
+  const kv::client::Error& error = result.error();
+  const bool is_disk_error =
+      error.text.starts_with("kvd: not defragmented") || error.text.ends_with("the store cannot be read");
+  const bool passes = error.is_temporary() || error.code == kOutcomeUnknown || error.code == kLost ||
+                      error.code == kLimit || is_disk_error;
+  return raft::fail(passes ? raft::ErrorCode::kUnavailable : raft::ErrorCode::kInvalidArgument,
+                    "client error " + std::to_string(static_cast<int>(error.code)), error.text);
+}
+
+Used write_and_read(Client& client, const std::string& key, std::int64_t& acknowledged) {
+  ASSIGN_OR_RETURN(const auto before, client.list(kv::client::prefix_range(key)));
+  RAFT_CHECK(acknowledged == 0 || (!before.empty() && before.front().mod_revision() >= acknowledged));
+  ASSIGN_OR_RETURN(acknowledged, client.put(key, "value"));
+  return {};
+}
+
+Used watch(Client& client, const std::string& key, std::int64_t revision) {
+  kv::client::Watcher watcher(client, {.range = {key}, .revision = revision});
+  ASSIGN_OR_RETURN(const auto response,
+                   watcher.next({std::chrono::steady_clock::now() + client.settings().timeout}));
+  if (!response) return fail(kv::client::ErrorCode::kTimeout, "no event");
+  RAFT_CHECK(response->events(0).kv().mod_revision() == revision);
+  return {};
+}
+
+Used download(Client& client) {
+  for (kv::client::SnapshotDownload snapshot(client, {});;) {
+    ASSIGN_OR_RETURN(const auto part, snapshot.next());
+    if (!part) return {};
+  }
+}
+
+raft::Result<void> lead(const Trial& trial, Client& client, const std::string& name) {
+  kv::client::Lock lock(client, {.name = name, .ttl = std::chrono::seconds(trial.is_short ? 2 : 120)});
+  RETURN_IF_ERROR(repeatable(trial, [&] { return translated(lock.acquire()); }));
+  // The lease is either renewed or reported as lost.
+  const auto granted = lock.lease().valid_until();
+  RETURN_IF_ERROR(await({}, [&] {
+    return !trial.is_short || lock.lease().valid_until() > granted || lock.lease().lost().stop_requested();
+  }));
+  RETURN_IF_ERROR(translated(lock.proclaim("leader")));
+  const auto first_only = [](const auto&, const auto&) { return false; };
+  RETURN_IF_ERROR(translated(observe_leaders(client, name, first_only, {.stop = lock.lease().lost()})));
+  return translated(lock.release());
+}
+
+/// The requests for which a member has further threads or files.
+Used maintain(Client& client) {
+  RETURN_IF_ERROR(client.call(etcdserverpb::HashKVRequest()));
+  RETURN_IF_ERROR(download(client));
+  etcdserverpb::AuthUserAddRequest user;
+  user.set_name("user" + std::to_string(std::chrono::steady_clock::now().time_since_epoch().count()));
+  user.set_password("password");
+  RETURN_IF_ERROR(client.call(user));
+  RETURN_IF_ERROR(client.call(etcdserverpb::DefragmentRequest()));
+  return {};
+}
+
+std::vector<raft::Url> urls_at(const std::string& scheme, std::uint16_t port) {
+  return raft::parse_urls(scheme + "://127.0.0.1:" + std::to_string(port)).value();
+}
+
+kv::member::Config member_config(const Trial& trial) {
+  return {.data_dir = trial.directory + "/data",
+          .listen_peer_urls = urls_at("http", trial.ports[0]),
+          .bcrypt_cost = 4,
+          .io_threads = 2};
+}
+
+raft::Result<void> use_member(const Trial& trial, const kv::member::Config& config,
+                              std::int64_t& acknowledged,
+                              const std::function<Used(Client&)>& more = nullptr) {
+  ASSIGN_OR_RETURN(const auto client,
+                   embed(config, {}, {.dial_timeout = trial.timeout(), .timeout = trial.timeout()}));
+  RETURN_IF_ERROR(translated(write_and_read(*client, "key", acknowledged)));
+  return translated(more ? more(*client) : watch(*client, "key", acknowledged));
+}
+
+}  // namespace
+
+Scenario client_scenario(const Trial& trial) {
+  const auto client = std::make_shared<Client>(
+      kv::client::Settings{.endpoints = kv::client::parse_endpoints(trial.server).value(),
+                           .dial_timeout = std::chrono::milliseconds(300),
+                           .timeout = trial.timeout(),
+                           .tls = {.trusted_ca_file = trial.certificates + "/ca.pem",
+                                   .cert_file = trial.certificates + "/server.pem",
+                                   .key_file = trial.certificates + "/server.key"}});
+  return [&trial, client, acknowledged = std::int64_t{0}, round = 0]() mutable {
+    const std::string key = trial.directory + "/key";
+    const auto use = [&]() -> raft::Result<void> {
+      RETURN_IF_ERROR(translated(write_and_read(*client, key, acknowledged)));
+      RETURN_IF_ERROR(lead(trial, *client, trial.directory + "/lock" + std::to_string(++round)));
+      RETURN_IF_ERROR(translated(watch(*client, key, acknowledged)));
+      return translated(download(*client));
+    };
+    // The client keeps its short dial timeout after the shortage, which a busy machine can exceed.
+    raft::Result<void> used;
+    const auto ended = await(trial, [&] {
+      used = use();
+      return used || trial.is_short;
+    });
+    return used ? ended : used;
+  };
+}
+
+Scenario embed_scenario(const Trial& trial) {
+  return [&trial, acknowledged = std::int64_t{0}]() mutable {
+    return use_member(trial, member_config(trial), acknowledged);
+  };
+}
+
+Scenario restart_scenario(const Trial& trial) {
+  kv::member::Config config = member_config(trial);
+  config.wal_dir = trial.directory + "/wal";
+  config.listen_client_urls = config.advertise_client_urls = urls_at("https", trial.ports[1]);
+  config.listen_metrics_urls = urls_at("http", trial.ports[2]);
+  config.client_tls = {.cert_file = trial.certificates + "/server.pem",
+                       .key_file = trial.certificates + "/server.key"};
+  std::int64_t acknowledged = 0;
+  RAFT_CHECK(use_member(trial, config, acknowledged));
+  return
+      [&trial, config, acknowledged]() mutable { return use_member(trial, config, acknowledged, maintain); };
+}
+
+Scenario recovery_scenario(const Trial& trial) {
+  kv::member::Config config = member_config(trial);
+  std::int64_t acknowledged = 0;
+  RAFT_CHECK(use_member(trial, config, acknowledged, [&](Client& client) -> Used {
+    etcdserverpb::MemberAddRequest absent;
+    absent.add_peerurls(urls_at("http", trial.ports[1]).front().text());
+    RETURN_IF_ERROR(client.call(absent));
+    return {};
+  }));
+  config.force_new_cluster = true;
+  return [&trial, config, acknowledged]() mutable { return use_member(trial, config, acknowledged); };
+}
+
+}  // namespace shortage

@@ -59,11 +59,9 @@ Result<LeaseKeepAliveResponse> LeaseRenewer::renew(std::int64_t lease, std::chro
   const Until limit{std::min(until.deadline, SteadyTime::clock::now() + timeout), until.stop};
   // Shared with the threads. One that is connecting cannot be stopped, and must not delay the result.
   const auto renewal = std::make_shared<Renewal>();
-  const auto ask = [this, renewal, lease, deadline = limit.deadline](const std::stop_token& stop,
-                                                                     std::size_t index) {
+  const auto ask = [this, renewal, lease](const Until& end, std::size_t index) {
     auto& connection = routes_[index].connection;
-    auto outcome =
-        send_renewal(connection ? *connection : connection.emplace(client_, index), lease, {deadline, stop});
+    auto outcome = send_renewal(connection ? *connection : connection.emplace(client_, index), lease, end);
     if (!outcome) connection.reset();
     const std::lock_guard lock(renewal->mutex);
     if (!renewal->outcome) {
@@ -88,16 +86,19 @@ Result<LeaseKeepAliveResponse> LeaseRenewer::renew(std::int64_t lease, std::chro
     lock.unlock();
     routes_[index].request = {};
     lock.lock();
-    auto thread =
-        raft::start_thread("kv-renewal", [ask, index](const std::stop_token& stop) { ask(stop, index); });
-    if (!thread) {
-      if (!renewal->outcome) renewal->outcome = fail(ErrorCode::kTemporary, thread.error().text());
-      continue;
-    }
     renewal->awaited.insert(index);
-    routes_[index].request = std::move(*thread);
+    auto thread =
+        raft::start_thread("kv-renewal", [ask, index, deadline = limit.deadline](
+                                             const std::stop_token& stop) { ask({deadline, stop}, index); });
     const SteadyTime next =
         std::min(limit.deadline, SteadyTime::clock::now() + timeout / std::ssize(routes_));
+    if (thread) {
+      routes_[index].request = std::move(*thread);
+    } else {  // an open connection needs no other thread
+      lock.unlock();
+      ask({next, limit.stop}, index);
+      lock.lock();
+    }
     renewal->changed.wait_until(lock, limit.stop, next,
                                 [&] { return renewal->outcome || !renewal->awaited.contains(index); });
   }

@@ -203,6 +203,7 @@ class EtcdStateSource final : public raft::SnapshotSource {
     return {};
   }
 
+  /// Does not compress: each member converts the database by itself, and all must get the same hash chain.
   void write_record(const EtcdKey& at, const mvccpb::KeyValue& kv) {
     const Record record = at.deleted ? Record{.key = kv.key(), .value = {}, .deleted = true}
                                      : Record{.key = kv.key(),

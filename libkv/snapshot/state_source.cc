@@ -24,9 +24,9 @@ constexpr std::size_t kChunkBytesMin = 4U << 10U;
 class StateSource final : public raft::SnapshotSource {
  public:
   StateSource(std::unique_ptr<DatabaseSnapshot> rows, const SnapshotHeader& header, const EndMark& mark,
-              bool has_plain_values)
+              ValueEncoding newest)
       : rows_(std::move(rows)),
-        has_plain_values_(has_plain_values),
+        newest_(newest),
         info_{.last = header.last, .configuration = header.configuration},
         mark_(mark),
         check_(mark.revision, mark.compacted),
@@ -43,6 +43,8 @@ class StateSource final : public raft::SnapshotSource {
   }
 
  private:
+  [[nodiscard]] bool converts() const { return newest_ < ValueEncoding::kDictionary; }
+
   raft::Result<void> step() {
     if (!rows_->valid()) {
       RETURN_IF_ERROR(rows_->status());
@@ -72,29 +74,29 @@ class StateSource final : public raft::SnapshotSource {
     // An end mark that has come back can be equal to the last one.
     if (mark != mark_ || std::exchange(marked_, true)) return {};
     // Readers verify the chain as long as they have all records.
-    if (has_plain_values_ && mark.compacted == kNeverCompacted) mark.chain = plain_chain_;
+    if (converts() && mark.compacted == kNeverCompacted) mark.chain = converted_chain_;
     writer_.add(mark_key(mark.revision, kOnlyBatch), encode_mark(mark));
     return {};
   }
 
   raft::Result<void> take_record(const Revision& revision, std::string_view key, std::string_view value) {
-    std::string plain;
-    if (has_plain_values_) {
+    std::string converted;
+    if (converts()) {
       ASSIGN_OR_RETURN(DecodedRecord decoded, decode_record(revision, value));
-      decoded.record.compressed = {};
-      plain_chain_ = extend_chain(plain_chain_, encode_record(revision, decoded.record, plain));
+      if (encoding_of(decoded.record.compressed) > newest_) decoded.record.compressed = {};
+      converted_chain_ = extend_chain(converted_chain_, encode_record(revision, decoded.record, converted));
     }
-    writer_.add(key, has_plain_values_ ? plain : value);
+    writer_.add(key, converts() ? converted : value);
     return {};
   }
 
   const std::unique_ptr<DatabaseSnapshot> rows_;
-  const bool has_plain_values_;
+  const ValueEncoding newest_;
   const raft::SnapshotInfo info_;
   const EndMark mark_;
   Recovery check_;  // a damaged state does not become a complete snapshot
   StreamWriter writer_;
-  std::uint64_t plain_chain_ = 0;
+  std::uint64_t converted_chain_ = 0;
   bool marked_ = false;
   bool finished_ = false;
 };
@@ -127,16 +129,16 @@ raft::Result<SnapshotHeader> read_snapshot_header(const DatabaseSnapshot& rows, 
 
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::unique_ptr<DatabaseSnapshot> rows,
                                                                       std::uint64_t cluster_id,
-                                                                      bool has_plain_values) {
+                                                                      ValueEncoding newest) {
   ASSIGN_OR_RETURN(const SnapshotHeader header, read_snapshot_header(*rows, cluster_id));
   ASSIGN_OR_RETURN(const EndMark mark, mark_of_state(*rows));
   return std::unique_ptr<raft::SnapshotSource>(
-      std::make_unique<StateSource>(std::move(rows), header, mark, has_plain_values));
+      std::make_unique<StateSource>(std::move(rows), header, mark, newest));
 }
 
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::unique_ptr<DatabaseSnapshot> rows,
                                                                       std::uint64_t cluster_id) {
-  return open_state_source(std::move(rows), cluster_id, false);
+  return open_state_source(std::move(rows), cluster_id, ValueEncoding::kDictionary);
 }
 
 }  // namespace kv

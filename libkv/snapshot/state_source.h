@@ -5,6 +5,7 @@
 
 #include "libkv/export.h"
 #include "libkv/mvcc/database_snapshot.h"
+#include "libkv/mvcc/rows/compressed_value.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/base/result.h"
 #include "libraft/node/snapshot.h"
@@ -19,9 +20,9 @@ raft::Result<SnapshotHeader> read_snapshot_header(const DatabaseSnapshot& rows, 
 /// Damage that is found later is returned by SnapshotSource::read().
 KV_EXPORT raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(
     std::unique_ptr<DatabaseSnapshot> rows, std::uint64_t cluster_id);
-/// With `has_plain_values`, compressed values are decompressed, for programs that do not know them.
+/// Values in a later encoding than `newest` are decompressed, for programs that do not know it.
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::unique_ptr<DatabaseSnapshot> rows,
                                                                       std::uint64_t cluster_id,
-                                                                      bool has_plain_values);
+                                                                      ValueEncoding newest);
 
 }  // namespace kv

@@ -121,6 +121,29 @@ class Archive(unittest.TestCase):
         self.assertEqual([entry["key"] for entry in found], ["app/"])
         run("kvwal", "verify", self.archive)
 
+    def test_all_tools_read_values_that_need_the_dictionary(self):
+        wait_until(lambda: self.server.metric("kvd_command_version") >= 8, "the dictionary is used")
+        tail = "/dev/termination-log" * 2000
+        objects = {key: f'{{"apiVersion":"v1","{key}":"{tail}"}}' for key in ("saved", "archived")}
+        with Api(self.server.endpoint) as api:
+            api.put(b"saved", objects["saved"].encode())
+            run("kvctl", "snapshot", "save", self.backup, KVCTL_ENDPOINTS=self.server.endpoint)
+            api.put(b"archived", objects["archived"].encode())
+        self.server.terminate()
+        run("kvwal", "archive", self.server.data_dir, "--to", self.archive)
+        exported, imported, salvaged = (self.directory / name for name in ("etcd.db", "imported.snap", "salvaged.snap"))
+        run("kvsnap", "convert", self.server.data_dir, exported, "--format", "etcd")
+        run("kvsnap", "convert", exported, imported, "--format", "kvd")
+        run("kvsnap", "salvage", self.server.data_dir, salvaged)
+        restored = self.restore(self.backup, "--archive", self.archive)
+        for found in (restored, *map(self.keys_in, (self.server.data_dir, imported, salvaged))):
+            self.assertEqual({key: fields[0] for key, fields in found.items()}, objects)
+        for log in (self.server.data_dir, self.archive):
+            self.assertIn(tail, run("kvwal", "grep", "archived", log, "-w", "jsonl"))
+        sizes = [lines(run("kvsnap", "info", file, "-w", "jsonl"))[0]["row_bytes"] for file in (salvaged, imported)]
+        self.assertLess(sizes[0], 2 * len(tail) / 6, "LZ4 would leave a quarter")
+        self.assertGreater(sizes[1], 2 * len(tail), "members convert etcd's data independently, and must get the same bytes")
+
     def test_a_gap_is_named(self):
         with Api(self.server.endpoint) as api:
             api.put(b"a", b"1")

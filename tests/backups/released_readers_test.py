@@ -32,7 +32,8 @@ class ReleasedReaders(BackupTest):
                 if phase == "confirmed":
                     wait_until(lambda: self.run_tool("kvctl", "upgrade", "confirm", "--endpoints", server.endpoint, code=None),
                                "the confirmation")
-                self.run_tool("kvctl", "put", f"large-{len(written)}", "x" * 5000, "--endpoints", server.endpoint)
+                value = '{"apiVersion":"' + "x" * 5000  # gets the newest encoding that the cluster allows
+                self.run_tool("kvctl", "put", f"large-{len(written)}", value, "--endpoints", server.endpoint)
                 written.add(f"large-{len(written)}")
                 if has_archive:
                     self.archive_keys(server, phase)

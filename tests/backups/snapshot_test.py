@@ -27,6 +27,7 @@ from waiting import wait_until  # noqa: E402
 
 OK, NO, USAGE, DATA, NO_INPUT, UNAVAILABLE, CANT_CREATE, NO_PERMISSION, LIMIT = 0, 1, 64, 65, 66, 69, 73, 77, 79
 BUMP = 1_000_000_000
+OBJECT = b"k8s\0" + b"o" * 60000  # is compressed with the dictionary
 
 
 def run(name: str, *arguments, code: int = OK, stdin: bytes = b"", **environment) -> bytes:
@@ -174,19 +175,21 @@ class Backup(Snapshots):
         self.assertTrue(self.file.read_bytes().startswith(b"kvd-snap"))
         run("kvsnap", "verify", self.file)
         self.assertIn(bytes(60000), run("kvsnap", "get", self.file, "zeros"))
+        self.assertIn(OBJECT, run("kvsnap", "get", self.file, "object"))
         return json.loads(run("kvsnap", "info", self.file, "-w", "json"))["row_bytes"]
 
     def test_programs_that_cannot_read_compressed_values_get_plain_ones(self):
-        wait_until(lambda: self.server.metric("kvd_command_version") >= 7, "values are compressed")
+        wait_until(lambda: self.server.metric("kvd_command_version") >= 8, "values are compressed")
         with Api(self.server.endpoint) as api:
+            api.put(b"object", OBJECT)
             revision = api.put(b"zeros", bytes(60000)).header.revision
             for is_compacted in (False, True):
                 if is_compacted:
                     api.kv.Compact(rpc_pb2.CompactionRequest(revision=revision, physical=True), timeout=20)
-                for agent, is_plain in (("kvd-client/0.1", True), ("kvd-client/0.2", False), ("kvd-client/0.10", False)):
+                for agent, plain_values in (("kvd-client/0.1", 2), ("kvd-client/0.2", 1), ("kvd-client/0.3", 0), ("kvd-client/0.10", 0)):
                     for metadata in ([], [("snapshot-format", "kvd")]):
                         with self.subTest(agent, is_compacted=is_compacted, metadata=metadata):
-                            self.assertEqual(self.rows_for(agent, metadata) > 60000, is_plain)
+                            self.assertEqual(self.rows_for(agent, metadata) // 60000, plain_values)
 
     def test_a_damaged_file_is_refused_and_the_position_named(self):
         fill(self.server, 50)

@@ -6,6 +6,7 @@ target_link_libraries(mvcc_bench PRIVATE kvd_flags kvd_warnings kv_machine level
 add_executable(member_bench member_bench.cc)
 target_link_libraries(member_bench PRIVATE kvd_flags kvd_warnings kv_server)
 kvd_tool(rpc_bench STATIC_MODULES SOURCES rpc_bench.cc LINKS kv_rpc)
+kvd_tool(compression_bench STATIC_MODULES SOURCES compression_bench.cc LINKS kv_mvcc)
 kvd_tool(log_bench STATIC_MODULES SOURCES log_bench.cc LINKS raft_log)
 kvd_tool(snapshot_bench STATIC_MODULES SOURCES snapshot_bench.cc LINKS kv_machine)
 kvd_tool(watch_bench STATIC_MODULES SOURCES watch_bench.cc LINKS kv_rpc kv_proto)

@@ -138,19 +138,25 @@ def steady_state(cluster: Cluster, name: str, **load) -> Iterator[Figure]:
     yield Figure(f"{name}, steady: the same, defragmented", database_megabytes(server), "MB")
 
 
+def with_values(kind: str, settings, name: str, **values) -> Iterator[Figure]:
+    with cluster_of(kind, 3, settings) as cluster:
+        load = {"objects": settings.objects, **values}
+        run(cluster, "create", **load)
+        yield from updates(cluster, name, duration=f"{5 * settings.seconds}s", **load)
+        yield from steady_state(cluster, name, **load)
+
+
+def real_values(kind: str, settings) -> Iterator[Figure]:
+    return with_values(kind, settings, "pods", samples=real_pods.samples())
+
+
 def other_values(kind: str, settings) -> Iterator[Figure]:
     """Values that no compression can shrink, and real ones."""
-    loads = {"random": {"size": 4 << 10, "incompressible": True}}
+    yield from with_values(kind, settings, "random", size=4 << 10, incompressible=True)
     try:
-        loads["pods"] = {"samples": real_pods.samples()}
+        yield from real_values(kind, settings)
     except testenv.MissingTool as missing:
         print(f"\nreal pods are not measured: {missing}", file=sys.stderr)
-    for name, values in loads.items():
-        with cluster_of(kind, 3, settings) as cluster:
-            load = {"objects": settings.objects, **values}
-            run(cluster, "create", **load)
-            yield from updates(cluster, name, duration=f"{5 * settings.seconds}s", **load)
-            yield from steady_state(cluster, name, **load)
 
 
 def floor_seconds(cluster: Cluster, **load) -> float:

@@ -30,6 +30,7 @@ from waiting import wait_until
 PODS = "/api/v1/namespaces/default/pods"
 DEPLOYMENTS = "/apis/apps/v1/namespaces/default/deployments"
 START_SECONDS = 60
+CONTROLLERS = ("deployment", "replicaset", "serviceaccount")
 
 
 def program(name: str) -> str:
@@ -48,9 +49,9 @@ def running(log: Path, name: str, *flags: str) -> Iterator[subprocess.Popen]:
 
 
 class ControlPlane:
-    """An API server on loopback that stores its objects in `store`, and the controllers that turn Deployments into pods."""
+    """An API server on loopback with its objects in `store`, and controllers: by default, those that turn Deployments into pods."""
 
-    def __init__(self, store: Server, processes: ExitStack):
+    def __init__(self, store: Server, processes: ExitStack, controllers: tuple = CONTROLLERS):
         assert store.tls
         self._port, self._token = free_port(), secrets.token_hex()
         self._context = ssl.create_default_context(cafile=store.tls.authority)
@@ -66,12 +67,12 @@ class ControlPlane:
             "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.96.0.0/16",
             f"--tls-cert-file={store.tls.certificate}", f"--tls-private-key-file={store.tls.key}", f"--token-auth-file={tokens}",
             f"--service-account-key-file={store.tls.certificate}", f"--service-account-signing-key-file={store.tls.key}",
-            "--service-account-issuer=https://issuer.example"))
+            "--service-account-issuer=https://issuer.example", "--allow-privileged"))
         wait_until(lambda: server.poll() is not None or self._is_ready(), log.read_text, START_SECONDS)
         if server.returncode is not None:
             raise AssertionError(f"the API server has ended:\n{log.read_text()}")
         processes.enter_context(running(log, "kube-controller-manager", f"--kubeconfig={config}", "--secure-port=0", "--leader-elect=false",
-                                        "--controllers=deployment-controller,replicaset-controller,serviceaccount-controller"))
+                                        "--controllers=" + ",".join(f"{name}-controller" for name in controllers)))
 
     def _is_ready(self) -> bool:
         time.sleep(0.3)
@@ -82,7 +83,8 @@ class ControlPlane:
 
     def call(self, method: str, path: str, body: str | None = None) -> dict:
         """Raises OSError if the request fails."""
-        kind = "application/strategic-merge-patch+json" if method == "PATCH" else "application/yaml"
+        patch = "strategic-merge" if path.startswith("/api/") else "merge"  # custom resources have no strategy
+        kind = f"application/{patch}-patch+json" if method == "PATCH" else "application/yaml"
         connection = http.client.HTTPSConnection("127.0.0.1", self._port, timeout=60, context=self._context)
         try:
             connection.request(method, path, body, {"Content-Type": kind, "Authorization": f"Bearer {self._token}"})
@@ -92,6 +94,22 @@ class ControlPlane:
             return dict(json.load(response))
         finally:
             connection.close()
+
+    def serves(self, version: str) -> bool:
+        """The API of a custom resource appears a moment after its definition."""
+        try:
+            return "/" not in version or bool(self.call("GET", f"/apis/{version}")["resources"])
+        except OSError:
+            return False
+
+    def create(self, item: dict, manager: str) -> None:
+        """Creates an object in the default namespace, and then sets its status, if it has one."""
+        version, kind = item["apiVersion"], item["kind"].lower()
+        scope = "" if kind in ("node", "persistentvolume", "customresourcedefinition") else "/namespaces/default"
+        path = f"/{'apis' if '/' in version else 'api'}/{version}{scope}/{kind}{'es' if kind.endswith('s') else 's'}"
+        self.call("POST", f"{path}?fieldManager={manager}", json.dumps({key: item[key] for key in item if key != "status"}))
+        if "status" in item:
+            self.call("PATCH", f"{path}/{item['metadata']['name']}/status?fieldManager={manager}", json.dumps({"status": item["status"]}))
 
 
 def container_status(container: dict, is_init: bool, now: str) -> dict:
@@ -103,7 +121,7 @@ def container_status(container: dict, is_init: bool, now: str) -> dict:
             "allocatedResources": container["resources"].get("requests", {}),
             "state": {"terminated": ended} if is_init else {"running": {"startedAt": now}},
             "volumeMounts": [{key: mount[key] for key in ("name", "mountPath", "readOnly") if key in mount}
-                             for mount in container["volumeMounts"]]}
+                             for mount in container.get("volumeMounts", [])]}
 
 
 def run_pod(plane: ControlPlane, pod: dict, number: int) -> None:

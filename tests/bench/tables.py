@@ -294,10 +294,11 @@ OBJECTS_TARGETS = {f"{kib} KiB{name}": factors[at] for at, kib in enumerate((4, 
     (": updates", (3, 3)), (": processor time of an update", (3.5, 3)), (": list of all", (1.5, 1.2)),
     (": a member's disk, for an update", (1.8, 2)), (": peak memory of a member", (4, 6)),
     (", 1,000/s: list of all", (2, 2)), (", 1,000/s: processor time", (3, 3)))}
+PODS_TARGETS = {"pods: updates": 3, "pods, steady: the same, defragmented": 4.5}
 
 TABLES = {
     "objects": Table("Objects that 128 writers update at random; three members, mutual TLS, etcd's Go client", objects.pods,
-                     OBJECTS_TARGETS | {"random: a member's disk, for an update": 1.1, "pods, steady: the same, defragmented": 1.7}
+                     OBJECTS_TARGETS | {"random: a member's disk, for an update": 1.1} | PODS_TARGETS
                      | {"300 watchers of 6 x 500 kB: peak memory": 4}),
     "requests": Table("Puts and gets of 256-byte values; load: connections x concurrent requests on each", requests),
     "commands": Table("kvctl and etcdctl as whole processes, with the endpoints of three members", single_commands, commands.TARGETS),
@@ -319,6 +320,7 @@ TABLES = {
     "size3": Table("Three members with many objects", partial(growth.large_store, 3), is_long=True),
     "pods": Table("One member with real pods, by their size in GB", growth.many_pods, is_long=True),
     "updates": Table("The rows of the table objects at the highest rate", objects.full_load, OBJECTS_TARGETS, is_long=True),
+    "real": Table("The rows of the table objects with real pods", objects.real_values, PODS_TARGETS, is_long=True),
     "long": Table("Three members at 200 updates of 16 KiB per second with compaction, by period", growth.long_run, is_long=True),
     "nodes": Table("The largest cluster of Kubernetes that three members serve", nodes, is_long=True),
     "floods": Table("A client while others flood the server", flooded, is_long=True),

@@ -13,6 +13,7 @@ No acknowledged write may be lost or applied twice, and no watch may miss an eve
 """
 
 import argparse
+import contextlib
 import subprocess
 import sys
 import time
@@ -20,7 +21,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import grpc  # noqa: E402
 import testenv  # noqa: E402
+from api import Api  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from three_nodes_test import ChaosRun, check_results  # noqa: E402
 from waiting import wait_until  # noqa: E402
@@ -38,6 +41,37 @@ def revision(chaos_run: ChaosRun, server) -> int:
     return chaos_run.apis[server.name].status(timeout=5 * chaos_run.scale).header.revision
 
 
+def pod(key: bytes) -> bytes:
+    """Returns a value that is compressed with the dictionary once the upgrade is confirmed, and must not be before."""
+    return b"k8s\0" + (b"/dev/termination-log" + key) * 60
+
+
+def exchange_pods(chaos_run: ChaosRun, what: str) -> None:
+    """Each member proposes such a value, and reads all that were written so far."""
+    keys = set()
+    for server in chaos_run.cluster.servers:
+        key = f"/pods/{what}/{server.name}".encode()
+        keys.add(key)
+        repeat(server, lambda api, key=key: api.put(key, pod(key)))
+    for server in chaos_run.cluster.servers:
+        found = repeat(server, lambda api: api.range(b"/pods/", range_end=b"/pods0")).kvs
+        if keys - {kv.key for kv in found} or any(kv.value != pod(kv.key) for kv in found):
+            chaos_run.faults.append(f"{what}: {server.name} does not have the pods that were written")
+
+
+def repeat(server, call):
+    """Returns the first response. A call can fail while the leader changes."""
+    responses = []
+
+    def succeeds() -> bool:
+        with Api(server.endpoint) as api, contextlib.suppress(grpc.RpcError):
+            responses.append(call(api))
+        return bool(responses)
+
+    wait_until(succeeds, f"{server.name} responds")
+    return responses[0]
+
+
 def replace(chaos_run: ChaosRun, server, program: str, what: str) -> None:
     """Restarts a member with another build on the same data directory, as the upgrade of its package does."""
     status = server.terminate(30)
@@ -51,6 +85,7 @@ def replace(chaos_run: ChaosRun, server, program: str, what: str) -> None:
     server.program = program
     server.start().wait_healthy(30)
     server.wait_for_log("event=snapshot-installed")
+    exchange_pods(chaos_run, f"{what} of {server.name}")
 
 
 def replace_all(chaos_run: ChaosRun, program: str, version: int, what: str) -> None:
@@ -78,6 +113,7 @@ def confirm(chaos_run: ChaosRun, old: str, version: int) -> None:
     for server in servers:
         server.wait_for_log("event=data-directory-migrated")
     chaos_run.expect_writes("confirmed", limit=1)
+    exchange_pods(chaos_run, "confirmed")
     server = servers[0]
     new = server.program
     server.terminate(30)
@@ -89,6 +125,7 @@ def confirm(chaos_run: ChaosRun, old: str, version: int) -> None:
         chaos_run.faults.append(f"on the folder member alone, the older build ended with {status}")
     server.program = new
     server.start().wait_healthy(30)
+    exchange_pods(chaos_run, "restarted")
 
 
 def agreed_version(cluster: Cluster) -> int:

@@ -151,6 +151,8 @@ class StateScriptWriter {
   std::string value() {
     std::string bytes(random_.below(value_bytes_max_), '\0');
     for (std::size_t at = 0; at < bytes.size(); at += 1 + random_.below(700)) bytes[at] = 'x';
+    // Such a value is compressed with the dictionary.
+    if (bytes.size() > 4 && bytes.size() % 2 == 0) std::string_view("k8s\0", 4).copy(bytes.data(), 4);
     return bytes;
   }
 

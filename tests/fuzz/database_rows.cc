@@ -62,7 +62,7 @@ const Target kDatabaseRows{
           const kv::Revision revision{.main = 5, .sub = 1};
           std::string record;
           kv::encode_record(revision, {.key = "key", .value = "value"}, record);
-          const std::string compressed = kv::compress_value(std::string(1100, 'v'));
+          const std::string compressed = kv::compress_value(std::string(1100, 'v'), kv::ValueEncoding::kLz4);
           std::string compressed_record;
           kv::encode_record(revision, {.key = "key", .value = {}, .compressed = compressed},
                             compressed_record);

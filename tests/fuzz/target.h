@@ -21,6 +21,7 @@ extern const Target kApiRequests;
 extern const Target kArchives;
 extern const Target kBackupSettings;
 extern const Target kCommands;
+extern const Target kCompressedValues;
 extern const Target kConfigurationFiles;
 extern const Target kDatabaseFiles;
 extern const Target kDatabaseRows;

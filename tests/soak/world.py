@@ -255,7 +255,8 @@ class World:
         least, most = self.settings.value_bytes
         size = least + int(numbers.random() * (most - least))
         random_bytes = size // numbers.choice((1, 1, 2, 10))  # so that some commands are compressed, and some of these padded
-        return b"%d|%s" % (next(self._serials), numbers.randbytes(random_bytes).ljust(size, b"."))
+        prefix = b"k8s\0" if size >= 1024 and size % 2 else b""  # as in Kubernetes, so that the dictionary is used
+        return b"%s%d|%s" % (prefix, next(self._serials), numbers.randbytes(random_bytes).ljust(size, b"."))
 
     def catch_up(self, revision: int) -> None:
         self.until(lambda: self.history.revision >= revision, f"a watch of all keys reaches revision {revision}", pause=0.02)

@@ -41,10 +41,12 @@ std::string_view format_of(const rpc::ServerCall& call) {
   return rpc::find(call.metadata(), "user-agent") ? "kvd" : "etcd";
 }
 
-/// The programs with this user agent reject a record with a compressed value.
-bool needs_plain_values(const rpc::ServerCall& call) {
+/// The programs of older releases reject a record whose value has a later encoding.
+ValueEncoding newest_encoding_for(const rpc::ServerCall& call) {
   const std::string_view agent = rpc::find(call.metadata(), "user-agent").value_or("");
-  return agent.substr(0, agent.find(' ')) == "kvd-client/0.1";
+  const std::string_view program = agent.substr(0, agent.find(' '));
+  if (program == "kvd-client/0.1") return ValueEncoding::kPlain;
+  return program == "kvd-client/0.2" ? ValueEncoding::kLz4 : ValueEncoding::kDictionary;
 }
 
 /// The snapshot for one client. Used on the sending thread only.
@@ -86,8 +88,8 @@ class SnapshotSender : private SnapshotCall {
     if (has_etcd_format) {
       ASSIGN_OR_RETURN(etcd_, EtcdSnapshotStream::open(server.open_rows()));
     } else {
-      ASSIGN_OR_RETURN(
-          own_, open_state_source(server.open_rows(), server.origin().cluster_id, needs_plain_values(*call)));
+      ASSIGN_OR_RETURN(own_, open_state_source(server.open_rows(), server.origin().cluster_id,
+                                               newest_encoding_for(*call)));
       own_bytes_left_ = std::max<std::uint64_t>(server.bytes_in_use(), 1);
     }
     return {};

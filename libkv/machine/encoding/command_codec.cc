@@ -132,6 +132,9 @@ constexpr std::uint8_t kInTerm = 42;
 /// sequence.
 constexpr std::size_t kTermPosition = 18;
 
+/// The command version from which on values can be compressed with the dictionary.
+constexpr std::uint32_t kDictionaryVersion = 8;
+
 /// Where an error has occurred.
 const std::string kPlace = "command";
 
@@ -164,6 +167,11 @@ std::unexpected<raft::Error> explain(Fault fault) {
                         "more parts than kCommandElementsMax = " + std::to_string(kCommandElementsMax));
   }
   return raft::fail(ErrorCode::kCorruption, kPlace, "truncated, or trailing bytes");
+}
+
+ValueEncoding newest_encoding(std::uint32_t command_version) {
+  if (command_version >= kDictionaryVersion) return ValueEncoding::kDictionary;
+  return command_version >= kCompressionVersion ? ValueEncoding::kLz4 : ValueEncoding::kPlain;
 }
 
 /// `operation` is an Operation, or the value of an Op.
@@ -261,7 +269,7 @@ std::size_t compress_values(Operation& operation, std::uint32_t command_version)
   const auto encoded_bytes = [](std::string_view bytes) { return varint_size(bytes.size()) + bytes.size(); };
   std::size_t saved = 0;
   for_each_put(operation, [&](PutOp& put) {
-    put.compressed = command_version >= kCompressionVersion ? compress_value(put.value) : "";
+    put.compressed = compress_value(put.value, newest_encoding(command_version));
     if (!put.compressed.empty()) saved += encoded_bytes(put.value) - encoded_bytes(put.compressed);
   });
   return saved;

@@ -9,8 +9,15 @@
 
 namespace kv {
 
-/// Returns an empty string unless it pays.
-std::string compress_value(std::string_view value);
+/// In the order of the releases that have added them. Whoever reads one also reads the earlier ones.
+enum class ValueEncoding { kPlain, kLz4, kDictionary };
+
+/// Chooses an encoding up to `newest`. Returns an empty string unless it pays. The bytes depend on the
+/// versions of LZ4 and zstd, so members must never compress a replicated value independently.
+std::string compress_value(std::string_view value, ValueEncoding newest);
+
+/// Returns kPlain for an empty string.
+ValueEncoding encoding_of(std::string_view compressed);
 
 /// Returns the size of the value, which is at most 64 KiB. 0 if `compressed` is malformed.
 std::size_t decompressed_size(std::string_view compressed);

@@ -15,6 +15,8 @@ using raft::ErrorCode;
 constexpr std::uint8_t kRecordVersion = 1;
 constexpr std::uint8_t kRecordVersionWithTime = 2;
 constexpr std::uint8_t kRecordVersionCompressed = 3;
+/// Has the layout of version 3. Older programs then report an unknown version, and not damage.
+constexpr std::uint8_t kRecordVersionWithDictionary = 4;
 constexpr std::uint8_t kMarkVersion = 1;
 constexpr std::uint8_t kDeleted = 1U << 0U;
 constexpr std::uint64_t kMarkSub = ~0ULL;
@@ -35,6 +37,16 @@ std::uint64_t seed_of(const Revision& revision) {
   return raft::checksum({raw, sizeof raw});
 }
 
+std::uint8_t record_version_of(const Record& record) {
+  if (record.compressed.empty()) return record.time == 0 ? kRecordVersion : kRecordVersionWithTime;
+  return encoding_of(record.compressed) == ValueEncoding::kDictionary ? kRecordVersionWithDictionary
+                                                                      : kRecordVersionCompressed;
+}
+
+bool has_compressed_value(std::uint8_t version) {
+  return version == kRecordVersionCompressed || version == kRecordVersionWithDictionary;
+}
+
 /// Reads what follows the version.
 Record read_record(std::uint8_t version, raft::ByteReader& reader) {
   Record record;
@@ -44,7 +56,7 @@ Record read_record(std::uint8_t version, raft::ByteReader& reader) {
   record.lease = static_cast<std::int64_t>(reader.varint());
   if (version >= kRecordVersionWithTime) record.time = reader.varint();
   record.key = reader.bytes();
-  (version == kRecordVersionCompressed ? record.compressed : record.value) = reader.bytes();
+  (has_compressed_value(version) ? record.compressed : record.value) = reader.bytes();
   return record;
 }
 
@@ -100,8 +112,7 @@ raft::Result<ParsedKey> parse_key(std::string_view key) {
 std::uint64_t encode_record(const Revision& revision, const Record& record, std::string& out) {
   const std::size_t start = out.size();
   raft::ByteWriter writer(out);
-  const std::uint8_t plain_version = record.time == 0 ? kRecordVersion : kRecordVersionWithTime;
-  const std::uint8_t version = record.compressed.empty() ? plain_version : kRecordVersionCompressed;
+  const std::uint8_t version = record_version_of(record);
   writer.u8(version);
   writer.u8(record.deleted ? kDeleted : 0);
   writer.varint(static_cast<std::uint64_t>(record.create));
@@ -120,12 +131,14 @@ raft::Result<DecodedRecord> verify_record(const Revision& revision, std::string_
   if (!body) return raft::fail(ErrorCode::kCorruption, location_of(revision), "checksum mismatch");
   raft::ByteReader reader(*body);
   const std::uint8_t version = reader.u8();
-  if (reader.ok() && (version < kRecordVersion || version > kRecordVersionCompressed)) {
+  if (reader.ok() && (version < kRecordVersion || version > kRecordVersionWithDictionary)) {
     return raft::fail(ErrorCode::kMismatch, location_of(revision),
                       "record version " + std::to_string(version) + " is not known");
   }
   const Record record = read_record(version, reader);
-  if (!reader.done() || (version == kRecordVersionCompressed && decompressed_size(record.compressed) == 0))
+  const bool has_valid_value = !has_compressed_value(version) || (version == record_version_of(record) &&
+                                                                  decompressed_size(record.compressed) != 0);
+  if (!reader.done() || !has_valid_value)
     return raft::fail(ErrorCode::kCorruption, location_of(revision), "malformed record");
   return DecodedRecord{record, raft::ByteReader(bytes.substr(body->size())).u64(), nullptr};
 }
@@ -148,8 +161,9 @@ raft::Result<DecodedRecord> decode_record(const Revision& revision, std::string_
 /// End marks and journal rows begin with the version 1.
 std::size_t plain_row_bytes(std::string_view bytes) {
   raft::ByteReader reader(bytes);
-  if (reader.u8() != kRecordVersionCompressed) return bytes.size();
-  const std::string_view compressed = read_record(kRecordVersionCompressed, reader).compressed;
+  const std::uint8_t version = reader.u8();
+  if (!has_compressed_value(version)) return bytes.size();
+  const std::string_view compressed = read_record(version, reader).compressed;
   return bytes.size() - compressed.size() + decompressed_size(compressed);
 }
 

@@ -53,7 +53,10 @@ void Clients::perform_next(std::size_t client) {
 }
 
 std::string Clients::fresh_value() {
-  std::string value = std::to_string(next_value_++) + ":";
+  // Every other large value begins like a custom resource, and so is compressed with the dictionary.
+  const bool is_object = context_.options.load.value_bytes >= 1024 && next_value_ % 2 == 0;
+  std::string value = is_object ? R"({"apiVersion":")" : "";
+  value += std::to_string(next_value_++) + ":";
   value.resize(std::max<std::size_t>(value.size(), context_.options.load.value_bytes), 'x');
   return value;
 }

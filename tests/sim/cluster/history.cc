@@ -61,7 +61,8 @@ void add_result(ClientOperation& operation, const kv::OperationResult& result) {
 }  // namespace
 
 std::uint64_t value_number(const std::string& value) {
-  return std::strtoull(value.c_str(), nullptr, 10);
+  const std::size_t start = value.find_first_of("0123456789");
+  return start == std::string::npos ? 0 : std::strtoull(&value[start], nullptr, 10);
 }
 
 ClientOperation& History::begin(raft::NodeId node, Micros now, const kv::Operation* operation,

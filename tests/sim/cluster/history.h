@@ -71,7 +71,7 @@ class History {
   std::int64_t known_revision_ = 1;
 };
 
-/// The number with which each value of these clients begins. 0 if the value does not begin with one.
+/// The first number in a value of these clients. 0 if it has none.
 std::uint64_t value_number(const std::string& value);
 
 }  // namespace sim

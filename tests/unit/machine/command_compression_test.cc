@@ -11,6 +11,8 @@
 namespace kv {
 namespace {
 
+const std::string kObjectPrefix("k8s\0", 4);
+
 std::string partly_random(std::size_t bytes, std::size_t random_bytes) {
   std::mt19937_64 random(bytes);
   std::string value(bytes, 'v');
@@ -60,6 +62,17 @@ TEST(CommandCompression, NeedsItsCommandVersionAndIgnoresWhatTheCallerHasSet) {
   EXPECT_EQ(compress_values(operation, kCompressionVersion), 3000U);
 }
 
+TEST(CommandCompression, UsesTheDictionaryFromCommandVersion8On) {
+  const std::string value = kObjectPrefix + partly_random(3000, 500);
+  for (const auto& [version, encoding] :
+       {std::pair(6U, ValueEncoding::kPlain), std::pair(7U, ValueEncoding::kLz4),
+        std::pair(8U, ValueEncoding::kDictionary)}) {
+    const Command decoded = decode_command(command_with(value, version)).value();
+    EXPECT_EQ(encoding_of(std::get<PutOp>(decoded.operation).compressed), encoding) << version;
+    EXPECT_EQ(std::get<PutOp>(decoded.operation).value, value) << version;
+  }
+}
+
 TEST(CommandCompression, ReportsExactlyHowMuchShorterTheCommandIs) {
   for (const std::size_t bytes : {1024U, 16383U, 16384U, 65535U, 65536U}) {
     Operation operation = PutOp{.key = "key", .value = std::string(bytes, 'v')};
@@ -87,7 +100,7 @@ TEST(CommandCompression, RejectsAWrongSizeInACommandAndInARecord) {
     EXPECT_EQ(command.has_value(), decode_record({2, 0}, row).has_value());
     return command.has_value();
   };
-  const std::string compressed = compress_value(partly_random(1200, 600));
+  const std::string compressed = compress_value(partly_random(1200, 600), ValueEncoding::kLz4);
   ASSERT_TRUE(is_accepted(compressed));
   for (const int error : {-1, 1}) {
     std::string wrong = compressed;
@@ -130,8 +143,9 @@ class CompressedState : public MachineTest {
       const std::size_t bytes = 500 + random_() % 5000;
       const std::string name = key();
       const bool keeps_value = random_() % 6 == 0;
-      const PutOp put{
-          .key = name, .value = partly_random(bytes, random_() % bytes), .ignore_value = keeps_value};
+      const PutOp put{.key = name,
+                      .value = (i % 2 == 0 ? kObjectPrefix : "") + partly_random(bytes, random_() % bytes),
+                      .ignore_value = keeps_value};
       Operation operation = TxnOp{.success = {txn_op({.success = {{put}}}), range_op(name)}};
       saved += compress_values(operation, version_);
       entries.push_back(next_entry(encode_command(kSelf, 1, operation)));
@@ -180,6 +194,10 @@ TEST(CommandCompression, ChangesNothingThatClientsSee) {
     EXPECT_GT(plain.seen.size(), 1000U);
     EXPECT_TRUE(compressed.seen == plain.seen);
     EXPECT_EQ(compressed.numbers, plain.numbers);
+    const CompressedState with_dictionary(seed, kSupportedVersion);
+    EXPECT_GT(with_dictionary.saved, compressed.saved);
+    EXPECT_TRUE(with_dictionary.seen == plain.seen);
+    EXPECT_EQ(with_dictionary.numbers, plain.numbers);
   }
 }
 

@@ -90,7 +90,7 @@ TEST(Unary, TransmitsMetadataAndTheUserAgentWithoutOtherHeadersOfHttp) {
   CallOptions options;
   options.metadata = {{"token", "abc"}, {"raw-bin", raw}, {"token", "second"}};
   EXPECT_EQ(client.call("Metadata", "", options).response,
-            "user-agent=kvd-client/0.2;token=abc;raw-bin=" + raw + ";token=second;");
+            "user-agent=kvd-client/0.3;token=abc;raw-bin=" + raw + ";token=second;");
 }
 
 TEST(Unary, RefusesMessagesAboveTheLimit) {

@@ -113,11 +113,11 @@ class OpensslSession final : public TlsSession {
     std::size_t written = 0;
     BIO* const bio = SSL_get_wbio(tls_.get());
     for (const std::size_t end = std::min(bytes.size(), kTlsWriteBytesMax); written < end;) {
-      const std::string_view rest = bytes.substr(written);
+      const std::string_view record = bytes.substr(written, kTlsRecordBytes);
       std::size_t count = 0;
       forget_errors();
-      if (end - written > SSL3_RT_MAX_PLAIN_LENGTH) BIO_set_flags(bio, kMoreRecordsFollow);
-      const int result = SSL_write_ex(tls_.get(), rest.data(), rest.size(), &count);
+      if (end - written > kTlsRecordBytes) BIO_set_flags(bio, kMoreRecordsFollow);
+      const int result = SSL_write_ex(tls_.get(), record.data(), record.size(), &count);
       BIO_clear_flags(bio, kMoreRecordsFollow);
       if (result != 1) {
         error = explain(tls_.get(), result, waits_for);

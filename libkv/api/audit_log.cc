@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/service_context.h"
 #include "libraft/base/escape.h"
 
 namespace kv::api {
@@ -84,18 +85,28 @@ void AuditLog::write(Budget& budget, raft::LogFields fields, std::string_view ou
   log_event(log_, raft::LogLevel::kInfo, "audit", fields);
 }
 
+void write_for(WriteContext context, const rpc::ServerCall& call, Operation operation, WriteDone done,
+               const WriteOptions& options) {
+  if (context.audit() != nullptr)
+    done = context.audit()->record(call, options.principal, operation, std::move(done));
+  context.writes().write(std::move(operation), std::move(done), options);
+}
+
+void change_members_for(ClusterContext context, const rpc::ServerCall& call, Operation operation,
+                        WriteDone done, const WriteOptions& options) {
+  if (context.audit() != nullptr)
+    done = context.audit()->record(call, options.principal, operation, std::move(done));
+  context.membership().change_members(std::move(operation), std::move(done), options);
+}
+
 void write_for(const Context& context, const rpc::ServerCall& call, Operation operation, WriteDone done,
                const WriteOptions& options) {
-  if (context.audit != nullptr)
-    done = context.audit->record(call, options.principal, operation, std::move(done));
-  context.server.write(std::move(operation), std::move(done), options);
+  write_for(WriteContext(context), call, std::move(operation), std::move(done), options);
 }
 
 void change_members_for(const Context& context, const rpc::ServerCall& call, Operation operation,
                         WriteDone done, const WriteOptions& options) {
-  if (context.audit != nullptr)
-    done = context.audit->record(call, options.principal, operation, std::move(done));
-  context.server.change_members(std::move(operation), std::move(done), options);
+  change_members_for(ClusterContext(context), call, std::move(operation), std::move(done), options);
 }
 
 }  // namespace kv::api

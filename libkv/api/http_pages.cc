@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/api/monitoring/metrics_renderer.h"
 #include "libkv/rpc/http/http_text.h"
 #include "libraft/base/text.h"
@@ -43,15 +44,15 @@ struct Target {
 using Check = std::pair<std::string, std::optional<std::string>>;
 
 /// Checks that the newest data can be read: linearizably, which needs a quorum, or from this member alone.
-void check_read(const Context& context, bool serializable,
+void check_read(ProbeContext context, bool serializable,
                 std::function<void(std::optional<std::string>)> done) {
   const auto read = [](const ReadView& view) -> std::optional<std::string> {
     const auto result = view.range(RangeOp{.key = std::string(1, '\0'), .limit = 1, .keys_only = true});
     if (!result) return status_of(result.error()).message;
     return std::nullopt;
   };
-  if (serializable) return done(read(context.server.local_view()));
-  context.server.read([read, done = std::move(done)](std::expected<ReadView, RequestFailure> view) {
+  if (serializable) return done(read(context.reads().local_view()));
+  context.reads().read([read, done = std::move(done)](std::expected<ReadView, RequestFailure> view) {
     done(view ? read(*view) : std::optional<std::string>(status_of(view.error()).message));
   });
 }
@@ -67,26 +68,26 @@ HttpResponse health_page(const std::string& fault) {
   return response;
 }
 
-void health(const Context& context, Metrics& metrics, const Target& target, const Answer& answer) {
+void health(ProbeContext context, Metrics& metrics, const Target& target, const Answer& answer) {
   const auto count_and_answer = [&metrics, answer](const std::string& fault) {
     metrics.count_health(fault.empty());
     answer(health_page(fault));
   };
-  for (const Alarm& alarm : context.server.alarms()) {
+  for (const Alarm& alarm : context.health().alarms()) {
     const std::string_view name = name_of(alarm.type);
     if (!target.has("exclude", name)) return count_and_answer("ALARM " + std::string(name));
   }
-  for (const Condition& condition : context.server.conditions()) {
+  for (const Condition& condition : context.health().conditions()) {
     if (condition.kind == Condition::Kind::kDisksFull && !target.has("exclude", "NOSPACE"))
       return count_and_answer("NOSPACE: " + condition.text());
   }
   const bool serializable = target.has("serializable", "true");
   // With `serializable`, the page is a liveness probe, which must not end a long transfer.
-  if (!serializable && !context.server.has_state())
+  if (!serializable && !context.state().has_state())
     return count_and_answer("NO STATE:" + std::string(kWaitsForState));
-  if (context.server.has_diverged() && !target.has("exclude", "CORRUPT"))
+  if (context.state().has_diverged() && !target.has("exclude", "CORRUPT"))
     return count_and_answer("STATE DIVERGED");
-  if (!serializable && !context.server.has_leader()) return count_and_answer("RAFT NO LEADER");
+  if (!serializable && !context.state().has_leader()) return count_and_answer("RAFT NO LEADER");
   check_read(context, serializable, [count_and_answer](const std::optional<std::string>& fault) {
     count_and_answer(fault ? "RANGE ERROR:" + *fault : "");
   });
@@ -105,15 +106,15 @@ HttpResponse checks_page(const std::vector<Check>& checks, bool verbose) {
   return response;
 }
 
-std::optional<std::string> corruption(const Context& context) {
-  if (context.server.has_diverged()) return "the data of this member differs from that of a majority";
-  if (std::ranges::count(context.server.alarms(), AlarmType::kCorrupt, &Alarm::type) == 0)
+std::optional<std::string> corruption(ProbeContext context) {
+  if (context.state().has_diverged()) return "the data of this member differs from that of a majority";
+  if (std::ranges::count(context.health().alarms(), AlarmType::kCorrupt, &Alarm::type) == 0)
     return std::nullopt;
   return "alarm activated: CORRUPT";
 }
 
 /// Serves /livez and /readyz. `only` is the name of a single check, or empty for all checks.
-void probe(const Context& context, Metrics& metrics, bool ready, std::string_view only, const Target& target,
+void probe(ProbeContext context, Metrics& metrics, bool ready, std::string_view only, const Target& target,
            const Answer& answer) {
   std::set<std::string> wanted{"serializable_read"};
   if (ready) wanted.insert({"data_corruption", "linearizable_read", "non_learner"});
@@ -122,14 +123,14 @@ void probe(const Context& context, Metrics& metrics, bool ready, std::string_vie
     return only.empty() ? target.has("exclude", check) : check != only;
   });
   std::vector<Check> checks;
-  if (ready && !context.server.has_state()) {
+  if (ready && !context.state().has_state()) {
     for (const char* read : {"serializable_read", "linearizable_read"}) {
       if (wanted.erase(read) != 0) checks.emplace_back(read, kWaitsForState);
     }
   }
   if (wanted.contains("data_corruption")) checks.emplace_back("data_corruption", corruption(context));
   if (wanted.contains("non_learner")) {
-    const bool learner = context.server.is_learner();
+    const bool learner = context.state().is_learner();
     checks.emplace_back("non_learner", learner ? std::optional<std::string>("etcdserver: not a voting member")
                                                : std::nullopt);
   }
@@ -139,7 +140,7 @@ void probe(const Context& context, Metrics& metrics, bool ready, std::string_vie
     });
   }
   // etcd does not have these checks, so they are listed only when they fail.
-  for (const Condition& condition : only.empty() ? context.server.conditions() : std::vector<Condition>()) {
+  for (const Condition& condition : only.empty() ? context.health().conditions() : std::vector<Condition>()) {
     if (condition.is_fatal() && !target.has("exclude", "progress"))
       checks.emplace_back("progress", condition.text());
     if (condition.kind == Condition::Kind::kDisksFull && ready && !target.has("exclude", "disk_space"))

@@ -141,7 +141,7 @@ void add_raft(MetricsPage& page, const ServerStatus& status) {
   }
 }
 
-void add_conditions(MetricsPage& page, const KvServer& server, const ServerStatus& status) {
+void add_conditions(MetricsPage& page, const ServerHealth& server, const ServerStatus& status) {
   for (const Condition& condition : server.conditions()) {
     const auto labels = condition.labels();
     page.gauge("kvd_condition_seconds",

@@ -1,4 +1,4 @@
-// The interface of a cluster member for the services of the API.
+// The interfaces of a cluster member, for programs and for the services of the API.
 #pragma once
 
 #include <chrono>
@@ -161,66 +161,18 @@ struct Origin {
   raft::Term term;  ///< of the last applied entry; ServerStatus has the current term
 };
 
-/// The functions of a member that the API uses. replica_server.cc implements them, and passes writes and
-/// reads on to requests.cc. Thread-safe. Callbacks run on the apply thread or the raft thread. They must not
-/// block, and usually post the work to the thread of the client's connection.
-class KvServer {
+// The interfaces of a member, one for each subject. All are thread-safe. Callbacks run on the apply thread or
+// the raft thread. They must not block, and usually post the work to the thread of the client's connection.
+
+/// The role of this member, and whether it may serve requests.
+class ServerState {
  public:
-  virtual ~KvServer() = default;
-
-  /// Replicates an operation, and returns its outcome when this member has applied it.
-  virtual void write(Operation operation, WriteDone done, const WriteOptions& options = {}) = 0;
-  /// The same for membership changes. Performs the checks that etcd makes before it proposes one
-  /// (ETCD_API.md#cluster). A removal or a promotion is answered when the new configuration is committed.
-  virtual void change_members(Operation operation, WriteDone done, const WriteOptions& options = {}) = 0;
-  /// Transfers leadership to `target`. Completed when this member knows that `target` is the leader.
-  virtual void move_leader(raft::NodeId target, TransferDone done) = 0;
-  /// Returns a view that contains all writes that any member has acknowledged before this call (ReadIndex,
-  /// Raft section 8).
-  virtual void read(ReadDone done) = 0;
-  /// True if the next local_view() is as good as that of read() (raft::Driver::may_read_at_once).
-  [[nodiscard]] virtual bool may_read_at_once() const { return false; }
-  /// Renews a lease. The returned TTL is 0 if the lease does not exist. Forwarded to the leader.
-  virtual void keep_alive(std::int64_t lease, LeaseDone done) = 0;
-  /// Returns the remaining TTL of a lease, or -1 if it does not exist. Forwarded to the leader.
-  virtual void time_to_live(std::int64_t lease, LeaseDone done) = 0;
-  /// The IDs of all leases. On the leader, they are in the order in which they expire.
-  [[nodiscard]] virtual std::vector<std::int64_t> lease_ids() const = 0;
-  /// The leases and the keys that are attached to them.
-  [[nodiscard]] virtual const SharedLeaseTable& leases() const = 0;
-  /// The minimum TTL of new leases, in seconds (ETCD_API.md#lease).
-  [[nodiscard]] virtual std::int64_t lease_ttl_min() const = 0;
-  [[nodiscard]] virtual LeaseCounts lease_counts() const = 0;
-  /// Whether authentication is enabled, as of the last applied entry. As cheap as one atomic load.
-  [[nodiscard]] virtual bool auth_enabled() const = 0;
-  /// Users and roles, as of the last applied entry.
-  [[nodiscard]] virtual std::shared_ptr<const AuthTable> auth() const = 0;
-  /// The current auth revision. It becomes part of the Principal of a user who is authenticated now.
-  [[nodiscard]] virtual std::uint64_t auth_revision() const = 0;
-  /// Verifies a password and returns a token that all members accept. Takes about 50 ms. Fails with
-  /// kAuthNotEnabled, kAuthFailed, kNoPasswordUser or kNoSigningKey, and with kTooManyRequests if there were
-  /// too many failed attempts for the user from the client's address.
-  virtual void authenticate(Credentials credentials, AuthenticateDone done) = 0;
-  /// Returns the hash of a password. Requires is_hashable (libkv/server/authentication/passwords.h).
-  virtual void hash_password(std::string password, HashDone done) = 0;
-  /// Returns the user of a token, as of the last applied entry, and extends the lifetime of the token. Does
-  /// not block.
-  [[nodiscard]] virtual std::optional<Principal> principal_of(std::string_view token) = 0;
-  /// The same, but first waits until this member has applied the entry that made the token valid, up to
-  /// request_timeout. Returns nullopt if the token is invalid.
-  virtual void await_principal(std::string_view token, std::string_view client, PrincipalDone done) = 0;
-  [[nodiscard]] virtual AuthCounts auth_counts() const = 0;
-  /// Watches of the changes that this member applies.
-  [[nodiscard]] virtual Watches& watches() = 0;
-  /// The state as of the last applied entry, for serializable reads.
-  [[nodiscard]] virtual ReadView local_view() const = 0;
-
-  /// The rows of this member's state as they are now, for a snapshot. Writes continue while they are read.
-  /// Close them soon, because they keep replaced files on disk.
-  [[nodiscard]] virtual std::unique_ptr<DatabaseSnapshot> open_rows() const = 0;
+  virtual ~ServerState() = default;
 
   /// Cheap, because every response needs it.
   [[nodiscard]] virtual Origin origin() const = 0;
+  /// Like origin(), for data that was read at `revision`: it has all writes of the terms before this one.
+  [[nodiscard]] virtual Origin origin_at(std::int64_t /*revision*/) const { return origin(); }
   /// Whether a leader is known. As cheap as one atomic load.
   [[nodiscard]] virtual bool has_leader() const = 0;
   /// Calls `done` when a leader is known, or when the last one has been lost for an election timeout.
@@ -236,16 +188,130 @@ class KvServer {
   /// nothing must be served from it. As cheap as one atomic load.
   [[nodiscard]] virtual bool has_state() const { return true; }
   [[nodiscard]] virtual ServerStatus status() const = 0;
-  /// If all members run a newer version, but the cluster does not use its commands yet, so that members can
-  /// still be rolled back: the operation that confirms the upgrade when it is written. Otherwise nullopt.
-  [[nodiscard]] virtual std::optional<RaiseVersionOp> unconfirmed_upgrade() const = 0;
+};
+
+/// Identifies users, and has their permissions.
+class ServerAccess {
+ public:
+  virtual ~ServerAccess() = default;
+
+  /// Whether authentication is enabled, as of the last applied entry. As cheap as one atomic load.
+  [[nodiscard]] virtual bool auth_enabled() const = 0;
+  /// Users and roles, as of the last applied entry.
+  [[nodiscard]] virtual std::shared_ptr<const AuthTable> auth() const = 0;
+  /// The current auth revision. It becomes part of the Principal of a user who is authenticated now.
+  [[nodiscard]] virtual std::uint64_t auth_revision() const = 0;
+  /// Returns the user of a token, as of the last applied entry, and extends the lifetime of the token. Does
+  /// not block.
+  [[nodiscard]] virtual std::optional<Principal> principal_of(std::string_view token) = 0;
+  /// The same, but first waits until this member has applied the entry that made the token valid, up to
+  /// request_timeout. Returns nullopt if the token is invalid.
+  virtual void await_principal(std::string_view token, std::string_view client, PrincipalDone done) = 0;
+};
+
+/// Reads the applied state.
+class ServerReads {
+ public:
+  virtual ~ServerReads() = default;
+
+  /// Returns a view that contains all writes that any member has acknowledged before this call (ReadIndex,
+  /// Raft section 8).
+  virtual void read(ReadDone done) = 0;
+  /// True if the next local_view() is as good as that of read() (raft::Driver::may_read_at_once).
+  [[nodiscard]] virtual bool may_read_at_once() const { return false; }
+  /// The state as of the last applied entry, for serializable reads.
+  [[nodiscard]] virtual ReadView local_view() const = 0;
+  /// The leases and the keys that are attached to them.
+  [[nodiscard]] virtual const SharedLeaseTable& leases() const = 0;
+};
+
+/// Changes the state through the log.
+class ServerWrites {
+ public:
+  virtual ~ServerWrites() = default;
+
+  /// Replicates an operation, and returns its outcome when this member has applied it.
+  virtual void write(Operation operation, WriteDone done, const WriteOptions& options = {}) = 0;
+  /// Calls `done` when all records that were compacted before this call have been deleted from disk.
+  virtual void await_compaction(CompactionDone done) = 0;
+};
+
+/// Reports changes of keys.
+class ServerWatches {
+ public:
+  virtual ~ServerWatches() = default;
+
+  /// Watches of the changes that this member applies.
+  [[nodiscard]] virtual Watches& watches() = 0;
+};
+
+/// The expiry of leases, which the leader tracks.
+class ServerLeaseTimes {
+ public:
+  virtual ~ServerLeaseTimes() = default;
+
+  /// Renews a lease. The returned TTL is 0 if the lease does not exist. Forwarded to the leader.
+  virtual void keep_alive(std::int64_t lease, LeaseDone done) = 0;
+  /// Returns the remaining TTL of a lease, or -1 if it does not exist. Forwarded to the leader.
+  virtual void time_to_live(std::int64_t lease, LeaseDone done) = 0;
+  /// The IDs of all leases. On the leader, they are in the order in which they expire.
+  [[nodiscard]] virtual std::vector<std::int64_t> lease_ids() const = 0;
+  /// The minimum TTL of new leases, in seconds (ETCD_API.md#lease).
+  [[nodiscard]] virtual std::int64_t lease_ttl_min() const = 0;
+  [[nodiscard]] virtual LeaseCounts lease_counts() const = 0;
+};
+
+/// Verifies and hashes passwords.
+class ServerLogins {
+ public:
+  virtual ~ServerLogins() = default;
+
+  /// Verifies a password and returns a token that all members accept. Takes about 50 ms. Fails with
+  /// kAuthNotEnabled, kAuthFailed, kNoPasswordUser or kNoSigningKey, and with kTooManyRequests if there were
+  /// too many failed attempts for the user from the client's address.
+  virtual void authenticate(Credentials credentials, AuthenticateDone done) = 0;
+  /// Returns the hash of a password. Requires is_hashable (libkv/server/authentication/passwords.h).
+  virtual void hash_password(std::string password, HashDone done) = 0;
+  [[nodiscard]] virtual AuthCounts auth_counts() const = 0;
+};
+
+/// Lists and changes the members.
+class ServerMembership {
+ public:
+  virtual ~ServerMembership() = default;
+
+  /// Like write(), for membership changes. Performs the checks that etcd makes before it proposes one
+  /// (ETCD_API.md#cluster). A removal or a promotion is answered when the new configuration is committed.
+  virtual void change_members(Operation operation, WriteDone done, const WriteOptions& options = {}) = 0;
   [[nodiscard]] virtual std::vector<MemberInfo> members() const = 0;
+  /// Like read(), but also waits until no member that members() lacks is needed for a majority any more.
+  virtual void read_members(const ReadDone& done) = 0;
+};
+
+/// The problems of the cluster and of this member.
+class ServerHealth {
+ public:
+  virtual ~ServerHealth() = default;
+
   /// All active alarms. Does not block.
   [[nodiscard]] virtual std::vector<Alarm> alarms() const = 0;
   /// What is slow or broken at present. Does not block.
   [[nodiscard]] virtual std::vector<Condition> conditions() const { return {}; }
-  /// Calls `done` when all records that were compacted before this call have been deleted from disk.
-  virtual void await_compaction(CompactionDone done) = 0;
+};
+
+/// Leadership transfers, upgrades, snapshots and disk space.
+class ServerMaintenance {
+ public:
+  virtual ~ServerMaintenance() = default;
+
+  /// Transfers leadership to `target`. Completed when this member knows that `target` is the leader.
+  virtual void move_leader(raft::NodeId target, TransferDone done) = 0;
+  /// If all members run a newer version, but the cluster does not use its commands yet, so that members can
+  /// still be rolled back: the operation that confirms the upgrade when it is written. Otherwise nullopt.
+  [[nodiscard]] virtual std::optional<RaiseVersionOp> unconfirmed_upgrade() const = 0;
+  /// The rows of this member's state as they are now, for a snapshot. Writes continue while they are read.
+  /// Close them soon, because they keep replaced files on disk.
+  [[nodiscard]] virtual std::unique_ptr<DatabaseSnapshot> open_rows() const = 0;
   /// Releases the disk space of deleted data, while requests are served normally, and then calls `done`.
   virtual void reclaim(std::function<void()> done) = 0;
   /// The same, with the result.
@@ -254,10 +320,21 @@ class KvServer {
   }
   [[nodiscard]] virtual std::uint64_t bytes_on_disk() const = 0;
   [[nodiscard]] virtual std::uint64_t bytes_in_use() const = 0;
-  /// Like read(), but also waits until no member that members() lacks is needed for a majority any more.
-  virtual void read_members(const ReadDone& done) { read(done); }
-  /// Like origin(), for data that was read at `revision`: it has all writes of the terms before this one.
-  [[nodiscard]] virtual Origin origin_at(std::int64_t /*revision*/) const { return origin(); }
+};
+
+/// A whole member, for programs. replica_server.cc implements it. The services of the API use only its parts.
+class KvServer : public ServerState,
+                 public ServerAccess,
+                 public ServerReads,
+                 public ServerWrites,
+                 public ServerWatches,
+                 public ServerLeaseTimes,
+                 public ServerLogins,
+                 public ServerMembership,
+                 public ServerHealth,
+                 public ServerMaintenance {
+ public:
+  void read_members(const ReadDone& done) override { read(done); }
 };
 
 }  // namespace kv

@@ -7,9 +7,9 @@
 
 #include "libkv/api/audit_log.h"
 #include "libkv/api/call/caller.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
-#include "libkv/api/context.h"
 #include "libkv/auth/auth_table.h"
 #include "libkv/auth/user.h"
 #include "libkv/server/authentication/passwords.h"
@@ -22,9 +22,9 @@ using rpc::CallPtr;
 /// Proposes a change of users or roles, or enables or disables authentication, and sends the response. The
 /// state machine checks the caller's permission when it applies the command.
 template <class Response>
-void change_auth(const Context& context, const CallPtr& call, Operation operation) {
-  with_caller(context, call, [&context, call, operation = std::move(operation)](Caller caller) mutable {
-    const auto answer = on_success(call, [&context, call](const Outcome& outcome) {
+void change_auth(AuthContext context, const CallPtr& call, Operation operation) {
+  with_caller(context, call, [context, call, operation = std::move(operation)](Caller caller) mutable {
+    const auto answer = on_success(call, [context, call](const Outcome& outcome) {
       reply(call, response_at<Response>(context, outcome.revision));
     });
     write_for(context, *call, std::move(operation), answer, {.session = {}, .principal = std::move(caller)});
@@ -34,12 +34,12 @@ void change_auth(const Context& context, const CallPtr& call, Operation operatio
 /// Calls `answer(view, table, caller)` on the call's thread after this member has applied every write that
 /// was acknowledged before the request.
 template <class Answer>
-void read_auth(const Context& context, const CallPtr& call, Answer answer) {
-  context.server.read([&context, call, answer](const std::expected<ReadView, RequestFailure>& view) {
+void read_auth(AuthContext context, const CallPtr& call, Answer answer) {
+  context.reads().read([context, call, answer](const std::expected<ReadView, RequestFailure>& view) {
     if (!view) return refuse(call, status_of(view.error()));
-    call->post_urgent([&context, call, answer, view = *view] {
-      with_caller(context, call, [&context, view, answer](const Caller& caller) {
-        answer(view, *context.server.auth(), caller);
+    call->post_urgent([context, call, answer, view = *view] {
+      with_caller(context, call, [context, view, answer](const Caller& caller) {
+        answer(view, *context.access().auth(), caller);
       });
     });
   });
@@ -47,7 +47,7 @@ void read_auth(const Context& context, const CallPtr& call, Answer answer) {
 
 /// The same for what only administrators may do. Calls `answer(view, table)`.
 template <class Answer>
-void read_as_admin(const Context& context, const CallPtr& call, Answer answer) {
+void read_as_admin(AuthContext context, const CallPtr& call, Answer answer) {
   read_auth(context, call,
             [call, answer](const ReadView& view, const AuthTable& table, const Caller& caller) {
               if (const auto error = table.check_admin(caller)) return refuse(call, status_of(*error));
@@ -58,7 +58,7 @@ void read_as_admin(const Context& context, const CallPtr& call, Answer answer) {
 /// Hashes `password` and calls `ready(hash)` on the call's thread. Hashing is more expensive than any other
 /// request, so the caller's permission is checked first.
 template <class Ready>
-void with_hash(const Context& context, const CallPtr& call, std::string password, Ready ready) {
+void with_hash(AuthContext context, const CallPtr& call, std::string password, Ready ready) {
   // bcrypt would truncate these passwords. The first text is that of Go's bcrypt library.
   if (password.size() > kPasswordBytesMax) {
     return refuse(call, {rpc::Code::kUnknown, "bcrypt: password length exceeds 72 bytes"});
@@ -66,8 +66,8 @@ void with_hash(const Context& context, const CallPtr& call, std::string password
   if (!is_hashable(password)) {
     return refuse(call, {rpc::Code::kInvalidArgument, "kvd: a password must not contain a zero byte"});
   }
-  read_as_admin(context, call, [&context, call, password = std::move(password), ready](const auto&...) {
-    context.server.hash_password(password, [call, ready](std::expected<std::string, ServerError> hash) {
+  read_as_admin(context, call, [context, call, password = std::move(password), ready](const auto&...) {
+    context.logins().hash_password(password, [call, ready](std::expected<std::string, ServerError> hash) {
       if (!hash) return refuse(call, status_of(hash.error()));
       call->post_urgent([ready, hash = std::move(*hash)] { ready(hash); });
     });
@@ -77,7 +77,7 @@ void with_hash(const Context& context, const CallPtr& call, std::string password
 /// Refuses a request to grant a permission that is missing or has an unknown type. Such a request cannot be
 /// encoded as a command, so it is refused here; callers who are not administrators get the same error as for
 /// any other change.
-void refuse_permission(const Context& context, const CallPtr& call, KvError why) {
+void refuse_permission(AuthContext context, const CallPtr& call, KvError why) {
   read_as_admin(context, call, [call, why](const auto&...) { refuse(call, status_of(why)); });
 }
 
@@ -94,17 +94,17 @@ std::vector<Permission> effective_permissions(const Role& role) {
 
 }  // namespace
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthEnableRequest&) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthEnableRequest&) {
   change_auth<etcdserverpb::AuthEnableResponse>(context, call, AuthEnableOp());
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthDisableRequest&) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthDisableRequest&) {
   change_auth<etcdserverpb::AuthDisableResponse>(context, call, AuthDisableOp());
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthStatusRequest&) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthStatusRequest&) {
   read_auth(context, call,
-            [&context, call](const ReadView& view, const AuthTable& table, const Caller& /*anybody*/) {
+            [context, call](const ReadView& view, const AuthTable& table, const Caller& /*anybody*/) {
               auto response = response_at<etcdserverpb::AuthStatusResponse>(context, view.revision());
               response.set_enabled(table.enabled());
               response.set_authrevision(table.revision());
@@ -112,24 +112,24 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthStatus
             });
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthenticateRequest& request) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthenticateRequest& request) {
   Credentials credentials{.user = request.name(),
                           .password = std::move(*request.mutable_password()),
                           .client = std::string(call->peer()),
                           .is_abandoned = [call] { return call->cancelled(); },
                           .deadline = call->deadline()};
-  context.server.authenticate(
-      std::move(credentials), [&context, call](const std::expected<std::string, AuthRefusal>& token) {
+  context.logins().authenticate(
+      std::move(credentials), [context, call](const std::expected<std::string, AuthRefusal>& token) {
         if (!token) return refuse(call, status_of(token.error()));
         auto response =
-            response_at<etcdserverpb::AuthenticateResponse>(context, context.server.local_view().revision());
+            response_at<etcdserverpb::AuthenticateResponse>(context, context.reads().local_view().revision());
         response.set_token(*token);
         reply(call, response);
       });
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthUserAddRequest& request) {
-  const auto add = [&context, call, name = request.name(),
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthUserAddRequest& request) {
+  const auto add = [context, call, name = request.name(),
                     no_password = request.options().no_password()](const std::string& hash) {
     change_auth<etcdserverpb::AuthUserAddResponse>(
         context, call, UserAddOp{.name = name, .password_hash = hash, .no_password = no_password});
@@ -138,34 +138,33 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthUserAd
   with_hash(context, call, std::move(*request.mutable_password()), add);
 }
 
-void serve(const Context& context, const CallPtr& call,
-           etcdserverpb::AuthUserChangePasswordRequest& request) {
-  const auto change = [&context, call, name = request.name()](const std::string& hash) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthUserChangePasswordRequest& request) {
+  const auto change = [context, call, name = request.name()](const std::string& hash) {
     change_auth<etcdserverpb::AuthUserChangePasswordResponse>(
         context, call, UserChangePasswordOp{.name = name, .password_hash = hash});
   };
   with_hash(context, call, std::move(*request.mutable_password()), change);
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthUserDeleteRequest& request) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthUserDeleteRequest& request) {
   change_auth<etcdserverpb::AuthUserDeleteResponse>(context, call, UserDeleteOp{request.name()});
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthUserGrantRoleRequest& request) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthUserGrantRoleRequest& request) {
   change_auth<etcdserverpb::AuthUserGrantRoleResponse>(
       context, call, UserGrantRoleOp{.user = request.user(), .role = request.role()});
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthUserRevokeRoleRequest& request) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthUserRevokeRoleRequest& request) {
   change_auth<etcdserverpb::AuthUserRevokeRoleResponse>(
       context, call, UserRevokeRoleOp{.user = request.name(), .role = request.role()});
 }
 
 /// Users may read their own entry.
-void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthUserGetRequest& request) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthUserGetRequest& request) {
   read_auth(context, call,
-            [&context, call, name = request.name()](const ReadView& view, const AuthTable& table,
-                                                    const Caller& caller) {
+            [context, call, name = request.name()](const ReadView& view, const AuthTable& table,
+                                                   const Caller& caller) {
               const auto error = table.check_admin(caller);
               if (error && !(caller && caller->user == name)) return refuse(call, status_of(*error));
               const User* const user = table.find_user(name);
@@ -176,24 +175,23 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthUserGe
             });
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthUserListRequest&) {
-  read_as_admin(context, call, [&context, call](const ReadView& view, const AuthTable& table) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthUserListRequest&) {
+  read_as_admin(context, call, [context, call](const ReadView& view, const AuthTable& table) {
     auto response = response_at<etcdserverpb::AuthUserListResponse>(context, view.revision());
     for (std::string& name : table.users()) response.add_users(std::move(name));
     reply(call, response);
   });
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthRoleAddRequest& request) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthRoleAddRequest& request) {
   change_auth<etcdserverpb::AuthRoleAddResponse>(context, call, RoleAddOp{request.name()});
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthRoleDeleteRequest& request) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthRoleDeleteRequest& request) {
   change_auth<etcdserverpb::AuthRoleDeleteResponse>(context, call, RoleDeleteOp{request.role()});
 }
 
-void serve(const Context& context, const CallPtr& call,
-           etcdserverpb::AuthRoleGrantPermissionRequest& request) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthRoleGrantPermissionRequest& request) {
   if (!request.has_perm()) return refuse_permission(context, call, KvError::kPermissionNotGiven);
   const authpb::Permission& given = request.perm();
   if (!authpb::Permission::Type_IsValid(given.permtype())) {
@@ -206,18 +204,17 @@ void serve(const Context& context, const CallPtr& call,
       context, call, RoleGrantPermissionOp{.role = request.name(), .permission = std::move(permission)});
 }
 
-void serve(const Context& context, const CallPtr& call,
-           etcdserverpb::AuthRoleRevokePermissionRequest& request) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthRoleRevokePermissionRequest& request) {
   change_auth<etcdserverpb::AuthRoleRevokePermissionResponse>(
       context, call,
       RoleRevokePermissionOp{.role = request.role(), .key = request.key(), .range_end = request.range_end()});
 }
 
 /// Users may read the roles that they have.
-void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthRoleGetRequest& request) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthRoleGetRequest& request) {
   read_auth(context, call,
-            [&context, call, name = request.role()](const ReadView& view, const AuthTable& table,
-                                                    const Caller& caller) {
+            [context, call, name = request.role()](const ReadView& view, const AuthTable& table,
+                                                   const Caller& caller) {
               const auto error = table.check_admin(caller);
               if (error && !has_role(table, caller, name)) return refuse(call, status_of(*error));
               const Role* const role = table.find_role(name);
@@ -233,8 +230,8 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthRoleGe
             });
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::AuthRoleListRequest&) {
-  read_as_admin(context, call, [&context, call](const ReadView& view, const AuthTable& table) {
+void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthRoleListRequest&) {
+  read_as_admin(context, call, [context, call](const ReadView& view, const AuthTable& table) {
     auto response = response_at<etcdserverpb::AuthRoleListResponse>(context, view.revision());
     for (std::string& name : table.roles()) response.add_roles(std::move(name));
     reply(call, response);

@@ -19,11 +19,11 @@ std::optional<std::string_view> token_of(const rpc::Metadata& metadata) {
   return token;
 }
 
-CallerOrError permitted(const Context& context, const rpc::ServerCall& call, Caller caller) {
+CallerOrError permitted(CallContext context, const rpc::ServerCall& call, Caller caller) {
   const Access access = required_access(call.path());
   if (auto status = access_error(context, caller, access)) {
-    if (access == Access::kAdmin && context.audit != nullptr)
-      context.audit->record_refusal(call, caller, *status);
+    if (access == Access::kAdmin && context.audit() != nullptr)
+      context.audit()->record_refusal(call, caller, *status);
     return std::unexpected(to_service_error(call, std::move(*status)));
   }
   return caller;
@@ -31,31 +31,31 @@ CallerOrError permitted(const Context& context, const rpc::ServerCall& call, Cal
 
 }  // namespace
 
-std::optional<CallerOrError> identify_caller(const Context& context, const rpc::ServerCall& call) {
+std::optional<CallerOrError> identify_caller(CallContext context, const rpc::ServerCall& call) {
   if (required_access(call.path()) == Access::kEveryone) return CallerOrError(Caller());
   if (const auto token = token_of(call.metadata())) {
-    Caller caller = context.server.principal_of(*token);
+    Caller caller = context.access().principal_of(*token);
     if (!caller) return std::nullopt;
     return permitted(context, call, std::move(caller));
   }
   const std::string_view name = call.certificate_name();
-  if (!context.options.certificate_names || name.empty()) return permitted(context, call, std::nullopt);
+  if (!context.options().certificate_names || name.empty()) return permitted(context, call, std::nullopt);
   return permitted(context, call,
-                   Principal{.user = std::string(name), .revision = context.server.auth_revision()});
+                   Principal{.user = std::string(name), .revision = context.access().auth_revision()});
 }
 
-void await_caller(const Context& context, const rpc::CallPtr& call, std::function<void(CallerOrError)> next) {
+void await_caller(CallContext context, const rpc::CallPtr& call, std::function<void(CallerOrError)> next) {
   const std::string_view token = token_of(call->metadata()).value_or("");
-  context.server.await_principal(
-      token, call->peer(), [&context, call, next = std::move(next)](std::optional<Principal> principal) {
-        call->post_urgent([&context, call, next, principal = std::move(principal)] {
+  context.access().await_principal(
+      token, call->peer(), [context, call, next = std::move(next)](std::optional<Principal> principal) {
+        call->post_urgent([context, call, next, principal = std::move(principal)] {
           if (principal) return next(permitted(context, *call, principal));
           next(std::unexpected(to_service_error(*call, status_of(ServerError::kUnknownToken))));
         });
       });
 }
 
-std::optional<rpc::Status> access_error(const Context& context, const Caller& caller, Access access) {
+std::optional<rpc::Status> access_error(CallContext context, const Caller& caller, Access access) {
   switch (access) {
     case Access::kEveryone:
     case Access::kPerRequest:
@@ -69,19 +69,19 @@ std::optional<rpc::Status> access_error(const Context& context, const Caller& ca
     case Access::kAdmin:
       break;
   }
-  if (!context.server.auth_enabled()) return std::nullopt;
-  const auto error = context.server.auth()->check_admin(caller);
+  if (!context.access().auth_enabled()) return std::nullopt;
+  const auto error = context.access().auth()->check_admin(caller);
   if (!error) return std::nullopt;
   return status_of(*error);
 }
 
-Caller with_current_auth_revision(const Context& context, Caller caller) {
-  if (caller) caller->revision = context.server.auth_revision();
+Caller with_current_auth_revision(CallContext context, Caller caller) {
+  if (caller) caller->revision = context.access().auth_revision();
   return caller;
 }
 
-WriteOptions client_write_options(const Context& context, Caller caller) {
-  const bool known = context.server.status().command_version >= kAuthVersion;
+WriteOptions client_write_options(CallContext context, Caller caller) {
+  const bool known = context.state().status().command_version >= kAuthVersion;
   if (!caller && known) caller = Principal();
   return {.session = std::nullopt, .principal = std::move(caller)};
 }

@@ -13,17 +13,17 @@ bool requires_leader(const rpc::ServerCall& call) {
   return rpc::find(call.metadata(), "hasleader") == "true";
 }
 
-bool lacks_required_leader(const Context& context, const rpc::ServerCall& call) {
-  return !context.server.has_leader() && requires_leader(call);
+bool lacks_required_leader(CallContext context, const rpc::ServerCall& call) {
+  return !context.state().has_leader() && requires_leader(call);
 }
 
 /// Lets the messages of a stream wait until it is opened. Thread: that of the connection.
 class HeldStream final : public rpc::StreamHandler {
  public:
-  HeldStream(const Context& context, const rpc::CallPtr& call, const rpc::StreamFactory& factory)
+  HeldStream(CallContext context, const rpc::CallPtr& call, const rpc::StreamFactory& factory)
       : call_(call), factory_(factory) {
     call->pause_requests(true);
-    context.server.await_election([call, weak = std::weak_ptr(self_)] {
+    context.state().await_election([call, weak = std::weak_ptr(self_)] {
       call->post_urgent([weak] {
         if (const auto self = weak.lock()) (*self)->open();
       });
@@ -60,26 +60,26 @@ class HeldStream final : public rpc::StreamHandler {
 
 }  // namespace
 
-LeaderWatch end_without_leader(const Context& context, const rpc::CallPtr& call) {
+LeaderWatch end_without_leader(CallContext context, const rpc::CallPtr& call) {
   if (!requires_leader(*call)) return nullptr;
   auto watch =
       std::make_shared<const std::function<void()>>([call] { call->finish(status_of(errors::kNoLeader)); });
-  context.server.on_leader_lost(watch);
-  if (!context.server.has_leader()) (*watch)();
+  context.state().on_leader_lost(watch);
+  if (!context.state().has_leader()) (*watch)();
   return watch;
 }
 
-rpc::UnaryHandler after_election(const Context& context, rpc::UnaryHandler handler) {
-  return [&context, handler = std::move(handler)](const rpc::CallPtr& call, std::string_view request) {
+rpc::UnaryHandler after_election(CallContext context, rpc::UnaryHandler handler) {
+  return [context, handler = std::move(handler)](const rpc::CallPtr& call, std::string_view request) {
     if (!lacks_required_leader(context, *call)) return handler(call, request);
     const auto held = std::make_shared<const std::string>(request);  // tasks are copied
-    context.server.await_election(
+    context.state().await_election(
         [&handler, call, held] { call->post_urgent([&handler, call, held] { handler(call, *held); }); });
   };
 }
 
-rpc::StreamFactory streams_after_election(const Context& context, rpc::StreamFactory factory) {
-  return [&context,
+rpc::StreamFactory streams_after_election(CallContext context, rpc::StreamFactory factory) {
+  return [context,
           factory = std::move(factory)](const rpc::CallPtr& call) -> std::unique_ptr<rpc::StreamHandler> {
     if (!lacks_required_leader(context, *call)) return factory(call);
     return std::make_unique<HeldStream>(context, call, factory);

@@ -2,18 +2,18 @@
 // them. etcd's clients would end their watches, and Kubernetes' API server would list everything again.
 #pragma once
 
-#include "libkv/api/context.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/rpc/server.h"
 
 namespace kv::api {
 
 /// Both return a handler that runs the given one after KvServer::await_election(), if the call requires it.
-rpc::UnaryHandler after_election(const Context& context, rpc::UnaryHandler handler);
-rpc::StreamFactory streams_after_election(const Context& context, rpc::StreamFactory factory);
+rpc::UnaryHandler after_election(CallContext context, rpc::UnaryHandler handler);
+rpc::StreamFactory streams_after_election(CallContext context, rpc::StreamFactory factory);
 
 /// Ends a stream that requires a leader when this member has none, and an election is not about to find one.
 /// Its client can then continue at another member. Lasts as long as the returned object.
 using LeaderWatch = std::shared_ptr<const std::function<void()>>;
-[[nodiscard]] LeaderWatch end_without_leader(const Context& context, const rpc::CallPtr& call);
+[[nodiscard]] LeaderWatch end_without_leader(CallContext context, const rpc::CallPtr& call);
 
 }  // namespace kv::api

@@ -61,11 +61,15 @@ void prepare(const Context& context, const CallPtr& call, std::string_view bytes
 }
 
 template <class Request>
-concept UsesState = requires { static_cast<ServeWithState<Request>*>(serve); };
+concept UsesState = requires(const Context& context, const CallPtr& call, Request& request,
+                             SharedState& state) { serve(context, call, request, state); };
 template <class Request>
-concept UsesCaller = requires { static_cast<ServeCaller<Request>*>(serve); };
+concept UsesCaller = requires(const Context& context, const CallPtr& call, Request& request,
+                              const Caller& caller) { serve(context, call, request, caller); };
 template <class Request>
-concept NeedsEnd = requires { static_cast<ServeUntilEnd<Request>*>(serve_until_end); };
+concept NeedsEnd = requires(const Context& context, const CallPtr& call, Request& request) {
+  serve_until_end(context, call, request);
+};
 
 template <Steps kSteps, class Request>
 void add_unary(const Method& method, rpc::Server& server, const Context& context, const StatePtr& state) {
@@ -126,7 +130,7 @@ class ServerStream final : public rpc::StreamHandler {
   std::function<void()> on_end_;
 };
 
-template <OpenCall* kOpen>
+template <auto kOpen>
 void add_stream(const Method& method, rpc::Server& server, const Context& context, const StatePtr& state) {
   server.add_stream(std::string(method.path),
                     streams_after_election(context, [&context, state](const CallPtr& call) {
@@ -151,7 +155,7 @@ constexpr Method server_stream(RpcMethod<Request, Response> name, Access access,
 }
 
 /// Calls are handled by the object that `kOpen` creates.
-template <OpenCall* kOpen>
+template <auto kOpen>
 constexpr Method stream(std::string_view name, Access access, std::string_view route = {},
                         LearnerPolicy learners = LearnerPolicy::kRefuse) {
   return {name, access, route, learners, add_stream<kOpen>};
@@ -279,24 +283,24 @@ void register_services(rpc::Server& server, const Context& context) {
   for (const Method& method : kMethods) method.add(method, server, context, state);
 }
 
-std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCall& call,
-                                     LearnerPolicy learners, bool is_stream) {
-  if (!context.server.has_state())
+std::optional<rpc::Status> intercept(CallContext context, const rpc::ServerCall& call, LearnerPolicy learners,
+                                     bool is_stream) {
+  if (!context.state().has_state())
     return status_of(RequestFailure{ServerError::kNoLeader, Stage::kQueued, std::string(kWaitsForState)});
-  if (learners == LearnerPolicy::kRefuse && context.server.is_learner())
+  if (learners == LearnerPolicy::kRefuse && context.state().is_learner())
     return status_of(errors::kNotSupportedForLearner);
   const rpc::Metadata& metadata = call.metadata();
   const auto version = rpc::find(metadata, "client-api-version");
   if (version && !raft::is_utf8(*version)) return status_of(errors::kInvalidClientVersion);
-  if (Metrics* const metrics = context.metrics)
+  if (Metrics* const metrics = context.metrics())
     is_stream ? metrics->count_stream_client(version.value_or(""))
               : metrics->count_client(version.value_or(""));
   const auto has_leader = rpc::find(metadata, "hasleader");
-  if (has_leader == "true" && !context.server.has_leader()) return status_of(errors::kNoLeader);
+  if (has_leader == "true" && !context.state().has_leader()) return status_of(errors::kNoLeader);
   return std::nullopt;
 }
 
-std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCall& call) {
+std::optional<rpc::Status> intercept(CallContext context, const rpc::ServerCall& call) {
   return intercept(context, call, find_method(call.path())->learners,
                    definition_of(call.path()).server_streaming());
 }

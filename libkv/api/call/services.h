@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "libkv/api/call/caller.h"
-#include "libkv/api/context.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/api/proto/election.pb.h"
 #include "libkv/api/proto/health.pb.h"
 #include "libkv/api/proto/history.pb.h"
@@ -30,7 +30,7 @@
 namespace kv::api {
 
 struct SnapshotCall {
-  const Context& context;
+  SnapshotContext context;
   rpc::CallPtr call;
   Caller caller;
   bool has_etcd_format = true;
@@ -67,90 +67,89 @@ struct SharedState {
 
 /// Serves a request of a unary method: answers the call, now or later. May move from the request, which is
 /// valid until the function returns. Each of the lines below declares a function serve() for one type of
-/// request.
-template <class Request>
-using Serve = void(const Context& context, const rpc::CallPtr& call, Request& request);
+/// request, and names the parts of the member that it needs.
+template <class Needs, class Request>
+using Serve = void(Needs context, const rpc::CallPtr& call, Request& request);
 
-Serve<etcdserverpb::RangeRequest> serve;
-Serve<etcdserverpb::PutRequest> serve;
-Serve<etcdserverpb::DeleteRangeRequest> serve;
-Serve<etcdserverpb::TxnRequest> serve;
-Serve<etcdserverpb::CompactionRequest> serve;
-Serve<etcdserverpb::LeaseGrantRequest> serve;
-Serve<etcdserverpb::LeaseRevokeRequest> serve;
-Serve<etcdserverpb::LeaseLeasesRequest> serve;
-Serve<kvd::RevisionAtRequest> serve;
-Serve<etcdserverpb::AuthEnableRequest> serve;
-Serve<etcdserverpb::AuthDisableRequest> serve;
-Serve<etcdserverpb::AuthStatusRequest> serve;
-Serve<etcdserverpb::AuthenticateRequest> serve;
-Serve<etcdserverpb::AuthUserAddRequest> serve;
-Serve<etcdserverpb::AuthUserGetRequest> serve;
-Serve<etcdserverpb::AuthUserListRequest> serve;
-Serve<etcdserverpb::AuthUserDeleteRequest> serve;
-Serve<etcdserverpb::AuthUserChangePasswordRequest> serve;
-Serve<etcdserverpb::AuthUserGrantRoleRequest> serve;
-Serve<etcdserverpb::AuthUserRevokeRoleRequest> serve;
-Serve<etcdserverpb::AuthRoleAddRequest> serve;
-Serve<etcdserverpb::AuthRoleGetRequest> serve;
-Serve<etcdserverpb::AuthRoleListRequest> serve;
-Serve<etcdserverpb::AuthRoleDeleteRequest> serve;
-Serve<etcdserverpb::AuthRoleGrantPermissionRequest> serve;
-Serve<etcdserverpb::AuthRoleRevokePermissionRequest> serve;
-Serve<v3lockpb::UnlockRequest> serve;
-Serve<etcdserverpb::MemberAddRequest> serve;
-Serve<etcdserverpb::MemberRemoveRequest> serve;
-Serve<etcdserverpb::MemberUpdateRequest> serve;
-Serve<etcdserverpb::MemberListRequest> serve;
-Serve<etcdserverpb::MemberPromoteRequest> serve;
-Serve<grpc::health::v1::HealthCheckRequest> serve;
-Serve<grpc::health::v1::HealthListRequest> serve;
+Serve<KeyContext, etcdserverpb::RangeRequest> serve;
+Serve<KeyContext, etcdserverpb::PutRequest> serve;
+Serve<KeyContext, etcdserverpb::DeleteRangeRequest> serve;
+Serve<KeyContext, etcdserverpb::TxnRequest> serve;
+Serve<KeyContext, etcdserverpb::CompactionRequest> serve;
+Serve<LeaseContext, etcdserverpb::LeaseGrantRequest> serve;
+Serve<LeaseContext, etcdserverpb::LeaseRevokeRequest> serve;
+Serve<LeaseContext, etcdserverpb::LeaseLeasesRequest> serve;
+Serve<ReadContext, kvd::RevisionAtRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthEnableRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthDisableRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthStatusRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthenticateRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthUserAddRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthUserGetRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthUserListRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthUserDeleteRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthUserChangePasswordRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthUserGrantRoleRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthUserRevokeRoleRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthRoleAddRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthRoleGetRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthRoleListRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthRoleDeleteRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthRoleGrantPermissionRequest> serve;
+Serve<AuthContext, etcdserverpb::AuthRoleRevokePermissionRequest> serve;
+Serve<RecipeContext, v3lockpb::UnlockRequest> serve;
+Serve<ClusterContext, etcdserverpb::MemberAddRequest> serve;
+Serve<ClusterContext, etcdserverpb::MemberRemoveRequest> serve;
+Serve<ClusterContext, etcdserverpb::MemberUpdateRequest> serve;
+Serve<ClusterContext, etcdserverpb::MemberListRequest> serve;
+Serve<ClusterContext, etcdserverpb::MemberPromoteRequest> serve;
+Serve<CallContext, grpc::health::v1::HealthCheckRequest> serve;
+Serve<CallContext, grpc::health::v1::HealthListRequest> serve;
 
 /// The same for methods that identify the caller (with_caller()) before they look at the request.
-template <class Request>
-using ServeCaller = void(const Context& context, const rpc::CallPtr& call, const Request& request,
+template <class Needs, class Request>
+using ServeCaller = void(Needs context, const rpc::CallPtr& call, const Request& request,
                          const Caller& caller);
 
-ServeCaller<etcdserverpb::LeaseTimeToLiveRequest> serve;
-ServeCaller<kvd::OpenSessionRequest> serve;
-ServeCaller<kvd::RecentLoadRequest> serve;
-ServeCaller<v3electionpb::ProclaimRequest> serve;
-ServeCaller<v3electionpb::ResignRequest> serve;
-ServeCaller<v3electionpb::LeaderRequest> serve;
-ServeCaller<etcdserverpb::StatusRequest> serve;
-ServeCaller<etcdserverpb::MoveLeaderRequest> serve;
-ServeCaller<etcdserverpb::AlarmRequest> serve;
-ServeCaller<etcdserverpb::DefragmentRequest> serve;
-ServeCaller<etcdserverpb::DowngradeRequest> serve;
+ServeCaller<LeaseContext, etcdserverpb::LeaseTimeToLiveRequest> serve;
+ServeCaller<WriteContext, kvd::OpenSessionRequest> serve;
+ServeCaller<CallContext, kvd::RecentLoadRequest> serve;
+ServeCaller<RecipeContext, v3electionpb::ProclaimRequest> serve;
+ServeCaller<RecipeContext, v3electionpb::ResignRequest> serve;
+ServeCaller<RecipeContext, v3electionpb::LeaderRequest> serve;
+ServeCaller<MaintenanceContext, etcdserverpb::StatusRequest> serve;
+ServeCaller<MaintenanceContext, etcdserverpb::MoveLeaderRequest> serve;
+ServeCaller<MaintenanceContext, etcdserverpb::AlarmRequest> serve;
+ServeCaller<MaintenanceContext, etcdserverpb::DefragmentRequest> serve;
+ServeCaller<MaintenanceContext, etcdserverpb::DowngradeRequest> serve;
 
 /// The same for methods that use the shared state, and for those with several responses.
-template <class Request>
-using ServeWithState = void(const Context& context, const rpc::CallPtr& call, Request& request,
-                            SharedState& state);
+template <class Needs, class Request>
+using ServeWithState = void(Needs context, const rpc::CallPtr& call, Request& request, SharedState& state);
 
-ServeWithState<etcdserverpb::HashRequest> serve;
-ServeWithState<etcdserverpb::HashKVRequest> serve;
-ServeWithState<etcdserverpb::SnapshotRequest> serve_stream;
-ServeWithState<etcdserverpb::RangeRequest> serve_stream;
-ServeWithState<grpc::health::v1::HealthCheckRequest> serve_stream;
+ServeWithState<MaintenanceContext, etcdserverpb::HashRequest> serve;
+ServeWithState<MaintenanceContext, etcdserverpb::HashKVRequest> serve;
+ServeWithState<SnapshotContext, etcdserverpb::SnapshotRequest> serve_stream;
+ServeWithState<ReadContext, etcdserverpb::RangeRequest> serve_stream;
+ServeWithState<CallContext, grpc::health::v1::HealthCheckRequest> serve_stream;
 
 /// The same for methods that must be told when the call ends. The returned function is called then, on the
 /// call's thread. Lock and Campaign are unary, but handled like streams, because only streams are notified
 /// when the client goes away.
-template <class Request>
-using ServeUntilEnd = std::function<void()>(const Context& context, const rpc::CallPtr& call,
-                                            const Request& request);
+template <class Needs, class Request>
+using ServeUntilEnd = std::function<void()>(Needs context, const rpc::CallPtr& call, const Request& request);
 
-ServeUntilEnd<v3lockpb::LockRequest> serve_until_end;
-ServeUntilEnd<v3electionpb::CampaignRequest> serve_until_end;
-ServeUntilEnd<v3electionpb::LeaderRequest> serve_until_end;
+ServeUntilEnd<RecipeContext, v3lockpb::LockRequest> serve_until_end;
+ServeUntilEnd<RecipeContext, v3electionpb::CampaignRequest> serve_until_end;
+ServeUntilEnd<RecipeContext, v3electionpb::LeaderRequest> serve_until_end;
 
 /// Creates the handler of a call that receives several requests.
-using OpenCall = std::unique_ptr<rpc::StreamHandler>(const Context& context, const rpc::CallPtr& call,
+template <class Needs>
+using OpenCall = std::unique_ptr<rpc::StreamHandler>(Needs context, const rpc::CallPtr& call,
                                                      SharedState& state);
 
-OpenCall open_watch;
-OpenCall open_keep_alive;
+OpenCall<WatchContext> open_watch;
+OpenCall<LeaseContext> open_keep_alive;
 
 /// Lets a call share its handler with pending callbacks, which may outlive the call.
 class SharedHandler final : public rpc::StreamHandler {
@@ -165,11 +164,11 @@ class SharedHandler final : public rpc::StreamHandler {
   const std::shared_ptr<rpc::StreamHandler> handler_;
 };
 
-/// Reports a request of `bytes` to context.requests when its call ends. A transaction counts for the keys of
-/// its first operation.
-void track_request(const Context& context, rpc::ServerCall& call, std::size_t bytes, std::string_view key,
+/// Reports a request of `bytes` to context.requests() when its call ends. A transaction counts for the keys
+/// of its first operation.
+void track_request(CallContext context, rpc::ServerCall& call, std::size_t bytes, std::string_view key,
                    std::string_view range_end);
-void track_request(const Context& context, rpc::ServerCall& call, std::size_t bytes,
+void track_request(CallContext context, rpc::ServerCall& call, std::size_t bytes,
                    const etcdserverpb::TxnRequest& request);
 
 /// Returns peer URLs in the given order, without surrounding whitespace. Returns nothing if there are none,

@@ -12,7 +12,7 @@
 
 #include "libkv/api/call/errors.h"
 #include "libkv/api/call/methods.h"
-#include "libkv/api/context.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/api/kv/decode.h"
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/machine/command.h"
@@ -27,10 +27,10 @@ inline void refuse(const rpc::CallPtr& call, rpc::Status status) {
 
 /// The checks that etcd makes before every method, in etcd's order. Returns the error if one fails. Also
 /// counts the request by the client's API version.
-std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCall& call,
-                                     LearnerPolicy learners, bool is_stream = false);
+std::optional<rpc::Status> intercept(CallContext context, const rpc::ServerCall& call, LearnerPolicy learners,
+                                     bool is_stream = false);
 /// The same with the policy that the table of methods has for this call.
-std::optional<rpc::Status> intercept(const Context& context, const rpc::ServerCall& call);
+std::optional<rpc::Status> intercept(CallContext context, const rpc::ServerCall& call);
 
 /// Maximum nesting of protobuf messages. Each nested transaction takes two levels, and the log accepts no
 /// deeper ones.
@@ -72,8 +72,8 @@ Response response_at(const Origin& origin, std::int64_t revision) {
 
 /// The same with the term of the last applied entry. Reads of keys use KvServer::origin_at() instead.
 template <class Response>
-Response response_at(const Context& context, std::int64_t revision) {
-  return response_at<Response>(context.server.origin(), revision);
+Response response_at(CallContext context, std::int64_t revision) {
+  return response_at<Response>(context.state().origin(), revision);
 }
 
 /// Returns the callback for a write. It calls `next(outcome)`, or answers the call with the error.

@@ -12,7 +12,7 @@ struct RevisionAtOp {
 };
 
 /// Every user may know when something was written, but not what.
-std::optional<KvError> may_read(const Context&, const AuthTable&, const Principal&, const RevisionAtOp&) {
+std::optional<KvError> may_read(ReadContext, const AuthTable&, const Principal&, const RevisionAtOp&) {
   return std::nullopt;
 }
 
@@ -23,7 +23,7 @@ bool fits(const ReadView& /*view*/, const RevisionAtOp& /*op*/, ReadBudget& /*bu
 
 }  // namespace
 
-void serve(const Context& context, const rpc::CallPtr& call, kvd::RevisionAtRequest& request) {
+void serve(ReadContext context, const rpc::CallPtr& call, kvd::RevisionAtRequest& request) {
   const RevisionAtOp wanted{.time = static_cast<std::uint64_t>(std::max<std::int64_t>(0, request.time()))};
   read(context, call, request.serializable(), wanted,
        in_one_step([call](const ReadView& view, const RevisionAtOp& op) {

@@ -26,7 +26,7 @@ void send(const CallPtr& call, std::string bytes) {
 }
 
 /// Requires outcome.unread, which only puts, deletions and transactions have.
-rpc::Steps reply_with_outcome(const Context& context, const CallPtr& call, const Origin& origin,
+rpc::Steps reply_with_outcome(KeyContext context, const CallPtr& call, const Origin& origin,
                               Outcome&& outcome) {
   OpResult result;
   std::visit(
@@ -39,24 +39,23 @@ rpc::Steps reply_with_outcome(const Context& context, const CallPtr& call, const
 }
 
 /// Runs on the apply thread. Results with keys and values are therefore encoded later, on the call's thread.
-void answer_write(const Context& context, const CallPtr& call,
-                  std::expected<Outcome, RequestFailure>&& outcome) {
+void answer_write(KeyContext context, const CallPtr& call, std::expected<Outcome, RequestFailure>&& outcome) {
   if (!outcome) return refuse(call, status_of(outcome.error()));
   if (!outcome->result) return refuse(call, status_of(outcome->result.error()));
   if (!outcome->unread && is_small(*outcome->result)) {
-    return send(call, encode({context.server.origin(), outcome->revision}, *outcome->result));
+    return send(call, encode({context.state().origin(), outcome->revision}, *outcome->result));
   }
   auto shared =
       std::make_shared<Outcome>(std::move(*outcome));  // shared because a posted closure must be copyable
   if (!shared->unread) {
-    return call->post_urgent([&context, call, shared] {
-      send(call, encode({context.server.origin(), shared->revision}, *shared->result));
+    return call->post_urgent([context, call, shared] {
+      send(call, encode({context.state().origin(), shared->revision}, *shared->result));
     });
   }
   hold_records(context, *call, *shared->unread);
-  call->post([&context, call, shared] {
+  call->post([context, call, shared] {
     const bool is_slow = !shared->unread->fits(fast_budget(*call));
-    rpc::Steps steps = reply_with_outcome(context, call, context.server.origin(), std::move(*shared));
+    rpc::Steps steps = reply_with_outcome(context, call, context.state().origin(), std::move(*shared));
     if (is_slow) return call->post_sliced(std::move(steps));
     while (steps()) continue;
   });
@@ -65,7 +64,7 @@ void answer_write(const Context& context, const CallPtr& call,
 /// The steps of a slow transaction that only reads: first those of its comparisons, then those of its ranges.
 class SlowTxn {
  public:
-  SlowTxn(const Context& context, CallPtr call, ReadView view, TxnOp txn)
+  SlowTxn(KeyContext context, CallPtr call, ReadView view, TxnOp txn)
       : context_(context), call_(std::move(call)), view_(std::move(view)), txn_(std::move(txn)) {}
 
   std::optional<std::size_t> step() {
@@ -91,11 +90,11 @@ class SlowTxn {
   std::expected<void, ReadFault> take_branch(bool succeeded) {
     ASSIGN_OR_RETURN(Outcome outcome, plan_read_txn(view_, txn_, succeeded));
     ranges_ =
-        reply_with_outcome(context_, call_, context_.server.origin_at(view_.revision()), std::move(outcome));
+        reply_with_outcome(context_, call_, context_.state().origin_at(view_.revision()), std::move(outcome));
     return {};
   }
 
-  const Context& context_;
+  const KeyContext context_;
   const CallPtr call_;
   const ReadView view_;
   const TxnOp txn_;
@@ -105,11 +104,10 @@ class SlowTxn {
 };
 
 /// Writes, and answers the call with the outcome.
-void write_and_answer(const Context& context, const CallPtr& call, Operation operation) {
-  write(context, call, std::move(operation),
-        [&context, call](std::expected<Outcome, RequestFailure> outcome) {
-          answer_write(context, call, std::move(outcome));
-        });
+void write_and_answer(KeyContext context, const CallPtr& call, Operation operation) {
+  write(context, call, std::move(operation), [context, call](std::expected<Outcome, RequestFailure> outcome) {
+    answer_write(context, call, std::move(outcome));
+  });
 }
 
 /// A transaction is serializable if all its ranges are (ETCD_API.md#txn).
@@ -124,53 +122,53 @@ bool is_serializable(const etcdserverpb::TxnRequest& request) {
 
 }  // namespace
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::RangeRequest& request) {
+void serve(KeyContext context, const CallPtr& call, etcdserverpb::RangeRequest& request) {
   if (const auto error = validate(request)) return refuse(call, status_of(*error));
-  const auto at_once = [&context, call](const ReadView& view, const RangeOp& op) {
-    auto response = encode_range({context.server.origin_at(view.revision()), view.revision()}, view, op);
+  const auto at_once = [context, call](const ReadView& view, const RangeOp& op) {
+    auto response = encode_range({context.state().origin_at(view.revision()), view.revision()}, view, op);
     if (!response) return refuse(call, status_of(response.error()));
     send(call, std::move(*response));
   };
-  const auto in_steps = [&context, call](const ReadView& view, const RangeOp& op) {
+  const auto in_steps = [context, call](const ReadView& view, const RangeOp& op) {
     const UnreadResults unread{.ranges = {{.step = 0, .op = op, .before = {}}}, .view = view};
-    return reply_with_unread(context, call, {context.server.origin_at(view.revision()), view.revision()}, {},
+    return reply_with_unread(context, call, {context.state().origin_at(view.revision()), view.revision()}, {},
                              std::make_shared<const UnreadResults>(unread));
   };
   read(context, call, request.serializable(), to_op(request), ReadAnswer{at_once, in_steps});
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::PutRequest& request) {
+void serve(KeyContext context, const CallPtr& call, etcdserverpb::PutRequest& request) {
   if (const auto error = validate(request)) return refuse(call, status_of(*error));
   write_and_answer(context, call, to_op(request));
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::DeleteRangeRequest& request) {
+void serve(KeyContext context, const CallPtr& call, etcdserverpb::DeleteRangeRequest& request) {
   if (const auto error = validate(request)) return refuse(call, status_of(*error));
   write_and_answer(context, call, to_op(request));
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::TxnRequest& request) {
-  if (const auto error = validate(request, context.options.txn_ops_max))
+void serve(KeyContext context, const CallPtr& call, etcdserverpb::TxnRequest& request) {
+  if (const auto error = validate(request, context.options().txn_ops_max))
     return refuse(call, status_of(*error));
   TxnOp op = to_op(request);
   if (!is_read_only(op)) return write_and_answer(context, call, std::move(op));
-  const auto at_once = [&context, call](const ReadView& view, const TxnOp& txn) {
+  const auto at_once = [context, call](const ReadView& view, const TxnOp& txn) {
     const auto result = read_txn(view, txn);
     if (!result) return refuse(call, status_of(result.error()));
-    send(call, encode({context.server.origin_at(view.revision()), view.revision()}, *result));
+    send(call, encode({context.state().origin_at(view.revision()), view.revision()}, *result));
   };
-  const auto in_steps = [&context, call](const ReadView& view, const TxnOp& txn) -> rpc::Steps {
+  const auto in_steps = [context, call](const ReadView& view, const TxnOp& txn) -> rpc::Steps {
     return std::bind_front(&SlowTxn::step, std::make_shared<SlowTxn>(context, call, view, txn));
   };
   read(context, call, is_serializable(request), std::move(op), ReadAnswer{at_once, in_steps});
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::CompactionRequest& request) {
+void serve(KeyContext context, const CallPtr& call, etcdserverpb::CompactionRequest& request) {
   const CompactOp op{request.revision()};
   if (!request.physical()) return write_and_answer(context, call, op);
-  write(context, call, op, [&context, call](std::expected<Outcome, RequestFailure> outcome) {
+  write(context, call, op, [context, call](std::expected<Outcome, RequestFailure> outcome) {
     if (!outcome || !outcome->result) return answer_write(context, call, std::move(outcome));
-    context.server.await_compaction([&context, call, outcome](const std::expected<void, ServerError>& done) {
+    context.writes().await_compaction([context, call, outcome](const std::expected<void, ServerError>& done) {
       if (!done) return refuse(call, status_of(done.error()));
       answer_write(context, call, std::expected<Outcome, RequestFailure>(outcome));
     });

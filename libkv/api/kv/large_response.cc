@@ -227,19 +227,19 @@ class LargeResponse final : public rpc::ResponsePieces {
 
 }  // namespace
 
-void hold_records(const Context& context, rpc::ServerCall& call, const UnreadResults& unread) {
-  const auto is_outdated = [&context, compacted = unread.context().compacted,
+void hold_records(ReadContext context, rpc::ServerCall& call, const UnreadResults& unread) {
+  const auto is_outdated = [context, compacted = unread.context().compacted,
                             revision = unread.view.revision()] {
-    const ReadView newest = context.server.local_view();
+    const ReadView newest = context.reads().local_view();
     return newest.compacted_revision() > compacted || newest.revision() - revision > kViewRevisionsMax;
   };
   call.hold_data(is_outdated, 0);
 }
 
-rpc::Steps reply_with_unread(const Context& context, const rpc::CallPtr& call, const Header& header,
+rpc::Steps reply_with_unread(ReadContext context, const rpc::CallPtr& call, const Header& header,
                              OpResult result, std::shared_ptr<const UnreadResults> unread) {
   const auto response = std::make_shared<LargeResponse>(std::move(result), std::move(unread));
-  return [&context, call, header, response]() -> std::optional<std::size_t> {
+  return [context, call, header, response]() -> std::optional<std::size_t> {
     if (!response->is_measured()) {
       const auto measured = response->measure_some(call->is_memory_short());
       if (measured) return response->memory_bytes();

@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <memory>
 
-#include "libkv/api/context.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/api/kv/encode.h"
 #include "libkv/machine/apply/unread_results.h"
 #include "libkv/rpc/server.h"
@@ -18,11 +18,11 @@ inline constexpr std::size_t kWholeResponseBytesMax = 4U << 20U;
 
 /// Must be called before a call that keeps `unread` waits for its client, because a compaction cannot delete
 /// these records meanwhile.
-void hold_records(const Context& context, rpc::ServerCall& call, const UnreadResults& unread);
+void hold_records(ReadContext context, rpc::ServerCall& call, const UnreadResults& unread);
 
 /// Returns the steps that answer the call with `result`, completed by `unread`, or with an error. They read
 /// kWholeResponseBytesMax, and examine all keys in the index.
-rpc::Steps reply_with_unread(const Context& context, const rpc::CallPtr& call, const Header& header,
+rpc::Steps reply_with_unread(ReadContext context, const rpc::CallPtr& call, const Header& header,
                              OpResult result, std::shared_ptr<const UnreadResults> unread);
 
 }  // namespace kv::api

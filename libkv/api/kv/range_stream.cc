@@ -56,12 +56,12 @@ std::optional<rpc::Status> unsupported_option(const etcdserverpb::RangeRequest& 
 /// client does not read. Used by one thread at a time, except for the view.
 class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
  public:
-  ChunkedRange(const Context& context, rpc::CallPtr call, RangeOp op)
+  ChunkedRange(ReadContext context, rpc::CallPtr call, RangeOp op)
       : context_(context), call_(std::move(call)), op_(std::move(op)), limit_(op_.limit) {}
 
   /// Reads at the revision of `view`, unless the request names one. `all` counts the keys of the range.
   void begin(const ReadView& view, const RangeOp& all) {
-    header_ = {context_.server.origin_at(view.revision()), view.revision()};
+    header_ = {context_.state().origin_at(view.revision()), view.revision()};
     if (op_.revision <= 0) op_.revision = view.revision();
     const auto counted = view.range(all);
     if (!counted) return refuse(call_, status_of(counted.error()));
@@ -124,7 +124,7 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
   /// Returns the newest view that has the revision of the stream, and whether that was compacted since.
   std::pair<ReadView, bool> refresh_view() {
     const std::lock_guard lock(mutex_);
-    const ReadView newest = context_.server.local_view();
+    const ReadView newest = context_.reads().local_view();
     const bool is_compacted = newest.compacted_revision() > op_.revision;
     if (!is_compacted) view_ = newest;
     return {*view_, is_compacted};
@@ -151,14 +151,14 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
     }
     if (now - *compacted_at_ < kCompactedRestWait) return true;
     const std::lock_guard lock(mutex_);
-    view_ = context_.server.local_view();
+    view_ = context_.reads().local_view();
     return false;
   }
 
   void post_next(const ReadView& view) {
     const auto task = [self = shared_from_this()] {
       if (self->call_->cancelled()) return;
-      if (self->context_.server.has_diverged()) return refuse(self->call_, status_of(ServerError::kCorrupt));
+      if (self->context_.state().has_diverged()) return refuse(self->call_, status_of(ServerError::kCorrupt));
       const auto [usable, is_compacted] = self->refresh_view();
       if (is_compacted && self->call_->queued_bytes() > self->queued_bytes_max_)
         return refuse(self->call_, status_of(KvError::kCompacted));
@@ -195,7 +195,7 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
     return true;
   }
 
-  const Context& context_;
+  const ReadContext context_;
   const rpc::CallPtr call_;
   RangeOp op_;  // the part of the range that is not sent yet
   const std::int64_t limit_;
@@ -213,7 +213,7 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
 
 }  // namespace
 
-void serve_stream(const Context& context, const rpc::CallPtr& call, etcdserverpb::RangeRequest& request,
+void serve_stream(ReadContext context, const rpc::CallPtr& call, etcdserverpb::RangeRequest& request,
                   SharedState& /*state*/) {
   if (const auto error = validate(request)) return refuse(call, status_of(*error));
   if (auto refusal = unsupported_option(request)) return refuse(call, std::move(*refusal));
@@ -224,7 +224,7 @@ void serve_stream(const Context& context, const rpc::CallPtr& call, etcdserverpb
   all.limit = 0;
   all.count_only = true;
   read(context, call, serializable, std::move(all),
-       in_one_step([&context, call, op = std::move(op)](const ReadView& view, const RangeOp& count) {
+       in_one_step([context, call, op = std::move(op)](const ReadView& view, const RangeOp& count) {
          // shared by the tasks that are posted for it
          std::make_shared<ChunkedRange>(context, call, op)->begin(view, count);
        }));

@@ -8,21 +8,21 @@
 
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/api/call/unary.h"
-#include "libkv/api/context.h"
 #include "libkv/machine/apply/authorize.h"
 #include "libkv/machine/state_machine.h"
 
 namespace kv::api {
 
-inline std::optional<KvError> may_read(const Context& /*context*/, const AuthTable& table,
+inline std::optional<KvError> may_read(ReadContext /*context*/, const AuthTable& table,
                                        const Principal& principal, const RangeOp& op) {
   return may_range(table, principal, op);
 }
 
-inline std::optional<KvError> may_read(const Context& context, const AuthTable& table,
+inline std::optional<KvError> may_read(ReadContext context, const AuthTable& table,
                                        const Principal& principal, const TxnOp& op) {
-  return context.server.leases().read(
+  return context.reads().leases().read(
       [&](const LeaseTable& leases) { return may_txn(table, principal, op, leases); });
 }
 
@@ -58,7 +58,7 @@ bool is_fast(const rpc::ServerCall& call, const ReadView& view, const ReadOp& op
 
 /// Returns the error if the caller may not read the keys of `op`.
 template <class ReadOp>
-std::optional<rpc::Status> read_error(const Context& context, const Caller& caller, const ReadOp& op) {
+std::optional<rpc::Status> read_error(ReadContext context, const Caller& caller, const ReadOp& op) {
   return access_error(context, caller, [&](const AuthTable& table, const Principal& principal) {
     return may_read(context, table, principal, op);
   });
@@ -66,14 +66,14 @@ std::optional<rpc::Status> read_error(const Context& context, const Caller& call
 
 /// Returns the local view, or answers the call with an error. Any thread may call it.
 template <class ReadOp>
-std::optional<ReadView> permitted_view(const Context& context, const rpc::CallPtr& call, const ReadOp& op) {
+std::optional<ReadView> permitted_view(ReadContext context, const rpc::CallPtr& call, const ReadOp& op) {
   const auto refused = [&call](rpc::Status status) {
     refuse(call, std::move(status));
     return std::nullopt;
   };
-  if (context.server.has_diverged()) return refused(status_of(ServerError::kCorrupt));
-  ReadView view = context.server.local_view();
-  if (context.server.auth_enabled()) {
+  if (context.state().has_diverged()) return refused(status_of(ServerError::kCorrupt));
+  ReadView view = context.reads().local_view();
+  if (context.access().auth_enabled()) {
     const auto known = identify_caller(context, *call);
     if (!known) return refused(status_of(ServerError::kUnknownToken));
     if (!*known) return refused(known->error());
@@ -99,8 +99,8 @@ auto in_one_step(const AtOnce& at_once) {
 }
 
 template <class ReadOp>
-void read_slowly(const Context& context, const rpc::CallPtr& call, const ReadOp& op, const auto& answer) {
-  call->post_sliced([&context, call, op, answer, steps = rpc::Steps()]() mutable {
+void read_slowly(ReadContext context, const rpc::CallPtr& call, const ReadOp& op, const auto& answer) {
+  call->post_sliced([context, call, op, answer, steps = rpc::Steps()]() mutable {
     if (!steps) {
       if (const auto view = permitted_view(context, call, op)) steps = answer.in_steps(*view, op);
     }
@@ -112,12 +112,12 @@ void read_slowly(const Context& context, const rpc::CallPtr& call, const ReadOp&
 /// reads. Meanwhile no view is held, as it would keep old data in memory and on disk. Instead, the read gets
 /// the newest view, and the permissions are checked again.
 template <class ReadOp>
-void answer_in_turn(const Context& context, const rpc::CallPtr& call, const ReadView& view, const ReadOp& op,
+void answer_in_turn(ReadContext context, const rpc::CallPtr& call, const ReadView& view, const ReadOp& op,
                     const auto& answer) {
   ReadBudget small = kSmallRead;
   if (!call->congested() || fits(view, op, small))
     return is_fast(*call, view, op) ? answer.at_once(view, op) : read_slowly(context, call, op, answer);
-  call->post([&context, call, op, answer] {
+  call->post([context, call, op, answer] {
     const auto newest = permitted_view(context, call, op);
     if (!newest) return;
     is_fast(*call, *newest, op) ? answer.at_once(*newest, op) : read_slowly(context, call, op, answer);
@@ -127,22 +127,22 @@ void answer_in_turn(const Context& context, const rpc::CallPtr& call, const Read
 /// Uses `answer`, a ReadAnswer, with the local view for serializable requests, or else with a linearizable
 /// one. If the caller may not read the keys of `op`, the call is answered with the error.
 template <class ReadOp>
-void read(const Context& context, const rpc::CallPtr& call, bool serializable, ReadOp op, auto answer) {
+void read(ReadContext context, const rpc::CallPtr& call, bool serializable, ReadOp op, auto answer) {
   // By then, this member has applied all writes, and all changes of users and roles, that were acknowledged
   // before the request. The view is only taken when it is used: a client that does not read can delay that.
-  auto when_current = [&context, call, op = std::move(op), answer] {
-    if (context.server.has_diverged()) return refuse(call, status_of(ServerError::kCorrupt));
-    if (const ReadView view = context.server.local_view(); !context.server.auth_enabled())
+  auto when_current = [context, call, op = std::move(op), answer] {
+    if (context.state().has_diverged()) return refuse(call, status_of(ServerError::kCorrupt));
+    if (const ReadView view = context.reads().local_view(); !context.access().auth_enabled())
       return answer_in_turn(context, call, view, op, answer);
-    with_caller(context, call, [&context, call, op, answer](const Caller& caller) {
-      const ReadView view = context.server.local_view();
+    with_caller(context, call, [context, call, op, answer](const Caller& caller) {
+      const ReadView view = context.reads().local_view();
       if (auto status = read_error(context, caller, op)) return refuse(call, std::move(*status));
       answer_in_turn(context, call, view, op, answer);
     });
   };
-  if (serializable || context.server.may_read_at_once()) return when_current();
-  context.server.read([call, when_current = std::move(when_current)](
-                          const std::expected<ReadView, RequestFailure>& view) mutable {
+  if (serializable || context.reads().may_read_at_once()) return when_current();
+  context.reads().read([call, when_current = std::move(when_current)](
+                           const std::expected<ReadView, RequestFailure>& view) mutable {
     if (!view) return refuse(call, status_of(view.error()));
     call->post_urgent([call, when_current = std::move(when_current)] {
       if (!call->cancelled()) when_current();  // the client may have gone away

@@ -66,8 +66,8 @@ std::expected<std::optional<SessionTag>, rpc::Status> session_of(const rpc::Meta
 }
 
 /// The service kvd.Sessions, an extension of the etcd API.
-void serve(const Context& context, const rpc::CallPtr& call, const kvd::OpenSessionRequest&, const Caller&) {
-  const ServerStatus status = context.server.status();
+void serve(WriteContext context, const rpc::CallPtr& call, const kvd::OpenSessionRequest&, const Caller&) {
+  const ServerStatus status = context.state().status();
   // etcd returns the same code. Clients then send each write only once.
   if (status.command_version < kSessionsVersion) {
     return refuse(call,
@@ -77,19 +77,19 @@ void serve(const Context& context, const rpc::CallPtr& call, const kvd::OpenSess
   if (RAND_bytes(reinterpret_cast<unsigned char*>(&session.nonce), sizeof(session.nonce)) != 1)
     return refuse(call, status_of(ServerError::kNoRandomNumbers));
   kvd::OpenSessionResponse response;
-  response.set_session(session_text(context.server.origin().cluster_id, session));
+  response.set_session(session_text(context.state().origin().cluster_id, session));
   reply(call, response);
 }
 
-void write(const Context& context, const rpc::CallPtr& call, Operation operation, WriteDone done) {
+void write(WriteContext context, const rpc::CallPtr& call, Operation operation, WriteDone done) {
   WriteOptions options{.is_abandoned = [call] { return call->cancelled(); }, .accepts_unread = true};
   if (!call->metadata().empty()) {
-    auto session = session_of(call->metadata(), context.server.origin().cluster_id);
+    auto session = session_of(call->metadata(), context.state().origin().cluster_id);
     if (!session) return refuse(call, std::move(session.error()));
     options.session = *session;
   }
   with_caller(context, call,
-              [&context, call, operation = std::move(operation), done = std::move(done),
+              [context, call, operation = std::move(operation), done = std::move(done),
                options = std::move(options)](Caller caller) mutable {
                 // Members also propose compactions themselves.
                 options.principal = std::holds_alternative<CompactOp>(operation)

@@ -13,7 +13,7 @@
 #include <optional>
 #include <string>
 
-#include "libkv/api/context.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/session/session.h"
 
 namespace kv::api {
@@ -28,6 +28,6 @@ std::expected<std::optional<SessionTag>, rpc::Status> session_of(const rpc::Meta
 
 /// Proposes a client's write with the session that the call names and with the caller's permissions. The
 /// outcome may have Outcome::unread.
-void write(const Context& context, const rpc::CallPtr& call, Operation operation, WriteDone done);
+void write(WriteContext context, const rpc::CallPtr& call, Operation operation, WriteDone done);
 
 }  // namespace kv::api

@@ -28,7 +28,7 @@ constexpr std::size_t kAllKeepAlivesMax = kLeaseRequestsMax / 2;
 /// thread only, except where noted.
 class KeepAlives final : public rpc::StreamHandler, public std::enable_shared_from_this<KeepAlives> {
  public:
-  KeepAlives(const Context& context, rpc::CallPtr call, std::shared_ptr<std::atomic<std::size_t>> all_waiting)
+  KeepAlives(LeaseContext context, rpc::CallPtr call, std::shared_ptr<std::atomic<std::size_t>> all_waiting)
       : context_(context), call_(std::move(call)), all_waiting_(std::move(all_waiting)) {}
   /// Called on any thread. The renewals of a call that has ended count until the last one is answered.
   ~KeepAlives() override { *all_waiting_ -= waiting_.size(); }
@@ -41,7 +41,7 @@ class KeepAlives final : public rpc::StreamHandler, public std::enable_shared_fr
     if (!parse(call_, bytes, request)) return;
     const std::int64_t lease = request.id();
     // The header has the revision from before the renewal.
-    waiting_.push_back({.lease = lease, .revision = context_.server.local_view().revision()});
+    waiting_.push_back({.lease = lease, .revision = context_.reads().local_view().revision()});
     ++*all_waiting_;
     call_->pause_requests(is_full());
     const std::uint64_t number = first_ + waiting_.size() - 1;
@@ -76,7 +76,7 @@ class KeepAlives final : public rpc::StreamHandler, public std::enable_shared_fr
     if (auto status = lease_access_error(context_, caller, lease, may_change_lease)) {
       return complete(number, std::unexpected(std::move(*status)));
     }
-    context_.server.keep_alive(lease, [self = shared_from_this(), number](const auto& answer) {
+    context_.lease_times().keep_alive(lease, [self = shared_from_this(), number](const auto& answer) {
       self->complete(number, answer ? Answer(*answer) : std::unexpected(status_of(answer.error())));
     });
   }
@@ -106,14 +106,14 @@ class KeepAlives final : public rpc::StreamHandler, public std::enable_shared_fr
       if (!*next.answer) return refuse(call_, next.answer->error());
       // The response has the same fields as that of a grant.
       const LeaseGrantResult renewed{.lease = next.lease, .ttl = (*next.answer)->ttl};
-      call_->send(encode({context_.server.origin(), next.revision}, OperationResult(renewed)));
+      call_->send(encode({context_.state().origin(), next.revision}, OperationResult(renewed)));
       waiting_.pop_front();
     }
     call_->pause_requests(is_full());
     if (is_half_closed_ && waiting_.empty()) call_->finish({});
   }
 
-  const Context& context_;
+  const LeaseContext context_;
   const rpc::CallPtr call_;
   const std::shared_ptr<std::atomic<std::size_t>> all_waiting_;
   LeaderWatch leader_watch_ = end_without_leader(context_, call_);
@@ -128,7 +128,7 @@ class KeepAlives final : public rpc::StreamHandler, public std::enable_shared_fr
 
 }  // namespace
 
-std::unique_ptr<rpc::StreamHandler> open_keep_alive(const Context& context, const rpc::CallPtr& call,
+std::unique_ptr<rpc::StreamHandler> open_keep_alive(LeaseContext context, const rpc::CallPtr& call,
                                                     SharedState& state) {
   return std::make_unique<SharedHandler>(std::make_shared<KeepAlives>(context, call, state.waiting_renewals));
 }

@@ -7,9 +7,9 @@
 
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
-#include "libkv/api/context.h"
 #include "libkv/api/kv/encode.h"
 #include "libkv/api/kv/reads.h"
 #include "libkv/api/kv/sessions.h"
@@ -22,28 +22,28 @@ using rpc::CallPtr;
 
 constexpr std::int64_t kLeaseTtlMax = 9000000000;
 
-void propose_lease(const Context& context, const CallPtr& call, Operation operation) {
-  write(context, call, std::move(operation), on_success(call, [&context, call](const Outcome& outcome) {
-          call->reply(encode({context.server.origin(), outcome.revision}, *outcome.result));
+void propose_lease(LeaseContext context, const CallPtr& call, Operation operation) {
+  write(context, call, std::move(operation), on_success(call, [context, call](const Outcome& outcome) {
+          call->reply(encode({context.state().origin(), outcome.revision}, *outcome.result));
         }));
 }
 
 /// Adds the lease's keys to the response. They are read linearizably from this member's state.
-void reply_with_keys(const Context& context, const CallPtr& call, const Caller& caller,
+void reply_with_keys(LeaseContext context, const CallPtr& call, const Caller& caller,
                      etcdserverpb::LeaseTimeToLiveResponse response) {
-  context.server.read([&context, call, caller, response = std::move(response)](const auto& view) {
+  context.reads().read([context, call, caller, response = std::move(response)](const auto& view) {
     if (!view) return refuse(call, status_of(view.error()));
-    auto answer = [&context, call, caller, response = response]() mutable {
+    auto answer = [context, call, caller, response = response]() mutable {
       if (auto status = lease_access_error(context, caller, response.id(), may_list_lease)) {
         return refuse(call, std::move(*status));
       }
-      const auto keys =
-          context.server.leases().read([&](const LeaseTable& table) { return table.keys_of(response.id()); });
+      const auto keys = context.reads().leases().read(
+          [&](const LeaseTable& table) { return table.keys_of(response.id()); });
       for (const std::string& key : keys) response.add_keys(key);
       reply(call, response);
     };
     std::size_t bytes = 0;
-    const bool is_small = context.server.leases().read([&](const LeaseTable& table) {
+    const bool is_small = context.reads().leases().read([&](const LeaseTable& table) {
       return table.all_keys(
           response.id(), [&](const std::string& key) { return (bytes += key.size()) <= kSmallRead.bytes; });
     });
@@ -63,40 +63,43 @@ std::int64_t new_lease_id() {
   return id;
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::LeaseGrantRequest& request) {
+void serve(LeaseContext context, const CallPtr& call, etcdserverpb::LeaseGrantRequest& request) {
   if (request.ttl() > kLeaseTtlMax) return refuse(call, status_of(errors::kLeaseTtlTooLarge));
-  LeaseGrantOp op{.lease = request.id(), .ttl = std::max(request.ttl(), context.server.lease_ttl_min())};
+  LeaseGrantOp op{.lease = request.id(),
+                  .ttl = std::max(request.ttl(), context.lease_times().lease_ttl_min())};
   if (op.lease == 0) op.lease = new_lease_id();
   propose_lease(context, call, op);
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::LeaseRevokeRequest& request) {
+void serve(LeaseContext context, const CallPtr& call, etcdserverpb::LeaseRevokeRequest& request) {
   propose_lease(context, call, LeaseRevokeOp{request.id()});
 }
 
-void serve(const Context& context, const CallPtr& call, const etcdserverpb::LeaseTimeToLiveRequest& request,
+void serve(LeaseContext context, const CallPtr& call, const etcdserverpb::LeaseTimeToLiveRequest& request,
            const Caller& caller) {
   if (auto status = access_error(context, caller, Access::kUser)) return refuse(call, std::move(*status));
   const std::int64_t id = request.id();
-  context.server.time_to_live(id, [&context, call, caller, id, keys = request.keys()](const auto& answer) {
-    if (!answer) return refuse(call, status_of(answer.error()));
-    auto response =
-        response_at<etcdserverpb::LeaseTimeToLiveResponse>(context, context.server.local_view().revision());
-    response.set_id(id);
-    response.set_ttl(answer->ttl);
-    response.set_grantedttl(answer->granted);
-    if (keys && answer->ttl >= 0) return reply_with_keys(context, call, caller, std::move(response));
-    reply(call, response);
-  });
+  context.lease_times().time_to_live(id,
+                                     [context, call, caller, id, keys = request.keys()](const auto& answer) {
+                                       if (!answer) return refuse(call, status_of(answer.error()));
+                                       auto response = response_at<etcdserverpb::LeaseTimeToLiveResponse>(
+                                           context, context.reads().local_view().revision());
+                                       response.set_id(id);
+                                       response.set_ttl(answer->ttl);
+                                       response.set_grantedttl(answer->granted);
+                                       if (keys && answer->ttl >= 0)
+                                         return reply_with_keys(context, call, caller, std::move(response));
+                                       reply(call, response);
+                                     });
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::LeaseLeasesRequest&) {
-  if (context.server.has_diverged()) return refuse(call, status_of(ServerError::kCorrupt));
-  const auto answer = [&context, call](const Caller& caller) {
+void serve(LeaseContext context, const CallPtr& call, etcdserverpb::LeaseLeasesRequest&) {
+  if (context.state().has_diverged()) return refuse(call, status_of(ServerError::kCorrupt));
+  const auto answer = [context, call](const Caller& caller) {
     if (auto status = access_error(context, caller, Access::kUser)) return refuse(call, std::move(*status));
     auto response =
-        response_at<etcdserverpb::LeaseLeasesResponse>(context, context.server.local_view().revision());
-    for (const std::int64_t id : context.server.lease_ids()) {
+        response_at<etcdserverpb::LeaseLeasesResponse>(context, context.reads().local_view().revision());
+    for (const std::int64_t id : context.lease_times().lease_ids()) {
       if (auto status = lease_access_error(context, caller, id, may_list_lease)) {
         return refuse(call, std::move(*status));
       }
@@ -104,9 +107,9 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::LeaseLease
     }
     reply(call, response);
   };
-  if (context.server.leases().read([](const LeaseTable& table) { return table.size(); }) <= kSmallRead.keys)
+  if (context.reads().leases().read([](const LeaseTable& table) { return table.size(); }) <= kSmallRead.keys)
     return with_caller(context, call, answer);
-  call->post([&context, call, answer] { with_caller(context, call, answer); });
+  call->post([context, call, answer] { with_caller(context, call, answer); });
 }
 
 }  // namespace kv::api

@@ -8,9 +8,9 @@
 
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/election_gate.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
-#include "libkv/api/context.h"
 #include "libkv/api/kv/reads.h"
 #include "libkv/api/locks/recipe.h"
 #include "libkv/watch/watches.h"
@@ -31,9 +31,9 @@ mvccpb::KeyValue to_message(const KeyValue& kv) {
   return message;
 }
 
-v3electionpb::LeaderResponse leader_response(const Context& context, std::int64_t revision,
+v3electionpb::LeaderResponse leader_response(RecipeContext context, std::int64_t revision,
                                              mvccpb::KeyValue kv) {
-  auto response = response_at<v3electionpb::LeaderResponse>(context.server.origin_at(revision), revision);
+  auto response = response_at<v3electionpb::LeaderResponse>(context.state().origin_at(revision), revision);
   *response.mutable_kv() = std::move(kv);
   return response;
 }
@@ -49,11 +49,11 @@ std::optional<rpc::Status> leader_key_error(const Request& request) {
 /// Executes `step` if the leader's key still has the given create revision. If it does not, the call fails
 /// with `not_leader_error`, or succeeds without any change if there is none.
 template <class Response>
-void write_if_leader(const Context& context, const CallPtr& call, const Caller& caller,
+void write_if_leader(RecipeContext context, const CallPtr& call, const Caller& caller,
                      const v3electionpb::LeaderKey& leader, Op step,
                      std::optional<rpc::Status> not_leader_error) {
   TxnOp txn = if_created_at(leader.key(), leader.rev(), std::move(step));
-  const auto answer = [&context, call, not_leader_error](const Outcome& outcome) {
+  const auto answer = [context, call, not_leader_error](const Outcome& outcome) {
     if (not_leader_error && !std::get<TxnResult>(*outcome.result).succeeded)
       return refuse(call, *not_leader_error);
     reply(call, response_at<Response>(context, outcome.revision));
@@ -62,17 +62,17 @@ void write_if_leader(const Context& context, const CallPtr& call, const Caller& 
 }
 
 /// With `only_if_small`, a large response waits for those that the client has not read.
-void answer_leader(const Context& context, const CallPtr& call, const Caller& caller, const std::string& name,
+void answer_leader(RecipeContext context, const CallPtr& call, const Caller& caller, const std::string& name,
                    bool only_if_small) {
-  if (context.server.has_diverged()) return refuse(call, recipe_error(status_of(ServerError::kCorrupt)));
-  const ReadView view = context.server.local_view();
+  if (context.state().has_diverged()) return refuse(call, recipe_error(status_of(ServerError::kCorrupt)));
+  const ReadView view = context.reads().local_view();
   if (auto status = queue_access_error(context, caller, name)) return refuse(call, std::move(*status));
   const auto oldest = view.range(range_of_oldest(name));
   if (!oldest) return refuse(call, recipe_error(status_of(oldest.error())));
   if (oldest->kvs.empty()) return refuse(call, {rpc::Code::kUnknown, "election: no leader"});
   const KeyValue& kv = oldest->kvs.front();
   if (only_if_small && kv.key.size() + kv.value.size() > kSmallRead.bytes)
-    return call->post([&context, call, caller, name] { answer_leader(context, call, caller, name, false); });
+    return call->post([context, call, caller, name] { answer_leader(context, call, caller, name, false); });
   reply(call, leader_response(context, view.revision(), to_message(kv)));
 }
 
@@ -80,7 +80,7 @@ void answer_leader(const Context& context, const CallPtr& call, const Caller& ca
 /// changes, until the call ends. Used on the call's thread only.
 class ElectionObserver final : public std::enable_shared_from_this<ElectionObserver> {
  public:
-  ElectionObserver(const Context& context, rpc::CallPtr call, std::string name)
+  ElectionObserver(RecipeContext context, rpc::CallPtr call, std::string name)
       : context_(context), call_(std::move(call)), name_(std::move(name)) {}
 
   void start() {
@@ -98,7 +98,7 @@ class ElectionObserver final : public std::enable_shared_from_this<ElectionObser
   /// Reads the current leader, and continues with a watch from that revision.
   void read_leader() {
     stream_.reset();
-    context_.server.read([self = shared_from_this()](const auto& view) {
+    context_.reads().read([self = shared_from_this()](const auto& view) {
       if (!view) return refuse(self->call_, recipe_error(status_of(view.error().error)));
       self->call_->post_urgent([self, view = *view] { self->on_leader_read(view); });
     });
@@ -125,7 +125,7 @@ class ElectionObserver final : public std::enable_shared_from_this<ElectionObser
     const auto wake = [weak = weak_from_this(), number = ++watch_number_](const auto&... news) {
       if (const auto self = weak.lock()) self->on_events(number, news...);
     };
-    stream_ = context_.server.watches().open(std::make_shared<RecipeSink>(call_, wake), {});
+    stream_ = context_.watches().open(std::make_shared<RecipeSink>(call_, wake), {});
     if (!stream_->create(std::move(request))) {
       refuse(call_, recipe_error(status_of(ServerError::kTooManyRequests)));
     }
@@ -147,7 +147,7 @@ class ElectionObserver final : public std::enable_shared_from_this<ElectionObser
     call_->send(leader_response(context_, revision, std::move(kv)).SerializeAsString());
   }
 
-  const Context& context_;
+  const RecipeContext context_;
   const rpc::CallPtr call_;
   LeaderWatch leader_watch_ = end_without_leader(context_, call_);
   const std::string name_;
@@ -160,17 +160,17 @@ class ElectionObserver final : public std::enable_shared_from_this<ElectionObser
 
 }  // namespace
 
-std::function<void()> serve_until_end(const Context& context, const CallPtr& call,
+std::function<void()> serve_until_end(RecipeContext context, const CallPtr& call,
                                       const v3electionpb::LeaderRequest& request) {
   const auto observer = std::make_shared<ElectionObserver>(context, call, request.name());
   observer->start();
   return [observer] { observer->on_done(); };
 }
 
-void serve(const Context& context, const CallPtr& call, const v3electionpb::ProclaimRequest& request,
+void serve(RecipeContext context, const CallPtr& call, const v3electionpb::ProclaimRequest& request,
            const Caller& caller) {
   if (auto fault = leader_key_error(request)) return refuse(call, std::move(*fault));
-  const auto put = [&context, call, caller, request](std::int64_t lease) {
+  const auto put = [context, call, caller, request](std::int64_t lease) {
     const v3electionpb::LeaderKey& leader = request.leader();
     write_if_leader<v3electionpb::ProclaimResponse>(
         context, call, caller, leader,
@@ -180,7 +180,7 @@ void serve(const Context& context, const CallPtr& call, const v3electionpb::Proc
   with_lease(context, call, caller, request.leader().lease(), put);
 }
 
-void serve(const Context& context, const CallPtr& call, const v3electionpb::ResignRequest& request,
+void serve(RecipeContext context, const CallPtr& call, const v3electionpb::ResignRequest& request,
            const Caller& caller) {
   if (auto fault = leader_key_error(request)) return refuse(call, std::move(*fault));
   const v3electionpb::LeaderKey& leader = request.leader();
@@ -188,12 +188,12 @@ void serve(const Context& context, const CallPtr& call, const v3electionpb::Resi
       context, call, caller, leader, Op{DeleteRangeOp{.key = leader.key(), .range_end = {}}}, std::nullopt);
 }
 
-void serve(const Context& context, const CallPtr& call, const v3electionpb::LeaderRequest& request,
+void serve(RecipeContext context, const CallPtr& call, const v3electionpb::LeaderRequest& request,
            const Caller& caller) {
-  context.server.read([&context, call, caller, name = request.name()](const auto& view) {
+  context.reads().read([context, call, caller, name = request.name()](const auto& view) {
     if (!view) return refuse(call, recipe_error(status_of(view.error().error)));
     call->post_urgent(
-        [&context, call, caller, name] { answer_leader(context, call, caller, name, call->congested()); });
+        [context, call, caller, name] { answer_leader(context, call, caller, name, call->congested()); });
   });
 }
 

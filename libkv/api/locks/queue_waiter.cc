@@ -11,9 +11,9 @@
 
 #include "libkv/api/audit_log.h"
 #include "libkv/api/call/caller.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
-#include "libkv/api/context.h"
 #include "libkv/api/locks/recipe.h"
 #include "libkv/machine/outcome.h"
 #include "libkv/watch/watches.h"
@@ -72,7 +72,7 @@ struct WaitRequest {
 /// before that, the key is deleted. Used on the call's thread, except for the results of writes.
 class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
  public:
-  QueueWaiter(const Context& context, rpc::CallPtr call, WaitRequest request)
+  QueueWaiter(RecipeContext context, rpc::CallPtr call, WaitRequest request)
       : context_(context), call_(std::move(call)), request_(std::move(request)) {}
 
   /// Returns the function to call when the call has ended.
@@ -156,7 +156,7 @@ class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
   /// This member has applied the creation of our key, so its local view contains all older keys that still
   /// exist. No older key can be added later, so a linearizable read is not needed.
   void check_queue() {
-    const ReadView view = context_.server.local_view();
+    const ReadView view = context_.reads().local_view();
     if (!check_own_key(view)) return;
     const auto before = view.range(range_of_predecessor(request_.name, entry_.revision));
     if (!before) return fail(status_of(before.error()));
@@ -168,7 +168,7 @@ class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
     const auto wake = [weak = weak_from_this(), number = ++wait_number_](const auto&...) {
       if (const auto self = weak.lock()) self->on_woken(number);
     };
-    stream_ = context_.server.watches().open(std::make_shared<RecipeSink>(call_, wake), {});
+    stream_ = context_.watches().open(std::make_shared<RecipeSink>(call_, wake), {});
     for (const std::string& key : {before, entry_.key}) {
       if (!stream_->create({.key = key, .range_end = {}, .start_revision = revision + 1, .no_puts = true}))
         return fail(status_of(ServerError::kTooManyRequests));
@@ -184,7 +184,7 @@ class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
   /// Our lease may have expired without this member having applied it yet. A linearizable read makes sure
   /// that our key still exists.
   void confirm_own_key() {
-    context_.server.read([self = shared_from_this()](const auto& view) {
+    context_.reads().read([self = shared_from_this()](const auto& view) {
       if (!view) return self->fail(status_of(view.error().error));
       self->call_->post_urgent([self, view = *view] {
         if (self->check_own_key(view)) self->acquire(view.revision());
@@ -212,7 +212,7 @@ class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
                  std::move(next));
   }
 
-  const Context& context_;
+  const RecipeContext context_;
   const rpc::CallPtr call_;
   const WaitRequest request_;
   Caller caller_;
@@ -228,9 +228,9 @@ class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
 
 }  // namespace
 
-std::function<void()> serve_until_end(const Context& context, const rpc::CallPtr& call,
+std::function<void()> serve_until_end(RecipeContext context, const rpc::CallPtr& call,
                                       const v3lockpb::LockRequest& request) {
-  const auto answer = [&context, call](const QueueEntry& entry, std::int64_t revision) {
+  const auto answer = [context, call](const QueueEntry& entry, std::int64_t revision) {
     auto response = response_at<v3lockpb::LockResponse>(context, revision);
     response.set_key(entry.key);
     reply(call, response);
@@ -239,9 +239,9 @@ std::function<void()> serve_until_end(const Context& context, const rpc::CallPtr
   return std::make_shared<QueueWaiter>(context, call, std::move(wait))->start();
 }
 
-std::function<void()> serve_until_end(const Context& context, const rpc::CallPtr& call,
+std::function<void()> serve_until_end(RecipeContext context, const rpc::CallPtr& call,
                                       const v3electionpb::CampaignRequest& request) {
-  const auto answer = [&context, call, name = request.name()](const QueueEntry& entry, std::int64_t) {
+  const auto answer = [context, call, name = request.name()](const QueueEntry& entry, std::int64_t) {
     auto response = response_at<v3electionpb::CampaignResponse>(context, entry.joined_revision);
     auto& leader = *response.mutable_leader();
     leader.set_name(name);
@@ -254,12 +254,12 @@ std::function<void()> serve_until_end(const Context& context, const rpc::CallPtr
   return std::make_shared<QueueWaiter>(context, call, std::move(wait))->start();
 }
 
-void serve(const Context& context, const rpc::CallPtr& call, v3lockpb::UnlockRequest& request) {
+void serve(RecipeContext context, const rpc::CallPtr& call, v3lockpb::UnlockRequest& request) {
   if (request.key().empty()) return refuse(call, recipe_error(status_of(errors::kEmptyKey)));
-  const auto answer = [&context, call](const Outcome& outcome) {
+  const auto answer = [context, call](const Outcome& outcome) {
     reply(call, response_at<v3lockpb::UnlockResponse>(context, outcome.revision));
   };
-  with_caller(context, call, [&context, call, key = request.key(), answer](const Caller& caller) {
+  with_caller(context, call, [context, call, key = request.key(), answer](const Caller& caller) {
     recipe_write(context, call, caller, DeleteRangeOp{.key = key, .range_end = {}}, answer);
   });
 }

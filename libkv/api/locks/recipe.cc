@@ -26,7 +26,7 @@ TxnOp if_created_at(const std::string& key, std::int64_t revision, Op step) {
   return txn;
 }
 
-std::optional<rpc::Status> queue_access_error(const Context& context, const Caller& caller,
+std::optional<rpc::Status> queue_access_error(RecipeContext context, const Caller& caller,
                                               const std::string& name) {
   auto status = access_error(context, with_current_auth_revision(context, caller),
                              [&name](const AuthTable& table, const Principal& principal) {
@@ -41,7 +41,7 @@ rpc::Status recipe_error(rpc::Status status) {
   return status;
 }
 
-void recipe_write(const Context& context, const rpc::CallPtr& call, const Caller& caller, Operation operation,
+void recipe_write(RecipeContext context, const rpc::CallPtr& call, const Caller& caller, Operation operation,
                   std::function<void(const Outcome&)> next) {
   auto done = [call, next = std::move(next)](const auto& outcome) {
     if (!outcome) return refuse(call, recipe_error(status_of(outcome.error().error)));
@@ -51,10 +51,11 @@ void recipe_write(const Context& context, const rpc::CallPtr& call, const Caller
   write_for(context, *call, std::move(operation), std::move(done), {.principal = caller});
 }
 
-void with_lease(const Context& context, const rpc::CallPtr& call, const Caller& caller, std::int64_t lease,
+void with_lease(RecipeContext context, const rpc::CallPtr& call, const Caller& caller, std::int64_t lease,
                 LeaseReady ready) {
   if (lease != 0) return ready(lease);
-  LeaseGrantOp grant{.lease = new_lease_id(), .ttl = std::max(kRecipeTtl, context.server.lease_ttl_min())};
+  LeaseGrantOp grant{.lease = new_lease_id(),
+                     .ttl = std::max(kRecipeTtl, context.lease_times().lease_ttl_min())};
   recipe_write(context, call, caller, grant,
                [given = grant.lease, ready = std::move(ready)](const Outcome&) { ready(given); });
 }

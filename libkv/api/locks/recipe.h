@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "libkv/api/call/caller.h"
-#include "libkv/api/context.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/api/proto/kv.pb.h"
 #include "libkv/machine/command.h"
 #include "libkv/mvcc/range.h"
@@ -30,20 +30,20 @@ RangeOp range_of_oldest(const std::string& name);
 TxnOp if_created_at(const std::string& key, std::int64_t revision, Op step);
 
 /// Returns the error if `caller` may not read the queue of `name`.
-std::optional<rpc::Status> queue_access_error(const Context& context, const Caller& caller,
+std::optional<rpc::Status> queue_access_error(RecipeContext context, const Caller& caller,
                                               const std::string& name);
 
 /// etcd's lock and election services return all errors with the code Unknown, and with their usual texts.
 rpc::Status recipe_error(rpc::Status status);
 
 /// Writes, and calls `next` on another thread, or answers the call with the error.
-void recipe_write(const Context& context, const rpc::CallPtr& call, const Caller& caller, Operation operation,
+void recipe_write(RecipeContext context, const rpc::CallPtr& call, const Caller& caller, Operation operation,
                   std::function<void(const Outcome&)> next);
 
 using LeaseReady = std::function<void(std::int64_t lease)>;
 /// Calls `ready(lease)`. If `lease` is 0, a new lease is granted first. If that fails, the call is answered
 /// with the error. `ready` may run on another thread.
-void with_lease(const Context& context, const rpc::CallPtr& call, const Caller& caller, std::int64_t lease,
+void with_lease(RecipeContext context, const rpc::CallPtr& call, const Caller& caller, std::int64_t lease,
                 LeaseReady ready);
 
 /// Runs `wake` on the call's thread when a watch has events, or without events when it is lost. Called on the

@@ -7,9 +7,9 @@
 #include "libkv/api/audit_log.h"
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
-#include "libkv/api/context.h"
 #include "libkv/machine/tables/ids.h"
 #include "libraft/base/url.h"
 
@@ -30,7 +30,7 @@ void describe(const MemberInfo& info, etcdserverpb::Member& member) {
 
 /// The header has no revision (ETCD_API.md#response-headers).
 template <class Response = etcdserverpb::MemberListResponse>
-Response list(const Context& context, const std::vector<MemberInfo>& members) {
+Response list(ClusterContext context, const std::vector<MemberInfo>& members) {
   auto response = response_at<Response>(context, 0);
   for (const MemberInfo& info : members) describe(info, *response.add_members());
   return response;
@@ -38,9 +38,9 @@ Response list(const Context& context, const std::vector<MemberInfo>& members) {
 
 /// Answers with the list of all members. The response to MemberAdd also contains the new member.
 template <class Response>
-void change(const Context& context, const CallPtr& call, Operation operation) {
-  with_caller(context, call, [&context, call, operation = std::move(operation)](Caller caller) mutable {
-    const auto answer = on_success(call, [&context, call](const Outcome& outcome) {
+void change(ClusterContext context, const CallPtr& call, Operation operation) {
+  with_caller(context, call, [context, call, operation = std::move(operation)](Caller caller) mutable {
+    const auto answer = on_success(call, [context, call](const Outcome& outcome) {
       const auto& result = std::get<MembersResult>(*outcome.result);
       auto response = list<Response>(context, result.members);
       if constexpr (std::is_same_v<Response, etcdserverpb::MemberAddResponse>) {
@@ -67,11 +67,11 @@ std::optional<std::vector<std::string>> read_peer_urls(const std::vector<std::st
   return urls;
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberAddRequest& request) {
+void serve(ClusterContext context, const CallPtr& call, etcdserverpb::MemberAddRequest& request) {
   auto urls = read_peer_urls({request.peerurls().begin(), request.peerurls().end()});
   if (!urls) return refuse(call, status_of(errors::kBadUrls));
   std::sort(urls->begin(), urls->end());
-  AddMemberOp op{.member = {}, .learners_max = context.options.learners_max};
+  AddMemberOp op{.member = {}, .learners_max = context.options().learners_max};
   op.member.id =
       raft::NodeId(member_id(*urls, std::chrono::system_clock::to_time_t(std::chrono::system_clock::now())));
   op.member.peer_urls = std::move(*urls);
@@ -81,31 +81,31 @@ void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberAddR
   change<etcdserverpb::MemberAddResponse>(context, call, std::move(op));
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberRemoveRequest& request) {
+void serve(ClusterContext context, const CallPtr& call, etcdserverpb::MemberRemoveRequest& request) {
   change<etcdserverpb::MemberRemoveResponse>(context, call, RemoveMemberOp{raft::NodeId(request.id())});
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberUpdateRequest& request) {
+void serve(ClusterContext context, const CallPtr& call, etcdserverpb::MemberUpdateRequest& request) {
   auto urls = read_peer_urls({request.peerurls().begin(), request.peerurls().end()});
   if (!urls) return refuse(call, status_of(errors::kBadUrls));
   change<etcdserverpb::MemberUpdateResponse>(context, call,
                                              UpdateMemberOp{raft::NodeId(request.id()), std::move(*urls)});
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberPromoteRequest& request) {
+void serve(ClusterContext context, const CallPtr& call, etcdserverpb::MemberPromoteRequest& request) {
   change<etcdserverpb::MemberPromoteResponse>(context, call, PromoteMemberOp{raft::NodeId(request.id())});
 }
 
-void serve(const Context& context, const CallPtr& call, etcdserverpb::MemberListRequest& request) {
-  const auto answer = [&context, call, linearizable = request.linearizable()](const Caller&) {
-    if (!linearizable) return reply(call, list(context, context.server.members()));
-    context.server.read_members([&context, call](const std::expected<ReadView, RequestFailure>& view) {
+void serve(ClusterContext context, const CallPtr& call, etcdserverpb::MemberListRequest& request) {
+  const auto answer = [context, call, linearizable = request.linearizable()](const Caller&) {
+    if (!linearizable) return reply(call, list(context, context.membership().members()));
+    context.membership().read_members([context, call](const std::expected<ReadView, RequestFailure>& view) {
       if (!view) return refuse(call, status_of(view.error()));
       call->post_urgent(
-          [&context, call, members = context.server.members()] { reply(call, list(context, members)); });
+          [context, call, members = context.membership().members()] { reply(call, list(context, members)); });
     });
   };
-  if (context.options.open_member_list) return answer(Caller());
+  if (context.options().open_member_list) return answer(Caller());
   with_caller(context, call, answer);
 }
 

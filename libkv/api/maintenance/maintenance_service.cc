@@ -24,13 +24,13 @@ void add_alarm(const Alarm& alarm, AlarmResponse& response) {
 }
 
 /// Lists the alarms of all members, whichever member the request names, as etcd does.
-void list_alarms(const Context& context, const rpc::CallPtr& call, etcdserverpb::AlarmType wanted,
+void list_alarms(MaintenanceContext context, const rpc::CallPtr& call, etcdserverpb::AlarmType wanted,
                  const Caller& caller) {
   if (auto status = access_error(context, caller, Access::kUser)) return refuse(call, std::move(*status));
-  context.server.read([&context, call, wanted](std::expected<ReadView, RequestFailure> view) {
+  context.reads().read([context, call, wanted](std::expected<ReadView, RequestFailure> view) {
     if (!view) return refuse(call, status_of(view.error()));
     auto response = response_at<AlarmResponse>(context, view->revision());
-    for (const Alarm& alarm : context.server.alarms()) {
+    for (const Alarm& alarm : context.health().alarms()) {
       const bool listed = wanted == etcdserverpb::AlarmType::NONE || wanted == static_cast<int>(alarm.type);
       if (listed) add_alarm(alarm, response);
     }
@@ -38,8 +38,8 @@ void list_alarms(const Context& context, const rpc::CallPtr& call, etcdserverpb:
   });
 }
 
-void defragment(const Context& context, const rpc::CallPtr& call, bool is_up_to_date) {
-  context.server.defragment([call, is_up_to_date](const raft::Result<std::string>& warning) {
+void defragment(MaintenanceContext context, const rpc::CallPtr& call, bool is_up_to_date) {
+  context.maintenance().defragment([call, is_up_to_date](const raft::Result<std::string>& warning) {
     if (!warning) {
       const bool stops = warning.error().code == raft::ErrorCode::kCancelled;
       if (stops) return refuse(call, status_of(ServerError::kStopped));
@@ -56,14 +56,14 @@ void defragment(const Context& context, const rpc::CallPtr& call, bool is_up_to_
 
 /// Answers with the hash of this member's local state (ETCD_API.md#hashkv).
 template <class Response>
-void hash(const Context& context, const rpc::CallPtr& call, std::int64_t revision,
+void hash(MaintenanceContext context, const rpc::CallPtr& call, std::int64_t revision,
           const std::stop_token& stop) {
-  const ReadView view = context.server.local_view();
+  const ReadView view = context.reads().local_view();
   const auto hashed =
       view.hash(revision, [&call, &stop] { return stop.stop_requested() || call->cancelled(); });
   if (!hashed) return refuse(call, status_of(hashed.error()));
   if (!*hashed) return refuse(call, status_of(ServerError::kStopped));  // stopped, or the call was cancelled
-  auto response = response_at<Response>(context.server.origin_at(view.revision()), view.revision());
+  auto response = response_at<Response>(context.state().origin_at(view.revision()), view.revision());
   response.set_hash((*hashed)->hash);
   if constexpr (std::is_same_v<Response, HashKVResponse>) {
     response.set_compact_revision((*hashed)->compacted);
@@ -73,9 +73,9 @@ void hash(const Context& context, const rpc::CallPtr& call, std::int64_t revisio
 }
 
 template <class Response>
-void hash_later(const Context& context, const rpc::CallPtr& call, std::int64_t revision,
+void hash_later(MaintenanceContext context, const rpc::CallPtr& call, std::int64_t revision,
                 raft::Worker& reads) {
-  const auto read = [&context, call, revision](const std::stop_token& stop) {
+  const auto read = [context, call, revision](const std::stop_token& stop) {
     hash<Response>(context, call, revision, stop);
   };
   with_caller(context, call, [call, &reads, read](const Caller&) {
@@ -94,51 +94,51 @@ bool is_version(std::string_view text) {
 
 }  // namespace
 
-void serve(const Context& context, const rpc::CallPtr& call, const etcdserverpb::StatusRequest&,
+void serve(MaintenanceContext context, const rpc::CallPtr& call, const etcdserverpb::StatusRequest&,
            const Caller&) {
-  const ServerStatus now = context.server.status();
-  const std::int64_t revision = context.server.local_view().revision();
-  auto response = response_at<etcdserverpb::StatusResponse>(context.server.origin_at(revision), revision);
+  const ServerStatus now = context.state().status();
+  const std::int64_t revision = context.reads().local_view().revision();
+  auto response = response_at<etcdserverpb::StatusResponse>(context.state().origin_at(revision), revision);
   response.set_version(std::string(kEtcdVersion));
   response.set_storageversion(std::string(kClusterVersion));
-  response.set_dbsize(static_cast<std::int64_t>(context.server.bytes_on_disk()));
-  response.set_dbsizeinuse(static_cast<std::int64_t>(context.server.bytes_in_use()));
-  response.set_dbsizequota(context.options.quota_bytes);
+  response.set_dbsize(static_cast<std::int64_t>(context.maintenance().bytes_on_disk()));
+  response.set_dbsizeinuse(static_cast<std::int64_t>(context.maintenance().bytes_in_use()));
+  response.set_dbsizequota(context.options().quota_bytes);
   response.set_leader(now.leader ? now.leader->value() : 0);
   response.set_raftindex(std::max(now.commit, now.applied).value());  // they come from two threads
   response.set_raftterm(response.header().raft_term());
   response.set_raftappliedindex(now.applied.value());
   response.set_islearner(now.learner);
-  response.mutable_downgradeinfo()->set_enabled(context.server.unconfirmed_upgrade().has_value());
+  response.mutable_downgradeinfo()->set_enabled(context.maintenance().unconfirmed_upgrade().has_value());
   if (!now.leader) response.add_errors("etcdserver: no leader");
-  for (const Alarm& alarm : context.server.alarms()) {
+  for (const Alarm& alarm : context.health().alarms()) {
     response.add_errors("memberID:" + std::to_string(alarm.member.value()) +
                         " alarm:" + std::string(name_of(alarm.type)) + " ");
   }
   reply(call, response);
 }
 
-void serve(const Context& context, const rpc::CallPtr& call, const etcdserverpb::MoveLeaderRequest& request,
-           const Caller&) {
-  context.server.move_leader(
+void serve(MaintenanceContext context, const rpc::CallPtr& call,
+           const etcdserverpb::MoveLeaderRequest& request, const Caller&) {
+  context.maintenance().move_leader(
       raft::NodeId(request.targetid()), [call](const std::expected<void, ServerError>& moved) {
         if (!moved) return refuse(call, status_of(moved.error()));
         reply(call, etcdserverpb::MoveLeaderResponse());  // etcd sends no header either
       });
 }
 
-void serve(const Context& context, const rpc::CallPtr& call, const AlarmRequest& request,
+void serve(MaintenanceContext context, const rpc::CallPtr& call, const AlarmRequest& request,
            const Caller& caller) {
   if (request.action() == AlarmRequest::GET) return list_alarms(context, call, request.alarm(), caller);
   if (auto status = access_error(context, caller, Access::kAdmin)) return refuse(call, std::move(*status));
   // Alarms of type NONE cannot be raised, and there are none to clear.
   if (request.alarm() != etcdserverpb::NOSPACE && request.alarm() != etcdserverpb::CORRUPT) {
-    return reply(call, response_at<AlarmResponse>(context, context.server.local_view().revision()));
+    return reply(call, response_at<AlarmResponse>(context, context.reads().local_view().revision()));
   }
   const AlarmOp op{
       .deactivate = request.action() == AlarmRequest::DEACTIVATE,
       .alarm = {.member = raft::NodeId(request.memberid()), .type = static_cast<AlarmType>(request.alarm())}};
-  const auto answer = on_success(call, [&context, call](const Outcome& outcome) {
+  const auto answer = on_success(call, [context, call](const Outcome& outcome) {
     auto response = response_at<AlarmResponse>(context, outcome.revision);
     const auto& result = std::get<AlarmResult>(*outcome.result);
     if (result.alarm) add_alarm(*result.alarm, response);
@@ -149,22 +149,22 @@ void serve(const Context& context, const rpc::CallPtr& call, const AlarmRequest&
 
 /// The disk space of deleted data is released continuously. This method releases it at once, without blocking
 /// other requests. The read makes it wait for a compaction that another member has already acknowledged.
-void serve(const Context& context, const rpc::CallPtr& call, const etcdserverpb::DefragmentRequest&,
+void serve(MaintenanceContext context, const rpc::CallPtr& call, const etcdserverpb::DefragmentRequest&,
            const Caller&) {
-  if (!context.server.has_leader()) return defragment(context, call, false);
-  context.server.read([&context, call](const std::expected<ReadView, RequestFailure>& view) {
+  if (!context.state().has_leader()) return defragment(context, call, false);
+  context.reads().read([context, call](const std::expected<ReadView, RequestFailure>& view) {
     defragment(context, call, view.has_value());
   });
 }
 
 /// etcd defines Hash as the hash of the whole backend, and leaves the details open. kvd returns the hash of
 /// the whole history.
-void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::HashRequest& /*request*/,
+void serve(MaintenanceContext context, const rpc::CallPtr& call, etcdserverpb::HashRequest& /*request*/,
            SharedState& state) {
   hash_later<HashResponse>(context, call, 0, state.long_reads);
 }
 
-void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::HashKVRequest& request,
+void serve(MaintenanceContext context, const rpc::CallPtr& call, etcdserverpb::HashKVRequest& request,
            SharedState& state) {
   hash_later<HashKVResponse>(context, call, request.revision(), state.long_reads);
 }
@@ -173,15 +173,15 @@ void serve(const Context& context, const rpc::CallPtr& call, etcdserverpb::HashK
 /// (libkv/server/membership/version_monitor.h). No request is needed to permit that. Until then, Status
 /// reports a downgrade as enabled, and the action CANCEL confirms the upgrade. A confirmed upgrade cannot be
 /// undone, so ENABLE and VALIDATE refuse every version.
-void serve(const Context& context, const rpc::CallPtr& call, const etcdserverpb::DowngradeRequest& request,
-           const Caller& caller) {
+void serve(MaintenanceContext context, const rpc::CallPtr& call,
+           const etcdserverpb::DowngradeRequest& request, const Caller& caller) {
   if (request.action() != etcdserverpb::DowngradeRequest::CANCEL) {
     const bool readable = is_version(request.version());
     return refuse(call, status_of(readable ? errors::kDowngradeTarget : errors::kDowngradeFormat));
   }
-  const auto confirmation = context.server.unconfirmed_upgrade();
+  const auto confirmation = context.maintenance().unconfirmed_upgrade();
   if (!confirmation) return refuse(call, status_of(errors::kNoDowngrade));
-  const auto answer = on_success(call, [&context, call](const Outcome& outcome) {
+  const auto answer = on_success(call, [context, call](const Outcome& outcome) {
     auto response = response_at<etcdserverpb::DowngradeResponse>(context, outcome.revision);
     response.set_version(std::string(kClusterVersion));
     reply(call, response);

@@ -8,9 +8,9 @@
 #include "libkv/api/audit_log.h"
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
-#include "libkv/api/context.h"
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/etcd/database_writer.h"
 #include "libkv/snapshot/digest.h"
@@ -53,13 +53,13 @@ ValueEncoding newest_encoding_for(const rpc::ServerCall& call) {
 class SnapshotSender : private SnapshotCall {
  public:
   explicit SnapshotSender(SnapshotCall of) : SnapshotCall(std::move(of)) {
-    if (context.server.has_diverged()) {
+    if (context.state().has_diverged()) {
       finish(status_of(ServerError::kCorrupt));
       return;
     }
     const auto opened = open();
     const auto status = opened ? rpc::Status{} : status_of_failed_read(opened.error());
-    if (context.audit != nullptr) context.audit->record_snapshot(*call, caller, status);
+    if (context.audit() != nullptr) context.audit()->record_snapshot(*call, caller, status);
     if (!opened) finish(status);
   }
 
@@ -84,11 +84,11 @@ class SnapshotSender : private SnapshotCall {
 
  private:
   raft::Result<void> open() {
-    const KvServer& server = context.server;
+    const ServerMaintenance& server = context.maintenance();
     if (has_etcd_format) {
       ASSIGN_OR_RETURN(etcd_, EtcdSnapshotStream::open(server.open_rows()));
     } else {
-      ASSIGN_OR_RETURN(own_, open_state_source(server.open_rows(), server.origin().cluster_id,
+      ASSIGN_OR_RETURN(own_, open_state_source(server.open_rows(), context.state().origin().cluster_id,
                                                newest_encoding_for(*call)));
       own_bytes_left_ = std::max<std::uint64_t>(server.bytes_in_use(), 1);
     }
@@ -169,7 +169,7 @@ void SnapshotStreams::run(const std::stop_token& stop) {
   }
 }
 
-void serve_stream(const Context& context, const rpc::CallPtr& call,
+void serve_stream(SnapshotContext context, const rpc::CallPtr& call,
                   etcdserverpb::SnapshotRequest& /*request*/, SharedState& state) {
   const std::string_view format = format_of(*call);
   if (format != "etcd" && format != "kvd") {
@@ -177,8 +177,8 @@ void serve_stream(const Context& context, const rpc::CallPtr& call,
                   {rpc::Code::kInvalidArgument, "kvd: the metadata snapshot-format must be etcd or kvd"});
   }
   call->delay_stop();
-  with_caller(context, call, [&context, &streams = state.snapshots, call, format](const Caller& caller) {
-    post_with_memory(*call, kSenderBytes, [&context, &streams, call, caller, format] {
+  with_caller(context, call, [context, &streams = state.snapshots, call, format](const Caller& caller) {
+    post_with_memory(*call, kSenderBytes, [context, &streams, call, caller, format] {
       call->hold_memory(kSenderBytes);
       streams.add({context, call, caller, format == "etcd"});
     });

@@ -15,15 +15,15 @@ std::string answer(HealthCheckResponse::ServingStatus status) {
   return response.SerializeAsString();
 }
 
-HealthCheckResponse::ServingStatus serving_status(const Context& context) {
-  return context.server.has_state() ? HealthCheckResponse::SERVING : HealthCheckResponse::NOT_SERVING;
+HealthCheckResponse::ServingStatus serving_status(CallContext context) {
+  return context.state().has_state() ? HealthCheckResponse::SERVING : HealthCheckResponse::NOT_SERVING;
 }
 
 }  // namespace
 
 /// Answers once and keeps the stream open: a server that serves does so until it ends. Otherwise the stream
 /// ends, and the client asks again.
-void serve_stream(const Context& context, const rpc::CallPtr& call, HealthCheckRequest& request,
+void serve_stream(CallContext context, const rpc::CallPtr& call, HealthCheckRequest& request,
                   SharedState& /*state*/) {
   const auto status =
       request.service().empty() ? serving_status(context) : HealthCheckResponse::SERVICE_UNKNOWN;
@@ -32,13 +32,12 @@ void serve_stream(const Context& context, const rpc::CallPtr& call, HealthCheckR
     call->finish({rpc::Code::kUnavailable, std::string(kWaitsForState)});
 }
 
-void serve(const Context& context, const rpc::CallPtr& call, HealthCheckRequest& request) {
+void serve(CallContext context, const rpc::CallPtr& call, HealthCheckRequest& request) {
   if (!request.service().empty()) return refuse(call, {rpc::Code::kNotFound, "unknown service"});
   call->reply(answer(serving_status(context)));
 }
 
-void serve(const Context& context, const rpc::CallPtr& call,
-           grpc::health::v1::HealthListRequest& /*request*/) {
+void serve(CallContext context, const rpc::CallPtr& call, grpc::health::v1::HealthListRequest& /*request*/) {
   grpc::health::v1::HealthListResponse response;
   response.add_statuses()->mutable_value()->set_status(serving_status(context));
   reply(call, response);

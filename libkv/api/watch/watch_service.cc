@@ -7,9 +7,9 @@
 
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/service_context.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
-#include "libkv/api/context.h"
 #include "libkv/api/kv/encode.h"
 #include "libkv/api/watch/shared_parts.h"
 #include "libkv/mvcc/read/wire_sink.h"
@@ -131,7 +131,7 @@ std::string reason_of(const rpc::Status& status) {
   return "rpc error: code = " + std::string(rpc::name(status.code)) + " desc = " + status.message;
 }
 
-std::optional<std::string> watch_refusal(const Context& context, const Caller& caller,
+std::optional<std::string> watch_refusal(WatchContext context, const Caller& caller,
                                          const WatchRequest& watch) {
   const auto status =
       access_error(context, caller, [&watch](const AuthTable& table, const Principal& principal) {
@@ -146,11 +146,11 @@ std::optional<std::string> watch_refusal(const Context& context, const Caller& c
 class CallSink final : public WatchSink {
  public:
   /// A certificate also names the user of a stream that was opened before authentication was enabled.
-  CallSink(const Context& context, CallPtr call, std::shared_ptr<SharedParts> shared)
+  CallSink(WatchContext context, CallPtr call, std::shared_ptr<SharedParts> shared)
       : context_(context),
         shared_(std::move(shared)),
         call_(std::move(call)),
-        user_(context.options.certificate_names ? call_->certificate_name() : "") {}
+        user_(context.options().certificate_names ? call_->certificate_name() : "") {}
 
   /// Called on the call's thread.
   void set_user(const std::string& user) {
@@ -160,7 +160,7 @@ class CallSink final : public WatchSink {
   /// Only the permissions of the user count: a watch outlives the token with which it was created.
   [[nodiscard]] std::optional<std::string> refusal(const WatchRequest& request) const override {
     const std::lock_guard lock(mutex_);
-    if (!context_.server.auth_enabled()) return std::nullopt;
+    if (!context_.access().auth_enabled()) return std::nullopt;
     return watch_refusal(context_, Principal{.user = user_, .revision = UINT64_MAX}, request);
   }
 
@@ -180,8 +180,8 @@ class CallSink final : public WatchSink {
                     created.revision);
   }
   void events(const WatchEvents& events) override {
-    send_events(response_of(events.revision, events.watch_id), events, context_.options.watch_fragment_bytes,
-                *shared_, *call_);
+    send_events(response_of(events.revision, events.watch_id), events,
+                context_.options().watch_fragment_bytes, *shared_, *call_);
   }
   /// Clients tell their application of the end of a watch only if the stream fails, or if the response has a
   /// compact_revision. The former would end the other watches too, and the Go client discards such an error
@@ -211,14 +211,14 @@ class CallSink final : public WatchSink {
 
   /// The term of a stream never decreases: Patroni would take the member for stale.
   [[nodiscard]] etcdserverpb::WatchResponse response_of(std::int64_t revision, std::int64_t watch_id) {
-    Origin origin = context_.server.origin_at(revision);
+    Origin origin = context_.state().origin_at(revision);
     origin.term = term_ = std::max(term_, origin.term);
     auto response = response_at<etcdserverpb::WatchResponse>(origin, revision);
     response.set_watch_id(watch_id);
     return response;
   }
 
-  const Context& context_;
+  const WatchContext context_;
   const std::shared_ptr<SharedParts> shared_;
   const CallPtr call_;
   const bool is_go_client_ = rpc::find(call_->metadata(), "client-api-version").has_value();
@@ -246,18 +246,18 @@ WatchRequest to_watch(etcdserverpb::WatchCreateRequest& request) {
 /// Passes on the requests of one stream in order. Used on the call's thread only.
 class WatchCall final : public rpc::StreamHandler, public std::enable_shared_from_this<WatchCall> {
  public:
-  WatchCall(const Context& context, CallPtr call, const SharedState& state)
+  WatchCall(WatchContext context, CallPtr call, const SharedState& state)
       : context_(context),
         call_(std::move(call)),
         sink_(std::make_shared<CallSink>(context, call_, state.watch_parts)) {
     auto refusal = intercept(context, *call_);
-    if (!refusal && context.server.has_diverged()) refusal = status_of(ServerError::kCorrupt);
+    if (!refusal && context.state().has_diverged()) refusal = status_of(ServerError::kCorrupt);
     if (refusal) {
       refuse(call_, std::move(*refusal));
       return;
     }
     const bool needs_leader = rpc::find(call_->metadata(), "hasleader") == "true";
-    stream_ = context.server.watches().open(sink_, {.needs_leader = needs_leader});
+    stream_ = context.watches().open(sink_, {.needs_leader = needs_leader});
   }
 
   void on_message(std::string_view bytes) override {
@@ -279,7 +279,7 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
   void create(WatchRequest watch) {
     if (watch.start_revision < 0)
       return passed(stream_->refuse(reason_of(WatchCreated{.refused = WatchRefusal::kBadRevision})));
-    if (!context_.server.auth_enabled()) return passed(stream_->create(std::move(watch)));
+    if (!context_.access().auth_enabled()) return passed(stream_->create(std::move(watch)));
     if (const auto known = identify_caller(context_, *call_)) return create_as(*known, std::move(watch));
     call_->pause_requests(true);
     await_caller(context_, call_,
@@ -305,7 +305,7 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
     stream_->await_requests([call = call_] { call->post_urgent([call] { call->pause_requests(false); }); });
   }
 
-  const Context& context_;
+  const WatchContext context_;
   const CallPtr call_;
   const std::shared_ptr<CallSink> sink_;  // shared with the thread of the watches
   std::unique_ptr<WatchStream> stream_;   // null if the call was refused or has ended
@@ -314,7 +314,7 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
 
 }  // namespace
 
-std::unique_ptr<rpc::StreamHandler> open_watch(const Context& context, const CallPtr& call,
+std::unique_ptr<rpc::StreamHandler> open_watch(WatchContext context, const CallPtr& call,
                                                SharedState& state) {
   return std::make_unique<SharedHandler>(std::make_shared<WatchCall>(context, call, state));
 }

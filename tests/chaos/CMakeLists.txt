@@ -6,6 +6,7 @@ endif()
 kvd_python_test(chaos_three_nodes SCRIPT three_nodes_test.py SERIAL
   LABELS chaos ENVIRONMENT KVD_CHAOS_KILLS=${kills})
 kvd_python_test(chaos_exactly_once SCRIPT exactly_once_test.py LABELS chaos)
+kvd_tool(register_node SOURCES register_node.cc LINKS raft_node)
 
 # kvd_upgrade_test(COMMIT LABEL...): upgrades from a released build, and rolls back to it.
 function(kvd_upgrade_test commit)

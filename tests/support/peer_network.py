@@ -57,8 +57,8 @@ class PeerNetwork:
 
     def __init__(self, cluster):
         self._servers = cluster.servers
-        self._ports = {server: free_port() for server in self._servers}
-        for server, port in self._ports.items():
+        self.listen_ports = {server: free_port() for server in self._servers}
+        for server, port in self.listen_ports.items():
             server.flags = (*server.flags, f"--listen-peer-urls=http://127.0.0.1:{port}")
         self._connections = set()  # only for the thread of the loop
         self._loop = asyncio.new_event_loop()
@@ -119,7 +119,7 @@ class PeerNetwork:
             opener = await asyncio.to_thread(self._opener, writer.get_extra_info("peername")[1], to)
             if opener is None:
                 raise ConnectionResetError
-            far_reader, far_writer = await asyncio.open_connection("127.0.0.1", self._ports[to])
+            far_reader, far_writer = await asyncio.open_connection("127.0.0.1", self.listen_ports[to])
         except (OSError, TypeError):  # TypeError: it has no peer any more
             writer.close()
             return

@@ -59,6 +59,7 @@ class Server:
     namespace: str = ""  # the network namespace of the process, if it has its own
     process: subprocess.Popen | None = None
     starts: int = 0
+    has_pipes: bool = False  # for standard input and output
 
     @property
     def endpoint(self) -> str:
@@ -118,9 +119,9 @@ class Server:
             log.flush()  # before the lines of the server
             self.process = subprocess.Popen(
                 guard + self.command(),
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=subprocess.STDOUT,
+                stdin=subprocess.PIPE if self.has_pipes else subprocess.DEVNULL,
+                stdout=subprocess.PIPE if self.has_pipes else log,
+                stderr=log,
                 cwd=self.directory,
                 env=testenv.environment(**self.environment),
             )

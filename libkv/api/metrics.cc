@@ -319,6 +319,13 @@ class PrometheusMetrics final : public Metrics {
     backups_ = backups;
   }
 
+  void set_backup_service(std::chrono::milliseconds max_loss,
+                          const std::vector<BackupStepMetrics>& steps) override {
+    std::lock_guard lock(mutex_);
+    backup_max_loss_ = max_loss;
+    backup_steps_ = steps;
+  }
+
   std::string page(KvServer& server, const std::vector<PeerMetrics>& peers,
                    const ApiOptions& options) override {
     const ServerStatus status = server.status();
@@ -417,13 +424,13 @@ class PrometheusMetrics final : public Metrics {
     }
     if (backups_.archive) {
       page.gauge("kvd_backup_max_loss_seconds", "How far the backups may be behind, in seconds.",
-                 std::chrono::duration<double>(backups_.max_loss).count());
+                 std::chrono::duration<double>(backup_max_loss_).count());
     }
-    for (const BackupStepMetrics& one : backups_.steps) {
+    for (const BackupStepMetrics& one : backup_steps_) {
       page.gauge("kvd_backup_step_state", "1 for the current state of a step of the backup service.", 1,
                  {{"step", one.step}, {"state", one.state}});
     }
-    for (const BackupStepMetrics& one : backups_.steps) {
+    for (const BackupStepMetrics& one : backup_steps_) {
       page.gauge(
           "kvd_backup_step_success_timestamp_seconds",
           "Time at which a step of the backup service last succeeded, in seconds since 1970-01-01 00:00 UTC.",
@@ -489,6 +496,8 @@ class PrometheusMetrics final : public Metrics {
   std::map<std::string, LatencyHistogram> round_trips_;                 // by peer
   std::optional<raft::DiskSpace> disk_space_;
   BackupMetrics backups_;
+  std::chrono::milliseconds backup_max_loss_ = std::chrono::minutes(1);
+  std::vector<BackupStepMetrics> backup_steps_;
   std::vector<CertificateMetrics> certificates_;
 };
 

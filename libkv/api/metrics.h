@@ -48,8 +48,6 @@ struct BackupStepMetrics {
 struct BackupMetrics {
   std::optional<std::uint64_t> archive;
   std::optional<std::uint64_t> remote;
-  std::chrono::milliseconds max_loss = std::chrono::minutes(1);  ///< how far they may be behind
-  std::vector<BackupStepMetrics> steps = {};  // NOLINT(readability-redundant-member-init): may be left out
 };
 
 /// Operations whose duration is measured.
@@ -85,6 +83,9 @@ class Metrics {
   /// Sets the space on the disk of this member. Until then, the page does not contain it.
   virtual void set_disk_space(const raft::DiskSpace& space) = 0;
   virtual void set_backups(const BackupMetrics& /*backups*/) {}
+  /// `max_loss`: how far the backups may be behind.
+  virtual void set_backup_service(std::chrono::milliseconds /*max_loss*/,
+                                  const std::vector<BackupStepMetrics>& /*steps*/) {}
   /// Sets whether the data directory still has the layout of an older release, although the upgrade is
   /// confirmed.
   virtual void set_migration_postponed(bool /*is_postponed*/) {}

@@ -29,8 +29,7 @@ constexpr const char* kLogPlace = "/wal-dir";
 /// In the directory of the log: a copy of the identity file.
 constexpr const char* kLogOwner = "/owner";
 constexpr const char* kFirstStart = "/first-start";
-/// Contains what is appended to the names of the parts.
-constexpr const char* kSetAside = "/set-aside";
+using layout::kSetAside;
 
 /// Without an identity file, one of these shows that a directory is flat.
 constexpr std::array kSignsOfFlatLayout{"/snap",   "/wal/CURRENT",  kFirstStart,

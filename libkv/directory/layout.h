@@ -20,6 +20,9 @@ inline constexpr const char* kFirstEtcdSegment = "/wal/0000000000000000-00000000
 /// Exists until the flat data has been removed. It shows that this data is a duplicate.
 inline constexpr const char* kMigrating = "/migrating";
 
+/// In the home: orders the next start to move the data away. Contains what is appended to the names of its
+/// parts.
+inline constexpr const char* kSetAside = "/set-aside";
 /// In the home of a restored member, until its first start.
 inline constexpr const char* kRestored = "/restored";
 

@@ -33,6 +33,7 @@ struct Environment {
 
 /// kvd(8) describes the options of the same names. Only `data_dir` and `listen_peer_urls` are required: the
 /// member then advertises the URLs that it listens on, founds a cluster alone, and has no port for clients.
+/// Member::start() completes and checks the fields by the rules of those options.
 struct Config {
   [[nodiscard]] DataDirectory directory() const { return {data_dir, wal_dir, environment.disk}; }
 
@@ -49,8 +50,8 @@ struct Config {
   std::vector<Url> initial_advertise_peer_urls;
   /// The value of that option, if it was replaced by other names for the same addresses.
   std::vector<Url> peer_urls_as_set;
-  /// Whether --initial-advertise-peer-urls was set explicitly, instead of using the default or the URLs in
-  /// the token.
+  /// Whether changed peer URLs are announced to the cluster. The start sets it, unless the URLs are a
+  /// default.
   bool sets_peer_urls = false;
   /// The names and peer URLs of the initial members, including this one.
   std::map<std::string, std::vector<std::string>> initial_cluster;
@@ -67,12 +68,14 @@ struct Config {
   std::uint8_t election_priority = 0;
   /// For the https URLs of clients and of metrics.
   raft::TlsOptions client_tls;
-  /// For https peer URLs: those of this member, and those of others that it connects to.
+  /// For https peer URLs: those of this member, and those of others that it connects to. Without a `policy`
+  /// of its own, that of `client_tls` applies.
   raft::TlsOptions peer_tls;
-  bool uses_peer_tls = false;
+  bool uses_peer_tls = false;  ///< set by the start
   /// Whether the certificates of other members must be valid for the host in a peer URL of a member.
   bool verify_peer_hosts = true;
-  /// --auto-tls and --peer-auto-tls: this member creates the files in client_tls and peer_tls.
+  /// --auto-tls and --peer-auto-tls: this member creates the files in client_tls and peer_tls, by default in
+  /// its data directory. It never replaces a certificate that a CA has signed.
   bool creates_client_certificate = false;
   bool creates_peer_certificate = false;
   std::chrono::milliseconds keepalive_interval{7200000};
@@ -110,6 +113,9 @@ struct Config {
   std::chrono::milliseconds grpc_keepalive_timeout{20000};
   std::optional<api::AuditScope> audit_log;
   std::chrono::nanoseconds warning_unary_request_duration = std::chrono::milliseconds(300);
+  /// Empty URLs and an empty `data_dir` get the defaults of kvd(8), such as a client port on localhost, and
+  /// certificates are only created where no files are named.
+  bool uses_etcd_defaults = false;
 };
 
 }  // namespace kv::member

@@ -11,7 +11,9 @@ namespace kv::member {
 /// Member::start(); `stop` only cancels the start.
 ///
 /// The member stops when the client and all copies of its settings() are destroyed. If it has to stop earlier
-/// (see Member::run_until), it logs the reason, and further calls fail with kUnreachable and that reason.
+/// (see Member::tick), it logs the reason, and further calls fail with kUnreachable and that reason. Like
+/// kvd, it restarts by itself if its data must be replaced (Member::must_restart), and is unreachable until
+/// it is ready again.
 KV_EXPORT raft::Result<std::unique_ptr<client::Client>> embed(Config config, const raft::LogSink& log = {},
                                                               client::Settings settings = {},
                                                               const std::stop_token& stop = {});

@@ -64,6 +64,15 @@ LastStart parse(std::string_view text) {
   return start;
 }
 
+/// A program that names no URLs to advertise moves with those that it listens on, unless the cluster has
+/// reached it at others, as through a proxy.
+bool follows_listen_urls(const Config& config, const LastStart& last, const Urls& known) {
+  const auto is_wildcard = [](const Url& url) { return url.host == "0.0.0.0" || url.host == "::"; };
+  return !config.uses_etcd_defaults && config.initial_advertise_peer_urls == config.listen_peer_urls &&
+         std::ranges::none_of(config.listen_peer_urls, is_wildcard) &&
+         (raft::sorted(known) == last.peer_urls.urls || !last.peer_urls.replaces.empty());
+}
+
 }  // namespace
 
 raft::Result<std::optional<LastStart>> read_last_start(const DataDirectory& directory) {
@@ -94,7 +103,8 @@ LastStart make_last_start(const std::optional<LastStart>& last, const Config& co
   start.peer_urls = last->peer_urls;
   // Without the option, the URLs are not announced. The option is only needed for the first start, and may
   // have been removed since.
-  if (!config.sets_peer_urls || configured == last->peer_urls.urls) return start;
+  const bool announces = config.sets_peer_urls || follows_listen_urls(config, *last, known);
+  if (!announces || configured == last->peer_urls.urls) return start;
   auto& replaces = start.peer_urls.replaces;
   for (const Urls& urls : {raft::sorted(known), last->peer_urls.urls}) {
     if (std::ranges::find(replaces, urls) == replaces.end()) replaces.push_back(urls);

@@ -20,6 +20,7 @@
 #include "libkv/backup/report.h"
 #include "libkv/directory/backup_notes.h"
 #include "libkv/directory/migration.h"
+#include "libkv/member/advice.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/client_servers.h"
 #include "libkv/member/embed.h"
@@ -27,6 +28,8 @@
 #include "libkv/member/node_options.h"
 #include "libkv/member/participant.h"
 #include "libkv/member/recovery.h"
+#include "libkv/member/settings/preflight.h"
+#include "libkv/member/settings/rules.h"
 #include "libkv/member/space_gauge.h"
 #include "libkv/server/server.h"
 #include "libkv/server/space/disk_monitor.h"
@@ -146,12 +149,11 @@ class BackupSupport {
       archived_ = report.archive ? archived_by_all(report_input_.archivers) : std::nullopt;
     }
     if (now >= next_clock_check_) check_clock(server, now);
-    api::BackupMetrics backups{
-        .archive = report.archive, .remote = report.remote, .max_loss = report.max_loss};
+    std::vector<api::BackupStepMetrics> steps;
     for (const backup::StepReport& one : report.steps)
-      backups.steps.push_back(
-          {std::string(step_name(one.step)), std::string(state_name(one.state)), one.succeeded});
-    metrics.set_backups(backups);
+      steps.push_back({std::string(step_name(one.step)), std::string(state_name(one.state)), one.succeeded});
+    metrics.set_backup_service(report.max_loss, steps);
+    metrics.set_backups({.archive = report.archive, .remote = report.remote});
   }
 
   /// Called by any thread.
@@ -254,6 +256,8 @@ class RunningNode final : public Member {
   raft::Result<void> tick() override;
   void stop(milliseconds limit) override;
   raft::Result<int> open_socket() { return client_servers_->open_socket(); }
+  /// Whether run_until() has ended because of must_restart().
+  [[nodiscard]] bool awaits_restart() const { return awaits_restart_; }
 
  private:
   raft::Result<void> check_ports() const;
@@ -277,6 +281,7 @@ class RunningNode final : public Member {
   std::optional<ClientServers> client_servers_;
   bool accepts_clients_ = false;
   bool serving_ = false;
+  bool awaits_restart_ = false;
   bool awaits_confirmation_ = config_.environment.disk == nullptr;
   std::chrono::steady_clock::time_point next_sample_;
   ExpiryLog expiry_log_;
@@ -422,7 +427,8 @@ std::optional<raft::DiskSpace> RunningNode::measure_disk_space(const KvStateMach
 raft::Result<void> RunningNode::run_until(const std::function<bool()>& done) {
   for (;; config_.environment.sleep(kTickInterval)) {
     RETURN_IF_ERROR(tick());
-    if (must_restart())
+    awaits_restart_ = must_restart();
+    if (awaits_restart_)
       return raft::fail(raft::ErrorCode::kUnavailable, config_.data_dir,
                         "must be replaced; start the member again");
     if (done()) return {};
@@ -430,7 +436,10 @@ raft::Result<void> RunningNode::run_until(const std::function<bool()>& done) {
 }
 
 raft::Result<void> RunningNode::tick() {
-  RETURN_IF_ERROR(participant_->tick());
+  if (auto running = participant_->tick(); !running) {
+    running.error().what += "; this member has stopped";
+    return raft::fail(with_advice(std::move(running.error()), config_));
+  }
   const auto now = config_.environment.now();
   migrate_if_confirmed();
   serve_clients_if_due();
@@ -469,52 +478,25 @@ void RunningNode::stop(milliseconds limit) {
   if (is_orderly && config_.environment.disk == nullptr) complete_migration(config_.directory(), log_);
 }
 
-/// Runs a member that is ready, until it fails or this object is destroyed. Thread-safe.
-class BackgroundMember {
- public:
-  explicit BackgroundMember(std::unique_ptr<Member> member) : member_(std::move(member)) {}
-
-  raft::Result<void> start(const raft::LogSink& log) {
-    const auto body = [this, log](const std::stop_token& stop) { run(log, stop); };
-    ASSIGN_OR_RETURN(thread_, raft::start_thread("kv-member", body));
-    return {};
+/// `log` may be null.
+raft::Result<void> complete_and_check(Config& config, const raft::LogSink& log) {
+  ConfigReport report = apply_rules(config, look_up_host);
+  if (config.audit_log && !log) report.refuse("audit-log", "needs a log sink");
+  RETURN_IF_ERROR(first_error_of(report, config));
+  for (const std::string& warning : report.warnings) {
+    if (log) log_event(log, raft::LogLevel::kWarning, "configuration-warning", {{"msg", warning}});
   }
+  const auto found = find_obstacle(config);
+  if (!found) return {};
+  raft::note_if_lack_of_descriptors(found->error.what);
+  return raft::fail(found->error);
+}
 
-  raft::Result<int> open_socket() {
-    const std::lock_guard lock(mutex_);
-    if (failure_) return raft::fail(raft::ErrorCode::kUnavailable, "embedded", failure_->text());
-    return static_cast<RunningNode&>(*member_).open_socket();
-  }
-
- private:
-  void run(const raft::LogSink& log, const std::stop_token& stop) {
-    raft::SleepingWaiter waiter;
-    const std::stop_callback on_stop(stop, [&waiter] { waiter.wake(); });
-    const auto ran = member_->run_until([&] {
-      waiter.wait(kBackgroundTickInterval - kTickInterval);
-      return stop.stop_requested();
-    });
-    if (!ran) {
-      const std::lock_guard lock(mutex_);
-      failure_ = ran.error();
-    }
-    if (!ran && log) log_event(log, raft::LogLevel::kError, "member-failed", {{"error", ran.error().text()}});
-    member_->stop(ran ? kEmbeddedStopTimeout : milliseconds(0));
-  }
-
-  const std::unique_ptr<Member> member_;
-  std::mutex mutex_;  // guards failure_; once that is set, only the thread uses the member
-  std::optional<raft::Error> failure_;
-  std::jthread thread_;  // last, because it uses all other members
-};
-
-}  // namespace
-
-raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink log, StartProgress progress,
+/// `config` has passed all checks.
+raft::Result<std::unique_ptr<Member>> start_checked(Config config, raft::LogSink log, StartProgress progress,
                                                     const std::stop_token& stop) {
   const raft::NoDescriptorWait no_wait;
   RETURN_IF_ERROR(no_wait.checked(prepare_start(config)));
-  if (!log) log = [](raft::LogLevel, std::string_view) {};
   if (!progress.step) progress.step = [](const std::string&) {};
   if (!progress.waiting) progress.waiting = progress.step;
   ASSIGN_OR_RETURN(const bool finished, no_wait.checked(finish_recovery(
@@ -526,13 +508,97 @@ raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink
   return node;
 }
 
+/// Returns a member that is ready. It may have to replace its data first.
+raft::Result<std::unique_ptr<Member>> start_until_ready(const Config& config, const raft::LogSink& log,
+                                                        const std::stop_token& stop) {
+  for (;;) {
+    ASSIGN_OR_RETURN(auto member, Member::start(config, log, {}, stop));
+    const auto ran = member->run_until([&] { return member->ready() || stop.stop_requested(); });
+    if (stop.stop_requested()) return raft::fail(raft::ErrorCode::kCancelled, "the start", "was cancelled");
+    if (ran) return member;
+    if (!static_cast<RunningNode&>(*member).awaits_restart()) return raft::fail(ran.error());
+    member->stop(kEmbeddedStopTimeout);
+  }
+}
+
+/// Runs a member that is ready, and restarts it when it asks for that, until it fails or this object is
+/// destroyed. Thread-safe.
+class BackgroundMember {
+ public:
+  BackgroundMember(std::unique_ptr<Member> member, Config config, raft::LogSink log)
+      : config_(std::move(config)), log_(std::move(log)), member_(std::move(member)) {}
+
+  raft::Result<void> start() {
+    const auto body = [this](const std::stop_token& stop) { run(stop); };
+    ASSIGN_OR_RETURN(thread_, raft::start_thread("kv-member", body));
+    return {};
+  }
+
+  raft::Result<int> open_socket() {
+    const std::lock_guard lock(mutex_);
+    if (outage_) return raft::fail(raft::ErrorCode::kUnavailable, "embedded", *outage_);
+    return node().open_socket();
+  }
+
+ private:
+  RunningNode& node() { return static_cast<RunningNode&>(*member_); }
+
+  void set_outage(std::optional<std::string> reason) {
+    const std::lock_guard lock(mutex_);
+    outage_ = std::move(reason);
+  }
+
+  raft::Result<void> run_with_restarts(const std::stop_token& stop) {
+    raft::SleepingWaiter waiter;
+    const std::stop_callback on_stop(stop, [&waiter] { waiter.wake(); });
+    for (;;) {
+      auto ran = member_->run_until([&] {
+        waiter.wait(kBackgroundTickInterval - kTickInterval);
+        return stop.stop_requested();
+      });
+      if (ran || !node().awaits_restart()) return ran;
+      set_outage("the member restarts to replace its data");
+      std::exchange(member_, nullptr)->stop(kEmbeddedStopTimeout);
+      ASSIGN_OR_RETURN(member_, start_until_ready(config_, log_, stop));
+      set_outage(std::nullopt);
+    }
+  }
+
+  void run(const std::stop_token& stop) {
+    const auto ran = run_with_restarts(stop);
+    if (!ran && !stop.stop_requested()) {
+      set_outage(ran.error().text());
+      if (log_) log_event(log_, raft::LogLevel::kError, "member-failed", {{"error", ran.error().text()}});
+    }
+    if (member_) member_->stop(ran ? kEmbeddedStopTimeout : milliseconds(0));
+  }
+
+  const Config config_;
+  const raft::LogSink log_;
+  std::unique_ptr<Member> member_;
+  std::mutex mutex_;  // guards outage_; while that is set, only the thread uses member_
+  std::optional<std::string> outage_;
+  std::jthread thread_;  // last, because it uses all other members
+};
+
+}  // namespace
+
+raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink log, StartProgress progress,
+                                                    const std::stop_token& stop) {
+  const raft::NoDescriptorWait no_wait;
+  RETURN_IF_ERROR(no_wait.checked(complete_and_check(config, log)));
+  if (!log) log = [](raft::LogLevel, std::string_view) {};
+  auto member = start_checked(config, std::move(log), std::move(progress), stop);
+  if (!member) return raft::fail(with_advice(std::move(member.error()), config));
+  return member;
+}
+
 raft::Result<std::unique_ptr<client::Client>> embed(Config config, const raft::LogSink& log,
                                                     client::Settings settings, const std::stop_token& stop) {
-  ASSIGN_OR_RETURN(auto member, Member::start(std::move(config), log, {}, stop));
-  RETURN_IF_ERROR(member->run_until([&] { return member->ready() || stop.stop_requested(); }));
-  if (stop.stop_requested()) return raft::fail(raft::ErrorCode::kCancelled, "the start", "was cancelled");
-  const auto running = std::make_shared<BackgroundMember>(std::move(member));  // shared by its clients
-  RETURN_IF_ERROR(running->start(log));
+  ASSIGN_OR_RETURN(auto member, start_until_ready(config, log, stop));
+  // Shared by its clients.
+  const auto running = std::make_shared<BackgroundMember>(std::move(member), std::move(config), log);
+  RETURN_IF_ERROR(running->start());
   settings.endpoints = {{.text = "embedded", .host = "embedded", .tls = false}};
   settings.open_socket = [running] { return running->open_socket(); };
   return std::make_unique<client::Client>(std::move(settings));

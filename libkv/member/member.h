@@ -26,7 +26,7 @@ class KV_EXPORT Member {
   /// seconds, but never without a state (KvServer::has_state); tick() checks this. The first start of an
   /// initial member waits until the cluster has been founded, or `stop` is requested (kCancelled). Other
   /// errors: kInvalidArgument (`config`), kMismatch (the data belongs to another member), kUnavailable (a
-  /// port is in use), and those of the disk.
+  /// port is in use), kLimit (the process may open too few files), and those of the disk.
   static raft::Result<std::unique_ptr<Member>> start(Config config, raft::LogSink log = {},
                                                      StartProgress progress = {},
                                                      const std::stop_token& stop = {});

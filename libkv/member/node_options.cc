@@ -54,29 +54,6 @@ raft::ReplicaOptions replica_options(const Config& config, const MemberList& mem
 
 }  // namespace
 
-raft::Result<void> complete_config(Config& config) {
-  config.joins |= config.join_token.has_value();
-  config.uses_peer_tls = std::ranges::any_of(config.listen_peer_urls, &Url::has_tls);
-  if (config.advertise_client_urls.empty()) config.advertise_client_urls = config.listen_client_urls;
-  auto& own = config.initial_advertise_peer_urls;
-  if (own.empty()) own = config.listen_peer_urls;
-  if (config.initial_cluster.empty()) config.initial_cluster[config.name] = texts(own);
-  const auto invalid = [](const char* field, const char* what) {
-    return raft::fail(raft::ErrorCode::kInvalidArgument, field, what);
-  };
-  if (config.data_dir.empty()) return invalid("data_dir", "must be set");
-  if (config.listen_peer_urls.empty()) return invalid("listen_peer_urls", "must name at least one URL");
-  if (config.heartbeat_interval.count() < 1 || config.election_timeout < 5 * config.heartbeat_interval)
-    return invalid("heartbeat_interval", "must be from 1 ms to a fifth of election_timeout");
-  if (config.joins || config.directory().is_in_use() || config.directory().is_moving()) return {};
-  if (!config.initial_cluster.contains(config.name)) return invalid("initial_cluster", "must contain name");
-  const std::size_t members = config.initial_cluster.size();
-  if (config.bootstrap_expect > members ||
-      (config.bootstrap_expect > 0 && config.bootstrap_expect <= members / 2))
-    return invalid("bootstrap_expect", "must be 0, or a majority of initial_cluster");
-  return {};
-}
-
 DescriptorLimits descriptor_limits(std::size_t open_files_max) {
   const std::size_t all = std::min<std::size_t>(open_files_max, std::numeric_limits<int>::max());
   const std::size_t peers = all - raft::disk_files_max(all);

@@ -20,9 +20,6 @@ struct Adjustments {
   std::function<void(ReplicaServerOptions&, ReplicaServerParts&)> server = [](auto&, auto&) {};
 };
 
-/// Fills in what follows from other fields. Returns kInvalidArgument if a member cannot run with `config`.
-raft::Result<void> complete_config(Config& config);
-
 kv::ReplicaServerOptions server_options(const Config& config, const MemberList& member_list,
                                         const kv::OwnPeerUrls& peer_urls);
 

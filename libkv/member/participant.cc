@@ -8,6 +8,7 @@
 #include "libkv/member/cluster_config.h"
 #include "libkv/member/peer_schemes.h"
 #include "libkv/member/resync.h"
+#include "libkv/member/settings/rules.h"
 #include "libraft/base/units.h"
 #include "libraft/core/describe.h"
 #include "libraft/membership/reconfiguration.h"

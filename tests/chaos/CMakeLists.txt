@@ -7,6 +7,9 @@ kvd_python_test(chaos_three_nodes SCRIPT three_nodes_test.py SERIAL
   LABELS chaos ENVIRONMENT KVD_CHAOS_KILLS=${kills})
 kvd_python_test(chaos_exactly_once SCRIPT exactly_once_test.py LABELS chaos)
 kvd_tool(register_node SOURCES register_node.cc LINKS raft_node)
+add_dependencies(threaded_tests register_node)
+kvd_python_test(chaos_raft_node SCRIPT raft_node_test.py LABELS chaos
+  ARGUMENTS --faults kill_leader cut lose_disk_of_majority replace_unseen)
 
 # kvd_upgrade_test(COMMIT LABEL...): upgrades from a released build, and rolls back to it.
 function(kvd_upgrade_test commit)

@@ -121,8 +121,8 @@ TOOLS='kvd kvctl kvsnap kvwal'
 # targets PART: prints what to compile for the part: only what its tests need, because compiling takes longer than testing.
 targets() {
   case $1-$EVERY in
-    asan-no) echo "$TOOLS" alter_state peer_frame fuzz_test unit_tests ;;
-    asan-yes) echo "$TOOLS" alter_state peer_frame fuzz_test unit_tests threaded_tests ;;
+    asan-no) echo "$TOOLS" alter_state embedded_member peer_frame fuzz_test unit_tests ;;
+    asan-yes) echo "$TOOLS" alter_state embedded_member peer_frame fuzz_test unit_tests threaded_tests ;;
     quick-*) echo "$TOOLS" unit_tests threaded_tests sim log_sweep state_sweep core_random_test ;;
     tsan-*) echo kvd kvctl threaded_tests ;;
     release-no) echo "$TOOLS" release_tests ;;

@@ -1,5 +1,4 @@
-// The configuration of a member: typed values that have been checked against each other, and against the
-// machine.
+// Converts settings to the configuration of a member. Its defaults and rules are in libkv/member/settings.
 #pragma once
 
 #include <optional>
@@ -7,6 +6,7 @@
 #include <vector>
 
 #include "libkv/member/config.h"
+#include "libkv/member/settings/rules.h"
 #include "tools/common/cluster/url.h"
 #include "tools/kvd/settings.h"
 
@@ -15,38 +15,32 @@ namespace tools::kvd {
 struct Config : kv::member::Config {
   raft::LogLevel log_level = raft::LogLevel::kInfo;
   bool log_json = false;
-  bool skips_peer_hosts = false;  ///< one of the reasons to clear verify_peer_hosts
 };
 
 /// The configuration and all errors in it. Each error names the option, its value, and the valid values.
 struct CheckedConfig {
-  Config config;
+  kv::member::Config parsed;  ///< as an application would write it, for Member::start()
+  Config config;              ///< completed by the rules of libkv
   std::vector<std::string> errors;
   /// Errors in options that only the first start uses. They do not matter if the data directory is already in
   /// use.
   std::vector<std::string> first_start_errors;
   /// Options that were set but have no effect. They are logged once.
   std::vector<std::string> warnings;
+  std::vector<std::string> logged_by_member;  ///< those of the warnings that come from libkv
 };
 
-/// Returns the IP addresses of the host of a URL; none if they cannot be looked up.
-using LookUp = std::function<std::vector<std::string>(const Url& url)>;
+/// Parses the settings, and applies kv::member::apply_rules().
+CheckedConfig check_settings(const Settings& settings, const kv::member::LookUp& look_up = nullptr);
 
-/// Converts settings to a configuration and checks them. `look_up` is only called before the first start, if
-/// this member has other URLs in --initial-cluster than it advertises; without it, these are an error.
-CheckedConfig check_settings(const Settings& settings, const LookUp& look_up = nullptr);
-
-/// Adds the settings that follow from --token and were not set explicitly, and adds the identity in the token
-/// and the errors to `checked`. --token requires --peer, and cannot be combined with options for other ways
-/// to create or join a cluster.
-void add_join_settings(Settings& settings, CheckedConfig& checked);
+/// Adds the content of --token to `checked.config`. --token requires --peer, and cannot be combined with
+/// options for other ways to create or join a cluster.
+void read_join_token(const Settings& settings, CheckedConfig& checked);
 
 /// Returns an error message if `kvd join` lacks --peer or --token.
 std::optional<std::string> missing_for_join(const Settings& settings);
 
-/// Returns the first problem found: the process may open too few files; a file that an option names is
-/// missing, cannot be read or used; the data directory is not a directory, cannot be written, or belongs to
-/// etcd, unless this member `moves` from etcd.
+/// Returns the result of kv::member::find_obstacle() with its exit code.
 std::optional<Failure> find_start_error(const Config& config, bool moves = false);
 
 /// Finds environment variables that contradict the configuration file. They take precedence in kvd, whereas

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
@@ -20,12 +21,10 @@
 #include "libkv/member/recovery.h"
 #include "libkv/version/version.h"
 #include "libraft/base/descriptors.h"
-#include "libraft/base/escape.h"
 #include "libraft/base/log_event.h"
 #include "libraft/base/text.h"
 #include "libraft/base/thread.h"
 #include "libraft/disk/open_files.h"
-#include "libraft/socket/lookup.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
@@ -74,31 +73,8 @@ int print_error(const std::string& text, int code) {
 int print_error(const Failure& start_error) {
   return print_error(start_error.text, start_error.exit);
 }
-
-/// Prints why this member has stopped or cannot start, and what to do if its disk is full.
-int print_error(const raft::Error& error, std::string_view consequence = "") {
-  std::string text = error.text() + std::string(consequence);
-  if (error.code == raft::ErrorCode::kNoSpace) {
-    text +=
-        "; free space on this disk, or enlarge it, and start this member again: it still has all its data";
-  }
-  return print_error(text, exit_code(error));
-}
-
-/// Says how to repair a damaged data directory, such as a copy that was made while the member was running,
-/// unless the error does.
-std::string repair_advice(const raft::Error& error, const Config& config) {
-  const bool in_log = error.where.starts_with(config.directory().log()) || error.where == "data directory";
-  const bool lacks_file =
-      (in_log || error.where.starts_with(config.directory().states())) && error.what.contains("No such file");
-  if ((error.code != raft::ErrorCode::kCorruption && !lacks_file) || !config.directory().is_in_use())
-    return "";
-  if (error.what.contains("kvwal ") || error.what.contains("kvsnap ") || error.what.contains("kvctl "))
-    return "";
-  const std::string directory = raft::shell_word(config.data_dir);
-  return "; if a majority of the cluster works without this member, start it with an empty data directory; "
-         "otherwise run: " +
-         (in_log ? "kvwal repair " + directory : "kvsnap salvage " + directory + " salvaged.snap");
+int print_error(const raft::Error& error) {
+  return print_error(error.text(), exit_code(error));
 }
 
 std::vector<std::string> environment_list() {
@@ -159,19 +135,12 @@ Outcome<Collected> collect_settings(const std::vector<std::string>& arguments) {
       .settings = std::move(*settings), .of_file = std::move(of_file), .warnings = std::move(warnings)};
 }
 
-std::vector<std::string> addresses_of(const Url& url) {
-  std::vector<std::string> all;
-  for (const auto& found : raft::resolve({url.host, url.port}).value_or(raft::Addresses()))
-    all.push_back(found.address().to_string());
-  return all;
-}
-
 /// Checks the settings. Includes errors that only matter for the first start if the data directory is not in
 /// use yet, and warns of unknown environment variables.
 CheckedConfig check_settings_and_environment(const Collected& collected, bool moves = false) {
-  CheckedConfig checked = check_settings(collected.settings, addresses_of);
+  CheckedConfig checked = check_settings(collected.settings, kv::member::look_up_host);
   report_contradictions(collected.settings, collected.of_file, checked);
-  if (!moves && !checked.config.directory().is_in_use() && !checked.config.directory().is_moving()) {
+  if (!moves && is_first_start(checked.config)) {
     checked.errors.insert(checked.errors.end(), checked.first_start_errors.begin(),
                           checked.first_start_errors.end());
   }
@@ -217,7 +186,7 @@ ExitOnSignal exit_on_signal(Process& process) {
   exit_by_signal(signal);
 }
 
-raft::Result<std::unique_ptr<Member>> start_node(const Config& config, Process& process) {
+raft::Result<std::unique_ptr<Member>> start_node(const kv::member::Config& config, Process& process) {
   const ExitOnSignal guard = exit_on_signal(process);
   return Member::start(
       config, process.log.sink(),
@@ -264,14 +233,13 @@ void reload(Process& process) {
 
 /// Runs until a signal ends the process. Returns an exit code if the disk fails or the member is removed, and
 /// nothing if the node must be started again.
-std::optional<int> run_until_stopped(std::unique_ptr<Member> node, const Config& config, Process& process) {
+std::optional<int> run_until_stopped(std::unique_ptr<Member> node, Process& process) {
   for (;;) {
     const auto signal = wait_for_signal(process.notifier.ready() ? kPollInterval : kPollIntervalAtStart);
     if (const auto running = node->tick(); !running) {
       node->stop(milliseconds(0));
       process.log.flush();
-      return print_error(running.error(),
-                         "; this member has stopped" + repair_advice(running.error(), config));
+      return print_error(running.error());
     }
     if (signal == SIGHUP) {
       reload(process);
@@ -299,17 +267,20 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
                               .send_to_journal = find_journal()}),
                   .notifier = make_service_notifier()};
   const raft::LogSink log = process.log.sink();
-  for (const std::string& warning : checked.warnings)
-    log_event(log, raft::LogLevel::kWarning, "configuration-warning", {{"msg", warning}});
-  if (const auto start_error = find_start_error(checked.config)) return print_error(*start_error);
-  const Config& config = checked.config;
+  for (const std::string& warning : checked.warnings) {
+    if (std::ranges::count(checked.logged_by_member, warning) == 0)
+      log_event(log, raft::LogLevel::kWarning, "configuration-warning", {{"msg", warning}});
+  }
   for (;;) {
-    auto node = start_node(config, process);
+    auto node = start_node(checked.parsed, process);
     if (!node) {
       process.log.flush();
-      return print_error(node.error(), repair_advice(node.error(), config));
+      // These errors have exit codes of their own.
+      const auto obstacle = find_start_error(checked.config);
+      return obstacle && obstacle->text == node.error().text() ? print_error(*obstacle)
+                                                               : print_error(node.error());
     }
-    if (const auto code = run_until_stopped(std::move(*node), config, process)) return *code;
+    if (const auto code = run_until_stopped(std::move(*node), process)) return *code;
   }
 }
 

@@ -5,10 +5,8 @@
 #include <functional>
 #include <utility>
 
-#include "libkv/server/authentication/passwords.h"
 #include "libraft/base/text.h"
 #include "libraft/base/units.h"
-#include "libraft/core/membership.h"
 
 namespace tools::kvd {
 namespace {
@@ -20,8 +18,6 @@ using kv::api::AuditScope;
 using raft::LogLevel;
 using raft::TlsVersion;
 
-constexpr std::int64_t kUint32Max = std::numeric_limits<std::uint32_t>::max();
-
 /// A row of the table.
 struct Option : OptionSpec {
   Option(const OptionSpec& spec) : OptionSpec(spec) {}
@@ -31,7 +27,7 @@ struct Option : OptionSpec {
   std::function<void(SettingsReader&, Config&)> set_field;  ///< null: read together with other options
 };
 
-/// `help` is one line. If the default is empty, `help` contains it in brackets. `rest` has the valid values.
+/// `help` is one line. If the default is empty, `help` contains it in brackets.
 Option supported(std::string_view name, ValueKind kind, std::string default_text, std::string_view help,
                  OptionSpec rest = {}) {
   Option option(rest);
@@ -84,7 +80,7 @@ void read_field(SettingsReader& reader, const OptionSpec& option, T& field) {
   } else if constexpr (std::is_same_v<T, bool>) {
     field = given.is_on(name);
   } else if constexpr (std::is_integral_v<T>) {
-    if (given.number(name) != 0 || !option.zero_is_default) field = T(given.number(name));
+    field = T(given.number(name));
   } else {
     field = option.kind == kCount ? T(given.number(name)) : std::chrono::floor<T>(given.duration(name));
   }
@@ -99,6 +95,15 @@ Option supported(std::string_view name, ValueKind kind, std::invocable<Config&> 
   if (!rest.default_value.empty()) option.default_text = rest.default_value;
   option.set_field = [field, spec = OptionSpec(option)](SettingsReader& reader, Config& config) {
     read_field(reader, spec, std::invoke(field, config));
+  };
+  return option;
+}
+
+/// A switch that clears a field.
+Option inverted(std::string_view name, bool kv::member::Config::* field, std::string_view help) {
+  Option option = supported(name, kSwitch, field_text(!(kDefaults.*field), kSwitch), help);
+  option.set_field = [name, field](SettingsReader& reader, Config& config) {
+    config.*field = !reader.options.is_on(name);
   };
   return option;
 }
@@ -174,22 +179,22 @@ const auto kOptions = std::to_array<Option>({
     supported("data-dir", kText, &Config::data_dir, "data directory [<name>.etcd]"),
     supported("wal-dir", kText, &Config::wal_dir, "directory of the Raft log [<data-dir>/member/wal]"),
     supported("listen-client-urls", kText, &Config::listen_client_urls, "URLs to listen on for clients",
-              {.default_value = "http://localhost:2379", .empty_is_default = true}),
+              {.default_value = kv::member::kEtcdClientUrl, .empty_is_default = true}),
     supported("listen-client-http-urls", kText, &Config::listen_client_http_urls,
               "URLs for HTTP; the above are then for gRPC only"),
     supported("advertise-client-urls", kText, &Config::advertise_client_urls, "client URLs to announce",
-              {.default_value = "http://localhost:2379"}),
+              {.default_value = kv::member::kEtcdClientUrl}),
     supported("listen-peer-urls", kText, &Config::listen_peer_urls, "URLs to listen on for other members",
-              {.default_value = "http://localhost:2380", .empty_is_default = true}),
+              {.default_value = kv::member::kEtcdPeerUrl, .empty_is_default = true}),
     supported("initial-advertise-peer-urls", kText, &Config::initial_advertise_peer_urls,
-              "peer URLs to announce", {.default_value = "http://localhost:2380", .empty_is_default = true}),
+              "peer URLs to announce", {.default_value = kv::member::kEtcdPeerUrl, .empty_is_default = true}),
     heading("Cluster"),
     supported("initial-cluster", kText, "", "initial members: name=url,... [this member]"),
     choice("initial-cluster-state", &Config::joins, {{"new", false}, {"existing", true}},
            "new, or existing to join a running cluster", {.kind = kText}),  // only the first start checks it
     supported("initial-cluster-token", kText, &Config::initial_cluster_token, "name of the cluster"),
     supported("bootstrap-expect", kCount, &Config::bootstrap_expect,
-              "initial members that are enough to start; 0: all", {.range = {0, raft::kMembersMax}}),
+              "initial members that are enough to start; 0: all"),
     supported("replace-lost-members", kSwitch, &Config::replace_lost_members,
               "replace members whose data was lost"),
     parsed("peer", kPeersToJoin, "", "with join: peer URLs of running members"),
@@ -198,27 +203,22 @@ const auto kOptions = std::to_array<Option>({
               "reject member changes that risk the quorum"),
     supported("force-new-cluster", kSwitch, &Config::force_new_cluster,
               "run kvd recover first, unless set last time"),
-    supported("max-learners", kCount, &Config::max_learners, "maximum number of permanent learners",
-              {.range = {0, raft::kMembersMax}, .no_max_in_etcd = true}),
+    supported("max-learners", kCount, &Config::max_learners, "maximum number of permanent learners"),
     heading("Raft"),
     supported("heartbeat-interval", kCount, &Config::heartbeat_interval,
-              "time between heartbeats of the leader, in ms",
-              {.range = {1, 10000}, .measure = Measure::kMilliseconds}),
+              "time between heartbeats of the leader, in ms", {.measure = Measure::kMilliseconds}),
     supported("election-timeout", kCount, &Config::election_timeout,
-              "time until followers start an election, in ms",
-              {.range = {1, 50000}, .measure = Measure::kMilliseconds}),
+              "time until followers start an election, in ms", {.measure = Measure::kMilliseconds}),
     supported("election-priority", kCount, &Config::election_priority,
-              "0 to 255; the highest is preferred as leader", {.range = {0, 255}}),
+              "0 to 255; the highest is preferred as leader"),
     supported("pre-vote", kSwitch, &Config::pre_vote, "run a pre-vote before an election"),
     supported("lease-reads", kSwitch, &Config::lease_reads, "linearizable reads without a quorum round trip"),
-    supported("snapshot-count", kCount, &Config::snapshot_count, "applied entries between log compactions",
-              {.range = {1, kUint32Max}, .zero_is_default = true, .no_max_in_etcd = true}),
+    supported("snapshot-count", kCount, &Config::snapshot_count, "applied entries between log compactions"),
     supported("snapshot-catchup-entries", kCount, &Config::snapshot_catchup_entries,
-              "log entries to keep for slow followers",
-              {.range = {0, kUint32Max}, .zero_is_default = true, .no_max_in_etcd = true}),
+              "log entries to keep for slow followers"),
     heading("Storage"),
     supported("quota-backend-bytes", kNumber, &Config::quota_bytes, "database size limit, in bytes; 0: 2 GiB",
-              {.default_value = "0", .zero_is_default = true, .measure = Measure::kBytes}),
+              {.default_value = "0", .measure = Measure::kBytes}),
     choice("auto-compaction-mode", kCompactionMode,
            {{"periodic", CompactionMode::kPeriodic}, {"revision", CompactionMode::kRevision}},
            "periodic (time) or revision (number)"),
@@ -226,15 +226,14 @@ const auto kOptions = std::to_array<Option>({
            "history to keep; 0: all"),
     heading("Client requests"),
     supported("max-request-bytes", kCount, &Config::max_request_bytes, "maximum request size, in bytes",
-              {.range = {1, 1U << 30U}, .no_max_in_etcd = true, .measure = Measure::kBytes}),
-    supported("max-txn-ops", kCount, &Config::max_txn_ops, "maximum operations in a transaction",
-              {.range = {0, 1U << 20U}, .no_max_in_etcd = true}),
+              {.measure = Measure::kBytes}),
+    supported("max-txn-ops", kCount, &Config::max_txn_ops, "maximum operations in a transaction"),
     supported("max-client-connections", kCount, &Config::max_client_connections,
-              "maximum number of client connections", {.range = {1, 1U << 24U}}),
+              "maximum number of client connections"),
     supported("max-connections-per-address", kCount, &Config::max_connections_per_address,
-              "the same for one address; 0: 7/8 of all", {.range = {0, 1U << 24U}}),
+              "the same for one address; 0: 7/8 of all"),
     supported("max-concurrent-streams", kCount, &Config::max_concurrent_streams,
-              "maximum streams per connection", {.range = {1, kUint32Max}, .zero_is_default = true}),
+              "maximum streams per connection"),
     supported("grpc-keepalive-min-time", kDuration, &Config::grpc_keepalive_min_time,
               "minimum time between pings of a client"),
     supported("grpc-keepalive-interval", kDuration, &Config::keepalive_interval,
@@ -246,8 +245,7 @@ const auto kOptions = std::to_array<Option>({
     supported("enable-grpc-gateway", kSwitch, &Config::enable_grpc_gateway, "serve the JSON API under /v3"),
     supported("cors", kText, &Config::cors_origins, "origins whose web pages may use the JSON API, or *"),
     supported("host-whitelist", kText, &Config::host_whitelist, "host names for HTTP requests without TLS"),
-    supported("io-threads", kCount, &Config::io_threads, "client threads; 0: one per core, up to 4",
-              {.range = {0, 256}}),
+    supported("io-threads", kCount, &Config::io_threads, "client threads; 0: one per core, up to 4"),
     heading("TLS"),
     supported("cert-file", kText, client_tls(&Tls::cert_file), "certificate to present to clients"),
     supported("key-file", kText, client_tls(&Tls::key_file), "private key of that certificate"),
@@ -279,8 +277,8 @@ const auto kOptions = std::to_array<Option>({
               "host names that members may have"),
     supported("peer-cert-allowed-uri", kText, peer_tls(&Tls::allowed_uris),
               "URIs (SPIFFE IDs) that members may have"),
-    supported("peer-skip-client-san-verification", kSwitch, &Config::skips_peer_hosts,
-              "accept every certificate signed by the CA"),
+    inverted("peer-skip-client-san-verification", &Config::verify_peer_hosts,
+             "accept every certificate signed by the CA"),
     supported("peer-crl-file", kText, peer_tls(&Tls::crl_file), "revoked member certificates"),
     supported("peer-client-cert-file", kText, peer_tls(&Tls::client_cert_file),
               "certificate for outgoing connections [that of --peer-cert-file]"),
@@ -289,20 +287,15 @@ const auto kOptions = std::to_array<Option>({
     supported("peer-auto-tls", kSwitch, &Config::creates_peer_certificate,
               "encrypt with self-signed certificates"),
     supported("self-signed-cert-validity", kCount, &Config::self_signed_cert_validity,
-              "validity of these certificates, in years",
-              {.range = {1, 100}, .zero_is_default = true, .no_max_in_etcd = true}),
+              "validity of these certificates, in years"),
     choice("tls-min-version", kTlsMin, kTlsVersions, "minimum version: TLS1.2 or TLS1.3"),
     choice("tls-max-version", kTlsMax, kTlsVersions, "maximum version"),
     parsed("cipher-suites", kCipherSuites, "", "cipher suites for TLS 1.2 [OpenSSL's]"),
     heading("Authentication"),
     parsed("auth-token", kTokenType, "simple", "simple, or jwt,sign-method=METHOD,priv-key=FILE"),
     supported("auth-token-ttl", kCount, &Config::auth_token_ttl, "lifetime of an unused token, in seconds",
-              {.range = {0, 31536000},
-               .zero_is_default = true,
-               .no_max_in_etcd = true,
-               .measure = Measure::kSeconds}),
-    supported("bcrypt-cost", kCount, &Config::bcrypt_cost, "cost of password hashing, 4 to 31",
-              {.range = {kv::kBcryptCostMin, kv::kBcryptCostMax}}),
+              {.measure = Measure::kSeconds}),
+    supported("bcrypt-cost", kCount, &Config::bcrypt_cost, "cost of password hashing, 4 to 31"),
     supported("member-list-without-login", kSwitch, &Config::member_list_without_login,
               "list members without login (Patroni)"),
     heading("Monitoring and logging"),

@@ -1,19 +1,10 @@
-// Checks whether this member can start, without changing anything.
-#include <fcntl.h>
-#include <unistd.h>
+// Checks before the start: the exit codes for those of libkv, and sources of settings that contradict each
+// other.
+#include "libkv/member/settings/preflight.h"
 
-#include <algorithm>
-#include <cerrno>
-#include <cstring>
-#include <filesystem>
 #include <string>
 #include <vector>
 
-#include "libkv/member/certificates.h"
-#include "libkv/member/node_options.h"
-#include "libkv/member/peer_schemes.h"
-#include "libraft/disk/open_files.h"
-#include "libraft/socket/tls_context.h"
 #include "tools/common/cluster/url.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/options.h"
@@ -21,81 +12,21 @@
 namespace tools::kvd {
 namespace {
 
-namespace fs = std::filesystem;
-
-/// Checks the effective permissions of the process, which also apply when it opens the file.
-bool has_access(const fs::path& path, int mode) {
-  return ::faccessat(AT_FDCWD, path.c_str(), mode, AT_EACCESS) == 0;
-}
-
-std::optional<Failure> check_file(const std::string& option, const std::string& path) {
-  if (has_access(path, R_OK)) return std::nullopt;
-  const bool denied = errno == EACCES;
-  return Failure{denied ? kExitNoPermission : kExitNoInput,
-                 path + ": " + std::strerror(errno) + "; check --" + option +
-                     (denied ? " and the permissions of the file" : "")};
-}
-
-/// Returns an error if a file has the wrong content, or if a private key belongs to another certificate.
-std::optional<Failure> check_certificates(const Config& config) {
-  const auto uses_tls = [](const std::vector<Url>& urls) { return std::ranges::any_of(urls, &Url::has_tls); };
-  std::vector<raft::TlsOptions> used;
-  const bool clients = uses_tls(config.listen_client_urls) || uses_tls(config.listen_client_http_urls) ||
-                       uses_tls(config.listen_metrics_urls);
-  if (clients && !config.creates_client_certificate) used.push_back(config.client_tls);
-  if (config.uses_peer_tls && !config.creates_peer_certificate) used.push_back(config.peer_tls);
-  for (const raft::TlsOptions& options : used) {
-    auto loaded = raft::TlsContext::for_server(options);
-    if (loaded) loaded = raft::TlsContext::for_client(options);
-    if (!loaded) return Failure{kExitConfig, loaded.error().text()};
+ExitCode exit_code_for(kv::member::StartObstacle::Kind kind) {
+  using enum kv::member::StartObstacle::Kind;
+  switch (kind) {
+    case kFewDescriptors:
+      return kExitOs;
+    case kMissingFile:
+      return kExitNoInput;
+    case kNoPermission:
+      return kExitNoPermission;
+    case kNotADirectory:
+      return kExitCantCreate;
+    case kWrongContent:
+      break;
   }
-  if (const auto tls = kv::member::peer_tls_of(config); tls && !config.uses_peer_tls) {
-    if (const auto loaded = raft::TlsContext::for_client(*tls); !loaded)
-      return Failure{kExitConfig, loaded.error().text()};
-  }
-  return std::nullopt;
-}
-
-/// Returns an error if the keys for JWTs cannot be used.
-std::optional<Failure> check_token_keys(const Config& config) {
-  if (!config.jwt) return std::nullopt;
-  for (const std::string& path : {config.jwt->public_key_file, config.jwt->private_key_file}) {
-    if (path.empty()) continue;
-    if (auto start_error = check_file("auth-token", path)) return start_error;
-  }
-  if (const auto loaded = kv::Jwt::load(*config.jwt); !loaded)
-    return Failure{kExitConfig, "--auth-token: " + loaded.error().text()};
-  return std::nullopt;
-}
-
-/// Returns the directory, or if it does not exist, its nearest parent that does. The directory will be
-/// created there.
-fs::path nearest_existing(fs::path path) {
-  std::error_code error;
-  path = fs::absolute(path, error);
-  while (path.has_relative_path() && !fs::exists(path, error) && !error) path = path.parent_path();
-  return path;
-}
-
-std::optional<Failure> check_directory(const std::string& option, const std::string& wanted) {
-  const fs::path path = nearest_existing(wanted);
-  std::error_code error;
-  if (!error && fs::exists(path, error) && !fs::is_directory(path, error)) {
-    return Failure{kExitCantCreate, path.string() + ": is not a directory; check --" + option};
-  }
-  if (has_access(path, R_OK | W_OK | X_OK) || (errno != EACCES && errno != EROFS)) return std::nullopt;
-  return Failure{kExitNoPermission, path.string() + ": " + std::strerror(errno) + " for user " +
-                                        std::to_string(::geteuid()) + "; check --" + option +
-                                        " and the owner and permissions of the directory"};
-}
-
-/// Returns an error if the directory has the data of an etcd server. kvd would start there with an empty
-/// store, which users could mistake for etcd's.
-std::optional<Failure> check_for_etcd(const kv::DataDirectory& directory) {
-  if (directory.state() != kv::DataDirectory::State::kOfEtcd || directory.is_moving()) return std::nullopt;
-  return Failure{kExitConfig, directory.root() +
-                                  ": contains data of etcd; to take it over, run kvd move with the same "
-                                  "options, and start kvd again"};
+  return kExitConfig;
 }
 
 constexpr const char* kRemedy = "; remove the variable, or change the file";
@@ -119,20 +50,9 @@ void check_data_directory(const Settings& settings, const Settings& of_file, Che
 }  // namespace
 
 std::optional<Failure> find_start_error(const Config& config, bool moves) {
-  if (const std::size_t files = raft::open_files_limit().highest; files < kv::member::kOpenFilesMin) {
-    return Failure{kExitOs,
-                   "this process may open only " + std::to_string(files) + " files, but kvd needs at least " +
-                       std::to_string(kv::member::kOpenFilesMin) +
-                       "; raise the limit with ulimit -n, or with LimitNOFILE= in a unit of systemd"};
-  }
-  for (const auto& file : certificate_files(config)) {
-    if (auto start_error = check_file(file.option, file.path)) return start_error;
-  }
-  if (auto start_error = check_certificates(config)) return start_error;
-  if (auto start_error = check_token_keys(config)) return start_error;
-  if (auto start_error = check_directory("data-dir", config.directory().top())) return start_error;
-  if (auto start_error = moves ? std::nullopt : check_for_etcd(config.directory())) return start_error;
-  return check_directory("wal-dir", config.directory().log());
+  const auto found = kv::member::find_obstacle(config, moves);
+  if (!found) return std::nullopt;
+  return Failure{exit_code_for(found->kind), found->error.text()};
 }
 
 void report_contradictions(const Settings& settings, const Settings& of_file, CheckedConfig& checked) {

@@ -5,6 +5,8 @@
 #include <span>
 #include <utility>
 
+#include "libkv/member/settings/numbers.h"
+#include "libkv/member/settings/security.h"
 #include "libraft/base/text.h"
 #include "tools/common/output/text.h"
 
@@ -43,14 +45,10 @@ PlainValue plain_number(const OptionSpec& option, const std::string& text) {
   auto number = parse_go_integer(text);
   if (!number) number = parse_measured(text, option.measure);
   if (!number) return {.text = text};
-  const std::string usual(option.default_value);
-  if (*number == 0 && option.zero_is_default) return {.text = usual};
-  if (option.name == "bcrypt-cost" && *number >= 0 &&
-      (*number < option.range.min || *number > option.range.max))
-    return {.text = usual, .differs = true};
-  if (*number > option.range.max && option.no_max_in_etcd)
-    return {.text = std::to_string(option.range.max), .differs = true};
-  return {.text = std::to_string(*number)};
+  const kv::member::NumberRule rule = kv::member::number_rule(option.name);
+  const std::int64_t value = rule.effective(*number, parse_integer(option.default_value).value_or(0));
+  return {.text = std::to_string(value),
+          .differs = value != *number && (*number != 0 || !rule.zero_is_default)};
 }
 
 /// Durations of 0 or less leave the defaults of etcd or gRPC in effect. One below a millisecond probably
@@ -114,16 +112,8 @@ std::string find_error(const OptionSpec& option, const std::string& value) {
   if (option.kind == ValueKind::kChoice) return find_choice_error(option, value);
   if (option.kind != ValueKind::kCount) return "";
   const auto number = parse_integer(value);
-  if (number && *number >= option.range.min && *number <= option.range.max) return "";
-  return "must be a whole number from " + std::to_string(option.range.min) + " to " +
-         std::to_string(option.range.max) + std::string(other_forms(option.measure));
-}
-
-/// 0.0.0.0 includes the IPv6 addresses, whose port could not be bound again.
-void remove_included_addresses(std::vector<Url>& urls) {
-  std::erase_if(urls, [given = urls](Url url) {
-    return std::exchange(url.host, "0.0.0.0").contains(':') && std::ranges::count(given, url) > 0;
-  });
+  const kv::member::NumberRule rule = kv::member::number_rule(option.name);
+  return number && rule.allows(*number) ? "" : rule.requirement() + std::string(other_forms(option.measure));
 }
 
 void read_peers_to_join(SettingsReader& reader, std::string_view name, Config& config) {
@@ -150,7 +140,7 @@ void read_retention(SettingsReader& reader, std::string_view name, Config& confi
     } else if (number < 0) {
       reader.add_error(name, "must be a number of revisions with --auto-compaction-mode=revision");
     }
-    if (number > 0) options = {.mode = Mode::kRevision, .revisions = number};
+    if (number >= 0) options = {.mode = Mode::kRevision, .revisions = number};
     return;
   }
   constexpr std::int64_t kHoursMax = 1000000;
@@ -158,7 +148,7 @@ void read_retention(SettingsReader& reader, std::string_view name, Config& confi
                           ? std::optional(milliseconds(std::chrono::hours(number)))
                           : parse_milliseconds(text);
   if (!period) reader.add_error(name, "must be a number of hours or a duration like 30m or 2h");
-  if (period && period->count() > 0) options = {.mode = Mode::kPeriodic, .period = *period};
+  if (period) options = {.mode = Mode::kPeriodic, .period = *period};
 }
 
 void read_cipher_suites(SettingsReader& reader, std::string_view name, Config& config) {
@@ -169,9 +159,7 @@ void read_cipher_suites(SettingsReader& reader, std::string_view name, Config& c
   };
   if (suites.empty()) return;
   if (policy.min == raft::TlsVersion::kTls13) {
-    reader.add_error(
-        name,
-        "must not be set with --tls-min-version=TLS1.3: the cipher suites of TLS 1.3 cannot be configured");
+    reader.add_error(name, kv::member::kNoSuitesForTls13);
   } else if (policy.max == raft::TlsVersion::kTls13 && std::ranges::all_of(split_list(suites), is_of_tls13)) {
     policy.min = raft::TlsVersion::kTls13;  // TLS 1.2 has no cipher suite left
   } else if (auto ciphers = raft::openssl_ciphers(split_list(suites))) {
@@ -209,7 +197,7 @@ void read_token_type(SettingsReader& reader, std::string_view option, Config& co
       jwt.private_key_file = value;
     } else if (name != "ttl") {
       reader.warn("--auth-token: " + name + " is unknown and has no effect");
-    } else if (const auto ttl = parse_milliseconds(value); ttl && *ttl >= std::chrono::seconds(1)) {
+    } else if (const auto ttl = parse_milliseconds(value)) {
       jwt.ttl = *ttl;
     } else if (!value.empty()) {
       reader.add_error(option, "must have a ttl of at least 1s, such as 10m");
@@ -265,19 +253,14 @@ void SettingsReader::check(const OptionSpec& option, const Setting& setting) {
 }
 
 std::vector<Url> SettingsReader::read_urls(std::string_view name) {
-  if (text(name).empty()) return {};
+  if (!is_set(name) || text(name).empty()) return {};
   auto urls = parse_urls(text(name), name.contains("peer") ? UrlUse::kPeers : UrlUse::kClients);
   if (!urls) {
     const auto& [code, url, what] = urls.error();
     add_error(name, url == text(name) ? what : "has the URL '" + url + "', which " + what);
     return {};
   }
-  if (!name.starts_with("listen-")) return *urls;
-  // The hosts must be addresses, so that it is clear which interface is meant (URLs in kvd(8)).
-  for (const Url& url : *urls) {
-    if (!url.is_address()) add_error(name, "must use an IP address or localhost, not '" + url.host + "'");
-  }
-  remove_included_addresses(*urls);
+
   return *urls;
 }
 

@@ -1,6 +1,7 @@
 // The values of single options: the spellings that etcd accepts for them, and their syntax.
 #pragma once
 
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -25,11 +26,12 @@ struct SettingsReader {
   [[nodiscard]] bool is_set(std::string_view name) const { return options.is_set(name); }
   /// Checks a value against the table of options.
   void check(const OptionSpec& option, const Setting& setting);
-  /// Checks and returns the URLs of an option. Those of options for peers cannot be Unix sockets.
+  /// Returns the URLs of an option; none if it is not set. Those of options for peers cannot be Unix sockets.
   std::vector<Url> read_urls(std::string_view name);
 
   void warn(std::string warning) { checked.warnings.push_back(std::move(warning)); }
   void add_error(std::string_view name, const std::string& what) {
+    unparsed.emplace(name);
     checked.errors.push_back(describe(name, what));
   }
   void add_first_start_error(std::string_view name, const std::string& what) {
@@ -39,6 +41,7 @@ struct SettingsReader {
 
   ParsedOptions options;
   CheckedConfig& checked;
+  std::set<std::string> unparsed = {};  ///< the options that have an error
 };
 
 /// Returns what is wrong with a value if it is not one of the option's choices, or else an empty string.

@@ -50,12 +50,6 @@ enum class Support {
   kRejected,  ///< the program does not have the requested protection or behaviour; setting it is an error
 };
 
-/// The valid values of a number.
-struct Range {
-  std::int64_t min = 0;
-  std::int64_t max = std::numeric_limits<std::int64_t>::max();
-};
-
 struct OptionSpec {
   std::string_view name;  ///< without dashes; a * at the end stands for any text
   char letter = 0;        ///< one-letter form; 0: none
@@ -66,10 +60,7 @@ struct OptionSpec {
   std::string_view choices;        ///< kChoice: words separated by '|'
   std::string_view alias_of;  ///< name of the option that this one is another spelling of; its kind applies
   std::string_view group;     ///< heading in --help of kvd
-  Range range;                ///< kCount: the valid values in kvd
   bool empty_is_default = false;  ///< in kvd, as in etcd, an empty value means the default
-  bool zero_is_default = false;   ///< the same for 0
-  bool no_max_in_etcd = false;    ///< so kvd lowers a larger value to range.max, with a warning
   Support support = Support::kSupported;
   bool only_on_command_line = false;  ///< cannot be set in the environment or the configuration file
   Measure measure = Measure::kNone;   ///< of a kCount or a kNumber

@@ -1,0 +1,36 @@
+#include "libkv/member/advice.h"
+
+#include <string>
+
+#include "libraft/base/escape.h"
+
+namespace kv::member {
+namespace {
+
+/// Says how to repair a damaged data directory, such as a copy that was made while the member was running,
+/// unless the error does.
+std::string repair_advice(const raft::Error& error, const Config& config) {
+  const bool in_log = error.where.starts_with(config.directory().log()) || error.where == "data directory";
+  const bool lacks_file =
+      (in_log || error.where.starts_with(config.directory().states())) && error.what.contains("No such file");
+  if ((error.code != raft::ErrorCode::kCorruption && !lacks_file) || !config.directory().is_in_use())
+    return "";
+  if (error.what.contains("kvwal ") || error.what.contains("kvsnap ") || error.what.contains("kvctl "))
+    return "";
+  const std::string directory = raft::shell_word(config.data_dir);
+  return "; if a majority of the cluster works without this member, start it with an empty data directory; "
+         "otherwise run: " +
+         (in_log ? "kvwal repair " + directory : "kvsnap salvage " + directory + " salvaged.snap");
+}
+
+}  // namespace
+
+raft::Error with_advice(raft::Error error, const Config& config) {
+  error.what += repair_advice(error, config);
+  if (error.code == raft::ErrorCode::kNoSpace)
+    error.what +=
+        "; free space on this disk, or enlarge it, and start this member again: it still has all its data";
+  return error;
+}
+
+}  // namespace kv::member

@@ -1,0 +1,135 @@
+#include "libkv/member/settings/preflight.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <string>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "libkv/member/certificates.h"
+#include "libkv/member/node_options.h"
+#include "libkv/member/peer_schemes.h"
+#include "libraft/disk/open_files.h"
+#include "libraft/socket/tls_context.h"
+
+namespace kv::member {
+namespace {
+
+namespace fs = std::filesystem;
+using ObstacleKind = StartObstacle::Kind;
+
+StartObstacle obstacle(ObstacleKind kind, raft::ErrorCode code, std::string where, std::string what) {
+  return {kind, {code, std::move(where), std::move(what)}};
+}
+
+/// Checks the effective permissions of the process, which also apply when it opens the file.
+bool has_access(const fs::path& path, int mode) {
+  return ::faccessat(AT_FDCWD, path.c_str(), mode, AT_EACCESS) == 0;
+}
+
+std::optional<StartObstacle> check_readable(const std::string& option, const std::string& path) {
+  if (has_access(path, R_OK)) return std::nullopt;
+  const bool denied = errno == EACCES;
+  return obstacle(denied ? ObstacleKind::kNoPermission : ObstacleKind::kMissingFile,
+                  raft::ErrorCode::kInvalidArgument, path,
+                  std::system_category().message(errno) + "; check --" + option +
+                      (denied ? " and the permissions of the file" : ""));
+}
+
+/// Returns an error if a file has the wrong content, or if a private key belongs to another certificate.
+std::optional<StartObstacle> check_tls_files(const Config& config) {
+  const auto uses_tls = [](const std::vector<Url>& urls) { return std::ranges::any_of(urls, &Url::has_tls); };
+  std::vector<raft::TlsOptions> used;
+  const bool clients = uses_tls(config.listen_client_urls) || uses_tls(config.listen_client_http_urls) ||
+                       uses_tls(config.listen_metrics_urls);
+  if (clients && !config.creates_client_certificate) used.push_back(config.client_tls);
+  if (config.uses_peer_tls && !config.creates_peer_certificate) used.push_back(config.peer_tls);
+  for (const raft::TlsOptions& options : used) {
+    auto loaded = raft::TlsContext::for_server(options);
+    if (loaded) loaded = raft::TlsContext::for_client(options);
+    if (!loaded) return StartObstacle{ObstacleKind::kWrongContent, loaded.error()};
+  }
+  if (const auto tls = peer_tls_of(config); tls && !config.uses_peer_tls) {
+    if (const auto loaded = raft::TlsContext::for_client(*tls); !loaded)
+      return StartObstacle{ObstacleKind::kWrongContent, loaded.error()};
+  }
+  return std::nullopt;
+}
+
+/// Returns an error if the keys for JWTs cannot be used.
+std::optional<StartObstacle> check_token_keys(const Config& config) {
+  if (!config.jwt) return std::nullopt;
+  for (const std::string& path : {config.jwt->public_key_file, config.jwt->private_key_file}) {
+    if (path.empty()) continue;
+    if (auto found = check_readable("auth-token", path)) return found;
+  }
+  if (const auto loaded = Jwt::load(*config.jwt); !loaded)
+    return obstacle(ObstacleKind::kWrongContent, loaded.error().code, "--auth-token", loaded.error().text());
+  return std::nullopt;
+}
+
+/// Returns the directory, or if it does not exist, its nearest parent that does. The directory will be
+/// created there.
+fs::path nearest_existing(fs::path path) {
+  std::error_code error;
+  path = fs::absolute(path, error);
+  while (path.has_relative_path() && !fs::exists(path, error) && !error) path = path.parent_path();
+  return path;
+}
+
+std::optional<StartObstacle> check_writable(const std::string& option, const std::string& wanted) {
+  const fs::path path = nearest_existing(wanted);
+  std::error_code error;
+  if (!error && fs::exists(path, error) && !fs::is_directory(path, error)) {
+    return obstacle(ObstacleKind::kNotADirectory, raft::ErrorCode::kIo, path.string(),
+                    "is not a directory; check --" + option);
+  }
+  if (has_access(path, R_OK | W_OK | X_OK) || (errno != EACCES && errno != EROFS)) return std::nullopt;
+  return obstacle(ObstacleKind::kNoPermission, raft::ErrorCode::kIo, path.string(),
+                  std::system_category().message(errno) + " for user " + std::to_string(::geteuid()) +
+                      "; check --" + option + " and the owner and permissions of the directory");
+}
+
+/// Returns an error if the directory has the data of an etcd server. kvd would start there with an empty
+/// store, which users could mistake for etcd's.
+std::optional<StartObstacle> check_for_etcd(const DataDirectory& directory) {
+  if (directory.state() != DataDirectory::State::kOfEtcd || directory.is_moving()) return std::nullopt;
+  return obstacle(ObstacleKind::kWrongContent, raft::ErrorCode::kMismatch, directory.root(),
+                  "contains data of etcd; to take it over, run kvd move with the same "
+                  "options, and start kvd again");
+}
+
+/// A member that nobody connects to needs descriptors only for its disk.
+bool are_enough_files(std::size_t files, const Config& config) {
+  const bool has_no_clients = config.listen_client_urls.empty() && config.listen_client_http_urls.empty() &&
+                              config.listen_metrics_urls.empty();
+  const bool is_alone = config.initial_cluster.size() == 1 && !config.joins;
+  return files >= kOpenFilesMin || (has_no_clients && is_alone && files > raft::disk_files_max(files));
+}
+
+}  // namespace
+
+std::optional<StartObstacle> find_obstacle(const Config& config, bool moves) {
+  if (const std::size_t files = raft::open_files_limit().now; !are_enough_files(files, config)) {
+    return obstacle(ObstacleKind::kFewDescriptors, raft::ErrorCode::kLimit, "",
+                    "this process may open only " + std::to_string(files) +
+                        " files, but kvd needs at least " + std::to_string(kOpenFilesMin) +
+                        "; raise the limit with ulimit -n, or with LimitNOFILE= in a unit of systemd");
+  }
+  for (const auto& file : certificate_files(config)) {
+    if (auto found = check_readable(file.option, file.path)) return found;
+  }
+  if (auto found = check_tls_files(config)) return found;
+  if (auto found = check_token_keys(config)) return found;
+  if (config.environment.disk != nullptr) return std::nullopt;
+  if (auto found = check_writable("data-dir", config.directory().top())) return found;
+  if (auto found = moves ? std::nullopt : check_for_etcd(config.directory())) return found;
+  return check_writable("wal-dir", config.directory().log());
+}
+
+}  // namespace kv::member

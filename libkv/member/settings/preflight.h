@@ -1,0 +1,23 @@
+// Checks whether a member can start on this machine, without changing anything.
+#pragma once
+
+#include <optional>
+
+#include "libkv/member/config.h"
+
+namespace kv::member {
+
+struct StartObstacle {
+  /// More exact than the code of the error, for exit codes.
+  enum class Kind { kFewDescriptors, kMissingFile, kNoPermission, kNotADirectory, kWrongContent };
+
+  Kind kind;
+  raft::Error error;
+};
+
+/// Returns the first problem found: the process may open too few files; a file that an option names is
+/// missing, cannot be read or used; the data directory is not a directory, cannot be written, or belongs to
+/// etcd, unless this member `moves` from etcd. `config` must have passed apply_rules().
+KV_EXPORT std::optional<StartObstacle> find_obstacle(const Config& config, bool moves = false);
+
+}  // namespace kv::member

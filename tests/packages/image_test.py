@@ -122,6 +122,7 @@ class ImageTest(unittest.TestCase):
         server = self.serve(DOCUMENTED, user=USER)
         self.assertEqual(self.image.run("/usr/local/bin/etcdctl", "put", "foo", "bar"), "OK\n")
         self.assertEqual(self.image.run("kvctl", "get", "foo"), "foo\nbar\n")
+        self.assertIn('"foo"', self.image.run("kvctl", "export"))  # a command of libkvctl-commands
         self.create_orphan(server)
         self.stop(server)
 

@@ -67,6 +67,7 @@ class Portable(unittest.TestCase):
 
         run(remove)
         run("old/kvctl get a", UNAVAILABLE)
+        self.assertIn("snapshot save", run("old/kvctl help"))  # a command of libkvctl-commands
         self.assertEqual(run("find /usr/{bin,lib,local,share} /etc/systemd -xdev -regex '.*/_?kv\\(d\\|ctl\\|snap\\|wal\\)[^/]*'"), "")
         run("old/kvwal grep a /var/lib/kvd")
         self.assertIn("kvsnap setup", run(install), "the removal has turned the backups off")

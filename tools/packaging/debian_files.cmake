@@ -18,8 +18,9 @@ foreach(component ${CPACK_COMPONENTS_ALL})
   file(COPY ${CMAKE_CURRENT_LIST_DIR}/debian/copyright ${CMAKE_CURRENT_LIST_DIR}/debian/changelog
     DESTINATION ${root}/doc/${name})
   if(NOT component MATCHES "-dev$")
-    # CPack deletes this file again.
-    file(WRITE ${CPACK_TEMPORARY_DIRECTORY}/${component}/debian/shlibs.local "${shlibs}")
+    # A package does not depend on itself. CPack deletes this file again.
+    string(REPLACE " ${name} (>= ${CPACK_PACKAGE_VERSION})" "" others "${shlibs}")
+    file(WRITE ${CPACK_TEMPORARY_DIRECTORY}/${component}/debian/shlibs.local "${others}")
   endif()
   if(component MATCHES "^lib[a-z]+$")
     configure_file(${CMAKE_CURRENT_LIST_DIR}/debian/library.lintian-overrides ${root}/lintian/overrides/${name} COPYONLY)

@@ -101,7 +101,7 @@ def libraries(prefix):
     headers = list(prefix.rglob("*.h"))
     yield from (f"header {header.relative_to(prefix)}" for header in headers)
     words = [set(re.findall(r"\w+", re.sub("//.*", "", header.read_text()))) for header in headers if ".pb." not in header.name]
-    for library in prefix.rglob("lib*.so"):
+    for library in prefix.rglob("lib*.so.*.*.*"):
         symbols = subprocess.check_output(["nm", "-DC", "--defined-only", library], text=True)
         for name in re.findall(r" T ((?:raft|kv)::[\w:]+)[(\[]", symbols):
             if "::Impl::" not in name and any(set(name.split("::")) <= known for known in words):

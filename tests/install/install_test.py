@@ -24,8 +24,9 @@ PROGRAMS = ("kvd", "kvctl", "kvsnap", "kvwal")
 # The instructions endbr64 and paciasp.
 BRANCH_PROTECTION = {"x86_64": b"\xf3\x0f\x1e\xfa", "aarch64": b"\x3f\x23\x03\xd5"}
 EXAMPLE = ROOT / "libraft" / "example"
-# Variables of which each library may have its own copy, because nothing depends on their address. `loc` is a source location.
-HARMLESS_COPIES = re.compile(r"^(guard variable for )?(boost::system::|boost::asio::.*::loc$|std::)")
+# Variables of which each library may have its own copy, because nothing depends on their address. `loc` is a source location,
+# and kName a constant of ours.
+HARMLESS_COPIES = re.compile(r"^(guard variable for )?(boost::system::|boost::asio::.*::loc$|std::|(raft|kv)(::\w+)*::k[A-Z]\w*$)")
 
 
 def run(*command, **extra) -> str:

@@ -22,6 +22,10 @@ using boost::system::error_code;
 
 /// After so many bytes, write() returns, so that other connections are served as well.
 constexpr std::size_t kTlsWriteBytesMax = 256U << 10U;
+/// OpenSSL copies each record to its own buffer. If the size were a multiple of the page size, the source
+/// and the target of each copy could be at almost the same offset in their pages, which makes memcpy 20 times
+/// slower on some CPUs of AMD.
+constexpr std::size_t kTlsRecordBytes = SSL3_RT_MAX_PLAIN_LENGTH - 64;
 
 /// A flag of our BIO. The kernel then collects the records of one write, instead of sending a packet for
 /// each.

@@ -10,6 +10,7 @@
 #include <iostream>
 
 #include "libraft/base/library.h"
+#include "tools/common/files/leftovers.h"
 #include "tools/kvctl/command.h"
 
 namespace tools::kvctl {
@@ -21,6 +22,7 @@ extern const CommandList kBenchCommand{}, kCertCreateCommand{}, kCheckPerfComman
 }  // namespace tools::kvctl
 
 int main(int argc, char** argv) {
+  tools::enable_removal_on_signal({argv, argv + argc});  // even if an upgrade has removed the library
   if (tools::kvctl::needs_only_known_command({argv + 1, argv + argc})) return kvctl_main(argc, argv);
   const auto with_all_commands = raft::load_function<decltype(kvctl_main)>(KVCTL_LIBRARY, "kvctl_main");
   if (with_all_commands) return (*with_all_commands)(argc, argv);

@@ -217,8 +217,6 @@ void Participant::publish(Clock::time_point now) {
     next_publish_ = Clock::time_point::max();
     return;
   }
-  // The answer shows whether the leader lacks entries that are committed here, even if their terms agree.
-  server_->read([](const auto&) {});
   next_publish_ = now + publish_interval_;
   publish_interval_ *= 2;
   kv::PublishMemberOp op{server_->status().member, config_.name, texts(config_.advertise_client_urls)};

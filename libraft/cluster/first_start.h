@@ -1,7 +1,7 @@
 // The first start of an initial member. It founds the cluster together with the others (libraft/founding). If
 // they have done so without it, because its data is lost or it comes late, it asks the cluster to replace it,
-// and joins with another ID. So does a member that has joined later and lost its data. README.md describes
-// all situations.
+// and joins with another ID. So does a member that has joined later and lost its data. libraft/README.md
+// describes all situations.
 #pragma once
 
 #include <atomic>

@@ -47,6 +47,7 @@ Result<void> claim_directory(const MemberDirectory& directory, const Identity& i
 Result<void> keep_earlier_promise(const ClusterConfig& config) {
   const MemberDirectory& directory = *config.directory;
   const std::string text = directory.read(kPromiseFile).value_or("");
+  RETURN_IF_ERROR(NoDescriptorWait::check());
   std::uint32_t earlier_ms = 0;
   std::from_chars(text.data(), text.data() + text.size(), earlier_ms);
   const std::chrono::milliseconds earlier(earlier_ms);
@@ -200,6 +201,8 @@ Result<void> Participant::maintain() {
         config_.directory->write(kFormerClusterFile, describe_former_cluster(config_, former_cluster_)));
     return check_former_cluster(*config_.directory);
   }
+  // The answer shows whether the leader lacks entries that are committed here, even if their terms agree.
+  if (has_leader() && !std::exchange(has_asked_leader_, true)) read([](bool) {});
   const std::vector<MemberInfo> known = members();
   peers_->log_names(known);
   // A new member has no table of members until it has received a snapshot.

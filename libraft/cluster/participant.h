@@ -135,6 +135,7 @@ class RAFT_EXPORT Participant {
   Founders founders_;
   Clock::time_point probation_end_;
   bool is_replaced_ = false;
+  bool has_asked_leader_ = false;
 
   // Set by other threads.
   Error failure_{};  // once, before has_failed_

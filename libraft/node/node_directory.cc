@@ -5,6 +5,7 @@
 #include <filesystem>
 #include <system_error>
 
+#include "libraft/base/descriptors.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/disk/database.h"
 #include "libraft/membership/identity.h"
@@ -36,8 +37,10 @@ bool NodeDirectory::has_log() const {
 std::optional<std::string> NodeDirectory::read(const std::string& name) const {
   if (!has(name)) return std::nullopt;
   const auto text = read_file(*leveldb::Env::Default(), path(name));
-  if (!text) reads_ = fail(text.error());
-  return text.value_or("");
+  if (text) return *text;
+  note_if_lack_of_descriptors(text.error().what);
+  reads_ = fail(text.error());
+  return "";
 }
 
 Result<void> NodeDirectory::write(const std::string& name, std::string_view text) const {

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "libraft/node/node.h"
+#include "tests/support/certificates.h"
 #include "tests/support/temporary_directory.h"
 #include "tests/support/wait_limit.h"
 
@@ -50,6 +51,7 @@ class NodeCluster : public ::testing::Test {
     own.replica.core.election_ticks = 30;
     own.replica.core.election_jitter_ticks = 15;
     own.replica.core.heartbeat_ticks = 2;
+    own.tls = tls_;
     own.log = [this, id](LogLevel, std::string_view line) {
       const std::lock_guard lock(mutex_);
       logs_[id].append(line).append("\n");
@@ -134,6 +136,7 @@ class NodeCluster : public ::testing::Test {
     std::unique_ptr<raft::Node> node;
   };
   int initial_ = 3;
+  std::optional<TlsOptions> tls_;
   const testing::TemporaryDirectory directory_;
   std::mutex mutex_;  // guards the following member
   std::map<int, std::string> logs_;
@@ -166,6 +169,10 @@ TEST_F(NodeCluster, AnEmptyDiskDoesNotVoteAndIsReplacedUnderTheSameId) {
 }
 
 TEST_F(NodeCluster, ANodeThatHasJoinedIsReplacedAndItsOldDataIsSetAside) {
+  // The certificate is not valid for the address of this process.
+  tls_ = {.cert_file = testing::certificate_file("server.pem"),
+          .key_file = testing::certificate_file("server.key"),
+          .skip_verification = true};
   start_cluster();
   start(4);  // before it is added
   add(4);
@@ -223,6 +230,27 @@ TEST_F(NodeCluster, TwoClustersWithTheSameOptionsDoNotMix) {
   EXPECT_TRUE(logs(4, "`cluster_id`: is 2"));
 }
 
+TEST_F(NodeCluster, ANodeKeepsCommittedCommandsThatAnOldCopyHasMadeTheOthersLose) {
+  start_cluster();
+  stop(3);
+  stop(2);
+  fs::copy(path(2), path(9), fs::copy_options::recursive);
+  start(2);
+  for (const char* letter : {"b", "c", "d"}) write(1, letter);
+  const Term last_term = node(1).driver().status().term;
+  running_.clear();
+  wipe(2);
+  fs::rename(path(9), path(2));
+  for (const int id : {2, 3}) start(id);
+  // With a later term in their logs, they never elect node 1.
+  for (int id = 2; node(2).driver().status().term <= last_term.next() && !HasFailure(); id = 5 - id)
+    make_leader(id);
+  write(2, "e");
+  start(1);
+  ASSERT_TRUE(logs(1, "FAILED"));
+  EXPECT_EQ(try_start(options_of(1)), ErrorCode::kCorruption);
+}
+
 TEST_F(NodeCluster, ANodeFindsALeaderThatWasAddedWhileItWasDown) {
   start_cluster();
   stop(3);
@@ -237,8 +265,15 @@ TEST_F(NodeCluster, ANodeFindsALeaderThatWasAddedWhileItWasDown) {
 
 TEST_F(NodeCluster, ARemovedNodeMayBeStoppedAtOnce) {
   start_cluster();
+  NodeOptions patient = options_of(3);
+  patient.request_timeout = std::chrono::seconds(30);
+  ASSERT_EQ(try_start(patient), std::nullopt);
   make_leader(1);
-  ASSERT_TRUE(eventually([&] { return node(3).remove_member(NodeId(1)); }));
+  ASSERT_TRUE(eventually([&] {
+    const auto removed = node(3).remove_member(NodeId(1));
+    EXPECT_TRUE(removed || node(3).members().size() == 3) << "it has worked, but: " << removed.error().text();
+    return removed.has_value();
+  }));
   stop(1);
   make_leader(2);
   ASSERT_TRUE(eventually([&] { return node(3).remove_member(NodeId(3)); }));

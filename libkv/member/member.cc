@@ -309,7 +309,7 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
 
 /// Binds the ports for peers and clients, and releases them.
 raft::Result<void> RunningNode::check_ports() const {
-  RETURN_IF_ERROR(raft::check_peer_port(make_cluster_config(config_), log_));
+  ASSIGN_OR_RETURN(const auto peer_port, raft::check_peer_port(make_cluster_config(config_), log_));
   return client_servers_->check_ports();
 }
 

@@ -154,7 +154,6 @@ raft::Result<void> Participant::start_replica() {
 }
 
 raft::Result<void> Participant::tick() {
-  if (is_resyncing_ && is_removed()) return {};
   RETURN_IF_ERROR(maintain());
   if (is_replaced()) return {};
   if (peer_urls_updated_.exchange(false)) {
@@ -192,7 +191,7 @@ void Participant::check_own_schemes(const std::vector<kv::MemberInfo>& members, 
 
 bool Participant::must_restart() {
   if (has_diverged_.exchange(false)) on_diverged();
-  return is_resyncing_ || is_replaced();
+  return is_replaced();
 }
 
 void Participant::on_diverged() {
@@ -206,7 +205,7 @@ void Participant::on_diverged() {
   }
   log_event(log(), raft::LogLevel::kWarning, "state-recovery-started",
             {{"data_dir", config_.data_dir}, {"action", "setting the data aside, and joining again"}});
-  is_resyncing_ = true;
+  set_replaced();
 }
 
 /// Sends this member's name and client URLs to the cluster at the start, and again until the cluster has

@@ -94,7 +94,6 @@ class Participant final : public raft::Participant {
   Clock::time_point next_publish_;
   std::chrono::seconds publish_interval_;
   bool was_diverged_ = false;  // before this start
-  bool is_resyncing_ = false;  // the next start sets the data aside
 
   // Set by other threads.
   std::atomic<bool> peer_urls_updated_ = false;  // the cluster has the new peer URLs

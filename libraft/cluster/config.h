@@ -112,6 +112,10 @@ struct ClusterConfig {
   std::string initial_cluster_text;
   /// How many initial members are enough for that. 0: all are needed.
   std::size_t bootstrap_expect = 0;
+  /// With that, the other initial members get this time to start, so that they do not have to join later.
+  std::chrono::milliseconds wait_for_all{3000};
+  /// Whether those that are later begin as learners, and so can keep their IDs. Otherwise they are replaced.
+  bool late_members_join = false;
   /// If not empty, a cluster is another one unless one of these IDs is or was that of a member.
   std::vector<NodeId> expected_ids;
 

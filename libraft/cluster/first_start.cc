@@ -23,9 +23,6 @@ constexpr milliseconds kInterval{1000};
 constexpr std::chrono::seconds kAtFirst{10};
 /// A member that has changed is asked at once, but not more often than this.
 constexpr milliseconds kIntervalMin{10};
-/// With bootstrap_expect, the other initial members get this time to start, so that they do not have to be
-/// added later.
-constexpr std::chrono::seconds kWaitForAll{3};
 /// Maximum number of entries in ImportedLog::newer. A member gets another one whenever it converts its data
 /// again.
 constexpr std::size_t kNewerMax = 1024;
@@ -128,13 +125,14 @@ Result<MemberList> FirstStart::run(const std::stop_token& stop) {
     if (stop.stop_requested()) return fail(ErrorCode::kCancelled, config_.data_dir, waits_for());
     // During an import, clients wait, so those that do not respond at once are added later.
     if (!config_.joins && config_.bootstrap_expect > 0 &&
-        (imported_ || config_.now() - started_ >= scaled(config_, kWaitForAll)))
+        (imported_ || config_.now() - started_ >= scaled(config_, config_.wait_for_all)))
       founding_->accept(config_.bootstrap_expect);
     ask_peers();
     report();
     client_->run_until(next_event());
     RETURN_IF_ERROR(store());
   }
+  if (joined_ && joined_->is_late) return *joined_;
   MemberList member_list = joined_ ? std::move(*joined_) : initial_;
   if (!joined_) member_list.cluster = *founding_->cluster();
   RETURN_IF_ERROR(config_.directory->claim({member_list.cluster, member_list.self.value()}));
@@ -318,7 +316,13 @@ std::string FirstStart::on_cluster(const FoundingReport& report, const std::stri
     if (!config_.is_own(member))
       add_peer(member.name, config_.urls_of(member), std::nullopt);  // it may be the leader
   }
-  if (const auto* const lost = find_lost_member(members, config_.is_own)) replaces_ = lost->id;
+  const MemberInfo* const own = find_lost_member(members, config_.is_own);
+  if (own == nullptr || joined_) return "";
+  if (config_.late_members_join && !config_.joins && own->name.empty()) {
+    joined_ = MemberList{.is_late = true};
+  } else {
+    replaces_ = own->id;
+  }
   return "";
 }
 

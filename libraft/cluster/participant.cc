@@ -47,7 +47,6 @@ Result<void> claim_directory(const MemberDirectory& directory, const Identity& i
 Result<void> keep_earlier_promise(const ClusterConfig& config) {
   const MemberDirectory& directory = *config.directory;
   const std::string text = directory.read(kPromiseFile).value_or("");
-  RETURN_IF_ERROR(NoDescriptorWait::check());
   std::uint32_t earlier_ms = 0;
   std::from_chars(text.data(), text.data() + text.size(), earlier_ms);
   const std::chrono::milliseconds earlier(earlier_ms);
@@ -70,6 +69,11 @@ Result<void> Participant::finish_start(const std::stop_token& stop) {
   }
   if (first_start_) {
     ASSIGN_OR_RETURN(list_, first_start_->run(stop));
+  }
+  if (list_.is_late) {
+    first_start_.reset();
+    config_.joins = true;
+    return finish_start(stop);
   }
   RETURN_IF_ERROR(on_identified());
   if (const auto lost = config_.directory->read(own_file(kLostHistoryFile)))
@@ -178,7 +182,10 @@ std::string Participant::respond_to_join_request(std::uint64_t nonce) {
 /// believed while nothing was written here. A cluster that was restored or recovered has no founders, so its
 /// former members cannot stop it.
 void Participant::on_other_cluster(bool is_leader, std::uint64_t cluster, NodeId wanted) {
-  const bool is_alone = founders_.size() == 1 && members().size() == 1;
+  // A program may add its former peers again at once. They belong to the other cluster, so they never vote
+  // here.
+  const bool is_sought = is_leader && wanted == list_.self && configuration().voters.size() == 1;
+  const bool is_alone = founders_.size() == 1 && (members().size() == 1 || is_sought);
   const bool is_new = config_.now() < probation_end_;
   const bool is_believed = is_leader ? is_new || wanted == list_.self : is_new && !has_data();
   if (is_alone && is_believed) former_cluster_ = cluster;

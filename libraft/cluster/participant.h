@@ -84,6 +84,8 @@ class RAFT_EXPORT Participant {
   [[nodiscard]] bool is_running() const { return is_running_; }
   /// Whether another member has the place of this one. The next start sets the data aside, and joins again.
   [[nodiscard]] bool is_replaced() const { return is_replaced_; }
+  /// The program has ordered that itself.
+  void set_replaced() { is_replaced_ = true; }
   /// The name of a file that no longer applies after a recovery or a replacement.
   [[nodiscard]] std::string own_file(const char* prefix) const;
 

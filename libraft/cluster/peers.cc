@@ -53,10 +53,9 @@ Result<std::unique_ptr<PeerTransport>> bind_peer_port(const ClusterConfig& confi
   return transport;
 }
 
-Result<void> check_peer_port(const ClusterConfig& config, const LogSink& log) {
+Result<std::unique_ptr<PeerTransport>> check_peer_port(const ClusterConfig& config, const LogSink& log) {
   ASSIGN_OR_RETURN(auto options, transport_options(config, {.self = NodeId(1)}, log));
-  RETURN_IF_ERROR(bind_peer_port(config, std::move(options)));
-  return {};
+  return bind_peer_port(config, std::move(options));
 }
 
 Peers::Peers(const ClusterConfig& config, const MemberList& member_list, bool urls_changed,

@@ -26,8 +26,9 @@ Result<AsioTransportOptions> transport_options(const ClusterConfig& config, cons
 /// Creates the transport. An error about an address names the setting.
 Result<std::unique_ptr<PeerTransport>> bind_peer_port(const ClusterConfig& config,
                                                       AsioTransportOptions options);
-/// Binds the port, and releases it.
-RAFT_EXPORT Result<void> check_peer_port(const ClusterConfig& config, const LogSink& log);
+/// Binds the port for as long as the result exists.
+RAFT_EXPORT Result<std::unique_ptr<PeerTransport>> check_peer_port(const ClusterConfig& config,
+                                                                   const LogSink& log);
 
 class RAFT_EXPORT Peers {
  public:

@@ -61,7 +61,7 @@ Result<void> with_error_text(NodeId id, const std::expected<MemberInfo, TableErr
 /// A program may add a member at the address of another one before it removes that one.
 constexpr AddRules kRulesOfNodes{.may_share_urls = true};
 
-Result<void> apply_addition(MemberTable& table, const MemberInfo& member) {
+Result<void> apply_addition(NodeTable& table, const MemberInfo& member) {
   if (member.id == NodeId() || member.peer_urls.empty())
     return refuse_change(ErrorCode::kInvalidArgument, member.id, "needs an ID other than 0, and an endpoint");
   if (const auto known = std::ranges::find(table.list(), member.id, program_id);
@@ -72,24 +72,30 @@ Result<void> apply_addition(MemberTable& table, const MemberInfo& member) {
   const auto added = table.add(member, kRulesOfNodes);
   if (!added && added.error() == TableError::kMemberNotFound)
     return refuse_change(ErrorCode::kAlreadyExists, member.id, "was removed; a new member needs a new ID");
+  table.order.push_back(member.id);
   return with_error_text(member.id, added);
 }
 
 /// The ID of the program also stands for the successors of its member.
-Result<void> apply_removal(MemberTable& table, NodeId id) {
+Result<void> apply_removal(NodeTable& table, NodeId id) {
   for (const MemberInfo& member : std::vector(table.list())) {
     if (program_id(member) == id) RETURN_IF_ERROR(with_error_text(id, table.remove(member.id)));
   }
   return table.removed().contains(id) ? Result<void>() : with_error_text(id, table.remove(id));
 }
 
-Result<void> apply_replacement(MemberTable& table, MemberInfo successor, NodeId lost) {
+Result<void> apply_replacement(NodeTable& table, MemberInfo successor, NodeId lost) {
   if (const MemberInfo* const member = table.find(lost)) successor.name = member_name(program_id(*member));
   successor.replaces = lost;
   return with_error_text(lost, table.add(std::move(successor), kRulesOfNodes));
 }
 
 }  // namespace
+
+NodeTable::NodeTable(const std::vector<MemberInfo>& members, Removed gone)
+    : MemberTable(members, std::move(gone)), order(members.size()) {
+  std::ranges::transform(members, order.begin(), program_id);
+}
 
 NodeId program_id(const MemberInfo& member) {
   return NodeId(parse_number<std::uint64_t>(member.name).value_or(member.id.value()));
@@ -130,13 +136,14 @@ std::vector<PeerAddress> addresses_of(const std::vector<MemberInfo>& members) {
   return addresses;
 }
 
-Result<void> apply_member_command(MemberTable& table, const MemberCommand& command, bool has_tls) {
-  MemberTable next = table.list().empty() ? MemberTable(members_at(command.initial, has_tls)) : table;
+Result<void> apply_member_command(NodeTable& table, const MemberCommand& command, bool has_tls) {
+  NodeTable next = table.list().empty() ? NodeTable(members_at(command.initial, has_tls)) : table;
   const MemberInfo member = member_at(command.member, has_tls);
   if (command.kind == MemberCommand::Kind::kAdd) RETURN_IF_ERROR(apply_addition(next, member));
   if (command.kind == MemberCommand::Kind::kRemove) RETURN_IF_ERROR(apply_removal(next, member.id));
   if (command.kind == MemberCommand::Kind::kReplace)
     RETURN_IF_ERROR(apply_replacement(next, member, command.lost));
+  std::erase_if(next.order, [&](NodeId id) { return std::ranges::count(next.list(), id, program_id) == 0; });
   table = std::move(next);
   return {};
 }
@@ -188,14 +195,18 @@ Result<MemberInfo> decode_member_info(std::string_view bytes) {
   return member;
 }
 
-bool has_successors(const MemberTable& table) {
+bool has_successors(const NodeTable& table) {
   return !std::ranges::all_of(table.list(), [](const MemberInfo& member) { return member.name.empty(); });
 }
 
-std::string encode_member_table(const MemberTable& table) {
-  std::vector<MemberInfo> plain = table.list();
-  std::erase_if(plain, [](const MemberInfo& member) { return !member.name.empty(); });
+std::string encode_member_table(const NodeTable& table) {
+  std::vector<MemberInfo> plain;
+  for (const NodeId id : table.order) {
+    const MemberInfo* const member = table.find(id);
+    plain.push_back(member != nullptr ? *member : MemberInfo{.id = id});
+  }
   std::vector<PeerAddress> removed;
+  removed.reserve(table.removed().size());
   for (const auto& [id, urls] : table.removed()) removed.push_back(address_of({.id = id, .peer_urls = urls}));
   std::string bytes;
   ByteWriter writer(bytes);
@@ -207,10 +218,12 @@ std::string encode_member_table(const MemberTable& table) {
   return bytes;
 }
 
-Result<MemberTable> decode_member_table(std::string_view bytes, bool has_tls) {
+Result<NodeTable> decode_member_table(std::string_view bytes, bool has_tls) {
   ByteReader reader(bytes);
   std::vector<MemberInfo> members = members_at(read_addresses(reader), has_tls);
-  MemberTable::Removed removed;
+  const std::vector<NodeId> order = NodeTable(members).order;
+  std::erase_if(members, [](const MemberInfo& replaced) { return replaced.peer_urls.empty(); });
+  NodeTable::Removed removed;
   for (MemberInfo& member : members_at(read_addresses(reader), has_tls))
     removed.emplace(member.id, std::move(member.peer_urls));
   while (!reader.rest().empty()) {
@@ -219,7 +232,9 @@ Result<MemberTable> decode_member_table(std::string_view bytes, bool has_tls) {
     members.push_back(std::move(successor));
   }
   if (!reader.done()) return fail(ErrorCode::kCorruption, "state", "the table of members is malformed");
-  return MemberTable(std::move(members), std::move(removed));
+  NodeTable table(members, std::move(removed));
+  table.order = order;
+  return table;
 }
 
 }  // namespace raft

@@ -23,6 +23,14 @@ namespace raft {
 [[nodiscard]] PeerAddress address_of(const MemberInfo& member);
 [[nodiscard]] std::vector<PeerAddress> addresses_of(const std::vector<MemberInfo>& members);
 
+struct NodeTable : MemberTable {
+  NodeTable() = default;
+  explicit NodeTable(const std::vector<MemberInfo>& members, Removed gone = {});
+
+  /// The program_id() of the members, in the order in which they were listed and added.
+  std::vector<NodeId> order;
+};
+
 struct MemberCommand {
   enum class Kind : std::uint8_t { kAdd = 1, kRemove = 2, kReplace = 3 };
 
@@ -36,8 +44,7 @@ struct MemberCommand {
 };
 
 /// Changes nothing if it fails. Repeating an addition or a removal succeeds.
-[[nodiscard]] Result<void> apply_member_command(MemberTable& table, const MemberCommand& command,
-                                                bool has_tls);
+[[nodiscard]] Result<void> apply_member_command(NodeTable& table, const MemberCommand& command, bool has_tls);
 
 // The decoders return kCorruption for invalid data.
 
@@ -48,8 +55,8 @@ struct MemberCommand {
 [[nodiscard]] Result<MemberInfo> decode_member_info(std::string_view bytes);
 
 /// Whether a member has replaced another one. Releases up to 0.2 cannot read such a table.
-[[nodiscard]] bool has_successors(const MemberTable& table);
-[[nodiscard]] std::string encode_member_table(const MemberTable& table);
-[[nodiscard]] Result<MemberTable> decode_member_table(std::string_view bytes, bool has_tls);
+[[nodiscard]] bool has_successors(const NodeTable& table);
+[[nodiscard]] std::string encode_member_table(const NodeTable& table);
+[[nodiscard]] Result<NodeTable> decode_member_table(std::string_view bytes, bool has_tls);
 
 }  // namespace raft

@@ -19,7 +19,7 @@ constexpr std::uint32_t kFormatWithMembers = 2;
 /// Likewise after a member was replaced.
 constexpr std::uint32_t kFormatWithSuccessors = 3;
 
-std::string encode_state(const SnapshotInfo& info, const MemberTable& members, std::string_view state) {
+std::string encode_state(const SnapshotInfo& info, const NodeTable& members, std::string_view state) {
   std::string file;
   ByteWriter writer(file);
   const bool has_members = !members.list().empty();
@@ -36,7 +36,7 @@ std::string encode_state(const SnapshotInfo& info, const MemberTable& members, s
 
 struct DecodedState {
   SnapshotInfo info;
-  MemberTable members;
+  NodeTable members;
   std::string_view state;  // a view into the file
 };
 
@@ -186,7 +186,7 @@ void MemoryStateMachine::read(const std::function<void()>& reader) const {
   reader();
 }
 
-MemberTable MemoryStateMachine::members() const {
+NodeTable MemoryStateMachine::members() const {
   const std::lock_guard lock(members_mutex_);
   return members_;
 }

@@ -35,6 +35,7 @@ struct MemoryStateMachineOptions {
   std::string directory;
   EntryId log_base;            ///< the base of the log that was opened
   SnapshotInfo initial_state;  ///< the initial position and membership of a new cluster
+  NodeTable initial_table;     ///< empty if all initial members are voters
   bool has_tls = false;        ///< decides the scheme of the URLs in the member table
   /// Called on the apply thread when the member table or the configuration has changed, before Applied.
   std::function<void()> members_changed = [] {};
@@ -56,7 +57,7 @@ class MemoryStateMachine final : public StateMachine {
   [[nodiscard]] Result<void> apply(std::span<const Entry> entries) override;
   [[nodiscard]] Configuration configuration() const override;
   [[nodiscard]] std::optional<MembershipTarget> membership_target() const override {
-    const MemberTable table = members();
+    const NodeTable table = members();
     return table.list().empty() ? std::nullopt : std::optional(table.target());
   }
   [[nodiscard]] Result<void> sync() override;
@@ -69,7 +70,7 @@ class MemoryStateMachine final : public StateMachine {
   /// Calls `reader`. The state does not change during the call.
   void read(const std::function<void()>& reader) const;
   /// Does not wait for the program's state, which may be busy for long.
-  [[nodiscard]] MemberTable members() const;
+  [[nodiscard]] NodeTable members() const;
 
  private:
   Result<void> load();
@@ -84,7 +85,7 @@ class MemoryStateMachine final : public StateMachine {
   MemoryState& state_;
   SnapshotInfo position_;
   mutable std::mutex members_mutex_;  // also guards position_.configuration and members_; taken after mutex_
-  MemberTable members_;
+  NodeTable members_ = options_.initial_table;
 };
 
 }  // namespace raft

@@ -125,7 +125,7 @@ Result<void> Node::Impl::await_safe_removal(NodeId id) {
 Result<void> Node::Impl::remove(NodeId id) {
   RETURN_IF_ERROR(await_safe_removal(id));
   // Older releases do not tell a member that its removal is complete.
-  const bool can_know = id != options().self || are_upgraded_except(id);
+  const bool can_know = id != options().self || !has_older_peer();
   RETURN_IF_ERROR(wait_for_result([&](Done done) {
     propose_change({.kind = MemberCommand::Kind::kRemove, .member = {.id = id}}, std::move(done));
   }));
@@ -186,7 +186,6 @@ std::vector<PeerAddress> Node::members() const {
   for (const MemberInfo& member : impl_->known_members()) {
     if (!member.replaces) addresses.push_back({program_id(member), address_of(member).endpoints});
   }
-  std::ranges::sort(addresses, {}, &PeerAddress::id);
   return addresses;
 }
 

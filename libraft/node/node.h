@@ -62,9 +62,9 @@ struct NodeOptions {
   /// This is not an initial member. It gets the state from the others, once Node::add_member was called
   /// there.
   bool joins = false;
-  /// A new cluster starts when all initial members run. If this is not 0, so many are enough after three
-  /// seconds; it must be a majority. Set it only for the first start: with it, nodes that have lost their
-  /// disks can bootstrap a second cluster.
+  /// How many initial members are enough to start a new cluster, after waiting two seconds for the rest. 0: a
+  /// majority, which is the minimum. The size of `members` is safest: otherwise, a majority of nodes with
+  /// empty disks that reaches none of the others starts a second cluster.
   std::size_t bootstrap_expect = 0;
 };
 
@@ -109,7 +109,7 @@ class RAFT_EXPORT Node {
   /// kNotFound if there is no such member; kInvalidArgument if it is the last one. Otherwise like
   /// add_member().
   [[nodiscard]] Result<void> remove_member(NodeId id);
-  /// The members, sorted by ID, according to the changes that this member has applied. Driver::membership
+  /// The members according to the changes that this member has applied. Driver::membership
   /// tells which vote.
   [[nodiscard]] std::vector<PeerAddress> members() const;
 

@@ -89,7 +89,12 @@ Result<void> NodeDirectory::update() const {
 }
 
 Result<void> NodeDirectory::check_options() const {
-  return compare(kOptionsName, configured_);
+  auto same = compare(kOptionsName, configured_);
+  if (const auto owner = identity(); !same && owner && compare(kOptionsName, *owner))
+    same.error().what +=
+        "; if they were wrong at the first start after the upgrade from 0.2, delete the files identity and "
+        "log/owner";
+  return same;
 }
 
 Result<void> NodeDirectory::record_log(const Identity& owner) const {

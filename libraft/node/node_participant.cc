@@ -9,6 +9,7 @@
 #include <variant>
 
 #include "libraft/base/check.h"
+#include "libraft/cluster/founding_file.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
 #include "libraft/net/peer_url.h"
@@ -19,12 +20,23 @@ namespace {
 /// A new cluster counts its creation as the first entry, which is in no log (LogOptions::first_base).
 constexpr EntryId kInitialBase{Index(1), Term(1)};
 
+/// Short enough for the first request to succeed within the default timeout.
+constexpr std::chrono::seconds kWaitForInitialMembers{2};
+
 /// The first byte of a PeerMessage with the URLs of its sender.
 constexpr std::string_view kUrlsMessage = "\x01";
 
 std::uint64_t draw_number() {
   std::random_device device;
   return std::uniform_int_distribution<std::uint64_t>(1)(device);
+}
+
+/// Members that `order` lacks come last.
+std::vector<MemberInfo> in_order(std::vector<MemberInfo> members, const std::vector<NodeId>& order) {
+  std::ranges::sort(members, {}, [&](const MemberInfo& member) {
+    return std::pair(std::ranges::find(order, program_id(member)) - order.begin(), member.id);
+  });
+  return members;
 }
 
 Result<void> check_node_options(const NodeOptions& options) {
@@ -104,7 +116,10 @@ ClusterConfig NodeParticipant::make_config() const {
       .election_timeout = options_.replica.core.election_ticks * options_.replica.tick,
       .lease_reads = options_.replica.core.lease_reads,
       .token = token,
-      .bootstrap_expect = options_.bootstrap_expect,
+      .bootstrap_expect =
+          options_.bootstrap_expect > 0 ? options_.bootstrap_expect : (listed_.size() / 2) + 1,
+      .wait_for_all = kWaitForInitialMembers,
+      .late_members_join = true,
       .joins = options_.joins,
       .waits_until_added = true,
       .is_own = [this](const MemberInfo& member) { return program_id(member) == options_.self; },
@@ -163,11 +178,12 @@ Result<MemberList> NodeParticipant::check_owner(const Identity& owner) {
 std::vector<MemberInfo> NodeParticipant::initial_members() const {
   std::vector<MemberInfo> initial = list().is_initial_member ? list().members : listed_;
   for (MemberInfo& member : initial) member.peer_urls = cluster_config().urls_of(member);
-  return initial;
+  return in_order(std::move(initial), NodeTable(listed_).order);
 }
 
 Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   const Identity owner{.cluster = list().cluster, .member = self().value()};
+  const auto founding = list().is_initial_member ? read_founding_file(*directory_) : std::nullopt;
   RETURN_IF_ERROR(claim_directory(*directory_, owner));
   env_ = make_disk_env({});
   ASSIGN_OR_RETURN(log_store_,
@@ -181,18 +197,27 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
                                     .has_tls = options_.tls.has_value(),
                                     .members_changed = [this] { on_members_changed(); }};
   if (machine.log_base == kInitialBase) {
-    machine.initial_state = {
-        kInitialBase,
-        {.index = kInitialBase.index, .members = {.voters = MemberTable(initial_members()).target().voters}}};
+    const NodeTable initial(initial_members());
+    std::vector<NodeId> voters = initial.target().voters;
+    // The leader adds those that were late, like any member that is in the table but not in the
+    // configuration.
+    const auto was_late = [&](NodeId id) {
+      return founding && std::ranges::count(founding->state.founders, id, &Founder::member) == 0;
+    };
+    if (std::erase_if(voters, was_late) > 0) machine.initial_table = initial;
+    machine.initial_state = {kInitialBase, {.index = kInitialBase.index, .members = {.voters = voters}}};
   }
+  const bool has_late_members = !machine.initial_table.list().empty();
   const auto applied = [this](CommandId id, Result<std::string> result) {
     if (id.run == run_) requests_.complete(id.number, std::move(result));
   };
   ASSIGN_OR_RETURN(machine_, MemoryStateMachine::open(std::move(machine), state_, applied));
-  return {};
+  // The options could not tell these voters if the file `founding` were lost.
+  return has_late_members && machine_->applied() == kInitialBase ? machine_->sync() : Result<void>();
 }
 
 Result<void> NodeParticipant::start_replica() {
+  RETURN_IF_ERROR(directory_->identity());  // fails if any file could not be read
   ClusterContext& context = *this;
   addresses_.emplace(self(), [this](const std::vector<MemberInfo>& peers) { connect(peers); });
   changes_.emplace(
@@ -249,7 +274,8 @@ void NodeParticipant::on_members_changed() {
 /// A node publishes no name. It counts as a learner until it can vote, and as started from then on.
 std::vector<MemberInfo> NodeParticipant::members() const {
   const Membership applied = configuration();
-  std::vector<MemberInfo> all = machine_->members().list();
+  const NodeTable table = machine_->members();
+  std::vector<MemberInfo> all = in_order(table.list(), table.order);
   if (all.empty() && !applied.voters.empty()) all = initial_members();
   for (MemberInfo& member : all) {
     member.learner = member.promote_when_caught_up = !applied.is_voter(member.id);
@@ -265,7 +291,7 @@ std::vector<MemberInfo> NodeParticipant::known_members() const {
 }
 
 std::vector<NodeId> NodeParticipant::removed_members() const {
-  const MemberTable table = machine_->members();
+  const NodeTable table = machine_->members();
   const auto ids = std::views::keys(table.removed());
   return {ids.begin(), ids.end()};
 }
@@ -281,18 +307,17 @@ bool NodeParticipant::has_data() const {
 }
 
 /// Only clusters that an older release has created have the configured ID.
-bool NodeParticipant::are_upgraded_except(NodeId id) const {
-  if (list().cluster != options_.cluster_id || has_successors(machine_->members())) return true;
-  const std::vector<MemberInfo> all = members();
-  const std::lock_guard lock(upgraded_mutex_);
-  return std::ranges::all_of(all, [&](const MemberInfo& member) {
-    return member.id == self() || program_id(member) == id || upgraded_.contains(member.id);
+bool NodeParticipant::has_older_peer() const {
+  if (list().cluster != options_.cluster_id) return false;
+  return std::ranges::any_of(members(), [this](const MemberInfo& member) {
+    if (!connected(member.id)) return false;
+    const std::lock_guard lock(upgraded_mutex_);
+    return !upgraded_.contains(member.id);
   });
 }
 
-std::string NodeParticipant::objection_to(const MemberChange& /*change*/, const MemberInfo& lost) const {
-  if (are_upgraded_except(program_id(lost))) return "";
-  return "the leader is waiting until all other members run libraft 0.3 or later";
+std::string NodeParticipant::objection_to(const MemberChange& /*change*/, const MemberInfo& /*lost*/) const {
+  return has_older_peer() ? "the leader is waiting until all running members have libraft 0.3 or later" : "";
 }
 
 void NodeParticipant::receive(NodeId from, std::vector<Message> messages) {

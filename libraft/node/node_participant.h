@@ -40,8 +40,8 @@ class NodeParticipant : public Participant, private ClusterContext {
 
   /// The members, as far as they are known. Before there is a state, those that the start has found.
   [[nodiscard]] std::vector<MemberInfo> known_members() const;
-  /// Whether all other members, except those with this program_id(), are known to run release 0.3 or later.
-  [[nodiscard]] bool are_upgraded_except(NodeId id) const;
+  /// Whether a connected member may run a release up to 0.2.
+  [[nodiscard]] bool has_older_peer() const;
   [[nodiscard]] const NodeOptions& options() const { return options_; }
   [[nodiscard]] Driver& driver() { return driver_; }
   /// The following two functions require that a request has succeeded.

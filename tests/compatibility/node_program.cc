@@ -1,7 +1,7 @@
 // One raft::Node for node_upgrade_test.py. It uses only what release 0.2 had, so it compiles against both.
 //   node_program DIRECTORY ID PORT...
 // The ports are those of the members 1, 2 and so on; the first three are the initial ones. Each line of input
-// is `put WORD`, `get -`, `add PORT` for member 4, `remove ID` or `voters -`, and gets one line of output.
+// is `put WORD`, `get -`, `add ID:PORT`, `remove ID` or `voters -`, and gets one line of output.
 #include <cstdint>
 #include <iostream>
 #include <string>
@@ -30,7 +30,8 @@ raft::Result<std::string> perform(raft::Node& node, const Words& words, const st
   if (verb == "put") return node.propose(argument);
   std::string result = "done";
   if (verb == "get") RETURN_IF_ERROR(node.read([&] { result = words.text; }));
-  if (verb == "add") RETURN_IF_ERROR(node.add_member(address(4, argument)));
+  if (verb == "add")
+    RETURN_IF_ERROR(node.add_member(address(std::stoul(argument), argument.substr(argument.find(':') + 1))));
   if (verb == "remove") RETURN_IF_ERROR(node.remove_member(raft::NodeId(std::stoul(argument))));
   if (verb != "voters") return result;
   const raft::Membership now = node.driver().membership();

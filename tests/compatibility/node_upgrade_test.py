@@ -58,12 +58,13 @@ class NodeUpgrade(unittest.TestCase):
 
     def test_recorded_directories_serve_and_a_lost_one_is_replaced(self):
         shutil.unpack_archive(ARCHIVE, self.root)
-        self.start(1)
-        self.start(2, 4, listed=4)  # node 1 has to find the new port of node 4 by itself
+        self.start(1, 2, 4, listed=4)  # so that the recorded ports are not used
         for node in (1, 2, 4):
             self.expect(node, "get -", "abcdef")
+        self.expect(1, f"add 5:{free_port()}")  # a member that never runs does not prevent a replacement
         self.lose_disk(2, listed=4)
         self.expect(2, "put g", "abcdefg")
+        self.expect(2, "remove 5")
         self.expect(2, "voters -", "3")
         self.expect(2, "put h", "abcdefgh")
         self.stop(1)
@@ -72,7 +73,7 @@ class NodeUpgrade(unittest.TestCase):
     @unittest.skipUnless(OLD and os.environ.get("RECORD"), "needs OLD_NODE_PROGRAM and RECORD")
     def test_record(self):
         self.start(1, 2, 3, 4, program=OLD)
-        self.expect(1, f"add {self.ports[3]}")
+        self.expect(1, f"add 4:{self.ports[3]}")
         self.expect(4, "voters -", "4")
         self.expect(1, "remove 3")
         for count, letter in enumerate("abcdef", 1):
@@ -88,7 +89,7 @@ class NodeUpgrade(unittest.TestCase):
         for node in (1, 2, 3):
             self.expect(node, "put a", "a")
         self.start(1)
-        self.expect(1, f"add {self.ports[3]}")
+        self.expect(1, f"add 4:{self.ports[3]}")
         self.start(4)
         self.expect(4, "voters -", "4")
         text = "a"

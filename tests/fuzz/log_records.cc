@@ -45,9 +45,9 @@ const Target kLogRecords{
           return std::vector<std::string>{
               raft::encode_member_command({.member = member, .initial = {member}}),
               raft::encode_member_table(
-                  raft::MemberTable({raft::member_at(member, false),
-                                     {.id = raft::NodeId(2), .name = "1", .peer_urls = {"http://[::1]:1"}}},
-                                    {{raft::NodeId(3), {}}})),
+                  raft::NodeTable({raft::member_at(member, false),
+                                   {.id = raft::NodeId(2), .name = "1", .peer_urls = {"http://[::1]:1"}}},
+                                  {{raft::NodeId(3), {}}})),
               list.substr(0, list.size() - kChecksumBytes),
               entry,
               entry.substr(0, entry.size() - kChecksumBytes),

@@ -19,7 +19,7 @@ TEST(MemberCommands, RandomChangesLeaveATableThatIsReadAsItWasWritten) {
                          {{hosts[random.next() % hosts.size()], static_cast<std::uint16_t>(random.next())}}};
     };
     const bool has_tls = seed % 2 == 0;
-    MemberTable table;
+    NodeTable table;
     for (std::uint64_t step = 0; step < 30; ++step) {
       const auto kind = static_cast<MemberCommand::Kind>(1 + (random.next() % 3));
       const bool replaces = kind == MemberCommand::Kind::kReplace && !table.list().empty();
@@ -38,8 +38,9 @@ TEST(MemberCommands, RandomChangesLeaveATableThatIsReadAsItWasWritten) {
       }
       if (step % 4 == 0) table.configured({.voters = table.target().voters});
       const std::string bytes = encode_member_table(table);
-      const MemberTable read = decode_member_table(bytes, has_tls).value();
+      const NodeTable read = decode_member_table(bytes, has_tls).value();
       ASSERT_EQ(read.list(), table.list());
+      ASSERT_EQ(read.order, table.order);
       ASSERT_EQ(read.removed(), table.removed());
       ASSERT_FALSE(decode_member_table(bytes.substr(0, bytes.size() - 1), has_tls));
     }

@@ -52,6 +52,7 @@ class NodeCluster : public ::testing::Test {
     own.replica.core.election_jitter_ticks = 15;
     own.replica.core.heartbeat_ticks = 2;
     own.tls = tls_;
+    own.bootstrap_expect = needs_all_ ? initial_ : 0;
     own.log = [this, id](LogLevel, std::string_view line) {
       const std::lock_guard lock(mutex_);
       logs_[id].append(line).append("\n");
@@ -136,6 +137,7 @@ class NodeCluster : public ::testing::Test {
     std::unique_ptr<raft::Node> node;
   };
   int initial_ = 3;
+  bool needs_all_ = true;
   std::optional<TlsOptions> tls_;
   const testing::TemporaryDirectory directory_;
   std::mutex mutex_;  // guards the following member
@@ -172,6 +174,7 @@ TEST_F(NodeCluster, ANodeThatHasJoinedIsReplacedAndItsOldDataIsSetAside) {
   // The certificate is not valid for the address of this process.
   tls_ = {.cert_file = testing::certificate_file("server.pem"),
           .key_file = testing::certificate_file("server.key"),
+          .trusted_ca_file = testing::certificate_file("ca.pem"),
           .skip_verification = true};
   start_cluster();
   start(4);  // before it is added
@@ -304,30 +307,37 @@ TEST_F(NodeCluster, TheFirstNodeOfAGrownClusterDoesNotKeepASecondOne) {
     start(id);
     await_vote(id);
   }
+  running_.clear();
   wipe(1);
-  // On a slow machine, the others connect only after the start.
-  if (try_start(options_of(1)) != ErrorCode::kMismatch) {
-    ASSERT_TRUE(logs(1, "FAILED"));
-  }
+  start(1);
+  add(2);  // as the program did at its first start
+  for (const int id : {2, 3}) start(id);
+  ASSERT_TRUE(logs(1, "FAILED"));
+  EXPECT_EQ(try_start(options_of(1)), ErrorCode::kMismatch);
   wipe(1);
   initial_ = 3;
   start(1);
   EXPECT_EQ(read(1), "a");
 }
 
-TEST_F(NodeCluster, AMajorityBootstrapsOnlyIfThatIsAllowed) {
+TEST_F(NodeCluster, AMajorityBootstrapsAndALateNodeKeepsItsIdUntilItLosesItsDisk) {
+  NodeOptions minority = options_of(1);
+  minority.bootstrap_expect = 1;
+  EXPECT_EQ(try_start(minority), ErrorCode::kInvalidArgument);
+  needs_all_ = false;
   for (const int id : {1, 2}) start(id);
-  ASSERT_TRUE(logs(1, "bootstrap_expect=2"));
-  for (const int id : {1, 2}) {
-    NodeOptions own = options_of(id);
-    own.bootstrap_expect = 1;
-    EXPECT_EQ(try_start(own), ErrorCode::kInvalidArgument);
-    own.bootstrap_expect = 2;
-    ASSERT_EQ(try_start(own), std::nullopt);
-  }
   write(1, "a");
+  for (const int id : {1, 2, 3}) start(id);
+  await_vote(3);
+  EXPECT_EQ(node(3).raft_id(NodeId(3)), NodeId(3));
   start(3);
   EXPECT_EQ(read(3), "a");
+  wipe(3);
+  start(3);
+  EXPECT_EQ(read(3), "a");
+  EXPECT_NE(node(3).raft_id(NodeId(3)), NodeId(3));
+  for (const int id : {9, 5}) add(id);
+  EXPECT_EQ(node(1).members(), (std::vector{address(1), address(2), address(3), address(9), address(5)}));
 }
 
 TEST_F(NodeCluster, OtherMembersInTheOptionsDoNotChangeTheVotersButOtherAddressesCount) {

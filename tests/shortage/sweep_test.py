@@ -77,7 +77,7 @@ class Sweep(unittest.TestCase):
         self.sweep("node", stops_waiting=True)
 
     def test_nodes_that_bootstrap(self):
-        self.sweep("bootstrap", stops_waiting=True)
+        self.sweep("bootstrap")
 
     def test_node_that_joins(self):
         self.sweep("growth")
@@ -86,7 +86,7 @@ class Sweep(unittest.TestCase):
         self.sweep("client", ("threads", "descriptors"))
 
     def test_first_start_of_a_member(self):
-        self.sweep("embed", stops_waiting=True)
+        self.sweep("embed")
 
     def test_restart_and_maintenance_of_a_member(self):
         self.sweep("restart")

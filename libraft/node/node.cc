@@ -74,11 +74,10 @@ void Node::Impl::keep_maintaining(const std::stop_token& token) {
   std::condition_variable_any never;
   // A failure is recorded and reported even if the program stops the node at once.
   while (!token.stop_requested() || (is_open() && failure() != nullptr)) {
-    if (!is_open()) {
-      expire_requests();
-    } else if (const auto maintained = maintain(); !maintained) {
+    check_held_requests();
+    if (const auto maintained = is_open() ? maintain() : Result<void>(); !maintained)
       return end(maintained.error());
-    } else if (is_replaced()) {
+    if (is_replaced()) {
       return end({ErrorCode::kMismatch, options().directory,
                   "has the data of a member that was replaced; start the node again, and it joins without "
                   "this data"});

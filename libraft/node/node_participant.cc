@@ -154,12 +154,17 @@ Result<bool> NodeParticipant::prepare() {
 
 Result<void> NodeParticipant::open(const std::stop_token& stop) {
   RETURN_IF_ERROR(finish_start(stop));
+  if (options_.joins || log_store_->initial_state().last != Index()) release_requests();
+  is_open_ = true;
+  return {};
+}
+
+void NodeParticipant::release_requests() {
   const std::lock_guard lock(held_mutex_);
   for (const auto& [number, submit] : std::exchange(held_, {})) {
     if (requests_.contains(number) && !submit(number)) reject(number);
   }
-  is_open_ = true;
-  return {};
+  is_holding_ = false;
 }
 
 void NodeParticipant::close(const Error& why) {
@@ -347,21 +352,27 @@ void NodeParticipant::send_urls(NodeId to, const std::vector<std::string>& urls)
 void NodeParticipant::request(Submit submit, Node::Done done) {
   const auto number = requests_.add(std::move(done));
   if (!number) return;
-  if (!is_open_) {
+  if (is_holding_) {
     const std::lock_guard lock(held_mutex_);
-    if (!is_open_ && held_.size() < options_.replica.held_proposals_max) {
+    if (is_holding_ && held_.size() < options_.replica.held_proposals_max) {
       held_.emplace_back(*number, std::move(submit));
       return;
     }
   }
-  if (!is_open_ || !submit(*number)) reject(*number);
+  if (is_holding_ || !submit(*number)) reject(*number);
 }
 
 void NodeParticipant::reject(std::uint64_t number) {
   requests_.complete(number, fail(ErrorCode::kUnavailable, "raft", "too many requests wait"));
 }
 
-void NodeParticipant::expire_requests() {
+/// A program expects that an initial member counts for the majority once it serves. So one that was late or
+/// has lost its disk holds its requests until it can vote.
+void NodeParticipant::check_held_requests() {
+  if (!is_holding_) return;
+  if (const Membership applied = is_open_ ? configuration() : Membership(); !applied.voters.empty()) {
+    if (applied.is_voter(self()) && !applied.joint()) return release_requests();
+  }
   requests_.expire(Clock::now());
   const std::lock_guard lock(held_mutex_);
   while (!held_.empty() && !requests_.contains(held_.front().first)) held_.pop_front();
@@ -372,7 +383,7 @@ void NodeParticipant::propose_command(std::string_view command, Node::Done done)
     return driver_.propose(std::make_shared<const std::string>(encode_command({run_, number}, bytes)));
   };
   // Only a command that may have to wait is copied.
-  if (!is_open_) return request(std::bind_front(submit, std::string(command)), std::move(done));
+  if (is_holding_) return request(std::bind_front(submit, std::string(command)), std::move(done));
   request([&](std::uint64_t number) { return submit(command, number); }, std::move(done));
 }
 

@@ -53,7 +53,7 @@ class NodeParticipant : public Participant, private ClusterContext {
   Result<bool> prepare();
   Result<void> open(const std::stop_token& stop);
   [[nodiscard]] bool is_open() const { return is_open_; }
-  void expire_requests();
+  void check_held_requests();
   /// Fails all requests, also later ones, and stops the driver and the transport.
   void close(const Error& why);
 
@@ -102,6 +102,7 @@ class NodeParticipant : public Participant, private ClusterContext {
   [[nodiscard]] DriverEvents events();
   void on_members_changed();
   void request(Submit submit, Node::Done done);
+  void release_requests();
   void reject(std::uint64_t number);
 
   const NodeOptions options_;
@@ -112,7 +113,8 @@ class NodeParticipant : public Participant, private ClusterContext {
   PendingRequests requests_{options_.request_timeout};
 
   std::atomic<bool> is_open_ = false;
-  std::mutex held_mutex_;                              // guards the following member, and changes of is_open_
+  std::atomic<bool> is_holding_ = true;
+  std::mutex held_mutex_;  // guards the following member, and changes of is_holding_
   std::deque<std::pair<std::uint64_t, Submit>> held_;  // at most ReplicaOptions::held_proposals_max
   mutable std::mutex upgraded_mutex_;                  // guards the following member
   std::set<NodeId> upgraded_;  // peers that have reported their URLs since they connected

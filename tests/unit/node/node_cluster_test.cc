@@ -328,7 +328,10 @@ TEST_F(NodeCluster, AMajorityBootstrapsAndALateNodeKeepsItsIdUntilItLosesItsDisk
   for (const int id : {1, 2}) start(id);
   write(1, "a");
   for (const int id : {1, 2, 3}) start(id);
-  await_vote(3);
+  EXPECT_EQ(read(3), "a");
+  stop(1);
+  write(3, "a");  // it votes as soon as it serves
+  start(1);
   EXPECT_EQ(node(3).raft_id(NodeId(3)), NodeId(3));
   start(3);
   EXPECT_EQ(read(3), "a");

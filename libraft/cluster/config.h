@@ -116,6 +116,8 @@ struct ClusterConfig {
   std::chrono::milliseconds wait_for_all{3000};
   /// Whether those that are later begin as learners, and so can keep their IDs. Otherwise they are replaced.
   bool late_members_join = false;
+  /// Whether a member that bootstraps alone on localhost gives former peers on this machine time to connect.
+  bool awaits_local_peers = false;
   /// If not empty, a cluster is another one unless one of these IDs is or was that of a member.
   std::vector<NodeId> expected_ids;
 

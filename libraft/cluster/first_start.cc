@@ -116,8 +116,11 @@ Result<MemberList> FirstStart::run(const std::stop_token& stop) {
     const auto is_local = [](const Url& url) {
       return url.host == "localhost" || url.host == "127.0.0.1" || url.host == "::1";
     };
-    if (!std::ranges::all_of(config_.own_urls, is_local))
+    if (!std::ranges::all_of(config_.own_urls, is_local)) {
       config_.sleep(scaled(config_, 2 * TransportLimits().reconnect_delay_max));
+    } else if (config_.awaits_local_peers) {
+      config_.sleep(2 * config_.limits.reconnect_delay_max);
+    }
     if (former_cluster_ != 0)
       return fail(ErrorCode::kMismatch, config_.data_dir, describe_former_cluster(config_, former_cluster_));
   }

@@ -120,6 +120,7 @@ ClusterConfig NodeParticipant::make_config() const {
           options_.bootstrap_expect > 0 ? options_.bootstrap_expect : (listed_.size() / 2) + 1,
       .wait_for_all = kWaitForInitialMembers,
       .late_members_join = true,
+      .awaits_local_peers = true,
       .joins = options_.joins,
       .waits_until_added = true,
       .is_own = [this](const MemberInfo& member) { return program_id(member) == options_.self; },
@@ -130,6 +131,10 @@ ClusterConfig NodeParticipant::make_config() const {
           },
       .codec = codec_of_nodes(token),
       .wording = wording_of_nodes(name)};
+  // Keeps the wait for local peers short.
+  TransportLimits& limits = config.limits;
+  limits.reconnect_delay_max =
+      std::clamp(config.election_timeout / 4, limits.reconnect_delay_min, limits.reconnect_delay_max);
   for (const MemberInfo& member : listed_) {
     config.initial_cluster[member_name(member.id)] = member.peer_urls;
     config.initial_ids[member_name(member.id)] = member.id;

@@ -41,6 +41,7 @@
 #include "libraft/base/wall_clock.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/budget.h"
+#include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/space.h"
@@ -255,6 +256,10 @@ class RunningNode final : public Member {
   [[nodiscard]] bool must_restart() override { return participant_->must_restart(); }
   raft::Result<void> tick() override;
   void stop(milliseconds limit) override;
+  raft::Result<void> run_until_ready(const std::stop_token& stop) {
+    const raft::NoDescriptorWaitIn starting({config_.data_dir, config_.wal_dir});
+    return run_until([&] { return ready() || stop.stop_requested(); });
+  }
   raft::Result<int> open_socket() { return client_servers_->open_socket(); }
   /// Whether run_until() has ended because of must_restart().
   [[nodiscard]] bool awaits_restart() const { return awaits_restart_; }
@@ -465,6 +470,7 @@ void RunningNode::save_index() {
 
 void RunningNode::stop(milliseconds limit) {
   const raft::NoDescriptorWait no_wait;
+  const raft::NoDescriptorWaitIn stopping({config_.data_dir, config_.wal_dir});
   const bool is_orderly = participant_ && limit.count() > 0;
   // Transfer leadership while the peers can still be informed, then close the connections of clients.
   if (is_orderly) participant_->server().resign_leadership(limit / 2);
@@ -497,6 +503,7 @@ raft::Result<std::unique_ptr<Member>> start_checked(Config config, raft::LogSink
                                                     const std::stop_token& stop) {
   const raft::NoDescriptorWait no_wait;
   RETURN_IF_ERROR(no_wait.checked(prepare_start(config)));
+  const raft::NoDescriptorWaitIn starting({config.data_dir, config.wal_dir});
   if (!progress.step) progress.step = [](const std::string&) {};
   if (!progress.waiting) progress.waiting = progress.step;
   ASSIGN_OR_RETURN(const bool finished, no_wait.checked(finish_recovery(
@@ -513,10 +520,11 @@ raft::Result<std::unique_ptr<Member>> start_until_ready(const Config& config, co
                                                         const std::stop_token& stop) {
   for (;;) {
     ASSIGN_OR_RETURN(auto member, Member::start(config, log, {}, stop));
-    const auto ran = member->run_until([&] { return member->ready() || stop.stop_requested(); });
+    auto& node = static_cast<RunningNode&>(*member);
+    const auto ran = node.run_until_ready(stop);
     if (stop.stop_requested()) return raft::fail(raft::ErrorCode::kCancelled, "the start", "was cancelled");
     if (ran) return member;
-    if (!static_cast<RunningNode&>(*member).awaits_restart()) return raft::fail(ran.error());
+    if (!node.awaits_restart()) return raft::fail(ran.error());
     member->stop(kEmbeddedStopTimeout);
   }
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "libraft/disk/database_thread.h"
+#include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/files.h"
 #include "libraft/disk/gradual_release.h"
 
@@ -21,7 +22,7 @@ class PosixEnv final : public leveldb::EnvWrapper {
       : leveldb::EnvWrapper(leveldb::Env::Default()), options_(options) {}
 
   Status NewSequentialFile(const std::string& path, leveldb::SequentialFile** file) override {
-    return with_descriptor([&] { return target()->NewSequentialFile(path, file); });
+    return with_descriptor(path, [&] { return target()->NewSequentialFile(path, file); });
   }
   Status NewRandomAccessFile(const std::string& path, leveldb::RandomAccessFile** file) override {
     return open_random(path, file);
@@ -30,7 +31,7 @@ class PosixEnv final : public leveldb::EnvWrapper {
     return open_writable(path, options_, file);
   }
   Status GetChildren(const std::string& directory, std::vector<std::string>* names) override {
-    return with_descriptor([&] { return target()->GetChildren(directory, names); });
+    return with_descriptor(directory, [&] { return target()->GetChildren(directory, names); });
   }
   /// For log files, returns the size of the written part without the preallocated space.
   Status GetFileSize(const std::string& path, std::uint64_t* bytes) override {
@@ -57,7 +58,7 @@ class PosixEnv final : public leveldb::EnvWrapper {
   /// directory.
   Status LockFile(const std::string& path, leveldb::FileLock** lock) override {
     if (Status started = start_database_thread(); !started.ok()) return started;
-    Status status = with_descriptor([&] { return target()->LockFile(path, lock); });
+    Status status = with_descriptor(path, [&] { return target()->LockFile(path, lock); });
     if (!status.ToString().contains("lock " + path)) return status;  // it may have failed to open the file
     return Status::IOError(path, "in use by another process (" + status.ToString() + ")");
   }

@@ -6,15 +6,13 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <chrono>
 #include <cstring>
 #include <filesystem>
 #include <memory>
 #include <system_error>
-#include <thread>
 #include <utility>
 
-#include "libraft/base/descriptors.h"
+#include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/log_format.h"
 #include "libraft/disk/read_ahead.h"
@@ -35,8 +33,6 @@ constexpr std::uint64_t kZeroedBytes = 256U << 10U;
 /// After a larger write, no zeros are written. The next write is probably large too and would overwrite them,
 /// so the disk would write twice as much.
 constexpr std::uint64_t kSmallWriteBytesMax = 32U << 10U;
-/// How often to look for a free file descriptor.
-constexpr std::chrono::milliseconds kDescriptorPollInterval{10};
 
 Status errno_status(const std::string& path, int error) {
   const std::string text = std::strerror(error);
@@ -49,7 +45,7 @@ std::string parent_of(const std::string& path) {
 }
 
 Status open_descriptor(const std::string& path, int flags, int& fd) {
-  return with_descriptor([&] {
+  return with_descriptor(path, [&] {
     fd = ::open(path.c_str(), flags | O_CLOEXEC, 0600);
     return fd < 0 ? errno_status(path, errno) : Status::OK();
   });
@@ -246,20 +242,6 @@ ReadAhead::~ReadAhead() {
 
 bool ReadAhead::is_active() {
   return reads_ahead;
-}
-
-Status with_descriptor(const std::function<Status()>& open) {
-  if (const auto usable = NoDescriptorWait::check(); !usable) return Status::IOError(usable.error().text());
-  const auto began = std::chrono::steady_clock::now();
-  for (;;) {
-    Status status = open();
-    if (!status.IsIOError() || !names_lack_of_descriptors(status.ToString())) return status;
-    if (std::chrono::steady_clock::now() >= began + descriptor_wait()) {
-      note_if_lack_of_descriptors(status.ToString());
-      return status;
-    }
-    std::this_thread::sleep_for(kDescriptorPollInterval);
-  }
 }
 
 Status sync_parent_directory(const std::string& path) {

@@ -6,18 +6,12 @@
 #include <algorithm>
 #include <cstdarg>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 
 #include "libraft/disk/disk_env.h"
 
 namespace raft {
-
-/// Calls `open` until there is a free file descriptor. Nothing is wrong with the disk if there is none, and
-/// nothing has happened yet, so the call can be repeated, unlike after other errors. Gives up after
-/// descriptor_wait().
-leveldb::Status with_descriptor(const std::function<leveldb::Status()>& open);
 
 /// Syncs the directory that contains `path`, which makes its creation, renaming or removal durable.
 leveldb::Status sync_parent_directory(const std::string& path);

@@ -9,6 +9,7 @@
 #include "libraft/base/check.h"
 #include "libraft/base/descriptors.h"
 #include "libraft/disk/database.h"
+#include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_files.h"
 #include "libraft/log/log_store.h"
@@ -51,6 +52,7 @@ class FileLog final : public LogStore {
  public:
   FileLog(std::unique_ptr<leveldb::Env> owned_env, LogOptions options, leveldb::FileLock* lock)
       : owned_env_(std::move(owned_env)), options_(std::move(options)), root_env_(*options_.env, lock) {}
+  ~FileLog() override { closing_.emplace(std::vector{options_.path}); }
 
   /// Verifies the log or creates it, and prepares it for the first write.
   Result<void> start();
@@ -80,6 +82,7 @@ class FileLog final : public LogStore {
   void prepare_segment_if_due();
   Result<void> remember_error(Result<void> result);
 
+  std::optional<NoDescriptorWaitIn> closing_;      // first, so that it outlives the databases
   const std::unique_ptr<leveldb::Env> owned_env_;  // null if the caller provides the Env
   const LogOptions options_;
   LockedEnv root_env_;
@@ -400,6 +403,7 @@ Result<std::unique_ptr<LogStore>> open_file_log(LogOptions options) {
 
 Result<std::unique_ptr<LogStore>> open_log_store(const LogOptions& options) {
   const NoDescriptorWait no_wait;
+  const NoDescriptorWaitIn opening({options.path});
   return no_wait.checked(open_file_log(options));
 }
 

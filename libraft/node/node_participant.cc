@@ -10,6 +10,7 @@
 
 #include "libraft/base/check.h"
 #include "libraft/cluster/founding_file.h"
+#include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
 #include "libraft/net/peer_url.h"
@@ -173,6 +174,7 @@ void NodeParticipant::release_requests() {
 }
 
 void NodeParticipant::close(const Error& why) {
+  const NoDescriptorWaitIn stopping({options_.directory});
   driver_.stop();
   stop_transport();
   requests_.close(why);

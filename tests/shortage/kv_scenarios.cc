@@ -1,9 +1,13 @@
-// The documented interface of libkv. embed() also covers Member and KvServer.
+// The documented interface of libkv.
+#include <atomic>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "libkv/client/lock.h"
+#include "libkv/client/pages.h"
 #include "libkv/client/snapshot.h"
+#include "libkv/client/txn.h"
 #include "libkv/client/watcher.h"
 #include "libkv/member/embed.h"
 #include "libraft/base/check.h"
@@ -32,6 +36,15 @@ Used write_and_read(Client& client, const std::string& key, std::int64_t& acknow
   ASSIGN_OR_RETURN(const auto before, client.list(kv::client::prefix_range(key)));
   RAFT_CHECK(acknowledged == 0 || (!before.empty() && before.front().mod_revision() >= acknowledged));
   ASSIGN_OR_RETURN(acknowledged, client.put(key, "value"));
+  return {};
+}
+
+Used change_and_remove(Client& client, const std::string& key) {
+  ASSIGN_OR_RETURN(const auto written, kv::client::Txn().then(kv::client::put_op(key, "old")).commit(client));
+  RETURN_IF_ERROR(client.compare_and_swap(key, written.revision, "new"));
+  RETURN_IF_ERROR(client.get(key));
+  RETURN_IF_ERROR(for_each_key(client, {.range = {key}}, [](const auto&) {}));
+  RETURN_IF_ERROR(client.remove({key}));
   return {};
 }
 
@@ -100,34 +113,54 @@ raft::Result<void> use_member(const Trial& trial, const kv::member::Config& conf
 }  // namespace
 
 Scenario client_scenario(const Trial& trial) {
-  const auto client = std::make_shared<Client>(
+  const auto kept = std::make_shared<Client>(
       kv::client::Settings{.endpoints = kv::client::parse_endpoints(trial.server).value(),
-                           .dial_timeout = std::chrono::milliseconds(300),
+                           .dial_timeout = trial.timeout(),
                            .timeout = trial.timeout(),
                            .tls = {.trusted_ca_file = trial.certificates + "/ca.pem",
                                    .cert_file = trial.certificates + "/server.pem",
                                    .key_file = trial.certificates + "/server.key"}});
-  return [&trial, client, acknowledged = std::int64_t{0}, round = 0]() mutable {
+  return [&trial, kept, acknowledged = std::int64_t{0}, round = 0]() mutable -> raft::Result<void> {
     const std::string key = trial.directory + "/key";
-    const auto use = [&]() -> raft::Result<void> {
-      RETURN_IF_ERROR(translated(write_and_read(*client, key, acknowledged)));
-      RETURN_IF_ERROR(lead(trial, *client, trial.directory + "/lock" + std::to_string(++round)));
-      RETURN_IF_ERROR(translated(watch(*client, key, acknowledged)));
-      return translated(download(*client));
-    };
-    // The client keeps its short dial timeout after the shortage, which a busy machine can exceed.
-    raft::Result<void> used;
-    const auto ended = await(trial, [&] {
-      used = use();
-      return used || trial.is_short;
-    });
-    return used ? ended : used;
+    RETURN_IF_ERROR(
+        translated(kept->put(key, "value", {std::chrono::steady_clock::now() + trial.timeout()})));
+    // Some calls take no deadline. Only a short dial timeout ends them, and a busy machine can exceed that.
+    kv::client::Settings settings = kept->settings();
+    settings.dial_timeout = trial.timeout();
+    Client client(*kept, std::move(settings));
+    RETURN_IF_ERROR(translated(write_and_read(client, key, acknowledged)));
+    RETURN_IF_ERROR(translated(change_and_remove(client, trial.directory + "/other")));
+    RETURN_IF_ERROR(lead(trial, client, trial.directory + "/lock" + std::to_string(++round)));
+    RETURN_IF_ERROR(translated(watch(client, key, acknowledged)));
+    return translated(download(client));
   };
 }
 
 Scenario embed_scenario(const Trial& trial) {
   return [&trial, acknowledged = std::int64_t{0}]() mutable {
     return use_member(trial, member_config(trial), acknowledged);
+  };
+}
+
+Scenario member_scenario(const Trial& trial) {
+  return [&trial]() -> raft::Result<void> {
+    std::atomic<int> succeeded = 0;
+    ASSIGN_OR_RETURN(const auto member, kv::member::Member::start(member_config(trial)));
+    const auto run_until = [&](const std::function<bool()>& done) -> raft::Result<void> {
+      raft::Result<void> ticked;
+      RETURN_IF_ERROR(await(trial, [&] {
+        ticked = member->tick();
+        return !ticked || done();
+      }));
+      return ticked;
+    };
+    RETURN_IF_ERROR(run_until([&] { return member->ready(); }));
+    const auto count = [&](const auto& result) { succeeded += result ? 1 : 0; };
+    member->server().write(kv::PutOp{.key = "key", .value = "value"}, count);
+    member->server().read(count);
+    RETURN_IF_ERROR(run_until([&] { return succeeded == 2; }));
+    member->stop(trial.timeout());
+    return {};
   };
 }
 

@@ -112,13 +112,18 @@ Scenario transport_scenario(const Trial& trial) {
 }
 
 Scenario node_scenario(const Trial& trial) {
-  return [&trial, acknowledged = 0L]() mutable -> raft::Result<void> {
+  return [&trial, acknowledged = 0L, last_id = std::uint64_t{1}]() mutable -> raft::Result<void> {
     for (int start = 0; start < 2; ++start) {
       Counter counter;
       ASSIGN_OR_RETURN(const auto node, raft::Node::start(node_options(trial, 1), counter));
       RETURN_IF_ERROR(await(trial, [&] { return node->leader().has_value(); }));
       RETURN_IF_ERROR(node->read([&] { RAFT_CHECK(counter.value >= acknowledged); }));
       for (int i = 0; i < 6; ++i) RETURN_IF_ERROR(count_up(*node, acknowledged));
+      // Each start adds a member that never runs, and the next one removes it.
+      for (const raft::PeerAddress& member : node->members()) {
+        if (member.id != NodeId(1)) RETURN_IF_ERROR(node->remove_member(member.id));
+      }
+      RETURN_IF_ERROR(node->add_member({NodeId(++last_id), address_of(trial, 2).endpoints}));
     }
     return {};
   };

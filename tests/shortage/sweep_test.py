@@ -34,7 +34,7 @@ class Sweep(unittest.TestCase):
         cls.certificates = cluster.directory / "certificates"
         Authority(cls.certificates).issue("server")
         cls.server = f"https://localhost:{cluster.servers[0].tls_port}"
-        cls.pool = cls.enterClassContext(ThreadPoolExecutor(6 if SAMPLES else 16))
+        cls.pool = cls.enterClassContext(ThreadPoolExecutor(6))
         cls.of_thread = threading.local()
 
     def trial(self, scenario, resource, mode, number):
@@ -77,22 +77,25 @@ class Sweep(unittest.TestCase):
         self.sweep("node", stops_waiting=True)
 
     def test_nodes_that_bootstrap(self):
-        self.sweep("bootstrap")
+        self.sweep("bootstrap", stops_waiting=True)
 
     def test_node_that_joins(self):
-        self.sweep("growth")
+        self.sweep("growth", stops_waiting=True)
 
     def test_client(self):
         self.sweep("client", ("threads", "descriptors"))
 
     def test_first_start_of_a_member(self):
-        self.sweep("embed")
+        self.sweep("embed", stops_waiting=True)
+
+    def test_member_without_client(self):
+        self.sweep("member", stops_waiting=True)
 
     def test_restart_and_maintenance_of_a_member(self):
-        self.sweep("restart")
+        self.sweep("restart", stops_waiting=True)
 
     def test_recovery_of_a_member(self):
-        self.sweep("recovery")
+        self.sweep("recovery", stops_waiting=True)
 
 
 if __name__ == "__main__":

@@ -21,11 +21,11 @@ namespace shortage {
 namespace {
 
 const std::map<std::string, Scenario (*)(const Trial&)> kScenarios{
-    {"log", log_scenario},          {"transport", transport_scenario},
-    {"node", node_scenario},        {"bootstrap", bootstrap_scenario},
-    {"growth", growth_scenario},    {"client", client_scenario},
-    {"embed", embed_scenario},      {"restart", restart_scenario},
-    {"recovery", recovery_scenario}};
+    {"log", log_scenario},           {"transport", transport_scenario},
+    {"node", node_scenario},         {"bootstrap", bootstrap_scenario},
+    {"growth", growth_scenario},     {"client", client_scenario},
+    {"embed", embed_scenario},       {"restart", restart_scenario},
+    {"recovery", recovery_scenario}, {"member", member_scenario}};
 const std::map<std::string, Resource> kResources{
     {"descriptors", Resource::kDescriptors}, {"threads", Resource::kThreads}, {"space", Resource::kSpace}};
 

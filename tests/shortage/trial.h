@@ -43,6 +43,7 @@ Scenario bootstrap_scenario(const Trial& trial);
 Scenario growth_scenario(const Trial& trial);
 Scenario client_scenario(const Trial& trial);
 Scenario embed_scenario(const Trial& trial);
+Scenario member_scenario(const Trial& trial);
 Scenario restart_scenario(const Trial& trial);
 Scenario recovery_scenario(const Trial& trial);
 

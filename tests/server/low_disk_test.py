@@ -130,7 +130,8 @@ class LowDisk(unittest.TestCase):
                 wait_until(lambda: accepts_puts(restarted), "writes resume")
 
     def test_a_lease_whose_keys_have_filled_the_disk_can_end(self):
-        with on_volumes(megabytes=300, log_megabytes=400) as cluster, Api(cluster.endpoints) as api:
+        # The revocation writes 100 MB, and a request may take 5 s plus two election timeouts.
+        with on_volumes(megabytes=300, log_megabytes=400, flags=("--election-timeout=20000",)) as cluster, Api(cluster.endpoints) as api:
             api.lease.LeaseGrant(pb.LeaseGrantRequest(ID=1, TTL=6000), timeout=SECONDS)
             while is_admitted(lambda: put_long_keys(api, b"0", 1)):
                 pass

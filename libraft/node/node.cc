@@ -130,8 +130,9 @@ Result<void> Node::Impl::remove(NodeId id) {
   }));
   if (!can_know) return {};
   RETURN_IF_ERROR(wait_for_result([this](const Done& done) {
-    changes().await_configuration(std::nullopt, [done](const Result<void>& configured) {
-      configured ? done(std::string()) : done(fail(configured.error()));
+    changes().await_configuration(std::nullopt, [this, done](const Result<void>& configured) {
+      if (configured) return done(std::string());
+      done(fail(failure() != nullptr ? *failure() : configured.error()));
     });
   }));
   return {};

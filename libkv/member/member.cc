@@ -256,8 +256,9 @@ class RunningNode final : public Member {
   [[nodiscard]] bool must_restart() override { return participant_->must_restart(); }
   raft::Result<void> tick() override;
   void stop(milliseconds limit) override;
+  [[nodiscard]] std::vector<std::string> directories() const { return {config_.data_dir, config_.wal_dir}; }
   raft::Result<void> run_until_ready(const std::stop_token& stop) {
-    const raft::NoDescriptorWaitIn starting({config_.data_dir, config_.wal_dir});
+    const raft::NoDescriptorWaitIn starting(directories());
     return run_until([&] { return ready() || stop.stop_requested(); });
   }
   raft::Result<int> open_socket() { return client_servers_->open_socket(); }
@@ -470,7 +471,7 @@ void RunningNode::save_index() {
 
 void RunningNode::stop(milliseconds limit) {
   const raft::NoDescriptorWait no_wait;
-  const raft::NoDescriptorWaitIn stopping({config_.data_dir, config_.wal_dir});
+  const raft::NoDescriptorWaitIn stopping(directories());
   const bool is_orderly = participant_ && limit.count() > 0;
   // Transfer leadership while the peers can still be informed, then close the connections of clients.
   if (is_orderly) participant_->server().resign_leadership(limit / 2);
@@ -534,7 +535,15 @@ raft::Result<std::unique_ptr<Member>> start_until_ready(const Config& config, co
 class BackgroundMember {
  public:
   BackgroundMember(std::unique_ptr<Member> member, Config config, raft::LogSink log)
-      : config_(std::move(config)), log_(std::move(log)), member_(std::move(member)) {}
+      : config_(std::move(config)),
+        log_(std::move(log)),
+        member_(std::move(member)),
+        directories_(node().directories()) {}
+  /// The thread may be in a tick, and need a lock whose holder waits for a descriptor.
+  ~BackgroundMember() {
+    const raft::NoDescriptorWaitIn stopping(directories_);
+    thread_ = {};
+  }
 
   raft::Result<void> start() {
     const auto body = [this](const std::stop_token& stop) { run(stop); };
@@ -584,6 +593,7 @@ class BackgroundMember {
   const Config config_;
   const raft::LogSink log_;
   std::unique_ptr<Member> member_;
+  const std::vector<std::string> directories_;
   std::mutex mutex_;  // guards outage_; while that is set, only the thread uses member_
   std::optional<std::string> outage_;
   std::jthread thread_;  // last, because it uses all other members

@@ -59,7 +59,8 @@ Used watch(Client& client, const std::string& key, std::int64_t revision) {
 
 Used download(Client& client) {
   for (kv::client::SnapshotDownload snapshot(client, {});;) {
-    ASSIGN_OR_RETURN(const auto part, snapshot.next());
+    ASSIGN_OR_RETURN(const auto part,
+                     snapshot.next({std::chrono::steady_clock::now() + client.settings().timeout}));
     if (!part) return {};
   }
 }

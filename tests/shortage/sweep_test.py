@@ -89,7 +89,7 @@ class Sweep(unittest.TestCase):
         self.sweep("embed", stops_waiting=True)
 
     def test_member_without_client(self):
-        self.sweep("member", stops_waiting=True)
+        self.sweep("member")  # it calls tick(), which waits like any thread of a running member
 
     def test_restart_and_maintenance_of_a_member(self):
         self.sweep("restart", stops_waiting=True)

@@ -108,12 +108,14 @@ void Node::Impl::stop() {
 Result<void> Node::Impl::await_safe_removal(NodeId id) {
   const auto is_needed = [&](const MemberInfo& member) {
     return program_id(member) == id &&
-           changes().check_change({MemberChange::Kind::kRemove, member}) == ChangeRefusal::kUnhealthy;
+           changes().check_change({MemberChange::Kind::kRemove, member}).has_value();
   };
   for (const auto deadline = Clock::now() + options().request_timeout;;
        std::this_thread::sleep_for(kMaintenanceInterval)) {
     RETURN_IF_ERROR(wait_for_result([this](Done done) { request_read(std::move(done)); }));
-    if (std::ranges::none_of(known_members(), is_needed)) return {};
+    // The table refuses to remove the last member.
+    if (const auto known = known_members(); known.size() == 1 || std::ranges::none_of(known, is_needed))
+      return {};
     if (Clock::now() < deadline) continue;
     return fail(
         ErrorCode::kUnavailable, "member " + describe(id),

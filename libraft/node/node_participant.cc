@@ -175,9 +175,9 @@ void NodeParticipant::release_requests() {
 
 void NodeParticipant::close(const Error& why) {
   const NoDescriptorWaitIn stopping({options_.directory});
+  requests_.close(why);  // first, because a stopped driver looks like a full one
   driver_.stop();
   stop_transport();
-  requests_.close(why);
   if (changes_) changes_->stop();
 }
 

@@ -181,6 +181,8 @@ TEST_F(NodeMembersTest, InvalidChangesAreRefused) {
   EXPECT_EQ(refusal([&] { return one.add_member({NodeId(1), address(2).endpoints}); }),
             ErrorCode::kAlreadyExists);
   for (int i = 0; i < 2; ++i) ASSERT_TRUE(eventually([&] { return one.add_member(address(2)); }));
+  EXPECT_EQ(refusal([&] { return one.remove_member(NodeId(1)); }), ErrorCode::kUnavailable)
+      << "the only voter";
   for (int i = 0; i < 2; ++i) ASSERT_TRUE(eventually([&] { return one.remove_member(NodeId(2)); }));
   EXPECT_EQ(refusal([&] { return one.add_member(address(2)); }), ErrorCode::kAlreadyExists);
   EXPECT_EQ(one.members(), std::vector{address(1)});

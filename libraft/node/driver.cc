@@ -388,11 +388,19 @@ void Driver::Impl::run_log() {
     if (stored_commit >= last_written) return log_jobs.pop_all(taken_jobs);
     return log_jobs.pop_all_until(taken_jobs, Clock::now() + kCommitDelay);
   };
+  ReplicaInput last;
   while (wait_for_jobs()) {
     read_and_write();
     report_writes();
+    if (!taken_writes.empty()) last.persisted = taken_writes.back().sequence;
   }
   store_commit();
+  // The raft thread has ended, maybe before it learned that the log has accepted a snapshot. Unless that is
+  // installed, its sink removes it, and no state fits the log any more.
+  if (!last.persisted || failed.load(std::memory_order_relaxed)) return;
+  const auto accepted = replica.step(std::move(last)).install;
+  if (accepted && !apply_items.push(InstallState{*accepted}))
+    fail_stop({ErrorCode::kLimit, "log thread", "the queue to the state machine is full"});
 }
 
 void Driver::Impl::store_commit() {

@@ -56,7 +56,7 @@ raft::Result<MemberList> Participant::check_owner(const Identity& owner) {
   RETURN_IF_ERROR(check_join_token(config_, owner));
   ASSIGN_OR_RETURN(const auto last, read_last_start(directory_));
   if (last) RETURN_IF_ERROR(member::check_owner(last->name, last->peer_urls.urls, config_));
-  const MemberList known{.cluster = owner.cluster, .self = raft::NodeId(owner.member)};
+  MemberList known{.cluster = owner.cluster, .self = raft::NodeId(owner.member)};
   if (config_.joins) return known;
   // Versions that did not write the file `founding` computed the ID of the cluster from those of its members.
   MemberList initial = raft::initial_member_list(cluster_config());

@@ -19,7 +19,8 @@ from pathlib import Path
 CLANG = "clang++-19"
 NAMESPACES = ("raft", "kv")
 # Structs that programs fill in. They may grow at the end. All others are results, which programs take apart.
-OPTIONS = re.compile(r"(Options|Config|Settings|Environment|Limits|Policy|Parts|Observer|(Driver|Server|Stream)Events|StartProgress|Context)$")
+OPTIONS = re.compile(r"(Options|Config|Settings|Environment|Limits|Policy|Parts|Observer|"
+                     r"(Driver|Server|Stream)Events|StartProgress|Context)$")
 TRAITS = ("default_constructible", "copy_constructible", "move_constructible", "copy_assignable", "move_assignable")
 IF_TRUE = "  // if true"  # marks a line that is only recorded if it compiles
 PRELUDE = """\

@@ -69,7 +69,8 @@ HARMLESS = {
     "a parameter with a default is appended": (" = {})", " = {}, int more = 0)"),
     "private members change": ("int secret;", "virtual void more() {}"),
     "a struct becomes an alias": ("struct Status { int term; };", "struct Other { int term; }; using Status = Other;"),
-    "a method moves to a base": ("static int count();", "", "class Server", "struct Base { static int count(); }; class Server : public Base"),
+    "a method moves to a base": ("static int count();", "", "class Server",
+                                 "struct Base { static int count(); }; class Server : public Base"),
 }
 
 

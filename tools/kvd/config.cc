@@ -58,7 +58,7 @@ CheckedConfig check_settings(const Settings& given, const kv::member::LookUp& lo
   Settings settings = with_plain_values(given, checked.warnings);
   const auto peer_urls = given.find("initial-advertise-peer-urls");
   if (peer_urls != given.end() && peer_urls->second.value.empty()) settings.erase(peer_urls->first);
-  SettingsReader reader{ParsedOptions(settings, option_tables()), checked};
+  SettingsReader reader{ParsedOptions(settings, option_tables()), checked, {}};
   for (const auto& [name, setting] : settings) reader.check(*option_tables().find(name), setting);
   set_fields(reader, config);
   if (!parse_integer(reader.text("quota-backend-bytes"))) {

@@ -41,7 +41,7 @@ struct SettingsReader {
 
   ParsedOptions options;
   CheckedConfig& checked;
-  std::set<std::string> unparsed = {};  ///< the options that have an error
+  std::set<std::string> unparsed;  ///< the options that have an error
 };
 
 /// Returns what is wrong with a value if it is not one of the option's choices, or else an empty string.

@@ -167,8 +167,7 @@ void Servers::on_failed(Machine& machine, const raft::Error& error) {
   if (error.where == raft::LostHistory::kPlace && cluster_.is_forked()) {
     cluster_.coverage().hit(CoverageEvent::kLossReported);
     reported_loss_ = error.what;
-    give_up_member(machine);
-    replace_disk(machine);
+    on_lost_history(machine);
   } else if (machine.data == Data::kIncomplete) {
     cluster_.coverage().hit(CoverageEvent::kIncompleteDirectoryRefused);
     give_up_member(machine);
@@ -189,6 +188,22 @@ void Servers::on_failed(Machine& machine, const raft::Error& error) {
     cluster_.fail("server " + name_of(machine.number) +
                   " stops, although its disk had no fault: " + error.text());
   }
+}
+
+/// The operator empties the disk, unless it has the last data of the cluster, which a recovery will need.
+void Servers::on_lost_history(Machine& machine) {
+  const auto is_other_member = [&](const Machine& one) {
+    return &one != &machine && one.server->member() != nullptr;
+  };
+  if (std::ranges::any_of(machines_, is_other_member)) {
+    give_up_member(machine);
+    replace_disk(machine);
+    return;
+  }
+  restart(machine);
+  auto files = machine.server->disk().image();
+  std::erase_if(files, [](const auto& file) { return file.first.contains("/lost-history-"); });
+  machine.server->disk().restore(files);
 }
 
 /// The operator first tries whether a restart helps.

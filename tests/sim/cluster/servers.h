@@ -121,6 +121,7 @@ class Servers {
   void configure(const Machine& machine, kv::member::Config& config);
   void on_identified(Machine& machine, std::uint64_t cluster, raft::NodeId id);
   void on_failed(Machine& machine, const raft::Error& error);
+  void on_lost_history(Machine& machine);
   void on_former_peers(Machine& machine);
   static void restart(Machine& machine);
   static std::unique_ptr<Server::Disk> replace_disk(Machine& machine);

@@ -3,7 +3,9 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <atomic>
 #include <condition_variable>
+#include <cstdint>
 #include <filesystem>
 #include <fstream>
 #include <mutex>
@@ -11,6 +13,7 @@
 #include <thread>
 
 #include "libraft/base/bytes.h"
+#include "libraft/base/waiter.h"
 #include "tests/support/local_network.h"
 #include "tests/support/memory_log.h"
 #include "tests/support/wait_limit.h"
@@ -403,6 +406,57 @@ TEST_F(DriverTest, AMemberThatNeedsRemovedEntriesIsSentASnapshot) {
   EXPECT_EQ(first.machine.commands_, second.machine.commands_);
   ASSERT_TRUE(first.driver->propose(bytes("from the one that came back")));
   EXPECT_TRUE(applied_everywhere("from the one that came back"));
+}
+
+/// Holds the raft thread from the step that accepts a snapshot until the driver stops, so that it never
+/// learns of the write to the log.
+class HoldAfterSnapshot final : public Waiter {
+ public:
+  void wait(std::chrono::nanoseconds limit) override {
+    Driver* const held = driver.load();
+    if (held == nullptr || held->status().base == Index()) return sleeper_.wait(limit);
+    while (held->read(0)) std::this_thread::yield();  // refused after a stop
+  }
+  void wake() override { sleeper_.wake(); }
+
+  std::atomic<Driver*> driver = nullptr;
+
+ private:
+  SleepingWaiter sleeper_;
+};
+
+TEST_F(DriverTest, AStopInstallsTheSnapshotThatTheLogHasAccepted) {
+  Node node(network_, 1, 2);
+  node.log.reopen();
+  ReplicaOptions options;
+  options.self = node.id();
+  options.inbox_items_max = SIZE_MAX;
+  const auto transport = network_.transport(node.id());
+  HoldAfterSnapshot waiter;
+  DriverParts parts{.log = &node.log, .machine = &node.machine, .transport = transport.get()};
+  parts.waiter = &waiter;
+  parts.now = [] { return BootClock::time_point(); };  // no timeout expires
+  const SnapshotInfo info{{Index(10), Term(1)}, node.machine.configuration()};
+  const LogSink no_log = [](LogLevel, std::string_view) {};
+  const auto driver = Driver::start(options, parts, {}, no_log).value();
+  waiter.driver = driver.get();
+
+  const NodeId sender(2);
+  driver->receive(sender, {AppendEntries{.term = Term(1)}});
+  ASSERT_TRUE(node.wait_until([&] { return driver->status().leader == sender; }));
+  driver->receive(sender, {SnapshotChunk{Term(1), 1, info.last, 0, bytes(encode_state(info, {"a"}))},
+                           SnapshotChunk{Term(1), 1, info.last, 1, nullptr}});
+  ASSERT_TRUE(node.wait_until([&] { return driver->status().base == info.last.index; }));
+  EXPECT_EQ(node.machine.applied().index, Index());
+  driver->stop();
+
+  EXPECT_EQ(node.machine.installs_, 1);
+  EXPECT_EQ(node.machine.commands_, (std::vector<std::string>{"a"}));
+  node.log.reopen();
+  EXPECT_EQ(node.log.initial_state().base, info.last);
+  parts.waiter = nullptr;
+  const auto restarted = Driver::start(options, parts, {}, no_log);
+  EXPECT_TRUE(restarted) << restarted.error().text();
 }
 
 TEST_F(DriverTest, AMemberIsAddedAndTheLeaderIsRemoved) {

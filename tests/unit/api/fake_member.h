@@ -33,7 +33,7 @@ class FakeMember final : public KvServer, public kv::testing::FakeMemberContext 
                                        WatchServiceCallbacks{.view = [this] { return machine_->view(); },
                                                              .has_leader = [this] { return leader.load(); },
                                                              .has_diverged = [] { return false; }});
-    watches_->start();
+    watches_->start().value();
     AuthenticatorOptions options;
     options.bcrypt_cost = kBcryptCostMin;
     auth_ = std::make_unique<Authenticator>(options, *this);

@@ -38,6 +38,7 @@ TEST_F(Addition, IsNotRefusedBecauseAFollowerLacksCommittedNames) {
   for (std::uint64_t id = 1; id <= 3; ++id) members_.push_back(std::make_unique<TestMember>(network_, id, 3));
   TestMember& behind = *members_[2];
   behind.options_.replica.core.election_ticks = 100'000;  // it keeps its leader while it is cut off
+  behind.options_.replica.core.election_jitter_ticks = 1'000'000'000;  // and does not win the first election
   for (const auto& member : members_) member->start();
   leader();
   ASSERT_TRUE(behind.read());

@@ -108,10 +108,11 @@ class Portable(unittest.TestCase):
     def test_no_package_is_installed_behind_the_archive(self):
         run("old/install.sh")
         self.assertIn("install.sh --remove", run(f"! {RPM} -i old.rpm"))
-        for package in PACKAGES.glob("kvd_*.deb"):
+        for package in (*PACKAGES.glob("kvd_*.deb"), *PACKAGES.glob("kv-tools_*.deb")):
             shutil.copy(package, HOME)
             self.assertIn("install.sh --remove", run(f"! dpkg -i {package.name}"))
         self.assertFalse(exists("/usr/bin/kvd"))
+        run("dpkg --purge kvd kv-tools && ls /etc/kvd/kvd.conf /etc/default/kvd-backup")
         run("old/install.sh --remove && rm -r /etc/kvd /etc/default/kvd-backup /var/lib/kvd && userdel kvd")
 
     def test_each_bundled_library_has_a_version_and_a_licence(self):

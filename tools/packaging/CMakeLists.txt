@@ -90,7 +90,7 @@ set(debian ${CMAKE_CURRENT_SOURCE_DIR}/debian)
 set(CPACK_DEBIAN_KVD_PACKAGE_CONTROL_EXTRA
   ${debian}/preinst ${debian}/postinst ${debian}/prerm ${debian}/postrm)
 set(CPACK_DEBIAN_KV-TOOLS_PACKAGE_CONTROL_EXTRA
-  ${debian}/kv_tools/postinst ${debian}/kv_tools/prerm ${debian}/kv_tools/postrm)
+  ${debian}/preinst ${debian}/kv_tools/postinst ${debian}/kv_tools/prerm ${debian}/kv_tools/postrm)
 
 set(CPACK_GENERATOR DEB)
 set(CPACK_DEB_COMPONENT_INSTALL ON)

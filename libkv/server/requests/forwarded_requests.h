@@ -18,6 +18,7 @@
 #include "libkv/server/member_context.h"
 #include "libkv/server/server.h"
 #include "libraft/core/effects.h"
+#include "libraft/core/status.h"
 
 namespace kv {
 

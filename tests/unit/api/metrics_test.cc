@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "libkv/api/context.h"
 #include "libkv/api/monitoring/call_counters.h"
 #include "libkv/api/monitoring/metrics_page.h"
 #include "tests/unit/api/fake_member.h"

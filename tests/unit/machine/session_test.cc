@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "libkv/session/session_table.h"
 #include "tests/unit/machine/install_fixture.h"
 #include "tests/unit/machine/machine_fixture.h"
 

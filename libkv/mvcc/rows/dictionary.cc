@@ -11,6 +11,8 @@ namespace kv {
 namespace {
 
 constexpr int kDictionaryLevel = 3;
+/// With the larger tables of that level, half of the time goes to cache misses, for 1 % of the size.
+constexpr int kTableEntriesLog = 14;
 /// In JSON, "apiVersion" is the first field or follows "kind".
 constexpr std::size_t kJsonHeadBytes = 64;
 
@@ -19,19 +21,24 @@ struct FreeContext {
   void operator()(ZSTD_DCtx* context) const { ZSTD_freeDCtx(context); }
 };
 
-// The loaded dictionaries are never freed, as other threads may use them while the process exits.
-
 std::unique_ptr<ZSTD_CCtx, FreeContext> new_compressor() {
-  static const ZSTD_CDict* const dictionary =
-      ZSTD_createCDict(dictionary_bytes().data(), dictionary_bytes().size(), kDictionaryLevel);
   std::unique_ptr<ZSTD_CCtx, FreeContext> context(ZSTD_createCCtx());
-  RAFT_CHECK(dictionary != nullptr && context != nullptr);
-  RAFT_CHECK(ZSTD_isError(ZSTD_CCtx_setParameter(context.get(), ZSTD_c_dictIDFlag, 0)) == 0);
-  RAFT_CHECK(ZSTD_isError(ZSTD_CCtx_refCDict(context.get(), dictionary)) == 0);
+  RAFT_CHECK(context != nullptr);
+  const auto set = [&context](ZSTD_cParameter parameter, int value) {
+    RAFT_CHECK(ZSTD_isError(ZSTD_CCtx_setParameter(context.get(), parameter, value)) == 0);
+  };
+  set(ZSTD_c_compressionLevel, kDictionaryLevel);
+  set(ZSTD_c_hashLog, kTableEntriesLog);
+  set(ZSTD_c_chainLog, kTableEntriesLog);
+  set(ZSTD_c_dictIDFlag, 0);
+  const std::string_view dictionary = dictionary_bytes();
+  RAFT_CHECK(ZSTD_isError(ZSTD_CCtx_loadDictionary(context.get(), dictionary.data(), dictionary.size())) ==
+             0);
   return context;
 }
 
 std::unique_ptr<ZSTD_DCtx, FreeContext> new_decompressor() {
+  // Never freed, as other threads may use it while the process exits.
   static const ZSTD_DDict* const dictionary =
       ZSTD_createDDict(dictionary_bytes().data(), dictionary_bytes().size());
   std::unique_ptr<ZSTD_DCtx, FreeContext> context(ZSTD_createDCtx());

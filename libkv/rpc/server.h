@@ -82,6 +82,12 @@ class ServerCall {
   virtual void finish(Status status) = 0;
   /// Sends a message and finishes the call with status OK. Unary calls usually end with this.
   virtual void reply(std::string message) = 0;
+  /// The same for a message in parts, which saves joining them.
+  virtual void reply_parts(std::vector<std::shared_ptr<const std::string>> parts) {
+    std::string message;
+    for (auto& part : parts) message += *std::exchange(part, nullptr);
+    reply(std::move(message));
+  }
   /// The same for a large message, of which only a piece is in memory at a time.
   virtual void reply_in_pieces(const std::shared_ptr<ResponsePieces>& pieces) {
     std::string message;

@@ -68,6 +68,17 @@ class LargeResponse final : public rpc::ResponsePieces {
   /// Must be called next.
   void assemble(const Header& header) { size_ = add_response(header, std::exchange(result_, {})); }
   [[nodiscard]] bool is_whole() const { return !reader_; }
+  /// Requires is_whole().
+  std::vector<std::shared_ptr<const std::string>> take_parts() {
+    if (size_ < kSmallPieceBytes) return {std::make_shared<const std::string>(*next(size_))};
+    std::vector<std::shared_ptr<const std::string>> parts;
+    for (Segment& segment : std::exchange(segments_, {})) {
+      std::string& part = segment.ready;
+      if (part.size() < part.capacity() / 4 * 3) part.shrink_to_fit();  // only its size is counted
+      parts.push_back(std::make_shared<const std::string>(std::move(part)));
+    }
+    return parts;
+  }
   [[nodiscard]] const UnreadResults& unread() const { return *unread_; }
 
   [[nodiscard]] std::size_t size() const override { return size_; }
@@ -250,7 +261,7 @@ rpc::Steps reply_with_unread(ReadContext context, const rpc::CallPtr& call, cons
     if (response->size() > kMessageBytesMax) {
       call->finish(status_of(errors::kResponseTooLarge));
     } else if (response->is_whole()) {
-      call->reply(*response->next(response->size()));
+      call->reply_parts(response->take_parts());
     } else {
       hold_records(context, *call, response->unread());
       call->reply_in_pieces(response);

@@ -164,7 +164,9 @@ class ChunkedRange : public std::enable_shared_from_this<ChunkedRange> {
         return refuse(self->call_, status_of(KvError::kCompacted));
       self->next(usable);
     };
-    is_fast(*call_, view, op_) ? call_->post(task) : post_with_memory(*call_, least_bytes(view), task);
+    // Another thread reads the chunks of a long stream, while that of the connection sends them.
+    const bool is_short = sent_bytes_ < kFastRead.bytes && is_fast(*call_, view, op_);
+    is_short ? call_->post(task) : post_with_memory(*call_, least_bytes(view), task);
   }
 
   /// Only the last chunk has the header, `more` and `count`.

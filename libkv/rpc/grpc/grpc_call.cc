@@ -21,6 +21,12 @@ std::string code_text(Code code) {
   return std::to_string(static_cast<int>(code));
 }
 
+std::size_t bytes_in(const std::vector<std::shared_ptr<const std::string>>& parts) {
+  std::size_t bytes = 0;
+  for (const auto& part : parts) bytes += part->size();
+  return bytes;
+}
+
 }  // namespace
 
 Status server_stopped() {
@@ -81,8 +87,7 @@ void GrpcCall::send(std::string message) {
 }
 
 void GrpcCall::send_parts(std::vector<std::shared_ptr<const std::string>> parts) {
-  std::size_t bytes = 0;
-  for (const auto& part : parts) bytes += part->size();
+  const std::size_t bytes = bytes_in(parts);
   queued_bytes_.fetch_add(kFramePrefixBytes + bytes, std::memory_order_relaxed);
   pass_to_loop(SendParts{std::move(parts), bytes});
 }
@@ -90,6 +95,12 @@ void GrpcCall::send_parts(std::vector<std::shared_ptr<const std::string>> parts)
 void GrpcCall::reply(std::string message) {
   queued_bytes_.fetch_add(kFramePrefixBytes + message.size(), std::memory_order_relaxed);
   pass_to_loop(ReplyMessage{std::move(message)});
+}
+
+void GrpcCall::reply_parts(std::vector<std::shared_ptr<const std::string>> parts) {
+  const std::size_t bytes = bytes_in(parts);
+  queued_bytes_.fetch_add(kFramePrefixBytes + bytes, std::memory_order_relaxed);
+  pass_to_loop(SendParts{.parts = std::move(parts), .bytes = bytes, .is_reply = true});
 }
 
 void GrpcCall::on_loop(Work work) {
@@ -291,11 +302,7 @@ void GrpcCall::end_of_requests() {
 
 void GrpcCall::deliver(InboxItem&& item) {
   if (auto* reply = std::get_if<ReplyMessage>(&item)) {
-    // A response that found room must not use up that of small ones, however large it is.
-    if (reply->bytes.size() > kSmallRequestBytes && !is_over() && !congested())
-      server_->set_kind(*this, OutputShare::Kind::kPaced);
-    queue(reply->bytes.size(), std::move(reply->bytes));
-    finish_on_loop({});
+    queue_reply(reply->bytes.size(), std::move(reply->bytes));
   } else if (auto* urgent = std::get_if<UrgentWork>(&item)) {
     if (!is_over()) server_->run_urgent(*this, std::move(urgent->work));
   } else if (auto* work = std::get_if<Work>(&item)) {
@@ -303,6 +310,7 @@ void GrpcCall::deliver(InboxItem&& item) {
   } else if (auto* message = std::get_if<SendMessage>(&item)) {
     queue(message->bytes.size(), std::move(message->bytes));
   } else if (auto* shared = std::get_if<SendParts>(&item)) {
+    if (shared->is_reply) return queue_reply(shared->bytes, std::move(shared->parts));
     queue(shared->bytes, std::move(shared->parts));
   } else if (auto* status = std::get_if<Status>(&item)) {
     finish_on_loop(std::move(*status));
@@ -324,6 +332,15 @@ void GrpcCall::queue(std::size_t bytes, Message&& message) {
   const bool idle = output.size() == 0;
   output.push_message(std::forward<Message>(message));
   send_queued(idle);
+}
+
+template <class Message>
+void GrpcCall::queue_reply(std::size_t bytes, Message&& message) {
+  // A response that found room must not use up that of small ones, however large it is.
+  if (bytes > kSmallRequestBytes && !is_over() && !congested())
+    server_->set_kind(*this, OutputShare::Kind::kPaced);
+  queue(bytes, std::forward<Message>(message));
+  finish_on_loop({});
 }
 
 void GrpcCall::queue_bytes(std::string bytes) {

@@ -47,6 +47,7 @@ class GrpcCall final : public ServerCall,
   void send_parts(std::vector<std::shared_ptr<const std::string>> parts) override;
   void finish(Status status) override { pass_to_loop(std::move(status)); }
   void reply(std::string message) override;
+  void reply_parts(std::vector<std::shared_ptr<const std::string>> parts) override;
   void reply_in_pieces(const std::shared_ptr<ResponsePieces>& pieces) override;
   void finish_at_limit(std::string_view limit, Status status) override;
   void post_urgent(std::function<void()> work) override;
@@ -103,6 +104,8 @@ class GrpcCall final : public ServerCall,
   [[nodiscard]] bool must_pause_input() const;
   template <class Message>
   void queue(std::size_t bytes, Message&& message);
+  template <class Message>
+  void queue_reply(std::size_t bytes, Message&& message);
   void queue_bytes(std::string bytes);
   void send_queued(bool was_idle);
   void begin_pieces(std::shared_ptr<ResponsePieces> pieces);

@@ -39,6 +39,7 @@ struct ReplyMessage {
 struct SendParts {
   std::vector<std::shared_ptr<const std::string>> parts;
   std::size_t bytes = 0;
+  bool is_reply = false;
 };
 struct StartCall {};
 struct HalfClose {};

@@ -33,9 +33,9 @@ constexpr std::array kSmallFiles{
     "lost-history-*", "moved-from-etcd", "recovery", "resync",        "set-aside",  "wal-dir"};
 
 /// The entries that come and go in a log or among the states, and the placeholder for etcd's log.
-constexpr std::array kChangingNames{"000000*",     "[0-9][0-9][0-9][0-9][0-9][0-9].l[od][gb]",
-                                    "MANIFEST-*",  "partial",
-                                    "partial.old", "segment-*"};
+constexpr std::array kChangingNames{"000000*",      "[0-9][0-9][0-9][0-9][0-9][0-9].l[od][gb]",
+                                    "MANIFEST-*",   "partial",
+                                    "partial[.-]*", "segment-*"};
 
 bool matches(const fs::path& path, std::span<const char* const> patterns) {
   return std::ranges::any_of(

@@ -8,6 +8,8 @@
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/machine/tables/replicated_state.h"
 #include "libkv/mvcc/rows/recover.h"
+#include "libkv/snapshot/copy/copy_format.h"
+#include "libkv/snapshot/copy/copy_source.h"
 #include "libkv/snapshot/state_source.h"
 #include "libraft/base/check.h"
 
@@ -189,6 +191,12 @@ raft::Result<std::unique_ptr<raft::SnapshotSource>> KvStateMachine::open_snapsho
   return open_state_source(open_rows(), options_.cluster_id);
 }
 
+raft::Result<std::unique_ptr<raft::SnapshotSource>> KvStateMachine::open_snapshot_for_member() const {
+  if (command_version() < kCopyVersion) return open_snapshot();
+  const std::shared_ptr<StoreCore> core = state_->view->load()->core();
+  return open_copy_source({core, core->database.get()}, options_.cluster_id);
+}
+
 raft::Result<std::unique_ptr<raft::SnapshotSink>> KvStateMachine::receive_snapshot(
     const raft::IncomingSnapshot& snapshot) {
   StateSinkOptions sink{.env = options_.env,
@@ -210,6 +218,7 @@ raft::Result<void> KvStateMachine::install(std::unique_ptr<raft::SnapshotSink> s
   RAFT_CHECK(received != nullptr && received->store() != nullptr);
   const raft::EntryId last = received->store()->applied();
   if (last.index <= applied().index) {
+    received->discard();
     return raft::fail(raft::ErrorCode::kInvalidArgument, options_.path,
                       "this state is at index " + std::to_string(applied().index.value()) +
                           ", the received one at " + std::to_string(last.index.value()));

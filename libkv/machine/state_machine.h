@@ -160,6 +160,9 @@ class KV_EXPORT KvStateMachine {
   /// least the entries up to applied() at the time of the call. Files that are replaced later keep their
   /// disk space until the snapshot is closed, so close it soon.
   [[nodiscard]] raft::Result<std::unique_ptr<raft::SnapshotSource>> open_snapshot() const;
+  /// The same in the fastest format that all members can read. It is only for receive_snapshot(), which must
+  /// get the chunks as they were read. Their size limit must be at least 12 bytes.
+  [[nodiscard]] raft::Result<std::unique_ptr<raft::SnapshotSource>> open_snapshot_for_member() const;
 
   /// Creates a new state beside the current one, from a snapshot that another member sends. If a part of this
   /// snapshot was received before a restart, the sink begins with it. Only one at a time. The sink may be

@@ -14,6 +14,7 @@ kvd_module(kv_mvcc
     rows/compressed_value.cc rows/configuration_row.cc rows/etcd_row.cc rows/record.cc rows/record_check.cc rows/recover.cc
     rows/dictionary.cc ${CMAKE_CURRENT_BINARY_DIR}/dictionary_bytes.cc
     storage/catalog.cc storage/copy_plan.cc storage/database.cc storage/database_reclaim.cc storage/generations.cc
-    storage/generations_copy.cc storage/generations_open.cc storage/state_iterator.cc
+    storage/generations_copy.cc storage/generations_open.cc storage/generations_transfer.cc
+    storage/sealed_generation.cc storage/state_iterator.cc
   LINKS raft_base raft_core raft_disk Boost::headers leveldb::leveldb PkgConfig::LZ4 PkgConfig::ZSTD)
 kvd_optimise(thread kv_mvcc)

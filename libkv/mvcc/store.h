@@ -63,6 +63,9 @@ class Store {
   /// Like open(), for a database that is already open.
   static raft::Result<std::unique_ptr<Store>> open_in(std::unique_ptr<Database> database,
                                                       const StoreOptions& options);
+  /// Like open(), if a Recovery has already filled the index of `core` and returned `metadata`.
+  static raft::Result<std::unique_ptr<Store>> open_recovered(std::shared_ptr<StoreCore> core,
+                                                             StoreMetadata metadata);
   /// Only for open().
   Store(std::shared_ptr<StoreCore> core, StoreMetadata metadata, RowHashes row_hashes,
         std::optional<RecordCheck> unverified);

@@ -85,8 +85,13 @@ raft::Result<std::unique_ptr<Store>> Store::open_in(std::unique_ptr<Database> da
     const bool has_path = error.where.starts_with(options.path);
     return raft::fail(error.code, has_path ? error.where : options.path + ": " + error.where, error.what);
   }
+  return open_recovered(std::move(core), std::move(*metadata));
+}
+
+raft::Result<std::unique_ptr<Store>> Store::open_recovered(std::shared_ptr<StoreCore> core,
+                                                           StoreMetadata metadata) {
   ASSIGN_OR_RETURN(RowHashes hashes, hash_rows(*core->database));
-  return std::make_unique<Store>(std::move(core), std::move(*metadata), std::move(hashes), std::nullopt);
+  return std::make_unique<Store>(std::move(core), std::move(metadata), std::move(hashes), std::nullopt);
 }
 
 raft::Result<void> Store::save_index(leveldb::Env& env) {

@@ -225,7 +225,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   raft::Result<void> sync() override { return machine().sync(); }
   raft::Result<std::unique_ptr<raft::SnapshotSource>> open_snapshot() override {
     if (has_diverged()) return raft::fail(raft::ErrorCode::kUnavailable, "state", "has diverged");
-    return machine().open_snapshot();
+    return machine().open_snapshot_for_member();
   }
   raft::Result<std::unique_ptr<raft::SnapshotSink>> receive_snapshot(
       const raft::IncomingSnapshot& snapshot) override {

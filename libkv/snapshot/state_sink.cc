@@ -5,6 +5,7 @@
 #include "libkv/mvcc/rows/configuration_row.h"
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/row_batch.h"
+#include "libkv/snapshot/copy/copied_history.h"
 #include "libraft/base/check.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/budget.h"
@@ -26,6 +27,13 @@ bool allows_generations(std::string_view command_version_row) {
 }
 
 }  // namespace
+
+raft::Result<void> check_snapshot_cluster(std::uint64_t found, std::uint64_t own) {
+  if (found == own) return {};
+  return raft::fail(
+      ErrorCode::kMismatch, "the snapshot",
+      "belongs to cluster " + raft::format_hex(found) + ", not to cluster " + raft::format_hex(own));
+}
 
 StateSink::StateSink(StateSinkOptions options)
     : options_(std::move(options)),
@@ -52,10 +60,8 @@ raft::Result<void> StateSink::begin(const SnapshotHeader& header) {
   if (options_.rewriter) {
     ASSIGN_OR_RETURN(header_, options_.rewriter->rewrite(header, options_.cluster_id));
     for (const auto& [key, value] : options_.rewriter->members) rows_->put(key, value);
-  } else if (header.cluster_id != options_.cluster_id) {
-    return raft::fail(ErrorCode::kMismatch, "the snapshot",
-                      "belongs to cluster " + raft::format_hex(header.cluster_id) + ", not to cluster " +
-                          raft::format_hex(options_.cluster_id));
+  } else {
+    RETURN_IF_ERROR(check_snapshot_cluster(header.cluster_id, options_.cluster_id));
   }
   began_ = true;
   RETURN_IF_ERROR(remove_database(*options_.env, options_.path));
@@ -114,6 +120,10 @@ raft::Result<void> StateSink::write_rows() {
 }
 
 raft::Result<SnapshotHeader> StateSink::finish() {
+  return finish(nullptr);
+}
+
+raft::Result<SnapshotHeader> StateSink::finish(CopiedHistory* earlier) {
   auto whole = reader_.finish();
   if (!whole) return raft::fail(std::move(whole.error()));
   if (!marked_ || mark_.applied != header_.last || mark_.revision != header_.revision ||
@@ -121,16 +131,17 @@ raft::Result<SnapshotHeader> StateSink::finish() {
     return raft::fail(ErrorCode::kCorruption, "byte " + std::to_string(reader_.bytes()),
                       "the end mark does not match the header");
   }
-  RETURN_IF_ERROR(close_state());
+  RETURN_IF_ERROR(close_state(earlier));
   return header_;
 }
 
-raft::Result<void> StateSink::close_state() {
+raft::Result<void> StateSink::close_state(CopiedHistory* earlier) {
   if (header_.configuration.index.value() > 0) {
     const auto [key, value] = configuration_row(header_.configuration);
     rows_->put(key, value);
   }
   RETURN_IF_ERROR(write_rows());
+  if (earlier != nullptr) RETURN_IF_ERROR(earlier->move_into(*database_));
   // The format version comes last, because a directory without it does not count as a state.
   rows_->put(std::string(kFormatKey), std::string(1, static_cast<char>(database_->format())));
   RETURN_IF_ERROR(write_rows());
@@ -138,12 +149,13 @@ raft::Result<void> StateSink::close_state() {
   if (database_->format() == kStateFormat)
     RETURN_IF_ERROR(raft::flush_database(*env_, options_.path, database_->root()));
   database_.reset();
-  ASSIGN_OR_RETURN(store_, Store::open({.env = options_.env,
-                                        .path = options_.path,
-                                        .value_cache_bytes = options_.value_cache_bytes,
-                                        .write_buffer_bytes = options_.write_buffer_bytes,
-                                        .initial_rows = {},
-                                        .first = {}}));
+  const StoreOptions store{.env = options_.env,
+                           .path = options_.path,
+                           .value_cache_bytes = options_.value_cache_bytes,
+                           .write_buffer_bytes = options_.write_buffer_bytes,
+                           .initial_rows = {},
+                           .first = {}};
+  ASSIGN_OR_RETURN(store_, earlier != nullptr ? earlier->open_store(store) : Store::open(store));
   return {};
 }
 

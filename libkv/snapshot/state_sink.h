@@ -13,6 +13,8 @@
 
 namespace kv {
 
+class CopiedHistory;
+
 struct StateSinkOptions {
   leveldb::Env* env = nullptr;   ///< not owned
   std::string path;              ///< directory of the new state; its previous contents are removed
@@ -40,6 +42,8 @@ class KV_EXPORT StateSink {
   /// Has to be called after the last byte. If it succeeds, the state is complete, verified and durable.
   /// Returns the header that a snapshot of it would have.
   [[nodiscard]] raft::Result<SnapshotHeader> finish();
+  /// The same if the bytes were the rest of a copy. `earlier` may be null.
+  [[nodiscard]] raft::Result<SnapshotHeader> finish(CopiedHistory* earlier);
   /// Returns the finished state, which is then not removed. May be called once.
   [[nodiscard]] std::unique_ptr<Store> take();
   /// The finished state; null before finish() and after take().
@@ -51,7 +55,7 @@ class KV_EXPORT StateSink {
   [[nodiscard]] raft::Result<void> add_to_history(std::string_view key, std::string_view value);
   [[nodiscard]] raft::Result<void> put(std::string_view key, std::string_view value);
   [[nodiscard]] raft::Result<void> write_rows();
-  [[nodiscard]] raft::Result<void> close_state();
+  [[nodiscard]] raft::Result<void> close_state(CopiedHistory* earlier);
 
   const StateSinkOptions options_;
   StreamReader reader_;
@@ -68,5 +72,8 @@ class KV_EXPORT StateSink {
   bool taken_ = false;
   std::unique_ptr<Store> store_;
 };
+
+/// Fails with kMismatch if the IDs differ.
+raft::Result<void> check_snapshot_cluster(std::uint64_t found, std::uint64_t own);
 
 }  // namespace kv

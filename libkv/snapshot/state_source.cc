@@ -24,9 +24,10 @@ constexpr std::size_t kChunkBytesMin = 4U << 10U;
 class StateSource final : public raft::SnapshotSource {
  public:
   StateSource(std::unique_ptr<DatabaseSnapshot> rows, const SnapshotHeader& header, const EndMark& mark,
-              ValueEncoding newest)
+              ValueEncoding newest, bool is_whole = true)
       : rows_(std::move(rows)),
         newest_(newest),
+        is_whole_(is_whole),
         info_{.last = header.last, .configuration = header.configuration},
         mark_(mark),
         check_(mark.revision, mark.compacted),
@@ -48,7 +49,7 @@ class StateSource final : public raft::SnapshotSource {
   raft::Result<void> step() {
     if (!rows_->valid()) {
       RETURN_IF_ERROR(rows_->status());
-      RETURN_IF_ERROR(check_.finish());
+      if (is_whole_) RETURN_IF_ERROR(check_.finish());
       writer_.finish();
       finished_ = true;
       return {};
@@ -61,7 +62,7 @@ class StateSource final : public raft::SnapshotSource {
   raft::Result<void> take_row() {
     const std::string_view key = rows_->key();
     const std::string_view value = rows_->value();
-    RETURN_IF_ERROR(check_.add_row(key, value));
+    if (is_whole_) RETURN_IF_ERROR(check_.add_row(key, value));
     // These rows are in the header.
     if (key == kFormatKey || key.starts_with(kConfigurationPrefix)) return {};
     if (!key.starts_with(kRecordPrefix)) {
@@ -75,7 +76,7 @@ class StateSource final : public raft::SnapshotSource {
     if (mark != mark_ || std::exchange(marked_, true)) return {};
     // Readers verify the chain as long as they have all records.
     if (converts() && mark.compacted == kNeverCompacted) mark.chain = converted_chain_;
-    writer_.add(mark_key(mark.revision, kOnlyBatch), encode_mark(mark));
+    writer_.add(mark_key(mark.revision, is_whole_ ? kOnlyBatch : parsed.batch), encode_mark(mark));
     return {};
   }
 
@@ -92,6 +93,7 @@ class StateSource final : public raft::SnapshotSource {
 
   const std::unique_ptr<DatabaseSnapshot> rows_;
   const ValueEncoding newest_;
+  const bool is_whole_;  // false: the older history was sent as files, with its end marks
   const raft::SnapshotInfo info_;
   const EndMark mark_;
   Recovery check_;  // a damaged state does not become a complete snapshot
@@ -139,6 +141,13 @@ raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::uniqu
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::unique_ptr<DatabaseSnapshot> rows,
                                                                       std::uint64_t cluster_id) {
   return open_state_source(std::move(rows), cluster_id, ValueEncoding::kDictionary);
+}
+
+raft::Result<std::unique_ptr<raft::SnapshotSource>> open_rest_of_copy(std::unique_ptr<DatabaseSnapshot> rows,
+                                                                      const SnapshotHeader& header) {
+  ASSIGN_OR_RETURN(const EndMark mark, mark_of_state(*rows));
+  return std::make_unique<StateSource>(std::move(rows), header, mark, ValueEncoding::kDictionary,
+                                       /*is_whole=*/false);
 }
 
 }  // namespace kv

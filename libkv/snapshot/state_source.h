@@ -24,5 +24,8 @@ KV_EXPORT raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::unique_ptr<DatabaseSnapshot> rows,
                                                                       std::uint64_t cluster_id,
                                                                       ValueEncoding newest);
+/// For the rows that follow the files of a copy. Only the receiver can verify that these are complete.
+raft::Result<std::unique_ptr<raft::SnapshotSource>> open_rest_of_copy(std::unique_ptr<DatabaseSnapshot> rows,
+                                                                      const SnapshotHeader& header);
 
 }  // namespace kv

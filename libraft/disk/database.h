@@ -37,9 +37,9 @@ inline std::string_view as_view(const leveldb::Slice& slice) {
   return {slice.data(), slice.size()};
 }
 
-Result<std::string> read_file(leveldb::Env& env, const std::string& path);
-Result<std::unique_ptr<leveldb::RandomAccessFile>> open_for_reading(leveldb::Env& env,
-                                                                    const std::string& path);
+RAFT_EXPORT Result<std::string> read_file(leveldb::Env& env, const std::string& path);
+RAFT_EXPORT Result<std::unique_ptr<leveldb::RandomAccessFile>> open_for_reading(leveldb::Env& env,
+                                                                                const std::string& path);
 /// Returns fewer bytes at the end of the file. `path` is for errors.
 Result<std::string> read_at(const leveldb::RandomAccessFile& file, std::uint64_t offset, std::size_t bytes,
                             const std::string& path);
@@ -47,10 +47,11 @@ Result<std::string> read_at(const leveldb::RandomAccessFile& file, std::uint64_t
 leveldb::Status read_log_file(leveldb::Env& env, const std::string& path, std::string& bytes);
 Result<std::vector<std::string>> names_in(leveldb::Env& env, const std::string& directory);
 /// Returns the file_number() of all names in `directory` that have one, in ascending order.
-Result<std::vector<std::uint64_t>> numbers_in(leveldb::Env& env, const std::string& directory,
-                                              std::string_view prefix, std::string_view suffix);
+RAFT_EXPORT Result<std::vector<std::uint64_t>> numbers_in(leveldb::Env& env, const std::string& directory,
+                                                          std::string_view prefix, std::string_view suffix);
 
-Result<void> write_synced_file(leveldb::Env& env, const std::string& path, std::string_view bytes);
+RAFT_EXPORT Result<void> write_synced_file(leveldb::Env& env, const std::string& path,
+                                           std::string_view bytes);
 /// Replaces a file atomically: writes and syncs `content` to the file `temporary`, and renames that to
 /// `path`.
 RAFT_EXPORT Result<void> replace_file(leveldb::Env& env, const std::string& path,

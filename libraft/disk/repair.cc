@@ -256,16 +256,25 @@ Result<std::vector<NumberedFile>> list_log_files(leveldb::Env& env, const std::s
 }
 
 Result<Manifest> load_manifest(leveldb::Env& env, const std::string& directory) {
+  ASSIGN_OR_RETURN(const std::string path, manifest_path(env, directory));
+  ASSIGN_OR_RETURN(const std::string bytes, read_file(env, path));
+  return decode_manifest(bytes, path);
+}
+
+Result<std::string> manifest_path(leveldb::Env& env, const std::string& directory) {
   const std::string current_path = directory + "/CURRENT";
   ASSIGN_OR_RETURN(std::string name, read_file(env, current_path));
   if (name.empty() || name.back() != '\n' || !file_number(name.substr(0, name.size() - 1), "MANIFEST-", "")) {
     return fail(ErrorCode::kCorruption, current_path, "does not name a MANIFEST");
   }
   name.pop_back();
-  const std::string path = directory + "/" + name;
+  std::string path = directory + "/" + name;
   if (!env.FileExists(path))
     return fail(ErrorCode::kCorruption, current_path, "names " + name + ", which is missing");
-  ASSIGN_OR_RETURN(const std::string bytes, read_file(env, path));
+  return path;
+}
+
+Result<Manifest> decode_manifest(std::string_view bytes, const std::string& path) {
   Manifest manifest;
   bool parsed = true;
   const LogTail tail =

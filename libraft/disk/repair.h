@@ -88,6 +88,9 @@ Result<std::vector<NumberedFile>> list_log_files(leveldb::Env& env, const std::s
 
 /// Reads the MANIFEST of the database in `directory`, which may be open. kCorruption if it is damaged.
 RAFT_EXPORT Result<Manifest> load_manifest(leveldb::Env& env, const std::string& directory);
+/// Its steps before and after reading the file.
+RAFT_EXPORT Result<std::string> manifest_path(leveldb::Env& env, const std::string& directory);
+RAFT_EXPORT Result<Manifest> decode_manifest(std::string_view bytes, const std::string& path);
 
 /// Truncates the log files in `directory` at the first damage, without reading the MANIFEST, which may be
 /// damaged too.

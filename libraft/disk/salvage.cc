@@ -4,11 +4,9 @@
 #include <leveldb/db.h>
 #include <leveldb/env.h>
 #include <leveldb/options.h>
-#include <leveldb/table.h>
 #include <leveldb/table_builder.h>
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -19,44 +17,13 @@
 #include "libraft/base/bytes.h"
 #include "libraft/disk/crc32c.h"
 #include "libraft/disk/database.h"
-#include "libraft/disk/files.h"
 #include "libraft/disk/overlay_env.h"
 #include "libraft/disk/read_only.h"
+#include "libraft/disk/table_blocks.h"
 #include "libraft/disk/tables.h"
 
 namespace raft {
 namespace {
-
-// A table consists of data blocks, the metaindex block, the index block and the footer. The index has an
-// entry for each data block. Each block is followed by its type, which says how it is compressed, and by
-// its CRC.
-constexpr std::size_t kTableFooterBytes = 48;
-constexpr std::size_t kTrailerBytes = 1 + sizeof(std::uint32_t);
-
-/// The position of a block. Its size does not include the type and the CRC.
-struct BlockHandle {
-  std::uint64_t offset = 0;
-  std::uint64_t bytes = 0;
-};
-
-BlockHandle read_handle(ByteReader& reader) {
-  const std::uint64_t offset = reader.varint();
-  return {.offset = offset, .bytes = reader.varint()};
-}
-
-std::uint32_t stored_crc(std::string_view file, std::size_t end_of_block) {
-  return ByteReader(file.substr(end_of_block + 1, sizeof(std::uint32_t))).u32();
-}
-
-std::optional<std::string_view> block_at(std::string_view file, const BlockHandle& handle) {
-  if (handle.offset > file.size() || file.size() - handle.offset < kTrailerBytes ||
-      handle.bytes > file.size() - handle.offset - kTrailerBytes) {
-    return std::nullopt;
-  }
-  const std::string_view covered = file.substr(handle.offset, handle.bytes + 1);
-  if (mask_crc(crc32c(covered)) != stored_crc(file, handle.offset + handle.bytes)) return std::nullopt;
-  return file.substr(handle.offset, handle.bytes + kTrailerBytes);
-}
 
 /// Returns the first intact block that begins at `offset`, whatever its size is.
 std::optional<std::string_view> find_block(std::string_view file, std::size_t offset) {
@@ -68,39 +35,6 @@ std::optional<std::string_view> find_block(std::string_view file, std::size_t of
       return file.substr(offset, end - offset + kTrailerBytes);
   }
   return std::nullopt;
-}
-
-/// Returns a table with a single block, so that LevelDB decompresses and parses it.
-std::string table_of_block(std::string_view block) {
-  constexpr std::uint64_t kFooterConstant = 0xdb4775248b80fb57;
-  std::string handle(1, '\0');
-  ByteWriter(handle).varint(block.size() - kTrailerBytes);
-  std::string table(block);
-  ByteWriter writer(table);
-  table.append(2, '\0');  // the index has one entry, with an empty key
-  writer.bytes(handle);
-  writer.u32(0);  // its position
-  writer.u32(1);
-  const std::size_t index_end = table.size();
-  table.append(kTrailerBytes + 2, '\0');  // the CRC and the metaindex are not read
-  writer.varint(block.size());
-  writer.varint(index_end - block.size());
-  table.resize(index_end + kTrailerBytes + kTableFooterBytes - sizeof kFooterConstant);
-  writer.u64(kFooterConstant);
-  return table;
-}
-
-/// Calls `visit` for each entry of an intact block, in order. The keys are those that LevelDB uses
-/// internally: a key of the database, followed by 8 bytes. Stops at the first entry that is malformed.
-void for_each_entry(std::string_view block,
-                    const std::function<void(std::string_view key, std::string_view value)>& visit) {
-  const auto bytes = std::make_shared<std::string>(table_of_block(block));
-  MemoryRandomFile file(bytes);
-  leveldb::Table* opened = nullptr;
-  if (!leveldb::Table::Open({}, &file, bytes->size(), &opened).ok()) return;
-  const std::unique_ptr<leveldb::Table> table(opened);
-  const std::unique_ptr<leveldb::Iterator> rows(table->NewIterator({}));
-  for (rows->SeekToFirst(); rows->Valid(); rows->Next()) visit(as_view(rows->key()), as_view(rows->value()));
 }
 
 /// The metaindex is empty, as there are no filters.

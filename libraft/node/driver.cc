@@ -396,7 +396,7 @@ void Driver::Impl::run_log() {
   }
   store_commit();
   // The raft thread has ended, maybe before it learned that the log has accepted a snapshot. Unless that is
-  // installed, its sink removes it, and no state fits the log any more.
+  // installed, a program's own sink may remove it, and no state fits the log any more.
   if (!last.persisted || failed.load(std::memory_order_relaxed)) return;
   const auto accepted = replica.step(std::move(last)).install;
   if (accepted && !apply_items.push(InstallState{*accepted}))

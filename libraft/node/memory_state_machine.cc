@@ -86,9 +86,6 @@ class MemorySnapshotSource final : public SnapshotSource {
 class MemorySnapshotSink final : public SnapshotSink {
  public:
   MemorySnapshotSink(leveldb::Env& env, std::string path) : env_(env), path_(std::move(path)) {}
-  ~MemorySnapshotSink() override {
-    if (written_) env_.RemoveFile(path_);
-  }
 
   [[nodiscard]] Result<void> write(std::string_view bytes) override {
     constexpr std::size_t kRestMax = 1U << 20U;  // for the other fields of the file
@@ -104,11 +101,11 @@ class MemorySnapshotSink final : public SnapshotSink {
     RETURN_IF_ERROR(write_synced_file(env_, path_, text_));
     return std::move(decoded.info);
   }
-  /// Returns the content of the file, and does not remove the file any more.
-  [[nodiscard]] const std::string& keep_file() {
-    written_ = false;
-    return text_;
+  /// The destructor leaves the file, as the log may have accepted it. If not, the next start removes it.
+  void discard() override {
+    if (std::exchange(written_, false)) env_.RemoveFile(path_);
   }
+  [[nodiscard]] const std::string& content() const { return text_; }
 
  private:
   leveldb::Env& env_;
@@ -252,7 +249,7 @@ Result<void> MemoryStateMachine::install(std::unique_ptr<SnapshotSink> received)
   auto* const text = dynamic_cast<MemorySnapshotSink*>(received.get());
   RAFT_CHECK(text != nullptr);
   std::lock_guard lock(mutex_);
-  RETURN_IF_ERROR(take(text->keep_file(), path_));
+  RETURN_IF_ERROR(take(text->content(), path_));
   options_.members_changed();
   return to_result(options_.env->RenameFile(received_path_, path_), path_);
 }

@@ -45,8 +45,8 @@ struct IncomingSnapshot {
 };
 
 /// Stores a received state next to the current one, chunk by chunk. If it is destroyed before it is
-/// installed, it removes the state. It may keep the chunks, so that the transfer can continue after a
-/// restart. Thread: one.
+/// finished, it removes the state, but may keep the chunks, so that the transfer can continue after a
+/// restart. A finished state should stay unless it is discarded: the log may have accepted it. Thread: one.
 class SnapshotSink {
  public:
   virtual ~SnapshotSink() = default;
@@ -60,7 +60,7 @@ class SnapshotSink {
   [[nodiscard]] virtual Result<void> write(std::string_view bytes) = 0;
   /// Ends the stream. Verifies that the state is complete, and makes it durable next to the current one.
   [[nodiscard]] virtual Result<SnapshotInfo> finish() = 0;
-  /// Removes the chunks, because the transfer will not continue. The sink must be destroyed afterwards.
+  /// Gives up the chunks and the state, which will not be installed. The sink must be destroyed afterwards.
   virtual void discard() {}
 };
 

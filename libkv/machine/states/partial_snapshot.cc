@@ -7,6 +7,7 @@
 
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/block_file.h"
+#include "libkv/snapshot/copy/staged_tables.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
 #include "libraft/disk/database.h"
@@ -46,7 +47,7 @@ raft::Result<std::optional<raft::IncomingSnapshot>> read_header(leveldb::Env& en
 }  // namespace
 
 PartialSnapshot::PartialSnapshot(leveldb::Env& env, const std::string& directory)
-    : env_(env), path_(directory + "/partial"), old_path_(path_ + ".old") {}
+    : env_(env), directory_(directory), path_(directory + "/partial"), old_path_(path_ + ".old") {}
 
 PartialSnapshot::~PartialSnapshot() = default;
 
@@ -82,6 +83,11 @@ raft::Result<void> PartialSnapshot::append(std::string_view chunk) {
 }
 
 void PartialSnapshot::remove() {
+  remove_chunks();
+  static_cast<void>(remove_staged_tables(env_, directory_));
+}
+
+void PartialSnapshot::remove_chunks() {
   file_.reset();
   for (const std::string& path : {path_, old_path_}) {
     if (env_.FileExists(path)) env_.RemoveFile(path);
@@ -92,6 +98,13 @@ raft::Result<void> PartialSnapshot::remove_if_outdated(raft::Index applied) {
   BlockReader file(env_.FileExists(old_path_) ? old_path_ : path_, /*is_chained=*/false);
   ASSIGN_OR_RETURN(const auto found, read_header(env_, file));
   if (!found || found->last.index <= applied) remove();
+  return {};
+}
+
+raft::Result<void> PartialSnapshot::remove_unless_of(const raft::IncomingSnapshot& snapshot) {
+  BlockReader file(env_.FileExists(old_path_) ? old_path_ : path_, /*is_chained=*/false);
+  ASSIGN_OR_RETURN(const auto found, read_header(env_, file));
+  if (found != snapshot) remove();
   return {};
 }
 

@@ -34,13 +34,19 @@ class PartialSnapshot {
   [[nodiscard]] raft::Result<void> append(std::string_view chunk);
   [[nodiscard]] std::uint64_t chunks() const { return chunks_; }
 
-  /// Removes the file. An error is remembered by the Env, and the file is removed at the next start.
+  /// Removes the file and the staged tables. An error is remembered by the Env, and the file is removed at
+  /// the next start.
   void remove();
+  /// Removes only the file.
+  void remove_chunks();
+  /// Releases the space that another transfer has left.
+  [[nodiscard]] raft::Result<void> remove_unless_of(const raft::IncomingSnapshot& snapshot);
   /// Removes the file unless its snapshot is newer than the state, whose last entry is `applied`.
   [[nodiscard]] raft::Result<void> remove_if_outdated(raft::Index applied);
 
  private:
   leveldb::Env& env_;
+  const std::string directory_;
   const std::string path_;
   const std::string old_path_;  // of the file from before a restart, while it is being copied
   std::unique_ptr<leveldb::WritableFile> file_;

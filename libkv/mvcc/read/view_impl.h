@@ -19,7 +19,7 @@ struct StoreCore {
   StoreCore(std::unique_ptr<Database> opened, std::size_t value_cache_bytes)
       : database(std::move(opened)), cache(value_cache_bytes), epochs(pool), index(pool) {}
 
-  const std::unique_ptr<Database> database;
+  std::unique_ptr<Database> database;  // does not change once there is a store
   ValueCache cache;
   NodePool pool;  // the writer's, as are the following members
   EpochList epochs;

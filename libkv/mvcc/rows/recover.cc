@@ -166,21 +166,18 @@ raft::Result<EndMark> last_mark(const DatabaseSnapshot& rows) {
   return decode_mark(last_row->second);
 }
 
-namespace {
-
-raft::Result<StoreMetadata> add_rows(const Database& database, std::string_view from, Recovery& recovery) {
+raft::Result<StoreMetadata> finish_recovery(const Database& database, std::string_view from,
+                                            Recovery& recovery) {
   RowCursor rows(database, kRecordPrefix, from);
   for (; rows.valid(); rows.next()) RETURN_IF_ERROR(recovery.add_row(rows.key(), rows.value()));
   RETURN_IF_ERROR(rows.status());
   return recovery.finish();
 }
 
-}  // namespace
-
 raft::Result<StoreMetadata> recover(const Database& database, KeyIndex& index) {
   ASSIGN_OR_RETURN(const EndMark last, last_mark(*database.snapshot()));
   Recovery recovery(last.revision, last.compacted, index);
-  return add_rows(database, kRecordPrefix, recovery);
+  return finish_recovery(database, kRecordPrefix, recovery);
 }
 
 raft::Result<StoreMetadata> recover_from(const Database& database, StoreMetadata saved, KeyIndex& index) {
@@ -194,7 +191,7 @@ raft::Result<StoreMetadata> recover_from(const Database& database, StoreMetadata
   saved.marks.erase(saved.marks.begin(),
                     std::partition_point(saved.marks.begin(), saved.marks.end() - 1, is_gone));
   Recovery recovery(last, std::move(saved), index);
-  return add_rows(database, from, recovery);
+  return finish_recovery(database, from, recovery);
 }
 
 }  // namespace kv

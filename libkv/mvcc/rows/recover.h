@@ -71,4 +71,8 @@ class KV_EXPORT Recovery {
   bool closed_ = false;   // the last row was an end mark
 };
 
+/// Adds the history from the key `from` on, and calls finish().
+raft::Result<StoreMetadata> finish_recovery(const Database& database, std::string_view from,
+                                            Recovery& recovery);
+
 }  // namespace kv

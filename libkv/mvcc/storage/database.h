@@ -106,6 +106,7 @@ class KV_EXPORT Database {
   [[nodiscard]] const std::string& path() const { return path_; }
   /// Those of the root and of the generations.
   [[nodiscard]] std::vector<std::string> directories() const;
+  [[nodiscard]] Generations& generations() const { return *generations_; }
   /// Has all rows until use_generations().
   [[nodiscard]] leveldb::DB& root() const { return *root_; }
   [[nodiscard]] raft::Result<void> write_to_root(leveldb::WriteBatch& batch);

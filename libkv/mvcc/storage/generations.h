@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -14,6 +15,7 @@
 #include "libkv/mvcc/storage/catalog.h"
 #include "libkv/mvcc/storage/database.h"
 #include "libkv/mvcc/storage/row_batch.h"
+#include "libkv/mvcc/storage/sealed_generation.h"
 
 namespace kv {
 
@@ -74,6 +76,25 @@ class Generations {
   /// A copy has about this size at most. The usual size of the newest generation is half of it.
   [[nodiscard]] std::uint64_t bytes_max() const { return 8 * write_buffer_bytes_; }
 
+  // generations_transfer.cc
+
+  /// All rows at one moment.
+  struct Split {
+    std::deque<SealedGeneration> sealed;      ///< the oldest generations, as far as their files can be sent
+    std::unique_ptr<leveldb::Iterator> rest;  ///< the other rows, which include the last end mark
+  };
+  /// Waits for a running checkpoint. Thread: any.
+  [[nodiscard]] raft::Result<Split> split();
+  /// Reads and verifies a table. If it is damaged, split() leaves its generation to `rest` from now on, as
+  /// the rows may still be readable. Thread: any.
+  [[nodiscard]] raft::Result<void> read_sealed(const Generation& generation, const SealedTable& table,
+                                               std::string& content);
+  /// Puts generations in front of those of a state that is being built. `end` is a key between the rows of
+  /// both. `move_table` has to give the next of their tables this path.
+  [[nodiscard]] raft::Result<void> prepend(
+      const std::vector<SealedGeneration>& sealed, const std::string& end,
+      const std::function<raft::Result<void>(const std::string&)>& move_table);
+
  private:
   struct Replaced {
     Generation generation;
@@ -111,6 +132,7 @@ class Generations {
   [[nodiscard]] raft::Result<std::optional<Generation>> copy(leveldb::Iterator& rows, std::uint64_t bytes_max,
                                                              const GoOn& go_on);
   [[nodiscard]] raft::Result<void> delete_copied_from_root();
+  [[nodiscard]] raft::Result<SealedFiles> sealed_files(const Generation& generation) const;
 
   const std::unique_ptr<leveldb::Env> env_;
   const std::string path_;
@@ -119,7 +141,8 @@ class Generations {
   std::atomic<std::uint64_t> next_number_ = 1;
   std::atomic<std::uint64_t> flushes_ = 0;  // of the newest generation; each one writes a table
   std::atomic<std::uint64_t> copied_bytes_ = 0;
-  bool was_written_ = false;  // a generation was; only for the writer
+  std::atomic<std::uint64_t> unsendable_ = Generation::kRoot;  // where read_sealed() last found damage
+  bool was_written_ = false;                                   // a generation was; only for the writer
   // Only for the thread of the copies.
   bool root_has_copied_rows_ = true;  // not known after a start
   std::set<std::uint64_t> damaged_;

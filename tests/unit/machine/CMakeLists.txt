@@ -7,6 +7,7 @@ kvd_test(machine_test
     command_test.cc
     command_version_test.cc
     complete_state_test.cc
+    copy_test.cc
     fault_test.cc
     ids_test.cc
     install_crash_test.cc

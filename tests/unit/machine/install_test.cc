@@ -128,11 +128,19 @@ TEST_F(Install, AnOpenSnapshotRemainsReadable) {
   EXPECT_EQ(all, bytes_);
 }
 
+TEST_F(Install, AnAcceptedStateSurvivesAnErrorBeforeItsInstallation) {
+  ASSERT_TRUE(receive(*machine_, raft::Index(20), bytes_));
+  reopen_at(20);
+  ASSERT_TRUE(machine_);
+  EXPECT_EQ(snapshot_of(*machine_), bytes_);
+}
+
 TEST_F(Install, AnAbandonedSinkIsDeleted) {
   {
     const auto sink = receive(*machine_, raft::Index(20), bytes_);
     ASSERT_TRUE(sink);
     EXPECT_EQ(directories(*env_), (Numbers{1, 20}));
+    (*sink)->discard();
   }
   EXPECT_EQ(directories(*env_), Numbers{1});
   install();

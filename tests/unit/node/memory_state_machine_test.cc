@@ -123,10 +123,11 @@ TEST_F(MemoryStateMachineTest, AfterACrashAReceivedSnapshotIsValidIfTheLogAccept
     const auto to = open(here).value();
     const auto sink = transfer(*from, *to);
     ASSERT_TRUE(leveldb::ReadFileToString(env_.get(), received, &bytes).ok());
+    sink->discard();
   }
-  EXPECT_FALSE(env_->FileExists(received)) << "a snapshot that is not installed is removed";
+  EXPECT_FALSE(env_->FileExists(received)) << "a snapshot that is discarded is removed";
 
-  ASSERT_TRUE(leveldb::WriteStringToFile(env_.get(), bytes, received).ok());
+  transfer(*from, *open(here).value());  // as after a fatal error, the sink is only destroyed
   TextState accepted;
   ASSERT_TRUE(open(accepted, 4));
   EXPECT_EQ(accepted.text, "abc");

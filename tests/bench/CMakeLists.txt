@@ -10,3 +10,7 @@ kvd_tool(compression_bench STATIC_MODULES SOURCES compression_bench.cc LINKS kv_
 kvd_tool(log_bench STATIC_MODULES SOURCES log_bench.cc LINKS raft_log)
 kvd_tool(snapshot_bench STATIC_MODULES SOURCES snapshot_bench.cc LINKS kv_machine)
 kvd_tool(watch_bench STATIC_MODULES SOURCES watch_bench.cc LINKS kv_rpc kv_proto)
+
+# Tests of the benchmarks themselves.
+kvd_python_test(bench_results SCRIPT results_test.py LABELS release)
+kvd_python_test(bench_operations SCRIPT operations_test.py NEEDS twin LABELS release)

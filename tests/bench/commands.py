@@ -9,7 +9,7 @@ from pathlib import Path
 
 import testenv
 from cluster import Cluster
-from load import Figure
+from load import TURN, Figure
 
 COMMANDS = {"put": ("put", "key", "value"), "get": ("get", "key")}
 LOGIN = "root:benchmark"
@@ -47,6 +47,7 @@ def figures(name: str, command: list[str], cluster: Cluster, seconds: float) -> 
     elapsed, cpu = map(statistics.median, zip(*runs, strict=True))
     yield Figure(name, elapsed, "ms")
     yield Figure(f"{name}: CPU time of the client", cpu, "ms")
+    yield TURN
 
 
 def measure(kind: str, etcd: str, seconds: float) -> Iterator[Figure]:

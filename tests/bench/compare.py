@@ -3,7 +3,7 @@
 
 Runs the same load against one server after the other, each with new data on the same disk, and prints a table for each subject. The
 last column says how many times better kvd is: more requests per second, or less time or memory. By default, it runs the tables that
-take a few minutes each; --tables names others.
+take a few minutes each; --tables names others. The tables are Markdown; progress, spreads and targets go to standard error.
 """
 
 import argparse
@@ -12,14 +12,16 @@ import statistics
 import subprocess
 import sys
 from dataclasses import replace
-from math import inf
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import chart  # noqa: E402
+import results  # noqa: E402
 import testenv  # noqa: E402
-from load import Figure  # noqa: E402
-from tables import TABLES, Settings, Table  # noqa: E402
+from load import TURN, Figure  # noqa: E402
+from results import Result, number  # noqa: E402
+from tables import CLOSEST, TABLES, Settings, Table  # noqa: E402
 
 KINDS = ("etcd", "kvd")
 
@@ -28,53 +30,64 @@ def measure(table: Table, settings: Settings, rounds: int, kinds: tuple) -> dict
     """Measures the servers in turns. Returns a figure for each of them by name and x, with the medians of all rounds."""
     found = {kind: {} for kind in kinds}
     for _ in range(rounds):
-        for kind in kinds:
-            for figure in table.measure(kind, settings):
-                print(f"\r\033[K{kind}: {figure.name}: {number(figure.value)} {figure.unit}", end="", file=sys.stderr, flush=True)
+        waiting = [(kind, table.measure(kind, settings)) for kind in kinds]
+        while waiting:
+            kind, figures = waiting.pop(0)
+            for figure in figures:
+                if figure is TURN:
+                    waiting.append((kind, figures))
+                    break
+                print(f"{kind}: {figure.name}: {number(figure.value)} {figure.unit}", file=sys.stderr, flush=True)
                 found[kind].setdefault((figure.name, figure.x), []).append(figure)
-    print("\r\033[K", end="", file=sys.stderr, flush=True)
 
     def median(figures: list) -> Figure:
         values = [figure.value for figure in figures]
-        return replace(figures[0], value=statistics.median(values), spread=(min(values), max(values)) if rounds > 1 else None)
+        return replace(figures[0], value=statistics.median(values), spread=(min(values), max(values)) if len(values) > 1 else None)
 
     return {key: tuple(median(found[kind][key]) for kind in kinds) for key in found["kvd"]}
 
 
-def times_better(etcd: Figure, kvd: Figure) -> float:
-    """Returns infinity or 0 if one of the servers did not answer any request in the time of the measurement."""
-    if not etcd.value or not kvd.value:
-        return inf if kvd.value else 0
-    return kvd.value / etcd.value if etcd.more_is_better else etcd.value / kvd.value
+def name_of(figure: Figure) -> str:
+    return figure.name if figure.x is None else f"{figure.x:,}: {figure.name}"
 
 
-def number(value: float) -> str:
-    return f"{value:,.0f}" if value >= 1000 else f"{value:.3g}"
+def results_of(subject: str, found: dict) -> list[Result]:
+    return [Result(subject, name_of(kvd), kvd.unit, float(f"{kvd.value:.4g}"), float(f"{etcd.value:.4g}"), kvd.is_context)
+            if kvd.unit else Result(subject, name_of(kvd), "", kvd.value, etcd.value) for etcd, kvd in found.values()]
 
 
-def print_table(table: Table, found: dict) -> None:
+def print_table(table: Table, rows: list[Result]) -> None:
+    print(f"\n{table.title}\n")
     if table.show:
-        print(f"\n{table.title}")
-        table.show(found)
-        return
-    print(f"\n{table.title}\n{'':48} {'etcd':>9} {'kvd':>9}      {'better':>8}")
-    for (name, x), (etcd, kvd) in found.items():
-        text = name if x is None else f"{x:>10,} {name}"
-        factor, target = times_better(etcd, kvd), table.targets.get(name)
-        better = "" if not kvd.unit else "no answer" if factor == inf else f"{number(factor)}x"  # counts have no unit
-        verdict = "" if target is None else f"  target {target}x: {'reached' if factor >= target else 'MISSED'}"
-        print(f"{text:48} {number(etcd.value):>9} {number(kvd.value):>9} {etcd.unit:4} {better:>9}{verdict}")
-        if etcd.spread:
-            for word, of_etcd, of_kvd in zip(("lowest", "highest"), etcd.spread, kvd.spread):
-                print(f"{word:>48} {number(of_etcd):>9} {number(of_kvd):>9}")
-    sys.stdout.flush()
+        table.show(rows)
+    else:
+        print(results.markdown(rows))
+    print(flush=True)
+    for row in rows:
+        if (target := table.targets.get(row.name)) and row.ratio is not None:
+            print(f"{row.name}: {row.ratio:.2f}, target {target}: {'reached' if row.ratio >= target else 'MISSED'}", file=sys.stderr)
 
 
 def print_alone(table: Table, found: dict) -> None:
-    print(f"\n{table.title}")
-    for (name, x), (kvd,) in found.items():
-        spread = f"  {number(kvd.spread[0])} to {number(kvd.spread[1])}" if kvd.spread else ""
-        print(f"{name if x is None else f'{x:>10,} {name}':48} {number(kvd.value):>9} {kvd.unit:4}{spread}", flush=True)
+    print(f"\n{table.title}\n\n{results.header('', 'kvd')}")
+    for (kvd,) in found.values():
+        print(results.row(results.label(name_of(kvd), kvd.unit), number(kvd.value)), flush=True)
+
+
+def print_spreads(found: dict, kinds: tuple) -> None:
+    for figures in found.values():
+        if figures[0].spread:
+            spreads = (f"{kind} {' to '.join(map(number, figure.spread))}" for kind, figure in zip(kinds, figures, strict=True))
+            print(f"{name_of(figures[0])}: {', '.join(spreads)}", file=sys.stderr)
+
+
+def report(saved: list[Result], image: Path) -> None:
+    sections = {}
+    for subject, table in TABLES.items():
+        if rows := [row for row in saved if row.table == subject]:
+            print_table(table, rows)
+            sections[table.title] = rows
+    image.write_text(chart.draw(sections), encoding="utf-8")
 
 
 def plot(directory: Path, subject: str, table: Table, found: dict) -> None:
@@ -99,34 +112,57 @@ def main() -> int:
     parser.add_argument("--tables", nargs="+", default=short, choices=[*TABLES, "all"], metavar="NAME",
                         help="\n".join(f"{name}: {table.title}{' (long)' * table.is_long}" for name, table in TABLES.items())
                         + "\nall; default: those that are not long")
+    parser.add_argument("--cases", nargs="+", default=Settings.cases, metavar="PATTERN",
+                        help="only these of objects, updates, requests, application, neighbours and impaired,\n"
+                        "such as '4 KiB', 'get, *', writes or frozen")
+    parser.add_argument("--closest", action="store_true", help="only the cases in which etcd is ahead or close, apart from the table join")
+    parser.add_argument("--results", type=Path, default=testenv.ROOT / "build/bench.jsonl", metavar="FILE",
+                        help="merge the medians into this file, unless with --alone (default: build/bench.jsonl)")
+    parser.add_argument("--chart", type=Path, metavar="FILE", help="measure nothing: print the saved results, and draw them as SVG")
     parser.add_argument("--bin", metavar="DIR", help="where kvd and kvctl are (default: build/release/bin)")
     parser.add_argument("--etcd", default="", metavar="FILE", help="another etcd than 3.7, or without Go, than Debian's")
     parser.add_argument("--seconds", type=float, default=Settings.seconds, help="of each load (default: %(default)s)")
     parser.add_argument("--keys", type=int, default=Settings.keys,
                         help="of the tables large and keys, up to 10000000 (default: %(default)s)")
     parser.add_argument("--objects", type=int, default=Settings.objects, help="of the table objects (default: %(default)s)")
-    parser.add_argument("--gigabytes", type=float, default=Settings.gigabytes, help="of size, size3 and pods (default: %(default)s)")
+    parser.add_argument("--gigabytes", type=float, default=Settings.gigabytes, help="of join, size, size3, pods (default: %(default)s)")
+    parser.add_argument("--joins", type=int, default=Settings.joins, help="new members in join, size and size3 (default: %(default)s)")
     parser.add_argument("--minutes", type=float, default=Settings.minutes, help="of the table long (default: %(default)s)")
     parser.add_argument("--alone", action="store_true", help="measure only kvd")
     parser.add_argument("--members", type=int, nargs="+", default=Settings.sizes, help="in the table requests (default: 1 3)")
     parser.add_argument("--rounds", type=int, default=1, help="measure several times in turns, and print medians with their spread")
     parser.add_argument("--plot", type=Path, metavar="DIR", help="also draw the tables with curves as SVG files")
     options = parser.parse_args()
+    if options.chart:
+        if not options.results.exists():
+            parser.error(f"{options.results} does not exist: measure some tables first")
+        report(results.load(options.results), options.chart)
+        return 0
+    if options.closest:
+        options.tables, options.cases = list(CLOSEST), CLOSEST.values()
     if options.bin:
         os.environ["KVD_BIN_DIR"] = str(Path(options.bin).resolve())
     settings = Settings(seconds=options.seconds, keys=options.keys, gigabytes=options.gigabytes, sizes=tuple(options.members),
-                        objects=options.objects, minutes=options.minutes, etcd=options.etcd)
+                        objects=options.objects, minutes=options.minutes, etcd=options.etcd, joins=options.joins,
+                        cases=tuple(options.cases))
+    kinds = ("kvd",) if options.alone else KINDS
     etcd = options.etcd or testenv.tool("etcd", "etcd-server")
     print(subprocess.check_output([etcd, "--version"], text=True).splitlines()[0])
     for subject in TABLES if "all" in options.tables else options.tables:
         table = TABLES[subject]
         try:
-            found = measure(table, settings, options.rounds, ("kvd",) if options.alone else KINDS)
+            found = measure(table, settings, options.rounds, kinds)
         except testenv.MissingTool as missing:
             print(f"\n{table.title}\nnot measured: {missing}")
             continue
-        (print_alone if options.alone else print_table)(table, found)
-        if options.plot and not options.alone:
+        print_spreads(found, kinds)
+        if options.alone:
+            print_alone(table, found)
+            continue
+        rows = results_of(table.part_of or subject, found)
+        print_table(table, rows)
+        results.save(options.results, rows)
+        if options.plot:
             options.plot.mkdir(parents=True, exist_ok=True)
             plot(options.plot, subject, table, found)
     return 0

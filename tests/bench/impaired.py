@@ -9,6 +9,7 @@ but neither starts or removes its cluster while the other measures.
 import multiprocessing
 import queue
 import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -21,6 +22,7 @@ from api import Api, grpc, rpc_pb2
 from cluster import Cluster
 from load import Figure
 from peer_network import Direction, PeerNetwork
+from results import Result, header, label, number, row
 from watch_stream import Ended, WatchStream
 
 FAULT, SETTLED = 5.5, 3.0  # seconds of the fault, and of the fault until clients should be back
@@ -28,7 +30,7 @@ USUAL = FAULT - SETTLED  # seconds before the fault; two percentiles are only co
 LEASE_TTL = 3  # seconds; short enough to expire during the fault
 ATTEMPTS = (0.25, 0.5, 1.0, 2.0)  # seconds for each attempt of a request; the last is repeated
 PACE = 0.02  # seconds between the requests of a client
-COLUMNS = {"pause": "ms", "usual p99": "ms", "p99 after 3 s": "ms", "leases lost": "", "watches lost": ""}
+COLUMNS = {"longest pause": "ms", "usual p99": "ms", "p99 after 3 s": "ms", "leases lost": "", "watches lost": ""}
 
 
 @contextmanager
@@ -231,18 +233,20 @@ def missed_targets(etcd: dict, kvd: dict) -> list:
     """A pause counts as worse if it is longer by more than the clients' first timeout, which limits the resolution."""
     checks = {"loses": kvd["leases lost"] + kvd["watches lost"] > 0,
               "not back": kvd["p99 after 3 s"] > 2 * kvd["usual p99"],
-              "worse": kvd["pause"] > etcd["pause"] + 1000 * ATTEMPTS[0]}
+              "worse": kvd["longest pause"] > etcd["longest pause"] + 1000 * ATTEMPTS[0]}
     return [name for name, is_missed in checks.items() if is_missed]
 
 
-def show(found: dict) -> None:
-    """Prints a row for each case. `found` is the result of measure() in compare.py."""
-    rows = {}
-    for (name, _), pair in found.items():
-        row, _, column = name.rpartition(": ")
-        for values, figure in zip(rows.setdefault(row, ({}, {})), pair, strict=True):
-            values[column] = figure.value
-    print(f"{'etcd / kvd; times in ms':29}" + "".join(f"{column:>15}" for column in COLUMNS) + "  missed")
-    for row, (etcd, kvd) in rows.items():
-        cells = (f"{etcd[column]:.0f} / {kvd[column]:.0f}" for column in COLUMNS)
-        print(f"{row:29}" + "".join(f"{cell:>15}" for cell in cells) + "  " + ", ".join(missed_targets(etcd, kvd)))
+def show(results: list[Result]) -> None:
+    """Prints a row for each case."""
+    cases = {}
+    for result in results:
+        case, _, column = result.name.rpartition(": ")
+        etcd, kvd = cases.setdefault(case, ({}, {}))
+        etcd[column], kvd[column] = result.etcd, result.kvd
+    print(header("member", "fault", *(cell for column, unit in COLUMNS.items() for cell in (f"{label(column, unit)}: kvd", "etcd"))))
+    for case, (etcd, kvd) in cases.items():
+        print(row(*case.split(": "), *(number(round(values[column])) for column in COLUMNS for values in (kvd, etcd))))
+    for case, (etcd, kvd) in cases.items():
+        if missed := missed_targets(etcd, kvd):
+            print(f"{case}: MISSED: {', '.join(missed)}", file=sys.stderr)

@@ -1,13 +1,16 @@
 """Loads a cluster with `kvctl bench`, and measures what its servers use."""
 
+import ctypes
 import json
 import os
 import subprocess
+import time
 from dataclasses import dataclass
 
 import testenv
 
 VALUE_BYTES = 256
+WARM_UP = "0.5s"
 
 
 @dataclass(frozen=True)
@@ -19,24 +22,21 @@ class Figure:
     unit: str
     x: int | None = None
     spread: tuple | None = None  # the lowest and the highest value of several rounds
+    is_context: bool = False  # measures the machine, not the server
 
-    @property
-    def more_is_better(self) -> bool:
-        return self.unit.endswith("/s") or self.unit == "nodes"
+
+# A table yields this while its servers are idle, to let the other kind take a turn: the speed of a machine drifts within minutes.
+TURN = Figure("", 0, "")
 
 
 def cpu_seconds(servers: list) -> float:
-    """Returns the processor time that the servers have used so far. More exact than /proc/PID/stat."""
-    total = 0
+    """Returns the CPU time that the servers have used so far, with that of threads that have ended. More exact than /proc/PID/stat."""
+    total, clock = 0.0, ctypes.c_int()
     for server in servers:
-        tasks = f"/proc/{server.process.pid}/task"
-        for task in os.listdir(tasks):
-            try:
-                with open(f"{tasks}/{task}/schedstat", encoding="ascii") as file:
-                    total += int(file.read().split()[0])
-            except OSError:  # the thread has ended
-                pass
-    return total / 1e9
+        if error := ctypes.CDLL(None).clock_getcpuclockid(server.process.pid, ctypes.byref(clock)):
+            raise OSError(error, os.strerror(error))
+        total += time.clock_gettime(clock.value)
+    return total
 
 
 def arguments(operation: str, endpoints: str, options: dict) -> list:
@@ -49,10 +49,11 @@ def arguments(operation: str, endpoints: str, options: dict) -> list:
     return words
 
 
-def bench(cluster, operation: str, **options) -> dict:
+def bench(cluster, operation: str, endpoints: str = "", **options) -> dict:
     """Returns the result of kvctl as it prints it, with the servers' processor time for each call in `cpu_us`."""
+    options.setdefault("warm_up", WARM_UP)
     used = cpu_seconds(cluster.servers)
-    command = arguments(operation, cluster.endpoints, options)
+    command = arguments(operation, endpoints or cluster.endpoints, options)
     done = subprocess.run(command, capture_output=True, text=True, env=testenv.environment(), check=False)
     if done.returncode not in (0, 1) or not done.stdout:
         raise SystemExit(f"{' '.join(command)}\n{done.stderr}")
@@ -60,6 +61,8 @@ def bench(cluster, operation: str, **options) -> dict:
     if result["failures"]:
         print(f"\n{cluster.servers[0].kind}: {result['failures']} requests failed: {result['errors']}")
     calls = result.get("calls", result.get("events", 0))
+    if "duration" in options:  # the CPU time includes the warm-up, whose calls are not counted
+        calls *= 1 + float(options["warm_up"].removesuffix("s")) / float(options["duration"].removesuffix("s"))
     return result | {"cpu_us": (cpu_seconds(cluster.servers) - used) * 1e6 / max(calls, 1)}
 
 
@@ -74,4 +77,4 @@ def resident_mib(server) -> float:
         return int(status.read().split("VmRSS:")[1].split()[0]) / 1024
 
 
-__all__ = ["Figure", "bench", "cpu_seconds", "fill", "resident_mib"]
+__all__ = ["TURN", "Figure", "bench", "cpu_seconds", "fill", "resident_mib"]

@@ -71,7 +71,7 @@ def measure(kind: str, program: str, seconds: float, loads: Iterable[str] = LOAD
             modest, greedy = run_clients(client, cluster.endpoints, load, seconds)
         for name in OPERATIONS:
             yield Figure(f"{load}: p99 of {name}", 1000 * modest[name], "ms")
-        yield Figure(f"{load}: p99 of the client's lag", 1000 * modest["late"], "ms")
+        yield Figure(f"{load}: p99 of the client's lag", 1000 * modest["late"], "ms", is_context=True)
         yield Figure(f"{load}: modest client's failures", modest["failed"], "")
         yield Figure(f"{load}: greedy client's calls", greedy["rate"], "/s")
         yield Figure(f"{load}: greedy client's failures", greedy["failed"], "")

@@ -12,6 +12,7 @@ import os
 import secrets
 import shutil
 import ssl
+import statistics
 import subprocess
 import time
 from collections.abc import Iterator
@@ -141,8 +142,11 @@ def run_pod(plane: ControlPlane, pod: dict, number: int) -> None:
 
 @cache
 def samples() -> Path:
-    """Returns a file with the stored values of the pods, as a JSON list in base64."""
-    deployments = Path(__file__).with_name("deployments.yaml").read_text(encoding="utf-8").split("\n---\n")
+    """Returns a file with the stored values of the pods, as a JSON list in base64. It is reused until its sources change."""
+    path, source = failover.BUILT / "pods.json", Path(__file__).with_name("deployments.yaml")
+    if path.exists() and all(path.stat().st_mtime > Path(one).stat().st_mtime for one in (source, __file__, program("kube-apiserver"))):
+        return path
+    deployments = source.read_text(encoding="utf-8").split("\n---\n")
     with Cluster("kvd", 1, tls=True) as cluster, ExitStack() as processes, Api(cluster.servers[0].endpoint) as api:
         plane = ControlPlane(cluster.servers[0], processes)
         count = sum(plane.call("POST", DEPLOYMENTS, deployment)["spec"]["replicas"] for deployment in deployments)
@@ -154,6 +158,9 @@ def samples() -> Path:
     if not all(value.startswith(b"k8s\0") and b'"f:containerStatuses"' in value for value in values):
         raise AssertionError("the API server has not stored the pods in protobuf, with managed fields")
     failover.BUILT.mkdir(parents=True, exist_ok=True)
-    path = failover.BUILT / "pods.json"
     path.write_text(json.dumps([base64.b64encode(value).decode() for value in values]))
     return path
+
+
+def mean_size() -> float:
+    return statistics.mean(len(base64.b64decode(value)) for value in json.loads(samples().read_text()))

@@ -7,6 +7,7 @@ import threading
 import time
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
 from functools import cache, partial
 from typing import Callable, Iterator
 
@@ -44,6 +45,11 @@ class Settings:
     minutes: float = 30  # of the table "long"
     sizes: tuple = (1, 3)  # members of the clusters in the table "requests"
     etcd: str = ""  # path of another etcd than Debian's
+    joins: int = 3  # of the tables "join", "size" and "size3"
+    cases: tuple = ("*",)  # patterns
+
+    def wants(self, case: str) -> bool:
+        return any(fnmatchcase(case, pattern) for pattern in self.cases)
 
 
 @dataclass(frozen=True)
@@ -55,7 +61,8 @@ class Table:
     measure: Callable[[str, Settings], Iterator[Figure]]
     targets: dict = field(default_factory=dict)
     is_long: bool = False  # only measured on request
-    show: Callable[[dict], None] | None = None  # prints the rows, instead of one for each figure
+    show: Callable[[list], None] | None = None  # prints the rows, instead of one for each figure
+    part_of: str = ""  # the table under which its results are saved
 
 
 def cluster_of(kind: str, members: int, settings: Settings) -> Cluster:
@@ -69,16 +76,22 @@ def shape_text(connections: int, streams: int) -> str:
 def requests(kind: str, settings: Settings) -> Iterator[Figure]:
     keys = 20000
     for members in settings.sizes:
+        cases = {f"{operation}, {members} member{'s' * (members > 1)}, {shape_text(*shape)}": (operation, *shape)
+                 for operation in ("put", "get") for shape in SHAPES}
+        if not any(map(settings.wants, cases)):
+            continue
         with cluster_of(kind, members, settings) as cluster:
             fill(cluster, keys)
-            for operation in ("put", "get"):
-                for connections, streams in SHAPES:
-                    found = bench(cluster, operation, connections=connections, streams=streams, key_space=keys,
-                                  duration=f"{settings.seconds}s")
-                    name = f"{operation}, {members} member{'s' * (members > 1)}, {shape_text(connections, streams)}"
-                    yield Figure(name, found["calls_per_second"], "/s")
+            for name in filter(settings.wants, cases):
+                operation, connections, streams = cases[name]
+                # A single connection goes to each member in turn, so that it does not matter which one is the leader.
+                turns = cluster.endpoints.split(",") if connections == 1 else [cluster.endpoints]
+                for endpoints in turns:
+                    found = bench(cluster, operation, endpoints, connections=connections, streams=streams, key_space=keys,
+                                  duration=f"{settings.seconds / len(turns):.3f}s")
+                    yield Figure(f"{name}: requests", found["calls_per_second"], "/s")
                     yield Figure(f"{name}: p99", found["latency_ms"]["p99"], "ms")
-                    yield Figure(f"{name}: processor time", found["cpu_us"], "us")
+                    yield Figure(f"{name}: CPU time per request", found["cpu_us"], "us")
 
 
 def idle(kind: str, settings: Settings) -> Iterator[Figure]:
@@ -117,7 +130,7 @@ def large(kind: str, settings: Settings) -> Iterator[Figure]:
             found = bench(cluster, "range", connections=1, streams=1, key_space=settings.keys, duration=f"{settings.seconds}s",
                           **options)
             yield Figure(name, found["latency_ms"]["p50"], "ms")
-            yield Figure(f"{name}: processor time", found["cpu_us"] / 1000, "ms")
+            yield Figure(f"{name}: CPU time per request", found["cpu_us"] / 1000, "ms")
         yield Figure("memory after the reads", resident_mib(server), "MiB")
         server.terminate(60)
         yield Figure("start", seconds_to_start(server), "s")
@@ -162,11 +175,11 @@ def single_commands(kind: str, settings: Settings) -> Iterator[Figure]:
 
 
 def impaired_member(kind: str, settings: Settings) -> Iterator[Figure]:
-    return impaired.measure(kind, settings.etcd if kind == "etcd" else "")
+    return impaired.measure(kind, settings.etcd if kind == "etcd" else "", filter(settings.wants, impaired.FAULTS))
 
 
 def greedy_neighbour(kind: str, settings: Settings) -> Iterator[Figure]:
-    return neighbours.measure(kind, settings.etcd if kind == "etcd" else "", 2 * settings.seconds)
+    return neighbours.measure(kind, settings.etcd if kind == "etcd" else "", 2 * settings.seconds, filter(settings.wants, neighbours.LOADS))
 
 
 @cache
@@ -291,14 +304,17 @@ def faster(factor: float, *names: str) -> dict:
 
 
 OBJECTS_TARGETS = {f"{kib} KiB{name}": factors[at] for at, kib in enumerate((4, 16)) for name, factors in (
-    (": updates", (3, 3)), (": processor time of an update", (3.5, 3)), (": list of all", (1.5, 1.2)),
-    (": a member's disk, for an update", (1.8, 2)), (": peak memory of a member", (4, 6)),
-    (", 1,000/s: list of all", (2, 2)), (", 1,000/s: processor time", (3, 3)))}
-PODS_TARGETS = {"pods: updates": 3, "pods, steady: the same, defragmented": 4.5}
+    (": updates", (3, 3)), (": CPU time per update", (3.5, 3)), (": full list", (1.5, 1.2)),
+    (": disk writes per member and update", (1.8, 2)), (": peak memory of a member", (4, 6)),
+    (", 1,000/s: full list", (2, 2)), (", 1,000/s: CPU time per request", (3, 3)))}
+PODS_TARGETS = {"pods: updates": 3, "pods, steady: database size, defragmented": 4.5}
+JOIN_TARGETS = {"a new member with 5 GB": 2}
+# By table, the cases in which etcd is ahead or close.
+CLOSEST = {"real": "pods", "requests": "get, 3 members, 1 x 1", "application": "a list at 10 Mbit/s", "neighbours": "writes"}
 
 TABLES = {
     "objects": Table("Objects that 128 writers update at random; three members, mutual TLS, etcd's Go client", objects.pods,
-                     OBJECTS_TARGETS | {"random: a member's disk, for an update": 1.1} | PODS_TARGETS
+                     OBJECTS_TARGETS | {"random: disk writes per member and update": 1.1} | PODS_TARGETS
                      | {"300 watchers of 6 x 500 kB: peak memory": 4}),
     "requests": Table("Puts and gets of 256-byte values; load: connections x concurrent requests on each", requests),
     "commands": Table("kvctl and etcdctl as whole processes, with the endpoints of three members", single_commands, commands.TARGETS),
@@ -316,18 +332,20 @@ TABLES = {
     "neighbours": Table("A modest client beside a greedy one with 32 calls at once; one member, etcd's Go client", greedy_neighbour,
                         neighbours.TARGETS),
     "size": Table("One member with many objects", partial(growth.large_store, 1),
-                  {"start after kill -9": 10, "a new member": 1.2, "restore": 1.1}, is_long=True),
+                  JOIN_TARGETS | {"start with 5 GB after kill -9": 10, "restore of 5 GB": 1.1}, is_long=True),
+    "join": Table("The row of the table size with a new member", growth.only_joins, JOIN_TARGETS, is_long=True, part_of="size"),
     "size3": Table("Three members with many objects", partial(growth.large_store, 3), is_long=True),
     "pods": Table("One member with real pods, by their size in GB", growth.many_pods, is_long=True),
-    "updates": Table("The rows of the table objects at the highest rate", objects.full_load, OBJECTS_TARGETS, is_long=True),
-    "real": Table("The rows of the table objects with real pods", objects.real_values, PODS_TARGETS, is_long=True),
+    "updates": Table("The rows of the table objects at the highest rate", objects.full_load, OBJECTS_TARGETS, is_long=True,
+                     part_of="objects"),
+    "real": Table("The rows of the table objects with real pods", objects.real_values, PODS_TARGETS, is_long=True, part_of="objects"),
     "long": Table("Three members at 200 updates of 16 KiB per second with compaction, by period", growth.long_run, is_long=True),
     "nodes": Table("The largest cluster of Kubernetes that three members serve", nodes, is_long=True),
     "floods": Table("A client while others flood the server", flooded, is_long=True),
     "application": Table("A lease of 5 s and small writes on a connection that also carries much else", objects.application,
                          is_long=True),
     "leases": Table("One client keeps many leases of 20 s alive at three members", leases.measure, is_long=True),
-    "scale": Table("Processor time for a call, key, version or lease, by their number", scale.measure, is_long=True),
+    "scale": Table("CPU time for a call, key, version or lease, by their number", scale.measure, is_long=True),
     "keys": Table("By the number of keys", by_keys, is_long=True),
     "connections": Table("By the number of connections", by_connections, is_long=True),
     "values": Table("By the size of the values, in bytes", by_value_size, is_long=True),

@@ -98,7 +98,7 @@ def check_manual(paths: list) -> list:
     if mandoc is None:
         return ["mandoc is not installed (Debian package mandoc)"]
     errors = []
-    for page in [p for p in paths if p.startswith("man/") and not p.endswith(".md")]:
+    for page in [p for p in paths if p.startswith("man/") and not p.startswith("man/guides/") and not p.endswith(".md")]:
         done = subprocess.run([mandoc, "-Tlint", "-Wwarning", str(ROOT / page)], capture_output=True, text=True)
         if done.returncode or done.stdout:
             errors.append(f"{page}: mandoc says {done.stdout.strip()}")

@@ -4,28 +4,58 @@ import (
 	"flag"
 	"fmt"
 	"log"
+	"math/rand"
+	"runtime/debug"
 	"time"
+	"unsafe"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-const objectsAtOnce = 16
+const fillConnections, fillersOfConnection = 4, 8
 
-var existing = flag.Int("existing", 0, "for fill: number of objects that exist already")
+var (
+	existing   = flag.Int("existing", 0, "for fill: number of objects that exist already")
+	batch      = flag.Int("batch", 16, "for fill: objects in a transaction")
+	overwrites = flag.Int("overwrites", 0, "for overwrite: number of puts")
+)
+
+// putOf does not copy the value, unlike clientv3.OpPut.
+func putOf(object int) *pb.RequestOp {
+	value := newValue()
+	put := pb.PutRequest{Key: []byte(keyOf(object)), Value: unsafe.Slice(unsafe.StringData(value), len(value))}
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &put}}
+}
 
 // fill creates the missing objects faster than an API server would: several in each transaction.
-func fill(client *clientv3.Client) result {
-	began := time.Now()
-	inParallel(writers, func(writer int) {
-		for first := *existing + writer*objectsAtOnce; first < *objects; first += writers * objectsAtOnce {
-			var puts []clientv3.Op
-			for object := first; object < min(first+objectsAtOnce, *objects); object++ {
-				puts = append(puts, clientv3.OpPut(keyOf(object), newValue()))
+func fill(*clientv3.Client) result {
+	debug.SetGCPercent(800)
+	began, step := time.Now(), *batch
+	inParallel(fillConnections, func(connection int) {
+		store := clientv3.RetryKVClient(connect())
+		inParallel(fillersOfConnection, func(filler int) {
+			first := *existing + (connection*fillersOfConnection+filler)*step
+			for ; first < *objects; first += fillConnections * fillersOfConnection * step {
+				var request pb.TxnRequest
+				for object := first; object < min(first+step, *objects); object++ {
+					request.Success = append(request.Success, putOf(object))
+				}
+				must(store.Txn(background, &request))
 			}
-			must(client.Txn(background).Then(puts...).Commit())
-		}
+		})
 	})
 	return result{"seconds": time.Since(began).Seconds()}
+}
+
+// overwrite replaces random objects, one in each request.
+func overwrite(client *clientv3.Client) result {
+	inParallel(writers, func(writer int) {
+		for at := writer; at < *overwrites; at += writers {
+			must(client.Put(background, keyOf(rand.Intn(*objects)), newValue()))
+		}
+	})
+	return result{}
 }
 
 // listNamespace reads the objects of the first namespace in pages. They are spread over the whole history.

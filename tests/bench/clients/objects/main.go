@@ -1,6 +1,6 @@
 // Uses a cluster as Kubernetes' API server does, with etcd's Go client, and prints the result as JSON.
 //
-// usage: objects [OPTION...] create|fill|update|list|namespace|stream|watch|floor|application|leases|modest|greedy
+// usage: objects [OPTION...] create|fill|overwrite|update|list|namespace|stream|watch|floor|application|leases|modest|greedy|survive
 package main
 
 import (
@@ -279,11 +279,11 @@ func watch(client *clientv3.Client) result {
 func main() {
 	flag.Parse()
 	commands := map[string]func(*clientv3.Client) result{"create": create, "update": update, "watch": watch, "stream": stream,
-		"fill": fill, "namespace": listNamespace, "modest": modest, "greedy": greedy,
+		"fill": fill, "namespace": listNamespace, "modest": modest, "greedy": greedy, "overwrite": overwrite, "survive": survive,
 		"list": listOnce, "application": application, "leases": leases, "floor": func(*clientv3.Client) result { return floor() }}
 	command, known := commands[flag.Arg(0)]
 	if !known {
-		log.Fatal("usage: objects [OPTION...] create|fill|update|list|namespace|stream|watch|floor|application|leases|modest|greedy")
+		log.Fatal("usage: objects [OPTION...] create|fill|overwrite|update|list|namespace|stream|watch|floor|application|leases|modest|greedy|survive")
 	}
 	must(0, json.NewEncoder(os.Stdout).Encode(command(connect())))
 }

@@ -7,7 +7,7 @@
 # user `reader` there, and a network with the addresses 10.0.0.1 to 10.0.0.6 and no connection to the outside. All changes are
 # discarded at the end.
 # --bare: only one machine, a, with the packages that every server has. Packages that kvd may depend on can be installed there
-# with apt.
+# with apt. BARE_MACHINES can name several machines instead.
 # Without COMMAND: only installs that Debian, in build/debian or in $KVD_CACHE/debian, unless an earlier run has done so.
 set -euo pipefail
 
@@ -21,7 +21,7 @@ if [[ ${1:-} == --bare ]]; then
   shift
 fi
 export KIND
-if [[ $KIND == full ]]; then NAMES=(home a b c d e f); else NAMES=(a); fi
+if [[ $KIND == full ]]; then NAMES=(home a b c d e f); else read -ra NAMES <<<"${BARE_MACHINES:-a}"; fi
 readonly KIND NAMES
 export MACHINES=$ROOT/build/machines
 
@@ -146,7 +146,7 @@ case ${1:-} in
     exit
     ;;
 esac
-[[ $(id -u) -eq 0 ]] || exec sudo KIND="$KIND" "$0" "$@"
+[[ $(id -u) -eq 0 ]] || exec sudo KIND="$KIND" BARE_MACHINES="${BARE_MACHINES:-}" "$0" "$@"
 mapfile -t wanted < <(packages | sort -u)
 # A cache outlives upgrades of this machine, after which its programs may need newer libraries.
 versions=${KVD_CACHE:+$(dpkg-query --show "${wanted[@]}" libc6 2>/dev/null || true)}

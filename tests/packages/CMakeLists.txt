@@ -1,4 +1,4 @@
-# The packages are those of the release build.
+# The packages are those of the release build. rollout_test.py runs on demand (tests/README.md).
 if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")
   # Compressed with the fastest method, in another directory than that of `tools/dev package`. The umask must not
   # affect the modes of the files, which lintian checks.

@@ -21,24 +21,11 @@ KillSignal=SIGKILL
 """
 
 
-class BackupMachine:
-    """`directory`, `remote` and `key` are what the operator has configured. They are never taken from the service's report."""
+class Machine:
+    """Runs commands as root, and installs packages."""
 
-    def __init__(self, packages: Path):
-        self.root = Path(os.environ["MACHINES"]) / "a"
-        self.directory, self.remote, self.key = f"{DISK}/kvd", "far:bucket/kvd", "key"
-        self.written = {}  # when the write of each key was acknowledged
-        for program, package in (("rclone", "rclone"), ("age", "age"), ("age-keygen", "age")):
-            shutil.copy(testenv.tool(program, package), self.root / "usr/bin")
-        self.install(packages)
-        (self.root / "etc/systemd/system/storage.service").write_text(STORAGE_UNIT)
-        (self.root / "etc/kvd/rclone.conf").write_text("[far]\ntype = webdav\nurl = http://127.0.0.1:8080\n")
-        # Outside of containers, systemd shares the mounts itself, so that services see later ones.
-        self.run(f"""mount --make-rshared /; mkdir -p {DISK} {STORAGE}/bucket /srv/disk
-            mount -t tmpfs -o size=64m,mode=755 disk /srv/disk; mount --bind /srv/disk {DISK}; mount --make-private /srv/disk
-            age-keygen -o key; systemctl daemon-reload; systemctl start storage; systemctl enable --now kvd""")
-        self.wait_for("rclone --config /etc/kvd/rclone.conf lsf far:bucket")
-        self.write()
+    def __init__(self, name: str):
+        self.root = Path(os.environ["MACHINES"]) / name
 
     def attempt(self, command: str) -> subprocess.CompletedProcess:
         enter = ["nsenter", "--target", self.root.with_suffix(".pid").read_text().strip(), "--all"]
@@ -63,6 +50,28 @@ class BackupMachine:
     def install(self, packages: Path) -> None:
         shutil.copytree(packages, self.root / "root/packages", ignore=shutil.ignore_patterns("*-dev_*", "*dbgsym*", "*.tar.gz", "*.rpm"))
         self.run("apt-get --yes --allow-downgrades -o Dpkg::Use-Pty=0 install ./packages/*.deb; rm -r packages")
+
+
+class BackupMachine(Machine):
+    """`directory`, `remote` and `key` are what the operator has configured. They are never taken from the service's report."""
+
+    def __init__(self, packages: Path, configuration: str = ""):
+        super().__init__("a")
+        self.directory, self.remote, self.key = f"{DISK}/kvd", "far:bucket/kvd", "key"
+        self.written = {}  # when the write of each key was acknowledged
+        for program, package in (("rclone", "rclone"), ("age", "age"), ("age-keygen", "age")):
+            shutil.copy(testenv.tool(program, package), self.root / "usr/bin")
+        self.install(packages)
+        if configuration:
+            (self.root / "etc/kvd/kvd.conf").write_text(configuration)
+        (self.root / "etc/systemd/system/storage.service").write_text(STORAGE_UNIT)
+        (self.root / "etc/kvd/rclone.conf").write_text("[far]\ntype = webdav\nurl = http://127.0.0.1:8080\n")
+        # Outside of containers, systemd shares the mounts itself, so that services see later ones.
+        self.run(f"""mount --make-rshared /; mkdir -p {DISK} {STORAGE}/bucket /srv/disk
+            mount -t tmpfs -o size=64m,mode=755 disk /srv/disk; mount --bind /srv/disk {DISK}; mount --make-private /srv/disk
+            age-keygen -o key; systemctl daemon-reload; systemctl start storage; systemctl enable --now kvd""")
+        self.wait_for("rclone --config /etc/kvd/rclone.conf lsf far:bucket")
+        self.write()
 
     def write(self) -> str:
         """Writes a new key, whose value needs new blocks on a disk, and returns it."""

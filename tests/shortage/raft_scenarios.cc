@@ -1,6 +1,7 @@
-// The documented interface of libraft. Node also covers Driver.
-#include <array>
+// The documented interface of libraft.
+#include <algorithm>
 #include <atomic>
+#include <filesystem>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -30,8 +31,38 @@ struct Counter final : raft::MemoryState {
   std::atomic<long> value = 0;
 };
 
+/// Stores nothing, so each start applies the whole log.
+struct CommandCount final : raft::StateMachine {
+  static constexpr raft::EntryId kBase{Index(1), Term(1)};
+
+  [[nodiscard]] raft::EntryId applied() const override { return last; }
+  raft::Result<void> apply(std::span<const raft::Entry> entries) override {
+    for (const raft::Entry& entry : entries) value += entry.type == raft::EntryType::kCommand ? 1 : 0;
+    if (!entries.empty()) last = {entries.back().index, entries.back().term};
+    return {};
+  }
+  [[nodiscard]] raft::Configuration configuration() const override {
+    return {.index = kBase.index, .members = {.voters = {NodeId(1)}}};
+  }
+  [[nodiscard]] std::optional<raft::MembershipTarget> membership_target() const override { return {}; }
+  raft::Result<void> sync() override { return not_stored(); }
+  raft::Result<std::unique_ptr<raft::SnapshotSource>> open_snapshot() override { return not_stored(); }
+  raft::Result<std::unique_ptr<raft::SnapshotSink>> receive_snapshot(const raft::IncomingSnapshot&) override {
+    return not_stored();
+  }
+  raft::Result<void> install(std::unique_ptr<raft::SnapshotSink>) override { return not_stored(); }
+  raft::Result<raft::BackgroundWork> background_work() override { return raft::BackgroundWork::kNone; }
+
+  static std::unexpected<raft::Error> not_stored() {
+    return raft::fail(raft::ErrorCode::kNotFound, "the count", "is not stored");
+  }
+
+  raft::EntryId last = kBase;
+  std::atomic<long> value = 0;
+};
+
 raft::PeerAddress address_of(const Trial& trial, std::uint64_t id, const char* host = "127.0.0.1") {
-  return {NodeId(id), {{host, trial.ports[id]}}};
+  return {NodeId(id), {{host, trial.ports[id - 1]}}};
 }
 
 /// Member 1 bootstraps the cluster, and member 2 joins it.
@@ -42,7 +73,10 @@ raft::NodeOptions node_options(const Trial& trial, std::uint64_t id) {
                             .request_timeout = trial.timeout(),
                             .joins = id > 1};
   if (options.joins) options.members.push_back(address_of(trial, id));
-  options.replica.tick = std::chrono::milliseconds(1);
+  options.replica.tick = std::chrono::milliseconds(10);
+  options.replica.core.election_ticks = 25;
+  options.replica.core.election_jitter_ticks = 15;
+  options.replica.core.heartbeat_ticks = 5;
   options.replica.compaction.entries = 4;
   options.replica.compaction.keep_entries = 1;
   return options;
@@ -54,6 +88,60 @@ raft::Result<void> count_up(raft::Node& node, long& acknowledged) {
   acknowledged = std::stol(value);
   return {};
 }
+
+/// The initial members of a cluster.
+class Nodes {
+ public:
+  Nodes(const Trial& trial, std::size_t count) : trial_(trial), counters_(count), nodes_(count) {}
+
+  /// Starts those that do not run, and waits until the last one has written.
+  raft::Result<void> start_and_write() {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      if (nodes_[i]) continue;
+      raft::NodeOptions options = node_options(trial_, i + 1);
+      options.members.clear();
+      for (std::size_t id = 1; id <= nodes_.size(); ++id) options.members.push_back(address_of(trial_, id));
+      options.joins = false;
+      options.bootstrap_expect = nodes_.size();
+      options.request_timeout = std::chrono::milliseconds(500);  // a change of the leader can lose a command
+      counters_[i].value = 0;
+      ASSIGN_OR_RETURN(nodes_[i], raft::Node::start(options, counters_[i]));
+    }
+    return await(trial_, [&] { return count_up(*nodes_.back(), acknowledged_).has_value(); });
+  }
+
+  /// Each member leads and writes once.
+  raft::Result<void> take_turns() {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+      const NodeId next(i + 1);
+      RETURN_IF_ERROR(await(trial_, [&] {
+        if (nodes_[i]->leader() == next) return count_up(*nodes_[i], acknowledged_).has_value();
+        for (const auto& node : nodes_) node->driver().transfer_leadership(node->raft_id(next));
+        return false;
+      }));
+    }
+    return {};
+  }
+
+  void lose_last_disk() {
+    RAFT_CHECK(await(trial_, [&] {
+      return std::ranges::all_of(counters_, [&](const Counter& one) { return one.value >= acknowledged_; });
+    }));
+    nodes_.back().reset();
+    std::filesystem::remove_all(node_options(trial_, nodes_.size()).directory);
+  }
+
+  raft::Result<void> stop_after(raft::Result<void> result) {
+    for (auto& node : nodes_) node.reset();
+    return result;
+  }
+
+ private:
+  const Trial& trial_;
+  std::vector<Counter> counters_;
+  std::vector<std::unique_ptr<raft::Node>> nodes_;
+  long acknowledged_ = 0;
+};
 
 raft::Result<std::unique_ptr<raft::AsioTransport>> start_transport(const Trial& trial, std::uint64_t id) {
   raft::AsioTransportOptions options;
@@ -107,7 +195,44 @@ Scenario transport_scenario(const Trial& trial) {
     if (!two) {
       ASSIGN_OR_RETURN(two, start_transport(trial, 2));
     }
-    return await(trial, [&] { return one->connected(NodeId(2)) && two->connected(NodeId(1)); });
+    RETURN_IF_ERROR(await(trial, [&] { return one->connected(NodeId(2)) && two->connected(NodeId(1)); }));
+    one->remove_peer(NodeId(2));
+    RETURN_IF_ERROR(one->set_peer({NodeId(2), {{"localhost", two->bound_ports().front()}}}));
+    const auto received = [&]() -> std::uint64_t { return two->counters().peers.front().messages_received; };
+    return await(trial, [&, before = received()] {
+      one->send(NodeId(2), {raft::PeerMessage{.bytes = std::make_shared<const std::string>("message")}});
+      return received() > before;
+    });
+  };
+}
+
+Scenario driver_scenario(const Trial& trial) {
+  return [&trial, acknowledged = 0L]() mutable -> raft::Result<void> {
+    ASSIGN_OR_RETURN(const auto log, raft::open_log_store({.path = trial.directory + "/log",
+                                                           .first_base = CommandCount::kBase,
+                                                           .file_bytes = 4096,
+                                                           .has_segment_thread = true}));
+    raft::AsioTransportOptions options;
+    options.self = NodeId(1);
+    options.listen = address_of(trial, 1).endpoints;
+    ASSIGN_OR_RETURN(const auto transport, raft::AsioTransport::create(std::move(options)));
+    RETURN_IF_ERROR(transport->start_without_thread([](NodeId, const auto&) {}));
+    CommandCount count;
+    std::atomic<bool> may_read = false;
+    ASSIGN_OR_RETURN(
+        const auto driver,
+        raft::Driver::start({.self = NodeId(1)}, {log.get(), &count, transport.get(), transport.get()},
+                            {.reads_ready = [&](auto) { may_read = true; }}, {}));
+    RAFT_CHECK(driver->read(1));
+    RETURN_IF_ERROR(await(trial, [&] { return may_read.load(); }));
+    RAFT_CHECK(count.value >= acknowledged);
+    for (int i = 0; i < 4; ++i) {
+      acknowledged = count.value;
+      RAFT_CHECK(driver->propose(std::make_shared<const std::string>(3000, 'x')));
+      RETURN_IF_ERROR(await(trial, [&] { return count.value > acknowledged; }));
+    }
+    acknowledged = count.value;
+    return {};
   };
 }
 
@@ -130,18 +255,23 @@ Scenario node_scenario(const Trial& trial) {
 }
 
 Scenario bootstrap_scenario(const Trial& trial) {
-  return [&trial, acknowledged = 0L]() mutable -> raft::Result<void> {
-    std::array<Counter, 2> counters;
-    std::array<std::unique_ptr<raft::Node>, 2> nodes;
-    for (std::size_t i = 0; i < nodes.size(); ++i) {
-      raft::NodeOptions options = node_options(trial, i + 1);
-      options.members = {address_of(trial, 1), address_of(trial, 2)};
-      options.joins = false;
-      options.request_timeout = std::chrono::milliseconds(500);  // a change of the leader can lose a command
-      ASSIGN_OR_RETURN(nodes[i], raft::Node::start(options, counters[i]));
-    }
-    return await(trial, [&] { return count_up(*nodes[0], acknowledged).has_value(); });
+  return [nodes = std::make_shared<Nodes>(trial, 2)] { return nodes->stop_after(nodes->start_and_write()); };
+}
+
+Scenario transfer_scenario(const Trial& trial) {
+  const auto nodes = std::make_shared<Nodes>(trial, 2);
+  RAFT_CHECK(nodes->start_and_write());
+  return [nodes] {
+    const auto written = nodes->start_and_write();
+    return nodes->stop_after(written ? nodes->take_turns() : written);
   };
+}
+
+Scenario lost_disk_scenario(const Trial& trial) {
+  const auto nodes = std::make_shared<Nodes>(trial, 3);
+  RAFT_CHECK(nodes->start_and_write());
+  nodes->lose_last_disk();
+  return [nodes] { return nodes->stop_after(nodes->start_and_write()); };
 }
 
 Scenario growth_scenario(const Trial& trial) {

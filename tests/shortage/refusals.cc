@@ -56,6 +56,10 @@ long counted_calls() {
   return calls;
 }
 
+bool is_refusal_ahead() {
+  return calls < first_refused;
+}
+
 // All these functions take at most four integers or pointers, which 64-bit Linux passes in the same
 // registers.
 #define REPLACE(name, is_refused, failure)                                                           \

@@ -1,10 +1,12 @@
-// Runs one scenario with one shortage, and prints the number of calls that needed the resource.
+// Runs one scenario with one shortage, and prints the number of calls that needed the resource, and
+// whether the scenario has run to its end during the shortage.
 #include "tests/shortage/trial.h"
 
 #include <fcntl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <climits>
 #include <filesystem>
 #include <iostream>
@@ -20,12 +22,25 @@
 namespace shortage {
 namespace {
 
-const std::map<std::string, Scenario (*)(const Trial&)> kScenarios{
-    {"log", log_scenario},           {"transport", transport_scenario},
-    {"node", node_scenario},         {"bootstrap", bootstrap_scenario},
-    {"growth", growth_scenario},     {"client", client_scenario},
-    {"embed", embed_scenario},       {"restart", restart_scenario},
-    {"recovery", recovery_scenario}, {"member", member_scenario}};
+constexpr std::chrono::milliseconds kPauseMin{5};
+constexpr std::chrono::milliseconds kPauseMax{100};
+
+const std::map<std::string, Scenario (*)(const Trial&)> kScenarios{{"log", log_scenario},
+                                                                   {"transport", transport_scenario},
+                                                                   {"node", node_scenario},
+                                                                   {"bootstrap", bootstrap_scenario},
+                                                                   {"growth", growth_scenario},
+                                                                   {"client", client_scenario},
+                                                                   {"embed", embed_scenario},
+                                                                   {"restart", restart_scenario},
+                                                                   {"recovery", recovery_scenario},
+                                                                   {"member", member_scenario},
+                                                                   {"driver", driver_scenario},
+                                                                   {"transfer", transfer_scenario},
+                                                                   {"lost_disk", lost_disk_scenario},
+                                                                   {"server", server_scenario},
+                                                                   {"login", login_scenario},
+                                                                   {"join", join_scenario}};
 const std::map<std::string, Resource> kResources{
     {"descriptors", Resource::kDescriptors}, {"threads", Resource::kThreads}, {"space", Resource::kSpace}};
 
@@ -84,7 +99,7 @@ bool run(Trial trial, const std::string& name, Resource resource, const std::str
   trial.refuses_once = mode == "once";
   const auto end_shortage = begin_shortage(resource, mode, number);
   const auto during = scenario();
-  std::cout << counted_calls() << std::endl;
+  std::cout << counted_calls() << ' ' << during.has_value() << std::endl;
   end_shortage();
   trial.is_short = false;
   if (!report("during the shortage", during) && (number == 0 || !is_honest(during.error().code)))
@@ -98,10 +113,14 @@ bool run(Trial trial, const std::string& name, Resource resource, const std::str
 }  // namespace
 
 raft::Result<void> await(const Trial& trial, const std::function<bool()>& condition) {
-  const auto limit = std::chrono::steady_clock::now() + trial.timeout();
-  for (; !condition(); std::this_thread::sleep_for(std::chrono::milliseconds(2))) {
-    if (std::chrono::steady_clock::now() > limit)
-      return raft::fail(raft::ErrorCode::kTimeout, "", "timed out");
+  const auto began = std::chrono::steady_clock::now();
+  auto limit = began + trial.timeout();
+  while (!condition()) {
+    std::this_thread::sleep_for(std::clamp<std::chrono::nanoseconds>(
+        (std::chrono::steady_clock::now() - began) / 2, kPauseMin, kPauseMax));
+    const auto now = std::chrono::steady_clock::now();
+    if (is_refusal_ahead() && now < began + Trial().timeout()) limit = now + trial.timeout();
+    if (now > limit) return raft::fail(raft::ErrorCode::kTimeout, "", "timed out");
   }
   return {};
 }
@@ -122,12 +141,16 @@ raft::Result<void> repeatable(const Trial& trial, const Scenario& step) {
 }  // namespace shortage
 
 int main(int argc, char** argv) {
-  if (argc != 11) {
-    std::cerr << "usage: shortage_trial SCENARIO RESOURCE MODE NUMBER DIRECTORY CERTIFICATES SERVER PORT "
+  if (argc != 12) {
+    std::cerr << "usage: shortage_trial SCENARIO RESOURCE MODE NUMBER DIRECTORY CERTIFICATES SERVER "
+                 "TIMEOUT_MS PORT "
                  "PORT PORT\n";
     return 2;
   }
-  shortage::Trial trial{.directory = argv[5], .certificates = argv[6], .server = argv[7]};
-  for (int i = 8; i < argc; ++i) trial.ports.push_back(static_cast<std::uint16_t>(std::stoi(argv[i])));
+  shortage::Trial trial{.directory = argv[5],
+                        .certificates = argv[6],
+                        .server = argv[7],
+                        .short_timeout = std::chrono::milliseconds(std::stol(argv[8]))};
+  for (int i = 9; i < argc; ++i) trial.ports.push_back(static_cast<std::uint16_t>(std::stoi(argv[i])));
   return shortage::run(trial, argv[1], shortage::kResources.at(argv[2]), argv[3], std::stol(argv[4])) ? 0 : 1;
 }

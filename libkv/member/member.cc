@@ -41,7 +41,6 @@
 #include "libraft/base/wall_clock.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/budget.h"
-#include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/space.h"
@@ -258,7 +257,7 @@ class RunningNode final : public Member {
   void stop(milliseconds limit) override;
   [[nodiscard]] std::vector<std::string> directories() const { return {config_.data_dir, config_.wal_dir}; }
   raft::Result<void> run_until_ready(const std::stop_token& stop) {
-    const raft::NoDescriptorWaitIn starting(directories());
+    const raft::NoDescriptorWait starting(directories());
     return run_until([&] { return ready() || stop.stop_requested(); });
   }
   raft::Result<int> open_socket() { return client_servers_->open_socket(); }
@@ -470,8 +469,7 @@ void RunningNode::save_index() {
 }
 
 void RunningNode::stop(milliseconds limit) {
-  const raft::NoDescriptorWait no_wait;
-  const raft::NoDescriptorWaitIn stopping(directories());
+  const raft::NoDescriptorWait stopping(directories());
   const bool is_orderly = participant_ && limit.count() > 0;
   // Transfer leadership while the peers can still be informed, then close the connections of clients.
   if (is_orderly) participant_->server().resign_leadership(limit / 2);
@@ -504,7 +502,7 @@ raft::Result<std::unique_ptr<Member>> start_checked(Config config, raft::LogSink
                                                     const std::stop_token& stop) {
   const raft::NoDescriptorWait no_wait;
   RETURN_IF_ERROR(no_wait.checked(prepare_start(config)));
-  const raft::NoDescriptorWaitIn starting({config.data_dir, config.wal_dir});
+  const raft::NoDescriptorWait starting({config.data_dir, config.wal_dir});
   if (!progress.step) progress.step = [](const std::string&) {};
   if (!progress.waiting) progress.waiting = progress.step;
   ASSIGN_OR_RETURN(const bool finished, no_wait.checked(finish_recovery(
@@ -541,7 +539,7 @@ class BackgroundMember {
         directories_(node().directories()) {}
   /// The thread may be in a tick, and need a lock whose holder waits for a descriptor.
   ~BackgroundMember() {
-    const raft::NoDescriptorWaitIn stopping(directories_);
+    const raft::NoDescriptorWait stopping(directories_);
     thread_ = {};
   }
 

@@ -2,8 +2,9 @@
 #pragma once
 
 #include <chrono>
-#include <stop_token>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "libraft/base/result.h"
 #include "libraft/export.h"
@@ -14,27 +15,16 @@ namespace raft {
 /// seconds, as a server gets descriptors back when connections end. A tool would wait in vain for those that
 /// it holds itself. With 0, clients do not retry either.
 RAFT_EXPORT void set_descriptor_wait(std::chrono::milliseconds limit);
-/// Returns that limit, or 0 if one of the following two classes forbids the calling thread to wait.
-RAFT_EXPORT std::chrono::milliseconds descriptor_wait();
+/// Returns that limit, or 0 if a NoDescriptorWait forbids the calling thread to wait for `path`.
+RAFT_EXPORT std::chrono::milliseconds descriptor_wait(const std::string& path);
 
-/// While it exists, the calling thread waits for descriptors only until `stop` is requested.
-class RAFT_EXPORT DescriptorWaitUntil {
- public:
-  explicit DescriptorWaitUntil(std::stop_token stop);
-  ~DescriptorWaitUntil();
-  DescriptorWaitUntil(const DescriptorWaitUntil&) = delete;
-  DescriptorWaitUntil& operator=(const DescriptorWaitUntil&) = delete;
-
- private:
-  const std::stop_token stop_;
-  const std::stop_token* const outer_;
-};
-
-/// For starting and stopping: while it exists, the calling thread does not wait for descriptors. Once it has
-/// lacked one, it changes no more files, because it may have taken a file for missing, empty or damaged.
+/// While it exists, the calling thread does not wait for descriptors. Once it has lacked one, it changes no
+/// more files, because it may have taken a file for missing, empty or damaged.
 class RAFT_EXPORT NoDescriptorWait {
  public:
-  NoDescriptorWait();
+  /// No other thread waits for a file in `directories` either. A start or a stop needs this, because it waits
+  /// for the threads of its member. Paths are compared as text, and empty ones are ignored.
+  explicit NoDescriptorWait(std::vector<std::string> directories = {});
   ~NoDescriptorWait();
   NoDescriptorWait(const NoDescriptorWait&) = delete;
   NoDescriptorWait& operator=(const NoDescriptorWait&) = delete;
@@ -48,6 +38,9 @@ class RAFT_EXPORT NoDescriptorWait {
     RETURN_IF_ERROR(check());
     return result;
   }
+
+ private:
+  const std::vector<std::string> directories_;
 };
 
 /// Whether the text of an error contains that of EMFILE or ENFILE.

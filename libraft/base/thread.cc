@@ -2,7 +2,6 @@
 
 #include <system_error>
 
-#include "libraft/base/descriptors.h"
 #include "libraft/base/thread_name.h"
 
 namespace raft {
@@ -11,7 +10,6 @@ Result<std::jthread> start_thread(const std::string& name,
                                   std::function<void(const std::stop_token&)> body) try {
   return std::jthread([name, body = std::move(body)](const std::stop_token& stop) {
     set_thread_name(name);
-    const DescriptorWaitUntil wait(stop);
     body(stop);
   });
 } catch (const std::system_error&) {

@@ -1,3 +1,5 @@
+#include "libraft/log/file_log.h"
+
 #include <leveldb/db.h>
 #include <leveldb/env.h>
 #include <leveldb/write_batch.h>
@@ -9,7 +11,6 @@
 #include "libraft/base/check.h"
 #include "libraft/base/descriptors.h"
 #include "libraft/disk/database.h"
-#include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_files.h"
 #include "libraft/log/log_store.h"
@@ -56,6 +57,7 @@ class FileLog final : public LogStore {
 
   /// Verifies the log or creates it, and prepares it for the first write.
   Result<void> start();
+  [[nodiscard]] const std::string& directory() const { return options_.path; }
 
   [[nodiscard]] const LogState& initial_state() const override { return initial_state_; }
   [[nodiscard]] Result<void> append(const LogBatch& batch) override;
@@ -82,7 +84,7 @@ class FileLog final : public LogStore {
   void prepare_segment_if_due();
   Result<void> remember_error(Result<void> result);
 
-  std::optional<NoDescriptorWaitIn> closing_;      // first, so that it outlives the databases
+  std::optional<NoDescriptorWait> closing_;        // first, so that it outlives the databases
   const std::unique_ptr<leveldb::Env> owned_env_;  // null if the caller provides the Env
   const LogOptions options_;
   LockedEnv root_env_;
@@ -402,9 +404,13 @@ Result<std::unique_ptr<LogStore>> open_file_log(LogOptions options) {
 }  // namespace
 
 Result<std::unique_ptr<LogStore>> open_log_store(const LogOptions& options) {
-  const NoDescriptorWait no_wait;
-  const NoDescriptorWaitIn opening({options.path});
+  const NoDescriptorWait no_wait({options.path});
   return no_wait.checked(open_file_log(options));
+}
+
+std::string directory_of_log(const LogStore& log) {
+  const auto* const files = dynamic_cast<const FileLog*>(&log);
+  return files != nullptr ? files->directory() : "";
 }
 
 }  // namespace raft

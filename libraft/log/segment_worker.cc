@@ -4,8 +4,6 @@
 
 #include <utility>
 
-#include "libraft/base/descriptors.h"
-
 namespace raft {
 
 SegmentWorker::SegmentWorker(leveldb::Env& env, std::string log, std::vector<std::uint64_t> numbers,
@@ -15,7 +13,6 @@ SegmentWorker::SegmentWorker(leveldb::Env& env, std::string log, std::vector<std
 }
 
 SegmentWorker::~SegmentWorker() {
-  closing_.request_stop();
   wait();
 }
 
@@ -71,7 +68,6 @@ void SegmentWorker::schedule(Job job) {
 
 /// A job must not write to a database with tables: it could wait for a compaction, which needs this thread.
 void SegmentWorker::run_jobs() {
-  const DescriptorWaitUntil descriptor_wait(closing_.get_token());
   std::unique_lock lock(mutex_);
   while (!jobs_.empty() && !failed_) {
     Job job = std::move(jobs_.front());

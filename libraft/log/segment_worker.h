@@ -9,7 +9,6 @@
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <stop_token>
 #include <string>
 #include <vector>
 
@@ -54,7 +53,6 @@ class SegmentWorker {
   const std::string log_;
   std::vector<std::uint64_t> numbers_;  // only used by jobs
   bool requested_ = false;              // only used by the caller
-  std::stop_source closing_;
 
   std::mutex mutex_;  // guards the following members
   std::condition_variable running_changed_;

@@ -5,11 +5,13 @@
 #include <iterator>
 #include <utility>
 
+#include "libraft/base/descriptors.h"
 #include "libraft/base/log_event.h"
 #include "libraft/base/thread.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/quorum.h"
 #include "libraft/disk/space.h"
+#include "libraft/log/file_log.h"
 #include "libraft/node/driver_impl.h"
 
 namespace raft {
@@ -141,8 +143,7 @@ Driver::~Driver() {
 void Driver::stop() {
   if (!is_started_) return;
   std::lock_guard lock(impl_->stop_mutex);
-  for (auto* thread : {&impl_->log_thread, &impl_->apply_thread, &impl_->snapshot_thread})
-    thread->request_stop();  // ends a wait for descriptors
+  const NoDescriptorWait stopping({impl_->log_thread.joinable() ? directory_of_log(*impl_->parts.log) : ""});
   impl_->inbox->close();
   if (impl_->raft_thread.joinable()) impl_->raft_thread.join();
   impl_->sole_voter_end = UINT64_MAX;

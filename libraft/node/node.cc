@@ -99,6 +99,7 @@ void Node::Impl::end(const Error& error) {
 
 void Node::Impl::stop() {
   const std::lock_guard lock(stop_mutex_);
+  const NoDescriptorWait stopping({options().directory});
   joiner_ = {};
   maintainer_ = {};
   close({ErrorCode::kCancelled, "raft", "the node was stopped"});

@@ -9,8 +9,8 @@
 #include <variant>
 
 #include "libraft/base/check.h"
+#include "libraft/base/descriptors.h"
 #include "libraft/cluster/founding_file.h"
-#include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
 #include "libraft/net/peer_url.h"
@@ -174,7 +174,7 @@ void NodeParticipant::release_requests() {
 }
 
 void NodeParticipant::close(const Error& why) {
-  const NoDescriptorWaitIn stopping({options_.directory});
+  const NoDescriptorWait stopping({options_.directory});
   requests_.close(why);  // first, because a stopped driver looks like a full one
   driver_.stop();
   stop_transport();

@@ -1,13 +1,11 @@
 #include "libkv/member/member.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
-#include <limits>
+#include <future>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -15,13 +13,11 @@
 #include <vector>
 
 #include "libkv/api/metrics.h"
-#include "libkv/backup/archive.h"
-#include "libkv/backup/catalog.h"
-#include "libkv/backup/report.h"
-#include "libkv/directory/backup_notes.h"
 #include "libkv/directory/migration.h"
 #include "libkv/member/advice.h"
+#include "libkv/member/backup_support.h"
 #include "libkv/member/certificates.h"
+#include "libkv/member/change_waiter.h"
 #include "libkv/member/client_servers.h"
 #include "libkv/member/embed.h"
 #include "libkv/member/move.h"
@@ -37,8 +33,6 @@
 #include "libraft/base/descriptors.h"
 #include "libraft/base/detached.h"
 #include "libraft/base/thread.h"
-#include "libraft/base/waiter.h"
-#include "libraft/base/wall_clock.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/budget.h"
 #include "libraft/disk/disk_env.h"
@@ -72,9 +66,11 @@ bool has_room_to_flush(const Config& config, std::uint64_t free) {
 
 /// Interval between measurements of the round-trip time to peers, as in etcd.
 constexpr milliseconds kSampleInterval{4000};
+static_assert(kSampleInterval <= raft::Peers::kLookupInterval);
 
 constexpr milliseconds kTickInterval{20};
-constexpr milliseconds kBackgroundTickInterval{200};
+/// Between ticks while something is under way whose end wakes nobody, such as an election.
+constexpr milliseconds kUnsettledTickInterval{200};
 constexpr milliseconds kEmbeddedStopTimeout{5000};
 
 /// The time in which a removed member sends its last responses, such as the one to its own removal.
@@ -82,14 +78,6 @@ constexpr milliseconds kLastResponses{500};
 
 /// Interval between checks when certificates expire.
 constexpr std::chrono::seconds kCertificateCheckInterval{10};
-
-constexpr std::chrono::milliseconds kNotesInterval{100};
-constexpr std::chrono::seconds kBackupSettingsInterval{1};
-/// Reading the time of the newest revision takes several accesses to the disk, so long ones are made rarer.
-constexpr std::chrono::seconds kClockCheckInterval{1};
-constexpr int kPausePerClockCheckTime = 100;
-/// An archiver that has stopped must neither fill the disk nor delay the next start for long.
-constexpr std::uint64_t kRetainedBytesMax = 1U << 30U;
 
 std::chrono::sys_seconds utc_now(const Config& config) {
   return std::chrono::floor<std::chrono::seconds>(config.environment.wall_time());
@@ -114,126 +102,6 @@ void observe_round_trips(const raft::PeerTransport& transport, kv::api::Metrics&
   }
 }
 
-/// What a member does for backups: it confirms that its data is current, keeps log entries for archivers,
-/// notes wrong clocks, and shows the report of the backups in its metrics.
-/// Reads and answers the notes of the tools (FORMAT.md#notes-for-backups). It must outlive the server.
-class BackupSupport {
- public:
-  /// Reads the reports of the archivers, so that the first compaction already respects them.
-  BackupSupport(DataDirectory directory, std::uint64_t cluster, raft::LogSink log)
-      : directory_(std::move(directory)),
-        log_(std::move(log)),
-        cluster_(cluster),
-        clock_(cluster),
-        archived_(archived_by_all(read_archiver_reports(directory_.home(), cluster_))) {}
-
-  /// Called often, by one thread. Without writes and archivers, the notes are only read together with the
-  /// settings.
-  void poll(KvServer& server, api::Metrics& metrics, std::chrono::steady_clock::time_point now) {
-    if (now < next_poll_) return;
-    next_poll_ = now + kNotesInterval;
-    confirm_if_asked(server);
-    const raft::Index applied = server.status().applied;
-    const bool is_idle = std::exchange(applied_, applied) == applied;
-    if (now >= next_settings_read_) {
-      read_settings(now);
-    } else if (is_idle && report_input_.archivers.empty()) {
-      return;
-    }
-    home_ = directory_.home();
-    report_input_.service = backup::read_service_record(home_);
-    report_input_.archivers = read_archiver_reports(home_, cluster_);
-    const backup::Report report = backup::judge(report_input_, raft::wall_clock_now());
-    {
-      const std::lock_guard lock(mutex_);
-      archived_ = report.archive ? archived_by_all(report_input_.archivers) : std::nullopt;
-    }
-    if (now >= next_clock_check_) check_clock(server, now);
-    std::vector<api::BackupStepMetrics> steps;
-    for (const backup::StepReport& one : report.steps)
-      steps.push_back({std::string(step_name(one.step)), std::string(state_name(one.state)), one.succeeded});
-    metrics.set_backup_service(report.max_loss, steps);
-    metrics.set_backups({.archive = report.archive, .remote = report.remote});
-  }
-
-  /// Called by any thread.
-  void set_disk_space(const raft::DiskSpace& space) {
-    const std::lock_guard lock(mutex_);
-    retained_bytes_max_ = space.is_low() ? 0 : std::min(kRetainedBytesMax, (space.free - space.low) / 2);
-  }
-
-  /// Returns the entries that archivers have not copied yet. Called by any thread.
-  [[nodiscard]] std::optional<raft::RetainedEntries> retained() const {
-    const std::lock_guard lock(mutex_);
-    if (!archived_) return std::nullopt;
-    return raft::RetainedEntries{.after = raft::Index(*archived_), .bytes_max = retained_bytes_max_};
-  }
-
- private:
-  /// Only the settings can show that a service is missing which has never started.
-  void read_settings(std::chrono::steady_clock::time_point now) {
-    next_settings_read_ = now + kBackupSettingsInterval;
-    auto& settings = report_input_.settings;
-    settings = backup::read_settings(settings_path_);
-    std::error_code ignored;
-    if (settings && !std::filesystem::equivalent(settings->data_dir, directory_.root(), ignored))
-      settings.reset();
-  }
-
-  void confirm_if_asked(KvServer& server) {
-    if (read_.valid() && raft::is_ready(read_) && read_.get()) {
-      const Confirmation answer{
-          .cluster = cluster_, .index = server.status().applied.value(), .time = read_at_};
-      check_note(write_confirmation(directory_.home() + kConfirmationFile, answer));
-    }
-    if (::unlink((home_ + kConfirmRequestFile).c_str()) != 0 || read_.valid()) return;
-    const auto succeeded = std::make_shared<std::promise<bool>>();
-    read_ = succeeded->get_future();
-    read_at_ = raft::wall_clock_now();
-    server.read([succeeded](const auto& view) { succeeded->set_value(view.has_value()); });
-  }
-
-  /// The archiver may only copy the entries when their times have passed.
-  void check_clock(const KvServer& server, std::chrono::steady_clock::time_point now) {
-    const auto began = std::chrono::steady_clock::now();
-    const auto newest = server.local_view().revisions_around(std::numeric_limits<std::uint64_t>::max());
-    next_clock_check_ =
-        now + kClockCheckInterval + kPausePerClockCheckTime * (std::chrono::steady_clock::now() - began);
-    if (!newest || !newest->before) return;
-    if (const auto fault = clock_.compare(newest->before->time, raft::wall_clock_now()))
-      unnoted_fault_ = fault;
-    if (unnoted_fault_ && check_note(backup::note_clock_fault(directory_.home(), *unnoted_fault_)))
-      unnoted_fault_.reset();
-  }
-
-  /// Returns whether a note was written. Logs the first of a series of errors.
-  bool check_note(const raft::Result<void>& written) {
-    if (!written && !notes_fail_)
-      log_event(log_, raft::LogLevel::kError, "marker-write-failed", {{"error", written.error().text()}});
-    notes_fail_ = !written;
-    return written.has_value();
-  }
-
-  const DataDirectory directory_;
-  const raft::LogSink log_;
-  const std::uint64_t cluster_;
-  std::string home_ = directory_.home();  // a migration changes it
-  raft::Index applied_;                   // at the last poll
-  std::chrono::steady_clock::time_point next_poll_;
-  std::chrono::steady_clock::time_point next_clock_check_;
-  std::chrono::steady_clock::time_point next_settings_read_;
-  const std::string settings_path_ = backup::settings_path();
-  backup::ReportInput report_input_;
-  backup::ClockWatch clock_;
-  std::optional<backup::ClockFault> unnoted_fault_;
-  bool notes_fail_ = false;
-  std::future<bool> read_;  // whether the read for a confirmation succeeds; valid until that is written
-  std::uint64_t read_at_ = 0;
-  mutable std::mutex mutex_;  // guards the following fields
-  std::optional<std::uint64_t> archived_;
-  std::uint64_t retained_bytes_max_ = kRetainedBytesMax;
-};
-
 /// Adds to a participant the ports for clients, certificates, metrics and the monitoring of the disk.
 class RunningNode final : public Member {
  public:
@@ -255,17 +123,22 @@ class RunningNode final : public Member {
   [[nodiscard]] bool must_restart() override { return participant_->must_restart(); }
   raft::Result<void> tick() override;
   void stop(milliseconds limit) override;
+  void wait(milliseconds limit, int descriptor) override;
+  /// Sleeps between the ticks, unlike run_until(), which has to look at its condition.
+  raft::Result<void> run_until_stopped(const std::stop_token& stop);
   [[nodiscard]] std::vector<std::string> directories() const { return {config_.data_dir, config_.wal_dir}; }
   raft::Result<void> run_until_ready(const std::stop_token& stop) {
     const raft::NoDescriptorWait starting(directories());
     return run_until([&] { return ready() || stop.stop_requested(); });
   }
   raft::Result<int> open_socket() { return client_servers_->open_socket(); }
-  /// Whether run_until() has ended because of must_restart().
+  /// Whether a run has ended because of must_restart().
   [[nodiscard]] bool awaits_restart() const { return awaits_restart_; }
 
  private:
   raft::Result<void> check_ports() const;
+  raft::Result<void> tick_unless_replaced();
+  void watch_directories();
   Adjustments monitors();
   void serve_clients_if_due();
   void migrate_if_confirmed();
@@ -282,6 +155,9 @@ class RunningNode final : public Member {
   std::atomic<bool> could_flush_ = true;              // at the last measurement
   SpaceGauge state_space_;
   SpaceGauge log_space_;
+  ChangeWaiter waiter_;
+  std::optional<bool> sees_file_changes_;  // not set until the directories are watched
+  std::chrono::steady_clock::time_point next_backup_update_ = std::chrono::steady_clock::time_point::max();
   std::unique_ptr<Participant> participant_;
   std::optional<ClientServers> client_servers_;
   bool accepts_clients_ = false;
@@ -295,6 +171,7 @@ class RunningNode final : public Member {
 };
 
 raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_token& stop) {
+  RETURN_IF_ERROR(waiter_.open());
   RETURN_IF_ERROR(create_own_certificates(config_, utc_now(config_)));
   client_servers_.emplace(config_, *metrics_, log_);
   RETURN_IF_ERROR(client_servers_->serve_probes());
@@ -302,6 +179,7 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
   RETURN_IF_ERROR(recover_if_forced(config_, log_, progress.step, [this] { return check_ports(); }));
   if (config_.environment.disk == nullptr) complete_migration(config_.directory(), log_);
   auto participant = std::make_unique<Participant>(config_, log_, std::move(progress), monitors());
+  participant->set_wake([this] { waiter_.wake(); });
   RETURN_IF_ERROR(participant->start(stop));
   participant_ = std::move(participant);
   migrate_if_confirmed();
@@ -336,6 +214,7 @@ Adjustments RunningNode::monitors() {
                 if (config_.environment.disk != nullptr) return;
                 backups_.emplace(config_.directory(), options.cluster_id, log_);
                 options.disk_space = [this, &machine = *parts.machine] {
+                  backups_->check_clock(machine.view(), config_.environment.now());
                   return measure_disk_space(machine);
                 };
                 options.log_room = [this] { return log_room_.load(std::memory_order_relaxed); };
@@ -349,6 +228,7 @@ void RunningNode::migrate_if_confirmed() {
     return;
   awaits_confirmation_ = false;
   migrate_while_running(config_.directory(), log_);
+  sees_file_changes_.reset();
   metrics_->set_migration_postponed(config_.directory().is_flat());
 }
 
@@ -429,17 +309,46 @@ std::optional<raft::DiskSpace> RunningNode::measure_disk_space(const KvStateMach
   return fuller;
 }
 
+raft::Result<void> RunningNode::tick_unless_replaced() {
+  RETURN_IF_ERROR(tick());
+  awaits_restart_ = must_restart();
+  if (!awaits_restart_) return {};
+  return raft::fail(raft::ErrorCode::kUnavailable, config_.data_dir,
+                    "must be replaced; start the member again");
+}
+
 raft::Result<void> RunningNode::run_until(const std::function<bool()>& done) {
   for (;; config_.environment.sleep(kTickInterval)) {
-    RETURN_IF_ERROR(tick());
-    awaits_restart_ = must_restart();
-    if (awaits_restart_)
-      return raft::fail(raft::ErrorCode::kUnavailable, config_.data_dir,
-                        "must be replaced; start the member again");
+    RETURN_IF_ERROR(tick_unless_replaced());
     if (done()) return {};
   }
 }
 
+raft::Result<void> RunningNode::run_until_stopped(const std::stop_token& stop) {
+  const std::stop_callback on_stop(stop, [this] { waiter_.wake(); });
+  for (; !stop.stop_requested(); wait(milliseconds::max(), -1)) RETURN_IF_ERROR(tick_unless_replaced());
+  return {};
+}
+
+/// Tools leave notes there, and a member must stop if its files are removed.
+void RunningNode::watch_directories() {
+  const DataDirectory directory = config_.directory();
+  sees_file_changes_ =
+      backups_ && waiter_.watch({directory.home(), directory.log(),
+                                 std::filesystem::path(backups_->settings_path()).parent_path().string()});
+}
+
+void RunningNode::wait(milliseconds limit, int descriptor) {
+  if (!sees_file_changes_) return watch_directories();  // the next tick finds what has changed before
+  const bool is_settled = *sees_file_changes_ && ready() && participant_->is_settled() &&
+                          !awaits_confirmation_ && !expiries_.valid();
+  if (!is_settled) limit = std::min(limit, accepts_clients_ ? kUnsettledTickInterval : kTickInterval);
+  const auto deadline = std::min({next_sample_, next_certificate_check_, next_backup_update_});
+  waiter_.wait(std::min(limit, std::chrono::ceil<milliseconds>(deadline - config_.environment.now())),
+               descriptor);
+}
+
+/// Must not use the databases, where it could wait for a descriptor, or for a thread that does.
 raft::Result<void> RunningNode::tick() {
   if (auto running = participant_->tick(); !running) {
     running.error().what += "; this member has stopped";
@@ -448,7 +357,7 @@ raft::Result<void> RunningNode::tick() {
   const auto now = config_.environment.now();
   migrate_if_confirmed();
   serve_clients_if_due();
-  if (backups_) backups_->poll(participant_->server(), *metrics_, now);
+  if (backups_) next_backup_update_ = backups_->update(participant_->server(), *metrics_, now);
   if (now >= next_certificate_check_) {
     next_certificate_check_ = now + kCertificateCheckInterval;
     check_certificates();
@@ -533,15 +442,7 @@ raft::Result<std::unique_ptr<Member>> start_until_ready(const Config& config, co
 class BackgroundMember {
  public:
   BackgroundMember(std::unique_ptr<Member> member, Config config, raft::LogSink log)
-      : config_(std::move(config)),
-        log_(std::move(log)),
-        member_(std::move(member)),
-        directories_(node().directories()) {}
-  /// The thread may be in a tick, and need a lock whose holder waits for a descriptor.
-  ~BackgroundMember() {
-    const raft::NoDescriptorWait stopping(directories_);
-    thread_ = {};
-  }
+      : config_(std::move(config)), log_(std::move(log)), member_(std::move(member)) {}
 
   raft::Result<void> start() {
     const auto body = [this](const std::stop_token& stop) { run(stop); };
@@ -564,13 +465,8 @@ class BackgroundMember {
   }
 
   raft::Result<void> run_with_restarts(const std::stop_token& stop) {
-    raft::SleepingWaiter waiter;
-    const std::stop_callback on_stop(stop, [&waiter] { waiter.wake(); });
     for (;;) {
-      auto ran = member_->run_until([&] {
-        waiter.wait(kBackgroundTickInterval - kTickInterval);
-        return stop.stop_requested();
-      });
+      auto ran = node().run_until_stopped(stop);
       if (ran || !node().awaits_restart()) return ran;
       set_outage("the member restarts to replace its data");
       std::exchange(member_, nullptr)->stop(kEmbeddedStopTimeout);
@@ -591,7 +487,6 @@ class BackgroundMember {
   const Config config_;
   const raft::LogSink log_;
   std::unique_ptr<Member> member_;
-  const std::vector<std::string> directories_;
   std::mutex mutex_;  // guards outage_; while that is set, only the thread uses member_
   std::optional<std::string> outage_;
   std::jthread thread_;  // last, because it uses all other members
@@ -607,6 +502,10 @@ raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink
   auto member = start_checked(config, std::move(log), std::move(progress), stop);
   if (!member) return raft::fail(with_advice(std::move(member.error()), config));
   return member;
+}
+
+void Member::wait(std::chrono::milliseconds limit, int descriptor) {
+  ChangeWaiter().wait(std::min(limit, kUnsettledTickInterval), descriptor);
 }
 
 raft::Result<std::unique_ptr<client::Client>> embed(Config config, const raft::LogSink& log,

@@ -50,12 +50,15 @@ class KV_EXPORT Member {
   /// majority, or is that of a replaced member, and the next start sets its data aside and joins the
   /// cluster again.
   [[nodiscard]] virtual bool must_restart() = 0;
-  /// Must be called a few times a second. Informs the cluster of this member's name and addresses, and
-  /// updates metrics. After an error the member must be stopped: its disk has failed, or it was removed from
-  /// the cluster (kMismatch).
+  /// Must be called a few times a second, or after each wait(). Informs the cluster of this member's name and
+  /// addresses, and updates metrics. After an error the member must be stopped: its disk has failed, or it
+  /// was removed from the cluster (kMismatch).
   virtual raft::Result<void> tick() = 0;
   /// Completes open requests, transfers leadership and closes everything. Takes at most about `limit`.
   virtual void stop(std::chrono::milliseconds limit) = 0;
+  /// Sleeps until tick() or must_restart() has work, `limit` has passed, or `descriptor` is readable, unless
+  /// that is negative. May return earlier.
+  virtual void wait(std::chrono::milliseconds limit, int descriptor);
 };
 
 }  // namespace kv::member

@@ -145,9 +145,17 @@ raft::Result<void> Participant::start_replica() {
       .log = &storage_->log(), .machine = &machine(), .transport = &transport(), .waiter = &transport()};
   adjust_.server(options, parts);
   ReplicaServerEvents events{.failed = [this](const raft::Error& error) { on_failure(error); },
-                             .diverged = [this](const Divergence&) { has_diverged_ = true; },
+                             .diverged =
+                                 [this](const Divergence&) {
+                                   has_diverged_ = true;
+                                   wake();
+                                 },
                              .peers_changed = [this](const std::vector<MemberInfo>& all) { connect(all); },
-                             .peer_urls_updated = [this] { peer_urls_updated_ = true; }};
+                             .peer_urls_updated =
+                                 [this] {
+                                   peer_urls_updated_ = true;
+                                   wake();
+                                 }};
   ASSIGN_OR_RETURN(server_, ReplicaServer::start(options, parts, log(), std::move(events)));
   serve_deadline_ = config_.environment.now() + scaled(cluster_config(), kPublishWaitMax);
   return {};

@@ -127,6 +127,13 @@ void Participant::stop_transport() {
 void Participant::on_failure(const Error& error) {
   failure_ = error;
   has_failed_ = true;
+  wake();
+}
+
+bool Participant::is_settled() const {
+  const std::vector<MemberInfo> known = members();
+  return has_leader() && has_asked_leader_ && !peers_->is_looking_up() &&
+         find_member(known, list_.self) != nullptr;
 }
 
 Result<void> Participant::open_peer_port() {
@@ -139,8 +146,13 @@ Result<void> Participant::open_peer_port() {
   options.on_other_cluster = std::bind_front(&Participant::on_other_cluster, this, false);
   options.on_other_leader = std::bind_front(&Participant::on_other_cluster, this, true);
   options.is_leader = [this] { return is_running_ && is_current_leader(); };
-  options.on_unknown_peer = [this] { peers_->on_unknown_peer(); };
-  options.on_removed = [this](const std::string&) { removed_.store(true, std::memory_order_relaxed); };
+  options.on_unknown_peer = [this] {
+    if (peers_->on_unknown_peer()) wake();
+  };
+  options.on_removed = [this](const std::string&) {
+    removed_.store(true, std::memory_order_relaxed);
+    wake();
+  };
   ASSIGN_OR_RETURN(transport_, bind_peer_port(config_, std::move(options)));
   return {};
 }
@@ -189,6 +201,7 @@ void Participant::on_other_cluster(bool is_leader, std::uint64_t cluster, NodeId
   const bool is_new = config_.now() < probation_end_;
   const bool is_believed = is_leader ? is_new || wanted == list_.self : is_new && !has_data();
   if (is_alone && is_believed) former_cluster_ = cluster;
+  if (former_cluster_ != 0) wake();
 }
 
 Result<void> Participant::maintain() {

@@ -54,6 +54,12 @@ class RAFT_EXPORT Participant {
   /// Only from start_replica() on.
   [[nodiscard]] PeerTransport& transport() const { return *transport_; }
 
+  /// `wake` is called by any thread when maintain() has new work. Only before the start.
+  void set_wake(std::function<void()> wake) { wake_ = std::move(wake); }
+  /// Whether maintain() has nothing under way. It is then needed only after wake(), and once in
+  /// Peers::kLookupInterval.
+  [[nodiscard]] bool is_settled() const;
+
  protected:
   /// `waiting` is told what a start waits for.
   Participant(LogSink log, FirstStart::Progress waiting)
@@ -63,8 +69,8 @@ class RAFT_EXPORT Participant {
   Result<void> begin_start(ClusterConfig config);
   /// The rest of it. With an empty directory, it waits for other members until `stop` is requested.
   Result<void> finish_start(const std::stop_token& stop);
-  /// Must be called a few times a second after the start. After an error, or once is_replaced(), the member
-  /// must be stopped.
+  /// Must be called a few times a second after the start, unless is_settled(). After an error, or once
+  /// is_replaced(), the member must be stopped.
   Result<void> maintain();
   /// Only after the replica has stopped.
   void stop_transport();
@@ -72,7 +78,11 @@ class RAFT_EXPORT Participant {
   /// The replica has stopped. Called once, by any thread.
   void on_failure(const Error& error);
   /// For PeerDirectory::PeersChanged.
-  void connect(const std::vector<MemberInfo>& peers) { peers_->connect(peers); }
+  void connect(const std::vector<MemberInfo>& peers) {
+    peers_->connect(peers);
+    wake();
+  }
+  void wake() const { wake_(); }
 
   [[nodiscard]] const ClusterConfig& cluster_config() const { return config_; }
   [[nodiscard]] const LogSink& log() const { return log_; }
@@ -132,6 +142,7 @@ class RAFT_EXPORT Participant {
 
   const LogSink log_;
   const FirstStart::Progress waiting_;
+  std::function<void()> wake_ = [] {};
   ClusterConfig config_;
   MemberList list_;
   Founders founders_;

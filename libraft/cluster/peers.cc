@@ -11,7 +11,6 @@
 namespace raft {
 namespace {
 
-constexpr std::chrono::seconds kLookupInterval{5};
 /// The time for which each call of look_up() works on the requests.
 constexpr std::chrono::milliseconds kLookupTime{5};
 

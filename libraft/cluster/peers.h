@@ -35,6 +35,9 @@ class RAFT_EXPORT Peers {
   using Clock = std::chrono::steady_clock;
   using Found = std::function<void(NodeId member, const std::vector<std::string>& urls)>;
 
+  /// The time between lookups, and without a leader before the first one.
+  static constexpr std::chrono::seconds kLookupInterval{5};
+
   /// `transport` knows the addresses in `member_list`. `urls_changed`: the options have new peer URLs for
   /// this member. Everything passed by reference except `member_list` must exist longer than this object.
   Peers(const ClusterConfig& config, const MemberList& member_list, bool urls_changed,
@@ -44,8 +47,9 @@ class RAFT_EXPORT Peers {
   /// but only one at a time.
   void connect(const std::vector<MemberInfo>& members);
 
-  /// An unknown server has connected. Thread-safe.
-  void on_unknown_peer() { must_ask_ = true; }
+  /// An unknown server has connected. Returns whether it is the first since the last lookup. Thread-safe.
+  bool on_unknown_peer() { return !must_ask_.exchange(true); }
+  [[nodiscard]] bool is_looking_up() const { return must_ask_ || lookup_.has_value(); }
   /// While a member is down, others can join the cluster, and even lead it. It cannot learn of them from the
   /// log, because it must answer them to receive it. So if an unknown server has connected, or there is no
   /// leader, it asks the `known` members and those in the settings. Waits for them only for a moment.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <condition_variable>
 #include <future>
 #include <mutex>
 #include <thread>
@@ -10,13 +9,15 @@
 
 #include "libraft/base/descriptors.h"
 #include "libraft/base/thread.h"
+#include "libraft/base/waiter.h"
 #include "libraft/core/describe.h"
 #include "libraft/node/node_participant.h"
 
 namespace raft {
 namespace {
 
-/// Between the calls of Participant::maintain(), and between checks whether a removal is safe.
+/// Between the calls of Participant::maintain() while it has work under way, and between checks whether a
+/// removal is safe.
 constexpr std::chrono::milliseconds kMaintenanceInterval{100};
 
 /// Waits for the result of a request that `begin` starts. The promise is shared, because the thread that
@@ -47,12 +48,14 @@ struct Node::Impl final : NodeParticipant {
   Result<void> await_safe_removal(NodeId id);
 
   std::atomic<bool> has_left_ = false;
+  SleepingWaiter maintenance_;
   std::mutex stop_mutex_;  // held while the threads are joined
   std::jthread joiner_;    // only while a node with an empty directory waits for others
   std::jthread maintainer_;
 };
 
 Result<void> Node::Impl::start() {
+  set_wake([this] { maintenance_.wake(); });
   ASSIGN_OR_RETURN(const bool needs_others, prepare());
   if (!needs_others) RETURN_IF_ERROR(open({}));
   ASSIGN_OR_RETURN(maintainer_, start_thread("raft-member", [this](const std::stop_token& token) {
@@ -70,8 +73,7 @@ void Node::Impl::join_cluster(const std::stop_token& token) {
 }
 
 void Node::Impl::keep_maintaining(const std::stop_token& token) {
-  std::mutex mutex;
-  std::condition_variable_any never;
+  const std::stop_callback on_stop(token, [this] { wake(); });
   // A failure is recorded and reported even if the program stops the node at once.
   while (!token.stop_requested() || (is_open() && failure() != nullptr)) {
     check_held_requests();
@@ -82,8 +84,8 @@ void Node::Impl::keep_maintaining(const std::stop_token& token) {
                   "has the data of a member that was replaced; start the node again, and it joins without "
                   "this data"});
     }
-    std::unique_lock lock(mutex);
-    never.wait_for(lock, token, kMaintenanceInterval, [] { return false; });
+    const bool is_idle = is_open() && !holds_requests() && is_settled();
+    maintenance_.wait(is_idle ? Peers::kLookupInterval : kMaintenanceInterval);
   }
 }
 

@@ -53,6 +53,7 @@ class NodeParticipant : public Participant, private ClusterContext {
   Result<bool> prepare();
   Result<void> open(const std::stop_token& stop);
   [[nodiscard]] bool is_open() const { return is_open_; }
+  [[nodiscard]] bool holds_requests() const { return is_holding_; }
   void check_held_requests();
   /// Fails all requests, also later ones, and stops the driver and the transport.
   void close(const Error& why);

@@ -53,9 +53,6 @@ using Clock = ServiceNotifier::Clock;
 
 constexpr std::size_t kConfigFileBytesMax = 1U << 20U;
 constexpr milliseconds kStopTimeout{5000};
-/// Interval at which the main thread checks the state of the node. It is shorter until this member is ready.
-constexpr milliseconds kPollInterval{200};
-constexpr milliseconds kPollIntervalAtStart{20};
 
 /// Returns the exit code for an error of a member. systemd and scripts depend on it.
 int exit_code(const raft::Error& error) {
@@ -235,7 +232,8 @@ void reload(Process& process) {
 /// nothing if the node must be started again.
 std::optional<int> run_until_stopped(std::unique_ptr<Member> node, Process& process) {
   for (;;) {
-    const auto signal = wait_for_signal(process.notifier.ready() ? kPollInterval : kPollIntervalAtStart);
+    node->wait(process.notifier.time_to_report(Clock::now()), signal_descriptor());
+    const auto signal = take_signal();
     if (const auto running = node->tick(); !running) {
       node->stop(milliseconds(0));
       process.log.flush();
@@ -259,6 +257,7 @@ std::optional<int> run_until_stopped(std::unique_ptr<Member> node, Process& proc
 
 int run(std::vector<std::string> arguments, Settings settings, const CheckedConfig& checked) {
   block_signals();
+  signal_descriptor();  // before clients can use up the descriptors
   Process process{.arguments = std::move(arguments),
                   .settings = std::move(settings),
                   .log = Log({.level = checked.config.log_level,

@@ -1,5 +1,6 @@
 #include "tools/kvd/notify.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <memory>
 #include <tuple>
@@ -14,6 +15,7 @@ using std::chrono::microseconds;
 
 constexpr std::chrono::seconds kStatusInterval{5};
 constexpr std::chrono::milliseconds kStartStatusInterval{500};
+constexpr std::chrono::milliseconds kReadyCheckInterval{20};
 /// An extension is several times longer than the interval, so that a busy machine may miss some of them.
 constexpr std::chrono::seconds kExtensionInterval{10};
 constexpr std::chrono::seconds kExtension{60};
@@ -63,6 +65,12 @@ void ServiceNotifier::report(kv::member::Member& node, Clock::time_point now) {
     status(node.status_line());
   }
   if (watchdog_ && watchdog_->due(now) && node.alive()) send_("WATCHDOG=1");
+}
+
+std::chrono::milliseconds ServiceNotifier::time_to_report(Clock::time_point now) const {
+  if (!ready_) return kReadyCheckInterval;
+  const auto next = watchdog_ ? std::min(status_.next(), watchdog_->next()) : status_.next();
+  return std::chrono::ceil<std::chrono::milliseconds>(std::max(next, now) - now);
 }
 
 void ServiceNotifier::report_start(kv::member::Member& node, Clock::time_point now) {

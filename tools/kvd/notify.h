@@ -22,6 +22,7 @@ class PeriodicTimer {
     next_ = now + interval_;
     return true;
   }
+  [[nodiscard]] Clock::time_point next() const { return next_; }
 
  private:
   Clock::duration interval_;
@@ -51,8 +52,9 @@ class ServiceNotifier {
   void start_waits(const std::string& text);
   /// Must be called about once a second while Member::start runs, which may wait long for peers and disks.
   void still_starting(Clock::time_point now);
-  /// Must be called a few times a second while the node runs.
+  /// Must be called after each tick of the node, and when time_to_report() has passed.
   void report(kv::member::Member& node, Clock::time_point now);
+  [[nodiscard]] std::chrono::milliseconds time_to_report(Clock::time_point now) const;
   /// Must be called before and after the settings are reloaded.
   void reloading() const;
   void reloaded() const { send_("READY=1"); }

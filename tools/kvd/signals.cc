@@ -1,5 +1,6 @@
 #include "tools/kvd/signals.h"
 
+#include <sys/signalfd.h>
 #include <unistd.h>
 
 #include <csignal>
@@ -25,8 +26,13 @@ void block_signals() {
   if (getpid() == 1) std::signal(SIGCHLD, SIG_IGN);
 }
 
-std::optional<int> wait_for_signal(std::chrono::milliseconds limit) {
-  const timespec wait{.tv_sec = limit.count() / 1000, .tv_nsec = (limit.count() % 1000) * 1000000};
+int signal_descriptor() {
+  static const int descriptor = signalfd(-1, &kAllSignals, SFD_CLOEXEC);
+  return descriptor;
+}
+
+std::optional<int> take_signal() {
+  const timespec wait{};
   const int signal = sigtimedwait(&kAllSignals, nullptr, &wait);
   if (signal < 0) return std::nullopt;
   return signal;

@@ -1,7 +1,6 @@
 // Handling of SIGTERM, SIGINT and SIGHUP. The main thread waits for them, and all other threads block them.
 #pragma once
 
-#include <chrono>
 #include <functional>
 #include <optional>
 #include <thread>
@@ -11,12 +10,14 @@ namespace tools::kvd {
 /// Blocks SIGTERM, SIGINT and SIGHUP, and ignores SIGPIPE. Must be called before any thread is started.
 void block_signals();
 
-/// Waits up to `limit` for SIGTERM, SIGINT or SIGHUP. Returns nothing if none arrived.
-std::optional<int> wait_for_signal(std::chrono::milliseconds limit);
+/// Returns a descriptor that is readable while one of these signals is pending, or -1 if none is free.
+int signal_descriptor();
+/// Returns one that is pending, if any.
+std::optional<int> take_signal();
 
 /// While an object of this class exists, SIGTERM and SIGINT end the process at once, even if its threads are
 /// waiting for something. It is used while no client is served: then there is no leadership to transfer, and
-/// the data on disk survives a crash at any moment. SIGHUP stays pending until wait_for_signal is called.
+/// the data on disk survives a crash at any moment. SIGHUP stays pending until take_signal is called.
 class ExitOnSignal {
  public:
   /// Calls `before_exit` with the signal, and `every_second` once a second until then. Both are called on a

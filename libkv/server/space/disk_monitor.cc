@@ -13,6 +13,8 @@ namespace kv {
 namespace {
 
 constexpr std::chrono::milliseconds kDiskCheckInterval{500};
+constexpr std::chrono::milliseconds kIdleDiskCheckIntervalMax{5000};
+constexpr std::uint64_t kFilledBytesPerMs = 1U << 20U;
 /// The time after which the report of a full disk is no longer valid, unless three election timeouts are
 /// longer. Members repeat it with each check.
 constexpr std::chrono::milliseconds kFullDiskReportLifetime{3000};
@@ -115,11 +117,22 @@ raft::Result<void> DiskMonitor::start() {
       }
       *promised_ += kept - kept_before;  // modular, so it may also subtract
       requests.clear();
-      requested_checks_.pop_all_until(requests, Clock::now() + kDiskCheckInterval);
+      requested_checks_.pop_all_until(requests, Clock::now() + time_to_next_check());
     }
   };
   ASSIGN_OR_RETURN(thread_, raft::start_thread("disk-space", run));
   return {};
+}
+
+std::chrono::milliseconds DiskMonitor::time_to_fill() const {
+  const std::chrono::milliseconds time(static_cast<std::int64_t>(headroom_ / kFilledBytesPerMs));
+  return std::clamp(time, kDiskCheckInterval, kIdleDiskCheckIntervalMax);
+}
+
+std::chrono::milliseconds DiskMonitor::time_to_next_check() {
+  const std::lock_guard lock(reports_mutex_);
+  const bool has_much_room = !is_low_ && reports_.empty() && time_to_fill() > kDiskCheckInterval;
+  return has_much_room && idle_.may_sleep() ? time_to_fill() : kDiskCheckInterval;
 }
 
 void DiskMonitor::stop() {
@@ -165,6 +178,7 @@ void DiskMonitor::request_check() {
 }
 
 void DiskMonitor::on_applied() {
+  if (idle_.note_change()) request_check();
   if (headroom_ >= raft::budget::kPlentyBytes) return;
   const std::uint64_t written = machine_.bytes_written() - written_at_check_;
   if (written >= raft::budget::kSmallBytes && raft::budget::needed_for_request(written, 0) >= headroom_ / 2)
@@ -191,6 +205,7 @@ void DiskMonitor::check() {
   const bool lacks_inodes = disk && disk->free_inodes.value_or(UINT64_MAX) < raft::DiskSpace::kRequiredInodes;
   const auto now = Clock::now();
   count_full_disks(headroom_ == 0 || lacks_inodes, now);
+  is_low_ = lacks_inodes || (disk && disk->is_low());
   if (!disk || !disk->is_low() || now < next_warning_) return;
   next_warning_ = now + kLowDiskWarningInterval;
   warn_of_low_disk(*disk);

@@ -12,6 +12,7 @@
 
 #include "libkv/machine/state_machine.h"
 #include "libkv/server/member_context.h"
+#include "libkv/server/space/idle_flag.h"
 #include "libraft/base/queue.h"
 #include "libraft/base/result.h"
 #include "libraft/disk/disk_env.h"
@@ -47,6 +48,9 @@ class DiskMonitor {
   /// Of this member, in bytes, at the last check. UINT64_MAX if there is no known limit.
   [[nodiscard]] std::uint64_t free() const { return free_; }
   [[nodiscard]] std::uint64_t headroom() const { return headroom_; }
+  /// How long the last check stays valid without writes of this member. The kernel does not report that a
+  /// disk fills up, so this is the time that another program needs for it, but a few seconds at most.
+  [[nodiscard]] std::chrono::milliseconds time_to_fill() const;
 
   /// Entries were applied. The fuller the disk is, the sooner this leads to a check.
   void on_applied();
@@ -54,6 +58,7 @@ class DiskMonitor {
   void on_report(raft::NodeId from);
 
  private:
+  [[nodiscard]] std::chrono::milliseconds time_to_next_check();
   void request_check();
   void count_full_disks(bool is_own_full, Clock::time_point now);
   void warn_of_low_disk(const raft::DiskSpace& disk);
@@ -63,6 +68,7 @@ class DiskMonitor {
   MemberContext& context_;
   const KvStateMachine& machine_;
   std::atomic<bool> disks_are_full_ = false;
+  std::atomic<bool> is_low_ = false;  // in space or inodes
   std::atomic<std::uint64_t> free_ = UINT64_MAX;
   std::atomic<std::uint64_t> headroom_ = UINT64_MAX;
   std::atomic<std::uint64_t> written_at_check_ = 0;  // KvStateMachine::bytes_written()
@@ -74,6 +80,7 @@ class DiskMonitor {
   Clock::time_point next_warning_;
   std::mutex reports_mutex_;                           // guards the next member
   std::map<raft::NodeId, Clock::time_point> reports_;  // when the last one of each member arrived
+  IdleFlag idle_;
   raft::BatchQueue<int> requested_checks_{1};
   std::jthread thread_;  // last, because it uses all other members
 };

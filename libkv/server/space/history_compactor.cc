@@ -8,10 +8,21 @@
 #include "libraft/base/bytes.h"
 
 namespace kv {
+namespace {
+
+constexpr int kChecksPerPeriod = 50;
+
+}  // namespace
 
 HistoryCompactor::HistoryCompactor(const AutoCompactionOptions& options, MemberContext& context,
                                    const KvStateMachine& machine, Time now)
-    : context_(context), machine_(machine), inherited_(machine.view().revision()), schedule_(options, now) {}
+    : context_(context),
+      machine_(machine),
+      check_interval_(options.mode == AutoCompactionOptions::Mode::kPeriodic
+                          ? options.period / kChecksPerPeriod
+                          : std::chrono::milliseconds::max()),
+      inherited_(machine.view().revision()),
+      schedule_(options, now) {}
 
 void HistoryCompactor::check(Time now, std::uint64_t wall_time) {
   report_clock(now, wall_time);

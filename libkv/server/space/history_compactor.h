@@ -28,6 +28,8 @@ class HistoryCompactor {
 
   /// Must be called regularly, by one thread. `wall_time` is in milliseconds since 1970.
   void check(Time now, std::uint64_t wall_time);
+  /// The time between checks that keeps the compactions punctual.
+  [[nodiscard]] std::chrono::milliseconds check_interval() const { return check_interval_; }
   /// Takes the time of another member.
   void on_message(raft::NodeId from, const ComponentMessage& message);
   void on_snapshot_installed() { inherited_ = machine_.view().revision(); }
@@ -39,6 +41,7 @@ class HistoryCompactor {
 
   MemberContext& context_;
   const KvStateMachine& machine_;
+  const std::chrono::milliseconds check_interval_;
   std::atomic<std::int64_t> inherited_;  // the last revision that was on disk at the start, or in a snapshot
   AutoCompaction schedule_;
   std::optional<std::pair<Time, std::uint64_t>> first_check_;  // with its wall time

@@ -116,11 +116,23 @@ void SpaceMonitor::run(const std::stop_token& stop) {
   while (should_continue()) {
     maintain(should_continue);
     std::vector<DefragmentDone> served;
-    defragmentations_.pop_all_until(served, Clock::now() + kMaintenanceInterval);
+    defragmentations_.pop_all_until(served, Clock::now() + time_to_next_round());
+    std::erase(served, nullptr);
     if (served.empty()) continue;
     const auto result = defragment_now(should_continue);
     for (const auto& done : served) done(result || should_continue() ? result : stopped());
   }
+}
+
+void SpaceMonitor::note_change() {
+  if (idle_.note_change()) static_cast<void>(defragmentations_.push(nullptr));
+}
+
+std::chrono::milliseconds SpaceMonitor::time_to_next_round() {
+  const auto when_idle = std::min(disk_.time_to_fill(), compactor_.check_interval());
+  const bool is_settled = Clock::now() < settled_until_ && context_.alarms().empty();
+  return is_settled && when_idle > kMaintenanceInterval && idle_.may_sleep() ? when_idle
+                                                                             : kMaintenanceInterval;
 }
 
 void SpaceMonitor::stop_threads() {
@@ -130,6 +142,7 @@ void SpaceMonitor::stop_threads() {
   if (thread_.joinable()) thread_.join();
   std::vector<DefragmentDone> unserved;
   defragmentations_.pop_all(unserved);
+  std::erase(unserved, nullptr);
   for (const auto& done : unserved) done(stopped());
 }
 

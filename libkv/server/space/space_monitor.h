@@ -13,6 +13,7 @@
 #include "libkv/server/member_context.h"
 #include "libkv/server/space/disk_monitor.h"
 #include "libkv/server/space/history_compactor.h"
+#include "libkv/server/space/idle_flag.h"
 #include "libkv/server/space/space_policy.h"
 #include "libraft/base/queue.h"
 #include "libraft/disk/disk_env.h"
@@ -64,17 +65,24 @@ class SpaceMonitor final : public MemberComponent {
   void all_deleted() { answer_compactions({}); }
 
   // MemberComponent
-  void on_applied(AppliedBatch& /*batch*/) override { disk_.on_applied(); }
+  void on_applied(AppliedBatch& /*batch*/) override {
+    disk_.on_applied();
+    note_change();
+  }
+  void on_status_changed(const raft::CoreStatus& /*status*/) override { note_change(); }
   void on_message(raft::NodeId from, const ComponentMessage& message) override;
   void on_snapshot_installed() override {
     measure();
     compactor_.on_snapshot_installed();
+    disk_.on_applied();
+    note_change();
   }
   void fail_requests() override;
   void stop_threads() override;
 
  private:
   [[nodiscard]] AlarmOp own_alarm() const;
+  void note_change();
   void measure();
   void answer_compactions(const std::expected<void, ServerError>& result);
   // Called on the background thread.
@@ -82,6 +90,7 @@ class SpaceMonitor final : public MemberComponent {
   using ShouldContinue = std::function<bool()>;
   void run(const std::stop_token& stop);
   void maintain(const ShouldContinue& should_continue);
+  std::chrono::milliseconds time_to_next_round();
   SpacePolicy::Advice check_disk_space(Clock::time_point now);
   std::uint64_t measure_if_changing(Clock::time_point now);
   void warn_if_near_quota(Clock::time_point now);
@@ -100,6 +109,7 @@ class SpaceMonitor final : public MemberComponent {
   /// be computed without asking the file system.
   std::atomic<std::int64_t> bytes_before_ = 0;
   std::atomic<bool> is_rewriting_ = false;
+  IdleFlag idle_;
   DiskMonitor disk_;
   HistoryCompactor compactor_;
   SpacePolicy policy_;              // only for the background thread
@@ -109,8 +119,8 @@ class SpaceMonitor final : public MemberComponent {
   raft::Index measured_at_;                   // likewise; the applied index
   // Limited by the number of open calls.
   raft::BatchQueue<CompactionDone> compactions_{SIZE_MAX};
-  raft::BatchQueue<DefragmentDone> defragmentations_{SIZE_MAX};
-  std::jthread thread_;  // last, because it uses all other members
+  raft::BatchQueue<DefragmentDone> defragmentations_{SIZE_MAX};  // null only wakes the thread
+  std::jthread thread_;                                          // last, because it uses all other members
 };
 
 }  // namespace kv

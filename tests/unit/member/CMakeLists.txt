@@ -1,5 +1,5 @@
 kvd_test(member_test
   SOURCES certificates_test.cc founding_test.cc last_start_test.cc member_test.cc open_files_test.cc recovery_test.cc
-    settings_test.cc
+    change_waiter_test.cc settings_test.cc
   LINKS kvd_lib certificate_support test_support
   LABELS unit)

@@ -158,5 +158,18 @@ TEST_F(ReplicaServerTest, ARemovedLeaderNoticesItsRemoval) {
   EXPECT_TRUE(staying.write(PutOp{.key = "k", .value = "v"})) << "two go on";
 }
 
+/// The watchdog of systemd may ask more often than the raft thread of an idle member wakes.
+TEST(Watchdog, AMemberIsAliveWhileItsRaftThreadSleeps) {
+  raft::testing::LocalNetwork network;
+  TestMember member(network, 1, 3);
+  member.options_.replica.tick = std::chrono::hours(1);
+  member.start();
+  const auto deadline = std::chrono::steady_clock::now() + raft::testing::kWaitLimit;
+  for (int answers = 0; answers < 20; answers += member.server->alive() ? 1 : 0) {
+    ASSERT_LT(std::chrono::steady_clock::now(), deadline) << "it was alive " << answers << " times";
+    std::this_thread::yield();
+  }
+}
+
 }  // namespace
 }  // namespace kv

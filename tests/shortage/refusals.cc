@@ -5,11 +5,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cerrno>
 
 namespace shortage {
 namespace {
+
+constexpr long kPreallocatedBytesMax = 65536;
 
 std::atomic<Resource> scarce = Resource::kNone;
 std::atomic<long> calls = 0;
@@ -36,6 +39,12 @@ bool no_space_in(long descriptor) {
   const int file = static_cast<int>(descriptor);
   struct stat found{};
   return file > STDERR_FILENO && ::fstat(file, &found) == 0 && S_ISREG(found.st_mode) && no_space();
+}
+
+/// Also shortens the range, because megabytes of zeros would take much of the time of a trial.
+bool cannot_preallocate(long descriptor, long& bytes) {
+  bytes = std::min(bytes, kPreallocatedBytesMax);
+  return no_space_in(descriptor);
 }
 
 bool cannot_open(long flags) {
@@ -99,8 +108,8 @@ REPLACE(write, no_space_in(a), -1)
 REPLACE(writev, no_space_in(a), -1)
 REPLACE(pwrite, no_space_in(a), -1)
 REPLACE(pwrite64, no_space_in(a), -1)
-REPLACE(fallocate, no_space_in(a), -1)
-REPLACE(fallocate64, no_space_in(a), -1)
+REPLACE(fallocate, cannot_preallocate(a, d), -1)
+REPLACE(fallocate64, cannot_preallocate(a, d), -1)
 REPLACE(fsync, no_space_in(a), -1)
 REPLACE(fdatasync, no_space_in(a), -1)
 

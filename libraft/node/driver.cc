@@ -255,8 +255,11 @@ void Driver::Impl::step(ReplicaInput& input) {
   input.wall_time = parts.wall_time();
   if (input.synced && parts.retained) input.retained = parts.retained();
   if (parts.log_room) input.log_room = parts.log_room();
-  const bool ticked = input.ticks > 0;
-  if (ticked) {
+  // Input arrives between the ticks that the thread would have slept through. These are reported together.
+  unreported_ticks += input.ticks;
+  const bool ticked =
+      input.ticks > 0 && (input.ticks > quiet_ticks || unreported_ticks >= options.core.heartbeat_ticks / 2);
+  if (input.ticks > 0) {
     if (replica.status().role == RoleName::kLeader) add_membership_target(input);
     input.round_trip = round_trip_to_quorum();
   }
@@ -269,6 +272,7 @@ void Driver::Impl::step(ReplicaInput& input) {
   if (ticked || !replica.membership().learners.empty()) publish_membership();
   if (ticked) {
     has_new_status = false;
+    unreported_ticks = 0;
     events.ticked(Clock::now());
   }
   quiet_ticks = ticks_to_sleep();
@@ -284,7 +288,8 @@ std::uint32_t Driver::Impl::ticks_to_sleep() const {
   const std::uint32_t quiet = replica.quiet_ticks();
   // The application acts on these changes at the next tick. No other thread writes `membership`.
   if (quiet == 0 || has_new_status || membership != replica.membership()) return 0;
-  return static_cast<std::uint32_t>(std::clamp<std::int64_t>(events.sleep_max() / options.tick, 0, quiet));
+  return static_cast<std::uint32_t>(
+      std::clamp<std::int64_t>((events.sleep_max() / options.tick) - unreported_ticks, 0, quiet));
 }
 
 void Driver::Impl::add_due_ticks(ReplicaInput& input, BootClock::time_point now) {

@@ -52,10 +52,11 @@ struct Driver::Impl {
   const DriverEvents events;
   const LogSink log;
 
-  Replica replica;                  // raft thread only
-  BootClock::time_point next_tick;  // raft thread only
-  std::uint32_t quiet_ticks = 0;    // from next_tick on, that need no step; raft thread only
-  bool has_new_status = false;      // since the last tick; raft thread only
+  Replica replica;                     // raft thread only
+  BootClock::time_point next_tick;     // raft thread only
+  std::uint32_t unreported_ticks = 0;  // since DriverEvents::ticked; raft thread only
+  std::uint32_t quiet_ticks = 0;       // from next_tick on, that need no step; raft thread only
+  bool has_new_status = false;         // since the last tick; raft thread only
 
   // Log thread only.
   std::vector<LogJob> taken_jobs;

@@ -178,11 +178,11 @@ void DiskMonitor::request_check() {
 }
 
 void DiskMonitor::on_applied() {
-  if (idle_.note_change()) request_check();
-  if (headroom_ >= raft::budget::kPlentyBytes) return;
   const std::uint64_t written = machine_.bytes_written() - written_at_check_;
-  if (written >= raft::budget::kSmallBytes && raft::budget::needed_for_request(written, 0) >= headroom_ / 2)
-    request_check();
+  if (written < raft::budget::kSmallBytes) return;
+  const bool is_urgent =
+      headroom_ < raft::budget::kPlentyBytes && raft::budget::needed_for_request(written, 0) >= headroom_ / 2;
+  if (idle_.note_change() || is_urgent) request_check();
 }
 
 void DiskMonitor::on_report(raft::NodeId from) {

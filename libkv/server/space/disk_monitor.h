@@ -48,7 +48,7 @@ class DiskMonitor {
   /// Of this member, in bytes, at the last check. UINT64_MAX if there is no known limit.
   [[nodiscard]] std::uint64_t free() const { return free_; }
   [[nodiscard]] std::uint64_t headroom() const { return headroom_; }
-  /// How long the last check stays valid without writes of this member. The kernel does not report that a
+  /// How long the last check stays valid while this member writes little. The kernel does not report that a
   /// disk fills up, so this is the time that another program needs for it, but a few seconds at most.
   [[nodiscard]] std::chrono::milliseconds time_to_fill() const;
 

@@ -9,6 +9,7 @@
 #include "libraft/base/thread.h"
 #include "libraft/base/units.h"
 #include "libraft/base/wall_clock.h"
+#include "libraft/disk/budget.h"
 #include "libraft/disk/space.h"
 
 namespace kv {
@@ -79,6 +80,7 @@ std::uint64_t SpaceMonitor::bytes_in_use() const {
 void SpaceMonitor::measure() {
   const auto written = static_cast<std::int64_t>(machine_.bytes_written());
   const auto measured = static_cast<std::int64_t>(machine_.measure_bytes_on_disk());
+  written_at_measurement_ = static_cast<std::uint64_t>(written);
   bytes_before_.store(measured - written, std::memory_order_relaxed);
 }
 
@@ -124,13 +126,22 @@ void SpaceMonitor::run(const std::stop_token& stop) {
   }
 }
 
+/// A few small writes can wait for the next round, because bytes_on_disk() counts them.
+void SpaceMonitor::on_applied(AppliedBatch& batch) {
+  disk_.on_applied();
+  if (machine_.bytes_written() - written_at_measurement_ >= raft::budget::kSmallBytes || nears_quota() ||
+      batch.holds<CompactResult>() || batch.holds<AlarmResult>() || batch.holds<RaiseVersionResult>())
+    note_change();
+}
+
 void SpaceMonitor::note_change() {
   if (idle_.note_change()) static_cast<void>(defragmentations_.push(nullptr));
 }
 
 std::chrono::milliseconds SpaceMonitor::time_to_next_round() {
   const auto when_idle = std::min(disk_.time_to_fill(), compactor_.check_interval());
-  const bool is_settled = Clock::now() < settled_until_ && context_.alarms().empty();
+  const bool is_settled =
+      !are_files_changing_ && !machine_.compacting() && !nears_quota() && context_.alarms().empty();
   return is_settled && when_idle > kMaintenanceInterval && idle_.may_sleep() ? when_idle
                                                                              : kMaintenanceInterval;
 }
@@ -169,6 +180,7 @@ std::uint64_t SpaceMonitor::measure_if_changing(Clock::time_point now) {
   const std::uint64_t before = bytes_on_disk();
   measure();
   const std::uint64_t unused = machine_.measure_unused_bytes();
+  are_files_changing_ = unused > 0 || bytes_on_disk() + raft::budget::kSmallBytes < before;
   const bool has_settled =
       is_idle && unused == 0 && bytes_on_disk() == before && !(quota_ && is_near_quota(*quota_, before));
   settled_until_ = has_settled ? now + kSettledMeasureInterval : now;
@@ -221,6 +233,7 @@ void SpaceMonitor::collect_garbage(const ShouldContinue& should_continue) {
   const auto until = Clock::now() + kCollectionTime;
   raft::Result<bool> more = true;
   while (more.value_or(false) && Clock::now() < until) more = machine_.collect_garbage(should_continue);
+  if (more.value_or(true)) are_files_changing_ = true;
   if (!more && should_continue()) report_failed_rewrite(more.error());
 }
 
@@ -251,6 +264,7 @@ raft::Result<void> SpaceMonitor::delete_and_rewrite(
   if (is_deleted()) result = (machine_.*rewrite)(should_continue);
   is_rewriting_ = false;
   settled_until_ = {};
+  note_change();
   measure();
   disk_.check();
   if (result) {

@@ -65,16 +65,12 @@ class SpaceMonitor final : public MemberComponent {
   void all_deleted() { answer_compactions({}); }
 
   // MemberComponent
-  void on_applied(AppliedBatch& /*batch*/) override {
-    disk_.on_applied();
-    note_change();
-  }
+  void on_applied(AppliedBatch& batch) override;
   void on_status_changed(const raft::CoreStatus& /*status*/) override { note_change(); }
   void on_message(raft::NodeId from, const ComponentMessage& message) override;
   void on_snapshot_installed() override {
     measure();
     compactor_.on_snapshot_installed();
-    disk_.on_applied();
     note_change();
   }
   void fail_requests() override;
@@ -82,6 +78,7 @@ class SpaceMonitor final : public MemberComponent {
 
  private:
   [[nodiscard]] AlarmOp own_alarm() const;
+  [[nodiscard]] bool nears_quota() const { return quota_ && is_near_quota(*quota_, bytes_on_disk()); }
   void note_change();
   void measure();
   void answer_compactions(const std::expected<void, ServerError>& result);
@@ -108,6 +105,7 @@ class SpaceMonitor final : public MemberComponent {
   /// The size of the files minus the bytes written since the state was opened, so that the current size can
   /// be computed without asking the file system.
   std::atomic<std::int64_t> bytes_before_ = 0;
+  std::atomic<std::uint64_t> written_at_measurement_ = 0;
   std::atomic<bool> is_rewriting_ = false;
   IdleFlag idle_;
   DiskMonitor disk_;
@@ -116,6 +114,7 @@ class SpaceMonitor final : public MemberComponent {
   Clock::time_point next_warning_;  // no warning is logged before this time; only for the background thread
   Clock::time_point next_postponed_warning_;  // likewise
   Clock::time_point settled_until_;           // likewise; see measure_if_changing()
+  bool are_files_changing_ = true;            // likewise; by more than a few small writes
   raft::Index measured_at_;                   // likewise; the applied index
   // Limited by the number of open calls.
   raft::BatchQueue<CompactionDone> compactions_{SIZE_MAX};

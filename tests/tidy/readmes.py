@@ -26,7 +26,7 @@ def check_named_files(paths: list) -> list:
         here = PurePosixPath(readme).parent
         for name in NAMED.findall(text(readme)):
             for one in expand(name.rstrip("/")):
-                if one.startswith(("build/", "var/", "etc/")):
+                if one.partition("/")[0] in ("build", "var", "etc"):
                     continue
                 bases = (ROOT, ROOT / here, ROOT / "libraft", ROOT / "libkv")
                 if not any(list(base.glob(one)) for base in bases):

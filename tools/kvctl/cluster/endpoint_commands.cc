@@ -1,5 +1,6 @@
 // status, endpoint status, endpoint health, endpoint hashkv: the request is sent to each endpoint separately.
 #include <algorithm>
+#include <cstdint>
 #include <future>
 #include <thread>
 
@@ -13,8 +14,24 @@
 namespace tools::kvctl {
 namespace {
 
-using EndpointQuery = std::function<Outcome<ListItem>(Client&, const Endpoint&)>;
-using EndpointResults = std::vector<Outcome<ListItem>>;
+template <class Value>
+struct MemberResponse {
+  Value value;
+  std::uint64_t responder = 0;  ///< the member ID in the header of the response
+};
+using ItemResponse = MemberResponse<ListItem>;
+using EndpointQuery = std::function<Outcome<ItemResponse>(Client&, const Endpoint&)>;
+using EndpointResults = std::vector<Outcome<ItemResponse>>;
+
+EndpointResults query_targets(const Client& client, const Targets& targets, const EndpointQuery& query) {
+  EndpointResults results = query_all(client, targets.endpoints, query);
+  std::vector<std::uint64_t> responders;
+  for (const auto& result : results) responders.push_back(result ? result->responder : 0);
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    if (const auto missed = targets.missed_owner(i, responders)) results[i] = refuse(*missed);
+  }
+  return results;
+}
 
 /// Returns kExitNo if some of the endpoints have failed, and the exit code of the first one if all have.
 ExitCode exit_code_of(const EndpointResults& results) {
@@ -28,7 +45,7 @@ ExitCode print_results(Context& context, std::string_view what, const std::vecto
   std::vector<ListItem> successful;
   for (std::size_t i = 0; i < results.size(); ++i) {
     if (results[i]) {
-      successful.push_back(*results[i]);
+      successful.push_back(results[i]->value);
     } else {
       context.io.err << "Failed to get the " << what << " of endpoint " << endpoints[i].text << " ("
                      << results[i].error().text << ")\n";
@@ -41,17 +58,19 @@ ExitCode print_results(Context& context, std::string_view what, const std::vecto
 /// Sends the request to all endpoints and prints the responses.
 Outcome<ExitCode> query_and_print(Context& context, std::string_view what,
                                   const std::vector<std::string>& heading, const EndpointQuery& query) {
-  TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
-  return print_results(context, what, heading, endpoints, query_all(context.client, endpoints, query));
+  TRY_ASSIGN(const Targets targets, endpoints_to_query(context));
+  return print_results(context, what, heading, targets.endpoints,
+                       query_targets(context.client, targets, query));
 }
 
 /// Prints the status of the whole cluster, or that of the endpoints if they do not tell its members. The
 /// endpoints alone decide the exit code, so that it does not depend on where the output goes.
 Outcome<ExitCode> print_status_screen(Context& context, const std::vector<std::string>& heading,
                                       const EndpointQuery& query) {
-  TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
+  TRY_ASSIGN(const Targets targets, endpoints_to_query(context));
+  const std::vector<Endpoint>& endpoints = targets.endpoints;
   const Client client(context.client, context.client.settings());
-  auto pending = std::async(std::launch::async, [&] { return query_all(client, endpoints, query); });
+  auto pending = std::async(std::launch::async, [&] { return query_targets(client, targets, query); });
   auto status = read_status(context.client);
   const EndpointResults results = pending.get();
   const ExitCode exit = exit_code_of(results);
@@ -77,22 +96,22 @@ Outcome<ExitCode> print_status_screen(Context& context, const std::vector<std::s
 
 /// Returns why the endpoint is not healthy, or an empty string if it is. As for etcdctl, an endpoint is
 /// healthy if it serves a linearizable read and no alarm is active.
-std::string find_health_problem(Client& client) {
+MemberResponse<std::string> find_health_problem(Client& client) {
   const auto response = client.get("health");
-  if (!response && response.error().text != "etcdserver: permission denied") return response.error().text;
+  if (!response && response.error().text != "etcdserver: permission denied") return {response.error().text};
   const auto alarms = client.call(etcdserverpb::AlarmRequest());
-  if (!alarms) return "unable to fetch the alarm list: " + alarms.error().text;
+  if (!alarms) return {"unable to fetch the alarm list: " + alarms.error().text};
   std::string text;
   for (const auto& alarm : alarms->alarms()) text += " " + etcdserverpb::AlarmType_Name(alarm.alarm());
-  return text.empty() ? text : "active alarms:" + text;
+  return {text.empty() ? text : "active alarms:" + text, alarms->header().member_id()};
 }
 
-EndpointHealth query_health(Client& client, const Endpoint& endpoint) {
+MemberResponse<EndpointHealth> query_health(Client& client, const Endpoint& endpoint) {
   const auto began = std::chrono::steady_clock::now();
-  EndpointHealth health{.endpoint = endpoint.text, .error = find_health_problem(client)};
+  const auto [problem, responder] = find_health_problem(client);
+  EndpointHealth health{.endpoint = endpoint.text, .error = problem};
   health.took = std::chrono::steady_clock::now() - began;
-  health.healthy = health.error.empty();
-  return health;
+  return {health, responder};
 }
 
 /// Appends the version and the commit of kvd. They are empty if the endpoint's metrics do not tell them.
@@ -110,11 +129,11 @@ void add_build(ListItem& item, const MetricValues& metrics) {
 }
 
 Outcome<ExitCode> print_endpoint_status(Context& context, bool with_build) {
-  const auto query = [&](Client& client, const Endpoint& endpoint) -> Outcome<ListItem> {
+  const auto query = [&](Client& client, const Endpoint& endpoint) -> Outcome<ItemResponse> {
     TRY_ASSIGN(const auto status, client.call(etcdserverpb::StatusRequest()));
     ListItem item = status_item(endpoint.text, status, context.settings.hex);
     if (with_build) add_build(item, read_metrics(client, endpoint).metrics);
-    return item;
+    return ItemResponse{item, status.header().member_id()};
   };
   std::vector<std::string> heading = kStatusHeading;
   if (with_build) heading.insert(heading.end(), {"kvd version", "kvd commit"});
@@ -142,8 +161,18 @@ Outcome<ExitCode> run_endpoint_status(Context& context) {
 }
 
 Outcome<ExitCode> run_health(Context& context) {
-  TRY_ASSIGN(const std::vector<Endpoint> endpoints, endpoints_to_query(context));
-  const auto results = query_all<EndpointHealth>(context.client, endpoints, query_health);
+  TRY_ASSIGN(const Targets targets, endpoints_to_query(context));
+  std::vector<EndpointHealth> results;
+  std::vector<std::uint64_t> responders;
+  for (const auto& [health, responder] :
+       query_all<MemberResponse<EndpointHealth>>(context.client, targets.endpoints, query_health)) {
+    results.push_back(health);
+    responders.push_back(responder);
+  }
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    if (const auto missed = targets.missed_owner(i, responders)) results[i].error = missed->text;
+    results[i].healthy = results[i].error.empty();
+  }
   print(context.io.out, context.io.err, style_of(context.settings), results);
   for (const EndpointHealth& health : results) {
     if (!health.healthy) return refuse(kExitNo, "unhealthy cluster");
@@ -154,9 +183,9 @@ Outcome<ExitCode> run_health(Context& context) {
 Outcome<ExitCode> run_hashkv(Context& context) {
   etcdserverpb::HashKVRequest request;
   request.set_revision(context.options.number("rev"));
-  const auto query = [&](Client& client, const Endpoint& endpoint) -> Outcome<ListItem> {
+  const auto query = [&](Client& client, const Endpoint& endpoint) -> Outcome<ItemResponse> {
     TRY_ASSIGN(const auto hash, client.call(request));
-    return hash_item(endpoint.text, hash, context.settings.hex);
+    return ItemResponse{hash_item(endpoint.text, hash, context.settings.hex), hash.header().member_id()};
   };
   return query_and_print(context, "hash", {"endpoint", "hash", "hash revision"}, query);
 }

@@ -3,6 +3,7 @@
 #include <array>
 #include <cstdint>
 #include <ranges>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -59,11 +60,15 @@ std::string start_settings(const etcdserverpb::MemberAddResponse& response, cons
                            const std::string& peer_urls) {
   const Member& added = response.member();
   std::string cluster;
+  std::set<std::string> names = {name};
   for (const Member& member : response.members()) {
-    // kvd would take the URLs of a replaced member with the same name or address for those of the new one.
-    const bool is_alike = member.name() == name || std::ranges::equal(member.peerurls(), added.peerurls());
-    if (added.replaces() != 0 && member.id() != added.id() && is_alike) continue;
-    const std::string& its_name = member.id() == added.id() ? name : member.name();
+    const bool is_other = member.id() != added.id();
+    // The new member may have the address of the one that it replaces.
+    if (is_other && std::ranges::equal(member.peerurls(), added.peerurls())) continue;
+    std::string its_name = is_other ? member.name() : name;
+    // Members may share a name, but in this list, all URLs with one name belong to one member.
+    if (is_other && !its_name.empty() && !names.insert(its_name).second)
+      its_name += '-' + id_text(member.id());
     for (const std::string& url : member.peerurls()) {
       cluster += (cluster.empty() ? "" : ",") + its_name + "=" + url;
     }
@@ -138,6 +143,12 @@ void print_added(Context& context, const MemberAddResponse& response, const std:
     context.io.out << '\n'
                    << start_settings(response, name, context.options.text("peer-urls")) << '\n'
                    << join_command(response, name);
+  }
+  if (context.io.is_called_etcdctl || name.empty()) return;
+  for (const Member& member : response.members()) {
+    if (member.name() != name || member.id() == id || member.id() == response.member().replaces()) continue;
+    context.notify("note: member " + id_text(member.id()) + " is also named " + quote(name) +
+                   "; while both exist, refer to them by their IDs");
   }
 }
 

@@ -1,5 +1,6 @@
 #include "tools/kvctl/cluster/member_lookup.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "libraft/base/text.h"
@@ -45,17 +46,33 @@ Result<etcdserverpb::MemberListResponse> current_members(Client& client) {
   return client.call(request);
 }
 
-Outcome<std::vector<Endpoint>> endpoints_to_query(Context& context) {
-  if (!context.options.is_on("cluster")) return context.settings.endpoints;
+Failure wrong_member(const Member& wanted, std::uint64_t responder) {
+  return {kExitUnavailable, "another member responds at this address: " + id_text(responder) +
+                                " instead of " + describe_member(wanted) +
+                                "; give each member its own --advertise-client-urls"};
+}
+
+std::optional<Failure> Targets::missed_owner(std::size_t index,
+                                             const std::vector<std::uint64_t>& responders) const {
+  // etcd's gRPC proxy lists itself as a member without an ID.
+  if (owners.empty() || owners[index].id() == 0 || responders[index] == 0) return std::nullopt;
+  if (std::ranges::count(responders, owners[index].id()) > 0) return std::nullopt;
+  return wrong_member(owners[index], responders[index]);
+}
+
+Outcome<Targets> endpoints_to_query(Context& context) {
+  if (!context.options.is_on("cluster")) return Targets{.endpoints = context.settings.endpoints};
   TRY_ASSIGN(const auto members, context.client.call(etcdserverpb::MemberListRequest()));
-  std::vector<Endpoint> endpoints;
+  Targets targets;
   for (const auto& member : members.members()) {
     for (const std::string& url : member.clienturls()) {
-      TRY_ASSIGN(endpoints.emplace_back(), parse_endpoint(url));
+      TRY_ASSIGN(targets.endpoints.emplace_back(), parse_endpoint(url));
+      // Probes written for etcdctl pass where all members advertise 0.0.0.0 or a load balancer.
+      if (!context.io.is_called_etcdctl) targets.owners.push_back(member);
     }
   }
-  if (endpoints.empty()) return refuse(kExitUnavailable, "no member has published its client URLs");
-  return endpoints;
+  if (targets.endpoints.empty()) return refuse(kExitUnavailable, "no member has published its client URLs");
+  return targets;
 }
 
 Client without_waiting(const Client& client) {

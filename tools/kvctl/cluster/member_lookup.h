@@ -1,8 +1,11 @@
 // Finds the members and the endpoints that a command line names, and sends a request to each of them.
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <future>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -26,8 +29,24 @@ Result<etcdserverpb::MemberListResponse> current_members(Client& client);
 inline constexpr OptionSpec kClusterOption{.name = "cluster",
                                            .help = "use all members of the cluster instead of --endpoints"};
 
+/// The failure if the member `responder` has answered at a client URL of `wanted`.
+Failure wrong_member(const etcdserverpb::Member& wanted, std::uint64_t responder);
+
+/// The endpoints to each of which a command sends its request.
+struct Targets {
+  std::vector<Endpoint> endpoints;
+  /// For each endpoint, the member that advertises it. Empty if any member may respond.
+  std::vector<etcdserverpb::Member> owners;
+
+  /// `responders` has the ID in the response of each endpoint, or 0. Returns a failure if the response at
+  /// `index` hides that its owner has responded nowhere. So members may share a URL, such as that of a load
+  /// balancer, if each also has one of its own.
+  [[nodiscard]] std::optional<Failure> missed_owner(std::size_t index,
+                                                    const std::vector<std::uint64_t>& responders) const;
+};
+
 /// Returns the endpoints of --endpoints or, with --cluster, the client URLs of all members.
-Outcome<std::vector<Endpoint>> endpoints_to_query(Context& context);
+Outcome<Targets> endpoints_to_query(Context& context);
 
 /// Returns a client that does not wait for servers that are restarting, to find out which ones respond now.
 Client without_waiting(const Client& client);

@@ -1,6 +1,8 @@
 // alarm list, alarm disarm, compaction, defrag.
 #include <array>
+#include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "tools/common/output/layout.h"
@@ -68,13 +70,25 @@ Outcome<ExitCode> run_alarm_disarm(Context& context) {
   return kExitOk;
 }
 
+/// The ID of the member that `client` is connected to, or 0. etcd's response to Defragment has no header.
+std::uint64_t responder_of(Client& client) {
+  const auto status = client.call(etcdserverpb::StatusRequest());
+  return status ? status->header().member_id() : 0;
+}
+
 /// Each member has its own database files, so the request is sent to each endpoint.
 Outcome<ExitCode> run_defrag(Context& context) {
-  TRY_ASSIGN(const auto endpoints, endpoints_to_query(context));
+  TRY_ASSIGN(const Targets targets, endpoints_to_query(context));
   std::optional<Failure> first;
-  for (const Endpoint& endpoint : endpoints) {
+  const auto report = [&](const Endpoint& endpoint, const Failure& failure) {
+    context.io.err << "Failed to defragment etcd member[" << endpoint.text << "] (" << failure.text << ")\n";
+    if (!first) first = failure;
+  };
+  std::vector<std::uint64_t> responders;
+  for (const Endpoint& endpoint : targets.endpoints) {
     Client client = context.client.at(endpoint);
     const auto answer = client.call(etcdserverpb::DefragmentRequest());
+    responders.push_back(answer && !targets.owners.empty() ? responder_of(client) : 0);
     if (answer && !answer->warning().empty()) {
       if (!first && context.options.is_on("strict"))
         first = Failure{kExitTemporary, "deleted data remains; try again later"};
@@ -83,10 +97,11 @@ Outcome<ExitCode> run_defrag(Context& context) {
     } else if (answer) {
       context.io.out << "Finished defragmenting etcd member[" << endpoint.text << "]\n";
     } else {
-      context.io.err << "Failed to defragment etcd member[" << endpoint.text << "] (" << answer.error().text
-                     << ")\n";
-      if (!first) first = failure_of(answer.error());
+      report(endpoint, failure_of(answer.error()));
     }
+  }
+  for (std::size_t i = 0; i < responders.size(); ++i) {
+    if (const auto missed = targets.missed_owner(i, responders)) report(targets.endpoints[i], *missed);
   }
   if (first) return refuse(std::move(*first));
   return kExitOk;

@@ -87,13 +87,30 @@ Outcome<ExitCode> run_leader(Context& context) {
   });
 }
 
+/// Asks at the member's first client URL. If another member responds there, its other URLs and the given
+/// endpoints may still lead to it.
+Outcome<etcdserverpb::StatusResponse> status_of_member(const Client& client,
+                                                       const etcdserverpb::Member& member) {
+  using Status = Result<etcdserverpb::StatusResponse>;
+  TRY_ASSIGN(const Endpoint first, parse_endpoint(member.clienturls(0)));
+  TRY_ASSIGN(auto status, client.at(first).call(etcdserverpb::StatusRequest()));
+  if (status.header().member_id() == member.id()) return status;
+  std::vector<Endpoint> others = client.settings().endpoints;
+  for (int i = 1; i < member.clienturls_size(); ++i) {
+    if (const auto endpoint = parse_endpoint(member.clienturls(i))) others.push_back(*endpoint);
+  }
+  const auto ask = [](Client& one, const Endpoint&) { return one.call(etcdserverpb::StatusRequest()); };
+  for (const Status& other : query_all<Status>(without_waiting(client), others, ask)) {
+    if (other && other->header().member_id() == member.id()) return *other;
+  }
+  return not_yet(first.text + ": " + wrong_member(member, status.header().member_id()).text);
+}
+
 /// Checks whether the member has applied all entries that were committed when the check started.
 Outcome<void> check_synced(Client& client, const etcdserverpb::Member& member) {
   if (member.clienturls().empty()) return not_yet("the member has not started");
   TRY_ASSIGN(const auto cluster_status, client.call(etcdserverpb::StatusRequest()));
-  TRY_ASSIGN(const Endpoint endpoint, parse_endpoint(member.clienturls(0)));
-  Client member_client = client.at(endpoint);
-  TRY_ASSIGN(const auto member_status, member_client.call(etcdserverpb::StatusRequest()));
+  TRY_ASSIGN(const auto member_status, status_of_member(client, member));
   if (member_status.leader() == 0) return not_yet("the member has no leader");
   if (member_status.raftappliedindex() < cluster_status.raftindex()) {
     return not_yet("the member has applied " + std::to_string(member_status.raftappliedindex()) + " of " +

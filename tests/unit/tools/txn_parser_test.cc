@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <random>
 #include <sstream>
 
 namespace tools::kvctl {
@@ -107,6 +108,46 @@ TEST(TxnParser, TheEndOfTheInputEndsTheTransaction) {
   EXPECT_EQ(request->compare_size(), 0);
   EXPECT_EQ(request->success_size(), 1);
   EXPECT_EQ(request->failure_size(), 0);
+}
+
+Outcome<etcdserverpb::TxnRequest> transaction_of(const std::string& text) {
+  std::istringstream in(text);
+  return parse_transaction(in, [](std::string_view) {});
+}
+
+TEST(TxnParser, QuotedTextMaySpanLines) {
+  constexpr std::string_view kAlphabet = "a \t\n\n\"'\\(=";
+  for (unsigned seed = 0; seed < 300; ++seed) {
+    std::mt19937 random(seed);
+    std::string value;
+    std::string quoted = "\"";
+    for (auto left = random() % 12; left > 0; --left) {
+      value += kAlphabet[random() % kAlphabet.size()];
+      if (value.back() == '"' || value.back() == '\\') quoted += '\\';
+      quoted += value.back();
+    }
+    quoted += '"';
+    std::ostringstream text;
+    text << "value(" << quoted << ")=" << quoted << "\n\nput it's " << quoted << "\n\nput 'k\n' ";
+    text << (value.contains('\'') ? quoted : '\'' + value + '\'') << "\nget a\n";
+    SCOPED_TRACE(testing::Message() << "seed " << seed << ": " << text.str());
+    const auto request = transaction_of(text.str());
+    ASSERT_TRUE(request) << request.error().text;
+    ASSERT_EQ(request->failure_size(), 2);
+    EXPECT_EQ(request->compare(0).key(), value);
+    EXPECT_EQ(request->compare(0).value(), value);
+    EXPECT_EQ(request->success(0).request_put().value(), value);
+    EXPECT_EQ(request->failure(0).request_put().value(), value);
+  }
+}
+
+TEST(TxnParser, AForgottenQuoteIsReportedWhereItOpens) {
+  EXPECT_EQ(transaction_of("\nput a 'x\nput b y\n\n\n").error().text, "line 2: unbalanced quotes: put a 'x");
+  EXPECT_TRUE(transaction_of("\nput a \"x\nput b \"y\"\n\n\n").error().text.starts_with("line 2: "));
+}
+
+TEST(TxnParser, AQuoteInsideAnOperandOpensNothing) {
+  EXPECT_EQ(transaction_of("value(\"disk\") = 3.5\"\n\nget a\n").value().compare(0).value(), "3.5\"");
 }
 
 TEST(TxnParser, ErrorsContainTheLineNumber) {

@@ -72,7 +72,7 @@ extern const CommandList kTxnCommand = {
                         "  3. Requests to run otherwise.\n"
                         "\n"
                         "Text in double quotes may contain escapes such as \\n; text in single quotes may\n"
-                        "not.",
+                        "not. Both may span several lines.",
              .options = kTxnOptions,
              .examples = "printf '%s\\n' 'version(\"a\") = \"0\"' '' 'put a 1' '' 'get a' '' | kvctl txn"})};
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <type_traits>
 
 #include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
@@ -21,8 +22,7 @@ std::unexpected<Failure> bad_txn(std::string_view text) {
 }
 
 std::unexpected<Failure> unbalanced_quotes(std::string_view line) {
-  return refuse(kExitData,
-                "unbalanced quotes: " + printable(line) + " (write a line break as \\n, in double quotes)");
+  return bad_txn("unbalanced quotes, or an invalid escape: " + std::string(line));
 }
 
 std::string_view trim(std::string_view text) {
@@ -134,25 +134,63 @@ Outcome<RequestOp> make_operation(const std::string& verb, const std::vector<std
   return operation;
 }
 
-std::unexpected<Failure> with_line_number(const LineReader& reader, const Failure& failure) {
-  return refuse(failure.exit, "line " + std::to_string(reader.number()) + ": " + failure.text);
+std::unexpected<Failure> with_line_number(std::size_t number, const Failure& failure) {
+  return refuse(failure.exit, "line " + std::to_string(number) + ": " + failure.text);
+}
+
+/// Returns the quote that is open at the end of `line`, or 0. `open` is the one that was open before it. In a
+/// request, quotes only count at the beginning of a word. A comparison only has double quotes.
+char open_quote_after(std::string_view line, char open, bool is_comparison) {
+  for (std::size_t i = 0; i < line.size(); ++i) {
+    const char c = line[i];
+    if (open == 0) {
+      const bool begins_word = i == 0 || kBlanks.contains(line[i - 1]);
+      if (is_comparison ? c == '"' : begins_word && (c == '"' || c == '\'')) open = c;
+    } else if (c == open) {
+      open = 0;
+    } else if (open == '"' && c == '\\') {
+      ++i;
+    }
+  }
+  return open;
+}
+
+/// Returns nothing at the end of the input. `bytes_before` of the same item count towards the limit.
+Outcome<std::optional<std::string>> read_txn_line(LineReader& reader, std::size_t bytes_before) {
+  using enum LineReader::Next;
+  std::string line;
+  const auto next = reader.next(line);
+  if (next == kTooLong || bytes_before + line.size() > kInputLineBytesMax)
+    return refuse(kExitLimit, "longer than the limit of " + std::to_string(kInputLineBytesMax) + " bytes");
+  if (next == kFailed) return refuse(kExitIo, "standard input cannot be read");
+  return next == kEnd ? std::nullopt : std::optional(std::move(line));
+}
+
+/// Parses the item that begins with the line `text`, and reads further lines while a quote is open.
+template <class Item>
+Outcome<Item> read_item(LineReader& reader, std::string text, Outcome<Item> (*parse)(std::string_view)) {
+  constexpr bool kIsComparison = std::is_same_v<Item, Compare>;
+  if (auto item = parse(trim(text))) return item;  // an operand without quotes may contain one
+  for (char open = open_quote_after(with_plain_spaces(text), 0, kIsComparison); open != 0;) {
+    TRY_ASSIGN(const auto line, read_txn_line(reader, text.size()));
+    if (!line) return bad_txn("unbalanced quotes: " + text.substr(0, text.find('\n')));
+    open = open_quote_after(*line, open, kIsComparison);
+    text.append("\n").append(*line);
+  }
+  return parse(trim(text));
 }
 
 /// Reads a section, which ends with a blank line or with the input.
 template <class Item, class Parse>
 Outcome<void> read_section(LineReader& reader, google::protobuf::RepeatedPtrField<Item>& items, Parse parse) {
-  using enum LineReader::Next;
   for (;;) {
-    std::string line;
-    const auto next = reader.next(line);
-    if (next == kTooLong) {
-      return with_line_number(
-          reader, {kExitLimit, "longer than the limit of " + std::to_string(kInputLineBytesMax) + " bytes"});
-    }
-    if (next == kFailed) return with_line_number(reader, {kExitIo, "standard input cannot be read"});
-    if (next == kEnd || trim(with_plain_spaces(line)).empty()) return {};
-    auto item = parse(trim(line));
-    if (!item) return with_line_number(reader, item.error());
+    auto line = read_txn_line(reader, 0);
+    const std::size_t number = reader.number();
+    if (!line) return with_line_number(number, line.error());
+    std::string text = std::move(*line).value_or("");
+    if (trim(with_plain_spaces(text)).empty()) return {};
+    auto item = read_item<Item>(reader, std::move(text), parse);
+    if (!item) return with_line_number(number, item.error());
     *items.Add() = std::move(*item);
   }
 }
@@ -218,7 +256,7 @@ Outcome<TxnRequest> parse_transaction(std::istream& in, const std::function<void
   TRY(read_section(reader, *request.mutable_failure(), parse_operation));
   for (std::string line; has_input && has_input() && reader.next(line) == LineReader::Next::kLine;) {
     if (trim(with_plain_spaces(line)).empty()) continue;
-    return with_line_number(reader,
+    return with_line_number(reader.number(),
                             {kExitData, "text after the third section; each empty line ends a section"});
   }
   return request;

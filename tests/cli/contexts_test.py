@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Contexts in all commands that reach a cluster. Both clusters have the same password, so a login shows that it was sent."""
 
+import os
 import subprocess
 import unittest
 
@@ -55,10 +56,21 @@ class TwoClusters(KvctlTestCase):
         words = ("lock", "l", "--ttl=600", "--", testenv.binary("kvctl"), "get", "name", "-w", "raw")
         self.assertEqual((self.kvctl(*words, KVCTL_CONTEXT="second"), self.stderr), (b"second", ""))
         self.assertEqual((self.kvctl("--context=first", *words), self.stderr), (b"first", ""))
-        self.assertEqual(self.kvctl("--context=second", *words), b"first")
-        self.assertIn("does not inherit --context", self.stderr)
+        for source in ({}, {"KVCTL_CONTEXT": "first"}, {"KVCTL_ENDPOINTS": self.server.endpoint, "KVCTL_USER": "guest:guest"}):
+            self.assertEqual((self.kvctl("--context=second", *words, **source), self.stderr), (b"second", ""), source)
+        self.assertEqual(self.kvctl("--context=second", *words, "--context=first"), b"first")
+        self.kvctl("--context=second", *words, code=os.EX_CONFIG, ETCDCTL_ENDPOINTS=self.server.endpoint)
+        self.kvctl("--context=first", "--endpoints", self.other.endpoint, *words)
+        self.assertIn("does not inherit --endpoints", self.stderr)
         self.kvctl("--endpoints", self.other.endpoint, "--user=root:same", *words)
         self.assertIn("does not inherit", self.stderr)
+
+    def test_every_command_that_runs_one_passes_its_context_on(self):
+        self.kvctl("--context=second", "put", "jobs/1", "x")
+        child = ("--", "/bin/sh", "-c", '"$0" get name -w raw | sed "s/^/in:/"', testenv.binary("kvctl"))
+        for line in ("elect e me --ttl=600", "lease run --ttl=600", "register r v --ttl=600", "watch name --rev=1 --once",
+                     "consume jobs/"):
+            self.assertIn(b"in:second", self.kvctl("--context=second", *line.split(), *child), line)
 
     def test_kvsnap_uses_contexts_but_only_for_clusters(self):
         self.assertEqual(self.kvsnap("get", f"http://{self.server.endpoint}", "name", "-w", "raw"), b"first")

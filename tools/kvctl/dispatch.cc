@@ -119,6 +119,7 @@ std::vector<std::string> remove_words(const std::vector<std::string>& words,
 
 /// Returns the positions of the words that may be the name of the command.
 std::vector<std::size_t> name_positions(const std::vector<std::string>& words) {
+  if (!words.empty() && find_command(words[0]) != nullptr) return {0};
   // The options of a command can come before its name.
   std::vector<OptionSpec> options(common_options().begin(), common_options().end());
   for (const Command& command : commands())
@@ -188,7 +189,7 @@ Outcome<ClientOptions> options_of(const CommandSpec& command, const std::vector<
   return ClientOptions{std::move(parsed), std::nullopt, ""};
 }
 
-/// A command that kvctl runs inherits no options, because it may be meant to work on another cluster.
+/// A command that kvctl runs does not inherit --endpoints, as with etcdctl: it would lack the credentials.
 void note_cluster_of_child(const Context& context, const Environment& environment) {
   if (context.command.empty() || context.io.is_called_etcdctl) return;
   const auto child = parse_with_saved_settings({}, {}, environment);
@@ -199,8 +200,8 @@ void note_cluster_of_child(const Context& context, const Environment& environmen
   const bool child_uses_context = child->origin("endpoints") == "--endpoints";
   if (!child_uses_context && context.options.origin("context") != "--context") return;
   context.notify(
-      "note: the command does not inherit --context or --endpoints, so kvctl in it uses other servers; to "
-      "choose the cluster for both, set KVCTL_CONTEXT or KVCTL_ENDPOINTS instead");
+      "note: the command does not inherit --endpoints, so kvctl in it uses other servers; to "
+      "choose the cluster for both, use a context or KVCTL_ENDPOINTS instead");
 }
 
 Outcome<ExitCode> run_command(const Command& command, const std::vector<std::string>& words,
@@ -221,6 +222,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   if (discovers) TRY(discover_endpoints(parsed, io.err, settings));
   if (!command.spec.offline) TRY(read_credentials(parsed, "user", "password", io.ask_secret, settings));
   settings.login_endpoints = parsed.login_endpoints;
+  if (!to_run.empty()) TRY(export_context(parsed));
   Client client(settings, settings.debug ? &io.err : nullptr);
   Context context{.settings = settings, .options = parsed, .command = to_run, .client = client, .io = io};
   note_cluster_of_child(context, environment);

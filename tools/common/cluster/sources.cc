@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <initializer_list>
 #include <set>
 #include <span>
@@ -77,6 +78,7 @@ class SourceChooser {
     context_name_ = saved.name;
     for (const auto& [name, value] : saved.values)
       context_.values.emplace(name, Setting{value, context_text()});
+    const bool is_in_context = is_context_typed_ && (!typed_.has_address() || context_.covers(typed_));
     const std::array offered = {kvctl_, etcdctl_, context_};
     TRY(is_context_typed_ ? keep_only_context() : keep_what_is_for(target()));
     const OptionSource* const login = keep_one_login();
@@ -98,7 +100,8 @@ class SourceChooser {
         words.insert(words.begin(), std::string("--").append(name).append("=").append(setting.value));
     }
     TRY_ASSIGN(ParsedOptions parsed, parse_options(tables, words, visible, kClientPrefixes));
-    return ClientOptions{std::move(parsed), std::move(login_endpoints), describe_unused(offered, chosen)};
+    return ClientOptions{std::move(parsed), std::move(login_endpoints), describe_unused(offered, chosen),
+                         is_in_context ? std::optional(context_name_) : std::nullopt};
   }
 
  private:
@@ -309,6 +312,17 @@ Outcome<ClientOptions> parse_client_options(const OptionTables& tables, std::vec
                                             const Environment& environment, bool as_etcdctl) {
   TRY_ASSIGN(const ParsedOptions typed, parse_options(tables, words));
   return SourceChooser(typed, environment, as_etcdctl).parse(tables, std::move(words), typed);
+}
+
+Outcome<void> export_context(const ClientOptions& options) {
+  if (!options.typed_context) return {};
+  for (const std::string_view name : kClusterOptionNames) {
+    const auto variable = find_variable(process_environment, std::span(kClientPrefixes).first(1), name);
+    if (variable && options.origin(name) != variable->origin) ::unsetenv(variable->origin.c_str());
+  }
+  if (::setenv("KVCTL_CONTEXT", options.typed_context->c_str(), 1) != 0)
+    return refuse(kExitOs, "out of memory");
+  return {};
 }
 
 Outcome<kv::client::Settings> settings_for_member(const std::string& url,

@@ -19,7 +19,13 @@ struct ClientOptions : ParsedOptions {
   std::optional<std::string> login_endpoints;
   /// Names the credentials that were not used. To be appended to the message if the client does not get in.
   std::string unused;
+  /// The name in --context, unless the command line also has servers that this context does not list.
+  std::optional<std::string> typed_context;
 };
+
+/// Makes `options.typed_context` the context of child processes: sets KVCTL_CONTEXT, and removes the KVCTL_
+/// variables that --context has overridden. Those of etcdctl stay. Call it before any thread is started.
+Outcome<void> export_context(const ClientOptions& options);
 
 /// `tables` must have kServerOptions, kSecurityOptions and --context. With `as_etcdctl`, the variables apply
 /// to any endpoints, and empty ones count as not set.

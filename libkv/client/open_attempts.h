@@ -40,8 +40,9 @@ class OpenAttempts {
       events->progress = SteadyTime::clock::now();
     };
     const auto done = [events = events_, endpoint](rpc::UnaryResult result) {
-      const std::lock_guard lock(events->mutex);
+      std::unique_lock lock(events->mutex);
       events->finished.push_back({endpoint, std::move(result)});
+      lock.unlock();  // or the caller would wake up only to wait for the mutex
       events->changed.notify_all();
     };
     cancellers_[endpoint] = channel.start_call(path, request, std::move(options), done);

@@ -49,7 +49,11 @@ if(KVD_INSTALL)
   include(GNUInstallDirs)
   # Installed programs find the libraries below any prefix. The Debian packages remove the path again.
   file(RELATIVE_PATH to_libraries ${CMAKE_INSTALL_FULL_BINDIR} ${CMAKE_INSTALL_FULL_LIBDIR})
-  list(APPEND CMAKE_INSTALL_RPATH $ORIGIN/${to_libraries} $ORIGIN)
+  set(KVD_PROGRAM_RPATH $ORIGIN/${to_libraries})
+  if(CMAKE_BUILD_WITH_INSTALL_RPATH)
+    list(APPEND KVD_PROGRAM_RPATH $ORIGIN/../lib)  # where the build tree has them
+  endif()
+  list(APPEND CMAKE_INSTALL_RPATH ${KVD_PROGRAM_RPATH})
   set(CMAKE_INSTALL_RPATH_USE_LINK_PATH ON)
 endif()
 

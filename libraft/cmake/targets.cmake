@@ -93,6 +93,12 @@ function(kvd_shared_object name)
     LINK_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/exports.map
     VERSION ${PROJECT_VERSION}
     SOVERSION ${KVD_SOVERSION})
+  if(KVD_INSTALL)
+    # The libraries are in one directory. Each further path would cost system calls at every start.
+    list(REMOVE_ITEM CMAKE_INSTALL_RPATH ${KVD_PROGRAM_RPATH})
+    list(APPEND CMAKE_INSTALL_RPATH $ORIGIN)
+    set_target_properties(${name} PROPERTIES INSTALL_RPATH "${CMAKE_INSTALL_RPATH}")
+  endif()
 endfunction()
 
 function(kvd_shared_library)

@@ -123,6 +123,7 @@ int main() {
             self.assertIn("Shared library: [libkv.so.0.3]", run("readelf", "-d", path), path)
         self.assertIn("Shared library: [libraft.so.0.3]", run("readelf", "-d", self.libraries()["kv"]))
         self.assertIn("Shared library: [libkv-client.so.0.3]", run("readelf", "-d", bin_dir() / "kvctl"))
+        self.assertRegex(re.search("Shared library: .*", run("readelf", "-d", bin_dir() / "kvctl"))[0], "libprotobuf", "it is searched first")
         # Only libkv uses nghttp2, so kvctl does not depend on it directly.
         self.assertNotIn("libnghttp2", run("readelf", "-d", bin_dir() / "kvctl"))
 

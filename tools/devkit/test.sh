@@ -69,6 +69,11 @@ configure() {
     ! grep -qsE '^VERSION_CODENAME=(bookworm|trixie)$' /etc/os-release || strict=ON
     local -x CMAKE_PREFIX_PATH=$DEPS/usr${CMAKE_PREFIX_PATH:+:$CMAKE_PREFIX_PATH}
     ! is_conda_build "$1" || options=(--fresh)
+    # Otherwise CMake reserves room for the installed RUNPATH with empty entries, and each start searches the current directory
+    # for every library. Libraries in build/deps need CMake's own path.
+    local final_path=ON
+    ! compgen -G "$DEPS/usr/lib/*/lib*.so" >/dev/null || final_path=OFF
+    options+=("-DCMAKE_BUILD_WITH_INSTALL_RPATH=$final_path")
   fi
   cmake -S "$ROOT" --preset "$1" -DKVD_WERROR=$strict -DCMAKE_CXX_COMPILER_LAUNCHER="$ROOT/tools/devkit/cached.sh" \
     "${options[@]}" "${@:2}"

@@ -24,6 +24,9 @@ kvd_resolve_links(library_modules library_objects library_links kvctl_lib)
 kvd_shared_object(kvctl-commands ${library_objects})
 target_link_libraries(kvctl-commands PRIVATE kv ${library_links})
 kvd_tool(kvctl CLIENT SOURCES main.cc LINKS kvctl_client)
+# The dynamic linker searches the libraries in this order, and these two define most of the symbols that it looks up.
+target_link_options(kvctl PRIVATE
+  "LINKER:--push-state,--no-as-needed,$<TARGET_FILE:protobuf::libprotobuf>$<$<CXX_COMPILER_ID:GNU>:$<COMMA>-lstdc++>,--pop-state")
 target_include_directories(kvctl SYSTEM PRIVATE ${PROJECT_BINARY_DIR}/proto)
 target_compile_definitions(kvctl PRIVATE KVCTL_LIBRARY="libkvctl-commands.so.${KVD_SOVERSION}")
 add_dependencies(kvctl kvctl-commands)

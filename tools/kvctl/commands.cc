@@ -41,7 +41,8 @@ extern const CommandList kGetCommand, kWriteCommands, kEditCommand, kTxnCommand,
 std::span<const Command> commands() {
   static const CommandList all = [] {
     CommandList list;
-    const auto add_group = [&list](std::string_view title, std::initializer_list<CommandList> parts) {
+    const auto add_group = [&list](std::string_view title,
+                                   std::initializer_list<std::span<const Command>> parts) {
       for (const Command& command : std::views::join(parts)) list.emplace_back(command).group = title;
     };
     add_group("Keys and values", {kGetCommand, kWriteCommands, kEditCommand, kTxnCommand, kConsumeCommand});

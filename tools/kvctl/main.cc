@@ -7,6 +7,8 @@
 
 #ifdef KVCTL_LIBRARY
 
+#include <malloc.h>
+
 #include <iostream>
 
 #include "libraft/base/library.h"
@@ -23,7 +25,10 @@ extern const CommandList kBenchCommand{}, kCertCreateCommand{}, kCheckPerfComman
 
 int main(int argc, char** argv) {
   tools::enable_removal_on_signal({argv, argv + argc});  // even if an upgrade has removed the library
-  if (tools::kvctl::needs_only_known_command({argv + 1, argv + argc})) return kvctl_main(argc, argv);
+  if (tools::kvctl::needs_only_known_command({argv + 1, argv + argc})) {
+    mallopt(M_ARENA_MAX, 1);  // the thread of the connection needs no heap of its own
+    return kvctl_main(argc, argv);
+  }
   const auto with_all_commands = raft::load_function<decltype(kvctl_main)>(KVCTL_LIBRARY, "kvctl_main");
   if (with_all_commands) return (*with_all_commands)(argc, argv);
   std::cerr << "Error: " << with_all_commands.error().text() << "; install kvctl with all its libraries\n";

@@ -22,7 +22,10 @@ Peer::Peer(boost::asio::io_context& io, NetContext& context, NodeId id, std::vec
       urls_(std::move(urls)),
       backoff_(context.limits.reconnect_delay_min, context.limits.reconnect_delay_max, random),
       silence_timeout_(context.limits.silence_timeout),
-      timer_(io) {}
+      timer_(io) {
+  // The first chunk opens this connection. If it were dropped, the transfer would wait for a probe.
+  if (kind == ConnectionKind::kSnapshots) main_->accept_messages();
+}
 
 void Peer::send(ConnectionKind kind, std::vector<Message>&& messages) {
   const bool is_data = kind == ConnectionKind::kEntries && separates_entries_ && !bypass_.admits(messages);

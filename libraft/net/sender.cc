@@ -67,7 +67,7 @@ void SendQueue::mark_written(std::size_t bytes, std::size_t messages) {
 
 void SendQueue::open() {
   std::lock_guard lock(mutex_);
-  RAFT_CHECK(items_.empty());
+  RAFT_CHECK(open_ || items_.empty());
   open_ = true;
 }
 

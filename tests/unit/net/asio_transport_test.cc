@@ -79,12 +79,9 @@ TEST(AsioTransport, SendsSnapshotsOnASeparateConnection) {
     const auto received = pair.b.received(pair.a.id());
     return std::find_if(received.begin(), received.end(), is_chunk) != received.end();
   };
-  // The first message opens the connection. Messages sent before it is established are lost, as on any other
-  // connection.
-  ASSERT_TRUE(pair.b.wait_until([&] {
-    pair.a.send(pair.b.id(), chunk);
-    return arrived();
-  }));
+  // The first chunk opens the connection, and waits for it.
+  pair.a.send(pair.b.id(), chunk);
+  ASSERT_TRUE(pair.b.wait_until(arrived));
   pair.a.send(pair.b.id(), TimeoutNow{Term(1)});
   pair.a.send(pair.b.id(), chunk);
   pair.a.send(pair.b.id(), TimeoutNow{Term(2)});

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "libkv/auth/auth_table.h"
+#include "libkv/snapshot/copy/copy_format.h"
 #include "libraft/base/checksum.h"
 #include "libraft/disk/fail_stop_env.h"
 
@@ -24,12 +25,12 @@ std::string check_state_machine_fails(const raft::FailStopEnv& env, kv::KvStateM
   return machine->apply({&entry, 1}) ? "an entry after an error was applied" : "";
 }
 
-std::string read_all(std::unique_ptr<raft::SnapshotSource> source) {
-  std::string all;
+std::vector<std::string> read_all(std::unique_ptr<raft::SnapshotSource> source) {
+  std::vector<std::string> all;
   for (;;) {
-    const auto bytes = source->read(4096);
+    const auto bytes = source->read(1U << 20U);
     if (!bytes || bytes->empty()) return all;
-    all += *bytes;
+    all.push_back(*bytes);
   }
 }
 
@@ -112,7 +113,13 @@ StateMachineUnderTest::StateMachineUnderTest(std::uint64_t seed, int steps, std:
     if (const auto applied = (*machine)->apply({&entry, 1}); !applied)
       model_difference_ = applied.error().text();
     record_expected_state(**machine);
+    // The first snapshot is portable. Then the history leaves the root, so that the second one is a copy.
+    if (!snapshots_.empty() && !(*machine)->collect_garbage([] { return true; }))
+      model_difference_ = "garbage collection has failed";
   }
+  if (snapshots_.rbegin()->second.front().starts_with(kv::kCopyPrelude) !=
+      (layout == StateLayout::kGenerations))
+    model_difference_ = "the last snapshot has the wrong format";
   if (((*machine)->directories().size() > 1) != (layout == StateLayout::kGenerations))
     model_difference_ = "the state has the wrong layout";
 }
@@ -127,7 +134,7 @@ void StateMachineUnderTest::record_expected_state(const kv::KvStateMachine& mach
     return install != nullptr && install->last == applied;
   });
   if (installed) {
-    if (auto source = machine.open_snapshot()) snapshots_[applied] = read_all(std::move(*source));
+    if (auto source = machine.open_snapshot_for_member()) snapshots_[applied] = read_all(std::move(*source));
   }
 }
 
@@ -136,7 +143,8 @@ raft::Result<void> StateMachineUnderTest::install(kv::KvStateMachine& machine, r
   ASSIGN_OR_RETURN(auto sink, machine.receive_snapshot(
                                   {.from = raft::NodeId(2), .transfer = 1, .last = {last, raft::Term(1)}}));
   // After a crash, the sink may already contain what was received before.
-  if (sink->kept_chunks() == 0) RETURN_IF_ERROR(sink->write(snapshots_.at(last)));
+  for (const std::string& chunk : std::span(snapshots_.at(last)).subspan(sink->kept_chunks()))
+    RETURN_IF_ERROR(sink->write(chunk));
   if (auto finished = sink->finish(); !finished) return raft::fail(std::move(finished.error()));
   // At this point, a member writes the new base to its raft log.
   progress = {.durable = last.value(), .requested = last.value(), .log_base = last.value()};

@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "tests/crash/database_under_test.h"
 #include "tests/crash/state_script.h"
@@ -41,8 +42,8 @@ class StateMachineUnderTest final : public DatabaseUnderTest {
   std::string compare(const kv::KvStateMachine& machine, std::uint64_t state) const;
 
   StateScript script_;
-  std::map<std::uint64_t, std::uint64_t> states_;  ///< checksums of the expected states
-  std::map<raft::Index, std::string> snapshots_;   ///< the snapshots that are installed
+  std::map<std::uint64_t, std::uint64_t> states_;              ///< checksums of the expected states
+  std::map<raft::Index, std::vector<std::string>> snapshots_;  ///< the snapshots that are installed
   std::string model_difference_;
 };
 

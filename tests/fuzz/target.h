@@ -37,6 +37,7 @@ extern const Target kLogRecords;
 extern const Target kPeerFrames;
 extern const Target kSnapshots;
 extern const Target kSrvResponses;
+extern const Target kStateCopies;
 extern const Target kTypedText;
 extern const Target kUrls;
 

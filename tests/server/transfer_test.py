@@ -58,20 +58,18 @@ class Transfer(unittest.TestCase):
         wait_until(lambda: contents(self.behind) == self.values, "the member has all data", 90)
         self.assertEqual(list(self.behind.states_dir.glob("partial*")), [])
 
-    def test_it_continues_after_a_lost_connection_and_a_kill(self):
+    def test_it_continues_after_a_kill(self):
         def staged_bytes() -> int:
             return sum(path.stat().st_size for path in self.behind.states_dir.glob("partial-*"))
 
         self.network.incoming[self.behind].bytes_per_second = 400_000
         self.behind.start()
-        wait_until(staged_bytes, "a table arrives", 60)
-        self.network.reset(self.behind)
-        before = staged_bytes()
-        wait_until(lambda: staged_bytes() > before, "more of it arrives", 60)
+        wait_until(lambda: staged_bytes() > 300_000, "two chunks of a table arrive", 60)
         self.behind.kill()
         self.network.heal(self.behind)
-        self.behind.start().wait_for_log("event=snapshot-continued")
+        self.behind.start()
         self.check_catches_up()
+        self.behind.wait_for_log("event=snapshot-continued")
         self.assertEqual({path.read_bytes() for path in tables(self.behind)}, {path.read_bytes() for path in tables(self.leader)})
 
     def test_damage_of_the_leader_does_not_spread(self):

@@ -1,4 +1,6 @@
 // Snapshots for members behind slow connections.
+#include <algorithm>
+
 #include "tests/sim/scenarios/scenario.h"
 
 namespace sim {
@@ -54,6 +56,38 @@ TEST(Snapshots, AMemberThatIsRestartedAgainAndAgainJoinsOverASlowConnection) {
     EXPECT_GT(restarts, 2);
     if (!has_joined(s, late)) s.cluster().fail("the member does not join");
   });
+}
+
+TEST(Snapshots, ACopyOfTableFilesContinuesAfterACrash) {
+  for_seeds_with(
+      [](SimOptions& options) {
+        slow_snapshots(options);
+        options.replica.snapshots.chunk_bytes = 256;
+        options.network.snapshot_bytes_per_second = 5000;
+      },
+      [](Scenario& s) {
+        // Member 3 has small generations.
+        while (!s.cluster().failed() && s.leader().self() != NodeId(3)) {
+          const NodeId old = s.leader().self();
+          s.cluster().isolate(old);
+          s.leader(old);
+          s.cluster().reconnect(old);
+          s.wait_election_timeouts(2);
+        }
+        s.put_to_leader(100);
+        s.cluster().run_for(kSecond);
+        const NodeId late = s.add_member();
+        Node& member = *s.cluster().node(late);
+        ASSERT_TRUE(s.cluster().run_until(10 * kSecond, [&] {
+          return std::ranges::any_of(member.disk().files(), [](const std::string& path) {
+            return path.ends_with("/partial-000001");
+          });
+        }));
+        member.crash(false);
+        s.cluster().restart(member);
+        EXPECT_TRUE(s.cluster().run_until(60 * kSecond, [&] { return has_joined(s, late); }));
+        EXPECT_GT(s.cluster().coverage().count_of(CoverageEvent::kSnapshotContinued), 0U);
+      });
 }
 
 /// The chunks are not synced one by one, so a part of those that were acknowledged is lost.

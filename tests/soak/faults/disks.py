@@ -1,5 +1,6 @@
 """Lost disks, volumes that are mounted late, and old copies and clones of a data directory."""
 
+import glob
 import time
 
 from history import Reversion
@@ -7,6 +8,8 @@ from machine import copy
 from operators.members import changing, id_of, is_settled, settle
 from operators.restarts import stop
 from schedule import operation
+
+COPY_WAIT_SECONDS = 10  # a small state is sent as rows, so no file may ever arrive
 
 
 @operation(every=35)
@@ -20,6 +23,27 @@ def lose_disk(world, numbers):
             machine.replace_data()
             world.linger(numbers.uniform(0, 2))
             world.start(machine)
+        settle(world, machine, instead_of=member)
+
+
+@operation(every=60)
+def interrupt_copy(world, numbers):
+    """A member that has lost its disk is killed while it receives the leader's table files."""
+    with world.risk():
+        with world.claim(numbers, where=is_settled) as (machine,):
+            member = id_of(world, machine)
+            machine.is_settled = False
+            world.crashes.append(time.monotonic())
+            machine.replace_data()
+            world.start(machine)
+            deadline = time.monotonic() + COPY_WAIT_SECONDS
+            while time.monotonic() < deadline and not world.is_over.wait(0.005):
+                if glob.glob("partial-*", root_dir=machine.states_dir):
+                    world.completed["copy-interrupted"] += 1
+                    world.crashes.append(time.monotonic())
+                    machine.stop()
+                    world.start(machine)
+                    break
         settle(world, machine, instead_of=member)
 
 

@@ -1,5 +1,6 @@
 """Compaction, defrag, hashes and doctor."""
 
+import glob
 import time
 from contextlib import suppress
 
@@ -48,9 +49,12 @@ def defrag(world, numbers):
         with suppress(grpc.RpcError, Skipped):
             disks = machine.disks
             world.revision_at(machine)  # it has applied the compaction
+            states = tuple(glob.glob(f"{machine.states_dir}/*"))
             if "Finished" not in world.kvctl("defrag", at=machine):
                 continue  # it has said why something remains
             found = world.run(["grep", "-rlsF", secret, machine.states_dir], on=machine).stdout.split()
+            # Files that have arrived since then are the leader's, which may not be defragmented yet.
+            found = [path for path in found if path.startswith(states)]
             if found and disks == machine.disks:
                 raise Wrong("not-erased", f"defrag has succeeded at {machine}, but a deleted value is in {found}")
 

@@ -41,6 +41,14 @@ class AlikeMembers(unittest.TestCase):
                 self.kvctl(new.endpoint, "put k v")
                 self.assertEqual([member["name"] for member in self.members(new)], [old.name] * voters)
 
+    def test_a_member_can_be_replaced_at_its_address_as_soon_as_it_is_added(self):
+        with Cluster("kvd", 1) as cluster:
+            urls = f"--peer-urls=http://127.0.0.1:{free_port()}"
+            ids = [self.kvctl(cluster.endpoints, f"member add new --learner {urls}").stdout.split()[1]]
+            for _ in range(3):
+                ids.append(self.kvctl(cluster.endpoints, f"member replace {ids[-1]} new {urls}").stdout.split()[1])
+            self.assertEqual(len(set(ids)), 4)
+
     def advertise(self, server, *owners):
         urls = sorted(f"http://{owner.endpoint}" for owner in owners)
         server.kill()

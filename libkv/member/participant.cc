@@ -98,15 +98,6 @@ std::string Participant::respond(std::string_view request) const {
   return encode_formats({.command_version = machine().command_version(), .is_flat = directory_.is_flat()});
 }
 
-void Participant::read(std::function<void(bool)> done) {
-  server_->read([done = std::move(done)](const auto& view) { done(view.has_value()); });
-}
-
-bool Participant::is_current_leader() const {
-  const ServerStatus status = server_->status();
-  return status.leader == list().self && status.applied >= status.commit;
-}
-
 /// Saves the options of this start. Must be called before the cluster is informed of them.
 raft::Result<void> Participant::update_last_start(bool is_new) {
   const std::vector<MemberInfo> members = machine().members();
@@ -135,7 +126,7 @@ void Participant::write_last_start_file() {
     log_event(log(), raft::LogLevel::kError, "last-start-write-failed", {{"error", written.error().text()}});
 }
 
-raft::Result<void> Participant::start_replica() {
+raft::Result<raft::RunningReplica*> Participant::start_replica() {
   ReplicaServerOptions options = server_options(config_, list(), last_start_.peer_urls);
   if (config_.jwt) {
     ASSIGN_OR_RETURN(options.auth.jwt, Jwt::load(*config_.jwt));
@@ -158,7 +149,8 @@ raft::Result<void> Participant::start_replica() {
                                  }};
   ASSIGN_OR_RETURN(server_, ReplicaServer::start(options, parts, log(), std::move(events)));
   serve_deadline_ = config_.environment.now() + scaled(cluster_config(), kPublishWaitMax);
-  return {};
+  // ReplicaServer is an installed class, so only its implementation has this internal base.
+  return &dynamic_cast<raft::RunningReplica&>(*server_);
 }
 
 raft::Result<void> Participant::tick() {

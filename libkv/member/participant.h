@@ -52,25 +52,7 @@ class Participant final : public raft::Participant {
   raft::Result<void> on_identified() override;
   raft::Result<void> open_storage(bool is_new) override;
   bool has_new_urls() const override { return !last_start_.peer_urls.replaces.empty(); }
-  raft::Result<void> start_replica() override;
-  void receive(raft::NodeId from, std::vector<raft::Message> messages) override {
-    server_->receive(from, std::move(messages));
-  }
-  void disconnected(raft::NodeId peer) override { server_->disconnected(peer); }
-  std::vector<MemberInfo> members() const override { return machine().members(); }
-  raft::Membership configuration() const override { return machine().configuration().members; }
-  bool was_removed(raft::NodeId id) const override { return machine().was_removed(id); }
-  bool has_data() const override { return machine().view().revision() > 1; }
-  bool has_leader() const override { return server_->has_leader(); }
-  bool is_current_leader() const override;
-  void read(std::function<void(bool)> done) override;
-  std::string replace_lost(raft::NodeId lost, std::uint64_t nonce) override {
-    return server_->replace_lost_member(lost, nonce);
-  }
-  void confirm_removal() override { server_->confirm_removal(); }
-  void add_urls(raft::NodeId member, const std::vector<std::string>& urls) override {
-    server_->add_peer_urls(member, urls);
-  }
+  raft::Result<raft::RunningReplica*> start_replica() override;
   std::string respond(std::string_view request) const override;
 
   raft::Result<void> update_last_start(bool is_new);

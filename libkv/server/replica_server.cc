@@ -4,6 +4,7 @@
 #include <atomic>
 #include <utility>
 
+#include "libkv/machine/command_version.h"
 #include "libkv/server/authentication/authenticator.h"
 #include "libkv/server/component_registry.h"
 #include "libkv/server/health/damage_monitor.h"
@@ -19,7 +20,8 @@
 #include "libkv/server/server_runner.h"
 #include "libkv/server/space/space_monitor.h"
 #include "libkv/server/watch_service.h"
-#include "libraft/cluster/peer_directory.h"
+#include "libraft/cluster/context.h"
+#include "libraft/cluster/membership_manager.h"
 #include "libraft/membership/reconfiguration.h"
 #include "libraft/node/driver.h"
 #include "libraft/node/state_machine.h"
@@ -61,7 +63,10 @@ AuthenticatorOptions auth_options(const ReplicaServerOptions& options) {
 }
 
 /// Connects the components, the state machine and the Raft driver. The work is done in these classes.
-class Member final : public ReplicaServer, private MemberContext, private raft::StateMachine {
+class Member final : public ReplicaServer,
+                     public raft::RunningReplica,
+                     private MemberContext,
+                     private raft::StateMachine {
  public:
   Member(const ReplicaServerOptions& options, ReplicaServerParts parts, raft::LogSink log,
          ReplicaServerEvents events)
@@ -81,13 +86,14 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
         leases_(lease_options(options), forwarding_options(options, kLeaseRequestsMax), *this,
                 machine().leases(), [this] { driver_->wake(); }),
         versions_(options.supported_version, *this, [this] { return machine().command_version(); }),
-        peers_(options.replica.self, events_.peers_changed),
-        members_({.strict_reconfig_check = options.strict_reconfig_check,
-                  .replace_lost_members = options.replace_lost_members,
-                  .promotions = forwarding_options(options, kPromotionRequestsMax),
-                  .peer_urls = options.peer_urls,
-                  .peer_urls_updated = events_.peer_urls_updated},
-                 *this, machine(), peers_),
+        membership_({.strict_reconfig_check = options.strict_reconfig_check,
+                     .request_timeout = options.request_timeout,
+                     .peers_changed = events_.peers_changed,
+                     .own_urls = options.peer_urls,
+                     .urls_updated = events_.peer_urls_updated,
+                     .may_share_urls = [this] { return machine().command_version() >= kSwappedUrlsVersion; }},
+                    options.replica.self, *this),
+        members_(forwarding_options(options, kPromotionRequestsMax), *this, machine(), membership_),
         auth_(auth_options(options), *this),
         space_({.quota_bytes = options.quota_bytes,
                 .disk_space = options.disk_space,
@@ -98,7 +104,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
         requests_(options_, {.machine = machine(),
                              .divergence = divergence_,
                              .versions = versions_,
-                             .members = members_.changes(),
+                             .members = membership_,
                              .leader = leader_,
                              .space = space_}) {}
 
@@ -157,7 +163,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   void on_leader_lost(const std::weak_ptr<const std::function<void()>>& lost) override {
     election_.add_listener(lost);
   }
-  bool is_learner() const override { return peers_.is_learner(); }
+  bool is_learner() const override { return membership_.peers().is_learner(); }
   bool has_diverged() const override { return divergence_.has_diverged(); }
   bool has_state() const override { return has_state_.load(std::memory_order_acquire); }
   ServerStatus status() const override;
@@ -187,12 +193,12 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   bool alive() override;
   void resign_leadership(std::chrono::milliseconds limit) override;
   std::string replace_lost_member(raft::NodeId lost, std::uint64_t nonce) override {
-    return members_.changes().replace_lost(lost, nonce);
+    return membership_.replace_lost(lost, nonce);
   }
-  bool removed() const override { return peers_.is_removed(); }
-  void confirm_removal() override { members_.changes().confirm_removal(); }
+  bool removed() const override { return membership_.peers().is_removed(); }
+  void confirm_removal() override { membership_.confirm_removal(); }
   void add_peer_urls(raft::NodeId member, const std::vector<std::string>& urls) override {
-    peers_.add_urls(member, urls);
+    membership_.peers().add_urls(member, urls);
   }
   void stop() override;
 
@@ -212,6 +218,26 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   void log(raft::LogLevel level, std::string_view line) const override { log_(level, line); }
   void report(raft::LogLevel level, std::string_view event, const raft::LogFields& fields) const override {
     log_event(log_, level, event, fields);
+  }
+
+  // raft::RunningReplica, as far as the other bases do not have the same functions
+  raft::MembershipManager& membership() override { return membership_; }
+  std::vector<raft::NodeId> removed_members() const override { return machine().removed_members(); }
+  bool was_removed(raft::NodeId id) const override { return machine().was_removed(id); }
+  bool has_data() const override { return local_view().revision() > 1; }
+  bool has_applied_all() const override { return driver_->backlog() == 0; }
+  bool inherits_urls() const override { return machine().command_version() >= kInheritedUrlsVersion; }
+  std::string objection_to(const raft::MemberChange& change, const MemberInfo& lost) const override {
+    return options_.replace_lost_members ? "" : manual_replacement(change, lost);
+  }
+  void read(std::function<void(bool)> done) override {
+    requests_.read([done = std::move(done)](const auto& view) { done(view.has_value()); });
+  }
+  void propose(const raft::MemberChange& change, std::function<void()> done) override {
+    requests_.propose(operation_of(change), [done = std::move(done)](const auto&) { done(); });
+  }
+  void send_urls(raft::NodeId to, const std::vector<std::string>& urls) override {
+    send(to, {.kind = ComponentMessageKind::kPeerUrls, .body = encode_peer_urls_message(urls)});
   }
 
   // raft::StateMachine: the key-value state machine, whose results are passed on to the components.
@@ -257,7 +283,7 @@ class Member final : public ReplicaServer, private MemberContext, private raft::
   WatchService watches_;
   LeaseService leases_;
   VersionMonitor versions_;
-  raft::PeerDirectory peers_;
+  raft::MembershipManager membership_;
   MembershipManager members_;
   Authenticator auth_;
   SpaceMonitor space_;
@@ -302,7 +328,8 @@ raft::Result<void> Member::start() {
   raft::DriverEvents events{
       .reads_ready = [this](std::span<const std::uint64_t> tickets) { requests_.reads_ready(tickets); },
       .status_changed = [this](const raft::CoreStatus& status) { on_status_changed(status); },
-      .membership_changed = [this](const raft::Membership& membership) { peers_.configured(membership); },
+      .membership_changed =
+          [this](const raft::Membership& membership) { membership_.peers().configured(membership); },
       .ticked =
           [this](MemberComponent::Clock::time_point now) {
             if (started_driver() == nullptr) return;
@@ -441,7 +468,7 @@ void Member::receive(raft::NodeId from, std::vector<raft::Message> messages) {
   for (const raft::Message& message : messages) {
     const auto* peer_message = std::get_if<raft::PeerMessage>(&message);
     if (peer_message != nullptr && peer_message->bytes != nullptr)
-      components_.on_message(from, peers_.is_member(from), *peer_message->bytes, has_state());
+      components_.on_message(from, membership_.peers().is_member(from), *peer_message->bytes, has_state());
   }
   std::erase_if(messages,
                 [](const raft::Message& one) { return std::holds_alternative<raft::PeerMessage>(one); });

@@ -8,6 +8,7 @@
 
 #include "libraft/base/log_event.h"
 #include "libraft/core/membership.h"
+#include "libraft/core/message.h"
 #include "libraft/export.h"
 #include "libraft/membership/reconfiguration.h"
 
@@ -23,7 +24,7 @@ class RAFT_EXPORT ClusterContext {
   // As of the last applied entry. See MemberTable.
   [[nodiscard]] virtual std::vector<MemberInfo> members() const = 0;
   [[nodiscard]] virtual std::vector<NodeId> removed_members() const = 0;
-  [[nodiscard]] virtual Membership configuration() const = 0;
+  [[nodiscard]] virtual Configuration configuration() const = 0;
   /// See AddRules.
   [[nodiscard]] virtual bool inherits_urls() const = 0;
   /// Returns why `change` must not be proposed to replace `lost`, and what to do. Empty if it may.
@@ -41,6 +42,25 @@ class RAFT_EXPORT ClusterContext {
   /// Sends the URLs of this member to the PeerUrlAnnouncer of another one. They may be lost.
   virtual void send_urls(NodeId to, const std::vector<std::string>& urls) = 0;
   virtual void report(LogLevel level, std::string_view event, const LogFields& fields) const = 0;
+};
+
+class MembershipManager;
+
+/// All that a Participant needs from the replica that it has started.
+class RAFT_EXPORT RunningReplica : public ClusterContext {
+ public:
+  [[nodiscard]] virtual MembershipManager& membership() = 0;
+
+  // The handlers of the transport.
+  virtual void receive(NodeId from, std::vector<Message> messages) = 0;
+  virtual void disconnected(NodeId peer) = 0;
+
+  /// Whether the member has left both the table and the applied configuration.
+  [[nodiscard]] virtual bool was_removed(NodeId id) const = 0;
+  /// Whether a client has written anything.
+  [[nodiscard]] virtual bool has_data() const = 0;
+  /// Whether all entries are applied that this member knows to be committed.
+  [[nodiscard]] virtual bool has_applied_all() const = 0;
 };
 
 }  // namespace raft

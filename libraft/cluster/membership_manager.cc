@@ -34,12 +34,35 @@ ConnectionState ConnectionTracker::connection_state(Clock::time_point now, NodeI
   return now - known->second >= kActiveAfter ? ConnectionState::kActive : ConnectionState::kRecent;
 }
 
+MembershipManager::MembershipManager(const Options& options, NodeId self, ClusterContext& context)
+    : options_(options),
+      context_(context),
+      connections_(self),
+      peers_(self, options.peers_changed),
+      announcer_(options.own_urls, context,
+                 {.urls_reported = std::bind_front(&PeerDirectory::set_reported_urls, &peers_),
+                  .updated = options.urls_updated,
+                  .peers = [this] { return peers_.all(); },
+                  .may_share_urls = options.may_share_urls}) {}
+
+void MembershipManager::on_changed(std::vector<MemberInfo> peers) {
+  PeerDirectory::AppliedState applied{.members = std::move(peers),
+                                      .configuration = context_.configuration().members,
+                                      .removed_members = context_.removed_members()};
+  applied.removed =
+      is_in(applied.removed_members, context_.self()) && !applied.configuration.has(context_.self());
+  peers_.update(std::move(applied));
+  answer_waiting();
+}
+
 void MembershipManager::on_tick(Clock::time_point now) {
-  if (now - connections_checked_at_ < kConnectionCheckInterval) return;
-  connections_checked_at_ = now;
-  connections_.update(now, context_.members(), [this](NodeId id) { return context_.connected(id); });
-  answer_waiting(now);
-  withdraw_replacement(now);
+  if (now - connections_checked_at_ >= kConnectionCheckInterval) {
+    connections_checked_at_ = now;
+    connections_.update(now, context_.members(), [this](NodeId id) { return context_.connected(id); });
+    answer_waiting(now);
+    withdraw_replacement(now);
+  }
+  announcer_.on_tick(now);
 }
 
 void MembershipManager::stop() {
@@ -63,7 +86,7 @@ void MembershipManager::await_configuration(std::optional<NodeId> voter, Configu
 void MembershipManager::answer_waiting(Clock::time_point now) {
   std::unique_lock lock(mutex_);
   if (waiting_.empty()) return;
-  const Membership committed = context_.configuration();
+  const Membership committed = context_.configuration().members;
   const bool needs_removed = std::ranges::any_of(context_.removed_members(), [&](NodeId id) {
     return committed.has(id) && !(id == context_.self() && is_removal_confirmed_);
   });
@@ -126,7 +149,7 @@ std::string MembershipManager::replace_lost(NodeId lost, std::uint64_t nonce) {
   if (std::string objection = context_.objection_to(*op, member); !objection.empty()) return objection;
   if (context_.connected(lost)) return "that member is running, with another data directory";
   // A member that was added and has not joined yet has no vote, so the majority does not depend on it.
-  const bool has_vote = is_in(context_.configuration().voters, lost);
+  const bool has_vote = is_in(context_.configuration().members.voters, lost);
   if (has_vote && check_change(*op))
     return "the leader is waiting until a majority has been connected for some seconds";
   if (is_replacing_.exchange(true)) return "the leader is changing the members";

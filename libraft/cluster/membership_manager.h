@@ -1,5 +1,5 @@
-// Watches over the membership changes of a running member: checks them, tells when they are complete, and
-// replaces members that have lost their data.
+// Watches over the membership changes of a running member: checks them, tells when they are complete,
+// replaces members that have lost their data, and keeps the addresses of all current.
 #pragma once
 
 #include <atomic>
@@ -14,6 +14,8 @@
 
 #include "libraft/base/result.h"
 #include "libraft/cluster/context.h"
+#include "libraft/cluster/peer_directory.h"
+#include "libraft/cluster/peer_url_announcer.h"
 #include "libraft/export.h"
 #include "libraft/membership/reconfiguration.h"
 
@@ -50,10 +52,18 @@ class RAFT_EXPORT MembershipManager {
     Clock::duration request_timeout{};
     /// Whether a removal may rely on connections that are younger than kActiveAfter.
     bool trusts_new_connections = false;
+    PeerDirectory::PeersChanged peers_changed = {};
+    // See PeerUrlAnnouncer.
+    OwnPeerUrls own_urls = {};
+    std::function<void()> urls_updated = {};
+    std::function<bool()> may_share_urls = {};
   };
 
-  MembershipManager(const Options& options, NodeId self, ClusterContext& context)
-      : options_(options), context_(context), connections_(self) {}
+  MembershipManager(const Options& options, NodeId self, ClusterContext& context);
+
+  [[nodiscard]] PeerDirectory& peers() { return peers_; }
+  [[nodiscard]] const PeerDirectory& peers() const { return peers_; }
+  [[nodiscard]] PeerUrlAnnouncer& announcer() { return announcer_; }
 
   /// See check_reconfiguration().
   [[nodiscard]] std::optional<ChangeRefusal> check_change(const MemberChange& change) const;
@@ -68,8 +78,8 @@ class RAFT_EXPORT MembershipManager {
   /// Whether this member is connected to a majority of the voters.
   [[nodiscard]] bool quorum_connected() const;
 
-  /// The applied member table or configuration has changed.
-  void on_changed() { answer_waiting(); }
+  /// The applied member table or configuration has changed. `peers`: see MemberTable::peers().
+  void on_changed(std::vector<MemberInfo> peers);
   void on_tick(Clock::time_point now);
   /// Ends all calls of await_configuration(), also later ones.
   void stop();
@@ -87,6 +97,8 @@ class RAFT_EXPORT MembershipManager {
   const Options options_;
   ClusterContext& context_;
   ConnectionTracker connections_;
+  PeerDirectory peers_;
+  PeerUrlAnnouncer announcer_;
   std::atomic<bool> is_replacing_ = false;    // replace_lost() has proposed a change that is not applied yet
   Clock::time_point connections_checked_at_;  // when the connections were checked; only for on_tick()
   std::atomic<bool> is_removal_confirmed_ = false;

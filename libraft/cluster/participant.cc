@@ -8,6 +8,7 @@
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
 #include "libraft/cluster/founding_file.h"
+#include "libraft/cluster/membership_manager.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/effects.h"
 #include "libraft/membership/reconfiguration.h"
@@ -90,11 +91,11 @@ Result<void> Participant::finish_start(const std::stop_token& stop) {
   }
   peers_.emplace(config_, list_, has_new_urls(), *transport_, log_);
   RETURN_IF_ERROR(NoDescriptorWait::check());  // a member that could not read its promise must not vote
-  RETURN_IF_ERROR(start_replica());
+  ASSIGN_OR_RETURN(replica_, start_replica());
   is_running_ = true;
   return transport_->start_without_thread(
-      [this](NodeId from, std::vector<Message> messages) { receive(from, std::move(messages)); },
-      [this](NodeId peer) { disconnected(peer); });
+      [this](NodeId from, std::vector<Message> messages) { replica_->receive(from, std::move(messages)); },
+      [this](NodeId peer) { replica_->disconnected(peer); });
 }
 
 /// Returns which member this is, except at the first start of an initial member.
@@ -131,8 +132,8 @@ void Participant::on_failure(const Error& error) {
 }
 
 bool Participant::is_settled() const {
-  const std::vector<MemberInfo> known = members();
-  return has_leader() && has_asked_leader_ && !peers_->is_looking_up() &&
+  const std::vector<MemberInfo> known = replica_->members();
+  return replica_->has_leader() && has_asked_leader_ && !peers_->is_looking_up() &&
          find_member(known, list_.self) != nullptr;
 }
 
@@ -142,10 +143,10 @@ Result<void> Participant::open_peer_port() {
   if (founding && founded_cluster(founding->state.founders) == list_.cluster)
     founders_ = founding->state.founders;
   options.member_list = [this](std::string_view request) { return respond_to_member_list_request(request); };
-  options.is_removed = [this](NodeId id) { return was_removed(id); };
+  options.is_removed = [this](NodeId id) { return replica_->was_removed(id); };
   options.on_other_cluster = std::bind_front(&Participant::on_other_cluster, this, false);
   options.on_other_leader = std::bind_front(&Participant::on_other_cluster, this, true);
-  options.is_leader = [this] { return is_running_ && is_current_leader(); };
+  options.is_leader = [this] { return is_running_ && replica_->is_leader() && replica_->has_applied_all(); };
   options.on_unknown_peer = [this] {
     if (peers_->on_unknown_peer()) wake();
   };
@@ -160,13 +161,15 @@ Result<void> Participant::open_peer_port() {
 /// Responds to a server that wants to join the cluster, or that has not founded one yet.
 std::string Participant::respond_to_member_list_request(std::string_view bytes) {
   if (const auto nonce = decode_join_request(bytes)) return respond_to_join_request(*nonce);
-  std::string listed = encode_member_list(config_.codec, list_.cluster, members());
+  std::string listed = encode_member_list(config_.codec, list_.cluster, replica_->members());
   const auto request = decode_founding_request(bytes);
   if (!request) return respond(bytes) + listed;
   return encode_founding_response(
       {.report = {.cluster = list_.cluster, .sender = {.member = list_.self}, .founders = founders_},
        .member_list = std::move(listed),
-       .replacement = request->replaces ? replace_lost(*request->replaces, request->sender.nonce) : ""});
+       .replacement = request->replaces
+                          ? replica_->membership().replace_lost(*request->replaces, request->sender.nonce)
+                          : ""});
 }
 
 /// This member may be behind. After a linearizable read, which the leader confirms, it knows everything that
@@ -178,16 +181,16 @@ std::string Participant::respond_to_join_request(std::uint64_t nonce) {
   const bool is_current = request->second;
   lock.unlock();
   if (is_new) {
-    read([this, nonce](bool succeeded) {
+    replica_->read([this, nonce](bool succeeded) {
       const std::lock_guard guard(mutex_);
       join_requests_.erase(nonce);
       if (succeeded) join_requests_.emplace(nonce, true);
     });
   }
   return encode_join_response(config_.codec, {.cluster = list_.cluster,
-                                              .members = members(),
+                                              .members = replica_->members(),
                                               .is_current = is_current,
-                                              .voters = configuration().voters});
+                                              .voters = replica_->configuration().members.voters});
 }
 
 /// A member that is not the leader may have missed that this server was removed from its cluster. It is only
@@ -196,10 +199,11 @@ std::string Participant::respond_to_join_request(std::uint64_t nonce) {
 void Participant::on_other_cluster(bool is_leader, std::uint64_t cluster, NodeId wanted) {
   // A program may add its former peers again at once. They belong to the other cluster, so they never vote
   // here.
-  const bool is_sought = is_leader && wanted == list_.self && configuration().voters.size() == 1;
-  const bool is_alone = founders_.size() == 1 && (members().size() == 1 || is_sought);
+  const bool is_sought =
+      is_leader && wanted == list_.self && replica_->configuration().members.voters.size() == 1;
+  const bool is_alone = founders_.size() == 1 && (replica_->members().size() == 1 || is_sought);
   const bool is_new = config_.now() < probation_end_;
-  const bool is_believed = is_leader ? is_new || wanted == list_.self : is_new && !has_data();
+  const bool is_believed = is_leader ? is_new || wanted == list_.self : is_new && !replica_->has_data();
   if (is_alone && is_believed) former_cluster_ = cluster;
   if (former_cluster_ != 0) wake();
 }
@@ -222,11 +226,12 @@ Result<void> Participant::maintain() {
     return check_former_cluster(*config_.directory);
   }
   // The answer shows whether the leader lacks entries that are committed here, even if their terms agree.
-  if (has_leader() && !std::exchange(has_asked_leader_, true)) read([](bool) {});
-  const std::vector<MemberInfo> known = members();
+  if (replica_->has_leader() && !std::exchange(has_asked_leader_, true)) replica_->read([](bool) {});
+  const std::vector<MemberInfo> known = replica_->members();
   peers_->log_names(known);
   // A new member has no table of members until it has received a snapshot.
-  peers_->look_up(has_leader(), std::bind_front(&Participant::add_urls, this),
+  peers_->look_up(replica_->has_leader(),
+                  std::bind_front(&PeerDirectory::add_urls, &replica_->membership().peers()),
                   known.empty() ? list_.members : known, config_.now());
   return {};
 }
@@ -234,7 +239,7 @@ Result<void> Participant::maintain() {
 /// If this server has run without its volume, or was removed and added again, a new member has
 /// taken its place. It then replaces that one in turn.
 Result<void> Participant::on_removed() {
-  confirm_removal();
+  replica_->membership().confirm_removal();
   if (is_replaced_) return {};
   const auto has_successor = [this](const MemberList& list) {
     const MemberInfo* const other = find_lost_member(list.members, config_.is_own);

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "libraft/cluster/config.h"
+#include "libraft/cluster/context.h"
 #include "libraft/cluster/first_start.h"
 #include "libraft/cluster/member_list.h"
 #include "libraft/cluster/peers.h"
@@ -48,7 +49,9 @@ class RAFT_EXPORT Participant {
   Participant& operator=(Participant&&) = delete;
 
   /// Whether this member has learned that it was removed from the cluster. Thread-safe.
-  [[nodiscard]] bool is_removed() const { return is_running_ && (removed_ || was_removed(list_.self)); }
+  [[nodiscard]] bool is_removed() const {
+    return is_running_ && (removed_ || replica_->was_removed(list_.self));
+  }
   /// The error with which the replica has stopped, or null. Thread-safe.
   [[nodiscard]] const Error* failure() const { return has_failed_ ? &failure_ : nullptr; }
   /// Only from start_replica() on.
@@ -111,26 +114,11 @@ class RAFT_EXPORT Participant {
   virtual Result<void> open_storage(bool is_new) = 0;
   /// Whether the settings have new peer URLs for this member.
   [[nodiscard]] virtual bool has_new_urls() const { return false; }
-  virtual Result<void> start_replica() = 0;
+  /// The result must be valid until the transport has stopped.
+  virtual Result<RunningReplica*> start_replica() = 0;
 
-  // The replica; called by any thread. See ClusterContext, MembershipManager and PeerDirectory.
-
-  virtual void receive(NodeId from, std::vector<Message> messages) = 0;
-  virtual void disconnected(NodeId peer) = 0;
-  [[nodiscard]] virtual std::vector<MemberInfo> members() const = 0;
-  [[nodiscard]] virtual Membership configuration() const = 0;
-  /// Whether the member has left both the table and the applied configuration.
-  [[nodiscard]] virtual bool was_removed(NodeId id) const = 0;
-  /// Whether a client has written anything.
-  [[nodiscard]] virtual bool has_data() const = 0;
-  [[nodiscard]] virtual bool has_leader() const = 0;
-  /// Whether this is the leader, and has applied all committed entries, so that it knows the members.
-  [[nodiscard]] virtual bool is_current_leader() const = 0;
-  virtual void read(std::function<void(bool)> done) = 0;
-  virtual std::string replace_lost(NodeId lost, std::uint64_t nonce) = 0;
-  virtual void confirm_removal() = 0;
-  virtual void add_urls(NodeId member, const std::vector<std::string>& urls) = 0;
   /// Returns what precedes the list of members in the response to a request that the program has defined.
+  /// Called by any thread.
   [[nodiscard]] virtual std::string respond(std::string_view /*request*/) const { return ""; }
 
   Result<MemberList> find_member_list(const std::stop_token& stop);
@@ -146,6 +134,7 @@ class RAFT_EXPORT Participant {
   ClusterConfig config_;
   MemberList list_;
   Founders founders_;
+  RunningReplica* replica_ = nullptr;  // set before is_running_
   Clock::time_point probation_end_;
   bool is_replaced_ = false;
   bool has_asked_leader_ = false;

@@ -111,7 +111,7 @@ void Node::Impl::stop() {
 Result<void> Node::Impl::await_safe_removal(NodeId id) {
   const auto is_needed = [&](const MemberInfo& member) {
     return program_id(member) == id &&
-           changes().check_change({MemberChange::Kind::kRemove, member}).has_value();
+           membership().check_change({MemberChange::Kind::kRemove, member}).has_value();
   };
   for (const auto deadline = Clock::now() + options().request_timeout;;
        std::this_thread::sleep_for(kMaintenanceInterval)) {
@@ -135,7 +135,7 @@ Result<void> Node::Impl::remove(NodeId id) {
   }));
   if (!can_know) return {};
   RETURN_IF_ERROR(wait_for_result([this](const Done& done) {
-    changes().await_configuration(std::nullopt, [this, done](const Result<void>& configured) {
+    membership().await_configuration(std::nullopt, [this, done](const Result<void>& configured) {
       if (configured) return done(std::string());
       done(fail(failure() != nullptr ? *failure() : configured.error()));
     });

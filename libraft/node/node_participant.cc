@@ -178,7 +178,7 @@ void NodeParticipant::close(const Error& why) {
   requests_.close(why);  // first, because a stopped driver looks like a full one
   driver_.stop();
   stop_transport();
-  if (changes_) changes_->stop();
+  if (membership_) membership_->stop();
 }
 
 Result<MemberList> NodeParticipant::check_owner(const Identity& owner) {
@@ -228,17 +228,15 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   return has_late_members && machine_->applied() == kInitialBase ? machine_->sync() : Result<void>();
 }
 
-Result<void> NodeParticipant::start_replica() {
+Result<RunningReplica*> NodeParticipant::start_replica() {
   RETURN_IF_ERROR(directory_->identity());  // fails if any file could not be read
-  ClusterContext& context = *this;
-  addresses_.emplace(self(), [this](const std::vector<MemberInfo>& peers) { connect(peers); });
-  changes_.emplace(
-      MembershipManager::Options{.request_timeout = options_.request_timeout, .trusts_new_connections = true},
-      self(), context);
-  announcer_.emplace(OwnPeerUrls{.urls = sorted(texts(cluster_config().own_urls))}, context,
-                     PeerUrlAnnouncerCallbacks{
-                         .urls_reported = std::bind_front(&PeerDirectory::set_reported_urls, &*addresses_),
-                         .peers = [this] { return addresses_->all(); }});
+  membership_.emplace(
+      MembershipManager::Options{
+          .request_timeout = options_.request_timeout,
+          .trusts_new_connections = true,
+          .peers_changed = [this](const std::vector<MemberInfo>& peers) { connect(peers); },
+          .own_urls = {.urls = sorted(texts(cluster_config().own_urls))}},
+      self(), *this);
   on_members_changed();
   ReplicaOptions replica = options_.replica;
   replica.self = self();
@@ -247,7 +245,7 @@ Result<void> NodeParticipant::start_replica() {
                    Driver::start(replica, {log_store_.get(), machine_.get(), &transport(), &transport()},
                                  events(), log()));
   driver_.adopt(*started);
-  return {};
+  return this;
 }
 
 DriverEvents NodeParticipant::events() {
@@ -255,12 +253,11 @@ DriverEvents NodeParticipant::events() {
               [this](std::span<const std::uint64_t> tickets) {
                 for (const std::uint64_t ticket : tickets) requests_.complete(ticket, std::string());
               },
-          .membership_changed = [this](const Membership& now) { addresses_->configured(now); },
+          .membership_changed = [this](const Membership& now) { membership_->peers().configured(now); },
           .ticked =
               [this](Clock::time_point now) {
                 requests_.expire(now);
-                changes_->on_tick(now);
-                announcer_->on_tick(now);
+                membership_->on_tick(now);
               },
           .failed =
               [this](const Error& error) {
@@ -278,14 +275,12 @@ void NodeParticipant::on_members_changed() {
       if (find_member(peers, member.id) == nullptr && !was_removed(member.id)) peers.push_back(member);
     }
   }
-  addresses_->update(
-      {.members = std::move(peers), .configuration = configuration(), .removed_members = removed_members()});
-  changes_->on_changed();
+  membership_->on_changed(std::move(peers));
 }
 
 /// A node publishes no name. It counts as a learner until it can vote, and as started from then on.
 std::vector<MemberInfo> NodeParticipant::members() const {
-  const Membership applied = configuration();
+  const Membership applied = configuration().members;
   const NodeTable table = machine_->members();
   std::vector<MemberInfo> all = in_order(table.list(), table.order);
   if (all.empty() && !applied.voters.empty()) all = initial_members();
@@ -309,7 +304,7 @@ std::vector<NodeId> NodeParticipant::removed_members() const {
 }
 
 bool NodeParticipant::was_removed(NodeId id) const {
-  return machine_->members().removed().contains(id) && !configuration().has(id);
+  return machine_->members().removed().contains(id) && !configuration().members.has(id);
 }
 
 /// In a cluster of one member, the creation and each election add one entry and one term.
@@ -337,7 +332,7 @@ void NodeParticipant::receive(NodeId from, std::vector<Message> messages) {
     const auto* const own = std::get_if<PeerMessage>(&message);
     if (own == nullptr || own->bytes == nullptr || !own->bytes->starts_with(kUrlsMessage)) return false;
     if (auto urls = decode_peer_urls(std::string_view(*own->bytes).substr(kUrlsMessage.size())))
-      announcer_->on_urls(from, std::move(*urls));
+      membership_->announcer().on_urls(from, std::move(*urls));
     const std::lock_guard lock(upgraded_mutex_);
     if (upgraded_.size() < kMembersMax) upgraded_.insert(from);
     return true;
@@ -377,7 +372,7 @@ void NodeParticipant::reject(std::uint64_t number) {
 /// has lost its disk holds its requests until it can vote.
 void NodeParticipant::check_held_requests() {
   if (!is_holding_) return;
-  if (const Membership applied = is_open_ ? configuration() : Membership(); !applied.voters.empty()) {
+  if (const Membership applied = is_open_ ? configuration().members : Membership(); !applied.voters.empty()) {
     if (applied.is_voter(self()) && !applied.joint()) return release_requests();
   }
   requests_.expire(Clock::now());

@@ -17,8 +17,6 @@
 #include "libraft/cluster/context.h"
 #include "libraft/cluster/membership_manager.h"
 #include "libraft/cluster/participant.h"
-#include "libraft/cluster/peer_directory.h"
-#include "libraft/cluster/peer_url_announcer.h"
 #include "libraft/node/memory_state_machine.h"
 #include "libraft/node/node.h"
 #include "libraft/node/node_directory.h"
@@ -28,7 +26,7 @@ namespace raft {
 
 /// Node::Impl derives from this class, and adds the threads that start and maintain it. The public functions
 /// are thread-safe.
-class NodeParticipant : public Participant, private ClusterContext {
+class NodeParticipant : public Participant, public RunningReplica {
  public:
   NodeParticipant(NodeOptions options, MemoryState& state);
   ~NodeParticipant() override;
@@ -46,7 +44,7 @@ class NodeParticipant : public Participant, private ClusterContext {
   [[nodiscard]] Driver& driver() { return driver_; }
   /// The following two functions require that a request has succeeded.
   [[nodiscard]] const MemoryStateMachine& machine() const { return *machine_; }
-  [[nodiscard]] MembershipManager& changes() { return *changes_; }
+  [[nodiscard]] MembershipManager& membership() override { return *membership_; }
 
  protected:
   /// Checks the options, the port and the directory. Returns whether open() needs other members.
@@ -65,27 +63,18 @@ class NodeParticipant : public Participant, private ClusterContext {
   // Participant
   Result<MemberList> check_owner(const Identity& owner) override;
   Result<void> open_storage(bool is_new) override;
-  Result<void> start_replica() override;
+  Result<RunningReplica*> start_replica() override;
+
+  // RunningReplica
   void receive(NodeId from, std::vector<Message> messages) override;
   void disconnected(NodeId peer) override;
   bool was_removed(NodeId id) const override;
   bool has_data() const override;
-  bool is_current_leader() const override { return is_leader() && driver_.backlog() == 0; }
-  std::string replace_lost(NodeId lost, std::uint64_t nonce) override {
-    return changes_->replace_lost(lost, nonce);
-  }
-  void confirm_removal() override { changes_->confirm_removal(); }
-  void add_urls(NodeId member, const std::vector<std::string>& urls) override {
-    addresses_->add_urls(member, urls);
-  }
-
-  // Participant and ClusterContext
+  bool has_applied_all() const override { return driver_.backlog() == 0; }
   std::vector<MemberInfo> members() const override;
-  Membership configuration() const override { return machine_->configuration().members; }
+  Configuration configuration() const override { return machine_->configuration(); }
   bool has_leader() const override { return driver_.status().leader.has_value(); }
   void read(std::function<void(bool)> done) override;
-
-  // ClusterContext
   NodeId self() const override { return list().self; }
   std::vector<NodeId> removed_members() const override;
   bool inherits_urls() const override { return true; }
@@ -123,9 +112,7 @@ class NodeParticipant : public Participant, private ClusterContext {
   std::unique_ptr<leveldb::Env> env_;
   std::unique_ptr<LogStore> log_store_;
   std::unique_ptr<MemoryStateMachine> machine_;
-  std::optional<PeerDirectory> addresses_;
-  std::optional<MembershipManager> changes_;
-  std::optional<PeerUrlAnnouncer> announcer_;
+  std::optional<MembershipManager> membership_;
   Driver driver_;
 };
 

@@ -38,13 +38,11 @@ Operation operation_of(const raft::MemberChange& change) {
   std::unreachable();
 }
 
-MembershipManager::MembershipManager(const Options& options, MemberContext& context,
-                                     const KvStateMachine& machine, raft::PeerDirectory& peers)
-    : options_(options),
-      context_(context),
+MembershipManager::MembershipManager(const ForwardedRequestsOptions& promotions, MemberContext& context,
+                                     const KvStateMachine& machine, raft::MembershipManager& changes)
+    : context_(context),
       machine_(machine),
-      peers_(peers),
-      promotions_(options.promotions, context,
+      promotions_(promotions, context,
                   {.encode = encode_promotion_message,
                    .decode = decode_promotion_message,
                    .answer =
@@ -55,25 +53,8 @@ MembershipManager::MembershipManager(const Options& options, MemberContext& cont
                            if (view && context_.is_leader()) reply(check_promotion(learner));
                          });
                        }}),
-      changes_({.strict_reconfig_check = options.strict_reconfig_check,
-                .request_timeout = options.promotions.request_timeout},
-               context.self(), *this),
-      announcer_(options.peer_urls, *this,
-                 {.urls_reported = std::bind_front(&raft::PeerDirectory::set_reported_urls, &peers),
-                  .updated = options.peer_urls_updated,
-                  .peers = [this] { return peers_.all(); },
-                  .may_share_urls = [this] { return machine_.command_version() >= kSwappedUrlsVersion; }}) {
+      changes_(changes) {
   update();
-}
-
-/// Takes the members from the state machine, for the transport, which connects to them. The other components
-/// use MemberContext::members().
-void MembershipManager::update() {
-  peers_.update({.members = machine_.peers(),
-                 .configuration = machine_.configuration().members,
-                 .removed = machine_.was_removed(context_.self()),
-                 .removed_members = machine_.removed_members()});
-  changes_.on_changed();
 }
 
 /// The member table changes with membership commands, and with the configurations that complete such a
@@ -86,13 +67,12 @@ void MembershipManager::on_applied(AppliedBatch& batch) {
 
 void MembershipManager::on_message(raft::NodeId from, const ComponentMessage& message) {
   if (message.kind == ComponentMessageKind::kPromotion) return promotions_.on_message(from, message);
-  if (auto urls = decode_peer_urls_message(message)) announcer_.on_urls(from, std::move(*urls));
+  if (auto urls = decode_peer_urls_message(message)) changes_.announcer().on_urls(from, std::move(*urls));
 }
 
 void MembershipManager::on_tick(Clock::time_point now) {
   promotions_.on_tick(now);
   changes_.on_tick(now);
-  announcer_.on_tick(now);
 }
 
 void MembershipManager::fail_requests() {
@@ -182,26 +162,13 @@ void MembershipManager::promote(const PromoteMemberOp& op, WriteDone done, const
       });
 }
 
-std::string MembershipManager::objection_to(const raft::MemberChange& change, const MemberInfo& lost) const {
-  if (options_.replace_lost_members) return "";
+std::string manual_replacement(const raft::MemberChange& change, const MemberInfo& lost) {
   const std::string reason = "the leader has --replace-lost-members=false; ";
   if (change.kind == ChangeKind::kRemove)
     return reason + "run kvctl member remove " + raft::describe(lost.id);
   return reason + "stop this member, run kvctl member replace " + raft::describe(lost.id) +
          " NAME --peer-urls=" + raft::shell_word(raft::comma_list(lost.peer_urls)) +
          " and start this member with the settings that the command prints";
-}
-
-void MembershipManager::read(std::function<void(bool)> done) {
-  context_.read([done = std::move(done)](const auto& view) { done(view.has_value()); });
-}
-
-void MembershipManager::propose(const raft::MemberChange& change, std::function<void()> done) {
-  context_.propose(operation_of(change), [done = std::move(done)](const auto&) { done(); });
-}
-
-void MembershipManager::send_urls(raft::NodeId to, const std::vector<std::string>& urls) {
-  context_.send(to, {.kind = ComponentMessageKind::kPeerUrls, .body = encode_peer_urls_message(urls)});
 }
 
 }  // namespace kv

@@ -8,14 +8,11 @@
 #include <string>
 #include <vector>
 
-#include "libkv/machine/command_version.h"
 #include "libkv/machine/state_machine.h"
 #include "libkv/server/member_component.h"
 #include "libkv/server/member_context.h"
 #include "libkv/server/requests/forwarded_requests.h"
 #include "libraft/cluster/membership_manager.h"
-#include "libraft/cluster/peer_directory.h"
-#include "libraft/cluster/peer_url_announcer.h"
 #include "libraft/membership/reconfiguration.h"
 
 namespace kv {
@@ -26,30 +23,22 @@ inline constexpr std::size_t kPromotionRequestsMax = 256;
 /// Returns nothing for operations that do not change the members.
 std::optional<raft::MemberChange> change_of(const Operation& operation);
 Operation operation_of(const raft::MemberChange& change);
+/// Tells the operator how to make a change that the leader is not allowed to make for a lost member.
+std::string manual_replacement(const raft::MemberChange& change, const MemberInfo& lost);
 
 /// Thread-safe.
-class MembershipManager final : public MemberComponent, private raft::ClusterContext {
+class MembershipManager final : public MemberComponent {
  public:
-  struct Options {
-    bool strict_reconfig_check = true;
-    bool replace_lost_members = true;
-    /// For the requests that ask the leader whether a learner can be promoted.
-    ForwardedRequestsOptions promotions;
-    raft::OwnPeerUrls peer_urls;
-    std::function<void()> peer_urls_updated;  ///< see raft::PeerUrlAnnouncerCallbacks
-  };
-
-  /// Does not own the arguments except `options`.
-  MembershipManager(const Options& options, MemberContext& context, const KvStateMachine& machine,
-                    raft::PeerDirectory& peers);
+  /// `promotions`: for the requests that ask the leader whether a learner can be promoted. Does not own the
+  /// other arguments.
+  MembershipManager(const ForwardedRequestsOptions& promotions, MemberContext& context,
+                    const KvStateMachine& machine, raft::MembershipManager& changes);
 
   /// See KvServer::change_members.
   void change(Operation operation, WriteDone done, const WriteOptions& options);
 
   /// Delays a response until the cluster needs no removed member any more. See KvServer::read_members.
   ReadDone after_removals(const ReadDone& done);
-
-  [[nodiscard]] raft::MembershipManager& changes() { return changes_; }
 
   // MemberComponent
   void on_applied(AppliedBatch& batch) override;
@@ -60,24 +49,7 @@ class MembershipManager final : public MemberComponent, private raft::ClusterCon
   void fail_requests() override;
 
  private:
-  // raft::ClusterContext
-  raft::NodeId self() const override { return context_.self(); }
-  std::vector<MemberInfo> members() const override { return machine_.members(); }
-  std::vector<raft::NodeId> removed_members() const override { return machine_.removed_members(); }
-  raft::Membership configuration() const override { return machine_.configuration().members; }
-  bool inherits_urls() const override { return machine_.command_version() >= kInheritedUrlsVersion; }
-  std::string objection_to(const raft::MemberChange& change, const MemberInfo& lost) const override;
-  bool has_leader() const override { return context_.has_leader(); }
-  bool is_leader() const override { return context_.is_leader(); }
-  bool connected(raft::NodeId member) const override { return context_.connected(member); }
-  void read(std::function<void(bool)> done) override;
-  void propose(const raft::MemberChange& change, std::function<void()> done) override;
-  void send_urls(raft::NodeId to, const std::vector<std::string>& urls) override;
-  void report(raft::LogLevel level, std::string_view event, const raft::LogFields& fields) const override {
-    context_.report(level, event, fields);
-  }
-
-  void update();
+  void update() { changes_.on_changed(machine_.peers()); }
   template <class Result, class Done>
   void answer_when_configured(std::optional<raft::NodeId> voter, Result result, Done done);
   WriteDone after_configuration(std::optional<raft::NodeId> voter, WriteDone done);
@@ -85,13 +57,10 @@ class MembershipManager final : public MemberComponent, private raft::ClusterCon
   [[nodiscard]] PromotionVerdict check_promotion(raft::NodeId learner) const;
   void promote(const PromoteMemberOp& op, WriteDone done, const WriteOptions& options);
 
-  const Options options_;
   MemberContext& context_;
   const KvStateMachine& machine_;
-  raft::PeerDirectory& peers_;
   ForwardedRequests<PromotionMessage> promotions_;
-  raft::MembershipManager changes_;
-  raft::PeerUrlAnnouncer announcer_;
+  raft::MembershipManager& changes_;
 };
 
 }  // namespace kv

@@ -19,7 +19,7 @@ struct RecordingContext final : ClusterContext {
   NodeId self() const override { return NodeId(1); }
   std::vector<MemberInfo> members() const override { return table; }
   std::vector<NodeId> removed_members() const override { return {}; }
-  Membership configuration() const override { return {}; }
+  Configuration configuration() const override { return {}; }
   bool inherits_urls() const override { return true; }
   std::string objection_to(const MemberChange&, const MemberInfo&) const override { return ""; }
   bool has_leader() const override { return true; }

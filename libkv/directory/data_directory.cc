@@ -11,10 +11,11 @@
 
 #include "libkv/directory/layout.h"
 #include "libkv/directory/link_tree.h"
+#include "libkv/directory/member_files.h"
 #include "libkv/directory/unfinished_restore.h"
 #include "libraft/base/descriptors.h"
 #include "libraft/base/durable_file.h"
-#include "libraft/base/units.h"
+#include "libraft/directory/small_files.h"
 #include "libraft/disk/database.h"
 #include "libraft/membership/identity.h"
 
@@ -26,8 +27,6 @@ using raft::fail;
 
 /// The file has two lines: the data directory and its log. A copy of the directory must not use that log.
 constexpr const char* kLogPlace = "/wal-dir";
-/// In the directory of the log: a copy of the identity file.
-constexpr const char* kLogOwner = "/owner";
 constexpr const char* kFirstStart = "/first-start";
 using layout::kSetAside;
 
@@ -47,17 +46,6 @@ raft::Result<void> set_log_aside(const std::string& log, const std::string& suff
   const std::string real = real_path(log);
   if (!is_shared && !layout::is_elsewhere(log) && raft::rename_durably(real, real + suffix)) return {};
   return move_log_files(log, log + "/wal" + suffix);
-}
-
-raft::Result<void> compare(const std::string& path, const Identity& found, const Identity& identity) {
-  if (found == identity) return {};
-  const auto describe = [](const Identity& one) {
-    return "member " + raft::format_hex(one.member) + " of cluster " + raft::format_hex(one.cluster);
-  };
-  return fail(ErrorCode::kMismatch, path,
-              "belongs to " + describe(found) + ", but this is " + describe(identity) +
-                  "; use another --data-dir, or the --initial-cluster and --initial-cluster-token that it "
-                  "was created with");
 }
 
 /// Callers take a file that cannot be read for missing or empty, so a lack of descriptors must be recorded.
@@ -130,8 +118,7 @@ DataDirectory DataDirectory::find(const std::string& root) {
 }
 
 raft::Result<void> DataDirectory::record_log(const Identity& identity) const {
-  if (read(log() + kLogOwner) != raft::encode_identity(identity))
-    RETURN_IF_ERROR(write(log() + kLogOwner, raft::encode_identity(identity)));
+  RETURN_IF_ERROR(MemberFiles(*this).record_log(identity));
   const bool inside = real_path(log()) == real_path(DataDirectory(root_, "", disk_).log());
   const std::string place = inside ? "" : real_path(root_) + "\n" + real_path(log()) + "\n";
   return read(home() + kLogPlace).value_or("") == place ? raft::Result<void>()
@@ -151,97 +138,44 @@ raft::Result<void> DataDirectory::record_log_place(const std::string& root, cons
 }
 
 leveldb::Env& DataDirectory::files() const {
-  return disk_ != nullptr ? *disk_ : *leveldb::Env::Default();
+  return raft::SmallFiles(disk_).env();
 }
 
-/// A disk in memory may know a directory only by the files in it.
 bool DataDirectory::exists(const std::string& path, bool if_unknown) const {
-  if (files().FileExists(path)) return true;
-  std::vector<std::string> names;
-  return noted(files().GetChildren(path, &names)).IsIOError() ? if_unknown : !names.empty();
+  return raft::SmallFiles(disk_).exists(path, if_unknown);
 }
 
 raft::Result<void> DataDirectory::remove(const std::string& path) const {
-  if (!exists(path)) return {};
-  RETURN_IF_ERROR(raft::NoDescriptorWait::check());
-  RETURN_IF_ERROR(raft::to_result(files().RemoveFile(path), path));
-  return disk_ != nullptr ? raft::Result<void>() : raft::sync_path(std::filesystem::path(path).parent_path());
+  return raft::SmallFiles(disk_).remove(path);
 }
 
 raft::Result<void> DataDirectory::rename(const std::string& from, const std::string& to) const {
-  if (!exists(from, true)) return {};
-  return disk_ != nullptr ? raft::to_result(disk_->RenameFile(from, to), from)
-                          : raft::rename_durably(from, to);
+  return raft::SmallFiles(disk_).rename(from, to);
 }
 
 raft::Result<void> DataDirectory::begin_first_start() const {
-  RETURN_IF_ERROR(prepare());
-  RETURN_IF_ERROR(remove(last_start_file()));
-  return write(home() + kFirstStart, "");
+  return MemberFiles(*this).begin_first_start();
 }
 
-/// An older version may have completed the start, without removing the file.
 bool DataDirectory::is_first_start() const {
-  return exists(home() + kFirstStart) && !exists(last_start_file());
+  return MemberFiles(*this).is_first_start();
 }
 
 raft::Result<void> DataDirectory::end_first_start() const {
   if (disk_ == nullptr) RETURN_IF_ERROR(remove(home() + layout::kRestored));
-  return remove(home() + kFirstStart);
+  return MemberFiles(*this).end_first_start();
 }
 
 raft::Result<void> DataDirectory::check_log(const Identity& identity) const {
-  if (disk_ == nullptr && exists(last_start_file()) && exists(home() + layout::kRestored)) {
-    return fail(
-        ErrorCode::kMismatch, member(),
-        "has a restored member that was copied over an older one, so their files are mixed; move this "
-        "folder away, and copy or restore again");
-  }
-  if (raft::is_log_lost(
-          {.has_log = has_log(), .has_state = exists(states()), .is_first_start = is_first_start()})) {
-    const std::string place = disk_ == nullptr ? read(home() + kLogPlace).value_or("") : "";
-    const std::size_t line = place.find('\n') + 1;
-    const std::string last = line == 0 ? "" : " in " + place.substr(line, place.size() - line - 1);
-    return fail(
-        ErrorCode::kCorruption, log(),
-        "contains no Raft log, but " + root_ + " belongs to a member that had one" + last +
-            "; check --wal-dir, and that its disk is mounted; if the log is lost and a majority works "
-            "without this member, empty the data directory, or run kvctl member replace; otherwise "
-            "kvsnap restore can read the database");
-  }
-  // A log of an older version does not say whose it is.
-  const std::string inside = DataDirectory(root_, "", disk_).log();
-  if (exists(log() + kLogOwner) || !exists(inside + kLogOwner)) return check_log_owner(identity);
-  return fail(ErrorCode::kMismatch, log(),
-              "is not the log of this member, which is " + inside + "; check --wal-dir");
+  return MemberFiles(*this).check_log(identity);
 }
 
 raft::Result<void> DataDirectory::check_log_owner(const Identity& identity) const {
-  const std::string text = read(log() + kLogOwner).value_or("");
-  if (text.empty()) return {};
-  ASSIGN_OR_RETURN(const Identity owner, raft::decode_identity(log() + kLogOwner, text));
-  // A recovery changes the cluster, and keeps the log.
-  if (owner == identity) return {};
-  if (owner.member == identity.member && (exists(recovery_file()) || exists(last_recovery_file()))) return {};
-  return fail(ErrorCode::kMismatch, log(),
-              "is the log of another member or cluster than " + root_ +
-                  "; check --wal-dir; after a restore without --wal-dir, replace it by " +
-                  DataDirectory(root_, "", disk_).log());
+  return MemberFiles(*this).check_log_owner(identity);
 }
 
 raft::Result<void> DataDirectory::check_unchanged(const Identity& identity) const {
-  // The usual case, which looks up the layout as rarely as possible: a member asks several times a second.
-  const std::string folder = home();
-  const std::string expected = raft::encode_identity(identity);
-  if (read(folder + "/identity") == expected && read(log() + kLogOwner) == expected &&
-      exists(folder + "/snap"))
-    return {};
-  for (const std::string& part : {identity_file(), log(), states()}) {
-    if (!exists(part, true))
-      return fail(ErrorCode::kCorruption, part, "was removed while the member was running");
-  }
-  if (const auto found = this->identity()) RETURN_IF_ERROR(compare(identity_file(), *found, identity));
-  return check_log_owner(identity);
+  return MemberFiles(*this).check_unchanged(identity);
 }
 
 DataDirectory::State DataDirectory::state() const {
@@ -269,18 +203,8 @@ raft::Result<void> DataDirectory::check_usable() const {
   }
   if (state() == State::kOfEtcd)
     return fail(ErrorCode::kMismatch, root_, "contains data of etcd; take it over with kvd move");
-  if (!exists(identity_file()) && (DataDirectory(root_, "", disk_).has_log() || exists(states()))) {
-    return fail(
-        ErrorCode::kMismatch, root_,
-        "contains a log or a state but no identity file, so parts of it are missing; put them back, or, if a "
-        "majority of the cluster works without this member, start it with an empty data directory");
-  }
-  if (!exists(identity_file()) && has_log()) {
-    return fail(
-        ErrorCode::kMismatch, log(),
-        "contains a log, but " + root_ +
-            " belongs to no member; check that its disk is mounted; if it is lost, delete the log too");
-  }
+  RETURN_IF_ERROR(MemberFiles(DataDirectory(root_, "", disk_)).check_has_owner());
+  if (has_separate_log()) RETURN_IF_ERROR(MemberFiles(*this).check_has_owner());
   if (has_only_placeholders(member())) {
     if (exists(root_ + "/identity.ignored")) {
       return fail(ErrorCode::kMismatch, root_,
@@ -317,12 +241,7 @@ raft::Result<void> DataDirectory::prepare() const {
 }
 
 raft::Result<void> DataDirectory::claim(const Identity& identity) const {
-  RETURN_IF_ERROR(prepare());
-  if (!exists(identity_file())) return replace_identity(identity);
-  const auto found = this->identity();
-  if (found) return compare(identity_file(), *found, identity);
-  if (found.error().code != ErrorCode::kNotFound) return fail(found.error());
-  return fail(ErrorCode::kIo, identity_file(), "cannot be read");
+  return MemberFiles(*this).claim(identity);
 }
 
 std::uint64_t draw_id() {
@@ -352,13 +271,11 @@ raft::Result<Identity> DataDirectory::identity() const {
 }
 
 raft::Result<void> DataDirectory::order_set_aside() const {
-  int number = 1;
-  while (exists(identity_file() + ".replaced-" + std::to_string(number))) ++number;
-  return write(home() + kSetAside, ".replaced-" + std::to_string(number));
+  return MemberFiles(*this).order_set_aside();
 }
 
 raft::Result<void> DataDirectory::set_aside_if_ordered() const {
-  const auto suffix = read(home() + kSetAside);
+  const auto suffix = MemberFiles(*this).set_aside_suffix();
   if (!suffix) return {};
   if (disk_ == nullptr) RETURN_IF_ERROR(remove(member() + layout::kMigrating));
   if (has_placeholder()) {
@@ -370,9 +287,7 @@ raft::Result<void> DataDirectory::set_aside_if_ordered() const {
   }
   RETURN_IF_ERROR(disk_ != nullptr || !exists(log()) ? rename(log(), log() + *suffix)
                                                      : set_log_aside(log(), *suffix));
-  for (const std::string& part : {states(), resync_file(), identity_file()})
-    RETURN_IF_ERROR(rename(part, part + *suffix));
-  return remove(home() + kSetAside);
+  return MemberFiles(*this).set_aside({states(), resync_file()}, *suffix);
 }
 
 raft::Result<std::shared_ptr<void>> DataDirectory::lock_log() const {
@@ -384,14 +299,11 @@ raft::Result<std::shared_ptr<void>> DataDirectory::lock_log() const {
 }
 
 std::optional<std::string> DataDirectory::read(const std::string& path) const {
-  if (!exists(path)) return std::nullopt;
-  std::string text;
-  return noted(leveldb::ReadFileToString(&files(), path, &text)).ok() ? text : "";
+  return raft::SmallFiles(disk_).read(path).value_or("");
 }
 
 raft::Result<void> DataDirectory::write(const std::string& path, std::string_view text) const {
-  return disk_ != nullptr ? raft::replace_file(*disk_, path, path + ".new", text)
-                          : raft::write_durably(path, text);
+  return raft::SmallFiles(disk_).write(path, text);
 }
 
 }  // namespace kv

@@ -116,6 +116,8 @@ class KV_EXPORT DataDirectory {
   raft::Result<void> write(const std::string& path, std::string_view text) const;
 
  private:
+  friend class MemberFiles;
+
   [[nodiscard]] leveldb::Env& files() const;
   [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;
   [[nodiscard]] bool has_placeholder() const;

@@ -17,43 +17,12 @@
 #include "libraft/base/result.h"
 #include "libraft/base/url.h"
 #include "libraft/core/membership.h"
+#include "libraft/directory/member_directory.h"
 #include "libraft/export.h"
 #include "libraft/net/asio_transport.h"
 #include "libraft/net/member_list.h"
 
 namespace raft {
-
-/// The data directory of a member, whose layout is up to the program. All changes are durable on return.
-class RAFT_EXPORT MemberDirectory {
- public:
-  virtual ~MemberDirectory() = default;
-
-  /// The path of the small file with this name.
-  [[nodiscard]] virtual std::string path(const std::string& name) const = 0;
-  /// Returns such a file, or nothing if it does not exist.
-  [[nodiscard]] virtual std::optional<std::string> read(const std::string& name) const = 0;
-  /// Replaces it atomically.
-  virtual Result<void> write(const std::string& name, std::string_view text) const = 0;
-
-  /// Returns kNotFound if the directory belongs to no member.
-  virtual Result<Identity> identity() const = 0;
-  /// Returns kMismatch if there is data, but no identity.
-  virtual Result<void> check_usable() const = 0;
-  /// Does the same, and creates the directory.
-  virtual Result<void> prepare() const = 0;
-  /// Records that the member has never voted, so that it may create a log. The program removes the record
-  /// when it has done so.
-  virtual Result<void> begin_first_start() const = 0;
-  [[nodiscard]] virtual bool is_first_start() const = 0;
-  /// Stores the identity. Returns kMismatch if there is another one.
-  virtual Result<void> claim(const Identity& identity) const = 0;
-  /// Returns kCorruption if is_log_lost(), and kMismatch for the log of another member.
-  virtual Result<void> check_log(const Identity& identity) const = 0;
-  /// For a running member: returns an error if a part has vanished.
-  virtual Result<void> check_unchanged(const Identity& identity) const = 0;
-  /// Orders that the next start moves the data out of the way, because the member was replaced.
-  virtual Result<void> order_set_aside() const = 0;
-};
 
 /// How the program writes a member in messages: as a key and a value.
 struct MemberCodec {

@@ -88,8 +88,8 @@ NodeParticipant::NodeParticipant(NodeOptions options, MemoryState& state)
       options_(std::move(options)),
       listed_(members_at(options_.members, options_.tls.has_value())),
       state_(state),
-      directory_(std::make_shared<NodeDirectory>(options_.directory,
-                                                 Identity{options_.cluster_id, options_.self.value()})),
+      directory_(std::make_shared<NodeDirectory>(
+          options_.directory, Identity{options_.cluster_id, options_.self.value()}, nullptr)),
       run_(draw_number()) {}
 
 NodeParticipant::~NodeParticipant() = default;
@@ -203,6 +203,7 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
                                    .path = directory_->log(),
                                    .first_base = list().is_initial_member ? kInitialBase : EntryId()}));
   RETURN_IF_ERROR(directory_->record_log(owner));
+  RETURN_IF_ERROR(directory_->end_first_start());
   MemoryStateMachineOptions machine{.env = env_.get(),
                                     .directory = options_.directory,
                                     .log_base = log_store_->initial_state().base,

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "libkv/directory/data_directory.h"
+#include "libkv/directory/member_files.h"
 #include "libkv/machine/states/complete_state.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/member/cluster_config.h"
@@ -70,7 +71,7 @@ struct DirectoryInput final : Input {
   kv::Identity identity;
   kv::MemberPaths paths{.states = directory.states(), .log = directory.log()};
   std::vector<kv::MemberInfo> initial_members =
-      raft::members_of_first_state(kv::member::MemberFiles(directory), identity);
+      raft::members_of_first_state(kv::MemberFiles(directory), identity);
   std::unique_ptr<leveldb::Env> disk = raft::make_posix_env({});
   raft::OverlayEnv files{disk.get(), raft::OverlayWork::kRun};  // as they were at one moment
   raft::OverlayEnv applied{&files, raft::OverlayWork::kRun};    // with the entries of the log

@@ -11,6 +11,7 @@
 
 #include "libkv/directory/data_directory.h"
 #include "libkv/directory/link_tree.h"
+#include "libkv/directory/member_files.h"
 #include "libkv/directory/mount_point.h"
 #include "libkv/machine/state_machine.h"
 #include "libkv/machine/states/complete_state.h"
@@ -59,7 +60,7 @@ Outcome<RepairPlan> read_database(const std::string& data_dir, const kv::Identit
       {.env = &env,
        .paths = {.states = states},
        .cluster_id = identity.cluster,
-       .initial_members = raft::members_of_first_state(kv::member::MemberFiles(data_dir), identity)},
+       .initial_members = raft::members_of_first_state(kv::MemberFiles(data_dir), identity)},
       log_base);
   if (!machine) {
     return refuse(failure_of(machine.error()).exit,

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "libkv/directory/member_files.h"
 #include "libraft/cluster/founding_file.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/effects.h"
@@ -393,7 +394,7 @@ void Servers::interrupt(Random& random, bool empty) {
     return machine.server->disk().cut_power(random.below(kFirstStartStepsMax));
   restart(machine);
   // The others may already have founded the cluster with a server that was ready.
-  const auto file = raft::read_founding_file(kv::member::MemberFiles(machine.server->settings().directory()));
+  const auto file = raft::read_founding_file(kv::MemberFiles(machine.server->settings().directory()));
   const bool was_ready = file && !file->state.founders.empty();
   if (empty && (!was_ready || may_lose(machine))) {
     machine.lost_data = machine.lost_data || was_ready;

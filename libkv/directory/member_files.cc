@@ -1,0 +1,80 @@
+#include "libkv/directory/member_files.h"
+
+#include <cstddef>
+
+#include "libkv/directory/layout.h"
+#include "libraft/base/units.h"
+
+namespace kv {
+
+std::string MemberFiles::usual_log() const {
+  return DataDirectory(directory_.root(), "", directory_.disk_).log();
+}
+
+raft::Result<void> MemberFiles::begin_first_start() const {
+  RETURN_IF_ERROR(prepare());
+  RETURN_IF_ERROR(files().remove(directory_.last_start_file()));
+  return MemberDirectory::begin_first_start();
+}
+
+/// An older version may have completed the start, without removing the file.
+bool MemberFiles::is_first_start() const {
+  return MemberDirectory::is_first_start() && !files().exists(directory_.last_start_file());
+}
+
+raft::Result<void> MemberFiles::check_log(const Identity& owner) const {
+  if (files().is_file_system() && files().exists(directory_.last_start_file()) &&
+      files().exists(directory_.home() + layout::kRestored)) {
+    return raft::fail(
+        raft::ErrorCode::kMismatch, directory_.member(),
+        "has a restored member that was copied over an older one, so their files are mixed; move this "
+        "folder away, and copy or restore again");
+  }
+  RETURN_IF_ERROR(MemberDirectory::check_log(owner));
+  if (files().exists(owner_file(log())) || !files().exists(owner_file(usual_log()))) return {};
+  return raft::fail(raft::ErrorCode::kMismatch, log(),
+                    "is not the log of this member, which is " + usual_log() + "; check --wal-dir");
+}
+
+bool MemberFiles::was_recovered() const {
+  return files().exists(directory_.recovery_file()) || files().exists(directory_.last_recovery_file());
+}
+
+raft::Error MemberFiles::explain(Fault fault) const {
+  const std::string& root = directory_.root();
+  if (fault == Fault::kOtherLog) {
+    return {raft::ErrorCode::kMismatch, log(),
+            "is the log of another member or cluster than " + root +
+                "; check --wal-dir; after a restore without --wal-dir, replace it by " + usual_log()};
+  }
+  if (fault == Fault::kLogLost) {
+    const std::string place = files().is_file_system() ? read("wal-dir").value_or("") : "";
+    const std::size_t line = place.find('\n') + 1;
+    const std::string last = line == 0 ? "" : " in " + place.substr(line, place.size() - line - 1);
+    return {raft::ErrorCode::kCorruption, log(),
+            "contains no Raft log, but " + root + " belongs to a member that had one" + last +
+                "; check --wal-dir, and that its disk is mounted; if the log is lost and a majority works "
+                "without this member, empty the data directory, or run kvctl member replace; otherwise "
+                "kvsnap restore can read the database"};
+  }
+  if (directory_.has_separate_log()) {
+    return {raft::ErrorCode::kMismatch, log(),
+            "contains a log, but " + root +
+                " belongs to no member; check that its disk is mounted; if it is lost, delete the log too"};
+  }
+  return {
+      raft::ErrorCode::kMismatch, root,
+      "contains a log or a state but no identity file, so parts of it are missing; put them back, or, if a "
+      "majority of the cluster works without this member, start it with an empty data directory"};
+}
+
+std::string MemberFiles::explain_owner(const Identity& found, const Identity& owner) const {
+  const auto describe = [](const Identity& one) {
+    return "member " + raft::format_hex(one.member) + " of cluster " + raft::format_hex(one.cluster);
+  };
+  return "belongs to " + describe(found) + ", but this is " + describe(owner) +
+         "; use another --data-dir, or the --initial-cluster and --initial-cluster-token that it "
+         "was created with";
+}
+
+}  // namespace kv

@@ -1,0 +1,41 @@
+// The layout and the wording of kvd for libraft's rules about data directories.
+#pragma once
+
+#include <string>
+#include <utility>
+
+#include "libkv/directory/data_directory.h"
+#include "libkv/export.h"
+#include "libraft/directory/member_directory.h"
+
+namespace kv {
+
+class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
+ public:
+  explicit MemberFiles(DataDirectory directory)
+      : MemberDirectory(directory.disk_), directory_(std::move(directory)) {}
+
+  [[nodiscard]] std::string path(const std::string& name) const override {
+    return directory_.home() + "/" + name;
+  }
+  [[nodiscard]] std::string log() const override { return directory_.log(); }
+  [[nodiscard]] std::string state() const override { return directory_.states(); }
+  raft::Result<Identity> identity() const override { return directory_.identity(); }
+  raft::Result<void> prepare() const override { return directory_.prepare(); }
+  raft::Result<void> check_usable() const override { return directory_.check_usable(); }
+  raft::Result<void> begin_first_start() const override;
+  [[nodiscard]] bool is_first_start() const override;
+  raft::Result<void> check_log(const Identity& owner) const override;
+
+ private:
+  [[nodiscard]] raft::Error explain(Fault fault) const override;
+  [[nodiscard]] std::string explain_owner(const Identity& found, const Identity& owner) const override;
+  [[nodiscard]] bool always_has_state() const override { return true; }
+  [[nodiscard]] bool was_recovered() const override;
+  /// Where the log is without --wal-dir.
+  [[nodiscard]] std::string usual_log() const;
+
+  const DataDirectory directory_;
+};
+
+}  // namespace kv

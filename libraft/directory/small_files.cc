@@ -1,0 +1,58 @@
+#include "libraft/directory/small_files.h"
+
+#include <leveldb/env.h>
+
+#include <filesystem>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+#include "libraft/base/descriptors.h"
+#include "libraft/base/durable_file.h"
+#include "libraft/disk/database.h"
+
+namespace raft {
+
+leveldb::Env& SmallFiles::env() const {
+  return is_file_system() ? *leveldb::Env::Default() : *disk_;
+}
+
+bool SmallFiles::exists(const std::string& path, bool if_unknown) const {
+  if (is_file_system()) {
+    std::error_code error;
+    return std::filesystem::exists(path, error) || (error && if_unknown);
+  }
+  // A disk in memory may know a directory only by the files in it.
+  if (disk_->FileExists(path)) return true;
+  std::vector<std::string> names;
+  const leveldb::Status listed = disk_->GetChildren(path, &names);
+  if (!listed.IsIOError()) return !names.empty();
+  note_if_lack_of_descriptors(listed.ToString());
+  return if_unknown;
+}
+
+Result<std::optional<std::string>> SmallFiles::read(const std::string& path) const {
+  if (!exists(path)) return std::nullopt;
+  auto text = read_file(env(), path);
+  if (text) return std::move(*text);
+  note_if_lack_of_descriptors(text.error().what);
+  return fail(text.error());
+}
+
+Result<void> SmallFiles::write(const std::string& path, std::string_view text) const {
+  return is_file_system() ? write_durably(path, text) : replace_file(*disk_, path, path + ".new", text);
+}
+
+Result<void> SmallFiles::remove(const std::string& path) const {
+  if (!exists(path)) return {};
+  RETURN_IF_ERROR(NoDescriptorWait::check());
+  RETURN_IF_ERROR(to_result(env().RemoveFile(path), path));
+  return is_file_system() ? sync_path(std::filesystem::path(path).parent_path()) : Result<void>();
+}
+
+Result<void> SmallFiles::rename(const std::string& from, const std::string& to) const {
+  if (!exists(from, true)) return {};
+  return is_file_system() ? rename_durably(from, to) : to_result(disk_->RenameFile(from, to), from);
+}
+
+}  // namespace raft

@@ -1,0 +1,40 @@
+// Access to the files beside the log and the state, which are read and replaced as a whole.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "libraft/base/result.h"
+#include "libraft/export.h"
+
+namespace leveldb {
+class Env;
+}
+
+namespace raft {
+
+/// All changes are durable on return. A lack of descriptors is recorded (libraft/base/descriptors.h), because
+/// callers may take the file for missing or empty. Thread-safe.
+class RAFT_EXPORT SmallFiles {
+ public:
+  /// `disk` must outlive this object; null means the machine's files.
+  explicit SmallFiles(leveldb::Env* disk) : disk_(disk) {}
+
+  [[nodiscard]] leveldb::Env& env() const;
+  [[nodiscard]] bool is_file_system() const { return disk_ == nullptr; }
+  /// Also for directories.
+  [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;
+  /// Returns nothing if the file does not exist.
+  Result<std::optional<std::string>> read(const std::string& path) const;
+  /// Replaces the file atomically.
+  Result<void> write(const std::string& path, std::string_view text) const;
+  /// These two do nothing if the file does not exist.
+  Result<void> remove(const std::string& path) const;
+  Result<void> rename(const std::string& from, const std::string& to) const;
+
+ private:
+  leveldb::Env* disk_;
+};
+
+}  // namespace raft

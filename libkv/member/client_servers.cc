@@ -8,6 +8,7 @@
 #include "libkv/member/node_options.h"
 #include "libkv/rpc/server/prepare.h"
 #include "libkv/version/version.h"
+#include "libraft/base/url_spelling.h"
 
 namespace kv::member {
 namespace {
@@ -62,7 +63,8 @@ kv::api::ApiOptions api_options(const Config& config) {
 
 /// Returns whether two URLs differ at most in their scheme.
 bool same_address(const Url& a, const Url& b) {
-  return a.host == b.host && a.port == b.port && a.unix_path == b.unix_path;
+  return raft::canonical_url(a).host == raft::canonical_url(b).host && a.port == b.port &&
+         a.unix_path == b.unix_path;
 }
 
 }  // namespace

@@ -10,6 +10,7 @@
 #include "libkv/member/resync.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/escape.h"
+#include "libraft/base/url_spelling.h"
 #include "libraft/cluster/peer_schemes.h"
 
 namespace kv::member {
@@ -86,7 +87,7 @@ raft::ClusterConfig make_cluster_config(const Config& config) {
       .join_peers = config.join_peers,
       .has_lost_data = directory.read(former_peers_file(directory)).has_value(),
       .replace_lost_members = config.replace_lost_members,
-      .is_own = [own](const MemberInfo& member) { return raft::sorted(member.peer_urls) == own; },
+      .is_own = [own](const MemberInfo& member) { return raft::same_urls(member.peer_urls, own); },
       .codec = member_codec(),
       .wording = wording_of(config.name, raft::comma_list(own))};
   for (const auto& [name, urls] : config.initial_cluster) {

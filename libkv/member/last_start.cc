@@ -6,6 +6,7 @@
 #include "libkv/member/cluster_config.h"
 #include "libraft/base/checksum.h"
 #include "libraft/base/units.h"
+#include "libraft/base/url_spelling.h"
 #include "libraft/cluster/founding_file.h"
 
 namespace kv::member {
@@ -69,8 +70,8 @@ LastStart parse(std::string_view text) {
 bool follows_listen_urls(const Config& config, const LastStart& last, const Urls& known) {
   const auto is_wildcard = [](const Url& url) { return url.host == "0.0.0.0" || url.host == "::"; };
   return !config.uses_etcd_defaults && config.initial_advertise_peer_urls == config.listen_peer_urls &&
-         std::ranges::none_of(config.listen_peer_urls, is_wildcard) &&
-         (raft::sorted(known) == last.peer_urls.urls || !last.peer_urls.replaces.empty());
+         std::ranges::none_of(config.listen_peer_urls, is_wildcard, raft::canonical_url) &&
+         (raft::same_urls(known, last.peer_urls.urls) || !last.peer_urls.replaces.empty());
 }
 
 }  // namespace
@@ -104,7 +105,7 @@ LastStart make_last_start(const std::optional<LastStart>& last, const Config& co
   // Without the option, the URLs are not announced. The option is only needed for the first start, and may
   // have been removed since.
   const bool announces = config.sets_peer_urls || follows_listen_urls(config, *last, known);
-  if (!announces || configured == last->peer_urls.urls) return start;
+  if (!announces || raft::same_urls(configured, last->peer_urls.urls)) return start;
   auto& replaces = start.peer_urls.replaces;
   for (const Urls& urls : {raft::sorted(known), last->peer_urls.urls}) {
     if (std::ranges::find(replaces, urls) == replaces.end()) replaces.push_back(urls);
@@ -117,7 +118,7 @@ LastStart make_last_start(const std::optional<LastStart>& last, const Config& co
 
 raft::Result<void> check_owner(const std::string& name, const Urls& peer_urls, const Config& config) {
   const Urls configured = raft::sorted(texts(config.initial_advertise_peer_urls));
-  if (name.empty() || one_line(name) == one_line(config.name) || raft::sorted(peer_urls) == configured)
+  if (name.empty() || one_line(name) == one_line(config.name) || raft::same_urls(peer_urls, configured))
     return {};
   return fail(
       ErrorCode::kMismatch, config.data_dir,

@@ -6,6 +6,7 @@
 
 #include "libraft/base/checksum.h"
 #include "libraft/base/escape.h"
+#include "libraft/base/url_spelling.h"
 #include "libraft/cluster/peers.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/membership.h"
@@ -104,7 +105,8 @@ void FirstStart::add_peer(const std::string& name, const std::vector<std::string
                           std::optional<NodeId> member) {
   Peer peer{.name = name, .urls = sorted(urls), .endpoints = {}, .member = member};
   if (auto parsed = parse_urls(comma_list(peer.urls))) peer.endpoints = std::move(*parsed);
-  const bool known = std::ranges::find(peers_, peer.urls, &Peer::urls) != peers_.end();
+  const bool known =
+      std::ranges::any_of(peers_, [&](const Peer& other) { return same_urls(other.urls, peer.urls); });
   if (!known && !peer.endpoints.empty() && peers_.size() < kMembersMax) peers_.push_back(std::move(peer));
 }
 
@@ -114,7 +116,8 @@ Result<MemberList> FirstStart::run(const std::stop_token& stop) {
   if (initial_.members.size() == 1 && !config_.joins && !imported_) {
     // Members on other machines cannot have had a peer with one of these addresses.
     const auto is_local = [](const Url& url) {
-      return url.host == "localhost" || url.host == "127.0.0.1" || url.host == "::1";
+      const std::string host = canonical_url(url).host;
+      return host == "localhost" || host == "127.0.0.1" || host == "::1";
     };
     if (!std::ranges::all_of(config_.own_urls, is_local)) {
       config_.sleep(scaled(config_, 2 * TransportLimits().reconnect_delay_max));

@@ -5,6 +5,7 @@
 
 #include "libraft/base/bytes.h"
 #include "libraft/base/url.h"
+#include "libraft/base/url_spelling.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/membership.h"
 #include "libraft/membership/reconfiguration.h"
@@ -19,7 +20,7 @@ using Urls = std::vector<std::string>;
 /// Returns another member that already uses one of these URLs, or null.
 const MemberInfo* find_owner(const std::vector<MemberInfo>& members, NodeId self, const Urls& urls) {
   const auto holds = [&](const MemberInfo& member) {
-    return member.id != self && std::ranges::find_first_of(member.peer_urls, urls) != member.peer_urls.end();
+    return member.id != self && share_url(member.peer_urls, urls);
   };
   const auto found = std::ranges::find_if(members, holds);
   return found == members.end() ? nullptr : &*found;
@@ -105,8 +106,8 @@ void PeerUrlAnnouncer::propose_unless_changed() {
   const MemberInfo* const self = find_member(members, context_.self());
   if (self == nullptr) return;
   const Urls known = sorted(self->peer_urls);
-  if (known == own_.urls) return finish_update();
-  if (!self->has_announced_urls && std::ranges::count(own_.replaces, known) == 0) {
+  if (same_urls(known, own_.urls)) return finish_update();
+  if (!self->has_announced_urls && std::ranges::none_of(own_.replaces, std::bind_front(same_urls, known))) {
     context_.report(LogLevel::kWarning, "peer-urls-ignored",
                     {{"urls", comma_list(own_.urls)},
                      {"current", comma_list(known)},
@@ -131,7 +132,8 @@ void PeerUrlAnnouncer::propose_unless_changed() {
 /// Whether a copy of this member has run elsewhere, and has announced its URLs.
 bool PeerUrlAnnouncer::is_displaced() const {
   return !own_.urls.empty() && std::ranges::any_of(context_.members(), [this](const MemberInfo& member) {
-    return member.id == context_.self() && member.has_announced_urls && sorted(member.peer_urls) != own_.urls;
+    return member.id == context_.self() && member.has_announced_urls &&
+           !same_urls(member.peer_urls, own_.urls);
   });
 }
 
@@ -140,8 +142,7 @@ bool PeerUrlAnnouncer::has_moved_away(NodeId member) const {
   if (!callbacks_.may_share_urls || !callbacks_.may_share_urls()) return false;
   const std::lock_guard lock(mutex_);
   const auto reported = reported_urls_.find(member);
-  return reported != reported_urls_.end() &&
-         std::ranges::find_first_of(reported->second, own_.urls) == reported->second.end();
+  return reported != reported_urls_.end() && !share_url(reported->second, own_.urls);
 }
 
 void PeerUrlAnnouncer::finish_update() {

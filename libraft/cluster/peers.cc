@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "libraft/base/url_spelling.h"
 #include "libraft/cluster/peer_schemes.h"
 #include "libraft/core/describe.h"
 #include "libraft/membership/reconfiguration.h"
@@ -93,7 +94,7 @@ void Peers::look_up(bool has_leader, const Found& found, const std::vector<Membe
       if (const auto dialled = urls_to_dial(config_, config_.urls_of(member)))
         add_missing(texts(*dialled), urls);
     }
-    for (const std::string& own : texts(config_.own_urls)) std::erase(urls, own);
+    std::erase_if(urls, [this](const std::string& url) { return share_url({url}, texts(config_.own_urls)); });
     static_cast<void>(lookup_.emplace(config_).ask(urls));  // those before an error are enough
   }
   while (lookup_ && !lookup_->is_done()) {
@@ -139,9 +140,8 @@ MemberInfo Peers::with_configured_urls(MemberInfo member, const std::vector<Memb
   if (member.name.empty())
     add_missing(without_outdated_http(config_, peer_urls_in_settings(config_)), member.peer_urls);
   const std::vector<std::string> own = texts(config_.own_urls);
-  const bool is_shuffled = std::ranges::any_of(table, [&](const MemberInfo& other) {
-    return other.id != self_ && std::ranges::find_first_of(other.peer_urls, own) != other.peer_urls.end();
-  });
+  const bool is_shuffled = std::ranges::any_of(
+      table, [&](const MemberInfo& other) { return other.id != self_ && share_url(other.peer_urls, own); });
   if (!is_shuffled) return member;
   for (const MemberInfo& other : table) add_missing(other.peer_urls, member.peer_urls);
   return member;

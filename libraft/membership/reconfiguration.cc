@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "libraft/base/url.h"
+#include "libraft/base/url_spelling.h"
 #include "libraft/membership/identity.h"
 
 namespace raft {
@@ -96,10 +96,9 @@ std::optional<NodeId> learner_to_promote(const std::vector<MemberInfo>& members,
 }
 
 const MemberInfo* find_lost_member(const std::vector<MemberInfo>& members,
-                                   std::vector<std::string> peer_urls) {
-  std::ranges::sort(peer_urls);
+                                   const std::vector<std::string>& peer_urls) {
   return find_lost_member(members,
-                          [&](const MemberInfo& member) { return sorted(member.peer_urls) == peer_urls; });
+                          [&](const MemberInfo& member) { return same_urls(member.peer_urls, peer_urls); });
 }
 
 const MemberInfo* find_lost_member(const std::vector<MemberInfo>& members,

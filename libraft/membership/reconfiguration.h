@@ -69,7 +69,7 @@ RAFT_EXPORT const MemberInfo* find_lost_member(const std::vector<MemberInfo>& me
                                                const std::function<bool(const MemberInfo&)>& is_own);
 /// The same for a server with these peer URLs.
 RAFT_EXPORT const MemberInfo* find_lost_member(const std::vector<MemberInfo>& members,
-                                               std::vector<std::string> peer_urls);
+                                               const std::vector<std::string>& peer_urls);
 
 /// The next command with which the leader replaces the member `lost` by a new one at the same peer URLs,
 /// which has the ID successor_id() (identity.h). Returns nullopt if `lost` is not a member,

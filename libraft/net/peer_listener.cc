@@ -5,6 +5,7 @@
 #include <chrono>
 #include <utility>
 
+#include "libraft/base/url_spelling.h"
 #include "libraft/core/describe.h"
 #include "libraft/net/codec.h"
 #include "libraft/net/frame.h"
@@ -298,7 +299,8 @@ PeerListener::PeerListener(boost::asio::io_context& io, NetContext& context, std
 
 Result<void> PeerListener::open(const std::vector<Url>& urls) {
   for (const Url& url : urls) {
-    const bool has_both = url.port != 0 && std::ranges::count(urls, with_other_scheme(url)) > 0;
+    const bool has_both =
+        url.port != 0 && std::ranges::count(urls, canonical_url(with_other_scheme(url)), canonical_url) > 0;
     if (has_both && !url.has_tls()) {
       ports_.push_back(url.port);  // the https URL binds it
       continue;

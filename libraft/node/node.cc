@@ -9,6 +9,7 @@
 
 #include "libraft/base/descriptors.h"
 #include "libraft/base/thread.h"
+#include "libraft/base/url_spelling.h"
 #include "libraft/base/waiter.h"
 #include "libraft/core/describe.h"
 #include "libraft/node/node_participant.h"
@@ -175,9 +176,15 @@ Result<void> Node::read(const std::function<void()>& reader) {
 
 Result<void> Node::add_member(const PeerAddress& member) {
   // Nodes that join later could not start with an address that is not valid.
-  for (const std::string& url : member_at(member, false).peer_urls) RETURN_IF_ERROR(parse_url(url));
+  const std::vector<std::string> urls = member_at(member, false).peer_urls;
+  for (const std::string& url : urls) RETURN_IF_ERROR(parse_url(url));
+  // The table recognizes a repetition only in the same spelling.
+  PeerAddress added = member;
+  for (const PeerAddress& known : members()) {
+    if (known.id == member.id && same_urls(member_at(known, false).peer_urls, urls)) added = known;
+  }
   RETURN_IF_ERROR(
-      wait_for_result([&](Done done) { impl_->propose_change({.member = member}, std::move(done)); }));
+      wait_for_result([&](Done done) { impl_->propose_change({.member = added}, std::move(done)); }));
   return {};
 }
 

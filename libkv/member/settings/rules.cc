@@ -8,6 +8,7 @@
 #include "libkv/directory/layout.h"
 #include "libkv/member/settings/numbers.h"
 #include "libkv/member/settings/security.h"
+#include "libraft/base/url_spelling.h"
 #include "libraft/socket/lookup.h"
 
 namespace kv::member {
@@ -16,7 +17,8 @@ namespace {
 std::vector<Url> without_repetitions(const std::vector<Url>& urls) {
   std::vector<Url> distinct;
   for (const Url& url : urls) {
-    if (std::ranges::count(distinct, url) == 0) distinct.push_back(url);
+    if (std::ranges::count(distinct, raft::canonical_url(url), raft::canonical_url) == 0)
+      distinct.push_back(url);
   }
   return distinct;
 }
@@ -59,7 +61,7 @@ void use_added_urls(Config& config, ConfigReport& report) {
   const std::string list = raft::comma_list(texts(added));
   std::vector<Url>& advertised = config.initial_advertise_peer_urls;
   if (advertised.empty()) advertised = added;
-  if (raft::sorted(texts(advertised)) != texts(added)) {
+  if (!raft::same_urls(texts(advertised), texts(added))) {
     report.first_start_errors.push_back(
         {"initial-advertise-peer-urls",
          "is '" + raft::comma_list(texts(advertised)) + "', but the member was added with " + list, true});
@@ -124,8 +126,7 @@ void apply_url_rules(Config& config, ConfigReport& report) {
     if (urls.empty()) report.refuse_first_start("initial-cluster", "must have a URL for '" + name + "'");
     urls = texts(parse_each("initial-cluster", urls, report.first_start_errors));
   }
-  if (std::ranges::find_first_of(config.listen_client_http_urls, config.listen_client_urls) !=
-      config.listen_client_http_urls.end()) {
+  if (raft::share_url(texts(config.listen_client_http_urls), texts(config.listen_client_urls))) {
     report.refuse("listen-client-http-urls", "must have other URLs than --listen-client-urls");
   }
 }
@@ -159,7 +160,7 @@ void check_new_cluster(const Config& config, ConfigReport& report) {
   std::set<std::string> seen;
   for (const auto& [name, urls] : config.initial_cluster) {
     for (const std::string& url : urls) {
-      if (!seen.insert(url).second)
+      if (!seen.insert(raft::canonical_text(url)).second)
         return report.refuse_first_start("initial-cluster", "must not have " + url + " twice");
     }
   }
@@ -184,7 +185,7 @@ bool are_equivalent(const std::vector<Url>& left, const std::vector<Url>& right,
 void match_listed_urls(Config& config, ConfigReport& report, const LookUp& look_up, bool is_implied) {
   std::vector<Url> listed = listed_urls(config);
   const std::vector<std::string> advertised = raft::sorted(texts(config.initial_advertise_peer_urls));
-  if (listed.empty() || advertised == texts(listed)) return;
+  if (listed.empty() || raft::same_urls(advertised, texts(listed))) return;
   const DataDirectory directory = config.directory();
   const bool starts_empty = !directory.is_in_use() || directory.read(directory.resync_file()) ||
                             directory.read(directory.home() + layout::kSetAside);

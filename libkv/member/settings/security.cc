@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "libkv/member/peer_schemes.h"
+#include "libraft/base/url_spelling.h"
 #include "libraft/socket/uri_pattern.h"
 
 namespace kv::member {
@@ -120,7 +121,8 @@ void secure_clients(ConfigReport& report, Config& config) {
 /// Without TLS, anyone who can reach the peer port can act as a member. Only this machine reaches loopback.
 void warn_of_open_peer_port(ConfigReport& report, const Config& config) {
   for (const Url& url : config.listen_peer_urls) {
-    const bool is_loopback = url.host == "localhost" || url.host == "::1" || url.host.starts_with("127.");
+    const bool is_loopback =
+        url.host == "localhost" || raft::canonical_url(url).host == "::1" || url.host.starts_with("127.");
     if (url.has_tls() || is_loopback) continue;
     report.warn("anyone who can reach " + url.text() +
                 " can change all data, because this URL of --listen-peer-urls does not use TLS; "

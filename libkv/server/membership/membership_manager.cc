@@ -6,11 +6,27 @@
 
 #include "libraft/base/escape.h"
 #include "libraft/base/url.h"
+#include "libraft/base/url_spelling.h"
 #include "libraft/core/describe.h"
 
 namespace kv {
 
 using ChangeKind = raft::MemberChange::Kind;
+
+namespace {
+
+/// The table compares URLs as text, as it must for the commands of older versions. So a URL that another
+/// member than `id` has gets the spelling of that one.
+void use_known_spellings(raft::NodeId id, std::vector<std::string>& urls,
+                         const std::vector<MemberInfo>& members) {
+  for (const MemberInfo& member : members) {
+    if (member.id == id) continue;
+    for (const std::string& known : member.peer_urls)
+      std::ranges::replace(urls, raft::canonical_text(known), known, raft::canonical_text);
+  }
+}
+
+}  // namespace
 
 std::optional<raft::MemberChange> change_of(const Operation& operation) {
   if (const auto* const op = std::get_if<AddMemberOp>(&operation))
@@ -141,6 +157,10 @@ void MembershipManager::change(Operation operation, WriteDone done, const WriteO
   }
   if (std::holds_alternative<RemoveMemberOp>(operation))
     done = after_configuration(std::nullopt, std::move(done));
+  if (auto* const op = std::get_if<AddMemberOp>(&operation))
+    use_known_spellings(op->member.id, op->member.peer_urls, context_.members());
+  if (auto* const op = std::get_if<UpdateMemberOp>(&operation))
+    use_known_spellings(op->member, op->peer_urls, context_.members());
   // The table of this member may lack a name that is committed already.
   const bool may_be_behind = check_change(operation) == ServerError::kNotEnoughStarted &&
                              context_.has_leader() && changes_.quorum_connected();

@@ -62,34 +62,40 @@ raft::MemberCodec member_codec() {
 raft::ClusterConfig make_cluster_config(const Config& config) {
   const DataDirectory directory = config.directory();
   const std::vector<std::string> own = raft::sorted(texts(config.initial_advertise_peer_urls));
-  raft::ClusterConfig cluster{
-      .now = config.environment.now,
-      .sleep = config.environment.sleep,
-      .random = config.environment.random,
-      .transport = config.environment.transport,
-      .member_list_client = config.environment.member_list_client,
-      .directory = std::make_shared<MemberFiles>(directory),
-      .name = config.name,
-      .data_dir = config.data_dir,
-      .listen_peer_urls = config.listen_peer_urls,
-      .own_urls = config.initial_advertise_peer_urls,
-      .tls = peer_tls_of(config),
-      .verify_peer_hosts = config.verify_peer_hosts,
-      .limits = {.descriptors_max = descriptor_limits().peers},
-      .election_timeout = config.election_timeout,
-      .lease_reads = config.lease_reads,
-      .initial_cluster = config.initial_cluster,
-      .token = config.initial_cluster_token,
-      .initial_cluster_text = describe_cluster(config),
-      .bootstrap_expect = config.bootstrap_expect,
-      .joins = config.joins,
-      .join_token = config.join_token,
-      .join_peers = config.join_peers,
-      .has_lost_data = directory.read(former_peers_file(directory)).has_value(),
-      .replace_lost_members = config.replace_lost_members,
-      .is_own = [own](const MemberInfo& member) { return raft::same_urls(member.peer_urls, own); },
-      .codec = member_codec(),
-      .wording = wording_of(config.name, raft::comma_list(own))};
+  // The member may have announced the URLs as they are set, while --initial-cluster still has earlier ones.
+  // Behind a proxy, others may listen on the same URLs, so the name must fit as well.
+  const auto is_own = [own, name = config.name,
+                       as_set = texts(config.peer_urls_as_set)](const MemberInfo& member) {
+    return raft::same_urls(member.peer_urls, own) ||
+           (member.name == name && raft::same_urls(member.peer_urls, as_set));
+  };
+  raft::ClusterConfig cluster{.now = config.environment.now,
+                              .sleep = config.environment.sleep,
+                              .random = config.environment.random,
+                              .transport = config.environment.transport,
+                              .member_list_client = config.environment.member_list_client,
+                              .directory = std::make_shared<MemberFiles>(directory),
+                              .name = config.name,
+                              .data_dir = config.data_dir,
+                              .listen_peer_urls = config.listen_peer_urls,
+                              .own_urls = config.initial_advertise_peer_urls,
+                              .tls = peer_tls_of(config),
+                              .verify_peer_hosts = config.verify_peer_hosts,
+                              .limits = {.descriptors_max = descriptor_limits().peers},
+                              .election_timeout = config.election_timeout,
+                              .lease_reads = config.lease_reads,
+                              .initial_cluster = config.initial_cluster,
+                              .token = config.initial_cluster_token,
+                              .initial_cluster_text = describe_cluster(config),
+                              .bootstrap_expect = config.bootstrap_expect,
+                              .joins = config.joins,
+                              .join_token = config.join_token,
+                              .join_peers = config.join_peers,
+                              .has_lost_data = directory.read(former_peers_file(directory)).has_value(),
+                              .replace_lost_members = config.replace_lost_members,
+                              .is_own = is_own,
+                              .codec = member_codec(),
+                              .wording = wording_of(config.name, raft::comma_list(own))};
   for (const auto& [name, urls] : config.initial_cluster) {
     cluster.initial_ids.emplace(name, member_id(urls, config.initial_cluster_token));
     // The ID of an initial member depends on the token and its URLs, whose schemes may have changed since.

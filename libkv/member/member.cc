@@ -111,7 +111,8 @@ class RunningNode final : public Member {
 
   raft::Result<void> start(StartProgress progress, const std::stop_token& stop);
   [[nodiscard]] bool ready() const override {
-    return serving_ && participant_->server().has_leader() && participant_->published();
+    return serving_ && participant_->server().has_leader() && participant_->published() &&
+           !participant_->awaits_promotion();
   }
   [[nodiscard]] bool lacks_leader() const override {
     return accepts_clients_ && !participant_->server().has_leader();
@@ -395,7 +396,7 @@ void RunningNode::stop(milliseconds limit) {
 /// `log` may be null.
 raft::Result<void> complete_and_check(Config& config, const raft::LogSink& log) {
   ConfigReport report = apply_rules(config, look_up_host);
-  if (config.audit_log && !log) report.refuse("audit-log", "needs a log sink");
+  if (const auto lack = lack_of_open_files(); lack && !config.uses_etcd_defaults) report.warn(*lack);
   RETURN_IF_ERROR(first_error_of(report, config));
   for (const std::string& warning : report.warnings) {
     if (log) log_event(log, raft::LogLevel::kWarning, "configuration-warning", {{"msg", warning}});

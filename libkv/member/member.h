@@ -26,7 +26,7 @@ class KV_EXPORT Member {
   /// seconds, but never without a state (KvServer::has_state); tick() checks this. The first start of an
   /// initial member waits until the cluster has been founded, or `stop` is requested (kCancelled). Other
   /// errors: kInvalidArgument (`config`), kMismatch (the data belongs to another member), kUnavailable (a
-  /// port is in use), kLimit (the process may open too few files), and those of the disk.
+  /// port is in use), kLimit (too few open files, with Config::uses_etcd_defaults), and those of the disk.
   static raft::Result<std::unique_ptr<Member>> start(Config config, raft::LogSink log = {},
                                                      StartProgress progress = {},
                                                      const std::stop_token& stop = {});
@@ -38,7 +38,7 @@ class KV_EXPORT Member {
   [[nodiscard]] virtual KvServer& server() = 0;
 
   /// Returns true once this member serves clients, knows a leader, and the cluster knows its name and
-  /// addresses.
+  /// addresses. A learner that is promoted automatically, as after a lost disk, is ready after that.
   [[nodiscard]] virtual bool ready() const = 0;
   /// Returns true while this member serves clients, but knows no leader.
   [[nodiscard]] virtual bool lacks_leader() const = 0;

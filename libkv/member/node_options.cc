@@ -55,12 +55,16 @@ raft::ReplicaOptions replica_options(const Config& config, const MemberList& mem
 }  // namespace
 
 DescriptorLimits descriptor_limits(std::size_t open_files_max) {
-  const std::size_t all = std::min<std::size_t>(open_files_max, std::numeric_limits<int>::max());
+  const std::size_t all =
+      std::clamp<std::size_t>(open_files_max, kOpenFilesMin, std::numeric_limits<int>::max());
   const std::size_t peers = all - raft::disk_files_max(all);
   const std::size_t monitoring = peers - std::clamp(all / kPeerShare, kPeerFilesMin, kPeerFilesMax);
-  return {.clients = static_cast<int>(monitoring - kMonitoringFiles),
-          .monitoring = static_cast<int>(monitoring),
-          .peers = static_cast<int>(peers)};
+  const auto share = [&](std::size_t files) {
+    return static_cast<int>(open_files_max < all ? files * open_files_max / all : files);
+  };
+  return {.clients = share(monitoring - kMonitoringFiles),
+          .monitoring = share(monitoring),
+          .peers = share(peers)};
 }
 
 kv::ReplicaServerOptions server_options(const Config& config, const MemberList& member_list,

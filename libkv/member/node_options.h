@@ -26,7 +26,7 @@ kv::ReplicaServerOptions server_options(const Config& config, const MemberList& 
 /// Adds the name of the option to an error about an address that cannot be used.
 raft::Error with_option_name(std::string_view option, raft::Error error);
 
-/// A member does not start with a lower limit: clients would soon find no room.
+/// kvd does not start with a lower limit: clients would soon find no room.
 inline constexpr std::size_t kOpenFilesMin = 512;
 
 /// For each kind of connection, the descriptor from which on its sockets are refused
@@ -38,7 +38,7 @@ struct DescriptorLimits {
   int peers = 0;
 };
 
-/// Requires open_files_max >= kOpenFilesMin.
+/// Below kOpenFilesMin, all shares shrink in proportion.
 DescriptorLimits descriptor_limits(std::size_t open_files_max = raft::open_files_limit().now);
 
 }  // namespace kv::member

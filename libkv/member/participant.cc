@@ -241,6 +241,13 @@ bool Participant::published() const {
   });
 }
 
+/// The server rejects requests until a moment after the table has changed.
+bool Participant::awaits_promotion() const {
+  return server_->is_learner() && std::ranges::none_of(server_->members(), [this](const MemberInfo& member) {
+           return member.id == list().self && member.learner && !member.promote_when_caught_up;
+         });
+}
+
 std::string Participant::status_line() const {
   const kv::ServerStatus status = server_->status();
   if (!status.leader) return election_line();

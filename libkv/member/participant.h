@@ -42,6 +42,8 @@ class Participant final : public raft::Participant {
   [[nodiscard]] bool may_serve() const;
   /// Whether the cluster has this member's name and client URLs, according to the entries applied here.
   [[nodiscard]] bool published() const;
+  /// Whether this is a learner that the leader will make a voter by itself.
+  [[nodiscard]] bool awaits_promotion() const;
   [[nodiscard]] std::string status_line() const;
   [[nodiscard]] ReplicaServer& server() const { return *server_; }
   [[nodiscard]] Storage& storage() const { return *storage_; }

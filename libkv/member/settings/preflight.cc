@@ -104,23 +104,20 @@ std::optional<StartObstacle> check_for_etcd(const DataDirectory& directory) {
                   "options, and start kvd again");
 }
 
-/// A member that nobody connects to needs descriptors only for its disk.
-bool are_enough_files(std::size_t files, const Config& config) {
-  const bool has_no_clients = config.listen_client_urls.empty() && config.listen_client_http_urls.empty() &&
-                              config.listen_metrics_urls.empty();
-  const bool is_alone = config.initial_cluster.size() == 1 && !config.joins;
-  return files >= kOpenFilesMin || (has_no_clients && is_alone && files > raft::disk_files_max(files));
-}
-
 }  // namespace
 
+std::optional<std::string> lack_of_open_files() {
+  const std::size_t files = raft::open_files_limit().now;
+  if (files >= kOpenFilesMin) return std::nullopt;
+  return "this process may open only " + std::to_string(files) + " files, but kvd needs at least " +
+         std::to_string(kOpenFilesMin) +
+         "; raise the limit with ulimit -n, or with LimitNOFILE= in a unit of systemd";
+}
+
 std::optional<StartObstacle> find_obstacle(const Config& config, bool moves) {
-  if (const std::size_t files = raft::open_files_limit().now; !are_enough_files(files, config)) {
-    return obstacle(ObstacleKind::kFewDescriptors, raft::ErrorCode::kLimit, "",
-                    "this process may open only " + std::to_string(files) +
-                        " files, but kvd needs at least " + std::to_string(kOpenFilesMin) +
-                        "; raise the limit with ulimit -n, or with LimitNOFILE= in a unit of systemd");
-  }
+  // Programs for release 0.2.0 may run with a lower limit.
+  if (const auto lack = lack_of_open_files(); lack && config.uses_etcd_defaults)
+    return obstacle(ObstacleKind::kFewDescriptors, raft::ErrorCode::kLimit, "", *lack);
   for (const auto& file : certificate_files(config)) {
     if (auto found = check_readable(file.option, file.path)) return found;
   }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 
 #include "libkv/member/config.h"
 
@@ -14,6 +15,9 @@ struct StartObstacle {
   Kind kind;
   raft::Error error;
 };
+
+/// Says so if the process may open too few files. That is an obstacle only with Config::uses_etcd_defaults.
+std::optional<std::string> lack_of_open_files();
 
 /// Returns the first problem found: the process may open too few files; a file that an option names is
 /// missing, cannot be read or used; the data directory is not a directory, cannot be written, or belongs to

@@ -33,6 +33,16 @@ TEST(DescriptorLimits, LetALargeStateKeepItsTablesOpenIfTheLimitIsHigh) {
   EXPECT_LT(tables(1U << 30U), 17000U) << "their indexes take memory";
 }
 
+TEST(DescriptorLimits, LeaveRoomForEverybodyBelowTheMinimumOfKvd) {
+  for (const int files : {64, 200, 256, 511}) {
+    const DescriptorLimits limits = descriptor_limits(files);
+    EXPECT_GE(limits.clients, files / 3);
+    EXPECT_GT(limits.monitoring, limits.clients);
+    EXPECT_GT(limits.peers, limits.monitoring);
+    EXPECT_LE(limits.peers, files * 2 / 3);
+  }
+}
+
 TEST(DescriptorLimits, CanBeUnlimited) {
   EXPECT_GT(descriptor_limits(std::numeric_limits<std::size_t>::max()).clients, 1'000'000);
 }

@@ -86,7 +86,10 @@ TEST_F(SettingsOfAProgram, MistakesThatAParserWouldFindAreRefused) {
               c.initial_cluster["default"] = {"http://127.0.0.1:2"};
             }).where,
             "initial_cluster");
-  EXPECT_EQ(start_error([](Config& c) { c.audit_log = api::AuditScope::kKeys; }).where, "audit_log");
+}
+
+TEST_F(SettingsOfAProgram, AnAuditLogNeedsNoSink) {
+  EXPECT_EQ(start_error([](Config& c) { c.audit_log = api::AuditScope::kKeys; }).where, "accepted");
 }
 
 TEST_F(SettingsOfAProgram, FilesAreCheckedAndWarningsAreLogged) {

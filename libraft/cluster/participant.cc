@@ -146,7 +146,7 @@ Result<void> Participant::open_peer_port() {
   options.is_removed = [this](NodeId id) { return replica_->was_removed(id); };
   options.on_other_cluster = std::bind_front(&Participant::on_other_cluster, this, false);
   options.on_other_leader = std::bind_front(&Participant::on_other_cluster, this, true);
-  options.is_leader = [this] { return is_running_ && replica_->is_leader() && replica_->has_applied_all(); };
+  options.is_leader = [this] { return is_running_ && knows_members(); };
   options.on_unknown_peer = [this] {
     if (peers_->on_unknown_peer()) wake();
   };
@@ -193,17 +193,24 @@ std::string Participant::respond_to_join_request(std::uint64_t nonce) {
                                               .voters = replica_->configuration().members.voters});
 }
 
-/// A member that is not the leader may have missed that this server was removed from its cluster. It is only
-/// believed while nothing was written here. A cluster that was restored or recovered has no founders, so its
-/// former members cannot stop it.
-void Participant::on_other_cluster(bool is_leader, std::uint64_t cluster, NodeId wanted) {
+/// The leader knows the current members. So does each of two voters, because no change is committed without
+/// it. That matters when the other one has lost its disk, and there can be no leader.
+bool Participant::knows_members() const {
+  const bool is_one_of_two = replica_->membership().peers().is_one_of_two();
+  return (replica_->is_leader() || is_one_of_two) && replica_->has_applied_all();
+}
+
+/// Unless it knows_members(), a member may have missed that this server was removed from its cluster. It is
+/// only believed while nothing was written here. A cluster that was restored or recovered has no founders, so
+/// its former members cannot stop it.
+void Participant::on_other_cluster(bool is_current, std::uint64_t cluster, NodeId wanted) {
   // A program may add its former peers again at once. They belong to the other cluster, so they never vote
   // here.
   const bool is_sought =
-      is_leader && wanted == list_.self && replica_->configuration().members.voters.size() == 1;
+      is_current && wanted == list_.self && replica_->configuration().members.voters.size() == 1;
   const bool is_alone = founders_.size() == 1 && (replica_->members().size() == 1 || is_sought);
   const bool is_new = config_.now() < probation_end_;
-  const bool is_believed = is_leader ? is_new || wanted == list_.self : is_new && !replica_->has_data();
+  const bool is_believed = is_current ? is_new || wanted == list_.self : is_new && !replica_->has_data();
   if (is_alone && is_believed) former_cluster_ = cluster;
   if (former_cluster_ != 0) wake();
 }

@@ -125,7 +125,8 @@ class RAFT_EXPORT Participant {
   Result<void> open_peer_port();
   std::string respond_to_member_list_request(std::string_view bytes);
   std::string respond_to_join_request(std::uint64_t nonce);
-  void on_other_cluster(bool is_leader, std::uint64_t cluster, NodeId wanted);
+  [[nodiscard]] bool knows_members() const;
+  void on_other_cluster(bool is_current, std::uint64_t cluster, NodeId wanted);
   Result<void> on_removed();
 
   const LogSink log_;

@@ -44,6 +44,9 @@ class RAFT_EXPORT PeerDirectory {
   [[nodiscard]] std::vector<MemberInfo> all() const;
   /// Whether this server is in the member table or in the configuration, also if it is being removed.
   [[nodiscard]] bool is_member(NodeId id) const;
+  /// Whether this is one of two voters, and the newest configuration is the applied one. Takes no lock, so
+  /// the transport may call it.
+  [[nodiscard]] bool is_one_of_two() const { return is_one_of_two_; }
   [[nodiscard]] bool is_learner() const { return learner_.load(std::memory_order_relaxed); }
   [[nodiscard]] bool is_removed() const { return removed_.load(std::memory_order_relaxed); }
 
@@ -55,6 +58,7 @@ class RAFT_EXPORT PeerDirectory {
   const PeersChanged peers_changed_;
   std::atomic<bool> learner_ = false;
   std::atomic<bool> removed_ = false;
+  std::atomic<bool> is_one_of_two_ = false;
   mutable std::mutex mutex_;  // guards the following members; held while the owner is notified
   AppliedState applied_;
   std::map<NodeId, std::vector<std::string>> reported_urls_;  // at most kMembersMax

@@ -12,6 +12,7 @@
 #include "libraft/base/descriptors.h"
 #include "libraft/cluster/founding_file.h"
 #include "libraft/disk/disk_env.h"
+#include "libraft/disk/fail_stop_env.h"
 #include "libraft/log/log_store.h"
 #include "libraft/net/peer_url.h"
 
@@ -83,14 +84,22 @@ Wording wording_of_nodes(const std::string& name) {
 
 }  // namespace
 
-NodeParticipant::NodeParticipant(NodeOptions options, MemoryState& state)
+NodeEnvironment NodeEnvironment::of_this_machine() {
+  return {.sleep = [](std::chrono::milliseconds time) { std::this_thread::sleep_for(time); },
+          .random = draw_number,
+          .transport = AsioTransport::create,
+          .member_list_client = MemberListClient::create};
+}
+
+NodeParticipant::NodeParticipant(NodeOptions options, MemoryState& state, NodeEnvironment environment)
     : Participant(options.log, [](const std::string&) {}),
       options_(std::move(options)),
+      environment_(std::move(environment)),
       listed_(members_at(options_.members, options_.tls.has_value())),
       state_(state),
       directory_(std::make_shared<NodeDirectory>(
-          options_.directory, Identity{options_.cluster_id, options_.self.value()}, nullptr)),
-      run_(draw_number()) {}
+          options_.directory, Identity{options_.cluster_id, options_.self.value()}, environment_.disk)),
+      run_(environment_.random()) {}
 
 NodeParticipant::~NodeParticipant() = default;
 
@@ -104,10 +113,10 @@ ClusterConfig NodeParticipant::make_config() const {
               options_.tls.has_value());
   ClusterConfig config{
       .now = Clock::now,
-      .sleep = [](std::chrono::milliseconds time) { std::this_thread::sleep_for(time); },
-      .random = draw_number,
-      .transport = AsioTransport::create,
-      .member_list_client = MemberListClient::create,
+      .sleep = environment_.sleep,
+      .random = environment_.random,
+      .transport = environment_.transport,
+      .member_list_client = environment_.member_list_client,
       .directory = directory_,
       .name = name,
       .data_dir = options_.directory,
@@ -197,7 +206,7 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   const Identity owner{.cluster = list().cluster, .member = self().value()};
   const auto founding = list().is_initial_member ? read_founding_file(*directory_) : std::nullopt;
   RETURN_IF_ERROR(claim_directory(*directory_, owner));
-  env_ = make_disk_env({});
+  env_ = environment_.disk != nullptr ? std::make_unique<FailStopEnv>(environment_.disk) : make_disk_env({});
   ASSIGN_OR_RETURN(log_store_,
                    open_log_store({.env = env_.get(),
                                    .path = directory_->log(),
@@ -242,9 +251,12 @@ Result<RunningReplica*> NodeParticipant::start_replica() {
   ReplicaOptions replica = options_.replica;
   replica.self = self();
   replica.seed = run_;
-  ASSIGN_OR_RETURN(const auto started,
-                   Driver::start(replica, {log_store_.get(), machine_.get(), &transport(), &transport()},
-                                 events(), log()));
+  const DriverParts parts{.log = log_store_.get(),
+                          .machine = machine_.get(),
+                          .transport = &transport(),
+                          .waiter = &transport(),
+                          .has_threads = environment_.has_threads};
+  ASSIGN_OR_RETURN(const auto started, Driver::start(replica, parts, events(), log()));
   driver_.adopt(*started);
   return this;
 }

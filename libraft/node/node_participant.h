@@ -24,11 +24,24 @@
 
 namespace raft {
 
+/// The machine that a node runs on. The simulator replaces it.
+struct NodeEnvironment {
+  static NodeEnvironment of_this_machine();
+
+  decltype(ClusterConfig::sleep) sleep;
+  decltype(ClusterConfig::random) random;
+  decltype(ClusterConfig::transport) transport;
+  decltype(ClusterConfig::member_list_client) member_list_client;
+  leveldb::Env* disk = nullptr;  ///< not owned; null: the file system
+  bool has_threads = true;       ///< see DriverParts
+};
+
 /// Node::Impl derives from this class, and adds the threads that start and maintain it. The public functions
 /// are thread-safe.
 class NodeParticipant : public Participant, public RunningReplica {
  public:
-  NodeParticipant(NodeOptions options, MemoryState& state);
+  NodeParticipant(NodeOptions options, MemoryState& state,
+                  NodeEnvironment environment = NodeEnvironment::of_this_machine());
   ~NodeParticipant() override;
 
   // These requests wait until the start is complete, but not longer than the request timeout.
@@ -96,6 +109,7 @@ class NodeParticipant : public Participant, public RunningReplica {
   void reject(std::uint64_t number);
 
   const NodeOptions options_;
+  const NodeEnvironment environment_;
   const std::vector<MemberInfo> listed_;  // in the options
   MemoryState& state_;
   const std::shared_ptr<const NodeDirectory> directory_;  // shared with the ClusterConfig

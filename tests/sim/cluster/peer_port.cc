@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "libraft/net/handshake.h"
+#include "tests/sim/cluster/handshake.h"
 #include "tests/sim/cluster/server.h"
 
 namespace sim {
@@ -89,18 +89,11 @@ void PeerPort::dial() {
   }
 }
 
-/// The other side does what libraft/net/peer_listener.cc does.
 void PeerPort::shake_hands(raft::NodeId id, Peer& peer, const Server& other) {
   const raft::AsioTransportOptions& its = other.port()->options_;
-  const raft::Hello hello{.cluster_id = options_.cluster_id, .sender = options_.self, .receiver = id};
-  if (const auto refusal = raft::check_hello(hello, {.cluster_id = its.cluster_id, .self = its.self})) {
-    if (refusal->code != raft::RefusalCode::kCluster) return;
-    its.on_other_cluster(options_.cluster_id, id);
-    if (its.on_other_leader && options_.is_leader()) its.on_other_leader(options_.cluster_id, id);
-  } else if (its.is_removed(options_.self)) {
-    options_.on_removed("");
-  } else if (std::exchange(peer.accepted_by, other.process()) != other.process() &&
-             !other.port()->knows_address_of(options_.self)) {
+  if (sim::shake_hands(options_, id, its) &&
+      std::exchange(peer.accepted_by, other.process()) != other.process() &&
+      !other.port()->knows_address_of(options_.self)) {
     its.on_unknown_peer();
   }
 }

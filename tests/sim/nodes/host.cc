@@ -1,0 +1,186 @@
+#include "tests/sim/nodes/host.h"
+
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <iostream>
+#include <string_view>
+
+#include "tests/sim/cluster/driver_stages.h"
+#include "tests/sim/nodes/network.h"
+
+namespace sim::nodes {
+namespace {
+
+constexpr Micros kWorkInterval = 10 * kMillisecond;
+constexpr std::chrono::milliseconds kMaintenanceInterval{100};
+
+}  // namespace
+
+/// Its state is the sequence of all commands.
+class Host::Process final : private raft::MemoryState, public raft::NodeParticipant {
+ public:
+  Process(Host& host, raft::NodeEnvironment environment)
+      : NodeParticipant(host.options, *this, std::move(environment)), host_(host) {}
+  ~Process() override { close({raft::ErrorCode::kCancelled, "process", "has ended"}); }
+
+  using NodeParticipant::check_held_requests;
+  using NodeParticipant::is_open;
+  using NodeParticipant::list;
+
+  /// Ends only with an error.
+  raft::Result<void> run() {
+    RETURN_IF_ERROR(prepare());
+    RETURN_IF_ERROR(open({}));
+    for (; !is_replaced(); host_.sleep(kMaintenanceInterval)) {
+      host_.port->dial();
+      RETURN_IF_ERROR(maintain());
+    }
+    return raft::fail(raft::ErrorCode::kMismatch, "node", "was replaced");
+  }
+
+  Record& record() { return host_.world().clusters[list().cluster]; }
+
+  /// Returns the handler for the result of a request that begins now. `is_write`: it must add to the state.
+  raft::Node::Done checked(bool is_write) {
+    std::map<std::uint64_t, std::size_t> before;
+    for (const auto& [cluster, its] : host_.world().clusters) before[cluster] = its.observed;
+    return [this, before, is_write](const raft::Result<std::string>& result) mutable {
+      if (!result) return;
+      const std::size_t length = is_write ? std::stoul(*result) : commands_.size();
+      EXPECT_GE(length, before[list().cluster] + (is_write ? 1 : 0)) << "an acknowledged command is missing";
+      record().observed = std::max(record().observed, length);
+      ++host_.successes;
+    };
+  }
+
+ private:
+  std::string apply(std::string_view command) override {
+    commands_ += command;
+    std::string& longest = record().applied;
+    if (commands_.starts_with(longest)) longest = commands_;
+    EXPECT_TRUE(longest.starts_with(commands_)) << "nodes have applied different commands";
+    return std::to_string(commands_.size());
+  }
+  [[nodiscard]] std::string save() const override { return commands_; }
+  raft::Result<void> load(std::string_view saved) override {
+    commands_ = saved;
+    return {};
+  }
+
+  Host& host_;
+  std::string commands_;
+};
+
+raft::PeerAddress address(int id) {
+  return {raft::NodeId(id), {{std::to_string(id), 1}}};
+}
+
+Host::Host(World& world, int id, int listed)
+    : options{.self = raft::NodeId(id), .directory = "/node"}, world_(world) {
+  for (int member = 1; member <= listed; ++member) options.members.push_back(address(member));
+  if (world.random.percent(50)) options.replica.compaction = {.entries = 20, .keep_entries = 2};
+  if (std::getenv("KVD_SIM_TRACE") == nullptr) return;
+  options.log = [&world, id](raft::LogLevel, std::string_view line) {
+    std::cout << world.queue.now() / kMillisecond << " node " << id << ": " << line << '\n';
+  };
+}
+
+Host::~Host() {
+  stop();
+}
+
+void Host::start() {
+  if (process_) return;
+  error.reset();
+  successes = 0;
+  process_ = std::make_unique<Process>(
+      *this,
+      raft::NodeEnvironment{
+          .sleep = [this](std::chrono::milliseconds duration) { sleep(duration); },
+          .random = [this] { return world_.random.next(); },
+          .transport =
+              [this](raft::AsioTransportOptions its) {
+                return std::make_unique<Port>(*this, std::move(its));
+              },
+          .member_list_client = [this](const auto& /*tls*/) { return std::make_unique<ListClient>(*this); },
+          .disk = &disk,
+          .has_threads = false});
+  main_thread_.prepare([this] { error = process_->run().error(); });
+  wakes_at_ = 0;
+  work();
+}
+
+void Host::stop() {
+  disk.cut_power(0);
+  main_thread_.cancel();
+  process_.reset();
+  raft::testing::FaultEnv::run_background();
+  disk.power_on(world_.random.generator());
+}
+
+void Host::wipe() {
+  stop();
+  disk.restore({});
+}
+
+void Host::sleep(std::chrono::nanoseconds duration) {
+  wakes_at_ = world_.queue.now() + micros_of(duration);
+  main_thread_.suspend();
+}
+
+void Host::work() {
+  if (!process_) return;
+  const bool has_ended = world_.queue.now() >= wakes_at_ && main_thread_.resume();
+  if (!has_ended && process_->is_open()) drive();
+  process_->check_held_requests();
+  raft::testing::FaultEnv::run_background();
+  if (disk.power_is_off()) error.reset();
+  if (has_ended || disk.power_is_off()) stop();
+}
+
+void Host::drive() {
+  raft::DriverStages stages(process_->driver());
+  stages.step();
+  if (world_.random.percent(60) && (stages.take_log_jobs() || world_.random.percent(2))) {
+    stages.read_and_write();
+    stages.report_writes();
+  }
+  if (world_.random.percent(60) && stages.has_apply_items()) stages.apply();
+  if (world_.random.percent(30)) stages.run_snapshot_jobs();
+  const raft::CoreStatus status = process_->driver().status();
+  if (status.role != raft::RoleName::kLeader) return;
+  const raft::NodeId self = process_->list().self;
+  EXPECT_EQ(process_->record().leaders.try_emplace(status.term, self).first->second, self) << "two leaders";
+}
+
+void Host::write() {
+  if (process_) process_->propose_command(std::to_string(world_.random.next()), process_->checked(true));
+}
+
+void Host::read() {
+  if (process_) process_->request_read(process_->checked(false));
+}
+
+bool Host::votes() const {
+  if (!process_ || !process_->is_open()) return false;
+  const raft::Membership applied = process_->machine().configuration().members;
+  return applied.is_voter(process_->list().self) && !applied.joint();
+}
+
+raft::NodeParticipant* Host::node() const {
+  return process_.get();
+}
+
+bool World::run_until(Micros limit, const std::function<bool()>& condition) {
+  for (const Micros end = queue.now() + limit; !condition();) {
+    if (queue.now() >= end || ::testing::Test::HasFailure()) return false;
+    for (const Micros next = queue.now() + kWorkInterval; queue.run_next(next);) {
+    }
+    for (auto& [name, one] : hosts) one.work();
+  }
+  return true;
+}
+
+}  // namespace sim::nodes

@@ -95,6 +95,23 @@ class Addresses(unittest.TestCase):
         self.assertEqual(self.kvctl(f" http://[::1]:{b.client_port} , http://localhost:{a.client_port}", "get", "k"),
                          "k\nhttp://localhost\n")
 
+    def test_a_peer_address_may_be_spelled_in_any_way(self):
+        a, b = self.server("a"), self.server("b")
+        added, advertised, listed = (f"http://[{host}]:{b.peer_port}" for host in ("0::01", "::1", "0:0:0:0:0:0:0:1"))
+        a.start().wait_healthy()
+        self.kvctl(a.endpoint, "member", "add", "b", "--learner", f"--peer-urls={added}")
+        with self.assertRaisesRegex(AssertionError, "(?i)peer URLs already exist"):
+            self.kvctl(a.endpoint, "member", "add", "c", f"--peer-urls={listed}")
+        b.initial_cluster = f"a=http://127.0.0.1:{a.peer_port},b={listed}"
+        b.flags = (f"--listen-peer-urls={advertised},{listed}", f"--initial-advertise-peer-urls={advertised}",
+                   "--initial-cluster-state=existing")
+        b.start()
+        a.wait_for_log("event=peer-identified")
+        b.kill()
+        shutil.rmtree(b.data_dir)
+        b.start().wait_for_log("event=member-replaced")
+        self.assertIn(added, self.kvctl(a.endpoint, "member", "list"))
+
     def test_the_wildcard_of_ipv4_includes_ipv6(self):
         server = self.server()
         server.flags = (f"--listen-client-urls=http://0.0.0.0:{server.client_port}",

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A member that a program embeds (tests/support/embedded_member.cc) behaves like the kvd beside it."""
 
+import shutil
 import socket
 import ssl
 import sys
@@ -59,6 +60,21 @@ class Embedded(unittest.TestCase):
         wait_until(lambda: read_inside(embedded, "k") == "right", "its own client works again")
         embedded.process.communicate()
         self.assertEqual(embedded.exit_status(), 0)
+
+    def test_with_few_files_and_an_outdated_initial_cluster_it_replaces_a_lost_disk_before_it_returns(self):
+        embedded, other, _ = self.start(3)
+        wait_until(lambda: kvctl(other.endpoint, "put", "k", "v").returncode == 0, "a key is written")
+        embedded.process.communicate()
+        embedded.peer_port = free_port()
+        command = [one for one in embedded.command() if not one.startswith("--initial-advertise-peer-urls")]
+        embedded.command = lambda: [testenv.tool("prlimit", "util-linux"), "--nofile=256", *command, "--io-threads=1"]
+        embedded.start().wait_for_log("may open only 256 files")
+        wait_until(lambda: f":{embedded.peer_port}" in kvctl(other.endpoint, "member", "list").stdout, "the address is listed")
+        embedded.process.communicate()
+        shutil.rmtree(embedded.data_dir)
+        embedded.start().wait_for_log("event=member-replaced")
+        self.assertNotIn("learner", read_inside(embedded, "k"))
+        wait_until(lambda: read_inside(embedded, "k") == "v", "it has the data")
 
 
 if __name__ == "__main__":

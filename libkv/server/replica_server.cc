@@ -483,7 +483,7 @@ bool Member::alive() {
 }
 
 void Member::resign_leadership(std::chrono::milliseconds limit) {
-  if (!is_leader() || members().size() < 2) return;
+  if (!is_leader() || count_voters(members()) < 2) return;
   driver_->transfer_leadership(std::nullopt);
   leader_.wait_for_another(self(), limit);
 }

@@ -158,6 +158,16 @@ TEST_F(ReplicaServerTest, ARemovedLeaderNoticesItsRemoval) {
   EXPECT_TRUE(staying.write(PutOp{.key = "k", .value = "v"})) << "two go on";
 }
 
+TEST_F(ReplicaServerTest, TheOnlyVoterStopsWithoutWaitingForASuccessor) {
+  start(1);
+  ASSERT_TRUE(leader().write(
+      AddMemberOp{.member = {.id = raft::NodeId(2), .peer_urls = {"http://learner:1"}, .learner = true}}));
+  ASSERT_EQ(leader().server->members().size(), 2U);
+  const auto began = std::chrono::steady_clock::now();
+  leader().server->resign_leadership(raft::testing::kWaitLimit);
+  EXPECT_LT(std::chrono::steady_clock::now() - began, raft::testing::kWaitLimit);
+}
+
 /// The watchdog of systemd may ask more often than the raft thread of an idle member wakes.
 TEST(Watchdog, AMemberIsAliveWhileItsRaftThreadSleeps) {
   raft::testing::LocalNetwork network;

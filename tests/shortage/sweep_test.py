@@ -43,6 +43,7 @@ class Sweep(unittest.TestCase):
         cls.pool = cls.enterClassContext(ThreadPoolExecutor(JOBS))
         cls.journal = cls.enterClassContext(JOURNAL.open("a", buffering=1))
         cls.passed = dict(line.split(": ") for line in JOURNAL.read_text().splitlines())
+        cls.environment = testenv.environment(SSL_CERT_FILE=str(cls.certificates / "ca.pem"))  # the system's CAs are slow to load
         cls.of_thread = threading.local()
 
     def trial(self, scenario, resource, mode, number):
@@ -64,7 +65,7 @@ class Sweep(unittest.TestCase):
         with tempfile.TemporaryDirectory(prefix="shortage-") as directory:
             done = subprocess.run(["timeout", "--verbose", "150", *user, testenv.binary("shortage_trial"), *name.split(), directory,
                                    self.certificates, self.server, str(timeout), *self.of_thread.ports],
-                                  text=True, capture_output=True, env=testenv.environment(), check=False)
+                                  text=True, capture_output=True, env=self.environment, check=False)
         if done.returncode != 0:  # at once, because a whole sweep takes minutes
             print(f"failed: {name}: {done.stderr!r}", flush=True)
         self.assertEqual(done.returncode, 0, done.stderr)

@@ -31,7 +31,8 @@ class AlikeMembers(unittest.TestCase):
         for verb, voters in (("add --promote", 2), ("replace {}", 1)):
             with self.subTest(verb), Cluster("kvd", 1) as cluster:
                 old = cluster.servers[0]
-                new = Server("kvd", old.name, cluster.directory / "new", free_port(), free_port(), flags=("--initial-cluster-state=existing",))
+                new = Server("kvd", old.name, cluster.directory / "new", free_port(), free_port())
+                new.flags = ("--initial-cluster-state=existing",)
                 added = self.kvctl(old.endpoint, f"member {verb.format(old.name)} {old.name} --peer-urls=http://127.0.0.1:{new.peer_port}")
                 self.assertEqual("is also named" in added.stderr, voters == 2)
                 new.initial_cluster = re.search('ETCD_INITIAL_CLUSTER="(.*)"', added.stdout)[1]
@@ -54,8 +55,8 @@ class AlikeMembers(unittest.TestCase):
         server.kill()
         server.flags = (f"--advertise-client-urls={','.join(urls)}",)
         server.start()
-        wait_until(lambda: any((one.get("name"), sorted(one.get("clientURLs", []))) == (server.name, urls) for one in self.members(owners[0])),
-                   "the URLs are published", 60)
+        wait_until(lambda: any((one.get("name"), sorted(one.get("clientURLs", []))) == (server.name, urls)
+                               for one in self.members(owners[0])), "the URLs are published", 60)
 
     def test_a_member_does_not_answer_for_another(self):
         with Cluster("kvd", 3) as cluster:

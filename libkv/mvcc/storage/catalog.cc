@@ -37,6 +37,12 @@ void GenerationUsage::add(const GenerationSize& rows) {
   has_changed_ = true;
 }
 
+void GenerationUsage::clear_size() {
+  const std::lock_guard lock(mutex_);
+  size_ = {};
+  has_changed_ = true;
+}
+
 void GenerationUsage::mark_dead(std::string_view key, std::uint64_t bytes) {
   const RowBit bit = bit_of(key);
   const std::lock_guard lock(mutex_);

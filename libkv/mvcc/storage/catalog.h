@@ -22,6 +22,8 @@ namespace kv {
 class GenerationUsage {
  public:
   void add(const GenerationSize& rows);
+  /// So that the rows can be counted again. Dead ones stay dead.
+  void clear_size();
   /// Does nothing if the row is dead already.
   void mark_dead(std::string_view key, std::uint64_t bytes);
   [[nodiscard]] bool is_dead(std::string_view key) const;

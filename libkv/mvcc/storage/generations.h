@@ -85,10 +85,12 @@ class Generations {
   };
   /// Waits for a running checkpoint. Thread: any.
   [[nodiscard]] raft::Result<Split> split();
-  /// Reads and verifies a table. If it is damaged, split() leaves its generation to `rest` from now on, as
-  /// the rows may still be readable. Thread: any.
+  /// Reads and verifies a table. Thread: any.
   [[nodiscard]] raft::Result<void> read_sealed(const Generation& generation, const SealedTable& table,
-                                               std::string& content);
+                                               std::string& content) const;
+  /// Reports whether a split with sealed generations was sent to its end. After repeated failures, one split
+  /// has none: rows need less space, and may be readable in a damaged file. Thread: any.
+  void end_transfer(bool is_complete);
   /// Puts generations in front of those of a state that is being built. `end` is a key between the rows of
   /// both. `move_table` has to give the next of their tables this path.
   [[nodiscard]] raft::Result<void> prepend(
@@ -141,8 +143,8 @@ class Generations {
   std::atomic<std::uint64_t> next_number_ = 1;
   std::atomic<std::uint64_t> flushes_ = 0;  // of the newest generation; each one writes a table
   std::atomic<std::uint64_t> copied_bytes_ = 0;
-  std::atomic<std::uint64_t> unsendable_ = Generation::kRoot;  // where read_sealed() last found damage
-  bool was_written_ = false;                                   // a generation was; only for the writer
+  std::atomic<int> failed_transfers_ = 0;  // in a row
+  bool was_written_ = false;               // a generation was; only for the writer
   // Only for the thread of the copies.
   bool root_has_copied_rows_ = true;  // not known after a start
   std::set<std::uint64_t> damaged_;

@@ -9,6 +9,12 @@
 #include "libraft/disk/tables.h"
 
 namespace kv {
+namespace {
+
+/// A single failure usually has other causes than the files, such as an election.
+constexpr int kFailedTransfersMax = 2;
+
+}  // namespace
 
 raft::Result<SealedFiles> Generations::sealed_files(const Generation& generation) const {
   ASSIGN_OR_RETURN(const std::string path, raft::manifest_path(*env_, directory(generation)));
@@ -22,7 +28,10 @@ raft::Result<SealedFiles> Generations::sealed_files(const Generation& generation
 }
 
 raft::Result<Generations::Split> Generations::split() {
-  if (!have_begun()) return Split{.sealed = {}, .rest = read_all()};
+  if (!have_begun() || failed_transfers_ >= kFailedTransfersMax) {
+    failed_transfers_ = 0;
+    return Split{.sealed = {}, .rest = read_all()};
+  }
   GenerationList original;
   GenerationList all;
   StateParts rest;
@@ -40,7 +49,7 @@ raft::Result<Generations::Split> Generations::split() {
   std::deque<SealedGeneration> sealed;
   GenerationSize total;
   for (std::size_t i = 0, end = generation_of(all, rest.last_key); i < end; ++i) {
-    if (all[i].number == Generation::kRoot || all[i].number == unsendable_) break;
+    if (all[i].number == Generation::kRoot) break;
     auto files = sealed_files(all[i]);
     if (!files && files.error().code == raft::ErrorCode::kIo) return raft::fail(files.error());
     if (!files) break;
@@ -56,14 +65,16 @@ raft::Result<Generations::Split> Generations::split() {
 }
 
 raft::Result<void> Generations::read_sealed(const Generation& generation, const SealedTable& table,
-                                            std::string& content) {
+                                            std::string& content) const {
   const std::string path = raft::table_path(directory(generation), table.number);
-  auto read = read_table_file(*env_, path, table.file.bytes, content);
-  if (read && content.size() != table.file.bytes)
-    read = raft::fail(raft::ErrorCode::kCorruption, path, "is truncated");
-  if (read) read = raft::verify_table(content, path);
-  if (!read) unsendable_ = generation.number;
-  return read;
+  RETURN_IF_ERROR(read_table_file(*env_, path, table.file.bytes, content));
+  if (content.size() != table.file.bytes)
+    return raft::fail(raft::ErrorCode::kCorruption, path, "is truncated");
+  return raft::verify_table(content, path);
+}
+
+void Generations::end_transfer(bool is_complete) {
+  failed_transfers_ = is_complete ? 0 : failed_transfers_ + 1;
 }
 
 raft::Result<void> Generations::prepend(

@@ -82,7 +82,8 @@ raft::Result<void> CopiedHistory::take_generation(raft::ByteReader& fields) {
   Generation generation{.number = sealed_.size() + 1, .first = key_after(last_key_)};
   RETURN_IF_ERROR(generation.usage->add_row(numbered_key(kCatalogPrefix, 0), fields.bytes()));
   ASSIGN_OR_RETURN(SealedFiles files, SealedFiles::of(std::string(fields.bytes()), "a received MANIFEST"));
-  if (!fields.done() || !has_valid_size(generation)) return corrupt("malformed generation");
+  if (!fields.done()) return corrupt("malformed generation");
+  generation.usage->clear_size();  // a wrong count must not spread
   sealed_.push_back({.generation = std::move(generation), .files = std::move(files)});
   table_ = 0;
   expect(Part::kTable, table().bytes);
@@ -109,7 +110,10 @@ raft::Result<void> CopiedHistory::index_table() {
     if (!is_history(key) || key <= last_key_ || key < file.first_key)
       return corrupt("the rows are not in order");
     last_key_ = key;
-    if (is_journal(key) || generation.usage->is_dead(key)) return {};
+    const bool is_dead = is_journal(key) || generation.usage->is_dead(key);
+    const std::uint64_t bytes = key.size() + plain_row_bytes(value);
+    generation.usage->add({.bytes = bytes, .dead = is_dead ? bytes : 0});
+    if (is_dead) return {};
     return recovery_->add_row(key, value);
   };
   RETURN_IF_ERROR(raft::for_each_table_row(staged_.content(), staged_.path(), add));

@@ -25,12 +25,17 @@ class CopySource final : public raft::SnapshotSource {
     writer.varint(sealed_.size());
     part_ = std::string(kCopyPrelude) + copy_frame(content);
   }
+  ~CopySource() override { database_->generations().end_transfer(is_complete_); }
 
   [[nodiscard]] const raft::SnapshotInfo& info() const override { return rest_->info(); }
 
   [[nodiscard]] raft::Result<std::string> read(std::size_t bytes_max) override {
     if (sent_ == part_.size()) {
-      if (sealed_.empty()) return rest_->read(bytes_max);
+      if (sealed_.empty()) {
+        auto chunk = rest_->read(bytes_max);
+        is_complete_ = chunk && chunk->empty();
+        return chunk;
+      }
       sent_ = 0;
       RETURN_IF_ERROR(read_part());
     }
@@ -66,6 +71,7 @@ class CopySource final : public raft::SnapshotSource {
   std::optional<std::size_t> next_table_;  // of the first generation, after its frame
   std::string part_;                       // a frame or a table
   std::size_t sent_ = 0;
+  bool is_complete_ = false;
 };
 
 }  // namespace

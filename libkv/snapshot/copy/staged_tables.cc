@@ -12,6 +12,8 @@ namespace {
 constexpr std::string_view kStagedPrefix = "partial-";
 /// The disk writes so many complete tables while the next one arrives. Part of the format.
 constexpr std::size_t kUnsyncedTablesMax = 2;
+/// Of a table while it is written again.
+constexpr std::uint64_t kRewrittenNumber = 999'999'999;
 
 std::string staged_path(const std::string& directory, std::uint64_t number) {
   return directory + "/" + raft::numbered_name(kStagedPrefix, number, "");
@@ -26,12 +28,14 @@ std::string StagedTables::path() const {
 /// Files are never opened again for appending (libraft/disk/README.md#f3), so what was reread is written
 /// again.
 raft::Result<void> StagedTables::create_file() {
+  const std::string created = staged_path(directory_, size_ == 0 ? number_ : kRewrittenNumber);
   leveldb::WritableFile* opened = nullptr;
-  RETURN_IF_ERROR(raft::to_result(env_.NewWritableFile(path(), &opened), path()));
+  RETURN_IF_ERROR(raft::to_result(env_.NewWritableFile(created, &opened), created));
   file_.reset(opened);
   if (size_ == 0) return {};
-  RETURN_IF_ERROR(raft::to_result(file_->Append({buffer_.data(), size_}), path()));
-  return raft::to_result(file_->Flush(), path());
+  RETURN_IF_ERROR(raft::to_result(file_->Append({buffer_.data(), size_}), created));
+  RETURN_IF_ERROR(raft::to_result(file_->Flush(), created));
+  return raft::to_result(env_.RenameFile(created, path()), path());
 }
 
 raft::Result<void> StagedTables::append(std::string_view bytes) {

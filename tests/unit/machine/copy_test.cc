@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "libkv/mvcc/storage/catalog.h"
 #include "libkv/snapshot/copy/copy_format.h"
 #include "libraft/base/random.h"
 #include "tests/support/fault_env.h"
@@ -164,6 +165,41 @@ TEST_F(Copy, ContinuesOrBeginsAgainAfterAPowerFailureAtAnyChunk) {
   }
 }
 
+TEST_F(Copy, ContinuesAfterASecondKillAtAnyStepOfTheResumption) {
+  const std::size_t count = chunks_.size() / 2;
+  for (std::uint64_t step = 0;; ++step) {
+    Peer to;
+    ASSERT_TRUE(deliver(*to.machine, last_, std::span(chunks_).first(count)));
+    to.restart();
+    to.disk.cut_power(step);
+    if (deliver(*to.machine, last_, std::span(chunks_).first(count + 1))) break;
+    to.restart(Loss::kNothing);
+    const auto sink = deliver(*to.machine, last_, {});
+    ASSERT_TRUE(sink) << "step " << step << ": " << sink.error().text();
+    ASSERT_GE((*sink)->kept_chunks(), count) << "step " << step;
+  }
+}
+
+TEST_F(Copy, ThatIsGivenUpTwiceIsFollowedByOnePortableSnapshot) {
+  for (int i = 0; i < 2; ++i)
+    EXPECT_EQ(sender_.machine->open_snapshot_for_member().value()->read(300).value(), chunks_.front());
+  EXPECT_EQ(sender_.send().value(), sender_.backup());
+  EXPECT_EQ(sender_.send().value().front(), chunks_.front());
+}
+
+TEST_F(Copy, AWrongSizeOfAGenerationDoesNotSpread) {
+  raft::ByteReader fields(std::string_view(chunks_[1]).substr(kCopyFrameHeadBytes));
+  GenerationUsage usage;
+  ASSERT_TRUE(usage.add_row(numbered_key("g/", 0), fields.bytes()));
+  usage.add({.bytes = 10, .dead = 3});
+  std::string content;
+  raft::ByteWriter(content).bytes(usage.take_changed_row(0)->second);
+  chunks_[1] = copy_frame(content.append(fields.rest()));
+  Peer to;
+  ASSERT_TRUE(install_chunks(*to.machine, last_, chunks_));
+  EXPECT_TRUE(to.machine->defragment(always));
+}
+
 TEST_F(Copy, LeavesNoTablesWhenItIsGivenUp) {
   Peer to;
   ASSERT_TRUE(deliver(*to.machine, last_, chunks_));
@@ -211,6 +247,7 @@ TEST_F(Copy, ADamagedFileOfTheSenderIsReplacedByItsRows) {
   const auto failed = sender_.send();
   ASSERT_FALSE(failed);
   EXPECT_EQ(failed.error().where, table);
+  ASSERT_FALSE(sender_.send());
   Peer second;
   ASSERT_TRUE(install_chunks(*second.machine, last_, sender_.send().value()));
   expect_durable_state(second);

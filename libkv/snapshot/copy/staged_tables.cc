@@ -10,13 +10,16 @@ namespace kv {
 namespace {
 
 constexpr std::string_view kStagedPrefix = "partial-";
-/// The disk writes so many complete tables while the next one arrives. Part of the format.
-constexpr std::size_t kUnsyncedTablesMax = 2;
 /// Of a table while it is written again.
 constexpr std::uint64_t kRewrittenNumber = 999'999'999;
 
 std::string staged_path(const std::string& directory, std::uint64_t number) {
   return directory + "/" + raft::numbered_name(kStagedPrefix, number, "");
+}
+
+leveldb::Status sync_and_close(std::unique_ptr<leveldb::WritableFile> file) {
+  const leveldb::Status synced = file->Sync();
+  return synced.ok() ? file->Close() : synced;
 }
 
 }  // namespace
@@ -59,25 +62,43 @@ raft::Result<void> StagedTables::reread(std::uint64_t bytes, std::uint64_t table
 }
 
 raft::Result<void> StagedTables::end_table() {
-  // A table that was reread may exist only in the page cache, unless a later file proves its sync.
-  if (!file_ && !env_.FileExists(staged_path(directory_, number_ + kUnsyncedTablesMax + 1)))
+  RETURN_IF_ERROR(await_sync());
+  next_path_ = staged_path(directory_, number_ + 2);
+  if (file_) {
+    file_.swap(other_);
+    {
+      const std::lock_guard lock(mutex_);
+      is_syncing_ = true;
+    }
+    env_.Schedule([](void* self) { static_cast<StagedTables*>(self)->sync_in_background(); }, this);
+  } else if (!env_.FileExists(next_path_)) {  // it was reread, and may exist only in the page cache
     RETURN_IF_ERROR(create_file());
-  if (file_) unsynced_.push_back(std::move(file_));
+    RETURN_IF_ERROR(raft::to_result(sync_and_close(std::move(file_)), path()));
+  }
   ++number_;
   size_ = 0;
-  return sync_all_but(has_appended_ ? kUnsyncedTablesMax : 0);
-}
-
-raft::Result<void> StagedTables::sync_all_but(std::size_t count) {
-  for (; unsynced_.size() > count; unsynced_.pop_front()) {
-    RETURN_IF_ERROR(raft::to_result(unsynced_.front()->Sync(), directory_));
-    RETURN_IF_ERROR(raft::to_result(unsynced_.front()->Close(), directory_));
-  }
   return {};
 }
 
+/// Creating a file also waits for the disk. After a restart, that file proves the sync.
+void StagedTables::sync_in_background() {
+  synced_ = sync_and_close(std::move(other_));
+  leveldb::WritableFile* opened = nullptr;
+  if (synced_.ok()) synced_ = env_.NewWritableFile(next_path_, &opened);
+  other_.reset(opened);
+  const std::lock_guard lock(mutex_);
+  is_syncing_ = false;
+  sync_ended_.notify_one();
+}
+
+raft::Result<void> StagedTables::await_sync() {
+  std::unique_lock lock(mutex_);
+  sync_ended_.wait(lock, [this] { return !is_syncing_; });
+  return raft::to_result(synced_, directory_);
+}
+
 raft::Result<void> StagedTables::move_next(const std::string& to) {
-  RETURN_IF_ERROR(sync_all_but(0));
+  RETURN_IF_ERROR(await_sync());
   return raft::to_result(env_.RenameFile(staged_path(directory_, moved_++), to), to);
 }
 

@@ -4,9 +4,10 @@
 
 #include <leveldb/env.h>
 
+#include <condition_variable>
 #include <cstdint>
-#include <deque>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -15,10 +16,12 @@
 
 namespace kv {
 
-/// The files outlive this object, so that a transfer can continue after a restart. Thread: one at a time.
+/// The files outlive this object, so that a transfer can continue after a restart. The background thread of
+/// the Env syncs one table while the next one arrives. Thread: one at a time.
 class StagedTables {
  public:
   StagedTables(leveldb::Env& env, std::string directory) : env_(env), directory_(std::move(directory)) {}
+  ~StagedTables() { static_cast<void>(await_sync()); }
 
   /// Adds bytes to the current table. They survive the end of the process.
   [[nodiscard]] raft::Result<void> append(std::string_view bytes);
@@ -33,7 +36,8 @@ class StagedTables {
 
  private:
   [[nodiscard]] raft::Result<void> create_file();
-  [[nodiscard]] raft::Result<void> sync_all_but(std::size_t count);
+  void sync_in_background();
+  [[nodiscard]] raft::Result<void> await_sync();
 
   leveldb::Env& env_;
   const std::string directory_;
@@ -43,7 +47,14 @@ class StagedTables {
   std::string buffer_;
   std::size_t size_ = 0;
   std::unique_ptr<leveldb::WritableFile> file_;
-  std::deque<std::unique_ptr<leveldb::WritableFile>> unsynced_;
+
+  std::mutex
+      mutex_;  // guards is_syncing_; while that is set, the later members belong to the background thread
+  std::condition_variable sync_ended_;
+  bool is_syncing_ = false;
+  std::unique_ptr<leveldb::WritableFile> other_;  // the previous table; after its sync, the empty next one
+  std::string next_path_;
+  leveldb::Status synced_;
 };
 
 /// Removes the tables in `directory`, from the number `first` on.

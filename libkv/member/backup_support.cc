@@ -53,6 +53,7 @@ BackupSupport::Clock::time_point BackupSupport::update(KvServer& server, api::Me
     archived_ = report.archive ? archived_by_all(input.archivers) : std::nullopt;
   }
   std::vector<api::BackupStepMetrics> steps;
+  steps.reserve(report.steps.size());
   for (const backup::StepReport& one : report.steps)
     steps.push_back({std::string(step_name(one.step)), std::string(state_name(one.state)), one.succeeded});
   metrics.set_backup_service(report.max_loss, steps);

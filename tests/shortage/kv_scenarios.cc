@@ -183,12 +183,12 @@ raft::Result<void> use_server(const Trial& trial, kv::KvServer& server) {
   for (const kv::Operation& operation :
        std::vector<kv::Operation>{kv::PutOp{.key = "key", .value = "value"},
                                   kv::LeaseGrantOp{.lease = revision, .ttl = 120}, kv::CompactOp{revision}})
-    RETURN_IF_ERROR(answer_to(trial, [&](auto done) { server.write(operation, done); }));
-  RETURN_IF_ERROR(answer_to(trial, [&](auto done) { server.await_compaction(done); }));
-  RETURN_IF_ERROR(answer_to(trial, [&](auto done) { server.keep_alive(revision, done); }));
-  RETURN_IF_ERROR(answer_to(trial, [&](auto done) { server.time_to_live(revision, done); }));
-  RETURN_IF_ERROR(answer_to(trial, [&](auto done) { server.hash_password("password", done); }));
-  return answer_to(trial, [&](auto done) { server.read_members(done); });
+    RETURN_IF_ERROR(answer_to(trial, [&](const auto& done) { server.write(operation, done); }));
+  RETURN_IF_ERROR(answer_to(trial, [&](const auto& done) { server.await_compaction(done); }));
+  RETURN_IF_ERROR(answer_to(trial, [&](const auto& done) { server.keep_alive(revision, done); }));
+  RETURN_IF_ERROR(answer_to(trial, [&](const auto& done) { server.time_to_live(revision, done); }));
+  RETURN_IF_ERROR(answer_to(trial, [&](const auto& done) { server.hash_password("password", done); }));
+  return answer_to(trial, [&](const auto& done) { server.read_members(done); });
 }
 
 /// A read either fails, or finds the key.

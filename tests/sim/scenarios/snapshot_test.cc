@@ -1,6 +1,7 @@
 // Snapshots for members behind slow connections.
 #include <algorithm>
 
+#include "libkv/snapshot/copy/copy_format.h"
 #include "tests/sim/scenarios/scenario.h"
 
 namespace sim {
@@ -12,6 +13,8 @@ using raft::NodeId;
 /// seconds.
 void slow_snapshots(SimOptions& options) {
   compact_often(options);
+  // The size must not depend on the leader: only member 3 would send table files, which are larger.
+  options.command_version = kv::kCopyVersion - 1;
   options.replica.snapshots.chunk_bytes = 32;
   options.network.snapshot_bytes_per_second = 200;
   // As in production, this is much longer than a restart and the wait for a probe.
@@ -62,6 +65,7 @@ TEST(Snapshots, ACopyOfTableFilesContinuesAfterACrash) {
   for_seeds_with(
       [](SimOptions& options) {
         slow_snapshots(options);
+        options.command_version = kv::kSupportedVersion;
         options.replica.snapshots.chunk_bytes = 256;
         options.network.snapshot_bytes_per_second = 5000;
       },

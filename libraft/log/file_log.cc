@@ -5,6 +5,9 @@
 #include <leveldb/write_batch.h>
 
 #include <algorithm>
+#include <map>
+#include <memory>
+#include <mutex>
 #include <optional>
 #include <utility>
 
@@ -32,6 +35,19 @@ constexpr std::size_t kDeletedEntries = 1024;
 /// The write buffer of the root database has the size of this many segments.
 constexpr std::size_t kRootBufferSegments = 4;
 
+/// The directories of all FileLog objects. A cast could not find them, because a program may compile its own
+/// LogStore without RTTI.
+struct OpenLogs {
+  std::mutex mutex;
+  std::map<const LogStore*, std::string> directories;
+};
+
+/// Never destroyed, as the destructor of another static object may close a log.
+OpenLogs& open_logs() {
+  static auto* const logs = std::make_unique<OpenLogs>().release();
+  return *logs;
+}
+
 /// Keeps other processes from opening the log, also while the root database is closed: holds its lock, and
 /// lends it to LevelDB.
 class LockedEnv final : public leveldb::EnvWrapper {
@@ -52,12 +68,18 @@ class LockedEnv final : public leveldb::EnvWrapper {
 class FileLog final : public LogStore {
  public:
   FileLog(std::unique_ptr<leveldb::Env> owned_env, LogOptions options, leveldb::FileLock* lock)
-      : owned_env_(std::move(owned_env)), options_(std::move(options)), root_env_(*options_.env, lock) {}
-  ~FileLog() override { closing_.emplace(std::vector{options_.path}); }
+      : owned_env_(std::move(owned_env)), options_(std::move(options)), root_env_(*options_.env, lock) {
+    const std::lock_guard guard(open_logs().mutex);
+    open_logs().directories[this] = options_.path;
+  }
+  ~FileLog() override {
+    closing_.emplace(std::vector{options_.path});
+    const std::lock_guard guard(open_logs().mutex);
+    open_logs().directories.erase(this);
+  }
 
   /// Verifies the log or creates it, and prepares it for the first write.
   Result<void> start();
-  [[nodiscard]] const std::string& directory() const { return options_.path; }
 
   [[nodiscard]] const LogState& initial_state() const override { return initial_state_; }
   [[nodiscard]] Result<void> append(const LogBatch& batch) override;
@@ -409,8 +431,9 @@ Result<std::unique_ptr<LogStore>> open_log_store(const LogOptions& options) {
 }
 
 std::string directory_of_log(const LogStore& log) {
-  const auto* const files = dynamic_cast<const FileLog*>(&log);
-  return files != nullptr ? files->directory() : "";
+  const std::lock_guard guard(open_logs().mutex);
+  const auto found = open_logs().directories.find(&log);
+  return found != open_logs().directories.end() ? found->second : "";
 }
 
 }  // namespace raft

@@ -75,6 +75,7 @@ void Node::Impl::join_cluster(const std::stop_token& token) {
 
 void Node::Impl::keep_maintaining(const std::stop_token& token) {
   const std::stop_callback on_stop(token, [this] { wake(); });
+  Index applied;
   // A failure is recorded and reported even if the program stops the node at once.
   while (!token.stop_requested() || (is_open() && failure() != nullptr)) {
     check_held_requests();
@@ -85,7 +86,9 @@ void Node::Impl::keep_maintaining(const std::stop_token& token) {
                   "has the data of a member that was replaced; start the node again, and it joins without "
                   "this data"});
     }
-    const bool is_idle = is_open() && !holds_requests() && is_settled();
+    // While it writes, a node must soon notice that its directory is gone.
+    const Index before = std::exchange(applied, driver().applied());
+    const bool is_idle = before == applied && is_open() && !holds_requests() && is_settled();
     maintenance_.wait(is_idle ? Peers::kLookupInterval : kMaintenanceInterval);
   }
 }

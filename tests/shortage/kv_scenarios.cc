@@ -13,6 +13,7 @@
 #include "libkv/member/embed.h"
 #include "libkv/server/server.h"
 #include "libraft/base/check.h"
+#include "libraft/base/descriptors.h"
 #include "libraft/base/detached.h"
 #include "tests/shortage/trial.h"
 
@@ -192,7 +193,7 @@ raft::Result<void> use_server(const Trial& trial, kv::KvServer& server) {
 }
 
 /// A read either fails, or finds the key.
-raft::Result<void> read_files(const kv::KvServer& server) {
+raft::Result<void> read_view_and_rows(const kv::KvServer& server) {
   const auto checked = [](const auto& read) -> raft::Result<void> {
     if (!read) return raft::fail(read.error().storage_error.value());
     return {};
@@ -208,6 +209,15 @@ raft::Result<void> read_files(const kv::KvServer& server) {
   const auto rows = server.open_rows();
   for (rows->seek(""); rows->valid();) rows->next();
   return rows->status();
+}
+
+/// The caller of a read is the thread that waits for a descriptor, so it gets a short limit in every mode.
+raft::Result<void> read_files(const kv::KvServer& server) {
+  const auto usual = raft::descriptor_wait("");
+  raft::set_descriptor_wait(std::chrono::milliseconds(30));
+  auto read = read_view_and_rows(server);
+  raft::set_descriptor_wait(usual);
+  return read;
 }
 
 }  // namespace

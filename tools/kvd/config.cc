@@ -24,6 +24,14 @@ void read_cluster(SettingsReader& reader, Config& config) {
   config.initial_cluster = std::move(*cluster);
 }
 
+/// An invalid value is no error, because release 0.2.0 starts with it.
+void read_log_rotation(SettingsReader& reader, Config& config) {
+  if (!reader.options.is_on("enable-log-rotation")) return;
+  const auto rotation = parse_log_rotation(reader.text("log-rotation-config-json"));
+  if (!rotation) reader.warn("--log-rotation-config-json must be a JSON object; the defaults apply");
+  config.log_rotation = rotation.value_or(LogRotation());
+}
+
 /// What a missing --advertise-client-urls means in etcd depends on where the options are written.
 void read_advertised_urls(SettingsReader& reader, Config& config) {
   if (reader.text("advertise-client-urls").empty()) config.advertise_client_urls = config.listen_client_urls;
@@ -68,6 +76,7 @@ CheckedConfig check_settings(const Settings& given, const kv::member::LookUp& lo
   }
   read_advertised_urls(reader, config);
   read_cluster(reader, config);
+  read_log_rotation(reader, config);
   read_join_token(settings, checked);
   if (!config.join_token) reader.unparsed.emplace("peer");
   if (config.audit_log && config.log_level > raft::LogLevel::kInfo)

@@ -8,6 +8,7 @@
 #include "libkv/member/config.h"
 #include "libkv/member/settings/rules.h"
 #include "tools/common/cluster/url.h"
+#include "tools/kvd/log_file.h"
 #include "tools/kvd/settings.h"
 
 namespace tools::kvd {
@@ -15,6 +16,8 @@ namespace tools::kvd {
 struct Config : kv::member::Config {
   raft::LogLevel log_level = raft::LogLevel::kInfo;
   bool log_json = false;
+  std::vector<std::string> log_outputs;
+  std::optional<LogRotation> log_rotation;
 };
 
 /// The configuration and all errors in it. Each error names the option, its value, and the valid values.

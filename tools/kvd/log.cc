@@ -1,5 +1,6 @@
 #include "tools/kvd/log.h"
 
+#include <spdlog/sinks/ostream_sink.h>
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 #include <sys/stat.h>
@@ -12,8 +13,10 @@
 #include <condition_variable>
 #include <cstdlib>
 #include <deque>
+#include <map>
 #include <memory>
 #include <mutex>
+#include <sstream>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -74,8 +77,8 @@ bool send_entry(const JournalSend& send, raft::LogLevel level, std::string_view 
   return send(parts.data(), static_cast<int>(parts.size())) >= 0;
 }
 
-std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options) {
-  auto logger = std::make_shared<spdlog::logger>("kvd", std::make_shared<spdlog::sinks::stderr_sink_mt>());
+std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options, spdlog::sink_ptr sink) {
+  auto logger = std::make_shared<spdlog::logger>("kvd", std::move(sink));
   logger->set_level(spdlog::level::debug);
   logger->flush_on(spdlog::level::debug);
   if (options.json) {
@@ -106,14 +109,50 @@ void write_event(spdlog::logger& logger, const LogOptions& options, const Event&
   logger.log(time, {}, kOutputLevels[static_cast<std::size_t>(level)].level, spdlog::string_view_t(line));
 }
 
-std::shared_ptr<LogQueue> make_queue(const std::shared_ptr<spdlog::logger>& logger,
-                                     const LogOptions& options) {
-  return std::make_shared<LogQueue>(kLogQueueBytesMax, [logger, options](std::uint64_t lines) {
-    write_event(*logger, options,
-                {spdlog::log_clock::now(),
-                 raft::LogLevel::kError,
-                 "log-lines-dropped",
-                 {{"lines", std::to_string(lines)}, {"reason", "the reader of the log did not keep up"}}});
+/// Writes each event to all outputs. Used by the thread of the LogQueue.
+class LogOutputs {
+ public:
+  explicit LogOutputs(const LogOptions& options)
+      : options_(options),
+        file_options_{.json = options.json},
+        standard_(make_logger(options, std::make_shared<spdlog::sinks::stderr_sink_mt>())),
+        to_line_(make_logger(file_options_, std::make_shared<spdlog::sinks::ostream_sink_st>(line_))) {
+    for (const std::string& output : options.outputs) {
+      if (is_log_file(output)) files_.try_emplace(output);
+    }
+  }
+
+  void write(const Event& event) {
+    write_event(*standard_, options_, event);
+    if (files_.empty()) return;
+    line_.str("");
+    write_event(*to_line_, file_options_, event);
+    for (auto& [path, last_error] : files_) {
+      const std::error_code error = append_to_log_file(path, line_.view(), options_.rotation);
+      if (std::exchange(last_error, error) == error || !error) continue;
+      write_event(*standard_, options_,
+                  {event.time,
+                   raft::LogLevel::kError,
+                   "log-file-not-written",
+                   {{"file", path}, {"error", error.message()}}});
+    }
+  }
+
+ private:
+  const LogOptions options_;
+  const LogOptions file_options_;
+  std::ostringstream line_;
+  const std::shared_ptr<spdlog::logger> standard_;
+  const std::shared_ptr<spdlog::logger> to_line_;
+  std::map<std::string, std::error_code> files_;  // with the result of the last write
+};
+
+std::shared_ptr<LogQueue> make_queue(const std::shared_ptr<LogOutputs>& outputs) {
+  return std::make_shared<LogQueue>(kLogQueueBytesMax, [outputs](std::uint64_t lines) {
+    outputs->write({spdlog::log_clock::now(),
+                    raft::LogLevel::kError,
+                    "log-lines-dropped",
+                    {{"lines", std::to_string(lines)}, {"reason", "the reader of the log did not keep up"}}});
   });
 }
 
@@ -219,15 +258,15 @@ JournalSend find_journal() {
 }
 
 Log::Log(const LogOptions& options) : level_(std::make_shared<std::atomic<raft::LogLevel>>(options.level)) {
-  const auto logger = make_logger(options);
-  queue_ = make_queue(logger, options);
-  sink_ = raft::event_sink([logger, options, lowest = level_, queue = queue_](
+  const auto outputs = std::make_shared<LogOutputs>(options);
+  queue_ = make_queue(outputs);
+  sink_ = raft::event_sink([outputs, lowest = level_, queue = queue_](
                                raft::LogLevel level, std::string_view name, const raft::LogFields& fields) {
     if (level < lowest->load()) return;
     Event event{spdlog::log_clock::now(), level, std::string(name), fields};
     std::size_t bytes = sizeof event;
     for (const raft::LogField& field : fields) bytes += sizeof field + field.value.size();
-    queue->push(bytes, [logger, options, event = std::move(event)] { write_event(*logger, options, event); });
+    queue->push(bytes, [outputs, event = std::move(event)] { outputs->write(event); });
   });
 }
 

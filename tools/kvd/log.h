@@ -9,8 +9,12 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
+#include <string>
+#include <vector>
 
 #include "libraft/base/log_event.h"
+#include "tools/kvd/log_file.h"
 
 namespace tools::kvd {
 
@@ -48,6 +52,8 @@ struct LogOptions {
   /// With `journal`: sends entries with fields. If it is null or fails, entries are written to standard error
   /// as lines.
   JournalSend send_to_journal = nullptr;
+  std::vector<std::string> outputs;  ///< the files among them get each line too
+  std::optional<LogRotation> rotation;
 };
 
 /// Returns whether standard error is connected to systemd's journal, according to $JOURNAL_STREAM.

@@ -263,7 +263,9 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
                   .log = Log({.level = checked.config.log_level,
                               .json = checked.config.log_json,
                               .journal = stderr_is_journal(),
-                              .send_to_journal = find_journal()}),
+                              .send_to_journal = find_journal(),
+                              .outputs = checked.config.log_outputs,
+                              .rotation = checked.config.log_rotation}),
                   .notifier = make_service_notifier()};
   const raft::LogSink log = process.log.sink();
   for (const std::string& warning : checked.warnings) {

@@ -590,7 +590,7 @@ TEST(Config, HelpHasOneShortLineForEachSupportedOption) {
     EXPECT_LE(help.find('\n', at + 1) - at - 1, 100U) << flag.name;
   }
   EXPECT_GT(lines, 50);
-  EXPECT_LT(std::ranges::count(help, '\n'), 113);
+  EXPECT_LT(std::ranges::count(help, '\n'), 116);
 }
 
 TEST(Url, KeepsIpv6Hosts) {

@@ -1,0 +1,60 @@
+#!/usr/bin/env python3
+"""The files of --log-outputs. SIGHUP makes the server log a line."""
+
+import json
+import signal
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+from cluster import Cluster
+from waiting import wait_until
+
+
+class LogFiles(unittest.TestCase):
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.file = self.directory / "log"
+
+    def start(self, *flags):
+        self.server = self.enterContext(Cluster("kvd", 1, flags)).servers[0]
+
+    def log_to(self, file):
+        def is_logged():
+            self.server.process.send_signal(signal.SIGHUP)
+            return file.exists() and "settings-reloaded" in file.read_text()
+        wait_until(is_logged, f"{file} has a new line", 60)
+
+    def test_each_file_gets_the_log_and_may_be_rotated_by_others(self):
+        second = self.directory / "second"
+        self.start(f"--log-outputs=stdout,{self.file},{second}", "--log-format=json")
+        for rotate in (lambda: self.file.rename(self.directory / "old"), lambda: self.file.write_text(""), lambda: None):
+            self.log_to(self.file)
+            self.assertIn("event", json.loads(self.file.read_text().splitlines()[0]))
+            rotate()
+        self.log_to(second)
+        self.log_to(self.server.log_path)
+        self.assertFalse((self.server.directory / "stdout").exists())
+
+    def test_a_file_that_cannot_be_written_is_reported_once_and_tried_again(self):
+        file = self.directory / "later/log"
+        self.start(f"--log-outputs={file}", "--enable-log-rotation", "--log-rotation-config-json=rotation.json")
+        self.server.wait_for_log("must be a JSON object")
+        self.server.wait_for_log("log-file-not-written")
+        file.parent.mkdir()
+        self.log_to(file)
+        self.assertEqual(self.server.log_path.read_text().count("log-file-not-written"), 1)
+
+    def test_a_full_file_is_rotated_and_the_oldest_goes(self):
+        for name, text in (("log", "a" * 2**20), ("log.1", "b"), ("log.2", "c")):
+            (self.directory / name).write_text(text)
+        self.start(f"--log-outputs={self.file}", "--enable-log-rotation", '--log-rotation-config-json={"maxsize":1,"maxbackups":2}')
+        self.log_to(self.file)
+        self.assertEqual({path.name: path.read_text()[-1] for path in self.directory.glob("log.*")}, {"log.1": "a", "log.2": "b"})
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -222,8 +222,12 @@ rpc::HttpHandler http_pages(const Context& context, Metrics& metrics,
                      .body = "kvd has no Go profiles; for a CPU profile, run: perf record -g -p PID\n",
                      .headers = {}});
     }
+    if (path.starts_with("/v2/"))
+      return answer(
+          {.status = 404, .body = "404 page not found: kvd has no API v2; set the client to API v3\n"});
     if (!known) return answer(rpc::plain_response(404));
-    if (request.method != "GET") {
+    // Load balancers probe with HEAD. As in etcd, /metrics takes any method.
+    if (request.method != "GET" && request.method != "HEAD" && path != "/metrics") {
       return answer({.status = 405, .body = "Method Not Allowed\n", .headers = {{"allow", "GET"}}});
     }
     if (live) return probe(context, metrics, false, *live, target, answer);

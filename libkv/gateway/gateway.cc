@@ -411,7 +411,10 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
 
   void begin() {
     if (std::exchange(begun_, true)) return;
-    exchange_->begin(success({}));
+    rpc::HttpResponse head = success({});
+    // Otherwise nginx keeps the events of a watch until its buffer is full.
+    if (types_.server_streaming()) head.headers.emplace_back("X-Accel-Buffering", "no");
+    exchange_->begin(std::move(head));
   }
 
   void end_call(rpc::Code code) {

@@ -51,11 +51,16 @@ raft::Error MemberFiles::explain(Fault fault) const {
     const std::string place = files().is_file_system() ? read("wal-dir").value_or("") : "";
     const std::size_t line = place.find('\n') + 1;
     const std::string last = line == 0 ? "" : " in " + place.substr(line, place.size() - line - 1);
+    const bool is_at_usual_place =
+        directory_.has_separate_log() && last.empty() && files().exists(usual_log());
+    const std::string restored =
+        is_at_usual_place ? "; after a restore without --wal-dir, move " + usual_log() + " here" : "";
     return {raft::ErrorCode::kCorruption, log(),
             "contains no Raft log, but " + root + " belongs to a member that had one" + last +
                 "; check --wal-dir, and that its disk is mounted; if the log is lost and a majority works "
                 "without this member, empty the data directory, or run kvctl member replace; otherwise "
-                "kvsnap restore can read the database"};
+                "kvsnap restore can read the database" +
+                restored};
   }
   if (directory_.has_separate_log()) {
     return {raft::ErrorCode::kMismatch, log(),

@@ -2,6 +2,7 @@
 """kvd as a process: notifications to systemd, signals, the configuration file, and errors at the start."""
 
 import contextlib
+import http.client
 import os
 import re
 import shutil
@@ -354,6 +355,31 @@ class ConfigurationFile(Process):
         self.assertTrue((server.directory / "default.etcd").is_dir())
 
 
+class HttpClients(Process):
+    def connect(self) -> http.client.HTTPConnection:
+        server = self.server()
+        server.start().wait_healthy()
+        return self.enterContext(contextlib.closing(http.client.HTTPConnection(server.endpoint, timeout=60)))
+
+    def test_the_pages_answer_head_requests(self):
+        connection = self.connect()
+        for path in ("/health", "/livez", "/readyz", "/metrics", "/version"):
+            connection.request("HEAD", path)
+            response = connection.getresponse()
+            self.assertEqual((response.status, response.read()), (200, b""), path)
+
+    def test_a_client_of_api_v2_is_told_what_to_use(self):
+        connection = self.connect()
+        connection.request("GET", "/v2/keys/a")
+        response = connection.getresponse()
+        self.assertEqual((response.status, b"API v3" in response.read()), (404, True))
+
+    def test_a_watch_tells_nginx_not_to_buffer_it(self):
+        connection = self.connect()
+        connection.request("POST", "/v3/watch", '{"create_request":{"key":"aw=="}}')
+        self.assertEqual(connection.getresponse().getheader("X-Accel-Buffering"), "no")
+
+
 class StartErrors(Process):
     def run_as(self, user: int, *options):
         return subprocess.run(
@@ -369,6 +395,41 @@ class StartErrors(Process):
         self.assertEqual(done.returncode, NO_PERMISSION, done.stderr)
         self.assertIn(f"{data}: Permission denied", done.stderr)
         self.assertIn("--data-dir", done.stderr)
+
+    def test_files_of_another_user(self):
+        server = self.server()
+        server.start().wait_healthy()
+        server.terminate()
+        for path in (self.directory, *self.directory.rglob("*")):
+            path.chmod(0o777 if path.is_dir() else 0)
+        done = self.run_as(NOBODY, *server.command()[1:])
+        server.log_path.chmod(0o600)
+        self.assertEqual(done.returncode, NO_PERMISSION, done.stderr)
+        self.assertIn("identity: Permission denied", done.stderr)
+
+    def test_swapped_directories(self):
+        log = self.directory / "wal"
+        server = self.server(flags=(f"--wal-dir={log}",))
+        server.start().wait_healthy()
+        server.terminate()
+        done = self.run_as(os.geteuid(), *server.command()[1:], f"--data-dir={log}", f"--wal-dir={server.data_dir}")
+        self.assertIn("--data-dir and --wal-dir are swapped", done.stderr)
+        server.start().wait_healthy()
+
+    def test_a_restore_that_lacked_the_wal_dir(self):
+        log, backup = self.directory / "wal", self.directory / "backup"
+        server = self.server(flags=(f"--wal-dir={log}",))
+        server.start().wait_healthy()
+        subprocess.run([testenv.binary("kvctl"), "--endpoints", server.endpoint, "--timeout=60s", "snapshot", "save", backup],
+                       env=testenv.environment(), capture_output=True, check=True)
+        server.terminate()
+        shutil.rmtree(log)
+        shutil.rmtree(server.data_dir)
+        options = [word for word in server.command() if word.startswith(("--name", "--data-dir", "--initial"))]
+        subprocess.run([testenv.binary("kvsnap"), "restore", backup, *options], env=testenv.environment(), capture_output=True, check=True)
+        self.assertIn(f"move {server.log_dir} here", self.run_as(os.geteuid(), *server.command()[1:]).stderr)
+        server.log_dir.rename(log)
+        server.start().wait_healthy()
 
     def test_a_missing_certificate(self):
         done = self.run_as(os.geteuid(), "config", "check", "--listen-client-urls=https://127.0.0.1:1",

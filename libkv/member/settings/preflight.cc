@@ -95,6 +95,27 @@ std::optional<StartObstacle> check_writable(const std::string& option, const std
                       "; check --" + option + " and the owner and permissions of the directory");
 }
 
+/// Finds what a start as root has left behind. Other files are named by the code that opens them.
+std::optional<StartObstacle> check_own_files(const DataDirectory& directory) {
+  for (const std::string& file : {directory.identity_file(), directory.founding_file()}) {
+    if (has_access(file, R_OK) || errno != EACCES) continue;
+    return obstacle(ObstacleKind::kNoPermission, raft::ErrorCode::kIo, file,
+                    "Permission denied for user " + std::to_string(::geteuid()) +
+                        "; make this user the owner of everything in --data-dir, with chown -R");
+  }
+  return std::nullopt;
+}
+
+/// With swapped options, both directories would look unused, and an empty store would start.
+std::optional<StartObstacle> check_not_swapped(const DataDirectory& directory) {
+  if (!directory.has_separate_log() || directory.state() != DataDirectory::State::kEmpty ||
+      !DataDirectory(directory.log()).is_in_use())
+    return std::nullopt;
+  return obstacle(
+      ObstacleKind::kWrongContent, raft::ErrorCode::kMismatch, directory.log(),
+      "is the data directory of a member, not a log; check whether --data-dir and --wal-dir are swapped");
+}
+
 /// Returns an error if the directory has the data of an etcd server. kvd would start there with an empty
 /// store, which users could mistake for etcd's.
 std::optional<StartObstacle> check_for_etcd(const DataDirectory& directory) {
@@ -126,6 +147,8 @@ std::optional<StartObstacle> find_obstacle(const Config& config, bool moves) {
   if (config.environment.disk != nullptr) return std::nullopt;
   if (auto found = check_writable("data-dir", config.directory().top())) return found;
   if (auto found = moves ? std::nullopt : check_for_etcd(config.directory())) return found;
+  if (auto found = moves ? std::nullopt : check_own_files(config.directory())) return found;
+  if (auto found = check_not_swapped(config.directory())) return found;
   return check_writable("wal-dir", config.directory().log());
 }
 

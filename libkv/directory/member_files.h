@@ -30,7 +30,7 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
  private:
   [[nodiscard]] raft::Error explain(Fault fault) const override;
   [[nodiscard]] std::string explain_owner(const Identity& found, const Identity& owner) const override;
-  [[nodiscard]] bool always_has_state() const override { return true; }
+  [[nodiscard]] std::string permanent_part() const override { return state(); }
   [[nodiscard]] bool was_recovered() const override;
   /// Where the log is without --wal-dir.
   [[nodiscard]] std::string usual_log() const;

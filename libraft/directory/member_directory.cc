@@ -83,9 +83,7 @@ Result<void> MemberDirectory::check_log(const Identity& owner) const {
 
 Result<void> MemberDirectory::check_unchanged(const Identity& owner) const {
   const std::string file = path(kIdentityFile);
-  std::vector<std::string> parts{file, log()};
-  if (always_has_state()) parts.push_back(state());
-  for (const std::string& part : parts) {
+  for (const std::string& part : {file, log(), permanent_part()}) {
     if (!files_.exists(part, true))
       return fail(ErrorCode::kCorruption, part, "was removed while the member was running");
   }

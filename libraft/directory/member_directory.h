@@ -74,8 +74,8 @@ class RAFT_EXPORT MemberDirectory {
   /// These two say what is wrong, and what to do.
   [[nodiscard]] virtual Error explain(Fault fault) const = 0;
   [[nodiscard]] virtual std::string explain_owner(const Identity& found, const Identity& owner) const = 0;
-  /// Whether state() exists whenever the member runs.
-  [[nodiscard]] virtual bool always_has_state() const = 0;
+  /// What exists whenever the member runs, besides the identity and the directory of the log.
+  [[nodiscard]] virtual std::string permanent_part() const = 0;
   /// Whether the member may have taken its log along to another cluster.
   [[nodiscard]] virtual bool was_recovered() const { return false; }
 

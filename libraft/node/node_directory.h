@@ -36,7 +36,7 @@ class NodeDirectory final : public MemberDirectory {
  private:
   [[nodiscard]] Error explain(Fault fault) const override;
   [[nodiscard]] std::string explain_owner(const Identity& found, const Identity& owner) const override;
-  [[nodiscard]] bool always_has_state() const override { return false; }
+  [[nodiscard]] std::string permanent_part() const override { return owner_file(log()); }
   Result<Identity> read_identity(const std::string& name) const;
 
   const std::string root_;

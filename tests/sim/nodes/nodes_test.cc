@@ -183,6 +183,14 @@ TEST(SimulatedNodes, TheFirstNodeNeverBootstrapsAgainOnceItsOptionsSayThatItJoin
   });
 }
 
+TEST(SimulatedNodes, OneStopsWhenFilesVanishFromTheDirectoryOfItsLog) {
+  for_seeds(1, [](World& world) {
+    ASSERT_TRUE(bootstrap(world, 1));
+    ASSERT_TRUE(world.host(1).disk.RemoveFile("/node/log/owner").ok());
+    EXPECT_TRUE(ending_of(world.host(1)).contains("was removed while"));
+  });
+}
+
 TEST(SimulatedNodes, IncompleteDirectoriesAreRefusedAndOldCopiesAreSetAside) {
   for_seeds(3, [](World& world) {
     ASSERT_TRUE(bootstrap(world, 3));

@@ -127,6 +127,10 @@ RoleChange on_tick(Leader& leader, SharedState& shared) {
 std::uint32_t quiet_ticks(const Leader& leader, const SharedState& shared) {
   const bool may_hand_over = leader.transfer || leader.preferred_leader || is_slow(shared.delay_ms(), shared);
   if (may_hand_over || leader.eager_ticks > 0) return 0;
+  // While its entries are read from the disk, the next step tells such a peer the commit index.
+  for (const auto& [id, peer] : leader.peers) {
+    if (peer.reading_log && peer.idle() && peer.commit_sent < std::min(shared.commit, peer.match())) return 0;
+  }
   return std::min(shared.options.heartbeat_ticks - leader.heartbeat_ticks - 1,
                   shared.options.election_ticks - leader.quorum_ticks - 1);
 }

@@ -42,6 +42,9 @@ Servers::Machine& Servers::add(raft::NodeId number, Peers peers) {
             const kv::DataDirectory directory = machine.server->settings().directory();
             const bool has_diverged = directory.read(directory.resync_file()).has_value();
             machine.data = Data::kUsual;
+            // kvd only quarantines the data, so the operator can put it back for a recovery.
+            if (has_diverged && has_last_data(machine))
+              return restart_without(machine, directory.resync_file());
             give_up_member(machine);
             if (has_diverged) replace_disk(machine);  // kvd would rename a directory of the real machine
           },
@@ -191,20 +194,23 @@ void Servers::on_failed(Machine& machine, const raft::Error& error) {
   }
 }
 
-/// The operator empties the disk, unless it has the last data of the cluster, which a recovery will need.
-void Servers::on_lost_history(Machine& machine) {
-  const auto is_other_member = [&](const Machine& one) {
-    return &one != &machine && one.server->member() != nullptr;
-  };
-  if (std::ranges::any_of(machines_, is_other_member)) {
-    give_up_member(machine);
-    replace_disk(machine);
-    return;
-  }
+bool Servers::has_last_data(const Machine& machine) const {
+  return std::ranges::none_of(
+      machines_, [&](const Machine& one) { return &one != &machine && one.server->member() != nullptr; });
+}
+
+void Servers::restart_without(Machine& machine, std::string_view part_of_path) {
   restart(machine);
   auto files = machine.server->disk().image();
-  std::erase_if(files, [](const auto& file) { return file.first.contains("/lost-history-"); });
+  std::erase_if(files, [&](const auto& file) { return file.first.contains(part_of_path); });
   machine.server->disk().restore(files);
+}
+
+/// The operator empties the disk, unless it has the last data of the cluster, which a recovery will need.
+void Servers::on_lost_history(Machine& machine) {
+  if (has_last_data(machine)) return restart_without(machine, "/lost-history-");
+  give_up_member(machine);
+  replace_disk(machine);
 }
 
 /// The operator first tries whether a restart helps.

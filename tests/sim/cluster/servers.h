@@ -121,6 +121,8 @@ class Servers {
   void configure(const Machine& machine, kv::member::Config& config);
   void on_identified(Machine& machine, std::uint64_t cluster, raft::NodeId id);
   void on_failed(Machine& machine, const raft::Error& error);
+  [[nodiscard]] bool has_last_data(const Machine& machine) const;
+  static void restart_without(Machine& machine, std::string_view part_of_path);
   void on_lost_history(Machine& machine);
   void on_former_peers(Machine& machine);
   static void restart(Machine& machine);

@@ -1,5 +1,5 @@
-// The thread for the background work of all databases of this process. LevelDB's own thread is created at its
-// first use, where a failure throws with locks held.
+// The thread for the background work of databases in an OverlayEnv, which lock nothing on the disk. LevelDB's
+// own thread is created at its first use, where a failure throws with locks held.
 #pragma once
 
 #include <leveldb/status.h>

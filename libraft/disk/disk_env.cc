@@ -2,9 +2,11 @@
 
 #include <leveldb/env.h>
 
+#include <atomic>
 #include <filesystem>
 #include <vector>
 
+#include "libraft/base/worker.h"
 #include "libraft/disk/database_thread.h"
 #include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/files.h"
@@ -57,13 +59,15 @@ class PosixEnv final : public leveldb::EnvWrapper {
   /// LevelDB's error only names the failed system call. This one adds that another process uses the
   /// directory.
   Status LockFile(const std::string& path, leveldb::FileLock** lock) override {
-    if (Status started = start_database_thread(); !started.ok()) return started;
+    if (const auto started = background_.start(); !started) return Status::IOError(started.error().text());
+    has_thread_ = true;
     Status status = with_descriptor(path, [&] { return target()->LockFile(path, lock); });
     if (!status.ToString().contains("lock " + path)) return status;  // it may have failed to open the file
     return Status::IOError(path, "in use by another process (" + status.ToString() + ")");
   }
   void Schedule(void (*function)(void*), void* argument) override {
-    run_on_database_thread(function, argument);
+    if (!has_thread_) return run_on_database_thread(function, argument);
+    background_.add({.run = [function, argument](const std::stop_token&) { function(argument); }});
   }
 
  private:
@@ -73,6 +77,9 @@ class PosixEnv final : public leveldb::EnvWrapper {
 
   const DiskOptions options_;
   GradualRelease gradual_release_;
+  std::atomic<bool> has_thread_ = false;
+  /// Not shared: a member that waits there for a descriptor or its disk would keep others from stopping.
+  Worker background_{{.name = "leveldb"}};
 };
 
 }  // namespace

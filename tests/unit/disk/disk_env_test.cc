@@ -47,6 +47,22 @@ std::string content(const std::string& path) {
   return {std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>()};
 }
 
+TEST(DiskEnv, BackgroundWorkThatWaitsDoesNotDelayThatOfAnotherMember) {
+  const TemporaryDirectory directory;
+  std::binary_semaphore release(0);
+  std::binary_semaphore done(0);
+  const auto stuck = make_posix_env({});
+  const auto other = make_posix_env({});
+  for (leveldb::Env* env : {stuck.get(), other.get()}) {
+    leveldb::FileLock* lock = nullptr;
+    ASSERT_TRUE(env->LockFile(directory.path() + "/LOCK", &lock).ok() && env->UnlockFile(lock).ok());
+  }
+  stuck->Schedule([](void* one) { static_cast<std::binary_semaphore*>(one)->acquire(); }, &release);
+  other->Schedule([](void* one) { static_cast<std::binary_semaphore*>(one)->release(); }, &done);
+  EXPECT_TRUE(done.try_acquire_for(testing::kWaitLimit));
+  release.release();
+}
+
 // Other processes read the log file of a running member, and it must survive the end of the process.
 TEST(DiskEnv, ARecordIsInTheFileAfterAnUnsyncedWriteWhereverItEndsInABlock) {
   TemporaryDirectory directory;

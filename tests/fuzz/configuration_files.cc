@@ -19,6 +19,8 @@ const Target kConfigurationFiles{
           return std::vector<std::string>{
               "name = a\ndata-dir = /var/lib/kvd\nlisten-client-urls = http://10.0.0.1:2379\n"
               "initial-cluster = a=http://10.0.0.1:2380\n",
+              "log-outputs: [kvd.log]\nenable-log-rotation: true\n"
+              "log-rotation-config-json: '{\"maxsize\": 100, \"maxbackups\": 3}'\n",
               "name: 'a'\nheartbeat-interval: 100\nelection-timeout: 1000\nauto-compaction-retention: "
               "\"1h\"\n"
               "quota-backend-bytes: -1\nclient-transport-security:\n  client-cert-auth: true\n"

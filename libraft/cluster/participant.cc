@@ -83,6 +83,7 @@ Result<void> Participant::finish_start(const std::stop_token& stop) {
   // the first start it is open already, and answers the members that have not founded the cluster yet.
   if (!first_start_) RETURN_IF_ERROR(open_peer_port());
   RETURN_IF_ERROR(open_storage(first_start_.has_value()));
+  opened_log_ = config_.directory->log_inode();
   RETURN_IF_ERROR(keep_earlier_promise(config_));
   if (first_start_) {
     first_start_.reset();
@@ -225,8 +226,8 @@ Result<void> Participant::maintain() {
   }
   if (has_failed_) return fail(failure_);
   if (is_removed()) return on_removed();
-  RETURN_IF_ERROR(
-      config_.directory->check_unchanged({.cluster = list_.cluster, .member = list_.self.value()}));
+  RETURN_IF_ERROR(config_.directory->check_unchanged({.cluster = list_.cluster, .member = list_.self.value()},
+                                                     opened_log_));
   if (former_cluster_ != 0) {
     RETURN_IF_ERROR(
         config_.directory->write(kFormerClusterFile, describe_former_cluster(config_, former_cluster_)));

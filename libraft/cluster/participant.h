@@ -22,6 +22,7 @@
 #include "libraft/cluster/first_start.h"
 #include "libraft/cluster/member_list.h"
 #include "libraft/cluster/peers.h"
+#include "libraft/directory/small_files.h"
 #include "libraft/export.h"
 #include "libraft/founding/founding.h"
 
@@ -136,6 +137,7 @@ class RAFT_EXPORT Participant {
   MemberList list_;
   Founders founders_;
   RunningReplica* replica_ = nullptr;  // set before is_running_
+  SmallFiles::Inode opened_log_;
   Clock::time_point probation_end_;
   bool is_replaced_ = false;
   bool has_asked_leader_ = false;

@@ -81,14 +81,19 @@ Result<void> MemberDirectory::check_log(const Identity& owner) const {
   return check_log_owner(owner);
 }
 
-Result<void> MemberDirectory::check_unchanged(const Identity& owner) const {
+Result<void> MemberDirectory::check_unchanged(const Identity& owner,
+                                              const SmallFiles::Inode& opened_log) const {
   const std::string file = path(kIdentityFile);
   for (const std::string& part : {file, log(), permanent_part()}) {
     if (!files_.exists(part, true))
       return fail(ErrorCode::kCorruption, part, "was removed while the member was running");
   }
   if (const auto found = decode_identity(file, text_at(file))) RETURN_IF_ERROR(compare(*found, owner));
-  return check_log_owner(owner);
+  RETURN_IF_ERROR(check_log_owner(owner));
+  if (const auto now = log_inode(); !opened_log || !now || now == opened_log) return {};
+  return fail(
+      ErrorCode::kCorruption, log(),
+      "was replaced while the member was running; put the original back, as it has the newest writes");
 }
 
 Result<void> MemberDirectory::order_set_aside() const {

@@ -52,7 +52,9 @@ class RAFT_EXPORT MemberDirectory {
   /// Also returns kCorruption if is_log_lost().
   virtual Result<void> check_log(const Identity& owner) const;
   /// For a running member: returns an error if a part has vanished, or now belongs to another member.
-  Result<void> check_unchanged(const Identity& owner) const;
+  /// `opened_log` is log_inode() at the start; a copy in its place would lack all later writes.
+  Result<void> check_unchanged(const Identity& owner, const SmallFiles::Inode& opened_log = {}) const;
+  [[nodiscard]] SmallFiles::Inode log_inode() const { return files_.inode(log()); }
   /// Orders that the next start moves the data out of the way, because the member was replaced.
   Result<void> order_set_aside() const;
   /// Returns the suffix for the names of the old data if there is such an order.

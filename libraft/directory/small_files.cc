@@ -1,6 +1,7 @@
 #include "libraft/directory/small_files.h"
 
 #include <leveldb/env.h>
+#include <sys/stat.h>
 
 #include <filesystem>
 #include <system_error>
@@ -29,6 +30,12 @@ bool SmallFiles::exists(const std::string& path, bool if_unknown) const {
   if (!listed.IsIOError()) return !names.empty();
   note_if_lack_of_descriptors(listed.ToString());
   return if_unknown;
+}
+
+SmallFiles::Inode SmallFiles::inode(const std::string& path) const {
+  struct stat found{};
+  if (!is_file_system() || ::stat(path.c_str(), &found) != 0) return std::nullopt;
+  return std::pair(found.st_dev, found.st_ino);
 }
 
 Result<std::optional<std::string>> SmallFiles::read(const std::string& path) const {

@@ -1,9 +1,11 @@
 // Access to the files beside the log and the state, which are read and replaced as a whole.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "libraft/base/result.h"
 #include "libraft/export.h"
@@ -25,6 +27,9 @@ class RAFT_EXPORT SmallFiles {
   [[nodiscard]] bool is_file_system() const { return disk_ == nullptr; }
   /// Also for directories.
   [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;
+  /// The device and the inode, which tell a directory from its copy. Nothing if they are not known.
+  using Inode = std::optional<std::pair<std::uint64_t, std::uint64_t>>;
+  [[nodiscard]] Inode inode(const std::string& path) const;
   /// Returns nothing if the file does not exist.
   Result<std::optional<std::string>> read(const std::string& path) const;
   /// Replaces the file atomically.

@@ -266,6 +266,18 @@ TEST_F(NodeCluster, ANodeFindsALeaderThatWasAddedWhileItWasDown) {
   EXPECT_EQ(node(3).members().size(), 4U);
 }
 
+TEST_F(NodeCluster, ANodeStopsIfACopyTakesThePlaceOfItsDirectory) {
+  initial_ = 1;
+  fs::create_directory(path(2));
+  fs::create_directory_symlink(path(2), path(1));
+  start_cluster();
+  fs::copy(path(2), path(3), fs::copy_options::recursive);
+  fs::create_directory_symlink(path(3), path(4));
+  fs::rename(path(4), path(1));  // so no file is ever missing
+  EXPECT_TRUE(eventually([&] { return !node(1).propose("b"); }));
+  EXPECT_TRUE(logs(1, "was replaced while"));
+}
+
 TEST_F(NodeCluster, ARemovedNodeMayBeStoppedAtOnce) {
   start_cluster();
   NodeOptions patient = options_of(3);

@@ -34,6 +34,7 @@
 #include "libraft/base/detached.h"
 #include "libraft/base/thread.h"
 #include "libraft/core/describe.h"
+#include "libraft/directory/small_files.h"
 #include "libraft/disk/budget.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/file_names.h"
@@ -511,6 +512,8 @@ void Member::wait(std::chrono::milliseconds limit, int descriptor) {
 
 raft::Result<std::unique_ptr<client::Client>> embed(Config config, const raft::LogSink& log,
                                                     client::Settings settings, const std::stop_token& stop) {
+  for (std::string* path : {&config.data_dir, &config.wal_dir})
+    *path = raft::SmallFiles(config.environment.disk).anchored(*path);
   ASSIGN_OR_RETURN(auto member, start_until_ready(config, log, stop));
   // Shared by its clients.
   const auto running = std::make_shared<BackgroundMember>(std::move(member), std::move(config), log);

@@ -18,6 +18,13 @@ leveldb::Env& SmallFiles::env() const {
   return is_file_system() ? *leveldb::Env::Default() : *disk_;
 }
 
+std::string SmallFiles::anchored(const std::string& path) const {
+  std::error_code error;
+  const std::filesystem::path here = std::filesystem::current_path(error);
+  // The user may lack the right to pass through the directories above.
+  return is_file_system() && !path.empty() && !error && exists(here) ? (here / path).string() : path;
+}
+
 bool SmallFiles::exists(const std::string& path, bool if_unknown) const {
   if (is_file_system()) {
     std::error_code error;

@@ -25,6 +25,8 @@ class RAFT_EXPORT SmallFiles {
 
   [[nodiscard]] leveldb::Env& env() const;
   [[nodiscard]] bool is_file_system() const { return disk_ == nullptr; }
+  /// Returns a form of `path` that stays right if the program changes its working directory, if there is one.
+  [[nodiscard]] std::string anchored(const std::string& path) const;
   /// Also for directories.
   [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;
   /// The device and the inode, which tell a directory from its copy. Nothing if they are not known.

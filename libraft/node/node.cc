@@ -12,6 +12,7 @@
 #include "libraft/base/url_spelling.h"
 #include "libraft/base/waiter.h"
 #include "libraft/core/describe.h"
+#include "libraft/directory/small_files.h"
 #include "libraft/node/node_participant.h"
 
 namespace raft {
@@ -149,6 +150,7 @@ Result<void> Node::Impl::remove(NodeId id) {
 
 Result<std::unique_ptr<Node>> Node::start(NodeOptions options, MemoryState& state) {
   const NoDescriptorWait no_wait;
+  options.directory = SmallFiles(nullptr).anchored(options.directory);
   auto node = std::make_unique<Node>(std::make_unique<Impl>(std::move(options), state));
   RETURN_IF_ERROR(no_wait.checked(node->impl_->start()));
   return node;

@@ -278,6 +278,19 @@ TEST_F(NodeCluster, ANodeStopsIfACopyTakesThePlaceOfItsDirectory) {
   EXPECT_TRUE(logs(1, "was replaced while"));
 }
 
+TEST_F(NodeCluster, TheProgramMayChangeItsWorkingDirectory) {
+  initial_ = 1;
+  NodeOptions relative = options_of(1);
+  relative.directory = "1";
+  const fs::path before = fs::current_path();
+  fs::current_path(directory_.path());
+  EXPECT_EQ(try_start(relative), std::nullopt);
+  fs::current_path(before);
+  write(1, "a");
+  fs::remove(path(1) + "/log/owner");
+  EXPECT_TRUE(logs(1, "/1/log/owner: was removed")) << "it has looked for its files elsewhere";
+}
+
 TEST_F(NodeCluster, ARemovedNodeMayBeStoppedAtOnce) {
   start_cluster();
   NodeOptions patient = options_of(3);

@@ -15,7 +15,8 @@ std::string repair_advice(const raft::Error& error, const Config& config) {
       (in_log || error.where.starts_with(config.directory().states())) && error.what.contains("No such file");
   if ((error.code != raft::ErrorCode::kCorruption && !lacks_file) || !config.directory().is_in_use())
     return "";
-  if (error.what.contains("kvwal ") || error.what.contains("kvsnap ") || error.what.contains("kvctl "))
+  if (error.what.contains("kvwal ") || error.what.contains("kvsnap ") || error.what.contains("kvctl ") ||
+      error.what.contains("put the original back"))
     return "";
   const std::string directory = raft::shell_word(config.data_dir);
   return "; if a majority of the cluster works without this member, start it with an empty data directory; "

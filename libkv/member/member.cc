@@ -329,7 +329,7 @@ raft::Result<void> RunningNode::run_until(const std::function<bool()>& done) {
 raft::Result<void> RunningNode::run_until_stopped(const std::stop_token& stop) {
   const std::stop_callback on_stop(stop, [this] { waiter_.wake(); });
   for (; !stop.stop_requested(); wait(milliseconds::max(), -1)) RETURN_IF_ERROR(tick_unless_replaced());
-  return {};
+  return participant_->check_directory();
 }
 
 /// Tools leave notes there, and a member must stop if its files are removed.
@@ -479,7 +479,7 @@ class BackgroundMember {
 
   void run(const std::stop_token& stop) {
     const auto ran = run_with_restarts(stop);
-    if (!ran && !stop.stop_requested()) {
+    if (!ran && (!stop.stop_requested() || ran.error().code != raft::ErrorCode::kCancelled)) {
       set_outage(ran.error().text());
       if (log_) log_event(log_, raft::LogLevel::kError, "member-failed", {{"error", ran.error().text()}});
     }

@@ -216,6 +216,11 @@ void Participant::on_other_cluster(bool is_current, std::uint64_t cluster, NodeI
   if (former_cluster_ != 0) wake();
 }
 
+Result<void> Participant::check_directory() const {
+  return config_.directory->check_unchanged({.cluster = list_.cluster, .member = list_.self.value()},
+                                            opened_log_);
+}
+
 Result<void> Participant::maintain() {
   if (has_failed_ && failure_.where == LostHistory::kPlace) {
     std::string text = failure_.what + "; " + config_.wording.after_lost_history;
@@ -226,8 +231,7 @@ Result<void> Participant::maintain() {
   }
   if (has_failed_) return fail(failure_);
   if (is_removed()) return on_removed();
-  RETURN_IF_ERROR(config_.directory->check_unchanged({.cluster = list_.cluster, .member = list_.self.value()},
-                                                     opened_log_));
+  RETURN_IF_ERROR(check_directory());
   if (former_cluster_ != 0) {
     RETURN_IF_ERROR(
         config_.directory->write(kFormerClusterFile, describe_former_cluster(config_, former_cluster_)));

@@ -76,6 +76,8 @@ class RAFT_EXPORT Participant {
   /// Must be called a few times a second after the start, unless is_settled(). After an error, or once
   /// is_replaced(), the member must be stopped.
   Result<void> maintain();
+  /// The part of it that tells whether the next start will find what was written.
+  Result<void> check_directory() const;
   /// Only after the replica has stopped.
   void stop_transport();
 

@@ -40,6 +40,9 @@ struct Node::Impl final : NodeParticipant {
   Result<void> start();
   void stop();
   Result<void> remove(NodeId id);
+  void wake_if_idle() {
+    if (is_idle_.exchange(false)) maintenance_.wake();
+  }
   /// Whether this node has stopped because it was removed.
   [[nodiscard]] bool has_left() const { return has_left_; }
 
@@ -50,6 +53,7 @@ struct Node::Impl final : NodeParticipant {
   Result<void> await_safe_removal(NodeId id);
 
   std::atomic<bool> has_left_ = false;
+  std::atomic<bool> is_idle_ = false;
   SleepingWaiter maintenance_;
   std::mutex stop_mutex_;  // held while the threads are joined
   std::jthread joiner_;    // only while a node with an empty directory waits for others
@@ -77,6 +81,7 @@ void Node::Impl::join_cluster(const std::stop_token& token) {
 void Node::Impl::keep_maintaining(const std::stop_token& token) {
   const std::stop_callback on_stop(token, [this] { wake(); });
   Index applied;
+  bool is_idle = false;
   // A failure is recorded and reported even if the program stops the node at once.
   while (!token.stop_requested() || (is_open() && failure() != nullptr)) {
     check_held_requests();
@@ -89,9 +94,12 @@ void Node::Impl::keep_maintaining(const std::stop_token& token) {
     }
     // While it writes, a node must soon notice that its directory is gone.
     const Index before = std::exchange(applied, driver().applied());
-    const bool is_idle = before == applied && is_open() && !holds_requests() && is_settled();
+    const bool was_woken = is_idle && !is_idle_;
+    is_idle = !was_woken && before == applied && is_open() && !holds_requests() && is_settled();
+    is_idle_ = is_idle;
     maintenance_.wait(is_idle ? Peers::kLookupInterval : kMaintenanceInterval);
   }
+  if (const auto intact = is_open() ? check_directory() : Result<void>(); !intact) end(intact.error());
 }
 
 /// A removal is no failure: the program has asked for it.
@@ -166,6 +174,7 @@ void Node::propose(std::string_view command, Done done) {
   if (command.size() > kPayloadBytesMax - sizeof(CommandId)) {
     return done(fail(ErrorCode::kLimit, "raft", "the command is larger than kPayloadBytesMax"));
   }
+  impl_->wake_if_idle();
   impl_->propose_command(command, std::move(done));
 }
 

@@ -278,6 +278,14 @@ TEST_F(NodeCluster, ANodeStopsIfACopyTakesThePlaceOfItsDirectory) {
   EXPECT_TRUE(logs(1, "was replaced while"));
 }
 
+TEST_F(NodeCluster, AStopReportsFilesThatHaveJustVanished) {
+  initial_ = 1;
+  start_cluster();
+  fs::remove(path(1) + "/log/owner");
+  stop(1);
+  EXPECT_TRUE(has_logged(1, "FAILED"));
+}
+
 TEST_F(NodeCluster, TheProgramMayChangeItsWorkingDirectory) {
   initial_ = 1;
   NodeOptions relative = options_of(1);

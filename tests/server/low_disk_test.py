@@ -7,6 +7,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 import unittest
 from pathlib import Path
 
@@ -154,10 +155,15 @@ class LowDisk(unittest.TestCase):
 
     def test_deleting_until_refused_and_compacting_empties_a_disk_full_of_long_keys(self):
         with on_volumes(megabytes=150) as cluster, Api(cluster.endpoints) as api:
+            first_seen = {}
+
             def fill():
                 while is_admitted(lambda: put_long_keys(api, b"0")):
                     pass
-                return count(api) > 16000  # the first refusals end when the log is released
+                # The first refusals end when the log is released. If one generation has nearly all keys, the reserve
+                # is as large as they are, and only 13,000 are certain to fit beside two segments of the log.
+                keys, now = count(api), time.monotonic()
+                return keys > 16000 or (keys > 13000 and now > first_seen.setdefault(keys, now) + 3)
 
             wait_until(fill, "the keys fill the disk")
             for end in [b"0" + bytes([byte]) for byte in range(4, 256, 4)] + [b"1"]:

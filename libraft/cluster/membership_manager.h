@@ -52,11 +52,11 @@ class RAFT_EXPORT MembershipManager {
     Clock::duration request_timeout{};
     /// Whether a removal may rely on connections that are younger than kActiveAfter.
     bool trusts_new_connections = false;
-    PeerDirectory::PeersChanged peers_changed = {};
+    PeerDirectory::PeersChanged peers_changed;
     // See PeerUrlAnnouncer.
     OwnPeerUrls own_urls = {};
-    std::function<void()> urls_updated = {};
-    std::function<bool()> may_share_urls = {};
+    std::function<void()> urls_updated;
+    std::function<bool()> may_share_urls;
   };
 
   MembershipManager(const Options& options, NodeId self, ClusterContext& context);

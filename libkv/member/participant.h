@@ -47,6 +47,7 @@ class Participant final : public raft::Participant {
   [[nodiscard]] std::string status_line() const;
   [[nodiscard]] ReplicaServer& server() const { return *server_; }
   [[nodiscard]] Storage& storage() const { return *storage_; }
+  using raft::Participant::check_directory;
 
  private:
   // raft::Participant

@@ -294,7 +294,13 @@ class Member final : public ReplicaServer,
                          .disks_are_full = [this] { return space_.disks_are_full(); }},
                         *this};
   DamageMonitor damage_{
-      {.verify_files = options_.verify_files, .is_rewriting = [this] { return space_.is_rewriting(); }},
+      {.verify_files = options_.verify_files,
+       .is_rewriting = [this] { return space_.is_rewriting(); },
+       .bytes_to_check =
+           [this, at_start = parts_.log->initial_state().payload_bytes] {
+             const std::uint64_t in_log = at_start + machine().bytes_written();  // until it is compacted
+             return machine().bytes_on_disk() + std::min(in_log, options_.replica.compaction.bytes);
+           }},
       *this,
       machine()};
   LeaderTracker leader_;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <condition_variable>
-#include <ctime>
 
 #include "libraft/base/descriptors.h"
 #include "libraft/base/thread.h"
@@ -11,17 +10,18 @@
 namespace kv {
 namespace {
 
-/// The pause after a check is so many times its processor time, within limits.
-constexpr int kPausePerCheck = 100;
-constexpr std::chrono::hours kCheckPauseMax{1};
-
-std::chrono::nanoseconds processor_time_of_thread() {
-  timespec used{};
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
-  return std::chrono::seconds(used.tv_sec) + std::chrono::nanoseconds(used.tv_nsec);
-}
+constexpr std::uint64_t kCheckedBytesPerSecond = 256U << 10U;
+constexpr std::chrono::seconds kCheckIntervalMin{10};
+constexpr std::chrono::seconds kCheckIntervalMax = std::chrono::hours(1);
+/// A check that was given up is repeated as soon as one that is so many times smaller.
+constexpr std::uint64_t kRetriesPerCheck = 10;
 
 }  // namespace
+
+std::chrono::seconds damage_check_interval(std::uint64_t bytes) {
+  return std::clamp(std::chrono::seconds(bytes / kCheckedBytesPerSecond), kCheckIntervalMin,
+                    kCheckIntervalMax);
+}
 
 raft::Result<void> DamageMonitor::start() {
   ASSIGN_OR_RETURN(thread_, raft::start_thread("verify", [this](const std::stop_token& stop) { run(stop); }));
@@ -33,14 +33,17 @@ void DamageMonitor::run(const std::stop_token& stop) {
   std::mutex unshared;
   std::unique_lock lock(unshared);
   std::condition_variable_any stopping;
-  Clock::duration pause = options_.pause_min;
-  while (!stopping.wait_for(lock, stop, pause, [&stop] { return stop.stop_requested(); })) {
-    const auto begin = processor_time_of_thread();
+  Clock::time_point last = Clock::now();
+  bool was_given_up = false;
+  // Asked again after each wait, because the files may have grown meanwhile.
+  const auto due = [&] {
+    return last + damage_check_interval(options_.bytes_to_check() / (was_given_up ? kRetriesPerCheck : 1));
+  };
+  while (!stopping.wait_until(lock, stop, due(), [&stop] { return stop.stop_requested(); })) {
+    if (Clock::now() < due()) continue;
     const auto verified = check(stop);
-    const bool was_given_up = !verified && verified.error().code == raft::ErrorCode::kCancelled;
-    pause = std::clamp<Clock::duration>(
-        (was_given_up ? 1 : kPausePerCheck) * (processor_time_of_thread() - begin), options_.pause_min,
-        kCheckPauseMax);
+    was_given_up = !verified && verified.error().code == raft::ErrorCode::kCancelled;
+    last = Clock::now();
   }
 }
 

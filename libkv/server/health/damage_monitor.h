@@ -26,8 +26,13 @@ struct DamageMonitorOptions {
   /// Whether the files of the state are being rewritten. A check is given up then, as it would keep the old
   /// ones.
   std::function<bool()> is_rewriting;
-  std::chrono::milliseconds pause_min = std::chrono::seconds(10);
+  /// Returns about how many bytes a check would read now. Only the thread of the monitor needs it.
+  std::function<std::uint64_t()> bytes_to_check = nullptr;
 };
+
+/// The time between two checks that read `bytes`. It grows with them, so that checks take about 0.1 % of a
+/// CPU core on average, up to the size at which they run once an hour.
+std::chrono::seconds damage_check_interval(std::uint64_t bytes);
 
 /// A member with damaged files keeps running: what it serves is verified when it is read, and it might not
 /// start again. Thread-safe.

@@ -83,6 +83,14 @@ TEST_F(DamageMonitorTest, FindsARecordThatHasComeBackAndLogsTheBeginningAndTheEn
   EXPECT_TRUE(context_.failures.empty()) << "the member keeps running";
 }
 
+TEST(DamageCheckInterval, GrowsWithTheFilesFromTenSecondsToAnHour) {
+  EXPECT_EQ(damage_check_interval(0).count(), 10);
+  EXPECT_EQ(damage_check_interval(2U << 20U).count(), 10);
+  EXPECT_EQ(damage_check_interval(100U << 20U).count(), 400);
+  EXPECT_EQ(damage_check_interval(1U << 30U).count(), 3600);
+  EXPECT_EQ(damage_check_interval(UINT64_MAX).count(), 3600);
+}
+
 TEST_F(DamageMonitorTest, ALackOfDescriptorsIsNoDamage) {
   files_ = raft::fail(raft::ErrorCode::kIo, "identity", "IO error: identity: Too many open files");
   EXPECT_EQ(damage(), "none");

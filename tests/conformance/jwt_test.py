@@ -21,12 +21,16 @@ ALGORITHMS = {"RS256": ("RSA",), "PS384": ("RSA",), "ES256": ("EC", "-pkeyopt", 
               "ES512": ("EC", "-pkeyopt", "ec_paramgen_curve:P-521"), "EdDSA": ("ED25519",)}
 
 
-def read(api: AuthApi, token: str) -> tuple:
+def call(api: AuthApi, token: str, method: str, request) -> tuple:
     try:
-        api.as_user(token, "/etcdserverpb.KV/Range", pb.RangeRequest(key=b"a"))
+        api.as_user(token, f"/etcdserverpb.KV/{method}", request)
     except grpc.RpcError as error:
         return error.code().name, error.details()
     return ("OK",)
+
+
+def read(api: AuthApi, token: str) -> tuple:
+    return call(api, token, "Range", pb.RangeRequest(key=b"a"))
 
 
 def enable(api: AuthApi) -> None:
@@ -91,6 +95,16 @@ class Tokens(unittest.TestCase):
         api.call_auth("UserAdd", pb.AuthUserAddRequest(name="other", password="x"))
         self.assertEqual(read(api, token), OLD_REVISION)
         self.assertEqual(read(api, api.authenticate("root", "rootpw")), ("OK",))
+
+    def test_a_token_of_an_earlier_cluster_is_valid_only_with_the_same_key(self):
+        for kind in ("etcd", "kvd"):
+            (old,), (same_key,), (other_key,) = (self.start(kind, 1, self.option(method)) for method in ("HS256", "HS256", "ES256"))
+            old.log_in("root", "rootpw")
+            old.call_auth("RoleAdd", pb.AuthRoleAddRequest(name="raises the auth revision"))
+            token = old.authenticate("root", "rootpw")
+            writes = [call(api, token, "Put", pb.PutRequest(key=b"a")) for api in (same_key, other_key)]
+            self.assertEqual(writes, [("OK",), BAD_TOKEN], kind)
+            self.assertEqual(read(same_key, token), ("OK",) if kind == "kvd" else OLD_REVISION)
 
     def test_tokens_expire_although_they_are_used(self):
         (api,) = self.start("kvd", 1, self.option("HS256", ",ttl=2s"))

@@ -15,7 +15,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "conformance"))
 
 import testenv  # noqa: E402
 from api import grpc, rpc_pb2 as pb  # noqa: E402
-from policy_test import BAD_TOKEN, NO_TOKEN, PERMISSION_DENIED, AuthApi, AuthTestCase, metadata_of  # noqa: E402
+from policy_test import BAD_TOKEN, NO_TOKEN, PERMISSION_DENIED, AuthApi, AuthTestCase, Caller, metadata_of  # noqa: E402
 from raw_steps import put, txn  # noqa: E402
 from user_api import UserApi  # noqa: E402
 from waiting import wait_until  # noqa: E402
@@ -251,6 +251,37 @@ class TokensOnAllMembers(Tokens):
                 self.assertEqual(self.read(token, api)[0], "OK")
         for api in apis:
             api.channel.close()
+
+    def test_a_token_from_a_longer_log_is_refused_before_the_request_timeout(self):
+        """Clients have such tokens after the cluster was created again, or restored from a backup."""
+        token = "ABCDEFGHIJKLMNOP.1000000"
+        calls = (("unary", "KV/Range", pb.RangeRequest(key=b"r/a")),
+                 ("unary", "KV/Range", pb.RangeRequest(key=b"r/a", serializable=True)),
+                 ("unary", "KV/Put", pb.PutRequest(key=b"r/w")),
+                 ("unary", "Lease/LeaseGrant", pb.LeaseGrantRequest(TTL=60)),
+                 ("answers", "Maintenance/Snapshot", pb.SnapshotRequest()),
+                 ("keep_alive", "Lease/LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=1)),
+                 ("watch", "Watch/Watch", pb.WatchRequest(create_request={"key": b"r/a"})))
+        for server in self.cluster.servers:
+            with AuthApi(server.endpoint) as api:
+                for kind, method, request in calls:
+                    began = time.monotonic()
+                    code, answer = outcome(getattr(Caller(api.channel, token), kind), f"/etcdserverpb.{method}", request.SerializeToString())
+                    self.assertEqual(answer if code == "OK" else (code, answer), BAD_TOKEN, method)
+                    self.assertLess(time.monotonic() - began, 5, method)
+
+    def test_a_token_is_valid_on_a_member_that_lags(self):
+        leader = self.cluster.leader(connect=as_root)
+        lagging = next(server for server in self.cluster.servers if server is not leader)
+        request = pb.RangeRequest(key=b"r/a", serializable=True).SerializeToString()
+        with AuthApi(leader.endpoint) as ahead, AuthApi(lagging.endpoint) as behind:
+            for _ in range(10):
+                self.assertEqual(self.read(self.tokens["nobody"], behind), NO_TOKEN, "it is connected")
+                lagging.pause()
+                token = ahead.authenticate("reader", "readerpw")
+                call = behind.channel.unary_unary("/etcdserverpb.KV/Range").future(request, timeout=60, metadata=metadata_of(token))
+                lagging.resume()
+                self.assertEqual(outcome(call.result)[0], "OK")
 
     def test_changed_permissions_apply_to_later_requests_on_all_members(self):
         apis = [AuthApi(server.endpoint) for server in self.cluster.servers]

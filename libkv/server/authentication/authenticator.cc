@@ -261,23 +261,41 @@ std::optional<Principal> Authenticator::principal_of(std::string_view text) cons
   return Principal{.user = std::move(*user), .revision = known};
 }
 
+/// If the index in a token is not applied yet, either this member lags, or the token is from before the
+/// cluster was created again or restored. A linearizable read tells which: after it, the member knows every
+/// token that was issued before. If the read fails, the entry may still arrive until the timeout.
 void Authenticator::await_principal(std::string_view text, std::string_view client, PrincipalDone done) {
+  Waiting request{.token = std::string(text),
+                  .client = std::string(client),
+                  .done = std::move(done),
+                  .until = Clock::now() + options_.request_timeout};
   const auto token = Token::parse(text);
-  const bool is_not_applied_yet = token && token->index.value() > applied_.load();
-  if (is_not_applied_yet) {
-    std::unique_lock lock(mutex_);
-    if (!closed_ && waiting_.size() < options_.tokens_awaited_max) {
-      waiting_.emplace(token->index.value(), Waiting{.token = std::string(text),
-                                                     .client = std::string(client),
-                                                     .done = std::move(done),
-                                                     .until = Clock::now() + options_.request_timeout});
-      waiting_count_.store(waiting_.size());
-      lock.unlock();
-      // The entry may have been applied before the request was added to waiting_.
-      return release(raft::Index(applied_.load()));
-    }
+  if (!token || token->index.value() <= applied_.load()) return answer(request);
+  const std::uint64_t index = token->index.value();
+  std::unique_lock lock(mutex_);
+  if (closed_ || waiting_.size() >= options_.tokens_awaited_max) {
+    lock.unlock();
+    return answer(request);
   }
-  answer({.token = std::string(text), .client = std::string(client), .done = std::move(done), .until = {}});
+  waiting_.emplace(index, std::move(request));
+  waiting_count_.store(waiting_.size());
+  lock.unlock();
+  // The entry may have been applied before the request was added to waiting_.
+  release(raft::Index(applied_.load()));
+  context_.read([this, index, awaited = std::string(text)](const auto& view) {
+    if (!view) return;
+    std::vector<Waiting> due;
+    {
+      const std::lock_guard guard(mutex_);
+      // Another token with this index may have been issued after the read began.
+      for (auto [it, end] = waiting_.equal_range(index); it != end;) {
+        const auto one = it++;
+        if (one->second.token == awaited) due.push_back(std::move(waiting_.extract(one).mapped()));
+      }
+      waiting_count_.store(waiting_.size());
+    }
+    for (const Waiting& one : due) answer(one);
+  });
 }
 
 void Authenticator::answer(const Waiting& one) {

@@ -60,6 +60,7 @@ class AuthenticatorTest : public ::testing::Test, public testing::FakeMemberCont
   std::shared_ptr<const AuthTable> auth() const override { return table(); }
   raft::EntryId applied() const override { return {.index = installed_, .term = {}}; }
   void read(ReadDone done) override {
+    if (is_lagging_) return FakeMemberContext::read(std::move(done));
     if (unreachable_) return done(std::unexpected(RequestFailure{ServerError::kNoLeader}));
     done(ReadView(nullptr));  // the view is not used
   }
@@ -111,7 +112,8 @@ class AuthenticatorTest : public ::testing::Test, public testing::FakeMemberCont
     return future.wait_for(seconds(0)) == std::future_status::ready;
   }
 
-  bool diverged_ = false;  // whether the state of the member has diverged
+  bool is_lagging_ = false;  // the test completes the reads
+  bool diverged_ = false;    // whether the state of the member has diverged
   AuthenticatorOptions options_{.tokens = {}, .bcrypt_cost = kBcryptCostMin, .attempts = {}};
   mutable std::mutex mutex_;  // guards the next two members
   std::shared_ptr<const AuthTable> table_;
@@ -329,6 +331,7 @@ TEST_F(AuthenticatorTest, DoesNotVerifyThePasswordsOfClientsThatHaveLeft) {
 }
 
 TEST_F(AuthenticatorTest, WaitsUntilTheEntryOfATokenIsApplied) {
+  is_lagging_ = true;
   const auto early = await("abcdefghijklmnop.50");
   const auto other = await("bbcdefghijklmnop.50");
   apply_change(49, {.enabled = true, .revision = 9, .invalidated_user = {}});
@@ -340,7 +343,24 @@ TEST_F(AuthenticatorTest, WaitsUntilTheEntryOfATokenIsApplied) {
   EXPECT_EQ(other.get(), std::nullopt);
 }
 
+TEST_F(AuthenticatorTest, RejectsATokenFromTheFutureOnceItHasCaughtUp) {
+  is_lagging_ = true;
+  const auto stale = await("abcdefghijklmnop.50");
+  const auto issued_later = await("bbcdefghijklmnop.50");
+  ASSERT_EQ(reads.size(), 2U);
+  EXPECT_FALSE(is_answered(stale));
+  reads[0](ReadView(nullptr));
+  ASSERT_TRUE(is_answered(stale));
+  EXPECT_EQ(stale.get(), std::nullopt);
+  EXPECT_FALSE(is_answered(issued_later));
+  apply_token(50, "bbcdefghijklmnop", "alice");
+  reads[1](ReadView(nullptr));
+  ASSERT_TRUE(is_answered(issued_later));
+  EXPECT_TRUE(issued_later.get());
+}
+
 TEST_F(AuthenticatorTest, StopsWaitingAfterTheRequestTimeout) {
+  unreachable_ = true;
   const auto future = await("abcdefghijklmnop.18446744073709551615");
   authenticator().on_tick(Authenticator::Clock::now());
   EXPECT_FALSE(is_answered(future));
@@ -350,6 +370,7 @@ TEST_F(AuthenticatorTest, StopsWaitingAfterTheRequestTimeout) {
 }
 
 TEST_F(AuthenticatorTest, LimitsTheNumberOfWaitingRequests) {
+  is_lagging_ = true;
   options_.tokens_awaited_max = 2;
   const auto first = await("abcdefghijklmnop.99");
   const auto second = await("abcdefghijklmnop.99");
@@ -380,6 +401,7 @@ TEST_F(AuthenticatorTest, InvalidatesTokensWhenTheirUserChanges) {
 }
 
 TEST_F(AuthenticatorTest, InvalidatesAllTokensWhenASnapshotIsInstalled) {
+  is_lagging_ = true;
   apply_token(11, "aaaaaaaaaaaaaaaa", "alice");
   const auto awaited = await("cccccccccccccccc.30");
   installed_ = Index(40);
@@ -417,6 +439,7 @@ TEST_F(AuthenticatorTest, IsThreadSafe) {
     });
   }
   for (std::uint64_t index = 11; index < 1500; ++index) {
+    unreachable_ = index % 3 != 0;
     apply_token(index, "aaaaaaaaaaaaaaaa", "alice");
     authenticator().on_tick(Authenticator::Clock::now());
     if (index % 7 != 0) continue;

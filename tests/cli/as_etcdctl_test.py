@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""kvctl under the name etcdctl: the format protobuf, and check perf."""
+"""kvctl under the name etcdctl: arguments with dashes, the format protobuf, and check perf."""
 
 import signal
 import subprocess
@@ -19,6 +19,41 @@ class AsEtcdctl(KvctlTestCase):
         super().setUpClass()
         cls.program = cls.directory / "etcdctl"
         cls.program.symlink_to(testenv.binary("kvctl"))
+
+
+class Dashes(AsEtcdctl):
+    """Each test runs etcd's own etcdctl too."""
+
+    def commands(self) -> list:
+        return [[program, "--endpoints", self.server.endpoint] for program in (testenv.tool("etcdctl", "etcd-client"), self.program)]
+
+    def test_values_are_stored_as_given(self):
+        cases = (("put k -", b"input", b"-"), ("put k -", b"", b"-"), ("put -- k -", b"", b"-"), ("put k -- -1", b"", b"-1"),
+                 ("put k @/etc/passwd", b"", b"@/etc/passwd"), ("put k @@a", b"", b"@@a"), ("put k", b"-", b"-"),
+                 ("txn", b"\nput k -\n\n\n", b"-"), ("txn", b"\nput k -- -1\n\n\n", b"-1"))
+        for command in self.commands():
+            for line, stdin, value in cases:
+                self.kvctl("put", "k", "before")
+                done = self.run_raw([*command, *line.split()], stdin)
+                self.assertEqual((done.returncode, self.kvctl("get", "k", "-w", "raw")), (OK, value), done)
+
+    def test_a_missing_value_does_not_empty_the_key(self):
+        self.kvctl("put", "k", "before")
+        for command in self.commands():
+            self.assertNotEqual(self.run_raw([*command, "put", "k"]).returncode, OK, command)
+            self.assertEqual(self.kvctl("get", "k", "-w", "raw"), b"before")
+
+    def test_two_dashes_only_end_the_options_of_lock_and_elect(self):
+        for command in self.commands():
+            for name in ("name", "-name"):
+                done = self.run_raw([*command, "lock", "--", name, "printenv", "ETCD_LOCK_KEY"])
+                self.assertRegex(done.stdout.decode(), f"^{name}/", done)
+            for line, value in (("a -", b"-"), ("b -- -1", b"-1"), ("-- -c v", b"v")):
+                with subprocess.Popen([*command, "elect", *line.split()], stdout=subprocess.PIPE, env=self.environment()) as process:
+                    printed = [process.stdout.readline() for _ in range(2)]
+                    wait_until(lambda process=process: process.send_signal(signal.SIGINT) or process.poll() is not None, "it resigns")
+                self.assertEqual(printed[1], value + b"\n", (command, line))
+                self.kvctl("del", "--", printed[0].strip())
 
 
 class Protobuf(AsEtcdctl):

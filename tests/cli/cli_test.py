@@ -90,6 +90,25 @@ class Values(KvctlTestCase):
         self.kvctl("put", "handle", "@someone", "--literal")
         self.assertEqual(self.kvctl("get", "handle", "-w", "raw"), b"@someone")
 
+    def test_a_dash_is_standard_input_unless_it_follows_two_dashes_or_is_literal(self):
+        for line, value in (("put dash -", b"input"), ("put -- dash -", b"input"), ("put dash -- -", b"-"),
+                            ("cas dash -- - -", b"input"), ("cas dash - -- -", b"-"), ("cas --literal dash - -", b"-"),
+                            ("put dash --if-value - -", b"input"), ("put --literal -- dash -", b"-")):
+            self.kvctl(*line.split(), stdin=b"input")
+            self.assertEqual(self.stderr, "", line)
+            self.assertEqual(self.kvctl("get", "dash", "-w", "raw"), value, line)
+        self.kvctl("cas", "dash", "-", "-", code=USAGE)
+
+    def test_a_dash_without_input_is_an_empty_value_with_a_notice(self):
+        self.kvctl("put", "no input", "-")
+        self.assertIn("for a dash, add --literal", self.stderr)
+        self.assertEqual(self.kvctl("get", "no input", "-w", "raw"), b"")
+
+    def test_the_name_of_a_lock_may_begin_with_a_dash(self):
+        for rest in (("--", "printenv"), ("printenv",)):
+            self.assertRegex(self.kvctl("lock", "--", "-name", *rest, "KV_LOCK_KEY"), b"^-name/")
+        self.kvctl("lock", "--", "true", code=USAGE)
+
     def test_file_that_is_missing(self):
         self.kvctl("put", "x", "@/no/such/file", code=NO_INPUT)
         self.assertIn("/no/such/file", self.stderr)

@@ -35,6 +35,7 @@ struct Context {
   const std::vector<std::string>& command;  ///< the command to run, if CommandSpec::runs_command is set
   Client& client;
   Io& io;
+  std::size_t arguments_before_separator = 0;  ///< those before --; all, if there is none
 
   /// The stream for progress bars. Null if standard error is not a terminal, or with --quiet.
   [[nodiscard]] std::ostream* progress() const {

@@ -152,6 +152,21 @@ bool asks_for_help(const std::vector<std::string>& words) {
   return std::any_of(words.begin(), std::ranges::find(words, "--"), is_help);
 }
 
+/// Moves the arguments that follow -- from `to_run` back to `words`, which has `count` of them. In etcdctl's
+/// lock and elect, -- only ends the options. Otherwise, a missing argument is more likely a mistake, unless
+/// the word begins with a dash, as no command does.
+void take_back_arguments(const CommandSpec& command, std::size_t count, bool as_etcdctl,
+                         std::vector<std::string>& words, std::vector<std::string>& to_run) {
+  const bool ends_options = as_etcdctl && (command.name == "lock" || command.name == "elect");
+  const std::size_t wanted = ends_options ? command.argument_count->max : command.argument_count->min;
+  if (count >= wanted || to_run.empty() || !(ends_options || to_run.front().starts_with('-'))) return;
+  auto end = to_run.begin() + static_cast<std::ptrdiff_t>(std::min(wanted - count, to_run.size()));
+  words.emplace_back("--");
+  words.insert(words.end(), to_run.begin(), end);
+  if (end != to_run.end() && *end == "--") ++end;
+  to_run.erase(to_run.begin(), end);
+}
+
 /// Removes the command that is to be run from `words`, and returns it. None of its words is an option of
 /// kvctl.
 std::vector<std::string> split_off_command(const Command& command, std::vector<std::string>& words,
@@ -171,6 +186,7 @@ std::vector<std::string> split_off_command(const Command& command, std::vector<s
     to_run.insert(to_run.begin(), words[positions[i - 1]]);
     words.erase(words.begin() + static_cast<std::ptrdiff_t>(positions[i - 1]));
   }
+  take_back_arguments(command.spec, positions.size(), as_etcdctl, words, to_run);
   return to_run;
 }
 
@@ -225,6 +241,8 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   if (!to_run.empty()) TRY(export_context(parsed));
   Client client(settings, settings.debug ? &io.err : nullptr);
   Context context{.settings = settings, .options = parsed, .command = to_run, .client = client, .io = io};
+  context.arguments_before_separator =
+      find_arguments(words, {command.spec.options, common_options()}, words.size()).size();
   note_cluster_of_child(context, environment);
   auto outcome = command.run(context);
   if (!outcome && (outcome.error().exit == kExitNoPermission || outcome.error().exit == kExitUnavailable))

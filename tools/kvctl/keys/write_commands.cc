@@ -35,12 +35,27 @@ Outcome<std::string> read_stream(std::istream& in, const std::string& where) {
   return refuse(kExitIo, where + ": cannot be read");
 }
 
-/// Returns standard input for "-", the content of a file for "@FILE", the text "@X" for "@@X", and otherwise,
-/// or with --literal, the argument itself. All bytes are preserved. Fails with kExitNoInput, kExitIo or
-/// kExitLimit.
-Outcome<std::string> read_value(const Context& context, const std::string& argument) {
+/// Whether an argument stands for standard input. A dash right after -- does not. One that comes later does,
+/// as in `put -- "$key" -`, where -- only protects the key.
+bool names_input(const Context& context, std::size_t position) {
+  return context.options.arguments()[position] == "-" && !context.options.is_on("literal") &&
+         position != context.arguments_before_separator;
+}
+
+/// If no data arrives, the user may have meant the dash itself.
+Outcome<std::string> read_input_for_dash(const Context& context) {
+  TRY_ASSIGN(std::string value, read_stream(context.input(), "standard input"));
+  if (value.empty()) context.notify("- stands for standard input, which is empty; for a dash, add --literal");
+  return value;
+}
+
+/// Returns the value that an argument stands for: standard input (see names_input), the content of a file for
+/// "@FILE", the text "@X" for "@@X", and otherwise, or with --literal, the argument itself. All bytes are
+/// preserved. Fails with kExitNoInput, kExitIo or kExitLimit.
+Outcome<std::string> read_value(const Context& context, std::size_t position) {
+  const std::string& argument = context.options.arguments()[position];
   if (context.options.is_on("literal")) return argument;
-  if (argument == "-") return read_stream(context.io.in, "standard input");
+  if (names_input(context, position)) return read_input_for_dash(context);
   if (argument.starts_with("@@")) return argument.substr(1);
   if (!argument.starts_with('@')) return argument;
   const std::string path = argument.substr(1);
@@ -63,8 +78,11 @@ Outcome<std::string> value_to_put(const Context& context) {
     if (arguments.size() > 1) return refuse_usage("--ignore-value and VALUE cannot be used together");
     return std::string();
   }
-  if (arguments.size() < 2) return read_stream(context.input(), "standard input");
-  return read_value(context, arguments[1]);
+  if (arguments.size() > 1) return context.io.is_called_etcdctl ? arguments[1] : read_value(context, 1);
+  TRY_ASSIGN(std::string value, read_stream(context.input(), "standard input"));
+  if (value.empty() && context.io.is_called_etcdctl)
+    return refuse_usage("VALUE is missing, and standard input is empty; for an empty value, write \"\"");
+  return value;
 }
 
 /// Prints only the revision with --print-rev, and otherwise the response in the selected format.
@@ -123,12 +141,11 @@ constexpr std::array kOwnCasOptions = {
 constexpr auto kCasOptions = concat(kOwnCasOptions, kKeyOptions);
 
 Outcome<ExitCode> run_cas(Context& context) {
-  const auto& arguments = context.options.arguments();
-  if (!context.options.is_on("literal") && arguments[1] == "-" && arguments[2] == "-") {
+  if (names_input(context, 1) && names_input(context, 2)) {
     return refuse_usage("only one of OLD and NEW can come from standard input");
   }
-  TRY_ASSIGN(const std::string old_value, read_value(context, arguments[1]));
-  TRY_ASSIGN(std::string new_value, read_value(context, arguments[2]));
+  TRY_ASSIGN(const std::string old_value, read_value(context, 1));
+  TRY_ASSIGN(std::string new_value, read_value(context, 2));
   TRY_ASSIGN(PutRequest request, put_request(context.options, std::move(new_value)));
   const auto is_unchanged = value_of(request.key()) == old_value;
   const auto is_set = [&](const char* option) { return context.options.is_set(option); };
@@ -169,6 +186,7 @@ extern const CommandList kWriteCommands = {
          .details = "VALUE is stored as given. @FILE stands for the content of FILE, and - for\n"
                     "standard input, which is also read if VALUE is omitted. Write @@text for a value\n"
                     "that starts with @, or use --literal, and write -- before one that starts with a dash.\n"
+                    "A dash right after -- is stored as a dash.\n"
                     "As in etcd, the key loses its TTL unless --ignore-lease is given.\n"
                     "\n"
                     "With one of the --if options, the command is an atomic compare-and-swap: if a\n"

@@ -54,8 +54,10 @@ constexpr int kPinAttemptsMax = 100;
 std::string read_manifest(leveldb::Env& env, const std::string& directory) {
   std::string current;
   if (!leveldb::ReadFileToString(&env, directory + "/CURRENT", &current).ok()) return "";
+  const std::string name = current.substr(0, current.find('\n'));
   std::string manifest;
-  leveldb::ReadFileToString(&env, directory + "/" + current.substr(0, current.find('\n')), &manifest);
+  // Reading the directory itself would count as an error of the disk.
+  if (!name.empty()) leveldb::ReadFileToString(&env, directory + "/" + name, &manifest);
   return current + manifest;
 }
 

@@ -213,6 +213,12 @@ class LogLoader {
       if (!tail.torn) return fail(*torn_);
       truncated_.push_back({file, tail.valid_bytes, tail.used_bytes - tail.valid_bytes});
     }
+    // The version is durable before a segment is listed, so no crash leaves its file empty.
+    if (tail.used_bytes == 0) {
+      return fail(ErrorCode::kCorruption, file + ": format version",
+                  "is missing: the file was emptied after it had been written, and may have contained "
+                  "acknowledged entries");
+    }
     RETURN_IF_ERROR(reader.version(file));
     if (!reader.state()) return {};
     state_ = reader.state();

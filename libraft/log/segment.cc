@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <ranges>
 #include <utility>
 
 #include "libraft/base/bytes.h"
@@ -79,8 +80,14 @@ Result<std::string> segment_log_file(leveldb::Env& env, const std::string& log, 
   if (!database_exists(env, path))
     return fail(ErrorCode::kCorruption, path, "the segment is missing, or its file CURRENT");
   ASSIGN_OR_RETURN(const auto files, list_log_files(env, path));
-  if (files.size() != 1)
-    return fail(ErrorCode::kCorruption, path, "has " + std::to_string(files.size()) + " log files, not one");
+  if (files.empty()) return fail(ErrorCode::kCorruption, path, "its log file is missing");
+  // All writes go to the first file, which the MANIFEST names. So a later one that is empty has lost nothing.
+  for (const NumberedFile& later : files | std::views::drop(1)) {
+    std::string bytes;
+    RETURN_IF_ERROR(to_result(read_log_file(env, later.path, bytes), later.path));
+    if (bytes.find_first_not_of('\0') != std::string::npos)
+      return fail(ErrorCode::kCorruption, later.path, "is a second log file of its segment, and not empty");
+  }
   return files.front().path;
 }
 

@@ -177,6 +177,28 @@ class WrongDirectories(unittest.TestCase):
         data[at] ^= 0x01
         victim.write_bytes(data)
 
+    def test_empty_files_that_never_had_content_do_no_harm(self):
+        self.server.kill()
+        databases = [path.parent for path in self.server.data_dir.rglob("CURRENT")]
+        unlisted = self.server.log_dir / "segment-000099"
+        unlisted.mkdir()
+        for database in (*databases, unlisted):
+            for name in ("000099.log", "000098.ldb", "MANIFEST-000097"):
+                (database / name).touch()
+        (self.server.log_dir / "SEGMENTS.new").touch()
+        self.server.start().wait_healthy()
+        self.assert_keys_exist()
+
+    def test_an_emptied_file_of_the_log_is_refused_with_advice_that_works(self):
+        for pattern in ("segment-*/*.log", "CURRENT"):
+            self.server.terminate()
+            max(self.server.log_dir.glob(pattern)).write_bytes(b"")
+            self.assert_exits_with(self.server, DATA)
+            self.assertIn("kvwal repair", self.server.log_tail(1))
+            subprocess.run([testenv.binary("kvwal"), "repair", "--yes", self.server.data_dir], check=True, stdout=subprocess.DEVNULL)
+            self.server.start().wait_healthy()
+            self.assert_keys_exist()
+
     def test_missing_log_directory(self):
         """The disk of the log may not be mounted. The member must neither start with an empty log nor delete its state."""
         self.server.terminate()

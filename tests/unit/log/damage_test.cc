@@ -206,6 +206,40 @@ TEST_F(LogDamage, AnEmptiedLogIsNotTakenForANewOne) {
   expect_refused(ErrorCode::kCorruption, "segment-000001: the log ends with change 0");
 }
 
+TEST_F(LogDamage, AnEmptiedNewestSegmentIsRefusedAlthoughTheOthersAreComplete) {
+  write(7, 500);
+  ASSERT_TRUE(newest_log().contains("segment-000003"));
+  for (const std::size_t zeros : {0U, 40'000U}) {
+    disk_.set_content(newest_log(), std::string(zeros, '\0'));
+    expect_refused(ErrorCode::kCorruption, "may have contained acknowledged entries");
+  }
+}
+
+TEST_P(AnyLogDamage, AnEmptyLogFileAfterTheNewestOneIsIgnored) {
+  write(7, 500);
+  image_ = disk_.image();
+  const std::string next = newest_log().substr(0, newest_log().rfind('/')) + "/000099.log";
+  for (const std::size_t zeros : {0U, 40'000U}) {
+    auto files = image_;
+    files[next] = std::string(zeros, '\0');
+    disk_.restore(files);
+    EXPECT_TRUE(verify_log(disk_, kLogPath));
+    LogOnDisk log(disk_);
+    const auto opened = log.open();
+    ASSERT_TRUE(opened) << opened.error().text();
+    EXPECT_EQ(difference(log.store(), model_), "");
+  }
+}
+
+TEST_F(LogDamage, ASecondLogFileWithContentIsRefused) {
+  write(3);
+  auto files = disk_.image();
+  const std::string next = kLogPath + "/segment-000001/000099.log";
+  files[next] = std::string(40'000, '\0') + "x";
+  disk_.restore(files);
+  expect_refused(ErrorCode::kCorruption, next);
+}
+
 TEST_F(SingleDatabaseDamage, AnEmptiedLogIsNotTakenForANewOne) {
   write(3);
   disk_.set_content(newest_log(), "");

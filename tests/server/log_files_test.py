@@ -2,6 +2,7 @@
 """The files of --log-outputs. SIGHUP makes the server log a line."""
 
 import json
+import os
 import signal
 import sys
 import tempfile
@@ -54,6 +55,24 @@ class LogFiles(unittest.TestCase):
         self.start(f"--log-outputs={self.file}", "--enable-log-rotation", '--log-rotation-config-json={"maxsize":1,"maxbackups":2}')
         self.log_to(self.file)
         self.assertEqual({path.name: path.read_text()[-1] for path in self.directory.glob("log.*")}, {"log.1": "a", "log.2": "b"})
+
+    def test_a_rotation_that_fails_keeps_the_old_files(self):
+        for name, text in (("log", "a" * 2**20), ("log.1", "b"), ("log.2", "c")):
+            (self.directory / name).write_text(text)
+        (self.directory / "log.3").mkdir()
+        self.start(f"--log-outputs={self.file}", "--enable-log-rotation", '--log-rotation-config-json={"maxsize":1,"maxbackups":3}')
+        self.server.wait_for_log("log-file-not-written")
+        self.log_to(self.file)
+        self.assertEqual([(self.directory / name).read_text()[0] for name in ("log", "log.1", "log.2")], ["a", "b", "c"])
+
+    def test_the_input_of_a_reader_of_a_pipe_does_not_end(self):
+        os.mkfifo(self.file)
+        self.start(f"--log-outputs={self.file}")
+        for _ in range(2):
+            with open(os.open(self.file, os.O_RDONLY | os.O_NONBLOCK), "rb", buffering=0) as pipe:
+                wait_until(lambda: self.server.process.send_signal(signal.SIGHUP) or pipe.read(), "a line arrives")
+                for _ in range(1000):
+                    self.assertNotEqual(pipe.read(), b"")
 
 
 if __name__ == "__main__":

@@ -118,7 +118,7 @@ class LogOutputs {
         standard_(make_logger(options, std::make_shared<spdlog::sinks::stderr_sink_mt>())),
         to_line_(make_logger(file_options_, std::make_shared<spdlog::sinks::ostream_sink_st>(line_))) {
     for (const std::string& output : options.outputs) {
-      if (is_log_file(output)) files_.try_emplace(output);
+      if (is_log_file(output)) files_.try_emplace(output, output, options.rotation);
     }
   }
 
@@ -127,9 +127,9 @@ class LogOutputs {
     if (files_.empty()) return;
     line_.str("");
     write_event(*to_line_, file_options_, event);
-    for (auto& [path, last_error] : files_) {
-      const std::error_code error = append_to_log_file(path, line_.view(), options_.rotation);
-      if (std::exchange(last_error, error) == error || !error) continue;
+    for (auto& [path, output] : files_) {
+      const std::error_code error = output.file.append(line_.view());
+      if (std::exchange(output.last_error, error) == error || !error) continue;
       write_event(*standard_, options_,
                   {event.time,
                    raft::LogLevel::kError,
@@ -139,12 +139,19 @@ class LogOutputs {
   }
 
  private:
+  struct FileOutput {
+    FileOutput(const std::string& path, const std::optional<LogRotation>& rotation) : file(path, rotation) {}
+
+    LogFile file;
+    std::error_code last_error;
+  };
+
   const LogOptions options_;
   const LogOptions file_options_;
   std::ostringstream line_;
   const std::shared_ptr<spdlog::logger> standard_;
   const std::shared_ptr<spdlog::logger> to_line_;
-  std::map<std::string, std::error_code> files_;  // with the result of the last write
+  std::map<std::string, FileOutput> files_;
 };
 
 std::shared_ptr<LogQueue> make_queue(const std::shared_ptr<LogOutputs>& outputs) {

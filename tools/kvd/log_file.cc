@@ -23,9 +23,11 @@ std::error_code rotate_if_full(const std::string& path, const LogRotation& rotat
   const auto name = [&path](std::int64_t number) {
     return number == 0 ? path : path + '.' + std::to_string(number);
   };
-  std::error_code error;  // only the last one counts: older files may be missing
-  for (std::int64_t number = rotation.backups; number > 0; --number)
-    std::filesystem::rename(name(number - 1), name(number), error);
+  // Files after the first gap stay. Otherwise, if PATH cannot be renamed, each line would cost an old file.
+  std::int64_t number = 1;
+  while (number < rotation.backups && ::lstat(name(number).c_str(), &file) == 0) ++number;
+  std::error_code error;
+  for (; number > 0 && !error; --number) std::filesystem::rename(name(number - 1), name(number), error);
   return error;
 }
 
@@ -51,15 +53,34 @@ bool is_log_file(std::string_view output) {
   return std::ranges::count(kStreams, output) == 0;
 }
 
-std::error_code append_to_log_file(const std::string& path, std::string_view line,
-                                   const std::optional<LogRotation>& rotation) {
-  std::error_code error = rotation ? rotate_if_full(path, *rotation) : std::error_code();
-  const int file = ::open(path.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY,
-                          S_IRUSR | S_IWUSR | S_IRGRP);
-  if (file < 0) return {errno, std::generic_category()};
-  if (::write(file, line.data(), line.size()) < 0) error = {errno, std::generic_category()};
-  ::close(file);
-  return error;
+std::error_code LogFile::append(std::string_view line) {
+  const std::error_code rotation_error = rotation_ ? rotate_if_full(path_, *rotation_) : std::error_code();
+  if (descriptor_ < 0) {
+    descriptor_ = ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK | O_NOCTTY,
+                         S_IRUSR | S_IWUSR | S_IRGRP);
+  }
+  struct stat file{};
+  if (descriptor_ < 0 || ::fstat(descriptor_, &file) != 0) return {errno, std::generic_category()};
+  if (S_ISREG(file.st_mode) && file.st_size == 0) is_inside_line_ = false;
+  std::error_code error = is_inside_line_ ? write("\n") : std::error_code();
+  if (!error) error = write(line);
+  if (!S_ISFIFO(file.st_mode) || error == std::errc::broken_pipe) close();
+  return error ? error : rotation_error;
+}
+
+std::error_code LogFile::write(std::string_view bytes) {
+  while (!bytes.empty()) {
+    const ssize_t written = ::write(descriptor_, bytes.data(), bytes.size());
+    if (written <= 0) return {written == 0 ? EIO : errno, std::generic_category()};
+    const auto count = static_cast<std::size_t>(written);
+    is_inside_line_ = bytes[count - 1] != '\n';
+    bytes.remove_prefix(count);
+  }
+  return {};
+}
+
+void LogFile::close() {
+  if (descriptor_ >= 0) ::close(std::exchange(descriptor_, -1));
 }
 
 }  // namespace tools::kvd

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 #include <system_error>
+#include <utility>
 
 namespace tools::kvd {
 
@@ -21,8 +22,27 @@ std::optional<LogRotation> parse_log_rotation(std::string_view json);
 /// Whether an item of --log-outputs names a file, and not a standard stream or the journal.
 bool is_log_file(std::string_view output);
 
-/// Opens the file for each line, so that other programs may rename, truncate or delete it at any time.
-std::error_code append_to_log_file(const std::string& path, std::string_view line,
-                                   const std::optional<LogRotation>& rotation);
+/// Appends lines to a file. A regular file is opened for each line, so that other programs may rename,
+/// truncate or delete it at any time. A pipe stays open, because closing it would end its reader's input.
+class LogFile {
+ public:
+  LogFile(std::string path, std::optional<LogRotation> rotation)
+      : path_(std::move(path)), rotation_(rotation) {}
+  ~LogFile() { close(); }
+  LogFile(const LogFile&) = delete;
+  LogFile& operator=(const LogFile&) = delete;
+
+  /// Does not wait for a full pipe. After a line that was cut short, the next one begins on a new line.
+  std::error_code append(std::string_view line);
+
+ private:
+  std::error_code write(std::string_view bytes);
+  void close();
+
+  const std::string path_;
+  const std::optional<LogRotation> rotation_;
+  int descriptor_ = -1;
+  bool is_inside_line_ = false;
+};
 
 }  // namespace tools::kvd

@@ -1,9 +1,13 @@
+#include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <boost/json.hpp>
 #include <string>
 #include <vector>
 
+#include "tests/support/temporary_directory.h"
 #include "tools/kvd/log.h"
 
 namespace tools::kvd {
@@ -99,6 +103,22 @@ TEST(KvdLog, TheLogLevelCanBeChanged) {
   EXPECT_TRUE(passes(raft::LogLevel::kDebug));
   log.set_level(raft::LogLevel::kError);
   EXPECT_FALSE(passes(raft::LogLevel::kWarning));
+}
+
+TEST(KvdLog, ALineThatIsCutShortIsAnErrorAndSpoilsNoOther) {
+  const raft::testing::TemporaryDirectory directory;
+  const std::string path = directory.path() + "/pipe";
+  ASSERT_EQ(::mkfifo(path.c_str(), S_IRUSR | S_IWUSR), 0);
+  const int reader = ::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+  ASSERT_GE(reader, 0);
+  std::string bytes(4U << 20U, 'x');  // more than a pipe holds
+  LogFile file(path, std::nullopt);
+  EXPECT_EQ(file.append(bytes + '\n'), std::errc::resource_unavailable_try_again);
+  EXPECT_GT(::read(reader, bytes.data(), bytes.size()), 0);
+  EXPECT_FALSE(file.append("next\n"));
+  EXPECT_EQ(::read(reader, bytes.data(), bytes.size()), 6);
+  EXPECT_TRUE(bytes.starts_with("\nnext\n"));
+  ::close(reader);
 }
 
 }  // namespace

@@ -372,7 +372,7 @@ std::string FirstStart::waits_for() const {
            " for " + list;
   const std::size_t majority = (config_.initial_cluster.size() / 2) + 1;
   const bool has_majority = awaited.size() + majority <= config_.initial_cluster.size();
-  return "waiting for " + list + " to found the cluster" +
+  return "waiting for " + list + " to bootstrap the cluster" +
          (has_majority && config_.bootstrap_expect == 0
               ? "; if the cluster has never run, a majority can start it with " + words.bootstrap_expect +
                     "=" + std::to_string(majority)

@@ -88,8 +88,8 @@ std::string help_text(std::string_view command) {
   std::string text =
       "Usage: kvd [OPTIONS]\n"
       "       kvd join --peer URLS --token TOKEN [OPTIONS]   join a running cluster\n"
-      "       kvd move [OPTIONS]                             take the place of etcd\n"
-      "       kvd recover --data-dir DIR [OPTIONS]           continue after losing a majority\n"
+      "       kvd move [OPTIONS]                             migrate a member from etcd\n"
+      "       kvd recover --data-dir DIR [OPTIONS]           recover from a lost quorum\n"
       "       kvd config check [OPTIONS]                     check the options and exit\n\n"
       "kvd is a distributed, linearizable key-value store with the etcd v3 API.\n"
       "Defaults are in brackets. Options can also be set in the environment (--data-dir\n"

@@ -194,7 +194,7 @@ const auto kOptions = std::to_array<Option>({
            "new, or existing to join a running cluster", {.kind = kText}),  // only the first start checks it
     supported("initial-cluster-token", kText, &Config::initial_cluster_token, "name of the cluster"),
     supported("bootstrap-expect", kCount, &Config::bootstrap_expect,
-              "initial members that are enough to start; 0: all"),
+              "initial members needed to bootstrap; 0: all"),
     supported("replace-lost-members", kSwitch, &Config::replace_lost_members,
               "replace members whose data was lost"),
     parsed("peer", kPeersToJoin, "", "with join: peer URLs of running members"),
@@ -245,7 +245,7 @@ const auto kOptions = std::to_array<Option>({
     supported("enable-grpc-gateway", kSwitch, &Config::enable_grpc_gateway, "serve the JSON API under /v3"),
     supported("cors", kText, &Config::cors_origins, "origins whose web pages may use the JSON API, or *"),
     supported("host-whitelist", kText, &Config::host_whitelist, "host names for HTTP requests without TLS"),
-    supported("io-threads", kCount, &Config::io_threads, "client threads; 0: one per core, up to 4"),
+    supported("io-threads", kCount, &Config::io_threads, "client threads; 0: one per CPU core, up to 4"),
     heading("TLS"),
     supported("cert-file", kText, client_tls(&Tls::cert_file), "certificate to present to clients"),
     supported("key-file", kText, client_tls(&Tls::key_file), "private key of that certificate"),

@@ -70,7 +70,7 @@ void report_contradictions(const Settings& settings, const Settings& of_file, Ch
                                checked.config.initial_cluster.size() <
                                    parse_initial_cluster(in_file.value).value_or(InitialCluster()).size();
     if (omits_members || (name == "initial-cluster-state" && in_file.value == "existing"))
-      checked.first_start_errors.push_back(text + ", and could found a new, empty cluster" + kRemedy);
+      checked.first_start_errors.push_back(text + ", and could bootstrap a new, empty cluster" + kRemedy);
   }
   check_data_directory(settings, of_file, checked);
 }

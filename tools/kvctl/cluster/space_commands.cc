@@ -125,7 +125,7 @@ extern const CommandList kCompactionCommand = {Command(
     run_compaction, kAnyFormat,
     {.name = "compaction",
      .arguments = "REVISION",
-     .summary = "Discard old revisions of all keys",
+     .summary = "Compact the history: discard old revisions of all keys",
      .details = "Compacts the history: data that is needed only to read revisions before REVISION is\n"
                 "discarded, and reading these revisions fails from then on. Current values are not\n"
                 "affected.",
@@ -144,7 +144,7 @@ extern const CommandList kSpaceCommands = {
     Command(
         run_defrag, kAnyFormat,
         {.name = "defrag",
-         .summary = "Release unused disk space",
+         .summary = "Defragment: release unused disk space",
          .details = "Returns the space of deleted data to the file system, on each endpoint. kvd also\n"
                     "does this automatically, and serves requests in the meantime. If --timeout expires,\n"
                     "the server continues in the background. If a backup that is being read keeps old\n"

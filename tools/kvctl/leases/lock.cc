@@ -21,7 +21,9 @@ namespace {
 void note_holder(const Context& context, const mvccpb::KeyValue& holder, std::string& known, bool waits) {
   std::string text = "the key " + quote(holder.key());
   if (holder.lease() == 0) {
-    text += ", which has no lease and never expires; every key below the name counts, so choose another name";
+    text +=
+        ", which has no lease and never expires; delete it if its owner has stopped, or choose another name "
+        "if it is ordinary data: every key below the name counts";
   } else if (!holder.value().empty()) {
     text = printable(holder.value().substr(0, 100)) + ", with " + text;
   }

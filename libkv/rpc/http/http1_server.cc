@@ -1,4 +1,5 @@
-// HTTP/1.1 on the same port as gRPC.
+// HTTP/1.1 on the same port as gRPC. A handler switches to another protocol by beginning a response with the
+// status 101. From then on, the bodies of the request and the response are the bytes of the connection.
 #include <algorithm>
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/parser.hpp>
@@ -96,6 +97,7 @@ class Http1Server final : public Protocol, private HttpResponseWriter, private P
   bool expect_checked_ = false;  // the Expect header of this request was checked
   bool closing_ = false;         // the connection is closed after the current response
   bool body_continues_ = false;  // the request is being handled, and its body has not ended
+  bool is_upgraded_ = false;     // the response has the status 101
   bool lost_ = false;
   // State of a response that is sent in pieces.
   bool streaming_ = false;
@@ -209,6 +211,7 @@ void Http1Server::parse_streamed_body() {
   const auto exchange = exchange_;
   if (!body_continues_ || !exchange || !exchange->wants_body() || exchange->queued_bytes() > kPieceBytes)
     return;
+  if (is_upgraded_) return input_.empty() ? void() : exchange->on_body(std::exchange(input_, {}), false);
   while (!input_.empty() && !parser_->is_done() && advance()) continue;
   if (!exchange_) return;  // the body is malformed
   if (!parser_->is_done() && !wants_input()) return refuse(http::error::bad_chunk_extension);
@@ -320,8 +323,12 @@ void Http1Server::write_head(const HttpResponse& response, const std::string& fr
 void Http1Server::begin(const HttpResponse& head) {
   end_turn();
   streaming_ = true;
+  if (head.status == 101) {
+    is_upgraded_ = body_continues_ = true;
+    chunked_ = false;
+  }
   keep_alive_ = keep_alive_ && chunked_;
-  write_head(head, chunked_ ? "Transfer-Encoding: chunked\r\n" : "", keep_alive_);
+  write_head(head, chunked_ ? "Transfer-Encoding: chunked\r\n" : "", keep_alive_ || is_upgraded_);
   stream(head.body);
 }
 

@@ -10,15 +10,18 @@
 #include <cstdint>
 #include <deque>
 #include <expected>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "libkv/gateway/framing.h"
 #include "libkv/gateway/json.h"
 #include "libkv/gateway/result_lines.h"
 #include "libkv/gateway/routes.h"
+#include "libkv/gateway/websocket.h"
 #include "libkv/rpc/grpc/grpc_headers.h"
 #include "libkv/rpc/http/http_text.h"
 #include "libkv/rpc/limits.h"
@@ -145,6 +148,22 @@ class WholeMessage final : public rpc::ResponsePieces {
   std::size_t taken_ = 0;
 };
 
+class HttpFraming final : public Framing {
+ public:
+  HttpFraming(std::shared_ptr<rpc::HttpExchange> exchange, HttpAnswer answer)
+      : exchange_(std::move(exchange)), answer_(std::move(answer)) {}
+
+  Received receive(std::string_view bytes) override { return {.text = std::string(bytes)}; }
+  void answer(rpc::HttpResponse response) override { answer_(std::move(response)); }
+  void begin(rpc::HttpResponse head) override { exchange_->begin(std::move(head)); }
+  void write(std::string text) override { exchange_->write(std::move(text)); }
+  void end(bool /*has_succeeded*/) override { exchange_->end(); }
+
+ private:
+  const std::shared_ptr<rpc::HttpExchange> exchange_;  // shared with the connection
+  const HttpAnswer answer_;
+};
+
 /// Runs a request as a call of the gRPC handler that is registered for the method.
 /// Thread-safe like rpc::ServerCall, except that it must be created and run on the connection's thread.
 class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from_this<GatewayCall> {
@@ -152,11 +171,11 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   /// Malformed requests have the same codes as in etcd.
   /// `method` must outlive the call.
   GatewayCall(const rpc::Method& method, const MethodDescriptor& types, const HttpRequest& request,
-              HttpAnswer answer, std::size_t message_bytes_max, Deadline deadline)
+              std::unique_ptr<Framing> framing, std::size_t message_bytes_max, Deadline deadline)
       : method_(method),
         types_(types),
         exchange_(request.exchange),
-        answer_(std::move(answer)),
+        framing_(std::move(framing)),
         metadata_(metadata_of(request.headers)),
         client_(request.client),
         deadline_(deadline),
@@ -167,32 +186,8 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   void run(std::string_view body, bool body_continues) {
     reader_.add(body, !body_continues);
     read_requests();
-    if (refusal_) return answer_(error_page(*refusal_));
-    const auto self = shared_from_this();
-    began_ = Clock::now();
-    method_.observer->started();
-    exchange_->on_closed([this, self] {
-      cancelled_.store(true, std::memory_order_release);
-      end_call(rpc::Code::kCancelled);
-    });
-    exchange_->on_stop([self] { self->finish({Code::kUnavailable, "etcdserver: server stopped"}); });
-    if (deadline_ && *deadline_ <= began_) return expire();
-    if (deadline_) exchange_->set_deadline(*deadline_, [self] { self->expire(); });
-    if (!types_.client_streaming() && requests_.empty()) requests_.emplace_back();  // the body is empty
-    if (method_.unary) {
-      delay_stop();
-      method_.observer->received();
-      return method_.unary(self, std::exchange(requests_, {}).front());
-    }
-    handler_ = method_.stream(self);
-    if (body_continues) {
-      exchange_->read_body([this, self](std::string_view piece, bool is_last) {
-        reader_.add(piece, is_last);
-        is_drained_ = false;
-        pass_requests();
-      });
-    }
-    pass_requests();
+    if (body_continues) exchange_->read_body(std::bind_front(&GatewayCall::receive, shared_from_this()));
+    if (!body_continues || types_.client_streaming()) start();
   }
 
   [[nodiscard]] std::string_view path() const override { return method_.path; }
@@ -296,7 +291,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
                             auto text = piece ? json->convert(*piece) : std::nullopt;
                             rpc::Status status;
                             if (text) {
-                              exchange_->write(std::move(*text));
+                              framing_->write(std::move(*text));
                               exchange_->hold_memory(pieces->memory_bytes());
                               if (!json->is_complete())
                                 return write_next_piece(pieces, json, left - piece->size());
@@ -314,6 +309,57 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   }
 
   // The following functions run on the connection's thread.
+  void start() {
+    is_started_ = true;
+    if (refusal_) {
+      ended_ = true;
+      return framing_->answer(error_page(*refusal_));
+    }
+    const auto self = shared_from_this();
+    began_ = Clock::now();
+    method_.observer->started();
+    exchange_->on_closed([self] { self->cancel(); });
+    exchange_->on_stop([self] { self->finish({Code::kUnavailable, "etcdserver: server stopped"}); });
+    if (deadline_ && *deadline_ <= began_) return expire();
+    if (deadline_) exchange_->set_deadline(*deadline_, [self] { self->expire(); });
+    if (!types_.client_streaming() && requests_.empty()) requests_.emplace_back();  // the body is empty
+    if (method_.unary) {
+      delay_stop();
+      method_.observer->received();
+      return method_.unary(self, std::exchange(requests_, {}).front());
+    }
+    handler_ = method_.stream(self);
+    pass_requests();
+  }
+
+  /// A method with one request starts as soon as that is complete: a WebSocket cannot end its body.
+  void receive(std::string_view bytes, bool is_last) {
+    if (ended_) return;
+    const Framing::Received received = framing_->receive(bytes);
+    if (types_.client_streaming()) {
+      add_text(received.text, is_last);
+      pass_requests();
+    } else if (!is_started_) {
+      add_text(received.text, is_last);
+      read_requests();
+      if (refusal_ || !requests_.empty() || is_last) {
+        reader_.add({}, true);
+        start();
+      }
+    }
+    if (received.has_client_left && is_started_) cancel();
+  }
+
+  void add_text(std::string_view text, bool is_last) {
+    reader_.add(text, is_last);
+    is_drained_ = false;
+  }
+
+  void cancel() {
+    cancelled_.store(true, std::memory_order_release);
+    end_call(Code::kCancelled);
+  }
+
   /// Methods with one request ignore the text after it.
   void read_requests() {
     while (!is_drained_ && !refusal_ && requests_.size() < kRequestsAtOnce) {
@@ -358,7 +404,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
     for (const auto& part : parts) message += *part;
     const auto json = response_json(message);
     if (!json) return end(json.error());
-    exchange_->write(std::string(kResultBegin).append(*json).append(kResultEnd));
+    framing_->write(std::string(kResultBegin).append(*json).append(kResultEnd));
   }
 
   void write_lines() {
@@ -368,7 +414,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
     exchange_->post_piece(lines_.bytes(), [this, self = shared_from_this()](std::size_t bytes) {
       auto text = lines_.convert(std::min(bytes, kConvertedBytesMax));
       const bool is_converted = text.has_value();
-      if (text) exchange_->write(std::move(*text));
+      if (text) framing_->write(std::move(*text));
       post_urgent([this, self, is_converted] {
         is_converting_ = false;
         if (!is_converted) return end(unconvertible());
@@ -392,11 +438,11 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
       return;
     }
     if (!status.ok() && !begun_) {
-      answer_(error_page(status));
+      framing_->answer(error_page(status));
     } else {
       begin();
-      if (!status.ok()) exchange_->write(error_line(status));
-      exchange_->end();
+      if (!status.ok()) framing_->write(error_line(status));
+      framing_->end(status.ok());
     }
     end_call(status.code);
   }
@@ -405,7 +451,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
     if (ended_) return;
     if (!json) return end(json.error());
     method_.observer->sent();
-    answer_(success(std::move(*json)));
+    framing_->answer(success(std::move(*json)));
     end_call(rpc::Code::kOk);
   }
 
@@ -414,7 +460,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
     rpc::HttpResponse head = success({});
     // Otherwise nginx keeps the events of a watch until its buffer is full.
     if (types_.server_streaming()) head.headers.emplace_back("X-Accel-Buffering", "no");
-    exchange_->begin(std::move(head));
+    framing_->begin(std::move(head));
   }
 
   void end_call(rpc::Code code) {
@@ -429,7 +475,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   const rpc::Method& method_;
   const MethodDescriptor& types_;
   const std::shared_ptr<rpc::HttpExchange> exchange_;  // shared with the connection
-  const HttpAnswer answer_;
+  const std::unique_ptr<Framing> framing_;
   const rpc::Metadata metadata_;
   const std::string client_;
   const Deadline deadline_;
@@ -449,25 +495,30 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   bool is_drained_ = false;                 // reader_ has no further complete request
   std::optional<rpc::Status> last_status_;  // ends the call after lines_
   bool is_converting_ = false;              // the text of lines_ is not completely written
+  bool is_started_ = false;
   bool is_paused_ = false;
   bool is_half_closed_ = false;
   bool begun_ = false;
   bool ended_ = false;
 };
 
-void serve(const rpc::Server& server, const GatewayOptions& options, const MethodDescriptor& types,
-           const HttpRequest& request, const HttpAnswer& answer) {
+void serve(const rpc::Server& server, const GatewayOptions& options, std::string_view route,
+           const HttpRequest& request, std::unique_ptr<Framing> framing) {
+  const MethodDescriptor* const found = find_route(route);
+  if (found == nullptr) return framing->answer(plain_error(404));
+  if (request.method != "POST") return framing->answer(plain_error(405));
+  const MethodDescriptor& types = *found;
   const std::string path = "/" + std::string(types.service()->full_name()) + "/" + std::string(types.name());
   const rpc::Method* const method = server.find(path);
   if (method == nullptr) {
-    return answer(
+    return framing->answer(
         error_page({Code::kUnimplemented, "unknown method " + std::string(types.name()) + " for service " +
                                               std::string(types.service()->full_name())}));
   }
   const auto deadline = deadline_of(request.headers);
-  if (!deadline) return answer(error_page(deadline.error()));
-  const auto call =
-      std::make_shared<GatewayCall>(*method, types, request, answer, options.message_bytes_max, *deadline);
+  if (!deadline) return framing->answer(error_page(deadline.error()));
+  const auto call = std::make_shared<GatewayCall>(*method, types, request, std::move(framing),
+                                                  options.message_bytes_max, *deadline);
   call->run(request.body, request.body_continues);
 }
 
@@ -482,10 +533,11 @@ rpc::HttpHandler with_gateway(const rpc::Server& server, GatewayOptions options,
   return [&server, options, fallback = std::move(fallback)](HttpRequest request, const HttpAnswer& answer) {
     const std::string path = request.target.substr(0, request.target.find('?'));
     if (!is_gateway_path(path)) return fallback(std::move(request), answer);
-    const MethodDescriptor* const types = find_route(path);
-    if (types == nullptr) return answer(plain_error(404));
-    if (request.method != "POST") return answer(plain_error(405));
-    serve(server, options, *types, request, answer);
+    if (!asks_for_websocket(request))
+      return serve(server, options, path, request, std::make_unique<HttpFraming>(request.exchange, answer));
+    auto websocket = accept_websocket(request);
+    if (!websocket) return answer(std::move(websocket.error()));
+    serve(server, options, path, request, std::move(*websocket));
   };
 }
 

@@ -14,6 +14,7 @@ kvd_python_test(conformance_random_json SCRIPT random_test.py LABELS differentia
 kvd_python_test(conformance_random_follower SCRIPT random_test.py LABELS differential ARGUMENTS --members 3 --seeds 20)
 kvd_python_test(json_mapping SCRIPT json_mapping_test.py NEEDS twin LABELS differential)
 kvd_python_test(gateway SCRIPT gateway_test.py LABELS conformance)
+kvd_python_test(websocket SCRIPT websocket_test.py LABELS conformance)
 kvd_python_test(conformance_users SCRIPT auth_test.py LABELS conformance)
 kvd_python_test(policy SCRIPT policy_test.py LABELS conformance)
 kvd_python_test(policy_random SCRIPT policy_random_test.py LABELS release)
@@ -36,4 +37,4 @@ set_tests_properties(policy conformance_users PROPERTIES COST 100)
 
 # `tools/dev test` runs these in the optimised build.
 set_property(TEST conformance_etcdctl conformance_members conformance_leases conformance_watch conformance_python
-  conformance_python_watches gateway conformance_random APPEND PROPERTY LABELS quick)
+  conformance_python_watches gateway websocket conformance_random APPEND PROPERTY LABELS quick)

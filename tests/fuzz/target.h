@@ -40,6 +40,7 @@ extern const Target kSrvResponses;
 extern const Target kStateCopies;
 extern const Target kTypedText;
 extern const Target kUrls;
+extern const Target kWebSocketFrames;
 
 /// All of them, in alphabetical order.
 std::span<const Target* const> targets();

@@ -5,29 +5,12 @@
 namespace fuzz {
 
 std::span<const Target* const> targets() {
-  static constexpr std::array kAll{&kApiRequests,
-                                   &kArchives,
-                                   &kBackupSettings,
-                                   &kCommands,
-                                   &kCompressedValues,
-                                   &kConfigurationFiles,
-                                   &kDatabaseFiles,
-                                   &kDatabaseRows,
-                                   &kEtcdLogs,
-                                   &kFoundingMessages,
-                                   &kGrpcMessages,
-                                   &kHttp1Requests,
-                                   &kHttp2Frames,
-                                   &kJsonRequests,
-                                   &kKubernetesValues,
-                                   &kKvctlInput,
-                                   &kLogRecords,
-                                   &kPeerFrames,
-                                   &kSnapshots,
-                                   &kSrvResponses,
-                                   &kStateCopies,
-                                   &kTypedText,
-                                   &kUrls};
+  static constexpr std::array kAll{
+      &kApiRequests,        &kArchives,      &kBackupSettings, &kCommands,       &kCompressedValues,
+      &kConfigurationFiles, &kDatabaseFiles, &kDatabaseRows,   &kEtcdLogs,       &kFoundingMessages,
+      &kGrpcMessages,       &kHttp1Requests, &kHttp2Frames,    &kJsonRequests,   &kKubernetesValues,
+      &kKvctlInput,         &kLogRecords,    &kPeerFrames,     &kSnapshots,      &kSrvResponses,
+      &kStateCopies,        &kTypedText,     &kUrls,           &kWebSocketFrames};
   return kAll;
 }
 

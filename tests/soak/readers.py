@@ -9,7 +9,9 @@ import http.client
 import json
 import socket
 import time
+from collections.abc import Iterator
 from contextlib import closing
+from random import Random
 
 import wire
 from api import rpc_pb2 as pb
@@ -19,9 +21,13 @@ from clients.connections import large_span
 from clients.keys import bulk_key
 from clients.watches import record_response
 from findings import Wrong
+from google.protobuf import json_format
 from history import Call, Row, fingerprint, row_of
+from machine import Machine
 from raw_grpc import PROGRESS_REQUEST, WATCH, Client, create_watch
-from watch_stream import parse_response
+from raw_websocket import WebSocket
+from watch_stream import WatchResponse, parse_response
+from world import World
 
 RANGE = "/etcdserverpb.KV/Range"
 STEP_BYTES = 16384
@@ -111,20 +117,53 @@ def json_list(world, numbers, machine):
         for kv in listed.get("kvs", ())])
 
 
-def replay(world, numbers, machine):
-    """Watches a fiftieth of the keys from the oldest revision that is left up to the present one."""
+def begin_replay(world: World, numbers: Random, machine: Machine) -> tuple[Stream, int]:
+    """Returns the record of a watch, and the revision up to which it is read."""
     first, last = numbers.randrange(world.settings.keys), world.acknowledged
     span = bulk_key(first), bulk_key(first + world.settings.keys // 50)
-    record = Stream(machine.name, max(2, min(last, world.maybe_compacted())), span=span)
-    with closing(RawCall(machine, numbers.choice(WINDOWS), WATCH, create_watch(*span, start=record.start, prev_kv=True))) as raw:
+    return Stream(machine.name, max(2, min(last, world.maybe_compacted())), span=span), last
+
+
+def ends_replay(world: World, record: Stream, last: int, response: WatchResponse) -> bool:
+    if response.canceled and not response.compact_revision:
+        raise ConnectionAbortedError(f"the watch is canceled: {response.reason}")
+    return not record_response(world, record, response) or record.reached() >= last
+
+
+def replay(world, numbers, machine):
+    """Watches a fiftieth of the keys from the oldest revision that is left up to the present one."""
+    record, last = begin_replay(world, numbers, machine)
+    with closing(RawCall(machine, numbers.choice(WINDOWS), WATCH, create_watch(*record.span, start=record.start, prev_kv=True))) as raw:
         world.record.streams.append(record)
         while True:
             before = raw.received_bytes
             for response in map(parse_response, raw.step()):
-                if response.canceled and not response.compact_revision:
-                    raise ConnectionAbortedError(f"the watch is canceled: {response.reason}")
-                if not record_response(world, record, response) or record.reached() >= last:
+                if ends_replay(world, record, last, response):
                     return
             if raw.received_bytes == before:
                 raw.send_messages(raw.stream, PROGRESS_REQUEST)
+            yield bool(record.answers)
+
+
+def websocket_replay(world: World, numbers: Random, machine: Machine) -> Iterator[bool]:
+    """The same as JSON over a WebSocket."""
+    record, last = begin_replay(world, numbers, machine)
+    key, range_end = (base64.b64encode(one).decode() for one in record.span)
+    headers = {f"Grpc-Metadata-{name}": value for name, value in token_of(machine)}
+    with (socket.create_connection((machine.ip_address, machine.client_port), world.patience) as connection,
+          closing(WebSocket(connection, "/v3/watch", headers)) as client):
+        if client.status != http.client.SWITCHING_PROTOCOLS:
+            raise ConnectionRefusedError(f"the handshake has the status {client.status}")
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 8 * STEP_BYTES)
+        client.send({"create_request": {"key": key, "range_end": range_end, "start_revision": record.start, "prev_kv": True}})
+        world.record.streams.append(record)
+        while True:
+            if not client.has_input(0.1):
+                client.send({"progress_request": {}})
+            elif message := client.step():
+                if "result" not in (line := json.loads(message)):
+                    raise ConnectionAbortedError(f"the call has ended: {line}")
+                response = json_format.ParseDict(line["result"], pb.WatchResponse(), ignore_unknown_fields=True)
+                if ends_replay(world, record, last, parse_response(response.SerializeToString())):
+                    return
             yield bool(record.answers)

@@ -8,11 +8,11 @@ from clients.connections import large_span
 from findings import Wrong
 from history import EVERYTHING
 from raw_grpc import WATCH, create_watch
-from readers import INTERRUPTED, RANGE, WINDOWS, RawCall, grpc_list, json_list, range_request, replay, streamed_list
+from readers import INTERRUPTED, RANGE, WINDOWS, RawCall, grpc_list, json_list, range_request, replay, streamed_list, websocket_replay
 from schedule import operation
 from world import Skipped
 
-READERS = (grpc_list, streamed_list, json_list, replay)
+READERS = (grpc_list, streamed_list, json_list, replay, websocket_replay)
 NEVER_READ = 4  # lists, and as many watches
 
 

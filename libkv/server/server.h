@@ -204,8 +204,8 @@ class ServerAccess {
   /// Returns the user of a token, as of the last applied entry, and extends the lifetime of the token. Does
   /// not block.
   [[nodiscard]] virtual std::optional<Principal> principal_of(std::string_view token) = 0;
-  /// The same, but first waits until this member has applied the entry that made the token valid, up to
-  /// request_timeout. Returns nullopt if the token is invalid.
+  /// The same, but first waits until this member has applied the entry that made the token valid, or has
+  /// caught up with the leader, up to request_timeout. Returns nullopt if the token is invalid.
   virtual void await_principal(std::string_view token, std::string_view client, PrincipalDone done) = 0;
 };
 

@@ -35,25 +35,25 @@ void DamageMonitor::run(const std::stop_token& stop) {
   std::condition_variable_any stopping;
   Clock::time_point last = Clock::now();
   bool was_given_up = false;
-  // Asked again after each wait, because the files may have grown meanwhile.
-  const auto due = [&] {
-    return last + damage_check_interval(options_.bytes_to_check() / (was_given_up ? kRetriesPerCheck : 1));
-  };
-  while (!stopping.wait_until(lock, stop, due(), [&stop] { return stop.stop_requested(); })) {
-    if (Clock::now() < due()) continue;
+  while (!stopping.wait_for(lock, stop, kCheckIntervalMin, [&stop] { return stop.stop_requested(); })) {
+    report_returned_records();
+    const std::uint64_t bytes = options_.bytes_to_check() / (was_given_up ? kRetriesPerCheck : 1);
+    if (Clock::now() < last + damage_check_interval(bytes)) continue;
     const auto verified = check(stop);
     was_given_up = !verified && verified.error().code == raft::ErrorCode::kCancelled;
     last = Clock::now();
   }
 }
 
-raft::Result<void> DamageMonitor::check(const std::stop_token& stop) {
+void DamageMonitor::report_returned_records() {
   const std::uint64_t returned = machine_.view().write_counts().returned;
-  if (returned > std::exchange(returned_records_, returned)) {
-    context_.report(raft::LogLevel::kWarning, "returned-records-deleted",
-                    {{"records", std::to_string(returned)},
-                     {"action", "the database is repaired; verify older backups with kvsnap verify"}});
-  }
+  if (returned <= std::exchange(returned_records_, returned)) return;
+  context_.report(raft::LogLevel::kWarning, "returned-records-deleted",
+                  {{"records", std::to_string(returned)},
+                   {"action", "the database is repaired; verify older backups with kvsnap verify"}});
+}
+
+raft::Result<void> DamageMonitor::check(const std::stop_token& stop) {
   auto verified = machine_.verify([&] { return !stop.stop_requested() && !options_.is_rewriting(); });
   if (verified && options_.verify_files) {
     const std::vector<std::string> state = machine_.directories();

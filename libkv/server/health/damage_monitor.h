@@ -54,12 +54,13 @@ class DamageMonitor final : public MemberComponent {
 
  private:
   void run(const std::stop_token& stop);
+  void report_returned_records();
   void report(const raft::Result<void>& verified);
 
   const DamageMonitorOptions options_;
   MemberContext& context_;
   const KvStateMachine& machine_;
-  std::uint64_t returned_records_ = 0;  // as last logged; only for check()
+  std::uint64_t returned_records_ = 0;  // as last logged; only for run()
   mutable std::mutex mutex_;            // guards the next two members
   std::optional<std::string> damage_;
   Clock::time_point damaged_since_;

@@ -190,6 +190,12 @@ class WrongDirectories(unittest.TestCase):
         self.assert_keys_exist()
 
     def test_an_emptied_file_of_the_log_is_refused_with_advice_that_works(self):
+        def is_segment_in_use():
+            with Api(self.server.endpoint) as api:
+                api.put(b"last", b"the last entry")
+            return any(b"the last entry" in one.read_bytes() for one in self.server.log_dir.glob("segment-*/*.log"))
+
+        wait_until(is_segment_in_use, "the first segment is in use")
         for pattern in ("segment-*/*.log", "CURRENT"):
             self.server.terminate()
             max(self.server.log_dir.glob(pattern)).write_bytes(b"")

@@ -148,6 +148,10 @@ class WholeMessage final : public rpc::ResponsePieces {
   std::size_t taken_ = 0;
 };
 
+rpc::Status member_stopped() {
+  return {Code::kUnavailable, "etcdserver: server stopped"};
+}
+
 class HttpFraming final : public Framing {
  public:
   HttpFraming(std::shared_ptr<rpc::HttpExchange> exchange, HttpAnswer answer)
@@ -187,7 +191,12 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
     reader_.add(body, !body_continues);
     read_requests();
     if (body_continues) exchange_->read_body(std::bind_front(&GatewayCall::receive, shared_from_this()));
-    if (!body_continues || types_.client_streaming()) start();
+    if (!body_continues || types_.client_streaming()) return start();
+    exchange_->on_stop([this, self = shared_from_this()] {
+      if (is_started_) return finish(member_stopped());
+      refusal_ = member_stopped();
+      start();
+    });
   }
 
   [[nodiscard]] std::string_view path() const override { return method_.path; }
@@ -319,7 +328,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
     began_ = Clock::now();
     method_.observer->started();
     exchange_->on_closed([self] { self->cancel(); });
-    exchange_->on_stop([self] { self->finish({Code::kUnavailable, "etcdserver: server stopped"}); });
+    exchange_->on_stop([self] { self->finish(member_stopped()); });
     if (deadline_ && *deadline_ <= began_) return expire();
     if (deadline_) exchange_->set_deadline(*deadline_, [self] { self->expire(); });
     if (!types_.client_streaming() && requests_.empty()) requests_.emplace_back();  // the body is empty

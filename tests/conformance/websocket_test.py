@@ -273,9 +273,10 @@ class AllOrigins(WithServer):
 class Stop(WithServer):
     def test_a_watch_is_told_that_the_member_stops(self) -> None:
         client, _ = self.ask("/v3/watch", watch_of("a"))
-        self.connect("/v3/kv/range")  # has sent no request
+        without_request = self.connect("/v3/kv/range")
         self.assertEqual(self.server.terminate(PATIENCE), -signal.SIGTERM)
         self.assertEqual((client.receive()["error"]["code"], client.close_code()), (14, FAILURE))
+        self.assertEqual((without_request.receive()["code"], without_request.close_code()), (14, FAILURE))
 
 
 if __name__ == "__main__":

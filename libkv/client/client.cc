@@ -237,7 +237,9 @@ std::optional<Result<std::string>> Client::try_endpoints(CallState& state, std::
     }
     if (outcome.status.ok()) return std::move(outcome.response);
     state.reached = state.reached || outcome.sent;
-    state.descriptions[index] = outcome.description;
+    // An attempt to connect that the deadline has cut short says less than the one before it.
+    if (outcome.sent || !is_over(state) || !state.descriptions.contains(index))
+      state.descriptions[index] = outcome.description;
     state.expired = state.write_id && !state.uncertain && is_expired_session(outcome.status);
     if (retry == Retry::kNever) return std::unexpected(describe_refusal(state, outcome));
     state.uncertain = state.uncertain || outcome.uncertain;

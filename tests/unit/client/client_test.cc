@@ -110,12 +110,14 @@ class ScriptedDialer {
   raft::Result<std::shared_ptr<kv::rpc::Channel>> dial(const Endpoint& endpoint) {
     EndpointScript& script = scripts[endpoint.text];
     ++script.dials;
+    if (on_dial) on_dial(script.dials);
     if (script.answers.empty()) return raft::fail(error_code, endpoint.text, error_text);
     return std::make_shared<ScriptedChannel>(script, time_);
   }
   std::map<std::string, EndpointScript> scripts;
   raft::ErrorCode error_code = raft::ErrorCode::kUnavailable;
   std::string error_text = "Connection refused";
+  std::function<void(int dials)> on_dial;
 
  private:
   VirtualTime& time_;
@@ -196,6 +198,17 @@ TEST_F(ClientTest, ExplainsThatTheServerDoesNotUseTls) {
       read().error().text,
       "no endpoint could be reached: https://a: could not connect: connection lost: wrong version number "
       "(SSL routines) (the server does not use TLS; use http://)");
+}
+
+TEST_F(ClientTest, KeepsTheReasonIfTheDeadlineCutsTheLastAttemptToConnectShort) {
+  settings.endpoints.resize(1);
+  dialer.on_dial = [this](int dials) {
+    if (dials == 1) return;
+    time.now += settings.timeout;
+    dialer.error_text = "Connection timed out";
+  };
+  EXPECT_EQ(read().error().text, "no endpoint could be reached: a: could not connect: Connection refused");
+  EXPECT_EQ(dialer.scripts["a"].dials, 2);
 }
 
 TEST_F(ClientTest, RetriesAWriteThatWasNotApplied) {

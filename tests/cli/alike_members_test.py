@@ -3,8 +3,10 @@
 
 import json
 import re
+import shutil
 import subprocess
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from cli_test import NO, OK, TIMEOUT, UNAVAILABLE
 
@@ -49,6 +51,27 @@ class AlikeMembers(unittest.TestCase):
             for _ in range(3):
                 ids.append(self.kvctl(cluster.endpoints, f"member replace {ids[-1]} new {urls}").stdout.split()[1])
             self.assertEqual(len(set(ids)), 4)
+
+    def test_waiting_for_a_member_that_has_lost_its_disk_ends_with_its_successor(self):
+        with Cluster("kvd", 3) as cluster:
+            first, second, lost = cluster.servers
+
+            def ids():
+                return {member["ID"] for member in self.members(first) if member.get("name") == lost.name}
+
+            self.kvctl(first.endpoint, f"wait member {lost.name} voter")
+            before = ids()
+            lost.kill()
+            self.kvctl(first.endpoint, f"wait member {lost.name} voter --timeout=1s", TIMEOUT)
+            shutil.rmtree(lost.data_dir)
+            with ThreadPoolExecutor() as pool:
+                waits = [pool.submit(self.kvctl, first.endpoint, f"wait member {lost.name} {what}") for what in ("synced", "voter")]
+                lost.start()
+                for wait in waits:
+                    wait.result()
+            self.assertTrue(ids() - before)
+            second.kill()
+            self.kvctl(first.endpoint, "put k v")
 
     def advertise(self, server, *owners):
         urls = sorted(f"http://{owner.endpoint}" for owner in owners)

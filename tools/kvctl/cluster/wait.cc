@@ -87,14 +87,15 @@ Outcome<ExitCode> run_leader(Context& context) {
   });
 }
 
-/// Asks at the member's first client URL. If another member responds there, its other URLs and the given
+/// Asks at the member's first client URL. If it does not respond there, its other URLs and the given
 /// endpoints may still lead to it.
 Outcome<etcdserverpb::StatusResponse> status_of_member(const Client& client,
                                                        const etcdserverpb::Member& member) {
   using Status = Result<etcdserverpb::StatusResponse>;
+  if (member.clienturls().empty()) return not_yet("the member has not started");
   TRY_ASSIGN(const Endpoint first, parse_endpoint(member.clienturls(0)));
-  TRY_ASSIGN(auto status, client.at(first).call(etcdserverpb::StatusRequest()));
-  if (status.header().member_id() == member.id()) return status;
+  const Status status = client.at(first).call(etcdserverpb::StatusRequest());
+  if (status && status->header().member_id() == member.id()) return *status;
   std::vector<Endpoint> others = client.settings().endpoints;
   for (int i = 1; i < member.clienturls_size(); ++i) {
     if (const auto endpoint = parse_endpoint(member.clienturls(i))) others.push_back(*endpoint);
@@ -103,12 +104,12 @@ Outcome<etcdserverpb::StatusResponse> status_of_member(const Client& client,
   for (const Status& other : query_all<Status>(without_waiting(client), others, ask)) {
     if (other && other->header().member_id() == member.id()) return *other;
   }
-  return not_yet(first.text + ": " + wrong_member(member, status.header().member_id()).text);
+  TRY_ASSIGN(const auto of_another, status);
+  return not_yet(first.text + ": " + wrong_member(member, of_another.header().member_id()).text);
 }
 
 /// Checks whether the member has applied all entries that were committed when the check started.
 Outcome<void> check_synced(Client& client, const etcdserverpb::Member& member) {
-  if (member.clienturls().empty()) return not_yet("the member has not started");
   TRY_ASSIGN(const auto cluster_status, client.call(etcdserverpb::StatusRequest()));
   TRY_ASSIGN(const auto member_status, status_of_member(client, member));
   if (member_status.leader() == 0) return not_yet("the member has no leader");
@@ -125,10 +126,21 @@ bool may_be_named_later(const etcdserverpb::MemberListResponse& members) {
   return std::ranges::any_of(members.members(), [](const auto& member) { return member.name().empty(); });
 }
 
-/// `wanted` is a name or an ID, as for find_member. It is replaced with the ID once the member has been
-/// found, because another member may have the same name later.
+/// If a member is being replaced by one of the same name, the name means the new one.
+void omit_replaced_namesake(etcdserverpb::MemberListResponse& all, const std::string& name) {
+  auto& members = *all.mutable_members();
+  const auto successor = std::ranges::find_if(
+      members, [&name](const auto& member) { return member.name() == name && member.replaces() != 0; });
+  if (successor == members.end()) return;
+  const auto replaced = std::ranges::find(members, successor->replaces(), &etcdserverpb::Member::id);
+  if (replaced != members.end()) members.erase(replaced);
+}
+
+/// `wanted` is a name or an ID, as for find_member. For a member that is to go, it is replaced with the ID,
+/// because another member may have the same name later.
 Outcome<void> check_member(Client& client, std::string& wanted, const std::string& condition) {
-  TRY_ASSIGN(const auto all, current_members(client));
+  TRY_ASSIGN(auto all, current_members(client));
+  if (condition != "gone") omit_replaced_namesake(all, wanted);
   const auto found = find_member(all, wanted);
   if (!found) {
     const bool missing = found.error().exit == kExitNo;
@@ -136,11 +148,15 @@ Outcome<void> check_member(Client& client, std::string& wanted, const std::strin
     if (missing && may_be_named_later(all)) return not_yet(found.error().text);
     return refuse(found.error());
   }
-  wanted = id_text(found->id());
-  if (condition == "gone") return not_yet("the member has not been removed");
+  if (condition == "gone") {
+    wanted = id_text(found->id());
+    return not_yet("the member has not been removed");
+  }
   if (condition == "synced") return check_synced(client, *found);
   if (found->islearner()) return not_yet("the member is a learner");
   if (found->name().empty()) return not_yet("the member has not started");
+  // The list also has voters that are down, or that have lost their disk and are about to be replaced.
+  TRY(status_of_member(client, *found));
   return {};
 }
 
@@ -216,7 +232,7 @@ extern const CommandList kWaitCommands = {
              .details = "MEMBER is the name or the ID of a member, as printed by kvctl member list.\n"
                         "\n"
                         "  synced   wait until it has applied all committed entries (default)\n"
-                        "  voter    wait until it is a voting member\n"
+                        "  voter    wait until it is a voting member, and responds\n"
                         "  gone     wait until it is no longer a member\n"
                         "\n"
                         "Exits with code 1 if there is no such member.",

@@ -73,6 +73,13 @@ class AlikeMembers(unittest.TestCase):
             second.kill()
             self.kvctl(first.endpoint, "put k v")
 
+    def test_a_member_that_is_being_replaced_does_not_end_the_wait_for_its_name(self):
+        with Cluster("kvd", 1) as cluster:
+            name = cluster.servers[0].name
+            self.kvctl(cluster.endpoints, f"member replace {name} {name} --peer-urls=http://127.0.0.1:{free_port()}")
+            for what in ("synced", "voter"):
+                self.assertIn("is being replaced", self.kvctl(cluster.endpoints, f"wait member {name} {what} --timeout=3s", TIMEOUT).stderr)
+
     def advertise(self, server, *owners):
         urls = sorted(f"http://{owner.endpoint}" for owner in owners)
         server.kill()

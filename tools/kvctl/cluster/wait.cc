@@ -44,6 +44,7 @@ Outcome<ExitCode> wait_until(Context& context, const ConditionCheck& check,
                              milliseconds check_timeout = kCheckTimeout) {
   const milliseconds limit = context.settings.timeout;
   const auto began = Clock::now();
+  std::string reason;
   std::string notice;
   for (;;) {
     const auto waited = std::chrono::duration_cast<milliseconds>(Clock::now() - began);
@@ -55,9 +56,11 @@ Outcome<ExitCode> wait_until(Context& context, const ConditionCheck& check,
     Client client(context.client, settings);
     const auto met = check(client);
     if (met) return kExitOk;
-    const auto& [exit, reason] = met.error();
+    const ExitCode exit = met.error().exit;
     if (exit != kExitUnavailable && exit != kExitTemporary && exit != kExitTimeout)
       return refuse(met.error());
+    // A check that the time limit has cut short says less than the one before it.
+    if (reason.empty() || limit.count() == 0 || Clock::now() - began < limit) reason = met.error().text;
     if (limit.count() != 0 && Clock::now() - began + kCheckInterval >= limit) {
       return refuse(kExitTimeout, "timed out after " + format_duration(limit) + ": " + reason);
     }
@@ -104,8 +107,10 @@ Outcome<etcdserverpb::StatusResponse> status_of_member(const Client& client,
   for (const Status& other : query_all<Status>(without_waiting(client), others, ask)) {
     if (other && other->header().member_id() == member.id()) return *other;
   }
-  TRY_ASSIGN(const auto of_another, status);
-  return not_yet(first.text + ": " + wrong_member(member, of_another.header().member_id()).text);
+  if (status) return not_yet(first.text + ": " + wrong_member(member, status->header().member_id()).text);
+  Failure failure = refuse(status.error()).error();
+  failure.text += "; if the member runs at another address, add that to --endpoints";
+  return refuse(std::move(failure));
 }
 
 /// Checks whether the member has applied all entries that were committed when the check started.
@@ -152,6 +157,10 @@ Outcome<void> check_member(Client& client, std::string& wanted, const std::strin
     wanted = id_text(found->id());
     return not_yet("the member has not been removed");
   }
+  // Until its successor has started, nobody knows whether that has the same name.
+  const auto successor = std::ranges::find(all.members(), found->id(), &etcdserverpb::Member::replaces);
+  if (found->id() != 0 && successor != all.members().end())
+    return not_yet("the member is being replaced by " + id_text(successor->id()));
   if (condition == "synced") return check_synced(client, *found);
   if (found->islearner()) return not_yet("the member is a learner");
   if (found->name().empty()) return not_yet("the member has not started");
@@ -235,7 +244,7 @@ extern const CommandList kWaitCommands = {
                         "  voter    wait until it is a voting member, and responds\n"
                         "  gone     wait until it is no longer a member\n"
                         "\n"
-                        "Exits with code 1 if there is no such member.",
+                        "Except with gone, exits with code 1 if there is no such member.",
              .options = kTimeoutOption,
              .examples = "kvctl wait member n4 synced --timeout 10m"})};
 

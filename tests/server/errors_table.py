@@ -17,7 +17,6 @@ REQUEST_ERRORS = {
     "etcdserver: requested lease not found": NOT_FOUND,
     "etcdserver: lease already exists": PRECONDITION,
     "etcdserver: too large lease TTL": RANGE,
-    "etcdserver: member ID already exist": PRECONDITION,
     "etcdserver: Peer URLs already exists": PRECONDITION,
     "etcdserver: given member URLs are invalid": INVALID,
     "etcdserver: member not found": NOT_FOUND,

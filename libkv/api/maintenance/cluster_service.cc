@@ -73,10 +73,9 @@ void serve(ClusterContext context, const CallPtr& call, etcdserverpb::MemberAddR
   if (!urls) return refuse(call, status_of(errors::kBadUrls));
   std::sort(urls->begin(), urls->end());
   AddMemberOp op{.member = {}, .learners_max = context.options().learners_max};
-  std::string token = std::to_string(std::chrono::system_clock::to_time_t(std::chrono::system_clock::now()));
-  // The member that is replaced may have been added with the same URLs in the same second.
-  if (request.replaces() != 0) token.append("/").append(std::to_string(request.replaces()));
-  op.member.id = raft::NodeId(member_id(*urls, token));
+  // With etcd's whole seconds, a member that is added again at once would get the ID of the removed one.
+  const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
+  op.member.id = raft::NodeId(member_id(*urls, std::to_string(now.count())));
   op.member.peer_urls = std::move(*urls);
   op.member.promote_when_caught_up = request.promotewhencaughtup();
   op.member.learner = request.islearner() || request.promotewhencaughtup();

@@ -33,7 +33,8 @@ class Runbooks(unittest.TestCase):
             self.assertIn(f'runbook_url: "file:///usr/share/doc/kvd/guides/monitoring.md#{name.lower()}"', rule)
 
     def test_quoted_messages_are_in_the_source(self):
-        quoted = [part for row in rows("(?:message|event)") for message in re.findall(r"`([^`]+)`", row[0]) for part in message.split(" ... ")]
+        quoted = [part for row in rows("(?:message|event)") for message in re.findall(r"`([^`]+)`", row[0])
+                  for part in message.split(" ... ")]
         self.assertGreater(len(quoted), 50)
         source = source_text()
         self.assertEqual([part for part in quoted if part not in source], [], "update man/guides/troubleshooting.md")

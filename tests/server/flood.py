@@ -3,8 +3,8 @@
 
 Usage: flood.py KIND PORT
 
-It reconnects whenever the server closes the connection. At the end it prints a JSON object with the number of connections, the
-longest time for which one was open in seconds, and the error codes of the GOAWAY frames.
+It prints an empty line once it is connected, and reconnects whenever the server closes the connection. At the end it prints a JSON
+object with the number of connections, the longest time for which one was open in seconds, and the error codes of the GOAWAY frames.
 """
 
 import json
@@ -57,6 +57,8 @@ def flood(kind: str, port: int) -> dict:
         began, stream = time.monotonic(), 1
         with h2.Connection(port) as connection:
             connection.socket.settimeout(GIVE_UP_SECONDS)
+            if not lives:
+                print(flush=True)
             while connection.send(FLOODS[kind](stream)) and time.monotonic() - began < GIVE_UP_SECONDS:
                 stream += 2 * RESET_PER_WRITE
                 codes |= connection.goaway_codes()

@@ -43,8 +43,7 @@ class Attack:
 
     def __enter__(self) -> "Attack":
         self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        if "slowly" in self.command:
-            self.process.stdout.readline()  # its connections are open
+        self.process.stdout.readline()  # its connections are open
         return self
 
     def __exit__(self, *_) -> None:

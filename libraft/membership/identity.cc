@@ -16,6 +16,11 @@ namespace {
 // The complete file, with two hexadecimal numbers. Later formats change the first line.
 constexpr const char* kIdentityFormat = "kvd data directory, format 1\ncluster %016llx\nmember %016llx\n";
 
+bool names_later_format(const std::string& text) {
+  unsigned format = 0;
+  return std::sscanf(text.c_str(), "kvd data directory, format %9u", &format) == 1 && format > 1;
+}
+
 }  // namespace
 
 std::string encode_identity(const Identity& identity) {
@@ -30,8 +35,9 @@ Result<Identity> decode_identity(const std::string& path, const std::string& fou
   unsigned long long member = 0;
   if (std::sscanf(found.c_str(), kIdentityFormat, &cluster, &member) != 2 ||
       found != encode_identity({cluster, member})) {
-    return fail(ErrorCode::kMismatch, path,
-                "has a format that this version does not support; the data directory was not changed");
+    const std::string fault = names_later_format(found) ? "has a format that this version does not support"
+                                                        : "is damaged: it names no cluster and member";
+    return fail(ErrorCode::kMismatch, path, fault + "; the data directory was not changed");
   }
   return Identity{cluster, member};
 }

@@ -55,10 +55,23 @@ TEST_F(IdentityTest, AnUnknownFormatIsRejectedAndNotChanged) {
   const auto refused = DataDirectory(directory_).claim({1, 2});
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, ErrorCode::kMismatch);
+  EXPECT_TRUE(refused.error().what.contains("this version does not support")) << refused.error().what;
   std::ifstream in(path);
   std::string line;
   std::getline(in, line);
   EXPECT_EQ(line, "kvd data directory, format 2");
+}
+
+TEST_F(IdentityTest, ATruncatedFileIsDamagedAndNotOfALaterRelease) {
+  const std::string path = directory_ + "/member/snap/db/identity";
+  ASSERT_TRUE(DataDirectory(directory_).claim({1, 2}));
+  for (auto size = std::filesystem::file_size(path); size-- > 0;) {
+    std::filesystem::resize_file(path, size);
+    const auto refused = DataDirectory(directory_).claim({1, 2});
+    ASSERT_FALSE(refused) << size;
+    EXPECT_TRUE(refused.error().what.contains("is damaged")) << size << ": " << refused.error().what;
+    EXPECT_EQ(std::filesystem::file_size(path), size);
+  }
 }
 
 TEST_F(IdentityTest, AFlippedBitIsReportedWithThePath) {

@@ -197,9 +197,10 @@ void FakeEtcd::ignore_kvd_extensions() {
   supports_kvd_extensions_ = false;
 }
 
-void FakeEtcd::start_member(std::uint64_t id, const std::string& name) {
+void FakeEtcd::start_member(std::uint64_t id, const std::string& name, const std::string& client_url) {
   const std::lock_guard lock(mutex_);
   members_[id].set_name(name);
+  if (!client_url.empty()) members_[id].add_clienturls(client_url);
 }
 
 void FakeEtcd::report_leader(std::uint64_t member) {

@@ -28,7 +28,7 @@ class FakeEtcd {
   /// automatically, and do not replace members.
   void ignore_kvd_extensions();
   /// Simulates the start of a member that was added, and now publishes its name.
-  void start_member(std::uint64_t id, const std::string& name);
+  void start_member(std::uint64_t id, const std::string& name, const std::string& client_url = {});
   /// Sets the leader that the server reports; 0: none.
   void report_leader(std::uint64_t member);
 

@@ -145,6 +145,14 @@ TEST_F(KvctlMember, WaitingEndsAfterTheTimeout) {
   EXPECT_EQ(run({"wait", "leader", "--timeout=200ms", "--endpoints=127.0.0.1:1"}).exit, kExitTimeout);
 }
 
+TEST_F(KvctlMember, AVoterThatCannotBeReachedIsWaitedForWithAdvice) {
+  run({"member", "add", "two", "--peer-urls=http://b:1"});
+  etcd.start_member(0xdef0, "two", "http://127.0.0.1:1");
+  const RunResult waited = run({"wait", "member", "two", "voter", "--timeout=2s"});
+  EXPECT_EQ(waited.exit, kExitTimeout);
+  EXPECT_TRUE(waited.err.contains("add that to --endpoints")) << waited.err;
+}
+
 TEST_F(KvctlMember, StatusIsPrintedRepeatedly) {
   const std::string once = run({"status"}).out;
   EXPECT_EQ(run({"status", "--watch=1ms", "--times=3"}), ok(once + "\n" + once + "\n" + once));

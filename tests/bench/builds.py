@@ -2,13 +2,16 @@
 """Compares the rate and the processor time of small requests of this build with that of another build of kvd.
 
 The speed of a machine can change more within seconds than two builds differ. So both clusters keep running, and take short turns.
-Two clusters of the same build also differ as long as they run, so each round has new ones.
+Two clusters of the same build also differ as long as they run, so each round has new ones. With --together, both are loaded at the
+same time, and everything runs on one core. The rates are then low, but differences of one percent show.
 """
 
 import argparse
+import os
 import statistics
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
@@ -21,22 +24,27 @@ FIGURES = {"calls_per_second": "per second", "cpu_us": "us of processor time"}
 PAUSE_SECONDS = 0.7  # after a turn, so that the work that it leaves behind does not slow down the other cluster
 
 
-def one_round(programs: tuple[str, str], members: int, operation: str, turns: int) -> dict:
+def one_round(programs: tuple[str, str], members: int, options: argparse.Namespace) -> dict:
     """Returns each of the FIGURES for both programs; an empty one is this build."""
     with Cluster("kvd", members, program=programs[0]) as before, Cluster("kvd", members, program=programs[1]) as now:
         found = {before: [], now: []}
+
+        def take_turn(cluster: Cluster) -> None:
+            result = bench(cluster, options.operation, connections=8, streams=32, key_space=KEYS, duration="2s", warm_up="0.1s")
+            found[cluster].append(result)
+            time.sleep(PAUSE_SECONDS)
+
         for cluster in found:
             fill(cluster, KEYS)
-        for turn in range(turns):
-            for cluster in (before, now) if turn % 2 else (now, before):
-                found[cluster].append(bench(cluster, operation, connections=8, streams=32, key_space=KEYS, duration="2s", warm_up="0.1s"))
-                time.sleep(PAUSE_SECONDS)
+        with ThreadPoolExecutor(2 if options.together else 1) as threads:
+            for turn in range(options.turns):
+                list(threads.map(take_turn, (before, now) if turn % 2 else (now, before)))
     return {name: tuple(statistics.mean(turn[name] for turn in one) for one in found.values()) for name in FIGURES}
 
 
-def both_orders(other: str, members: int, operation: str, turns: int) -> dict:
+def both_orders(members: int, options: argparse.Namespace) -> dict:
     """The order of the clusters changes the result by up to a quarter, so each build takes each place."""
-    first, second = (one_round(programs, members, operation, turns) for programs in ((other, ""), ("", other)))
+    first, second = (one_round(programs, members, options) for programs in ((options.other, ""), ("", options.other)))
     return {name: tuple(map(statistics.geometric_mean, zip(first[name], reversed(second[name]), strict=True))) for name in FIGURES}
 
 
@@ -54,8 +62,11 @@ if __name__ == "__main__":
     parser.add_argument("--rounds", type=int, default=4)
     parser.add_argument("--turns", type=int, default=2, help="of each round")
     parser.add_argument("--members", type=int, nargs="+", default=(1, 3))
-    options = parser.parse_args()
-    for size in options.members:
-        results = [both_orders(options.other, size, options.operation, options.turns) for _ in range(options.rounds)]
+    parser.add_argument("--together", action="store_true", help="load both clusters at the same time, on one core")
+    given = parser.parse_args()
+    if given.together:
+        os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
+    for size in given.members:
+        results = [both_orders(size, given) for _ in range(given.rounds)]
         for name, unit in FIGURES.items():
-            print(f"{options.operation}, members: {size}: {compare([result[name] for result in results], unit)}", flush=True)
+            print(f"{given.operation}, members: {size}: {compare([result[name] for result in results], unit)}", flush=True)

@@ -12,6 +12,7 @@
 #include "libkv/snapshot/copy/copy_source.h"
 #include "libkv/snapshot/state_source.h"
 #include "libraft/base/check.h"
+#include "libraft/base/prefetch.h"
 
 namespace kv {
 namespace {
@@ -81,6 +82,8 @@ raft::Result<std::vector<AppliedCommand>> KvStateMachine::apply_all(std::span<co
   outcomes.reserve(entries.size());
   std::vector<std::pair<std::size_t, std::vector<UnreadRange>>> unread;  // by position in `outcomes`
   state_hashes_.clear();
+  store.free_unused_index();
+  for (const raft::Entry& entry : entries) raft::prefetch_beginning(entry.bytes());
   raft::Index last = store.applied().index;
   for (const raft::Entry& entry : entries) {
     RAFT_CHECK(entry.index == last.next());

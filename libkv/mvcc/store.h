@@ -76,6 +76,9 @@ class Store {
   /// Sets the time of the following changes (raft::Entry::time). If it is earlier than that of the newest
   /// change, they get the same time as this one.
   void set_time(std::uint64_t time) { time_ = time; }
+  /// Frees the parts of the index that readers have released since the last commit, so that the next changes
+  /// reuse memory that is still in the processor's cache. Otherwise, commit() does this.
+  void free_unused_index() { core_->epochs.sweep(); }
   void begin_request();
   /// Requires a request. The store sets the create revision, the version and the history of the key.
   /// `compressed` is empty, or the same value as compress_value() returns it.

@@ -86,16 +86,13 @@ void LogView::drop_oldest() {
 std::optional<std::vector<Entry>> LogView::cached(Index first, Index last, std::size_t bytes_max) const {
   RAFT_CHECK(first <= last && last <= last_);
   if (cache_.empty() || first < cache_.front().index) return std::nullopt;
-  std::vector<Entry> entries;
-  std::size_t bytes = 0;
-  const std::size_t begin = first - cache_.front().index;
-  const std::size_t end = (last - cache_.front().index) + 1;
-  for (std::size_t i = begin; i < end; ++i) {
-    bytes += cache_[i].bytes().size();
-    if (i > begin && bytes > bytes_max) break;
-    entries.push_back(cache_[i]);
+  const auto begin = cache_.begin() + static_cast<std::ptrdiff_t>(first - cache_.front().index);
+  auto end = begin + 1;
+  for (std::size_t bytes = begin->bytes().size(), left = last - first; left > 0; --left, ++end) {
+    bytes += end->bytes().size();
+    if (bytes > bytes_max) break;
   }
-  return entries;
+  return std::vector<Entry>(begin, end);
 }
 
 void LogView::trim_cache(Index keep_after, std::size_t bytes_max) {

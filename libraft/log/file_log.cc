@@ -13,6 +13,7 @@
 
 #include "libraft/base/check.h"
 #include "libraft/base/descriptors.h"
+#include "libraft/base/prefetch.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_files.h"
@@ -301,6 +302,7 @@ Result<void> FileLog::replace_suffix(Index first, StateRecord& state) {
 Result<void> FileLog::add_entries(const std::vector<Entry>& entries, StateRecord& state) {
   if (entries.empty()) return {};
   if (entries.front().index <= state.last) RETURN_IF_ERROR(replace_suffix(entries.front().index, state));
+  for (const Entry& entry : entries) prefetch_beginning(entry.bytes());
   for (const Entry& entry : entries) {
     RAFT_CHECK(entry.index == state.last.next());
     state.last_hash = add_entry(entry, state.last_hash);

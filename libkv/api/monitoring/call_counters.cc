@@ -39,8 +39,8 @@ rpc::ServerObserver CallCounters::observer() {
           },
           .bytes =
               [this](std::size_t received, std::size_t sent) {
-                bytes_received.fetch_add(received, std::memory_order_relaxed);
-                bytes_sent.fetch_add(sent, std::memory_order_relaxed);
+                if (received > 0) bytes_received.fetch_add(received, std::memory_order_relaxed);
+                if (sent > 0) bytes_sent.fetch_add(sent, std::memory_order_relaxed);
               },
           .connection =
               [this](rpc::ConnectionEvent event) { ++connections_.at(static_cast<std::size_t>(event)); },

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "libraft/base/prefetch.h"
+
 namespace kv {
 namespace {
 
@@ -17,6 +19,7 @@ T* take(std::vector<std::unique_ptr<T>>& spare) {
   if (spare.empty()) return std::make_unique_for_overwrite<T>().release();
   T* const node = spare.back().release();
   spare.pop_back();
+  if (!spare.empty()) raft::prefetch(spare.back().get(), sizeof(T));
   return node;
 }
 
@@ -52,6 +55,7 @@ HistoryChunk* NodePool::make_chunk(Epoch epoch, HistoryChunk* older, std::uint32
 }
 
 Node* NodePool::copy(const Node& node, Epoch epoch) {
+  raft::prefetch(&node, node.leaf ? sizeof(Leaf) : sizeof(Inner));
   if (node.leaf) {
     const Leaf& from = as_leaf(node);
     Leaf* const leaf = make_leaf(epoch);

@@ -2,6 +2,7 @@
 
 #include "libkv/mvcc/index/history.h"
 #include "libraft/base/check.h"
+#include "libraft/base/prefetch.h"
 
 namespace kv {
 namespace {
@@ -96,6 +97,7 @@ IndexCursor IndexView::seek(std::string_view key) const {
     const std::size_t at = inner.separators.upper_bound(key);
     cursor.push(node, at);
     node = inner.children[at];
+    raft::prefetch(node, sizeof(Leaf));  // an inner node is smaller, but asking would wait for the memory
   }
   cursor.push(node, as_leaf(*node).keys.lower_bound(key));
   cursor.advance_to_entry([](const Totals&) { return false; });

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "libraft/base/check.h"
+#include "libraft/base/prefetch.h"
 
 namespace kv {
 namespace {
@@ -132,7 +133,10 @@ KeyIndex::Position KeyIndex::descend(std::string_view key) {
     node = inner.children[at];
   }
   Leaf& leaf = as_leaf(*node);
-  return {.path = path_, .leaf = &leaf, .at = leaf.keys.lower_bound(key)};
+  const std::size_t at = leaf.keys.lower_bound(key);
+  if (at < leaf.size() && leaf.entries[at].history != nullptr)
+    raft::prefetch(leaf.entries[at].history, sizeof(HistoryChunk));
+  return {.path = path_, .leaf = &leaf, .at = at};
 }
 
 void KeyIndex::grow_root() {

@@ -5,6 +5,7 @@
 #include <limits>
 
 #include "libraft/base/check.h"
+#include "libraft/base/prefetch.h"
 
 namespace kv {
 namespace {
@@ -61,6 +62,7 @@ void PackedKeys::append(const PackedKeys& other, std::size_t from, std::size_t t
 }
 
 std::size_t PackedKeys::lower_bound(std::string_view key) const {
+  raft::prefetch_beginning({bytes_.get(), bytes()});
   std::size_t low = 0;
   std::size_t high = count_;
   while (low < high) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <boost/container/small_vector.hpp>
 #include <limits>
 #include <ranges>
 #include <utility>
@@ -93,7 +94,11 @@ std::expected<void, ReadFault> RangeReader::open(Counting counting) {
 }
 
 std::int64_t RangeReader::count_keys() const {
-  if (range_.kind != KeyRange::Kind::kOne && end_.sub == 0) {
+  if (range_.kind == KeyRange::Kind::kOne) {
+    const IndexCursor& at = position_.cursor;
+    return at.valid() && range_.is_before_end(at.key()) && visible_row(at.key(), at.entry()) ? 1 : 0;
+  }
+  if (end_.sub == 0) {
     std::size_t keys_left = kAll;
     return static_cast<std::int64_t>(*context_.index.count_live_at(range_, end_.main - 1, keys_left));
   }
@@ -153,7 +158,7 @@ raft::Result<void> RangeReader::scan_part(std::size_t bytes_max) {
 
 raft::Result<void> RangeReader::load_part(Fields fields) {
   if (fields == Fields::kOfIndex) return {};
-  std::vector<WantedRecord> wanted;
+  boost::container::small_vector<WantedRecord, 1> wanted;
   for (RangeRow& row : part_) {
     if (row.known && fields == Fields::kWithoutValue) continue;
     wanted.push_back({.revision = row.revision, .key = row.kv.key, .out = &row.kv});
@@ -163,8 +168,9 @@ raft::Result<void> RangeReader::load_part(Fields fields) {
   RecordMemory& memory = memory_.emplace();
   // Few records pass through the cache, which those of a large range must not fill.
   const bool skips_cache = wanted.size() < kPartRowsMin && scanned_max_ >= kPartRowsMin;
-  RETURN_IF_ERROR(skips_cache ? context_.records.read_once(wanted, memory)
-                              : context_.records.read(wanted, memory));
+  const std::span records(wanted.data(), wanted.size());
+  RETURN_IF_ERROR(skips_cache ? context_.records.read_once(records, memory)
+                              : context_.records.read(records, memory));
   if (fields == Fields::kWithoutValue) {
     for (RangeRow& row : part_) row.kv.value = {};
   }

@@ -73,7 +73,9 @@ class TaskQueue {
     return {std::move(stream), std::move(task)};
   }
   /// The stream must get no further tasks.
-  void drop(ServerStream& stream) { size_ -= std::exchange(stream.*tasks_, {}).size(); }
+  void drop(ServerStream& stream) {
+    if (size_ > 0) size_ -= std::exchange(stream.*tasks_, {}).size();
+  }
   [[nodiscard]] std::size_t size() const { return size_; }
 
  private:

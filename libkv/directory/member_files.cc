@@ -4,6 +4,7 @@
 
 #include "libkv/directory/layout.h"
 #include "libraft/base/units.h"
+#include "libraft/disk/read_only.h"
 
 namespace kv {
 
@@ -48,6 +49,10 @@ raft::Error MemberFiles::explain(Fault fault) const {
                 "; check --wal-dir; after a restore without --wal-dir, replace it by " + usual_log()};
   }
   if (fault == Fault::kLogLost) {
+    // What is left of a log may have writes that the database lacks.
+    const auto rest =
+        raft::ReadOnlyDatabase::open(files().env(), log(), raft::LogRecoveryMode::kTolerateTornTail);
+    if (!rest && rest.error().code == raft::ErrorCode::kCorruption) return rest.error();
     const std::string place = files().is_file_system() ? read("wal-dir").value_or("") : "";
     const std::size_t line = place.find('\n') + 1;
     const std::string last = line == 0 ? "" : " in " + place.substr(line, place.size() - line - 1);
@@ -66,6 +71,12 @@ raft::Error MemberFiles::explain(Fault fault) const {
     return {raft::ErrorCode::kMismatch, log(),
             "contains a log, but " + root +
                 " belongs to no member; check that its disk is mounted; if it is lost, delete the log too"};
+  }
+  if (files().exists(state())) {
+    return {raft::ErrorCode::kMismatch, root,
+            "contains a log or a state but no identity file; if only " + directory_.identity_file() +
+                " is lost, copy the file owner from the directory of the log to that path; otherwise put the "
+                "missing parts back, or follow DAMAGED DATA in kvd-recovery(7)"};
   }
   return {
       raft::ErrorCode::kMismatch, root,

@@ -19,6 +19,7 @@
 #include "libraft/base/durable_file.h"
 #include "libraft/base/log_event.h"
 #include "libraft/disk/disk_env.h"
+#include "libraft/membership/identity.h"
 
 namespace kv {
 namespace {
@@ -200,6 +201,9 @@ raft::Result<void> migrate_and_tidy(const DataDirectory& directory, const raft::
   const std::string flat = directory.root() + "/identity";
   const auto text = directory.read(flat);
   if (!text || layout::is_guard(flat)) return {};
+  const bool is_damaged_guard =
+      !raft::decode_identity(flat, *text) && ::access((directory.root() + "/snap").c_str(), F_OK) != 0;
+  if (is_damaged_guard) return directory.write(flat, layout::kGuard);
   log_event(log, raft::LogLevel::kWarning, "old-data-ignored",
             {{"msg",
               "the data in member/ is used; the former data is not in the folder that it has replaced, but "

@@ -24,10 +24,19 @@ std::string repair_advice(const raft::Error& error, const Config& config) {
          (in_log ? "kvwal repair " + directory : "kvsnap salvage " + directory + " salvaged.snap");
 }
 
+/// The identity and the owner of the log are copies of each other.
+std::string identity_advice(const raft::Error& error, const DataDirectory& directory) {
+  if (!error.what.starts_with("is damaged")) return "";
+  const std::string owner = directory.log() + "/owner";
+  if (error.where == owner) return "; delete this file, and start the member again";
+  if (error.where != directory.identity_file() || directory.read(owner).value_or("").empty()) return "";
+  return "; replace this file with a copy of " + raft::shell_word(owner);
+}
+
 }  // namespace
 
 raft::Error with_advice(raft::Error error, const Config& config) {
-  error.what += repair_advice(error, config);
+  error.what += repair_advice(error, config) + identity_advice(error, config.directory());
   if (error.code == raft::ErrorCode::kNoSpace)
     error.what +=
         "; free space on this disk, or enlarge it, and start this member again: it still has all its data";

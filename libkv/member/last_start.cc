@@ -83,8 +83,8 @@ raft::Result<std::optional<LastStart>> read_last_start(const DataDirectory& dire
   LastStart start = parse(*text);
   if (text != render(start)) {
     return fail(ErrorCode::kMismatch, path,
-                "is corrupt or was written by a newer version; if kvctl member list shows the current peer "
-                "URLs of this member, remove the file and start kvd again");
+                "is corrupt or was written by a newer version; if this is the only member, or kvctl member "
+                "list shows its current peer URLs, remove the file and start kvd again");
   }
   return std::optional(std::move(start));
 }

@@ -56,8 +56,8 @@ std::string read_manifest(leveldb::Env& env, const std::string& directory) {
   if (!leveldb::ReadFileToString(&env, directory + "/CURRENT", &current).ok()) return "";
   const std::string name = current.substr(0, current.find('\n'));
   std::string manifest;
-  // Reading the directory itself would count as an error of the disk.
-  if (!name.empty()) leveldb::ReadFileToString(&env, directory + "/" + name, &manifest);
+  // A damaged name could lead to a directory, and reading that would count as an error of the disk.
+  if (file_number(name, "MANIFEST-", "")) leveldb::ReadFileToString(&env, directory + "/" + name, &manifest);
   return current + manifest;
 }
 

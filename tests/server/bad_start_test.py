@@ -205,6 +205,47 @@ class WrongDirectories(unittest.TestCase):
             self.server.start().wait_healthy()
             self.assert_keys_exist()
 
+    def test_a_log_without_a_usable_current_file_is_repaired_with_the_writes_that_the_database_lacks(self):
+        current, older = self.server.log_dir / "CURRENT", self.cluster.directory / "older"
+        for number, damage in enumerate((current.unlink, lambda: current.write_bytes(bytes(16)))):
+            self.server.terminate()
+            shutil.copytree(self.server.states_dir, older)
+            with Api(self.server.start().wait_healthy().endpoint) as api:
+                api.put(b"late/%d" % number, b"only in the log", timeout=30)
+            self.server.kill()
+            shutil.rmtree(self.server.states_dir)
+            older.rename(self.server.states_dir)
+            damage()
+            self.assert_exits_with(self.server, DATA)
+            self.assertRegex(self.server.log_tail(1), "CURRENT.*run: kvwal repair")
+            subprocess.run([testenv.binary("kvwal"), "repair", "--yes", self.server.data_dir], check=True, stdout=subprocess.DEVNULL)
+            with Api(self.server.start().wait_healthy().endpoint) as api:
+                self.assertEqual(api.range(b"late/", range_end=b"late0", timeout=30).count, number + 1)
+
+    def test_the_identity_and_the_owner_of_the_log_replace_each_other(self):
+        identity, owner = self.server.home / "identity", self.server.log_dir / "owner"
+        for damage, advice, remedy in (
+                (identity.unlink, f"if only {identity} is lost, copy the file owner", lambda: shutil.copy(owner, identity)),
+                (lambda: identity.write_text(""), f"with a copy of {owner}", lambda: shutil.copy(owner, identity)),
+                (lambda: owner.write_bytes(bytes(60)), "delete this file", owner.unlink)):
+            self.server.terminate()
+            damage()
+            self.assert_exits_with(self.server, CONFIG)
+            self.assertIn(advice, self.server.log_tail(1))
+            remedy()
+            self.server.start().wait_healthy()
+            self.assert_keys_exist()
+
+    def test_a_damaged_guard_against_older_releases_is_written_again(self):
+        self.server.terminate()
+        guard = self.server.data_dir / "identity"
+        text = guard.read_text()
+        guard.write_text(text[:10])
+        self.server.start().wait_healthy()
+        self.assertEqual(guard.read_text(), text)
+        self.assertNotIn("old-data-ignored", self.server.log())
+        self.assert_keys_exist()
+
     def test_missing_log_directory(self):
         """The disk of the log may not be mounted. The member must neither start with an empty log nor delete its state."""
         self.server.terminate()

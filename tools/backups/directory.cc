@@ -111,6 +111,7 @@ raft::Result<void> open_machine(DirectoryInput& state) {
   state.warning = "only the entries up to " + std::to_string(state.machine->applied().index.value()) +
                   " are included, because the log cannot be used: " + state.log_fault->text() +
                   "; later changes of keys, users, roles and authentication are missing";
+  if (state.log_fault->code == raft::ErrorCode::kCorruption) state.warning += "; kvwal repair may save them";
   return {};
 }
 

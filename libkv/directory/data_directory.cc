@@ -108,13 +108,20 @@ DataDirectory DataDirectory::find(const std::string& root) {
   }
   if (plain.member() == root && !plain.has_log() && real.ends_with("/member"))
     return find(std::filesystem::path(real).parent_path());
-  const std::string place = plain.read(plain.home() + kLogPlace).value_or("");
-  const std::string own = real_path(root) + "\n";
-  if (!place.starts_with(own)) return root;
-  const DataDirectory recorded(root, place.substr(own.size(), place.size() - own.size() - 1));
+  const auto log = plain.recorded_log();
+  if (!log) return root;
+  const DataDirectory recorded(root, *log);
   const auto owner = recorded.identity();
-  return (owner ? recorded.check_log(*owner).has_value() : recorded.has_log()) ? recorded
-                                                                               : DataDirectory(root);
+  if (!owner) return recorded.has_log() ? recorded : plain;
+  const bool is_own_rest = !plain.has_log() && plain.read(*log + "/owner") == raft::encode_identity(*owner);
+  return recorded.check_log(*owner) || is_own_rest ? recorded : plain;
+}
+
+std::optional<std::string> DataDirectory::recorded_log() const {
+  const std::string place = read(home() + kLogPlace).value_or("");
+  const std::string own = real_path(root_) + "\n";
+  if (!place.starts_with(own)) return std::nullopt;
+  return place.substr(own.size(), place.size() - own.size() - 1);
 }
 
 raft::Result<void> DataDirectory::record_log(const Identity& identity) const {

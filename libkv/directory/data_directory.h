@@ -118,6 +118,10 @@ class KV_EXPORT DataDirectory {
  private:
   friend class MemberFiles;
 
+  /// Where the log was at the last start, if that is outside, and the directory was not copied or moved
+  /// since.
+  [[nodiscard]] std::optional<std::string> recorded_log() const;
+
   [[nodiscard]] leveldb::Env& files() const;
   [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;
   [[nodiscard]] bool has_placeholder() const;

@@ -5,6 +5,7 @@
 #include "libkv/directory/layout.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/read_only.h"
+#include "libraft/membership/identity.h"
 
 namespace kv {
 
@@ -37,12 +38,24 @@ raft::Result<void> MemberFiles::check_log(const Identity& owner) const {
                     "is not the log of this member, which is " + usual_log() + "; check --wal-dir");
 }
 
+std::optional<std::string> MemberFiles::copy_of_identity() const {
+  if (!files().is_file_system()) return std::nullopt;
+  const std::string file = owner_file(directory_.recorded_log().value_or(usual_log()));
+  if (!raft::decode_identity(file, directory_.read(file).value_or(""))) return std::nullopt;
+  return file;
+}
+
 bool MemberFiles::was_recovered() const {
   return files().exists(directory_.recovery_file()) || files().exists(directory_.last_recovery_file());
 }
 
 raft::Error MemberFiles::explain(Fault fault) const {
   const std::string& root = directory_.root();
+  if (fault == Fault::kOtherLog && log() == usual_log()) {
+    return {raft::ErrorCode::kMismatch, log(),
+            "is the log of another member or cluster than " + root + ", as its file owner differs from " +
+                directory_.identity_file() + "; put back the part that was replaced, or check --wal-dir"};
+  }
   if (fault == Fault::kOtherLog) {
     return {raft::ErrorCode::kMismatch, log(),
             "is the log of another member or cluster than " + root +
@@ -73,10 +86,13 @@ raft::Error MemberFiles::explain(Fault fault) const {
                 " belongs to no member; check that its disk is mounted; if it is lost, delete the log too"};
   }
   if (files().exists(state())) {
+    const auto copy = copy_of_identity();
     return {raft::ErrorCode::kMismatch, root,
-            "contains a log or a state but no identity file; if only " + directory_.identity_file() +
-                " is lost, copy the file owner from the directory of the log to that path; otherwise put the "
-                "missing parts back, or follow DAMAGED DATA in kvd-recovery(7)"};
+            "contains a log or a state but no identity file; " +
+                (copy ? "if only " + directory_.identity_file() + " is lost, replace it with a copy of " +
+                            *copy + "; otherwise "
+                      : "") +
+                "put the missing parts back, or follow DAMAGED DATA in kvd-recovery(7)"};
   }
   return {
       raft::ErrorCode::kMismatch, root,

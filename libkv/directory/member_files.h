@@ -26,6 +26,9 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   raft::Result<void> begin_first_start() const override;
   [[nodiscard]] bool is_first_start() const override;
   raft::Result<void> check_log(const Identity& owner) const override;
+  /// The copy of the identity in the log with which the member last ran, if it is known and intact. The log
+  /// that is given now may be that of another member.
+  [[nodiscard]] std::optional<std::string> copy_of_identity() const;
 
  private:
   [[nodiscard]] raft::Error explain(Fault fault) const override;

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "libkv/directory/member_files.h"
 #include "libraft/base/escape.h"
 
 namespace kv::member {
@@ -19,18 +20,22 @@ std::string repair_advice(const raft::Error& error, const Config& config) {
       error.what.contains("put the original back"))
     return "";
   const std::string directory = raft::shell_word(config.data_dir);
+  const std::string log =
+      config.directory().has_separate_log() ? " --wal-dir " + raft::shell_word(config.directory().log()) : "";
   return "; if a majority of the cluster works without this member, start it with an empty data directory; "
          "otherwise run: " +
-         (in_log ? "kvwal repair " + directory : "kvsnap salvage " + directory + " salvaged.snap");
+         (in_log ? "kvwal repair " + directory + log : "kvsnap salvage " + directory + " salvaged.snap");
 }
 
 /// The identity and the owner of the log are copies of each other.
 std::string identity_advice(const raft::Error& error, const DataDirectory& directory) {
   if (!error.what.starts_with("is damaged")) return "";
-  const std::string owner = directory.log() + "/owner";
-  if (error.where == owner) return "; delete this file, and start the member again";
-  if (error.where != directory.identity_file() || directory.read(owner).value_or("").empty()) return "";
-  return "; replace this file with a copy of " + raft::shell_word(owner);
+  if (error.where == directory.log() + "/owner")
+    return "; if this is the member's own log, delete this file, and start the member again";
+  if (error.where != directory.identity_file()) return "";
+  const auto copy = MemberFiles(directory).copy_of_identity();
+  return copy ? "; replace this file with a copy of " + raft::shell_word(*copy)
+              : "; see DAMAGED DATA in kvd-recovery(7)";
 }
 
 }  // namespace

@@ -225,7 +225,7 @@ class WrongDirectories(unittest.TestCase):
     def test_the_identity_and_the_owner_of_the_log_replace_each_other(self):
         identity, owner = self.server.home / "identity", self.server.log_dir / "owner"
         for damage, advice, remedy in (
-                (identity.unlink, f"if only {identity} is lost, copy the file owner", lambda: shutil.copy(owner, identity)),
+                (identity.unlink, f"if only {identity} is lost, replace it with a copy of {owner}", lambda: shutil.copy(owner, identity)),
                 (lambda: identity.write_text(""), f"with a copy of {owner}", lambda: shutil.copy(owner, identity)),
                 (lambda: owner.write_bytes(bytes(60)), "delete this file", owner.unlink)):
             self.server.terminate()
@@ -235,6 +235,35 @@ class WrongDirectories(unittest.TestCase):
             remedy()
             self.server.start().wait_healthy()
             self.assert_keys_exist()
+
+    def move_log_outside(self) -> Path:
+        self.server.terminate()
+        log = self.server.log_dir.rename(self.cluster.directory / "log")
+        self.server.flags += (f"--wal-dir={log}",)
+        self.server.start().wait_healthy().terminate()
+        return log
+
+    def test_a_lost_identity_is_not_to_be_taken_from_the_log_of_a_stranger(self):
+        log, stranger = self.move_log_outside(), self.other()
+        stranger.start().wait_healthy().terminate()
+        self.server.flags = (*self.server.flags[:-1], f"--wal-dir={stranger.log_dir}")
+        identity = self.server.home / "identity"
+        for damage in (lambda: identity.write_text(""), identity.unlink):
+            damage()
+            self.assert_exits_with(self.server, CONFIG)
+            self.assertIn(f"with a copy of {log}/owner", self.server.log_tail(1))
+        shutil.copy(log / "owner", identity)
+        self.assert_exits_with(self.server, CONFIG, names=["is the log of another member or cluster"])
+
+    def test_a_separate_log_without_its_current_file_is_found_and_repaired(self):
+        log, data = self.move_log_outside(), self.server.data_dir
+        (log / "CURRENT").unlink()
+        self.assert_exits_with(self.server, DATA, names=[f"kvwal repair {data} --wal-dir {log}"])
+        tried = subprocess.run([testenv.binary("kvwal"), "repair", data, "--wal-dir", log], capture_output=True, text=True, check=False)
+        self.assertIn(f"kvwal repair --yes {data} --wal-dir {log}", tried.stderr)
+        subprocess.run([testenv.binary("kvwal"), "repair", "--yes", data], check=True, stdout=subprocess.DEVNULL)
+        self.server.start().wait_healthy()
+        self.assert_keys_exist()
 
     def test_a_damaged_guard_against_older_releases_is_written_again(self):
         self.server.terminate()

@@ -243,7 +243,8 @@ Outcome<void> repair(const ParsedOptions& parsed) {
         kExitData,
         "nothing was changed; to repair the log, and keep a copy of the old one, stop kvd and run: kvwal "
         "repair --yes " +
-            shell_word(parsed.arguments().front()));
+            shell_word(parsed.arguments().front()) +
+            (parsed.text("wal-dir").empty() ? "" : " --wal-dir " + shell_word(wal)));
   }
   std::error_code error;
   const std::string place = fs::canonical(wal, error).string();

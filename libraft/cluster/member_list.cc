@@ -49,8 +49,8 @@ class JoinAnswers {
  public:
   explicit JoinAnswers(const ClusterConfig& config) : config_(config) {}
 
-  /// Returns the result if this response decides it. Anybody may know that a member has run. That it has not
-  /// is only believed from a current list.
+  /// Returns the result if this response decides it. Anybody may know that a member has run. That it has not,
+  /// or that it is no member, is only believed from a current list.
   std::optional<Result<MemberList>> add(MemberListQuery::Response response) {
     auto& [url, list, bytes] = response;
     errors_.erase(url);
@@ -72,7 +72,8 @@ class JoinAnswers {
       // no name before it had started.
       has_successor_ |= at_own_urls != nullptr && (has_run(*list, *at_own_urls) || at_own_urls->replaces ||
                                                    config_.directory->is_first_start());
-      if (list->is_current) awaits_leader_ = false;
+      is_absence_certain_ |= list->is_current;
+      if (list->is_current || !has_successor_) awaits_leader_ = !is_absence_certain_;
       return std::nullopt;
     }
     if (has_run(*list, *self)) return MemberList{.is_lost = true};
@@ -106,6 +107,7 @@ class JoinAnswers {
   std::map<std::string, Error> errors_;  // of those whose last response was one
   std::optional<std::uint64_t> cluster_;
   bool has_successor_ = false;
+  bool is_absence_certain_ = false;
   bool awaits_leader_ = false;
 };
 

@@ -15,6 +15,7 @@ from first_start_test import identity, lose_disk, serve  # noqa: E402
 from member_test import WAIT_SECONDS, started_cluster  # noqa: E402
 from ports import free_port  # noqa: E402
 from server import Server  # noqa: E402
+from waiting import wait_until  # noqa: E402
 
 USAGE, UNAVAILABLE, CONFIG = 64, 69, 78
 
@@ -125,6 +126,23 @@ class Join(unittest.TestCase):
             kvctl("member", "remove", ident)
             self.refused(server, CONFIG, "is no longer in cluster", "kvctl member add n2")
             cluster.servers.remove(server)
+
+    def test_it_does_not_believe_a_member_that_has_missed_its_addition(self):
+        with started_cluster(3, flags=("--strict-reconfig-check=false",)) as (cluster, kvctl):
+            first, second, late = cluster.servers
+            late.terminate()
+            server = Server("kvd", "n4", cluster.directory / "n4", free_port(), free_port(), flags=("--initial-cluster-state=existing",))
+            wait_until(first.is_healthy, "the other two have a leader")
+            kvctl("member", "add", "n4", "--promote", f"--peer-urls=http://127.0.0.1:{server.peer_port}", endpoints=first.endpoint)
+            cluster.servers.append(server)
+            server.initial_cluster = ",".join(f"{one.name}=http://127.0.0.1:{one.peer_port}" for one in cluster.servers)
+            first.kill()
+            second.kill()
+            late.start().wait_for_log("event=peer-unreachable")
+            server.start().wait_for_log("waiting until the cluster has a leader")
+            first.start()
+            second.start()
+            kvctl("wait", "member", "n4", "voter", endpoints=first.endpoint)
 
     def test_a_removed_member_exits_at_its_next_start(self):
         with started_cluster(1) as (cluster, kvctl):

@@ -110,9 +110,9 @@ def join(server, added: str) -> Server:
 
 
 @contextlib.contextmanager
-def started_cluster(size: int):
+def started_cluster(size: int, **options):
     """A new cluster, and kvctl for it, which waits until members can be changed."""
-    with Cluster("kvd", size) as cluster:
+    with Cluster("kvd", size, **options) as cluster:
         yield cluster, Kvctl(cluster)
 
 

@@ -84,7 +84,12 @@ def hashes(world, numbers):
 def doctor(world, numbers):
     before, members, began = set(world.troubles), world.members, time.monotonic()
     done = world.run(world.kvctl_command("doctor"))
-    lasting = [(one.machine.name, one.what) for one in before & world.troubles
+
+    def described(trouble) -> str:
+        """Until the leader has noticed a pause, doctor cannot tell it from a firewall, and only warns."""
+        return "has just been paused" if trouble.what == "is paused" and began - trouble.since < NOTICE_SECONDS else trouble.what
+
+    lasting = [(one.machine.name, described(one)) for one in before & world.troubles
                if one.machine.is_settled and (one.what != "is cut off" or len(members) > 1 and began - one.since > NOTICE_SECONDS)]
     for kind, text in check_doctor(done.returncode, done.stdout, lasting if members is world.members else []):
         raise Wrong(kind, text)

@@ -32,10 +32,15 @@ raft::Result<void> MemberFiles::check_log(const Identity& owner) const {
         "has a restored member that was copied over an older one, so their files are mixed; move this "
         "folder away, and copy or restore again");
   }
+  RETURN_IF_ERROR(check_log_owner(owner));  // first, so that nobody is told to repair a foreign log
   RETURN_IF_ERROR(MemberDirectory::check_log(owner));
-  if (files().exists(owner_file(log())) || !files().exists(owner_file(usual_log()))) return {};
+  if (files().exists(owner_file(log()))) return {};
+  const auto last = files().is_file_system() ? directory_.recorded_log() : std::nullopt;
+  const bool is_still_there = last && directory_.read(owner_file(*last)) == raft::encode_identity(owner);
+  const std::string own = is_still_there ? *last : usual_log();
+  if (!files().exists(owner_file(own))) return {};
   return raft::fail(raft::ErrorCode::kMismatch, log(),
-                    "is not the log of this member, which is " + usual_log() + "; check --wal-dir");
+                    "is not the log of this member, which is " + own + "; check --wal-dir");
 }
 
 std::optional<std::string> MemberFiles::copy_of_identity() const {
@@ -57,9 +62,11 @@ raft::Error MemberFiles::explain(Fault fault) const {
                 directory_.identity_file() + "; put back the part that was replaced, or check --wal-dir"};
   }
   if (fault == Fault::kOtherLog) {
+    const std::string restored = files().exists(usual_log())
+                                     ? "; after a restore without --wal-dir, replace it by " + usual_log()
+                                     : "";
     return {raft::ErrorCode::kMismatch, log(),
-            "is the log of another member or cluster than " + root +
-                "; check --wal-dir; after a restore without --wal-dir, replace it by " + usual_log()};
+            "is the log of another member or cluster than " + root + "; check --wal-dir" + restored};
   }
   if (fault == Fault::kLogLost) {
     // What is left of a log may have writes that the database lacks.

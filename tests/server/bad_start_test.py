@@ -255,6 +255,22 @@ class WrongDirectories(unittest.TestCase):
         shutil.copy(log / "owner", identity)
         self.assert_exits_with(self.server, CONFIG, names=["is the log of another member or cluster"])
 
+    def test_the_damaged_log_of_a_stranger_is_neither_used_nor_repaired(self):
+        log, stranger = self.move_log_outside(), self.other()
+        stranger.start().wait_healthy().terminate()
+        self.server.flags = (*self.server.flags[:-1], f"--wal-dir={stranger.log_dir}")
+        owner = (stranger.log_dir / "owner").rename(stranger.directory / "owner")
+        self.assert_exits_with(self.server, CONFIG, names=[f"is not the log of this member, which is {log}"])
+        owner.rename(stranger.log_dir / "owner")
+        (stranger.log_dir / "CURRENT").unlink()
+        before = fingerprint(stranger.data_dir)
+        self.assert_exits_with(self.server, CONFIG, names=["is the log of another member or cluster"])
+        repair = [testenv.binary("kvwal"), "repair", "--yes", self.server.data_dir, "--wal-dir", stranger.log_dir]
+        refused = subprocess.run(repair, capture_output=True, text=True, check=False)
+        self.assertEqual(refused.returncode, DATA)
+        self.assertIn("is the log of another member or cluster", refused.stderr)
+        self.assertEqual(fingerprint(stranger.data_dir), before)
+
     def test_a_separate_log_without_its_current_file_is_found_and_repaired(self):
         log, data = self.move_log_outside(), self.server.data_dir
         (log / "CURRENT").unlink()

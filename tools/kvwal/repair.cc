@@ -228,6 +228,9 @@ Outcome<void> repair(const ParsedOptions& parsed) {
       parsed.text("wal-dir").empty() ? kv::DataDirectory::find(data_dir).log() : parsed.text("wal-dir");
   TRY(check_readable(wal));
   TRY_ASSIGN(const auto identity, kv::DataDirectory(data_dir).identity());
+  const auto own = kv::DataDirectory(data_dir, wal).check_log_owner(identity);
+  // A damaged file `owner` does not prevent the repair.
+  if (!own && own.error().where == wal) return refuse(kExitData, own.error().text());
   const auto lock = parsed.is_on("yes") ? kv::DataDirectory(data_dir, wal).lock_log() : nullptr;
   if (!lock) return refuse(kExitUnavailable, lock.error().text());
   TRY_ASSIGN(const RepairPlan plan, make_plan(data_dir, wal, identity));

@@ -34,20 +34,26 @@ raft::Result<void> MemberFiles::check_log(const Identity& owner) const {
   }
   RETURN_IF_ERROR(check_log_owner(owner));  // first, so that nobody is told to repair a foreign log
   RETURN_IF_ERROR(MemberDirectory::check_log(owner));
-  if (files().exists(owner_file(log()))) return {};
+  return check_log_place(owner);
+}
+
+raft::Result<Identity> MemberFiles::owner_of(const std::string& log) const {
+  return raft::decode_identity(owner_file(log), directory_.read(owner_file(log)).value_or(""));
+}
+
+raft::Result<void> MemberFiles::check_log_place(const Identity& owner) const {
+  if (owner_of(log())) return {};
   const auto last = files().is_file_system() ? directory_.recorded_log() : std::nullopt;
-  const bool is_still_there = last && directory_.read(owner_file(*last)) == raft::encode_identity(owner);
-  const std::string own = is_still_there ? *last : usual_log();
-  if (!files().exists(owner_file(own))) return {};
+  const std::string own = last && owner_of(*last) == owner ? *last : usual_log();
+  if (!owner_of(own)) return {};
   return raft::fail(raft::ErrorCode::kMismatch, log(),
                     "is not the log of this member, which is " + own + "; check --wal-dir");
 }
 
 std::optional<std::string> MemberFiles::copy_of_identity() const {
   if (!files().is_file_system()) return std::nullopt;
-  const std::string file = owner_file(directory_.recorded_log().value_or(usual_log()));
-  if (!raft::decode_identity(file, directory_.read(file).value_or(""))) return std::nullopt;
-  return file;
+  const std::string last = directory_.recorded_log().value_or(usual_log());
+  return owner_of(last) ? std::optional(owner_file(last)) : std::nullopt;
 }
 
 bool MemberFiles::was_recovered() const {

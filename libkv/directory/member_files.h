@@ -26,6 +26,8 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   raft::Result<void> begin_first_start() const override;
   [[nodiscard]] bool is_first_start() const override;
   raft::Result<void> check_log(const Identity& owner) const override;
+  /// Returns kMismatch if the log does not say whose it is, while the member's own is in another place.
+  raft::Result<void> check_log_place(const Identity& owner) const;
   /// The copy of the identity in the log with which the member last ran, if it is known and intact. The log
   /// that is given now may be that of another member.
   [[nodiscard]] std::optional<std::string> copy_of_identity() const;
@@ -35,6 +37,7 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   [[nodiscard]] std::string explain_owner(const Identity& found, const Identity& owner) const override;
   [[nodiscard]] std::string permanent_part() const override { return state(); }
   [[nodiscard]] bool was_recovered() const override;
+  [[nodiscard]] raft::Result<Identity> owner_of(const std::string& log) const;
   /// Where the log is without --wal-dir.
   [[nodiscard]] std::string usual_log() const;
 

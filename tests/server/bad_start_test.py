@@ -259,17 +259,24 @@ class WrongDirectories(unittest.TestCase):
         log, stranger = self.move_log_outside(), self.other()
         stranger.start().wait_healthy().terminate()
         self.server.flags = (*self.server.flags[:-1], f"--wal-dir={stranger.log_dir}")
+
+        def assert_refused(text: str) -> None:
+            before = fingerprint(stranger.data_dir)
+            self.assert_exits_with(self.server, CONFIG)
+            self.assertIn(text, self.server.log_tail(1))
+            repair = [testenv.binary("kvwal"), "repair", "--yes", self.server.data_dir, "--wal-dir", stranger.log_dir]
+            refused = subprocess.run(repair, capture_output=True, text=True, check=False)
+            self.assertEqual(refused.returncode, DATA)
+            self.assertIn(text, refused.stderr)
+            self.assertEqual(fingerprint(stranger.data_dir), before)
+
         owner = (stranger.log_dir / "owner").rename(stranger.directory / "owner")
-        self.assert_exits_with(self.server, CONFIG, names=[f"is not the log of this member, which is {log}"])
+        assert_refused(f"is not the log of this member, which is {log}")
+        (stranger.log_dir / "owner").touch()
+        assert_refused(f"is not the log of this member, which is {log}")
         owner.rename(stranger.log_dir / "owner")
         (stranger.log_dir / "CURRENT").unlink()
-        before = fingerprint(stranger.data_dir)
-        self.assert_exits_with(self.server, CONFIG, names=["is the log of another member or cluster"])
-        repair = [testenv.binary("kvwal"), "repair", "--yes", self.server.data_dir, "--wal-dir", stranger.log_dir]
-        refused = subprocess.run(repair, capture_output=True, text=True, check=False)
-        self.assertEqual(refused.returncode, DATA)
-        self.assertIn("is the log of another member or cluster", refused.stderr)
-        self.assertEqual(fingerprint(stranger.data_dir), before)
+        assert_refused("is the log of another member or cluster")
 
     def test_a_separate_log_without_its_current_file_is_found_and_repaired(self):
         log, data = self.move_log_outside(), self.server.data_dir
@@ -278,6 +285,16 @@ class WrongDirectories(unittest.TestCase):
         tried = subprocess.run([testenv.binary("kvwal"), "repair", data, "--wal-dir", log], capture_output=True, text=True, check=False)
         self.assertIn(f"kvwal repair --yes {data} --wal-dir {log}", tried.stderr)
         subprocess.run([testenv.binary("kvwal"), "repair", "--yes", data], check=True, stdout=subprocess.DEVNULL)
+        self.server.start().wait_healthy()
+        self.assert_keys_exist()
+
+    def test_a_copy_of_a_damaged_log_is_repaired_and_used(self):
+        log, copy = self.move_log_outside(), self.cluster.directory / "copy"
+        (log / "CURRENT").unlink()
+        shutil.copytree(log, copy)
+        subprocess.run([testenv.binary("kvwal"), "repair", "--yes", self.server.data_dir, "--wal-dir", copy], check=True,
+                       stdout=subprocess.DEVNULL)
+        self.server.flags = (*self.server.flags[:-1], f"--wal-dir={copy}")
         self.server.start().wait_healthy()
         self.assert_keys_exist()
 

@@ -228,7 +228,9 @@ Outcome<void> repair(const ParsedOptions& parsed) {
       parsed.text("wal-dir").empty() ? kv::DataDirectory::find(data_dir).log() : parsed.text("wal-dir");
   TRY(check_readable(wal));
   TRY_ASSIGN(const auto identity, kv::DataDirectory(data_dir).identity());
-  const auto own = kv::DataDirectory(data_dir, wal).check_log_owner(identity);
+  const kv::MemberFiles files(kv::DataDirectory(data_dir, wal));
+  auto own = files.check_log_place(identity);
+  if (own) own = files.check_log_owner(identity);
   // A damaged file `owner` does not prevent the repair.
   if (!own && own.error().where == wal) return refuse(kExitData, own.error().text());
   const auto lock = parsed.is_on("yes") ? kv::DataDirectory(data_dir, wal).lock_log() : nullptr;
@@ -256,6 +258,9 @@ Outcome<void> repair(const ParsedOptions& parsed) {
   const std::string copy = name_of_copy(in_place ? place + "/wal" : place);
   fs::remove_all(repaired, error);  // from an interrupted repair
   TRY(write_log(wal, repaired, plan));
+  const kv::DataDirectory directory(data_dir);
+  if (const auto name = directory.read(wal + "/owner"); name && own)
+    TRY(directory.write(repaired + "/owner", *name));
   TRY(take_owner(wal, repaired));
   TRY(in_place ? swap_files(place, repaired, copy) : swap_logs(place, repaired, copy));
   std::printf("Repaired. The old log is in %s; delete it when you no longer need it.\n", copy.c_str());

@@ -4,7 +4,9 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <cstdio>
+#include <string_view>
 #include <utility>
 
 #include "libraft/base/bytes.h"
@@ -16,9 +18,12 @@ namespace {
 // The complete file, with two hexadecimal numbers. Later formats change the first line.
 constexpr const char* kIdentityFormat = "kvd data directory, format 1\ncluster %016llx\nmember %016llx\n";
 
-bool names_later_format(const std::string& text) {
+bool names_later_format(std::string_view text) {
+  constexpr std::string_view kHead = "kvd data directory, format ";
+  if (!text.starts_with(kHead)) return false;
   unsigned format = 0;
-  return std::sscanf(text.c_str(), "kvd data directory, format %9u", &format) == 1 && format > 1;
+  std::from_chars(text.data() + kHead.size(), text.data() + text.size(), format);
+  return format > 1;
 }
 
 }  // namespace

@@ -44,7 +44,7 @@ raft::Result<Identity> MemberFiles::owner_of(const std::string& log) const {
 raft::Result<void> MemberFiles::check_log_place(const Identity& owner) const {
   if (owner_of(log())) return {};
   const auto last = files().is_file_system() ? directory_.recorded_log() : std::nullopt;
-  const std::string own = last && owner_of(*last) == owner ? *last : usual_log();
+  const std::string own = last && owner_of(*last).value_or(Identity()) == owner ? *last : usual_log();
   if (layout::real_path(own) == layout::real_path(log()) || !owner_of(own)) return {};
   return raft::fail(raft::ErrorCode::kMismatch, log(),
                     "is not the log of this member, which is " + own + "; check --wal-dir");

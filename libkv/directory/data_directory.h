@@ -101,7 +101,6 @@ class KV_EXPORT DataDirectory {
   raft::Result<void> record_log_place(const std::string& root, const std::string& log) const;
   /// Returns kCorruption if the log is missing, and kMismatch if it is that of another member.
   raft::Result<void> check_log(const Identity& identity) const;
-  raft::Result<void> check_log_owner(const Identity& identity) const;
   /// For a running member: returns an error if a part has vanished, or now belongs to another member.
   raft::Result<void> check_unchanged(const Identity& identity) const;
   /// Orders that the data is moved out of the way, because the member was replaced.
@@ -132,6 +131,7 @@ class KV_EXPORT DataDirectory {
   raft::Result<void> create_placeholders(const std::string& member, bool with_log) const;
   raft::Result<void> remove(const std::string& path) const;
   raft::Result<void> rename(const std::string& from, const std::string& to) const;
+  raft::Result<void> check_log_owner(const Identity& identity) const;
 
   std::string root_;
   std::string log_;  // as it was given

@@ -109,7 +109,9 @@ void Cluster::grow() {
     if (lead == nullptr) continue;
     const raft::NodeId id(members + 1);
     if (node(id) == nullptr) join(next_id());
-    if (lead->membership().is_voter(id)) {
+    // Until the promotion is complete, the cluster cannot lose any of its earlier members.
+    const raft::Configuration& newest = lead->core().shared().configurations.newest();
+    if (newest.members.is_voter(id) && !newest.members.joint() && newest.index <= lead->status().commit) {
       ++members;
     } else if (!lead->membership().has(id)) {
       clients_.write(*lead, addition_of(id), options_.request_timeout());

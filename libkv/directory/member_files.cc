@@ -32,22 +32,43 @@ raft::Result<void> MemberFiles::check_log(const Identity& owner) const {
         "has a restored member that was copied over an older one, so their files are mixed; move this "
         "folder away, and copy or restore again");
   }
-  RETURN_IF_ERROR(check_log_owner(owner));  // first, so that nobody is told to repair a foreign log
-  RETURN_IF_ERROR(MemberDirectory::check_log(owner));
-  return check_log_place(owner);
+  // These come first, so that nobody is told to repair a foreign log.
+  RETURN_IF_ERROR(check_log_owner(owner));
+  if (auto placed = check_log_place(); !placed && (has_log() || damage_of_log())) return placed;
+  return MemberDirectory::check_log(owner);
+}
+
+std::optional<raft::Error> MemberFiles::damage_of_log() const {
+  const auto rest =
+      raft::ReadOnlyDatabase::open(files().env(), log(), raft::LogRecoveryMode::kTolerateTornTail);
+  if (rest || rest.error().code != raft::ErrorCode::kCorruption) return std::nullopt;
+  return rest.error();
+}
+
+std::optional<std::string> MemberFiles::last_separate_log() const {
+  const std::string place = files().is_file_system() ? read("wal-dir").value_or("") : "";
+  const std::size_t line = place.find('\n') + 1;
+  return line == 0 ? std::nullopt : std::optional(place.substr(line, place.size() - line - 1));
+}
+
+bool MemberFiles::has_usual_log() const {
+  return DataDirectory(directory_.root(), "", directory_.disk_).has_log();
 }
 
 raft::Result<Identity> MemberFiles::owner_of(const std::string& log) const {
   return raft::decode_identity(owner_file(log), directory_.read(owner_file(log)).value_or(""));
 }
 
-raft::Result<void> MemberFiles::check_log_place(const Identity& owner) const {
-  if (owner_of(log())) return {};
-  const auto last = files().is_file_system() ? directory_.recorded_log() : std::nullopt;
-  const std::string own = last && owner_of(*last).value_or(Identity()) == owner ? *last : usual_log();
-  if (layout::real_path(own) == layout::real_path(log()) || !owner_of(own)) return {};
+raft::Result<void> MemberFiles::check_log_place() const {
+  if (owner_of(log()) || is_first_start()) return {};
+  const std::string last = last_separate_log().value_or(usual_log());
+  if (layout::real_path(last) == layout::real_path(log())) return {};
+  // The releases before fead8ac recorded neither the owner nor the place.
+  if (directory_.is_flat() && !owner_of(last)) return {};
   return raft::fail(raft::ErrorCode::kMismatch, log(),
-                    "is not the log of this member, which is " + own + "; check --wal-dir");
+                    "has no valid file named owner, and the log of this member was last in " + last +
+                        "; check --wal-dir; only if you have moved that log here, copy " +
+                        directory_.identity_file() + " to " + owner_file(log()));
 }
 
 std::optional<std::string> MemberFiles::copy_of_identity() const {
@@ -68,7 +89,7 @@ raft::Error MemberFiles::explain(Fault fault) const {
                 directory_.identity_file() + "; put back the part that was replaced, or check --wal-dir"};
   }
   if (fault == Fault::kOtherLog) {
-    const std::string restored = files().exists(usual_log())
+    const std::string restored = has_usual_log() && !last_separate_log()
                                      ? "; after a restore without --wal-dir, replace it by " + usual_log()
                                      : "";
     return {raft::ErrorCode::kMismatch, log(),
@@ -76,14 +97,10 @@ raft::Error MemberFiles::explain(Fault fault) const {
   }
   if (fault == Fault::kLogLost) {
     // What is left of a log may have writes that the database lacks.
-    const auto rest =
-        raft::ReadOnlyDatabase::open(files().env(), log(), raft::LogRecoveryMode::kTolerateTornTail);
-    if (!rest && rest.error().code == raft::ErrorCode::kCorruption) return rest.error();
-    const std::string place = files().is_file_system() ? read("wal-dir").value_or("") : "";
-    const std::size_t line = place.find('\n') + 1;
-    const std::string last = line == 0 ? "" : " in " + place.substr(line, place.size() - line - 1);
-    const bool is_at_usual_place =
-        directory_.has_separate_log() && last.empty() && files().exists(usual_log());
+    if (const auto damage = damage_of_log()) return *damage;
+    const auto place = last_separate_log();
+    const std::string last = place ? " in " + *place : "";
+    const bool is_at_usual_place = directory_.has_separate_log() && !place && has_usual_log();
     const std::string restored =
         is_at_usual_place ? "; after a restore without --wal-dir, move " + usual_log() + " here" : "";
     return {raft::ErrorCode::kCorruption, log(),

@@ -26,8 +26,9 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   raft::Result<void> begin_first_start() const override;
   [[nodiscard]] bool is_first_start() const override;
   raft::Result<void> check_log(const Identity& owner) const override;
-  /// Returns kMismatch if the log does not say whose it is, while the member's own is in another place.
-  raft::Result<void> check_log_place(const Identity& owner) const;
+  /// Returns kMismatch if the log does not say whose it is, and the member last ran with one in another
+  /// place.
+  raft::Result<void> check_log_place() const;
   /// The copy of the identity in the log with which the member last ran, if it is known and intact. The log
   /// that is given now may be that of another member.
   [[nodiscard]] std::optional<std::string> copy_of_identity() const;
@@ -40,6 +41,10 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   [[nodiscard]] raft::Result<Identity> owner_of(const std::string& log) const;
   /// Where the log is without --wal-dir.
   [[nodiscard]] std::string usual_log() const;
+  [[nodiscard]] bool has_usual_log() const;
+  /// The --wal-dir of the last start, even if the data directory was in another place then.
+  [[nodiscard]] std::optional<std::string> last_separate_log() const;
+  [[nodiscard]] std::optional<raft::Error> damage_of_log() const;
 
   const DataDirectory directory_;
 };

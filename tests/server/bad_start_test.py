@@ -218,6 +218,8 @@ class WrongDirectories(unittest.TestCase):
             damage()
             self.assert_exits_with(self.server, DATA)
             self.assertRegex(self.server.log_tail(1), "CURRENT.*run: kvwal repair")
+            status = subprocess.run([testenv.binary("kvsnap"), "verify", self.server.data_dir], capture_output=True, text=True, check=False)
+            self.assertIn("kvwal repair may save them", status.stderr)
             subprocess.run([testenv.binary("kvwal"), "repair", "--yes", self.server.data_dir], check=True, stdout=subprocess.DEVNULL)
             with Api(self.server.start().wait_healthy().endpoint) as api:
                 self.assertEqual(api.range(b"late/", range_end=b"late0", timeout=30).count, number + 1)
@@ -270,13 +272,50 @@ class WrongDirectories(unittest.TestCase):
             self.assertIn(text, refused.stderr)
             self.assertEqual(fingerprint(stranger.data_dir), before)
 
+        unknown = f"has no valid file named owner, and the log of this member was last in {log}"
         owner = (stranger.log_dir / "owner").rename(stranger.directory / "owner")
-        assert_refused(f"is not the log of this member, which is {log}")
+        assert_refused(unknown)
         (stranger.log_dir / "owner").touch()
-        assert_refused(f"is not the log of this member, which is {log}")
-        owner.rename(stranger.log_dir / "owner")
+        assert_refused(unknown)
+        log.rename(log.with_name("not-mounted"))
+        assert_refused(unknown)
+        self.server.directory = self.server.directory.rename(self.cluster.directory / "moved")
+        assert_refused(unknown)
         (stranger.log_dir / "CURRENT").unlink()
+        assert_refused(unknown)
+        owner.rename(stranger.log_dir / "owner")
+        self.server.log_dir.mkdir(exist_ok=True)
         assert_refused("is the log of another member or cluster")
+        self.assertNotIn("replace it", self.server.log_tail(1))
+
+    def test_a_log_without_its_owner_is_used_where_it_was_and_elsewhere_once_the_operator_has_named_it(self):
+        log, moved = self.move_log_outside(), self.cluster.directory / "other-disk"
+        (log / "owner").unlink()
+        self.server.directory = self.server.directory.rename(self.cluster.directory / "moved")
+        self.server.start().wait_healthy().terminate()
+        (log.rename(moved) / "owner").unlink()
+        self.server.flags = (*self.server.flags[:-1], f"--wal-dir={moved}")
+        self.assert_exits_with(self.server, CONFIG, names=[f"copy {self.server.home}/identity to {moved}/owner"])
+        shutil.copy(self.server.home / "identity", moved / "owner")
+        self.server.start().wait_healthy()
+        self.assert_keys_exist()
+
+    def test_the_log_of_a_stranger_in_the_usual_place_is_refused(self):
+        self.server.terminate()
+        stranger = self.other()
+        stranger.start().wait_healthy().terminate()
+        shutil.rmtree(self.server.log_dir)
+        shutil.copytree(stranger.log_dir, self.server.log_dir)
+        self.assert_exits_with(self.server, CONFIG, names=[f"differs from {self.server.home}/identity; put back the part"])
+
+    def test_a_damaged_record_of_the_last_start_can_be_removed(self):
+        self.server.terminate()
+        record = self.server.home / "last-start"
+        record.write_bytes(bytes(40))
+        self.assert_exits_with(self.server, CONFIG, names=[f"{record}: is corrupt", "remove the file"])
+        record.unlink()
+        self.server.start().wait_healthy()
+        self.assert_keys_exist()
 
     def test_a_separate_log_without_its_current_file_is_found_and_repaired(self):
         log, data = self.move_log_outside(), self.server.data_dir

@@ -105,8 +105,9 @@ class LostData(unittest.TestCase):
             tool("kvsnap", "restore", backup, f"--data-dir={server.data_dir}", "--name=n1",
                  f"--initial-cluster={server.initial_cluster}")
             self.assert_refused(server, CONFIG, f"{log}: is the log of another member or cluster")
+            self.assertIn(f"replace it by {server.log_dir}", server.log_tail(1))
             remove(log / "owner")  # as older versions left it
-            self.assert_refused(server, CONFIG, f"{log}: is not the log of this member")
+            self.assert_refused(server, CONFIG, f"{log}: has no valid file named owner")
             remove(log)
             server.log_dir.rename(log)
             serve(server)

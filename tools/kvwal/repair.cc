@@ -229,7 +229,7 @@ Outcome<void> repair(const ParsedOptions& parsed) {
   TRY(check_readable(wal));
   TRY_ASSIGN(const auto identity, kv::DataDirectory(data_dir).identity());
   const kv::MemberFiles files(kv::DataDirectory(data_dir, wal));
-  auto own = files.check_log_place(identity);
+  auto own = files.check_log_place();
   if (own) own = files.check_log_owner(identity);
   // A damaged file `owner` does not prevent the repair.
   if (!own && own.error().where == wal) return refuse(kExitData, own.error().text());

@@ -147,7 +147,7 @@ void Servers::on_identified(Machine& machine, std::uint64_t cluster, raft::NodeI
   if (server.member() != nullptr && server.member()->self() == id) return;
   // The history that has survived a fork may not know that the member has run.
   if (server.member() == nullptr && lost_.contains(id) &&
-      (may_return_.erase(id) > 0 || cluster_.is_forked())) {
+      (may_return_.erase(id) > 0 || cluster_.is_forked() || is_voted_out(id))) {
     cluster_.coverage().hit(CoverageEvent::kLearnerReturned);
     returned_.insert(id);
     lost_.erase(id);
@@ -239,7 +239,7 @@ void Servers::give_up_member(Machine& machine) {
   if (const Node* const member = machine.server->member()) {
     const raft::NodeId id = member->self();
     cluster_.retire(id);
-    lost_.insert(id);
+    lost_[id] = cluster_.raft().highest_committed();
     may_return_.erase(id);
     if (!cluster_.raft().was_voter(id) && !is_named(id)) may_return_.insert(id);
   }
@@ -287,6 +287,13 @@ bool Servers::may_lose(const Machine& machine) {
   // Members that are being added may not count yet.
   return cluster_.options().faults.membership == 0 ||
          static_cast<std::size_t>(others) + 1 == machines_.size();
+}
+
+/// Whether the others have taken the vote from a lost member without its help, and before it had a name. It
+/// remains a learner if its successor is removed at that moment, and its old votes can no longer count.
+bool Servers::is_voted_out(raft::NodeId member) {
+  const raft::Configuration committed = cluster_.raft().committed_configuration();
+  return committed.index > lost_.at(member) && !committed.members.is_voter(member) && !is_named(member);
 }
 
 bool Servers::is_named(raft::NodeId member) {

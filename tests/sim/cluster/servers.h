@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <list>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -132,6 +133,7 @@ class Servers {
   bool has_data(Machine& machine);
   bool may_lose(const Machine& machine);
   bool is_named(raft::NodeId member);
+  [[nodiscard]] bool is_voted_out(raft::NodeId member);
   Machine& machine_of(const Server& server);
   [[nodiscard]] bool is_on(const Machine& machine) const;
   void mount(Machine& machine);
@@ -141,9 +143,9 @@ class Servers {
   std::vector<raft::NodeId> founders_;
   std::list<Machine> machines_;
   std::list<Clone> clones_;
-  std::set<raft::NodeId> lost_;        // members whose disks were lost
-  std::set<raft::NodeId> may_return_;  // those among them that have had neither a name nor a vote
-  std::set<raft::NodeId> returned_;    // and have run again with an empty disk
+  std::map<raft::NodeId, raft::Index> lost_;  // members whose disks were lost, and the commit index then
+  std::set<raft::NodeId> may_return_;         // those among them that have had neither a name nor a vote
+  std::set<raft::NodeId> returned_;           // and have run again with an empty disk
   std::uint64_t cluster_id_ = 0;
   std::string reported_loss_;
   bool was_recovered_ = false;

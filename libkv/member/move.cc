@@ -47,7 +47,8 @@ raft::Result<FoundingFile> members_of(const move::EtcdMember& etcd, const Config
   if (!etcd.voters.contains(etcd.id)) {
     return raft::fail(raft::ErrorCode::kMismatch, config.data_dir,
                       "belongs to a learner or a removed member of etcd; move the voters, and then add this "
-                      "one as a new member");
+                      "one as a new member" +
+                          std::string(config.wal_dir.empty() ? "" : "; if it is a voter, check --wal-dir"));
   }
   RETURN_IF_ERROR(check_not_forced(config, etcd.voters.size()));
   auto voters = etcd.voters;

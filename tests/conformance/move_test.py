@@ -174,6 +174,20 @@ class OneMember(unittest.TestCase):
             self.assertEqual([path.name for path in server.data_dir.iterdir()], ["member"])
             self.assertFalse(server.home.exists())
 
+    def test_the_log_of_another_cluster_is_refused(self):
+        with self.cluster, Cluster("etcd", 1) as other:
+            server, [stranger] = self.server, other.servers
+            put(server, b"own", 1)
+            put(stranger, b"foreign", 5)
+            server.terminate()
+            stranger.terminate()
+            refusal = move_stopped(server, f"--wal-dir={stranger.data_dir}/member/wal", code=CONFIG)
+            self.assertIn("does not know; check --wal-dir", refusal)
+            move_stopped(server)
+            become("kvd", server)
+            wait_healthy(server)
+            self.assertEqual(len(state(server)["keys"]), 1)
+
     def test_a_restored_or_forced_member_takes_its_name_and_urls_from_the_options(self):
         server, backup = self.server, self.cluster.directory / "backup.db"
 

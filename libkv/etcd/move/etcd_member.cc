@@ -95,6 +95,8 @@ class Membership {
         learners_.insert(id);
     }
   }
+  /// Whether the buckets have this member, as a present or a removed one.
+  [[nodiscard]] bool is_stored(std::uint64_t id) const { return accepted_.contains(id); }
   [[nodiscard]] std::map<std::uint64_t, EtcdPeer> voters() {
     std::map<std::uint64_t, EtcdPeer> voters;
     for (const std::uint64_t id : voters_) voters[id] = known_[id];
@@ -180,8 +182,16 @@ raft::Result<EtcdMember> read_etcd_member(const std::string& states, const std::
     const bool is_new = entry.index > snapshot.last.index.value();
     if (is_new && entry.term < snapshot.last.term.value()) continue;  // replaced by a snapshot of the leader
     const bool is_stored = entry.index <= position.index;
-    if (entry.changes_members)
+    if (entry.changes_members) {
+      // Without a snapshot, only the buckets tie the database to the log. Not so after a restore, see above.
+      if (is_stored && snapshot.voters.empty() && field_of(entry.data, 3).value == member.id &&
+          !membership.is_stored(member.id)) {
+        return fail(ErrorCode::kMismatch, log,
+                    "is the log of member " + raft::format_hex(member.id) + ", which " + member.path +
+                        " does not know; check --wal-dir");
+      }
       membership.change(entry.data, is_new && !(only_in_bucket && is_stored), is_stored);
+    }
     if (entry.index < position.index || !is_new) continue;
     if (entry.index > member.last.index.value() + 1)
       return fail(ErrorCode::kCorruption, log,

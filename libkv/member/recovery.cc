@@ -259,13 +259,14 @@ raft::Result<bool> carry_out_order(const std::string& data_dir, const std::strin
                                    const RecoveryProgress& progress, leveldb::Env& env) {
   ASSIGN_OR_RETURN(const auto order, read_recovery_order(DataDirectory(data_dir).recovery_file()));
   if (!order) return false;
+  RETURN_IF_ERROR(lock_log({data_dir, wal_dir}));
+  RETURN_IF_ERROR(DataDirectory(data_dir, wal_dir).check_log(order->identity));
   progress("replacing the old data by that of the new cluster");
   const auto work = remove_work_later(data_dir);
   std::error_code error;
   const std::string copy = unfinished_copy(data_dir);
   if (fs::exists(copy, error))
     RETURN_IF_ERROR(raft::rename_durably(copy, DataDirectory(data_dir).home() + "/" + order->copy));
-  RETURN_IF_ERROR(lock_log({data_dir, wal_dir}));
   progress("replacing the log");
   ASSIGN_OR_RETURN(const auto log, raft::open_log_store({.env = &env, .path = wal_dir}));
   RETURN_IF_ERROR(log->truncate_prefix(order->base));

@@ -179,6 +179,28 @@ TEST_F(RecoveryTest, ACrashAtAnyStepIsHarmless) {
   EXPECT_EQ(completed, 4U) << "steps after the point of no return";
 }
 
+TEST_F(RecoveryTest, AnInterruptedRecoveryLeavesTheLogOfAnotherMemberAlone) {
+  const std::string image = directory_.path() + "/image";
+  const std::string foreign = directory_.path() + "/foreign";
+  fs::copy(data_dir_ + "/member/wal", foreign, fs::copy_options::recursive);
+  RecoveryOptions interrupted = options(data_dir_);
+  interrupted.progress = [&](const std::string& step) {
+    if (step == "replacing the log") fs::copy(data_dir_, image, fs::copy_options::recursive);
+  };
+  ASSERT_TRUE(recover_member(interrupted));
+  const auto finish = [&](const std::string& log) {
+    return finish_recovery(image, log, [](const std::string&) {});
+  };
+  EXPECT_FALSE(finish(foreign));
+  const Identity other{.cluster = kOld.cluster, .member = kOld.member + 1};
+  ASSERT_TRUE(DataDirectory(data_dir_, foreign).record_log(other));
+  EXPECT_FALSE(finish(foreign));
+  const auto log = raft::open_log_store({.env = env_.get(), .path = foreign});
+  EXPECT_EQ((*log)->initial_state().base, kFirstEntry);
+  EXPECT_TRUE(finish(image + "/member/wal").value_or(false));
+  expect_recovered(image);
+}
+
 TEST_F(RecoveryTest, NothingChangesWhileAnotherMemberRuns) {
   RecoveryOptions refused = options(data_dir_);
   refused.is_running = [](std::uint64_t cluster, const kv::MemberInfo& member) {

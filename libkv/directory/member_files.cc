@@ -34,7 +34,7 @@ raft::Result<void> MemberFiles::check_log(const Identity& owner) const {
   }
   // These come first, so that nobody is told to repair a foreign log.
   RETURN_IF_ERROR(check_log_owner(owner));
-  if (auto placed = check_log_place(); !placed && (has_log() || damage_of_log())) return placed;
+  RETURN_IF_ERROR(check_log_place());
   return MemberDirectory::check_log(owner);
 }
 
@@ -59,14 +59,20 @@ raft::Result<Identity> MemberFiles::owner_of(const std::string& log) const {
   return raft::decode_identity(owner_file(log), directory_.read(owner_file(log)).value_or(""));
 }
 
+std::optional<std::string> MemberFiles::earlier_place_of_log() const {
+  const auto separate = last_separate_log();
+  // The releases before fead8ac recorded neither the owner nor the place.
+  if (!separate && directory_.is_flat() && !owner_of(usual_log())) return std::nullopt;
+  const std::string last = separate.value_or(usual_log());
+  return layout::real_path(last) == layout::real_path(log()) ? std::nullopt : std::optional(last);
+}
+
 raft::Result<void> MemberFiles::check_log_place() const {
   if (owner_of(log()) || is_first_start()) return {};
-  const std::string last = last_separate_log().value_or(usual_log());
-  if (layout::real_path(last) == layout::real_path(log())) return {};
-  // The releases before fead8ac recorded neither the owner nor the place.
-  if (directory_.is_flat() && !owner_of(last)) return {};
+  const auto last = earlier_place_of_log();
+  if (!last || !(has_log() || damage_of_log())) return {};
   return raft::fail(raft::ErrorCode::kMismatch, log(),
-                    "has no valid file named owner, and the log of this member was last in " + last +
+                    "has no valid file named owner, and the log of this member was last in " + *last +
                         "; check --wal-dir; only if you have moved that log here, copy " +
                         directory_.identity_file() + " to " + owner_file(log()));
 }

@@ -26,8 +26,9 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   raft::Result<void> begin_first_start() const override;
   [[nodiscard]] bool is_first_start() const override;
   raft::Result<void> check_log(const Identity& owner) const override;
-  /// Returns kMismatch if the log does not say whose it is, and the member last ran with one in another
-  /// place.
+  /// Where the log was at the last start, if that is known to be another place than now.
+  [[nodiscard]] std::optional<std::string> earlier_place_of_log() const;
+  /// Returns kMismatch if there is such a place, and the log does not say whose it is.
   raft::Result<void> check_log_place() const;
   /// The copy of the identity in the log with which the member last ran, if it is known and intact. The log
   /// that is given now may be that of another member.

@@ -141,6 +141,7 @@ raft::Result<void> fill_member_folder(const DataDirectory& directory, bool may_c
   RETURN_IF_ERROR(directory.check_log(identity));
   if (!directory.is_in_use() || directory.is_moving() || directory.has_etcd_database())
     return raft::fail(raft::ErrorCode::kMismatch, root, "has no database of kvd, or also one of etcd");
+  RETURN_IF_ERROR(directory.record_log(identity));  // the new layout relies on it
   ASSIGN_OR_RETURN(const std::string home, layout::occupy_database(directory));
   auto filled = bring_part(root, directory.states(), home + "/snap", may_copy);
   if (filled && moves_log) filled = bring_part(root, directory.log(), log, may_copy);

@@ -148,6 +148,9 @@ raft::Result<raft::RunningReplica*> Participant::start_replica() {
                                    wake();
                                  }};
   ASSIGN_OR_RETURN(server_, ReplicaServer::start(options, parts, log(), std::move(events)));
+  // An error is only logged, so that a full disk does not prevent the start.
+  if (const auto recorded = directory_.record_log({list().cluster, list().self.value()}); !recorded)
+    log_event(log(), raft::LogLevel::kError, "marker-write-failed", {{"error", recorded.error().text()}});
   serve_deadline_ = config_.environment.now() + scaled(cluster_config(), kPublishWaitMax);
   // ReplicaServer is an installed class, so only its implementation has this internal base.
   return &dynamic_cast<raft::RunningReplica&>(*server_);

@@ -90,12 +90,8 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
   adjust.log(log_options);
   ASSIGN_OR_RETURN(self.log_, raft::open_log_store(log_options));
   RETURN_IF_ERROR(record_force_option(config, identity));
-  // A member must be able to start with a full disk, once it has recorded which log is its own.
-  const auto recorded = directory.record_log(identity);
-  if (!recorded && (recorded.error().code != raft::ErrorCode::kNoSpace || directory.is_first_start()))
-    return raft::fail(recorded.error());
-  if (!recorded)
-    log_event(log, raft::LogLevel::kError, "marker-write-failed", {{"error", recorded.error().text()}});
+  // Later starts record the log only when it has turned out to fit the database.
+  if (directory.is_first_start()) RETURN_IF_ERROR(directory.record_log(identity));
   RETURN_IF_ERROR(directory.end_first_start());
   lock_out_etcd(directory, log);
 

@@ -300,6 +300,18 @@ class WrongDirectories(unittest.TestCase):
         self.server.start().wait_healthy()
         self.assert_keys_exist()
 
+    def test_a_start_with_an_outdated_copy_of_the_log_names_the_current_one_each_time(self):
+        log, copy = self.move_log_outside(), self.cluster.directory / "copy"
+        shutil.copytree(log, copy)
+        self.server.start().wait_healthy().terminate()
+        flags, self.server.flags = self.server.flags, (*self.server.flags[:-1], f"--wal-dir={copy}")
+        for _ in range(2):
+            self.assert_exits_with(self.server, DATA)
+            self.assertIn(f"first check --wal-dir, as the log of this member was last in {log};", self.server.log_tail(1))
+        self.server.flags = flags
+        self.server.start().wait_healthy()
+        self.assert_keys_exist()
+
     def test_the_log_of_a_stranger_in_the_usual_place_is_refused(self):
         self.server.terminate()
         stranger = self.other()

@@ -251,6 +251,32 @@ class Upgrade(Base):
         self.assertTrue((self.member / "wal").samefile(self.data / "wal"))
         self.assertFalse((self.member / "wal").readlink().is_absolute(), "a copy would use the log of the original")
 
+    def unpack_release_with_separate_log(self) -> Path:
+        """The log has no owner, and its place is not recorded, as before fead8ac."""
+        self.unpack_release()
+        log = (self.data / "wal").rename(self.work / "log")
+        (log / "owner").unlink()
+        self.server.flags += (f"--wal-dir={log}",)
+        return log
+
+    def test_a_separate_log_that_could_not_be_recorded_at_the_start_is_still_its_own(self):
+        obstacle = self.unpack_release_with_separate_log() / "owner.new"
+        obstacle.mkdir()
+        serve(self.server)
+        self.server.wait_for_log("event=marker-write-failed")
+        obstacle.rmdir()
+        self.confirm()
+        self.ask("put", "k", "later")
+        self.server.kill()
+        self.assert_serves("later")
+
+    def test_an_unknown_log_is_refused_before_the_confirmation(self):
+        log, unknown = self.unpack_release_with_separate_log(), self.work / "unknown"
+        self.store("own")
+        (log.rename(unknown) / "owner").unlink()
+        self.server.flags = (*self.server.flags[:-1], f"--wal-dir={unknown}")
+        self.assert_refused(f"the log of this member was last in {log}")
+
     def test_other_files_in_the_place_of_the_log_are_kept(self):
         self.unpack_release()
         notes = self.member / "wal/notes.log"

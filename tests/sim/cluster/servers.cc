@@ -238,8 +238,11 @@ std::unique_ptr<Server::Disk> Servers::replace_disk(Machine& machine) {
 void Servers::give_up_member(Machine& machine) {
   if (const Node* const member = machine.server->member()) {
     const raft::NodeId id = member->self();
+    lost_as_voter_.erase(id);
+    if (member->running() && raft::is_in(member->core().shared().configurations.newest().members.voters, id))
+      lost_as_voter_[id] = cluster_.raft().highest_committed();
     cluster_.retire(id);
-    lost_[id] = cluster_.raft().highest_committed();
+    lost_.insert(id);
     may_return_.erase(id);
     if (!cluster_.raft().was_voter(id) && !is_named(id)) may_return_.insert(id);
   }
@@ -293,7 +296,9 @@ bool Servers::may_lose(const Machine& machine) {
 /// remains a learner if its successor is removed at that moment, and its old votes can no longer count.
 bool Servers::is_voted_out(raft::NodeId member) {
   const raft::Configuration committed = cluster_.raft().committed_configuration();
-  return committed.index > lost_.at(member) && !committed.members.is_voter(member) && !is_named(member);
+  const auto loss = lost_as_voter_.find(member);
+  return loss != lost_as_voter_.end() && committed.index > loss->second &&
+         !committed.members.is_voter(member) && !is_named(member);
 }
 
 bool Servers::is_named(raft::NodeId member) {

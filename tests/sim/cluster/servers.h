@@ -143,9 +143,11 @@ class Servers {
   std::vector<raft::NodeId> founders_;
   std::list<Machine> machines_;
   std::list<Clone> clones_;
-  std::map<raft::NodeId, raft::Index> lost_;  // members whose disks were lost, and the commit index then
-  std::set<raft::NodeId> may_return_;         // those among them that have had neither a name nor a vote
-  std::set<raft::NodeId> returned_;           // and have run again with an empty disk
+  std::set<raft::NodeId> lost_;        // members whose disks were lost
+  std::set<raft::NodeId> may_return_;  // those among them that have had neither a name nor a vote
+  std::set<raft::NodeId> returned_;    // and have run again with an empty disk
+  // Lost members whose logs had no entry that takes their vote, and the commit index at the loss.
+  std::map<raft::NodeId, raft::Index> lost_as_voter_;
   std::uint64_t cluster_id_ = 0;
   std::string reported_loss_;
   bool was_recovered_ = false;

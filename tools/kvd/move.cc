@@ -158,7 +158,12 @@ raft::Result<void> move_back_command(const Config& config) {
 }
 
 raft::Result<void> move_command(const Config& config, const Manifest& manifest) {
+  const bool was_converted = config.directory().is_moving() && !config.directory().has_etcd_database();
   ASSIGN_OR_RETURN(const auto check, as_owner(config, [&] { return kv::member::order_move(config); }));
+  if (was_converted)
+    std::fputs(
+        "kvd: the data was converted before; to do that with other options, first run kvd move --back\n",
+        stderr);
   if (check == kv::member::DataCheck::kTooBusy)
     std::fputs("kvd: warning: etcd is too busy; its data will only be checked when it is converted\n",
                stderr);

@@ -182,16 +182,14 @@ raft::Result<EtcdMember> read_etcd_member(const std::string& states, const std::
     const bool is_new = entry.index > snapshot.last.index.value();
     if (is_new && entry.term < snapshot.last.term.value()) continue;  // replaced by a snapshot of the leader
     const bool is_stored = entry.index <= position.index;
-    if (entry.changes_members) {
-      // Without a snapshot, only the buckets tie the database to the log. Not so after a restore, see above.
-      if (is_stored && snapshot.voters.empty() && field_of(entry.data, 3).value == member.id &&
-          !membership.is_stored(member.id)) {
-        return fail(ErrorCode::kMismatch, log,
-                    "is the log of member " + raft::format_hex(member.id) + ", which " + member.path +
-                        " does not know; check --wal-dir");
-      }
-      membership.change(entry.data, is_new && !(only_in_bucket && is_stored), is_stored);
+    // Without a snapshot, only the first member of the cluster ties the log to the database.
+    if (entry.index == 1 && entry.changes_members && is_stored && snapshot.voters.empty() &&
+        !membership.is_stored(field_of(entry.data, 3).value)) {
+      return fail(ErrorCode::kMismatch, log,
+                  "is the log of another cluster than " + member.path + "; check --wal-dir");
     }
+    if (entry.changes_members)
+      membership.change(entry.data, is_new && !(only_in_bucket && is_stored), is_stored);
     if (entry.index < position.index || !is_new) continue;
     if (entry.index > member.last.index.value() + 1)
       return fail(ErrorCode::kCorruption, log,

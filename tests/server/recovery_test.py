@@ -342,6 +342,20 @@ class NewAddress(unittest.TestCase):
             recover(server)
             self.serves_elsewhere(cluster, Kvctl(cluster), server.flags)
 
+    def test_after_a_recovery_and_a_refused_start_with_an_older_copy_of_the_log(self):
+        cluster = Cluster("kvd", 2)
+        server = cluster.servers[0]
+        with cluster:
+            Kvctl(cluster)("put", "w/key", "v")
+            kill_all(cluster)
+            older = shutil.copytree(server.log_dir, server.directory / "older")
+            recover(server)
+            server.start().wait_healthy().terminate()
+            server.flags = (f"--wal-dir={older}",)
+            self.assertNotEqual(server.start().wait_exit(), OK)
+            self.assertIn("first check --wal-dir", server.log_tail(1))
+            self.serves_elsewhere(cluster, Kvctl(cluster))
+
     def test_after_a_restore_without_a_name_and_urls(self):
         with started_cluster(1) as (cluster, kvctl):
             backup, data = cluster.directory / "backup", cluster.servers[0].data_dir

@@ -79,7 +79,10 @@ raft::Result<void> remove_all(const KvStateMachineOptions& options,
 raft::Result<std::unique_ptr<Store>> choose_state(const KvStateMachineOptions& options) {
   ASSIGN_OR_RETURN(std::vector<raft::Index> directories, state_directories(*options.env, options.path));
   const auto received = std::ranges::upper_bound(directories, options.log_base);
-  RETURN_IF_ERROR(remove_all(options, {received, directories.end()}));
+  // If nothing could take their place, the log is an outdated copy, and they are the data of the member.
+  const bool needs_state = options.log_base > options.first.index;
+  if (received != directories.begin() || !needs_state)
+    RETURN_IF_ERROR(remove_all(options, {received, directories.end()}));
   directories.erase(received, directories.end());
   for (auto newest = directories.rbegin(); newest != directories.rend(); ++newest) {
     ASSIGN_OR_RETURN(auto store, try_state(options, *newest));
@@ -88,7 +91,7 @@ raft::Result<std::unique_ptr<Store>> choose_state(const KvStateMachineOptions& o
     RETURN_IF_ERROR(remove_all(options, directories));
     return store;
   }
-  if (options.log_base > options.first.index) {
+  if (needs_state) {
     return raft::fail(raft::ErrorCode::kCorruption, options.path,
                       "contains no database that reaches entry " + std::to_string(options.log_base.value()) +
                           ", after which the log begins");

@@ -231,6 +231,17 @@ TEST_F(Install, AGapBetweenStateAndLogIsCorruption) {
   EXPECT_EQ(opened.error().code, raft::ErrorCode::kCorruption);
 }
 
+TEST_F(Install, ALogFromBeforeTheOnlyStateIsRefusedAndDeletesNothing) {
+  install();
+  reopen_at(20);
+  machine_.reset();
+  KvStateMachineOptions options = first_options(*env_);
+  options.log_base = raft::Index(7);
+  EXPECT_FALSE(KvStateMachine::open(options));
+  reopen_at(20);
+  EXPECT_EQ(machine_->applied(), sender_->applied());
+}
+
 TEST_F(Install, ACompactedLogWithoutAStateIsCorruption) {
   machine_.reset();
   KvStateMachineOptions options = first_options(*env_);

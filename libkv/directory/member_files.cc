@@ -67,6 +67,10 @@ std::optional<std::string> MemberFiles::earlier_place_of_log() const {
   return layout::real_path(last) == layout::real_path(log()) ? std::nullopt : std::optional(last);
 }
 
+std::optional<std::string> MemberFiles::own_log_elsewhere() const {
+  return last_separate_log() && !directory_.recorded_log() ? std::nullopt : earlier_place_of_log();
+}
+
 raft::Result<void> MemberFiles::check_log_place() const {
   if (owner_of(log()) || is_first_start()) return {};
   const auto last = earlier_place_of_log();

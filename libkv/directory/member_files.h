@@ -26,9 +26,10 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   raft::Result<void> begin_first_start() const override;
   [[nodiscard]] bool is_first_start() const override;
   raft::Result<void> check_log(const Identity& owner) const override;
-  /// Where the log was at the last start, if that is known to be another place than now.
-  [[nodiscard]] std::optional<std::string> earlier_place_of_log() const;
-  /// Returns kMismatch if there is such a place, and the log does not say whose it is.
+  /// The log of the last start, if that is known to be another one than now. Nothing for a copy of the data
+  /// directory, which must not use the log of the original.
+  [[nodiscard]] std::optional<std::string> own_log_elsewhere() const;
+  /// Returns kMismatch if the log does not say whose it is, and the member last had its log in another place.
   raft::Result<void> check_log_place() const;
   /// The copy of the identity in the log with which the member last ran, if it is known and intact. The log
   /// that is given now may be that of another member.
@@ -45,6 +46,8 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   [[nodiscard]] bool has_usual_log() const;
   /// The --wal-dir of the last start, even if the data directory was in another place then.
   [[nodiscard]] std::optional<std::string> last_separate_log() const;
+  /// Where the log was then, if that is known to be another place than now.
+  [[nodiscard]] std::optional<std::string> earlier_place_of_log() const;
   [[nodiscard]] std::optional<raft::Error> damage_of_log() const;
 
   const DataDirectory directory_;

@@ -22,7 +22,7 @@ std::string repair_advice(const raft::Error& error, const Config& config) {
   const std::string directory = raft::shell_word(config.data_dir);
   const std::string log =
       config.directory().has_separate_log() ? " --wal-dir " + raft::shell_word(config.directory().log()) : "";
-  const auto earlier = MemberFiles(config.directory()).earlier_place_of_log();
+  const auto earlier = MemberFiles(config.directory()).own_log_elsewhere();
   return (earlier ? "; first check --wal-dir, as the log of this member was last in " + *earlier : "") +
          "; if a majority of the cluster works without this member, start it with an empty data directory; "
          "otherwise run: " +

@@ -308,7 +308,11 @@ class WrongDirectories(unittest.TestCase):
         for _ in range(2):
             self.assert_exits_with(self.server, DATA)
             self.assertIn(f"first check --wal-dir, as the log of this member was last in {log};", self.server.log_tail(1))
-        self.server.flags = flags
+        original = self.server.directory
+        self.server.directory = shutil.copytree(original, self.cluster.directory / "clone")
+        self.assert_exits_with(self.server, DATA)
+        self.assertNotIn("last in", self.server.log_tail(1), "a copy must not use the log of the original")
+        self.server.directory, self.server.flags = original, flags
         self.server.start().wait_healthy()
         self.assert_keys_exist()
 

@@ -79,10 +79,12 @@ raft::Result<void> remove_all(const KvStateMachineOptions& options,
 raft::Result<std::unique_ptr<Store>> choose_state(const KvStateMachineOptions& options) {
   ASSIGN_OR_RETURN(std::vector<raft::Index> directories, state_directories(*options.env, options.path));
   const auto received = std::ranges::upper_bound(directories, options.log_base);
-  // If nothing could take their place, the log is an outdated copy, and they are the data of the member.
-  const bool needs_state = options.log_base > options.first.index;
-  if (received != directories.begin() || !needs_state)
-    RETURN_IF_ERROR(remove_all(options, {received, directories.end()}));
+  // A member keeps its state until the log has accepted the next one, so these are its only data.
+  if (!directories.empty() && received == directories.begin()) {
+    return raft::fail(raft::ErrorCode::kCorruption, state_path(options.path, directories.back()),
+                      "is newer than the log, which must be an outdated copy");
+  }
+  RETURN_IF_ERROR(remove_all(options, {received, directories.end()}));
   directories.erase(received, directories.end());
   for (auto newest = directories.rbegin(); newest != directories.rend(); ++newest) {
     ASSIGN_OR_RETURN(auto store, try_state(options, *newest));
@@ -91,7 +93,7 @@ raft::Result<std::unique_ptr<Store>> choose_state(const KvStateMachineOptions& o
     RETURN_IF_ERROR(remove_all(options, directories));
     return store;
   }
-  if (needs_state) {
+  if (options.log_base > options.first.index) {
     return raft::fail(raft::ErrorCode::kCorruption, options.path,
                       "contains no database that reaches entry " + std::to_string(options.log_base.value()) +
                           ", after which the log begins");

@@ -236,8 +236,10 @@ TEST_F(Install, ALogFromBeforeTheOnlyStateIsRefusedAndDeletesNothing) {
   reopen_at(20);
   machine_.reset();
   KvStateMachineOptions options = first_options(*env_);
-  options.log_base = raft::Index(7);
-  EXPECT_FALSE(KvStateMachine::open(options));
+  for (const std::uint64_t log_base : {1U, 7U}) {
+    options.log_base = raft::Index(log_base);
+    EXPECT_FALSE(KvStateMachine::open(options)) << log_base;
+  }
   reopen_at(20);
   EXPECT_EQ(machine_->applied(), sender_->applied());
 }

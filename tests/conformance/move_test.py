@@ -174,6 +174,16 @@ class OneMember(unittest.TestCase):
             self.assertEqual([path.name for path in server.data_dir.iterdir()], ["member"])
             self.assertFalse(server.home.exists())
 
+    def test_no_empty_store_starts_in_the_separate_log_of_etcd(self):
+        server, log = self.server, self.cluster.directory / "log"
+        server.flags = (f"--wal-dir={log}",)
+        with self.cluster:
+            server.terminate()
+            before = files_in(self.cluster.directory)
+            for data, wal in ((self.cluster.directory / "typo", log), (log, server.data_dir)):
+                self.assertIn("contains files of etcd", run("kvd", f"--data-dir={data}", f"--wal-dir={wal}", code=CONFIG))
+            self.assertEqual(files_in(self.cluster.directory), before)
+
     def test_the_log_of_another_cluster_is_refused(self):
         with self.cluster, Cluster("etcd", 1) as other:
             server, [stranger] = self.server, other.servers

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/directory/layout.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/node_options.h"
 #include "libkv/member/peer_schemes.h"
@@ -119,6 +120,17 @@ std::optional<StartObstacle> check_not_swapped(const DataDirectory& directory) {
 /// Returns an error if the directory has the data of an etcd server. kvd would start there with an empty
 /// store, which users could mistake for etcd's.
 std::optional<StartObstacle> check_for_etcd(const DataDirectory& directory) {
+  // A member that was replaced keeps its folder, and begins again beside the log that it had in etcd.
+  if (std::error_code ignored; directory.has_separate_log() &&
+                               directory.state() == DataDirectory::State::kEmpty && !directory.is_flat() &&
+                               !std::filesystem::exists(directory.member(), ignored) &&
+                               (!layout::etcd_log_files(directory.log()).empty() ||
+                                DataDirectory(directory.log()).state() == DataDirectory::State::kOfEtcd)) {
+    return obstacle(
+        ObstacleKind::kWrongContent, raft::ErrorCode::kMismatch, directory.log(),
+        "contains files of etcd, but " + directory.root() +
+            " has no member; check --data-dir and --wal-dir; to start without data, use an empty --wal-dir");
+  }
   if (directory.state() != DataDirectory::State::kOfEtcd || directory.is_moving()) return std::nullopt;
   return obstacle(ObstacleKind::kWrongContent, raft::ErrorCode::kMismatch, directory.root(),
                   "contains data of etcd; to take it over, run kvd move with the same "

@@ -123,7 +123,8 @@ raft::Error MemberFiles::explain(Fault fault) const {
   if (directory_.has_separate_log()) {
     return {raft::ErrorCode::kMismatch, log(),
             "contains a log, but " + root +
-                " belongs to no member; check that its disk is mounted; if it is lost, delete the log too"};
+                " belongs to no member; check --data-dir, and that its disk is mounted; if it is lost, "
+                "delete the log too"};
   }
   if (files().exists(state())) {
     const auto copy = copy_of_identity();

@@ -17,6 +17,7 @@
 #include "libkv/machine/tables/member_table.h"
 #include "libkv/member/cluster_config.h"
 #include "libkv/member/last_start.h"
+#include "libkv/mvcc/storage/database.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/escape.h"
@@ -270,6 +271,12 @@ raft::Result<bool> carry_out_order(const std::string& data_dir, const std::strin
   progress("replacing the log");
   ASSIGN_OR_RETURN(const auto log, raft::open_log_store({.env = &env, .path = wal_dir}));
   RETURN_IF_ERROR(log->truncate_prefix(order->base));
+  // With an old state beside it, a start with a copy of the old log would delete the new one.
+  const std::string states = DataDirectory(data_dir).states();
+  ASSIGN_OR_RETURN(const auto installed, kv::state_directories(env, states));
+  for (const raft::Index index : installed) {
+    if (index < order->base.index) RETURN_IF_ERROR(kv::remove_database(env, kv::state_path(states, index)));
+  }
   progress("replacing the identity");
   RETURN_IF_ERROR(DataDirectory(data_dir, wal_dir).replace_identity(order->identity));
   progress("completing the recovery");

@@ -350,7 +350,6 @@ class NewAddress(unittest.TestCase):
             kill_all(cluster)
             older = shutil.copytree(server.log_dir, server.directory / "older")
             recover(server)
-            server.start().wait_healthy().terminate()
             server.flags = (f"--wal-dir={older}",)
             self.assertNotEqual(server.start().wait_exit(), OK)
             self.assertIn("first check --wal-dir", server.log_tail(1))

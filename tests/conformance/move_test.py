@@ -183,6 +183,13 @@ class OneMember(unittest.TestCase):
             for data, wal in ((self.cluster.directory / "typo", log), (log, server.data_dir)):
                 self.assertIn("contains files of etcd", run("kvd", f"--data-dir={data}", f"--wal-dir={wal}", code=CONFIG))
             self.assertEqual(files_in(self.cluster.directory), before)
+            move_stopped(server)
+            become("kvd", server)
+            wait_healthy(server)
+            server.terminate()
+            unmounted = run("kvd", f"--data-dir={self.cluster.directory / 'unmounted'}", f"--wal-dir={log}",
+                            *[word for word in server.command()[1:] if "url" in word], code=CONFIG)
+            self.assertIn("that its disk is mounted", unmounted)
 
     def test_the_log_of_another_cluster_is_refused(self):
         with self.cluster, Cluster("etcd", 1) as other:

@@ -121,11 +121,11 @@ std::optional<StartObstacle> check_not_swapped(const DataDirectory& directory) {
 /// store, which users could mistake for etcd's.
 std::optional<StartObstacle> check_for_etcd(const DataDirectory& directory) {
   // A member that was replaced keeps its folder, and begins again beside the log that it had in etcd.
-  if (std::error_code ignored; directory.has_separate_log() &&
-                               directory.state() == DataDirectory::State::kEmpty && !directory.is_flat() &&
-                               !std::filesystem::exists(directory.member(), ignored) &&
-                               (!layout::etcd_log_files(directory.log()).empty() ||
-                                DataDirectory(directory.log()).state() == DataDirectory::State::kOfEtcd)) {
+  if (std::error_code ignored;
+      directory.has_separate_log() && directory.state() == DataDirectory::State::kEmpty &&
+      !directory.is_flat() && !directory.has_log() && !std::filesystem::exists(directory.member(), ignored) &&
+      (!layout::etcd_log_files(directory.log()).empty() ||
+       DataDirectory(directory.log()).state() == DataDirectory::State::kOfEtcd)) {
     return obstacle(
         ObstacleKind::kWrongContent, raft::ErrorCode::kMismatch, directory.log(),
         "contains files of etcd, but " + directory.root() +

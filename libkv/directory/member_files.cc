@@ -87,8 +87,11 @@ std::optional<std::string> MemberFiles::copy_of_identity() const {
   return owner_of(last) ? std::optional(owner_file(last)) : std::nullopt;
 }
 
-bool MemberFiles::was_recovered() const {
-  return files().exists(directory_.recovery_file()) || files().exists(directory_.last_recovery_file());
+bool MemberFiles::was_recovered_from(std::uint64_t cluster) const {
+  // Older releases did not renew the owner in a recovery, and a start empties its record.
+  if (directory_.is_flat() && files().exists(directory_.last_recovery_file())) return true;
+  const std::string copy = "\ncopy before-recovery-" + raft::format_hex(cluster);
+  return directory_.read(directory_.recovery_file()).value_or("").contains(copy);
 }
 
 raft::Error MemberFiles::explain(Fault fault) const {

@@ -39,7 +39,7 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   [[nodiscard]] raft::Error explain(Fault fault) const override;
   [[nodiscard]] std::string explain_owner(const Identity& found, const Identity& owner) const override;
   [[nodiscard]] std::string permanent_part() const override { return state(); }
-  [[nodiscard]] bool was_recovered() const override;
+  [[nodiscard]] bool was_recovered_from(std::uint64_t cluster) const override;
   [[nodiscard]] raft::Result<Identity> owner_of(const std::string& log) const;
   /// Where the log is without --wal-dir.
   [[nodiscard]] std::string usual_log() const;

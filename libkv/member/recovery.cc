@@ -279,6 +279,7 @@ raft::Result<bool> carry_out_order(const std::string& data_dir, const std::strin
   }
   progress("replacing the identity");
   RETURN_IF_ERROR(DataDirectory(data_dir, wal_dir).replace_identity(order->identity));
+  RETURN_IF_ERROR(DataDirectory(data_dir, wal_dir).record_log(order->identity));
   progress("completing the recovery");
   RETURN_IF_ERROR(forget_name({data_dir, wal_dir}));
   RETURN_IF_ERROR(raft::rename_durably(DataDirectory(data_dir).recovery_file(),
@@ -328,7 +329,11 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
   recovery.old_revision = state.machine->view().revision();
   // The new log begins behind all old entries, in the current term.
   const raft::EntryId base{recovery.last.next(), state.log.hard_state.term};
-  RETURN_IF_ERROR(raft::create_directories_durably(directory.states()));
+  // Without an older state, even an empty one, an interrupted recovery would make the log look outdated.
+  ASSIGN_OR_RETURN(const auto installed, kv::state_directories(*env, directory.states()));
+  if (installed.empty())
+    RETURN_IF_ERROR(
+        raft::create_directories_durably(kv::state_path(directory.states(), state.log.base.index)));
   // Like a snapshot from a leader, the new state is not used before the log accepts it
   // (libkv/machine/FORMAT.md).
   ASSIGN_OR_RETURN(const kv::SnapshotHeader header,

@@ -70,7 +70,7 @@ Result<void> MemberDirectory::check_log_owner(const Identity& owner) const {
   const std::string text = text_at(owner_file(log()));
   if (text.empty()) return {};
   ASSIGN_OR_RETURN(const Identity found, decode_identity(owner_file(log()), text));
-  if (found == owner || (found.member == owner.member && was_recovered())) return {};
+  if (found == owner || (found.member == owner.member && was_recovered_from(found.cluster))) return {};
   return fail(explain(Fault::kOtherLog));
 }
 

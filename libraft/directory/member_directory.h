@@ -78,8 +78,8 @@ class RAFT_EXPORT MemberDirectory {
   [[nodiscard]] virtual std::string explain_owner(const Identity& found, const Identity& owner) const = 0;
   /// What exists whenever the member runs, besides the identity and the directory of the log.
   [[nodiscard]] virtual std::string permanent_part() const = 0;
-  /// Whether the member may have taken its log along to another cluster.
-  [[nodiscard]] virtual bool was_recovered() const { return false; }
+  /// Whether the member may have taken its log along from that cluster to its present one.
+  [[nodiscard]] virtual bool was_recovered_from(std::uint64_t /*cluster*/) const { return false; }
 
   Result<void> compare(const Identity& found, const Identity& owner) const;
   [[nodiscard]] std::string text_at(const std::string& file) const;

@@ -23,7 +23,7 @@ from ports import free_port  # noqa: E402
 from server import Server  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
-OK, NO_INPUT, UNAVAILABLE, CONFIG, NOBODY = 0, 66, 69, 78, 65534
+OK, NO_INPUT, UNAVAILABLE, IO, CONFIG, NOBODY = 0, 66, 69, 74, 78, 65534
 FORCE = ("--force-new-cluster",)
 
 
@@ -156,6 +156,10 @@ class Recovery(unittest.TestCase):
                     saved = cluster.directory / f"{name}.snap"
                     self.assertIn("later writes may be lost", tool("kvsnap", "salvage", "--auth=off", damaged, saved))
                     self.assertIn("value", tool("kvsnap", "get", saved, "w/key"))
+                    order = survivor.home / "recovery.new"
+                    order.mkdir()  # stops the recovery when the new state is complete
+                    recover(survivor, code=IO)
+                    order.rmdir()
                     recover(survivor)
                     survivor.start().wait_healthy()
                     self.assertEqual(values(survivor), {"w/key": "value"})
@@ -352,7 +356,29 @@ class NewAddress(unittest.TestCase):
             recover(server)
             server.flags = (f"--wal-dir={older}",)
             self.assertNotEqual(server.start().wait_exit(), OK)
-            self.assertIn("first check --wal-dir", server.log_tail(1))
+            self.assertIn("check --wal-dir", server.log_tail(1))
+            shutil.copy(server.home / "identity", older / "owner")
+            self.assertNotEqual(server.start().wait_exit(), OK)
+            self.assertIn("is newer than the log", server.log_tail(1))
+            mixed = shutil.copytree(server.data_dir, server.directory / "mixed")
+            shutil.rmtree(mixed / "member/wal")
+            shutil.copytree(older, mixed / "member/wal")
+            verified = subprocess.run([testenv.binary("kvwal"), "verify", mixed], capture_output=True, text=True, check=False)
+            self.assertIn("is newer than the log", verified.stderr)
+            self.serves_elsewhere(cluster, Kvctl(cluster))
+
+    def test_after_a_recovery_and_a_refused_start_with_the_log_of_its_rehearsal(self):
+        cluster = Cluster("kvd", 2)
+        server = cluster.servers[0]
+        with cluster:
+            Kvctl(cluster)("put", "w/key", "v")
+            kill_all(cluster)
+            rehearsal = shutil.copytree(server.data_dir, server.directory / "rehearsal")
+            recover(server, f"--data-dir={rehearsal}")
+            recover(server)
+            server.flags = (f"--wal-dir={rehearsal}/member/wal",)
+            self.assertNotEqual(server.start().wait_exit(), OK)
+            self.assertIn("is the log of another member or cluster", server.log_tail(1))
             self.serves_elsewhere(cluster, Kvctl(cluster))
 
     def test_after_a_restore_without_a_name_and_urls(self):

@@ -66,7 +66,7 @@ Outcome<RepairPlan> read_database(const std::string& data_dir, const kv::Identit
     return refuse(failure_of(machine.error()).exit,
                   machine.error().text() +
                       "; without its database, the log cannot be repaired; replace this member with "
-                      "kvctl member replace, or restore a backup with kvsnap restore");
+                      "kvctl member replace, or restore a backup or the database with kvsnap restore");
   }
   return RepairPlan{.base = (*machine)->applied(), .members = (*machine)->configuration().members};
 }

@@ -9,6 +9,7 @@
 
 #include "libkv/backup/archive.h"
 #include "libkv/machine/states/complete_state.h"
+#include "libkv/machine/states/state_directory.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/read_only.h"
@@ -32,8 +33,13 @@ Outcome<raft::InspectedLog> inspect_with_states(leveldb::Env& env, const std::st
   for (int attempt = 1;; ++attempt) {
     // The states come first, because the log of a running member must be at least as new.
     TRY_ASSIGN(const auto stored, kv::stored_states(env, states));
+    TRY_ASSIGN(const auto installed, kv::state_directories(env, states));
     TRY_ASSIGN(raft::InspectedLog inspected, inspect(directory));
     if (inspected.damage) return inspected;
+    if (!installed.empty() && installed.front() > inspected.log.state.base.index) {
+      return refuse(kExitData, kv::state_path(states, installed.back()) + ": is newer than the log in " +
+                                   directory + ", which must be an outdated copy");
+    }
     const auto compared = kv::compare_with_log(stored, inspected.log.state);
     if (compared) return inspected;
     if (attempt == kAttempts) {

@@ -1,6 +1,7 @@
 // For tests with a single thread: runs LevelDB's background work when LevelDB waits for it. Must be linked as
 // an object file, because it replaces a function of the C library.
 #include <pthread.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cstdio>
@@ -15,7 +16,7 @@
 /// again, as after any wakeup.
 extern "C" int pthread_cond_wait(pthread_cond_t* condition, pthread_mutex_t* mutex) {
   // A database on the real disk starts the background thread of the process, which must be able to wait.
-  if (::gettid() != ::getpid()) {
+  if (::syscall(SYS_gettid) != ::getpid()) {
     const timespec never{.tv_sec = std::numeric_limits<std::time_t>::max(), .tv_nsec = 0};
     return pthread_cond_timedwait(condition, mutex, &never);
   }

@@ -95,9 +95,10 @@ function(kvd_python_test name)
 endfunction()
 
 set(KVD_RELEASES 290e7366dc42f5d9989f43126c55bb21b50c33f2 588fb1c5dc542d193545e3f95a24a7433cf27487
-  fead8acc0eb50858d267879b6eecf24b31c35f68 4c9a7d458550d10d5192f79f177eab6126880f2f)
-# The only release that `tools/dev test full` compiles and upgrades from: the newest one whose data has to be migrated.
+  fead8acc0eb50858d267879b6eecf24b31c35f68 4c9a7d458550d10d5192f79f177eab6126880f2f 019a5f70197c060ec7492516655e6949a991faa1)
+# The only release that `tools/dev test full` upgrades from: the newest one whose data has to be migrated.
 set(KVD_BASELINE_RELEASE 4c9a7d458550d10d5192f79f177eab6126880f2f)
+list(GET KVD_RELEASES -1 KVD_LAST_RELEASE)
 
 add_subdirectory(support)
 add_subdirectory(sim)  # takes longest to compile, so it starts first

@@ -11,13 +11,18 @@ add_dependencies(threaded_tests register_node)
 kvd_python_test(chaos_raft_node SCRIPT raft_node_test.py LABELS chaos
   ARGUMENTS --faults kill_leader cut lose_disk_of_majority replace_unseen)
 
+# tests/compatibility needs more than kvd of these releases.
+set(programs_of_4c9a7d4 "kvd kvctl kvsnap kvwal node_program")
+set(programs_of_019a5f7 "kvd kvctl kvsnap kvwal")
+
 # kvd_upgrade_test(COMMIT LABEL...): upgrades from a released build, and rolls back to it.
 function(kvd_upgrade_test commit)
   string(SUBSTRING ${commit} 0 7 short)
   set(directory ${CMAKE_SOURCE_DIR}/build/baseline-${short})
   # A test of its own, so that other tests run while it compiles.
   kvd_command_test(baseline_${short} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/baseline.sh ${commit} ${directory})
-  set_tests_properties(baseline_${short} PROPERTIES TIMEOUT 3000 LABELS "${ARGN}" FIXTURES_SETUP baseline_${short} COST 950)
+  set_tests_properties(baseline_${short} PROPERTIES TIMEOUT 3000 LABELS "${ARGN}" FIXTURES_SETUP baseline_${short} COST 950
+    RESOURCE_LOCK baseline ENVIRONMENT "BASELINE_PROGRAMS=${programs_of_${short}}")
   kvd_command_test(upgrade_${short} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/baseline.sh ${commit} ${directory}
     ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_test.py --from ${directory}/kvd)
   set_tests_properties(upgrade_${short} PROPERTIES TIMEOUT 3000 LABELS "${ARGN}" FIXTURES_REQUIRED baseline_${short}

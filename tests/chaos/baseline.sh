@@ -1,15 +1,26 @@
 #!/usr/bin/env bash
 # Builds kvd from the sources of COMMIT, as DIRECTORY/kvd, unless this file exists. Then runs COMMAND.
 # usage: baseline.sh COMMIT DIRECTORY [COMMAND...]
-# If KVD_CACHE names a directory, other clones find the program there. BASELINE_PROGRAMS names others to build instead.
+# If KVD_CACHE names a directory, other clones find the program there. BASELINE_PROGRAMS names others to build instead;
+# node_program is today's tests/compatibility/node_program.cc with the libraft of COMMIT.
 set -euo pipefail
 
-readonly COMMIT=$1 DIRECTORY=$2
+DIRECTORY=$(realpath -m "$2")
+readonly COMMIT=$1 DIRECTORY
 SOURCE=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-readonly SOURCE WORK=$DIRECTORY/work
+readonly SOURCE WORK=$DIRECTORY/work NODE_PROGRAM=$SOURCE/tests/compatibility/node_program.cc
+
+# cache_of PROGRAM: prints where KVD_CACHE keeps it, if there is a cache.
+cache_of() {
+  local key=$1-$COMMIT
+  [[ $1 != node_program ]] || key+=-$(sha256sum <"$NODE_PROGRAM" | cut -c 1-16)
+  echo "${KVD_CACHE:+$KVD_CACHE/$key}"
+}
+
+[[ ! $NODE_PROGRAM -nt $DIRECTORY/node_program ]] || rm -f "$DIRECTORY/node_program"
 missing=()
 for program in ${BASELINE_PROGRAMS:-kvd}; do
-  cached=${KVD_CACHE:+$KVD_CACHE/$program-$COMMIT}
+  cached=$(cache_of "$program")
   [[ -x $DIRECTORY/$program || ! -x $cached ]] || install -D "$cached" "$DIRECTORY/$program"
   [[ -x $DIRECTORY/$program ]] || missing+=("$program")
 done
@@ -28,6 +39,8 @@ common_headers() {
 pkg-config --exists libsystemd || { echo "baseline.sh: older releases need the package libsystemd-dev" >&2 && exit 1; }
 rm -rf "$WORK"
 "$SOURCE/tests/support/sources_of.sh" "$COMMIT" "$WORK/source"
+[[ ${missing[*]} != *node_program* ]] ||
+  echo "kvd_tool(node_program STATIC_MODULES SOURCES \"$NODE_PROGRAM\" LINKS raft_node)" >>"$WORK/source/CMakeLists.txt"
 common_headers >"$WORK/headers.h"
 hidden=()
 ! grep -qs VISIBILITY_PRESET "$WORK"/source/{CMakeLists.txt,libraft/cmake/settings.cmake} ||
@@ -46,7 +59,7 @@ cmake -S "$WORK/source" -B "$WORK/build" -G Ninja -DCMAKE_CXX_COMPILER=clang++-1
 CCACHE_DISABLE=1 "$SOURCE/tools/devkit/fast_malloc.sh" cmake --build "$WORK/build" --target "${missing[@]}"
 for program in "${missing[@]}"; do
   mv "$WORK/build/bin/$program" "$DIRECTORY/"
-  cached=${KVD_CACHE:+$KVD_CACHE/$program-$COMMIT}
+  cached=$(cache_of "$program")
   [[ -z $cached ]] || { install -D "$DIRECTORY/$program" "$cached.$$" && mv "$cached.$$" "$cached"; }
 done
 rm -rf "$WORK"

@@ -22,7 +22,7 @@ RELEASES = Path(__file__).resolve().parent / "releases"
 class Interface(unittest.TestCase):
     def test_all_that_was_recorded_still_holds(self):
         facts = observe()
-        for release in (Of290e736, Of588fb1c, OfFead8ac, Of4c9a7d4):
+        for release in (Of290e736, Of588fb1c, OfFead8ac, Of4c9a7d4, Of019a5f7):
             with self.subTest(release.commit):
                 recorded = (RELEASES / f"{release.commit}.txt").read_text().splitlines()
                 if lost := [fact for fact in recorded if fact not in facts and not is_hidden_option(fact)]:
@@ -126,7 +126,7 @@ class OfFead8ac(Of588fb1c):
             self.server.terminate()
 
     def test_an_emptied_log_is_not_taken_for_a_new_one(self):
-        for path in self.directory.glob("stopped/wal/segment-*/*.log"):
+        for path in self.directory.glob("stopped/**/wal/segment-*/*.log"):
             path.write_bytes(b"")
         self.assertEqual(run("kvwal verify stopped", self.server).returncode, 65)
 
@@ -134,6 +134,11 @@ class OfFead8ac(Of588fb1c):
 class Of4c9a7d4(OfFead8ac):
     commit = "4c9a7d4"
     command_version = 7
+
+
+class Of019a5f7(Of4c9a7d4):
+    commit = "019a5f7"
+    command_version = 8
 
 
 if __name__ == "__main__":

@@ -13,6 +13,8 @@
 
 #include "libraft/base/durable_file.h"
 #include "libraft/base/duration.h"
+#include "libraft/base/edit_distance.h"
+#include "libraft/base/text.h"
 #include "libraft/base/units.h"
 
 namespace kv::backup {
@@ -24,7 +26,7 @@ constexpr std::string_view kBlanks = " \t";
 constexpr std::string_view kNameCharacters =
     "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_";
 
-/// The variables that rclone, age and their libraries read.
+/// The variables that rclone, age and their libraries are known to read.
 constexpr auto kPassedPrefixes = std::to_array<std::string_view>(
     {"RCLONE_", "AWS_", "AZURE_", "GOOGLE_", "OS_", "ST_", "OCI_", "KRB5", "SSL_", "SSH_", "XDG_", "LC_"});
 constexpr auto kPassedNames =
@@ -39,6 +41,8 @@ bool is_passed_on(std::string_view name) {
   return std::ranges::count(kPassedNames, name) != 0 ||
          std::ranges::any_of(kPassedPrefixes, [name](std::string_view one) { return name.starts_with(one); });
 }
+
+bool is_setting(std::string_view name);
 
 /// A value, or what is wrong with its text.
 template <class T>
@@ -59,6 +63,7 @@ class AssignmentScanner {
     }
   }
   [[nodiscard]] std::size_t line() const { return line_; }
+  [[nodiscard]] std::string_view rest() const { return rest_; }
 
   /// Returns the name and the value, and stays in the last line of the assignment.
   Parsed<std::pair<std::string, std::string>> assignment() {
@@ -68,7 +73,8 @@ class AssignmentScanner {
     if (name.empty() || !is_at("=")) return std::unexpected("expected NAME=VALUE, or a comment after #");
     take();
     if (!take_all(kBlanks).empty() && is_at("#")) return std::pair(name, std::string());
-    is_strict_ = !is_passed_on(name);
+    is_strict_ = is_setting(name);
+    is_used_ = is_strict_ || is_passed_on(name);
     const Parsed<std::string> value = is_at("'\"") ? quoted() : unquoted();
     if (!value) return std::unexpected(name + ": " + value.error());
     return std::pair(name, *value);
@@ -94,6 +100,7 @@ class AssignmentScanner {
   }
 
   [[nodiscard]] bool is_at_expansion(const std::string& before) const {
+    if (!is_used_) return false;
     if (is_strict_ || before.empty() || before.ends_with(':')) return is_at("$`");
     return rest_.starts_with("${") || rest_.starts_with("$(");
   }
@@ -147,6 +154,7 @@ class AssignmentScanner {
   std::string_view rest_;
   std::size_t line_ = 1;
   bool is_strict_ = true;  // not for the variables of other programs, where a password can have any character
+  bool is_used_ = true;    // by the service, rclone or age
 };
 
 std::string with_line_feeds(std::string_view text) {
@@ -228,17 +236,79 @@ constexpr auto kKnownSettings = std::to_array<KnownSetting>({
     {"STEP_TIMEOUT", store_setting<&Settings::step_timeout, duration_setting>},
 });
 
-Parsed<void> apply_setting(Settings& settings, const std::string& name, const std::string& value) {
-  if (is_passed_on(name)) {
-    settings.environment[name] = value;
-    return {};
+bool is_setting(std::string_view name) {
+  return std::ranges::count(kKnownSettings, name, &KnownSetting::name) != 0;
+}
+
+/// The settings whose defaults could lose backups, send them to another place, or leave them unencrypted.
+constexpr auto kVitalSettings =
+    std::to_array<std::string_view>({"DATA_DIR", "BACKUP_DIR", "KEEP_DAYS", "REMOTE", "ENCRYPT_TO"});
+
+/// Returns the vital setting that `word` is, or is a misspelling of; otherwise an empty string.
+std::string_view vital_setting_like(std::string_view word) {
+  const std::string name = raft::upper_case(std::string(word));
+  for (const std::string_view vital : kVitalSettings) {
+    const std::size_t typos_max = vital.size() / 4;
+    if (name.size() <= vital.size() + typos_max && raft::edit_distance(name, vital) <= typos_max)
+      return vital;
   }
+  return {};
+}
+
+bool is_age_key(std::string_view text) {
+  return text.starts_with("age1") || text.starts_with("ssh-ed25519 ") || text.starts_with("ssh-rsa ");
+}
+
+/// Whether a malformed line may be meant for the service, so that it must not be ignored.
+bool may_hide_setting(std::string_view text) {
+  if (!vital_setting_like(text.substr(0, text.find('='))).empty()) return true;
+  for (bool is_first = true; !text.empty(); text.remove_prefix(1)) {
+    const std::string_view word = text.substr(0, text.find_first_not_of(kNameCharacters));
+    if (is_age_key(text) || is_setting(word)) return true;
+    if (is_first && (word.starts_with("RCLONE_") || !vital_setting_like(word).empty())) return true;
+    is_first = is_first && (word.empty() || word == "export");
+    text.remove_prefix(std::min(word.size(), text.size() - 1));
+  }
+  return false;
+}
+
+/// The line and the value of the last assignment to each name.
+using Assignments = std::map<std::string, std::pair<std::size_t, std::string>, std::less<>>;
+
+/// Returns the vital setting that an unknown name seems to stand for; otherwise an empty string.
+std::string_view setting_meant(const std::string& name, const Assignments& all) {
+  const std::string& value = all.at(name).second;
+  if (is_age_key(value)) {
+    const auto keys = all.find("ENCRYPT_TO");
+    if (keys == all.end() || keys->second.second.empty() || keys->second.second == kSettingOff)
+      return "ENCRYPT_TO";
+  }
+  // As in a line of a systemd unit: Environment=KEEP_DAYS=90.
+  const std::string inner = value.substr(0, value.find('='));
+  if (inner != value && is_setting(inner)) return vital_setting_like(inner);
+  const std::string_view like = vital_setting_like(name);
+  return all.contains(like) && name.starts_with(like) ? "" : like;  // REMOTE2 is fine beside REMOTE
+}
+
+/// The file is also the environment of the operator's own commands, so other names are allowed, and are
+/// passed on. One that seems meant as a vital setting is an error, because another value would apply instead.
+Parsed<void> apply_variable(Settings& settings, const std::string& name, const Assignments& all) {
+  const auto& [line, value] = all.at(name);
+  if (!is_passed_on(name)) {
+    if (const std::string_view meant = setting_meant(name, all); !meant.empty())
+      return std::unexpected("unknown setting; write " + std::string(meant) +
+                             ", or rename it if you do not mean that");
+    settings.warnings.push_back("line " + std::to_string(line) + ": " + name +
+                                " is not a setting of the backups, and is only passed to other programs");
+  }
+  if (name != kSettingsVariable) settings.environment[name] = value;
+  return {};
+}
+
+Parsed<void> apply_setting(Settings& settings, const std::string& name, const Assignments& all) {
   const auto known = std::ranges::find(kKnownSettings, name, &KnownSetting::name);
-  if (known == kKnownSettings.end()) {
-    std::string names;
-    for (const KnownSetting& one : kKnownSettings) names += std::string(one.name) + ", ";
-    return std::unexpected("unknown setting; there are " + names + "and the variables of rclone");
-  }
+  if (known == kKnownSettings.end()) return apply_variable(settings, name, all);
+  const std::string& value = all.at(name).second;
   if (std::ranges::any_of(value, [](unsigned char c) { return c < ' '; }) || value.ends_with(' ') ||
       std::ranges::any_of(kLookAlikes, [&](std::string_view one) { return value.contains(one); }))
     return std::unexpected("contains an invisible character or a typographic quote; type the line again");
@@ -251,20 +321,31 @@ Settings parse_settings(std::string_view text) {
   if (text.size() > kSettingsBytesMax) return {.errors = {"is larger than 64 KiB"}};
   if (text.contains('\0')) return {.errors = {"contains NUL bytes; save it as UTF-8"}};
   const std::string lines = with_line_feeds(text);
-  std::map<std::size_t, std::string> errors;                            // by line
-  std::map<std::string, std::pair<std::size_t, std::string>> assigned;  // the line and the value
-  for (AssignmentScanner scanner(lines); errors.size() < kSettingErrorsMax && scanner.find_next();
-       scanner.skip_line()) {
+  Settings settings;
+  std::map<std::size_t, std::string> errors;  // by line
+  Assignments assigned;
+  for (AssignmentScanner scanner(lines); errors.size() < kSettingErrorsMax && scanner.find_next();) {
     const std::size_t line = scanner.line();
+    const std::string_view from = scanner.rest();
     const auto found = scanner.assignment();
-    if (found) assigned[found->first] = {line, found->second};
-    if (!found) errors[line] = found.error();
+    scanner.skip_line();
+    if (found) {
+      assigned[found->first] = {line, found->second};
+    } else if (may_hide_setting(from.substr(0, from.size() - scanner.rest().size()))) {
+      errors[line] = found.error();
+    } else {
+      settings.warnings.push_back("line " + std::to_string(line) + " is ignored: " + found.error());
+    }
   }
-  Settings settings{.has_keep_days = assigned.contains("KEEP_DAYS")};
+  settings.has_keep_days = assigned.contains("KEEP_DAYS");
   for (const auto& [name, last] : assigned) {
-    const Parsed<void> applied = apply_setting(settings, name, last.second);
+    const Parsed<void> applied = apply_setting(settings, name, assigned);
     if (!applied && errors.size() < kSettingErrorsMax) errors[last.first] = name + ": " + applied.error();
   }
+  settings.keeps_all = !settings.has_keep_days && !settings.warnings.empty();
+  if (settings.keeps_all)
+    settings.warnings.emplace_back(
+        "no backups are deleted until KEEP_DAYS is set, in case such a line was meant to set it");
   for (const auto& [line, error] : errors)
     settings.errors.push_back("line " + std::to_string(line) + ": " + error);
   if ((settings.remote + "/").starts_with(settings.backup_dir + "/"))

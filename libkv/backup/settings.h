@@ -35,6 +35,8 @@ struct Settings {
   /// If there are any, the other fields only serve to find the member that has to report them. Errors never
   /// quote values, which may be secret.
   std::vector<std::string> errors;
+  std::vector<std::string> warnings;  ///< lines that do not configure the backups
+  bool keeps_all = false;  ///< there are such lines, and no KEEP_DAYS: its default must not delete anything
 
   [[nodiscard]] bool is_off() const { return backup_dir == kSettingOff && errors.empty(); }
   [[nodiscard]] std::string archive() const { return backup_dir + "/log"; }

@@ -23,8 +23,10 @@ const Target kBackupSettings{
           std::string text = "ENCRYPT_TO=" + quote_setting(settings.encrypt_to) + "\n";
           for (const auto& [name, value] : settings.environment)
             text += name + "=" + quote_setting(value) + "\n";
-          const Settings expected{.encrypt_to = settings.encrypt_to, .environment = settings.environment};
-          RAFT_CHECK(parse_settings(text) == expected);
+          const Settings again = parse_settings(text);
+          RAFT_CHECK(again.encrypt_to == settings.encrypt_to);
+          // A name like that of a setting needs that setting beside it.
+          RAFT_CHECK(again.environment == settings.environment || !again.errors.empty());
         },
     .corpus =
         [] {

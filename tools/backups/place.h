@@ -11,8 +11,12 @@ namespace tools {
 /// What follows is always a path of rclone.
 inline constexpr std::string_view kRemotePrefix = "rclone:";
 
+/// Where the backup service has its remotes, unless its settings have RCLONE_CONFIG.
+inline constexpr const char* kRcloneConfig = "/etc/kvd/rclone.conf";
+
 /// Whether backups are read from this place through rclone: rclone:PATH, NAME:PATH unless that is a local
-/// file or data directory, or a directory to which backups were uploaded.
+/// file, a data directory, or a directory whose NAME rclone does not know; or a directory to which backups
+/// were uploaded.
 bool is_remote(const std::string& place);
 
 /// For places that are written to. `option` is its name in the message. Both fail with kExitUsage.

@@ -93,9 +93,13 @@ class StepRunner {
     return refuse(archive_log(job, supervision()).error());
   }
 
+  [[nodiscard]] std::uint64_t keep_days() const {
+    return settings_.keeps_all ? days_to_keep(settings_) : recorder_.record().keep_days;
+  }
+
   Attempt upload() {
     UploadJob job = upload_job(settings_);
-    job.keep_days = recorder_.record().keep_days;
+    job.keep_days = keep_days();
     Failure failure = keep_uploading(job, supervision()).error();
     if (constexpr std::string_view kOption = "--encrypt-to"; failure.text.starts_with(kOption))
       failure.text.replace(0, kOption.size(), settings_path() + ": ENCRYPT_TO");
@@ -132,7 +136,7 @@ class StepRunner {
     // A full disk may have no room for the archive's directory.
     if (!is_full) TRY(prepare_directory());
     TRY_ASSIGN(const History history, current_history());
-    TRY(prune_directory(settings_.backup_dir, recorder_.record().keep_days,
+    TRY(prune_directory(settings_.backup_dir, keep_days(),
                         is_full ? std::nullopt : std::optional(history.cluster), std::cerr));
     return std::optional(raft::wall_clock_now());
   }

@@ -77,7 +77,7 @@ TEST(BackupSettings, MistakesAreNamedWithTheirLineAndWithoutTheValue) {
       {"age1secret", "NAME=VALUE"},
       {"ENCRYPT_TO=$secret", "not expanded"},
       {"ENCRYPT_TO=\"$(cat secret)\"", "not expanded"},
-      {"PATH=/secret:$PATH", "not expanded"},
+      {"RCLONE_CONFIG=$HOME/secret", "not expanded"},
       {"ENCRYPT_TO=\"age1secret", "closing quote"},
       {"REMOTE=a:secret\"", "opening quote"},
       {"ENCRYPT_TO='' age1secret", "only a comment"},
@@ -105,6 +105,37 @@ TEST(BackupSettings, MistakesAreNamedWithTheirLineAndWithoutTheValue) {
   for (const char* contradiction :
        {"BACKUP_DIR=/a\nREMOTE=/a/b", "BACKUP_DIR=/var/lib/kvd", "REMOTE=a:\nMAX_LOSS=2s"})
     EXPECT_EQ(parse_settings(contradiction).errors.size(), 1U) << contradiction;
+}
+
+TEST(BackupSettings, LinesOfTheOperatorAreWarningsWithoutTheValue) {
+  for (const std::string line :
+       {"HEALTHCHECK_URL=https://secret/$ID;a=1", "COPY=$BACKUP_DIR/secret", "MAX_LOGS=secret",
+        "REMOTE_HOST='secret'", "a secret note about the remote", "OWN=\"secret", "KEEP_DAYS2=secret",
+        "PATH=/secret:$PATH", "AWS_REGION secret"}) {
+    const Settings settings = parse_settings("KEEP_DAYS=7\n" + line + "\nDATA_DIR=/found\n");
+    EXPECT_TRUE(settings.errors.empty()) << line;
+    ASSERT_EQ(settings.warnings.size(), 1U) << line;
+    EXPECT_TRUE(settings.warnings[0].starts_with("line 2") && !settings.warnings[0].contains("secret"))
+        << line;
+    EXPECT_EQ(settings.data_dir, "/found") << line;
+  }
+  EXPECT_EQ(parse_settings("B2_KEY=k\nKVSNAP_CONFIG=/other").environment,
+            (std::map<std::string, std::string>{{"B2_KEY", "k"}}));
+}
+
+TEST(BackupSettings, TheDefaultRetentionDeletesNothingBesideAnUnknownLine) {
+  EXPECT_TRUE(parse_settings("RETENTION=90").keeps_all);
+  EXPECT_TRUE(parse_settings("hold them for 90 days").keeps_all);
+  EXPECT_FALSE(parse_settings("RETENTION=90\nKEEP_DAYS=7").keeps_all);
+  EXPECT_FALSE(parse_settings("AWS_REGION=x").keeps_all);
+}
+
+TEST(BackupSettings, ALineThatSeemsMeantAsAVitalSettingIsAnError) {
+  for (const char* line :
+       {"KEEP_DAY=90", "KEEP_DAYS=14\nkeep_days=90", "KEEP-DAYS=90", "KEEP DAYS=90", "REMOTES=a:b",
+        "RECIPIENT=age1key", "export keep_days 90", "OWN=1 REMOTE=a:b", "Environment=KEEP_DAYS=90",
+        "Environment=\"REMOTE=a:b\"", "ENCRYPT_TO=none\nKEY=age1key"})
+    EXPECT_EQ(parse_settings(line).errors.size(), 1U) << line;
 }
 
 }  // namespace

@@ -6,13 +6,16 @@
 #include <chrono>
 #include <cstdlib>
 #include <iostream>
+#include <limits>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "libkv/backup/report.h"
 #include "libkv/directory/data_directory.h"
+#include "tools/backups/external.h"
 #include "tools/backups/input.h"
+#include "tools/backups/place.h"
 #include "tools/backups/remote.h"
 #include "tools/backups/service/destination.h"
 #include "tools/backups/service/file_lock.h"
@@ -23,7 +26,6 @@ using namespace kv::backup;
 
 namespace {
 
-constexpr const char* kRcloneConfig = "/etc/kvd/rclone.conf";
 constexpr std::chrono::minutes kWarnAgainAfter{1};
 
 std::string_view plain_remote(std::string_view place) {
@@ -35,6 +37,7 @@ std::string_view plain_remote(std::string_view place) {
 }  // namespace
 
 Outcome<void> check_settings(const BackupSettings& settings) {
+  for (const std::string& warning : settings.warnings) warn_hourly(settings_path() + ": " + warning);
   std::string text;
   for (const std::string& error : settings.errors) text += (text.empty() ? "" : "; ") + error;
   return text.empty() ? Outcome<void>() : refuse(kExitConfig, settings_path() + ": " + text);
@@ -85,6 +88,10 @@ void act_as_service(const BackupSettings& settings) {
 }
 
 std::uint64_t days_to_keep(const BackupSettings& settings) {
+  return settings.keeps_all ? std::numeric_limits<std::uint64_t>::max() : days_to_record(settings);
+}
+
+std::uint64_t days_to_record(const BackupSettings& settings) {
   if (settings.has_keep_days) return settings.keep_days;
   const auto record = read_service_record(kv::DataDirectory(settings.data_dir).home());
   return std::max(settings.keep_days, record ? record->keep_days : 0);

@@ -13,7 +13,7 @@ namespace tools {
 
 using BackupSettings = kv::backup::Settings;
 
-/// Fails with kExitConfig, and names all errors.
+/// Prints the warnings. Fails with kExitConfig, and names all errors.
 Outcome<void> check_settings(const BackupSettings& settings);
 /// For a command without paths. Fails with kExitUsage if there is no file or backups are turned off. The
 /// result may have errors.
@@ -29,6 +29,8 @@ void export_environment(const BackupSettings& settings);
 /// reach the configured files, it stays root, and only creates its own files for that user.
 void act_as_service(const BackupSettings& settings);
 /// Returns KEEP_DAYS. If that line has gone missing, its default does not shorten what the service has kept.
+std::uint64_t days_to_record(const BackupSettings& settings);
+/// The same, but without a limit while the settings keep all backups.
 std::uint64_t days_to_keep(const BackupSettings& settings);
 
 /// The file that the running service has locked.

@@ -27,7 +27,7 @@ StepRecorder::StepRecorder(const BackupSettings& settings, const std::optional<S
       record_{.archive = archive_id(settings),
               .remote = remote_id(settings),
               .max_loss = static_cast<std::uint64_t>(settings.max_loss.count()),
-              .keep_days = days_to_keep(settings)} {
+              .keep_days = days_to_record(settings)} {
   if (earlier && earlier->remote == record_.remote) record_.remote_mount = earlier->remote_mount;
   if (earlier && earlier->archive == record_.archive) {
     record_.mount = earlier->mount;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "libkv/client/settings.h"
+#include "libraft/base/text.h"
 #include "libraft/base/units.h"
 #include "libraft/base/url.h"
 
@@ -21,7 +22,7 @@ std::unexpected<Error> invalid_endpoint(std::string_view text, std::string_view 
 bool take_scheme(std::string_view& rest, Endpoint& endpoint) {
   const auto at = rest.find("://");
   if (at == std::string_view::npos) return true;
-  const std::string_view scheme = rest.substr(0, at);
+  const std::string scheme = raft::lower_case(std::string(rest.substr(0, at)));
   rest.remove_prefix(at + 3);
   endpoint.tls = scheme == "https" || scheme == "unixs";
   if (scheme == "unix" || scheme == "unixs") {

@@ -207,6 +207,7 @@ Result<void> Watcher::check_response(const WatchResponse& response) {
   if (cluster != 0 && std::exchange(cluster_, cluster) != cluster && was_created_) {
     return fail(ErrorCode::kProtocol, kOtherCluster);
   }
+  if (response.canceled()) cancellation_ = response;
   if (response.compact_revision() != 0) {
     return fail(ErrorCode::kCompacted,
                 "revision " + std::to_string(next_revision_) +

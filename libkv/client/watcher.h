@@ -50,6 +50,11 @@ class KV_EXPORT Watcher {
   /// WatchOptions::revision.
   [[nodiscard]] std::int64_t next_revision() const { return next_revision_; }
 
+  /// The response with which the server has ended the watch, if next() has failed because of one.
+  [[nodiscard]] const std::optional<etcdserverpb::WatchResponse>& cancellation() const {
+    return cancellation_;
+  }
+
   /// Requests a progress notification from the server, once the watch has been created. next() returns it as
   /// a response without events, unless the watch has not caught up. Thread-safe.
   void request_progress();
@@ -84,6 +89,7 @@ class KV_EXPORT Watcher {
   std::optional<SteadyTime> creating_until_;  // set until the server has confirmed the watch
 
   std::int64_t next_revision_;
+  std::optional<etcdserverpb::WatchResponse> cancellation_;
   std::uint64_t cluster_ = 0;
   bool was_created_ = false;                   // the watch has been created at least once
   bool reached_ = false;                       // a connection has been established

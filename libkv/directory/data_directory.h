@@ -17,7 +17,7 @@ class Env;
 
 namespace kv {
 
-using Identity = raft::Identity;
+using raft::Identity;
 
 /// Returns a random number other than 0, such as the ID for a new cluster.
 KV_EXPORT std::uint64_t draw_id();

@@ -307,6 +307,7 @@ raft::Result<EtcdStatus> read_etcd_status(const std::string& path) {
     ASSIGN_OR_RETURN(auto bucket, bbolt::decode_bucket(place, path));
     return for_each(database, std::move(bucket), [&](std::string_view key, std::string_view value) {
       status.hash = raft::crc32c_extend(raft::crc32c_extend(status.hash, key), value);
+      if (name == etcd::kMetaBucket && key == etcd::kStorageVersion) status.version = value;
       return name == etcd::kKeyBucket ? count(key, value) : raft::Result<void>();
     });
   };

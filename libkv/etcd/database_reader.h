@@ -37,7 +37,8 @@ struct EtcdStatus {
   std::uint32_t hash = 0;  ///< of all buckets, as etcd's tools compute it
   std::int64_t revision = 0;
   std::uint64_t keys = 0;
-  std::uint64_t bytes = 0;  ///< of the database, without the checksum
+  std::uint64_t bytes = 0;   ///< of the database, without the checksum
+  std::string version = {};  ///< of the storage format; empty before etcd 3.6
 };
 
 /// Reads the whole file and verifies its pages, but not its checksum. Holds the names of all keys in memory.

@@ -33,6 +33,7 @@ inline constexpr std::string_view kAuthRevision = "authRevision";
 inline constexpr std::string_view kConsistentIndex = "consistent_index";
 inline constexpr std::string_view kFinishedCompaction = "finishedCompactRev";
 inline constexpr std::string_view kScheduledCompaction = "scheduledCompactRev";
+inline constexpr std::string_view kStorageVersion = "storageVersion";
 inline constexpr std::string_view kTerm = "term";
 
 /// etcd logs a grant of a lease for more seconds, but refuses it.

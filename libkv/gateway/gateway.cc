@@ -61,17 +61,15 @@ rpc::Metadata metadata_of(const rpc::Metadata& headers) {
 using Deadline = std::optional<rpc::ServerCall::Clock::time_point>;
 
 /// Unlike in gRPC, the number may have a sign and more than eight digits, and 0 means no deadline, as in
-/// etcd.
-std::expected<Deadline, rpc::Status> deadline_of(const rpc::Metadata& headers) {
+/// etcd. A malformed header is ignored: etcd refuses it, but release 0.2.0 served such requests.
+Deadline deadline_of(const rpc::Metadata& headers) {
   const std::string_view text = rpc::find(headers, "grpc-timeout").value_or("");
   if (text.empty()) return Deadline();
   const auto unit = rpc::parse_timeout(std::string{'1', text.back()});
   std::string_view number = text.substr(0, text.size() - 1);
   if (number.starts_with('+')) number.remove_prefix(1);
   const auto count = raft::parse_number<std::int64_t>(number);
-  if (!unit || !count)
-    return std::unexpected(rpc::Status{Code::kInvalidArgument, "invalid grpc-timeout: " + std::string(text)});
-  if (*count == 0) return Deadline();
+  if (!unit || !count || *count == 0) return Deadline();
   return rpc::ServerCall::Clock::now() +
          *unit * std::clamp<std::int64_t>(*count, 0, rpc::kTimeoutMax / *unit);
 }
@@ -524,10 +522,8 @@ void serve(const rpc::Server& server, const GatewayOptions& options, std::string
         error_page({Code::kUnimplemented, "unknown method " + std::string(types.name()) + " for service " +
                                               std::string(types.service()->full_name())}));
   }
-  const auto deadline = deadline_of(request.headers);
-  if (!deadline) return framing->answer(error_page(deadline.error()));
   const auto call = std::make_shared<GatewayCall>(*method, types, request, std::move(framing),
-                                                  options.message_bytes_max, *deadline);
+                                                  options.message_bytes_max, deadline_of(request.headers));
   call->run(request.body, request.body_continues);
 }
 

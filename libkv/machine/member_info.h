@@ -11,6 +11,6 @@
 namespace kv {
 
 /// The fields of etcd's Member (ETCD_API.md#cluster), and how the member joins the cluster.
-using MemberInfo = raft::MemberInfo;
+using raft::MemberInfo;
 
 }  // namespace kv

@@ -106,7 +106,10 @@ void apply_number_rules(Config& config, ConfigReport& report) {
   const Config usual{};
   for_each_number([&]<class Field>(const std::string& option, Field Config::* field, const NumberRule& rule) {
     const std::int64_t given = number_in(config.*field);
-    const std::int64_t value = rule.effective(given, number_in(usual.*field));
+    std::int64_t value = rule.effective(given, number_in(usual.*field));
+    // Programs for release 0.2.0 may ask for "no limit" with a huge number, and for "none" with -1.
+    if (!config.uses_etcd_defaults)
+      value = std::clamp(value, rule.min == 0 ? 0 : std::min(value, rule.max), rule.max);
     if (!rule.allows(value)) return report.refuse(option, rule.requirement());
     if (value != given && (given != 0 || !rule.zero_is_default))
       report.warn("--" + option + " is '" + std::to_string(given) + "'; kvd uses " + std::to_string(value) +

@@ -10,7 +10,9 @@
 #include <utility>
 
 #include "libkv/member/peer_schemes.h"
+#include "libraft/base/descriptors.h"
 #include "libraft/base/url_spelling.h"
+#include "libraft/socket/tls_context.h"
 #include "libraft/socket/uri_pattern.h"
 
 namespace kv::member {
@@ -22,8 +24,13 @@ void check_origins(ConfigReport& report, const Config& config) {
     const std::size_t scheme = origin.find("://");
     const bool is_origin = scheme != std::string::npos && scheme > 0 && scheme + 3 < origin.size() &&
                            origin.find('/', scheme + 3) == std::string::npos;
-    if (origin != "*" && !is_origin)
+    if (origin == "*" || is_origin) continue;
+    // Programs for release 0.2.0 may list such a text, which matches no origin.
+    if (config.uses_etcd_defaults) {
       report.refuse("cors", "must have origins like https://example.com:8443, or *");
+    } else {
+      report.warn("--cors should have origins like https://example.com:8443, not '" + origin + "'");
+    }
   }
 }
 
@@ -131,6 +138,25 @@ void warn_of_open_peer_port(ConfigReport& report, const Config& config) {
   }
 }
 
+/// Ignores invalid files while no configured peer URL needs them: they may be placeholders for a later change
+/// to TLS. Without them, the member does not connect to an https URL at all.
+void drop_unused_peer_files(ConfigReport& report, Config& config) {
+  const auto is_https = [](const std::string& url) { return url.starts_with("https:"); };
+  const auto has_https = [&](const auto& member) { return std::ranges::any_of(member.second, is_https); };
+  const auto tls = peer_tls_of(config);
+  if (!tls || config.uses_peer_tls ||
+      std::ranges::any_of(config.initial_advertise_peer_urls, &Url::has_tls) ||
+      std::ranges::any_of(config.initial_cluster, has_https) ||
+      std::ranges::any_of(config.join_peers, is_https))
+    return;
+  const auto loaded = raft::TlsContext::for_client(*tls);
+  if (loaded || raft::names_lack_of_descriptors(loaded.error().what)) return;
+  report.warn(
+      loaded.error().text() +
+      "; the certificate files for peers are ignored, so this member cannot reach one that uses https");
+  config.peer_tls = {.policy = tls->policy};
+}
+
 void secure_peers(ConfigReport& report, Config& config) {
   raft::TlsOptions& tls = config.peer_tls;
   tls.client_cert_auth |= !tls.trusted_ca_file.empty();
@@ -167,6 +193,7 @@ void apply_security_rules(Config& config, ConfigReport& report) {
   check_origins(report, config);
   secure_peers(report, config);
   if (config.peer_tls.policy == raft::TlsPolicy()) config.peer_tls.policy = config.client_tls.policy;
+  if (report.errors.empty()) drop_unused_peer_files(report, config);
 }
 
 }  // namespace kv::member

@@ -8,6 +8,6 @@
 
 namespace kv {
 
-using OwnPeerUrls = raft::OwnPeerUrls;
+using raft::OwnPeerUrls;
 
 }  // namespace kv

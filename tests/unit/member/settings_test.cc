@@ -6,9 +6,11 @@
 #include <functional>
 #include <tuple>
 
+#include "libkv/machine/member_info.h"
 #include "libkv/member/last_start.h"
 #include "libkv/member/member.h"
 #include "libkv/member/settings/rules.h"
+#include "libkv/server/membership/own_peer_urls.h"
 #include "tests/support/certificates.h"
 #include "tests/support/temporary_directory.h"
 #include "tools/kvd/config.h"
@@ -57,12 +59,8 @@ TEST_F(SettingsOfAProgram, WhatKvdRefusesIsRefusedForTheSameReasonBeforeAnyFileI
        [](Config& c) { c.peer_tls.allowed_common_names = {"a"}; }},
       {"--listen-metrics-urls=https://127.0.0.1:2", "listen_metrics_urls",
        [](Config& c) { c.listen_metrics_urls = urls("https://127.0.0.1:2"); }},
-      {"--cors=a", "cors_origins", [](Config& c) { c.cors_origins = {"a"}; }},
-      {"--io-threads=-1", "io_threads", [](Config& c) { c.io_threads = -1; }},
       {"--max-client-connections=0", "max_client_connections",
        [](Config& c) { c.max_client_connections = 0; }},
-      {"--election-timeout=60000", "election_timeout",
-       [](Config& c) { c.election_timeout = std::chrono::minutes(1); }},
       {"--auth-token=jwt,ttl=0s", "jwt", [](Config& c) { c.jwt.emplace().ttl = {}; }}};
   for (const auto& [option, field, change] : table) {
     const raft::Error error = start_error(change);
@@ -75,6 +73,30 @@ TEST_F(SettingsOfAProgram, WhatKvdRefusesIsRefusedForTheSameReasonBeforeAnyFileI
   }
   EXPECT_FALSE(std::filesystem::exists(config_.data_dir));
 }
+
+TEST_F(SettingsOfAProgram, HarmlessValuesThatOnlyKvdRefusesAreAcceptedWithAWarning) {
+  const std::vector<std::pair<std::string, Change>> table{
+      {"--cors=a", [](Config& c) { c.cors_origins = {"a"}; }},
+      {"--io-threads=-1", [](Config& c) { c.io_threads = -1; }},
+      {"--max-client-connections=2147483647", [](Config& c) { c.max_client_connections = 2147483647; }},
+      {"--election-timeout=60000", [](Config& c) { c.election_timeout = std::chrono::minutes(1); }}};
+  for (const auto& [option, change] : table) {
+    Config config = config_;
+    change(config);
+    const ConfigReport report = apply_rules(config, nullptr);
+    EXPECT_TRUE(report.errors.empty()) << option;
+    EXPECT_TRUE(report.warnings.at(0).starts_with(option.substr(0, option.find('='))))
+        << report.warnings.at(0);
+    EXPECT_FALSE(
+        tools::kvd::check_settings(tools::kvd::parse_arguments(std::vector{option}).value()).errors.empty());
+  }
+  EXPECT_EQ(completed([](Config& c) { c.max_client_connections = SIZE_MAX; }).max_client_connections,
+            1U << 24U);
+}
+
+// These were structs of libkv in release 0.2.0.
+static_assert(sizeof(struct kv::MemberInfo) > 0 && sizeof(struct kv::Identity) > 0 &&
+              sizeof(struct kv::OwnPeerUrls) > 0);
 
 TEST_F(SettingsOfAProgram, MistakesThatAParserWouldFindAreRefused) {
   EXPECT_EQ(start_error([](Config& c) { c.listen_peer_urls = urls("unix://peer"); }).where,
@@ -104,7 +126,7 @@ TEST_F(SettingsOfAProgram, FilesAreCheckedAndWarningsAreLogged) {
 
 TEST_F(SettingsOfAProgram, ACaRequiresCertificatesAndThePolicyAppliesOnAllPorts) {
   const Config config = completed([](Config& c) {
-    c.client_tls.trusted_ca_file = c.peer_tls.trusted_ca_file = "ca";
+    c.client_tls.trusted_ca_file = c.peer_tls.trusted_ca_file = raft::testing::certificate_file("ca.pem");
     c.client_tls.policy.min = raft::TlsVersion::kTls13;
     c.peer_tls.allowed_common_names = {"member"};
   });

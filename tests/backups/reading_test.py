@@ -74,7 +74,8 @@ class Reading(BackupTest):
         keys = {name: self.make_key(self.directory / name) for name in ("one", "two")}
         self.upload()
         self.try_key("one", NO_PERMISSION)
-        self.try_key("", USAGE)
+        self.try_key("", OK)
+        self.assertIn("--identity is empty, and is ignored", self.said)
         self.run_tool("kvsnap", "test", self.backups, "--identity=one", code=USAGE)
         for current, other in (("one", "two"), ("two", "one"), ("one", "two")):
             self.upload("--encrypt-to", keys[current])
@@ -126,11 +127,11 @@ class Reading(BackupTest):
         self.upload()
         self.assertEqual(set(self.storage.glob("log/*")), parts)
 
-    def test_salvage_without_the_log_needs_a_choice_and_keeps_strangers_out(self):
+    def test_salvage_without_the_log_keeps_strangers_out(self):
         self.server.terminate()
         shutil.rmtree(self.server.log_dir)
-        self.assertIn("may have been enabled", self.run_tool("kvsnap", "salvage", self.server.data_dir, "saved", code=USAGE))
-        self.run_tool("kvsnap", "salvage", self.server.data_dir, "saved", "--auth=reset")
+        self.assertIn("may have been enabled", self.run_tool("kvsnap", "salvage", self.server.data_dir, "saved"))
+        self.assertIn("only root can log in, with the password in saved.root-password", self.said)
         new = self.members("b")[0]
         self.run_tool("kvsnap", "restore", "saved", "--data-dir", new.data_dir)
         get = ("kvctl", "get", "first", "--timeout=60s", "--endpoints", new.start().wait_healthy(60).endpoint)

@@ -120,6 +120,12 @@ class Discovery(AsEtcdctl):
             self.kvctl("put", "k", "v", *options, code=UNAVAILABLE, KVCTL_ENDPOINTS="")
             self.assertIn("has no SRV records", self.stderr)
 
+    def test_given_endpoints_are_used_if_dns_names_no_server(self):
+        done = subprocess.run(["etcdctl", "put", "k", "v"], executable=testenv.binary("kvctl"), capture_output=True, check=False,
+                              env=testenv.environment(ETCDCTL_ENDPOINTS=self.server.endpoint, ETCDCTL_DISCOVERY_SRV="none.test"))
+        self.assertEqual(done.stdout, b"OK\n", done)
+        self.assertIn(b"has no SRV records; using ETCDCTL_ENDPOINTS instead", done.stderr)
+
     def test_kvctl_prefers_given_endpoints_but_not_a_saved_context(self):
         self.kvctl("put", "k", "v", "-d", "none.test", "--insecure-discovery=false", "--endpoints", self.server.endpoint)
         self.kvctl("put", "k", "v", "-d", "a.test", KVCTL_ENDPOINTS="127.0.0.1:1")

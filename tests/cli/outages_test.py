@@ -39,7 +39,7 @@ class Outages(LongRunningTestCase):
         lease = self.kvctl("lease", "grant", "20", "--print-id").decode().strip()
         self.kvctl("put", "queue/first", "in the way")
         holders = [self.start(*line.split(), "--ttl=10", *SERVICE) for line in ("lock held", "elect led me", "lease run --exclusive")]
-        runner, keeper = self.start("lease", "run", *SERVICE), self.start("lease", "keep-alive", lease)
+        runner, keeper = self.start("lease", "run", "--quiet", *SERVICE), self.start("lease", "keep-alive", lease)
         waiters = [self.start(*line.split(), "--ttl=10", "true") for line in ("lock queue", "elect queue me")]
         waiters.append(self.start("wait", "key", "queue/first", "--absent"))
         listener = self.start("elect", "queue", "--listen")
@@ -55,6 +55,7 @@ class Outages(LongRunningTestCase):
         self.kvctl("lock", "too-late", "true", code=UNAVAILABLE)
         self.assertEqual([holder.end() for holder in holders], [LOST] * 3)
         keeper.wait_for(b"trying again", "err")
+        runner.wait_for(b"another owner of its keys can run beside it", "err")
         renewals = keeper.out
         self.server.start().wait_healthy()
 

@@ -133,6 +133,14 @@ class ImageTest(unittest.TestCase):
         self.stop(server)
         self.assertTrue((self.image.root / "var/lib/etcd/from-environment.etcd").is_dir())
 
+    def test_only_the_second_tag_has_the_exit_codes_of_etcd(self):
+        as_etcd = Image(f"{LAYOUT}-etcd", Path(self.enterContext(tempfile.TemporaryDirectory(prefix="kvd-image-test-"))))
+        server = self.serve(["etcd", "--name=second-tag"])
+        codes = [image.start([program, "get", "missing"]).wait(SECONDS)
+                 for image in (self.image, as_etcd) for program in ("etcdctl", "kvctl")]
+        self.assertEqual(codes, [1, 1, 0, 1])
+        self.stop(server)
+
 
 if __name__ == "__main__":
     LAYOUT = sys.argv.pop(1)

@@ -240,9 +240,7 @@ Outcome<std::string> prepare(Backups& backups, Target& target, const std::string
 }  // namespace
 
 Outcome<Target> read_target(const ParsedOptions& parsed) {
-  for (const std::string name : {"archive", "history"}) {
-    if (parsed.is_set(name) && parsed.text(name).empty()) return refuse_usage("--" + name + " is empty");
-  }
+  warn_of_empty(parsed, {"archive", "history"});
   Target target{.archive = parsed.text("archive")};
   if (parsed.is_set("at") && parsed.is_set("rev"))
     return refuse_usage("--at and --rev cannot be used together");

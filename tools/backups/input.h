@@ -28,6 +28,14 @@ inline void print_warning(const std::string& text) {
   std::fprintf(stderr, "%s: warning: %s\n", program_invocation_short_name, text.c_str());
 }
 
+/// An empty value of these options means their default, but the script may have forgotten to set a variable.
+inline void warn_of_empty(const ParsedOptions& parsed, std::initializer_list<std::string> names) {
+  for (const std::string& name : names) {
+    if (parsed.is_set(name) && parsed.text(name).empty())
+      print_warning("--" + name + " is empty, and is ignored");
+  }
+}
+
 /// The bytes of a snapshot, from beginning to end.
 class Input {
  public:

@@ -1,13 +1,18 @@
 #include "tools/backups/place.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <system_error>
+#include <vector>
 
 #include "libkv/backup/backup_directory.h"
 #include "libkv/backup/remote_plan.h"
+#include "libkv/backup/settings.h"
 #include "libkv/directory/data_directory.h"
 #include "libraft/base/durable_file.h"
+#include "tools/backups/external.h"
 
 namespace tools {
 namespace {
@@ -16,6 +21,26 @@ namespace {
 bool has_remote_name(std::string_view place) {
   return place.find(':') < place.find('/') ||
          (place.find(',') < place.find('=') && place.find('=') < place.find('/') && place.contains(':'));
+}
+
+/// Whether rclone may know the remote `name` with these options. If that cannot be told, it may.
+bool may_list(const std::string& name, std::vector<std::string> options) {
+  options.insert(options.begin(), {"rclone", "listremotes", "--ask-password=false"});
+  const auto listed = run_installed(options);
+  if (!listed) return listed.error().exit != kExitNotFound;
+  return listed->exit_code != 0 || ("\n" + listed->output).contains("\n" + name + ":");
+}
+
+/// Whether this user or the backup service has the remote in `place`. If not, it is a local path with a
+/// colon.
+bool is_known_remote(const std::string& place) {
+  if (place.starts_with(kRemotePrefix) || place.starts_with(':') || place.contains("://")) return true;
+  const auto name_in = [](const std::string& path) { return path.substr(0, path.find_first_of(",:")); };
+  const std::string name = name_in(place);
+  auto service = kv::backup::read_settings(kv::backup::settings_path()).value_or(kv::backup::Settings());
+  const std::string config = service.environment.try_emplace("RCLONE_CONFIG", kRcloneConfig).first->second;
+  return name == name_in(service.remote) || may_list(name, {}) ||
+         (::access(config.c_str(), R_OK) == 0 && may_list(name, {"--config=" + config}));
 }
 
 bool has_only_uploaded_backups(const std::string& directory) {
@@ -34,20 +59,27 @@ bool is_remote(const std::string& place) {
   if (place.starts_with("http://") || place.starts_with("https://") || place.starts_with("context:"))
     return false;
   std::error_code ignored;
-  if (!has_remote_name(place))
-    return std::filesystem::is_directory(place, ignored) && has_only_uploaded_backups(place);
-  // The names of snapshots often contain a time of day.
+  const bool is_directory = std::filesystem::is_directory(place, ignored);
+  if (!has_remote_name(place)) return is_directory && has_only_uploaded_backups(place);
+  // The names of snapshots and folders often contain a time of day.
   return !place.ends_with(".snap") && !place.ends_with(".db") &&
          !std::filesystem::is_regular_file(place, ignored) &&
-         kv::DataDirectory(place).state() == kv::DataDirectory::State::kEmpty;
+         kv::DataDirectory(place).state() == kv::DataDirectory::State::kEmpty &&
+         (!is_directory || is_known_remote(place));
 }
 
 Outcome<void> check_local(const std::string& place, const std::string& option) {
   if (!has_remote_name(place)) return {};
-  return refuse_usage(option + ": " + place +
-                      " is a remote, but a local directory is needed, which kvsnap upload then copies to the "
-                      "remote; for a directory with this name, write ./" +
-                      place);
+  if (is_known_remote(place)) {
+    return refuse_usage(
+        option + ": " + place +
+        " is a remote, but a local directory is needed, which kvsnap upload then copies to the "
+        "remote; for a directory with this name, write ./" +
+        place);
+  }
+  warn_hourly(option + ": rclone has no such remote, so " + place +
+              " is a directory on this machine; to make that clear, write ./" + place);
+  return {};
 }
 
 Outcome<void> check_remote(const std::string& place, const std::string& option) {

@@ -12,19 +12,25 @@
 namespace tools {
 namespace {
 
-void print_etcd_status(std::ostream& out, Format format, const kv::EtcdStatus& status) {
+void print_etcd_status(std::ostream& out, Format format, const kv::EtcdStatus& status, bool follows_etcd) {
   JsonWriter json;
   json.begin_object().key("hash").unsigned_number(status.hash).key("revision").number(status.revision);
   json.key("totalKey").unsigned_number(status.keys).key("totalSize").unsigned_number(status.bytes);
+  json.key("version").string(status.version);
   std::ostringstream fields;
   fields << "\"Hash\" : " << status.hash << "\n\"Revision\" : " << status.revision
          << "\n\"Keys\" : " << status.keys << "\n\"Size\" : " << status.bytes << '\n';
-  const ListItem item{.cells = {format_hex(status.hash, 8), std::to_string(status.revision),
-                                std::to_string(status.keys), format_bytes(status.bytes)},
-                      .json = json.end_object().take(),
-                      .fields = fields.str()};
-  print_list(out, format == Format::kJson ? Format::kJsonl : format,
-             {"hash", "revision", "total keys", "total size"}, {item});
+  ListItem item{.cells = {format_hex(status.hash, follows_etcd ? 1 : 8), std::to_string(status.revision),
+                          std::to_string(status.keys), format_bytes(status.bytes)},
+                .json = json.end_object().take(),
+                .fields = fields.str()};
+  std::vector<std::string> heading = {"hash", "revision", "total keys", "total size"};
+  if (follows_etcd) {
+    heading.emplace_back("version");
+    item.cells.push_back(status.version);
+    item.fields += "\"Version\" : " + status.version + '\n';
+  }
+  print_list(out, format == Format::kJson ? Format::kJsonl : format, heading, {item});
 }
 
 /// Reads and verifies a whole snapshot.
@@ -40,7 +46,7 @@ Outcome<kv::EndMark> verify_stream(std::istream& in, SnapshotVerifier& verifier)
 }  // namespace
 
 Outcome<void> print_snapshot_status(const std::string& path, std::istream& in, std::ostream& out,
-                                    Format format) {
+                                    Format format, bool follows_etcd) {
   std::ifstream file;
   if (path != "-") {
     std::error_code ignored;
@@ -64,7 +70,7 @@ Outcome<void> print_snapshot_status(const std::string& path, std::istream& in, s
   if (verifier.is_etcd()) {
     TRY_ASSIGN(status, kv::read_etcd_status(path));
   }
-  print_etcd_status(out, format, status);
+  print_etcd_status(out, format, status, follows_etcd);
   return {};
 }
 

@@ -60,8 +60,8 @@ class SnapshotVerifier {
 };
 
 /// Verifies the snapshot in the file `path`, or in `in` if that is "-". Prints the same information as
-/// etcdutl.
+/// etcdutl 3.5. With `follows_etcd` (etcd_switch.h), text also has the storage version, as since 3.6.
 Outcome<void> print_snapshot_status(const std::string& path, std::istream& in, std::ostream& out,
-                                    Format format);
+                                    Format format, bool follows_etcd);
 
 }  // namespace tools

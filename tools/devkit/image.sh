@@ -2,7 +2,7 @@
 # Builds a container image of kvd from its Debian packages. No container engine is required.
 # usage: image.sh PACKAGES OUTPUT
 # PACKAGES: the directory of the .deb files. OUTPUT: the directory for the results: `kvd`, an OCI layout, and `kvd.tar`, the
-# same for `docker load`.
+# same for `docker load`. `kvd-etcd` and `kvd-etcd.tar` have the tag VERSION-etcd, which differs only in setting KVD_AS_ETCD.
 #
 # The image contains the programs and the shared libraries that they need, but no shell and no package manager. It can replace
 # etcd's image, because it has the same paths, ports, working directory and default command. The same packages and installed
@@ -66,7 +66,7 @@ make_rootfs() {
   printf '%s\n' '127.0.0.1 localhost' '::1 localhost' >"$ROOTFS/etc/hosts"
 }
 
-# make_image LAYOUT VERSION: creates the OCI layout.
+# make_image LAYOUT TAG [OPTION...]: creates the OCI layout. The options are for umoci config.
 make_image() {
   local image=$1:$2
   tar --create --file "$WORK/layer.tar" --directory "$ROOTFS" --sort=name --format=gnu --numeric-owner --owner=0 --group=0 \
@@ -77,12 +77,12 @@ make_image() {
   umoci config --image "$image" --no-history --created "$CREATED" --os linux --architecture "$ARCHITECTURE" \
     --config.env PATH=/usr/local/bin:/usr/bin --config.workingdir /var/lib/etcd --config.cmd /usr/local/bin/etcd \
     --config.exposedports 2379/tcp --config.exposedports 2380/tcp \
-    --config.label org.opencontainers.image.title=kvd --config.label "org.opencontainers.image.version=$2" \
-    --config.label org.opencontainers.image.licenses=Apache-2.0
+    --config.label org.opencontainers.image.title=kvd --config.label "org.opencontainers.image.version=$VERSION" \
+    --config.label org.opencontainers.image.licenses=Apache-2.0 "${@:3}"
   umoci gc --layout "$1"
 }
 
-# make_archive LAYOUT VERSION TAR: adds the name of the image, and a manifest for versions of Docker that do not support OCI
+# make_archive LAYOUT TAG TAR: adds the name of the image, and a manifest for versions of Docker that do not support OCI
 # layouts.
 make_archive() {
   local manifest
@@ -97,11 +97,13 @@ make_archive() {
 }
 
 main() {
-  rm -rf "$OUTPUT/kvd" "$OUTPUT/kvd.tar"
+  rm -rf "$OUTPUT"/kvd{,-etcd}{,.tar}
   make_rootfs
   make_image "$OUTPUT/kvd" "$VERSION"
   make_archive "$OUTPUT/kvd" "$VERSION" "$OUTPUT/kvd.tar"
-  echo "image kvd:$VERSION, $(du -sh "$ROOTFS" | cut -f 1): $OUTPUT/kvd.tar" >&2
+  make_image "$OUTPUT/kvd-etcd" "$VERSION-etcd" --config.env KVD_AS_ETCD=true
+  make_archive "$OUTPUT/kvd-etcd" "$VERSION-etcd" "$OUTPUT/kvd-etcd.tar"
+  echo "images kvd:$VERSION and kvd:$VERSION-etcd, $(du -sh "$ROOTFS" | cut -f 1): $OUTPUT/kvd.tar, $OUTPUT/kvd-etcd.tar" >&2
 }
 
 main

@@ -26,6 +26,8 @@ struct Io {
   bool in_is_terminal = false;
   bool out_is_terminal = false;
   bool is_called_etcdctl = false;  ///< the program was started under this name
+  bool follows_etcd =
+      false;  ///< set by run(): it is, the command is etcdctl's, and the switch in etcd_switch.h is on
 };
 
 /// Everything that a command can use. The referenced objects outlive the command.

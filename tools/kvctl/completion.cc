@@ -111,7 +111,7 @@ Outcome<ExitCode> run_completion(Context& context) {
 }  // namespace
 
 extern const CommandList kCompletionCommand = {Command(
-    run_completion, kTextFormat,
+    run_completion, kAnyFormat,
     {.name = "completion",
      .arguments = "bash|zsh|fish",
      .summary = "Print the script that completes kvctl's command lines in a shell",

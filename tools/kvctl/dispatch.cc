@@ -7,12 +7,14 @@
 #include <span>
 
 #include "libraft/base/text.h"
+#include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/descriptors.h"
 #include "tools/kvctl/cluster/discovery.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/etcdctl.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
@@ -63,34 +65,11 @@ Outcome<const Command*> resolve(const std::vector<std::string>& words) {
   if (verbs.empty()) return no_such_command(noun, guess_command(noun), see_help);
   const auto with_noun = [&noun](std::string_view verb) { return noun + " " + std::string(verb); };
   const std::string all = raft::joined(verbs, ", ", with_noun);
-  if (words.size() < 2) return refuse_usage("\"" + noun + "\" needs a subcommand: " + all);
+  if (words.size() < 2) return refuse(kExitUsage, "\"" + noun + "\" needs a subcommand: " + all);
   if (const Command* command = find_command(with_noun(words[1]))) return command;
   const std::string_view near = nearest(words[1], verbs);
   return no_such_command(with_noun(words[1]), near.empty() ? "" : with_noun(near),
                          "the subcommands are: " + all);
-}
-
-/// Returns the only one of `names` that begins with `word`; otherwise `word`.
-std::string expand(const std::string& word, const std::vector<std::string_view>& names) {
-  const auto matches = [&word](std::string_view name) { return name.starts_with(word); };
-  return std::ranges::count_if(names, matches) == 1 ? std::string(*std::ranges::find_if(names, matches))
-                                                    : word;
-}
-
-/// etcdctl accepts every beginning of a command that is unambiguous among its own commands.
-void expand_as_etcdctl(std::vector<std::string>& names) {
-  if (names.empty() || find_command(names[0]) != nullptr) return;
-  if (verbs_of(names[0]).empty()) {
-    names[0] = expand(names[0], {"alarm",     "auth",        "check",    "compaction",  "defrag", "del",
-                                 "downgrade", "elect",       "endpoint", "get",         "help",   "lease",
-                                 "lock",      "make-mirror", "member",   "move-leader", "put",    "role",
-                                 "snapshot",  "txn",         "user",     "version",     "watch"});
-  }
-  std::vector<std::string_view> verbs = verbs_of(names[0]);
-  if (names[0] == "snapshot") verbs.emplace_back("restore");
-  if (names[0] == "member") std::erase(verbs, "replace");
-  if (names[0] == "lease") std::erase(verbs, "run");
-  if (names.size() > 1) names[1] = expand(names[1], verbs);
 }
 
 bool is_restore(const std::vector<std::string>& names) {
@@ -133,7 +112,7 @@ Outcome<const Command*> take_command(std::vector<std::string>& words, bool as_et
   std::vector<std::string> names;
   names.reserve(positions.size());
   for (const std::size_t position : positions) names.push_back(words[position]);
-  if (as_etcdctl) expand_as_etcdctl(names);
+  if (as_etcdctl) etcdctl::expand(names);
   if (is_restore(names)) return restore_with_kvsnap(remove_words(words, positions));
   if (names.size() == 2 && names[0] == "downgrade" && (names[1] == "validate" || names[1] == "enable")) {
     return refuse_usage(
@@ -197,12 +176,32 @@ bool uses_discovery(const CommandSpec& command, const ParsedOptions& parsed, boo
   return as_etcdctl && command.name != "defrag" && !command.name.starts_with("endpoint ");
 }
 
-Outcome<ClientOptions> options_of(const CommandSpec& command, const std::vector<std::string>& words,
-                                  const Environment& environment, bool as_etcdctl) {
-  if (!command.offline) return parse_with_saved_settings(command.options, words, environment, as_etcdctl);
+Outcome<ClientOptions> parse_command(const CommandSpec& command, std::span<const OptionSpec> own,
+                                     const std::vector<std::string>& words, const Environment& environment,
+                                     bool as_etcdctl) {
+  if (!command.offline) return parse_with_saved_settings(own, words, environment, as_etcdctl, client_urls_of);
   TRY_ASSIGN(ParsedOptions parsed,
-             parse_options({command.options, common_options()}, words, environment, kClientPrefixes));
+             parse_options({own, common_options()}, words, environment, kClientPrefixes));
   return ClientOptions{std::move(parsed), std::nullopt, ""};
+}
+
+Outcome<ClientOptions> options_of(const CommandSpec& command, const std::vector<std::string>& words,
+                                  const Environment& environment, const Io& io) {
+  if (!io.is_called_etcdctl || !etcdctl::has_command(command.name))
+    return parse_command(command, command.options, words, environment, io.is_called_etcdctl);
+  TRY_ASSIGN(ClientOptions parsed,
+             parse_command(command, etcdctl::loosened(command.options), words, environment, true));
+  etcdctl::translate(command.name, command.options, parsed, io);
+  return parsed;
+}
+
+Outcome<void> read_login_of(const CommandSpec& command, const ParsedOptions& parsed, Io& io,
+                            Settings& settings) {
+  if (!io.is_called_etcdctl || !etcdctl::has_command(command.name))
+    return read_credentials(parsed, "user", "password", io.ask_secret, settings);
+  io.ask_secret = etcdctl::prompt_for(command.name, parsed, io);
+  return etcdctl::logs_in_last(command.name, io) ? Outcome<void>()
+                                                 : etcdctl::read_login(parsed, "", io, settings);
 }
 
 /// A command that kvctl runs does not inherit --endpoints, as with etcdctl: it would lack the credentials.
@@ -223,9 +222,12 @@ void note_cluster_of_child(const Context& context, const Environment& environmen
 Outcome<ExitCode> run_command(const Command& command, const std::vector<std::string>& words,
                               const std::vector<std::string>& to_run, const Environment& environment,
                               Io& io) {
-  TRY_ASSIGN(const ClientOptions parsed, options_of(command.spec, words, environment, io.is_called_etcdctl));
+  TRY_ASSIGN(const ClientOptions parsed, options_of(command.spec, words, environment, io));
+  for (const std::string& warning : parsed.warnings) io.err << "warning: " << warning << '\n';
   TRY(check_arguments("kvctl", command.spec, parsed.arguments().size()));
   TRY_ASSIGN(Settings settings, read_settings(parsed));
+  settings.is_called_etcdctl = io.is_called_etcdctl;
+  settings.follows_etcd = io.follows_etcd;
   // A format in the environment is meant for the commands that have it.
   if (std::ranges::count(command.formats, settings.format) == 0 &&
       parsed.origin("write-out") != "--write-out")
@@ -236,7 +238,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
     set_layout_columns(io.out, 0);
   const bool discovers = uses_discovery(command.spec, parsed, io.is_called_etcdctl);
   if (discovers) TRY(discover_endpoints(parsed, io.err, settings));
-  if (!command.spec.offline) TRY(read_credentials(parsed, "user", "password", io.ask_secret, settings));
+  if (!command.spec.offline) TRY(read_login_of(command.spec, parsed, io, settings));
   settings.login_endpoints = parsed.login_endpoints;
   if (!to_run.empty()) TRY(export_context(parsed));
   Client client(settings, settings.debug ? &io.err : nullptr);
@@ -244,7 +246,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   context.arguments_before_separator =
       find_arguments(words, {command.spec.options, common_options()}, words.size()).size();
   note_cluster_of_child(context, environment);
-  auto outcome = command.run(context);
+  auto outcome = io.follows_etcd ? etcdctl::run_with_its_exit_codes(command, context) : command.run(context);
   if (!outcome && (outcome.error().exit == kExitNoPermission || outcome.error().exit == kExitUnavailable))
     outcome.error().text += parsed.unused;
   if (!outcome && outcome.error().text == "etcdserver: user name is empty") {
@@ -261,6 +263,10 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
     io.out << completion_output("kvctl", words, completion_tables(words, environment)).value_or("");
     return kExitOk;
   }
+  if (io.is_called_etcdctl) {
+    TRY_ASSIGN(io.follows_etcd, read_etcd_switch(environment));
+    if (words.empty()) words = {"help"};
+  }
   if (words == std::vector<std::string>{"--version"}) words = {"version"};
   if (asks_for_help(words) && find_arguments(words, {{}, common_options()}, 1).empty())
     return print_help(io.out, {});
@@ -270,6 +276,7 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
       return print_help(io.out, {words[positions[0]]});
   }
   TRY_ASSIGN(const Command* command, take_command(words, io.is_called_etcdctl));
+  io.follows_etcd = io.follows_etcd && etcdctl::has_command(command->spec.name);
   const std::vector<std::string> to_run = split_off_command(*command, words, io.is_called_etcdctl);
   if (asks_for_help(words)) return print_help(io.out, {std::string(command->spec.name)});
   return run_command(*command, words, to_run, environment, io);
@@ -331,11 +338,12 @@ int run(std::vector<std::string> words, const Environment& environment, Io& io) 
   io.out.flush();
   if (!io.out) {
     io.err << "Error: cannot write to standard output\n";
-    return kExitIo;
+    return io.follows_etcd ? static_cast<int>(EtcdExit::kError) : kExitIo;
   }
   if (outcome) return *outcome;
   if (!outcome.error().text.empty()) io.err << "Error: " << printable_text(outcome.error().text) << std::endl;
-  return outcome.error().exit;
+  const Failure& failure = outcome.error();
+  return io.follows_etcd && failure.exit != kExitOk ? static_cast<int>(failure.of_etcd) : failure.exit;
 }
 
 }  // namespace tools::kvctl

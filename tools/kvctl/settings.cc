@@ -47,13 +47,12 @@ constexpr std::array kMessageOptions = {
 constexpr auto kSettingsOptions = concat(kServerOptions, kFormatOptions, kDecodeOption, kSecurityOptions,
                                          kTransportOptions, kMessageOptions);
 
-/// Reads kTransportOptions, after the endpoints.
+/// Reads those of kTransportOptions that read_connection() does not.
 Outcome<void> read_transport(const ParsedOptions& parsed, Settings& settings) {
   using namespace std::chrono_literals;
   settings.token = parsed.text("auth-jwt-token");
   if (!settings.token.empty() && !parsed.text("user").empty())
     return refuse_usage("--auth-jwt-token and --user cannot be used together");
-  if (!parsed.is_on("insecure-transport")) use_tls_by_default(settings.endpoints);
   // As in etcdctl: servers disconnect clients that ping more often, and 0 means practically never.
   const auto interval = parsed.milliseconds("keepalive-time");
   settings.keepalive_interval =
@@ -67,10 +66,6 @@ Outcome<void> read_transport(const ParsedOptions& parsed, Settings& settings) {
 }
 
 }  // namespace
-
-void use_tls_by_default(std::vector<Endpoint>& endpoints) {
-  for (Endpoint& endpoint : endpoints) endpoint.tls = endpoint.tls.value_or(true);
-}
 
 std::span<const OptionSpec> common_options() {
   return kSettingsOptions;
@@ -90,9 +85,10 @@ Outcome<Settings> read_settings(const ParsedOptions& parsed) {
 }
 
 Outcome<ClientOptions> parse_with_saved_settings(std::span<const OptionSpec> own,
-                                                 std::vector<std::string> words,
-                                                 const Environment& environment, bool as_etcdctl) {
-  return parse_client_options({own, common_options()}, std::move(words), environment, as_etcdctl);
+                                                 const std::vector<std::string>& words,
+                                                 const Environment& environment, bool as_etcdctl,
+                                                 const ListMembers& list_members) {
+  return parse_client_options({own, common_options()}, words, environment, as_etcdctl, list_members);
 }
 
 Outcome<Settings> in_context(Settings settings, const std::string& name, const AskSecret& ask_secret) {

@@ -23,21 +23,21 @@ struct Settings : kv::client::Settings {
   bool serializable = false;
   bool debug = false;
   bool quiet = false;
+  bool is_called_etcdctl = false;              ///< see Io
+  bool follows_etcd = false;                   ///< see Io
   std::optional<std::string> login_endpoints;  ///< see ClientOptions
 };
 
 std::span<const OptionSpec> common_options();
-
-/// Makes the endpoints that have no scheme use TLS.
-void use_tls_by_default(std::vector<Endpoint>& endpoints);
 
 /// Reads all settings except for the user name and password.
 Outcome<Settings> read_settings(const ParsedOptions& parsed);
 
 /// parse_client_options() for a command with the options `own`.
 Outcome<ClientOptions> parse_with_saved_settings(std::span<const OptionSpec> own,
-                                                 std::vector<std::string> words,
-                                                 const Environment& environment, bool as_etcdctl = false);
+                                                 const std::vector<std::string>& words,
+                                                 const Environment& environment, bool as_etcdctl = false,
+                                                 const ListMembers& list_members = {});
 
 /// Returns `settings` with the address and the identity of the context `name`, for a second cluster.
 Outcome<Settings> in_context(Settings settings, const std::string& name, const AskSecret& ask_secret);

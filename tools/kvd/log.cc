@@ -1,5 +1,6 @@
 #include "tools/kvd/log.h"
 
+#include <spdlog/pattern_formatter.h>
 #include <spdlog/sinks/ostream_sink.h>
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
@@ -77,12 +78,29 @@ bool send_entry(const JournalSend& send, raft::LogLevel level, std::string_view 
   return send(parts.data(), static_cast<int>(parts.size())) >= 0;
 }
 
+/// Writes the level as etcd names it.
+class EtcdLevel final : public spdlog::custom_flag_formatter {
+ public:
+  void format(const spdlog::details::log_msg& message, const std::tm& /*time*/,
+              spdlog::memory_buf_t& out) override {
+    const spdlog::string_view_t name =
+        message.level == spdlog::level::warn ? "warn" : spdlog::level::to_string_view(message.level);
+    out.append(name.data(), name.data() + name.size());
+  }
+  [[nodiscard]] std::unique_ptr<custom_flag_formatter> clone() const override {
+    return std::make_unique<EtcdLevel>();
+  }
+};
+
 std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options, spdlog::sink_ptr sink) {
   auto logger = std::make_shared<spdlog::logger>("kvd", std::move(sink));
   logger->set_level(spdlog::level::debug);
   logger->flush_on(spdlog::level::debug);
   if (options.json) {
-    logger->set_pattern(R"({"level":"%l","ts":"%Y-%m-%dT%H:%M:%S.%eZ",%v)", spdlog::pattern_time_type::utc);
+    auto formatter = std::make_unique<spdlog::pattern_formatter>(spdlog::pattern_time_type::utc);
+    if (options.has_etcd_levels) formatter->add_flag<EtcdLevel>('l');
+    formatter->set_pattern(R"({"level":"%l","ts":"%Y-%m-%dT%H:%M:%S.%eZ",%v)");
+    logger->set_formatter(std::move(formatter));
   } else {
     logger->set_pattern(options.journal ? "%v" : "%Y-%m-%dT%H:%M:%S.%eZ %l %v",
                         spdlog::pattern_time_type::utc);
@@ -114,7 +132,7 @@ class LogOutputs {
  public:
   explicit LogOutputs(const LogOptions& options)
       : options_(options),
-        file_options_{.json = options.json},
+        file_options_{.json = options.json, .has_etcd_levels = options.has_etcd_levels},
         standard_(make_logger(options, std::make_shared<spdlog::sinks::stderr_sink_mt>())),
         to_line_(make_logger(file_options_, std::make_shared<spdlog::sinks::ostream_sink_st>(line_))) {
     for (const std::string& output : options.outputs) {

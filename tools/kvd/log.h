@@ -46,6 +46,7 @@ using JournalSend = std::function<int(const struct iovec* fields, int count)>;
 struct LogOptions {
   raft::LogLevel level = raft::LogLevel::kInfo;
   bool json = false;
+  bool has_etcd_levels = false;  ///< in JSON, the level of a warning is "warn"
   /// Standard error is connected to systemd's journal: lines begin with a priority such as "<6>", and have no
   /// time, as the journal records it.
   bool journal = false;

@@ -25,6 +25,7 @@
 #include "libraft/base/text.h"
 #include "libraft/base/thread.h"
 #include "libraft/disk/open_files.h"
+#include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
@@ -63,7 +64,15 @@ int exit_code(const raft::Error& error) {
   return failure_of(error).exit;
 }
 
+/// Set at the start if this process is a server, and the switch in etcd_switch.h is on.
+bool follows_etcd = false;
+
 int print_error(const std::string& text, int code) {
+  if (follows_etcd) {
+    const Log log({.json = true, .has_etcd_levels = true});
+    log_event(log.sink(), raft::LogLevel::kError, "fatal-error", {{"msg", text}});
+    return code;
+  }
   std::fprintf(stderr, "%skvd: %s\n", stderr_is_journal() ? "<3>" : "", text.c_str());
   return code;
 }
@@ -126,6 +135,7 @@ Outcome<Collected> collect_settings(const std::vector<std::string>& arguments) {
   TRY_ASSIGN(Settings of_file, read_config_file(*settings));
   Settings fallback = of_file;
   add_service_defaults(fallback, process_environment);
+  if (follows_etcd) fallback.try_emplace("log-format", Setting{"json", kEtcdSwitch});
   auto warnings = drop_foreign_variables(*settings, fallback);
   settings->merge(fallback);
   return Collected{
@@ -262,6 +272,7 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
                   .settings = std::move(settings),
                   .log = Log({.level = checked.config.log_level,
                               .json = checked.config.log_json,
+                              .has_etcd_levels = follows_etcd,
                               .journal = stderr_is_journal(),
                               .send_to_journal = find_journal(),
                               .outputs = checked.config.log_outputs,
@@ -410,6 +421,16 @@ int main_with(std::vector<std::string> arguments) {
   return run(std::move(arguments), std::move(settings), checked);
 }
 
+/// etcd exits with 2 if it does not understand its command line, and with 1 for all other errors.
+int main_with_switch(const std::vector<std::string>& arguments) {
+  const Outcome<bool> is_on = read_etcd_switch(process_environment);
+  if (!is_on) return print_error(is_on.error());
+  follows_etcd = *is_on && (arguments.empty() || arguments.front().starts_with('-'));
+  const int code = main_with(arguments);
+  if (!follows_etcd || code == kExitOk) return code;
+  return code == kExitUsage ? 2 : 1;
+}
+
 }  // namespace
 }  // namespace tools::kvd
 
@@ -419,5 +440,5 @@ int main(int argc, char** argv) {
   tools::kvd::tune_allocator();
   // protobuf would write a line to standard error for every invalid string that a client sends.
   tools::silence_protobuf();
-  return tools::kvd::main_with(std::vector<std::string>(argv + 1, argv + argc));
+  return tools::kvd::main_with_switch(std::vector<std::string>(argv + 1, argv + argc));
 }

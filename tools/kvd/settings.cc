@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "libraft/base/text.h"
+#include "tools/common/cli/etcd_switch.h"
 #include "tools/kvd/options.h"
 
 namespace tools::kvd {
@@ -84,8 +85,8 @@ void add_service_defaults(Settings& settings, const Environment& environment) {
 }
 
 std::vector<std::string> unknown_variables(std::span<const std::string> environment) {
-  // Variables of etcd, and of scripts that start it, which are not options.
-  static const std::set<std::string_view> known{"ETCD_VERSION", "ETCD_UNSUPPORTED_ARCH"};
+  // Variables of kvd, of etcd and of scripts that start it, which are not options.
+  static const std::set<std::string_view> known{"ETCD_VERSION", "ETCD_UNSUPPORTED_ARCH", kEtcdSwitch};
   std::vector<std::string> unknown;
   for (std::string_view variable : environment) {
     const std::string_view name = variable.substr(0, variable.find('='));

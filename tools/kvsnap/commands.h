@@ -86,8 +86,9 @@ Outcome<void> restore_with_settings(const ParsedOptions& parsed, const OptionTab
 /// Tests and writes the settings of the backup service, and enables it.
 Outcome<void> setup(const ParsedOptions& parsed);
 
-/// Like restore(), or stricter for a trial.
-Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Trial>& trial);
+/// Like restore(), or stricter for a trial. Otherwise, `report` gets the result.
+Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Trial>& trial,
+                           std::ostream& report);
 /// Restores the newest state of a history to a temporary directory as a Trial, and verifies it.
 Outcome<void> test_backups(const std::string& location, const std::string& history,
                            const std::string& identity, std::optional<std::uint64_t> key = {});
@@ -106,8 +107,7 @@ Outcome<SnapshotHash> hash_snapshot(Input& input, std::int64_t revision);
 
 /// Writes everything that can be read from the snapshot or data directory `path` to the new snapshot
 /// `new_path`, which is valid, and writes to `report` what is missing. Fails with kExitData if nothing can be
-/// read, and with kExitCantCreate if `new_path` exists. If authentication is in doubt, fails with kExitUsage
-/// unless `auth` has a value of --auth.
+/// read, and with kExitCantCreate if `new_path` exists. `auth` is the value of --auth; empty means reset.
 Outcome<void> salvage_to(const std::string& path, const std::string& new_path, std::ostream& report,
                          const std::string& auth = "");
 

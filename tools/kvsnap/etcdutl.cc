@@ -8,6 +8,7 @@
 #include "libkv/version/version.h"
 #include "tools/backups/input.h"
 #include "tools/backups/snapshot_status.h"
+#include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/program.h"
 #include "tools/common/output/format.h"
 #include "tools/kvsnap/commands.h"
@@ -18,7 +19,7 @@ namespace {
 constexpr auto kEtcdutlCommon = std::to_array<OptionSpec>({
     {.name = "help", .letter = 'h', .help = "print help and exit"},
     {.name = "version", .help = "print the version of kvsnap and exit"},
-    with_letter('w', choice_option("write-out", "FORMAT", "simple|table|json|fields",
+    with_letter('w', choice_option("write-out", "FORMAT", "simple|table|json|fields|protobuf",
                                    "output format: simple, table, json or fields", "simple")),
     duration_option("timeout", "has no effect"),
 });
@@ -41,14 +42,26 @@ Outcome<void> etcdutl_restore(const ParsedOptions& parsed) {
   settings.try_emplace("bump-revision", Setting{.value = "0", .origin = "--bump-revision"});
   if (parsed.text("data-dir").empty() && !parsed.is_set("output-dir"))
     settings["data-dir"] = {.value = parsed.text("name") + ".etcd", .origin = "--data-dir"};
-  return restore(ParsedOptions(std::move(settings), {kRestoreOptions, kEtcdutlCommon}, parsed.arguments()));
+  TRY_ASSIGN(const bool follows_etcd, read_etcd_switch(process_environment));
+  return restore_with(
+      ParsedOptions(std::move(settings), {kRestoreOptions, kEtcdutlCommon}, parsed.arguments()), std::nullopt,
+      follows_etcd ? std::cerr : std::cout);
+}
+
+/// etcdutl accepts protobuf only where it prints no result.
+Outcome<Format> result_format(const ParsedOptions& parsed) {
+  TRY(require_format("this command", format_of(parsed), {kSimple, kTable, kJson, kFields}));
+  return format_of(parsed);
 }
 
 Outcome<void> etcdutl_status(const ParsedOptions& parsed) {
-  return print_snapshot_status(parsed.arguments().front(), std::cin, std::cout, format_of(parsed));
+  TRY_ASSIGN(const Format format, result_format(parsed));
+  TRY_ASSIGN(const bool follows_etcd, read_etcd_switch(process_environment));
+  return print_snapshot_status(parsed.arguments().front(), std::cin, std::cout, format, follows_etcd);
 }
 
 Outcome<void> etcdutl_hash(const ParsedOptions& parsed) {
+  TRY_ASSIGN(const Format format, result_format(parsed));
   TRY_ASSIGN(const auto input, open_input(parsed.arguments().front()));
   TRY_ASSIGN(const SnapshotHash found, hash_snapshot(*input, parsed.number("rev")));
   JsonWriter json;
@@ -61,7 +74,6 @@ Outcome<void> etcdutl_hash(const ParsedOptions& parsed) {
                       .json = json.end_object().take(),
                       .fields = "\"Hash\" : " + sum + "\n\"Hash revision\" : " + revision +
                                 "\n\"Compact revision\" : " + compacted + "\n"};
-  const Format format = format_of(parsed);
   print_list(std::cout, format == kJson ? kJsonl : format, {"hash", "hash revision", "compact revision"},
              {item});
   return {};
@@ -82,7 +94,9 @@ Outcome<void> etcdutl_migrate(const ParsedOptions& /*parsed*/) {
 Outcome<void> etcdutl_version(const ParsedOptions& /*parsed*/) {
   const std::string version(kv::api::kEtcdVersion);
   std::cout << "etcdutl version: " << version << "\nAPI version: " << version.substr(0, version.rfind('.'))
-            << "\nkvsnap version: " << kv::build_version() << '\n';
+            << '\n';
+  TRY_ASSIGN(const bool follows_etcd, read_etcd_switch(process_environment));
+  if (!follows_etcd) std::cout << "kvsnap version: " << kv::build_version() << '\n';
   return {};
 }
 

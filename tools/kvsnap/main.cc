@@ -43,8 +43,9 @@ constexpr std::array kConvert = {
     choice_option("format", "FORMAT", "kvd|etcd", "format of the file: kvd, or etcd for etcd's tools", "kvd"),
     kContextOption};
 
-constexpr std::array kSalvage = {choice_option(
-    "auth", "CHOICE", "reset|keep|off", "if users or roles may be lost or out of date: reset, keep or off")};
+constexpr std::array kSalvage = {
+    choice_option("auth", "CHOICE", "reset|keep|off",
+                  "if users or roles may be lost or out of date: reset (default), keep or off")};
 
 constexpr std::array kVerify = {kArchiveOption, kContextOption};
 constexpr OptionSpec kKeepDays =

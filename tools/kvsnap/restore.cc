@@ -1,9 +1,7 @@
 // kvsnap restore: creates the data directories of a new cluster from a snapshot.
 #include <leveldb/env.h>
 
-#include <cinttypes>
 #include <cstdint>
-#include <cstdio>
 #include <filesystem>
 #include <iostream>
 #include <map>
@@ -225,20 +223,18 @@ Outcome<kv::SnapshotHeader> create_members(Input& input, const ParsedOptions& pa
   return header;
 }
 
-void print_result(const ParsedOptions& parsed, const NewCluster& cluster, const std::string& parent,
-                  const kv::SnapshotHeader& header) {
+void print_result(std::ostream& out, const ParsedOptions& parsed, const NewCluster& cluster,
+                  const std::string& parent, const kv::SnapshotHeader& header) {
   for (const std::string& name : cluster.restored) {
-    std::printf("%s: member %s of cluster %s, revision %" PRId64 "%s\n",
-                directory_of(name, parent, parsed).c_str(), id_text(cluster.member_id(name)).c_str(),
-                id_text(cluster.id).c_str(), header.revision,
-                header.compacted == header.revision ? ", older revisions marked as compacted" : "");
+    out << directory_of(name, parent, parsed) << ": member " << id_text(cluster.member_id(name))
+        << " of cluster " << id_text(cluster.id) << ", revision " << header.revision
+        << (header.compacted == header.revision ? ", older revisions marked as compacted\n" : "\n");
   }
   if (!restores_all(parsed)) return;
-  std::printf(
-      "\nMove each directory to the machine of its member, and start kvd there with its usual settings, "
-      "or with these:\n");
+  out << "\nMove each directory to the machine of its member, and start kvd there with its usual settings, "
+         "or with these:\n";
   for (const std::string& name : cluster.restored)
-    std::printf("  %s\n", start_command(cluster, name, directory_of(name, parent, parsed)).c_str());
+    out << "  " << start_command(cluster, name, directory_of(name, parent, parsed)) << '\n';
 }
 
 Outcome<std::unique_ptr<Input>> open_snapshot(const ParsedOptions& parsed, const std::string& path) {
@@ -282,16 +278,15 @@ Outcome<void> unwrap_member_folder(const std::string& directory) {
 }  // namespace
 
 Outcome<void> restore(const ParsedOptions& parsed) {
-  return restore_with(parsed, std::nullopt);
+  return restore_with(parsed, std::nullopt, std::cout);
 }
 
-Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Trial>& trial) {
+Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Trial>& trial,
+                           std::ostream& report) {
   const std::string& source = parsed.arguments().front();
   const std::string parent = parsed.text(restores_all(parsed) ? "output-dir" : "data-dir");
   if (source.empty()) return refuse_usage("SNAPSHOT is empty");
-  for (const std::string name : {"initial-cluster", "cluster-id"}) {
-    if (parsed.is_set(name) && parsed.text(name).empty()) return refuse_usage("--" + name + " is empty");
-  }
+  warn_of_empty(parsed, {"initial-cluster", "cluster-id"});
   const bool chooses = names_backups(source);
   TRY_ASSIGN(const kv::backup::Target target, read_target(parsed));
   TRY(check_directories(parsed));
@@ -307,7 +302,7 @@ Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Tria
         "--archive, --at, --rev and directories of backups restore several members "
         "only with --output-dir, so that all get the same state");
   }
-  if (!chooses && parsed.is_set("history"))
+  if (!chooses && !parsed.text("history").empty())
     return refuse_usage("--history needs a directory of backups, or a remote");
   TRY_ASSIGN(const LogPlace log_place, read_log_place(parsed));
   const bool is_log_beside = log_place == LogPlace::kBeside;
@@ -362,7 +357,7 @@ Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Tria
   }
   if (fills_member) TRY(unwrap_member_folder(directory.partial()));
   TRY(directory.finish(log));
-  if (!trial) print_result(parsed, cluster, parent, header);
+  if (!trial) print_result(report, parsed, cluster, parent, header);
   return {};
 }
 

@@ -53,7 +53,7 @@ void print_losses(std::ostream& report, const kv::SalvagedState& state) {
   for (const std::string& change : state.changes) report << "  " << change << '\n';
 }
 
-/// The new snapshot. If authentication is in doubt, it only appears with the operator's choice.
+/// The new snapshot. If authentication is in doubt, it is locked unless the operator chooses otherwise.
 class SalvageOutput {
  public:
   SalvageOutput(const std::string& path, std::string choice)
@@ -64,6 +64,8 @@ class SalvageOutput {
   Outcome<void> begin(const std::vector<std::string>& doubts) {
     doubts_ = doubts;
     if (doubts.empty()) return {};
+    is_default_ = choice_.empty();
+    if (is_default_) choice_ = "reset";
     kv::AuthChoice choice{.is_enabled = choice_ != "off", .new_root = {}};
     if (choice_ == "reset") {
       password_ = id_text(kv::draw_id()) + id_text(kv::draw_id());
@@ -77,7 +79,7 @@ class SalvageOutput {
   Outcome<void> write(std::string_view bytes) {
     if (!rewriter_) return file_.write(bytes);
     TRY_ASSIGN(const std::string copy, rewriter_->push(bytes));
-    return choice_.empty() ? Outcome<void>() : file_.write(copy);
+    return file_.write(copy);
   }
 
   Outcome<void> finish(std::ostream& report) {
@@ -91,13 +93,10 @@ class SalvageOutput {
     const bool has_root = rewriter_->has_root();
     report << "  " << rewriter_->users() << " users were found, " << (has_root ? "with" : "without")
            << " root\n";
-    if (choice_.empty() || (choice_ == "keep" && !has_root)) {
+    if (choice_ == "keep" && !has_root) {
       return refuse_usage(
-          std::string("nothing was saved, because ") +
-          (choice_.empty() ? "authentication is in doubt" : "--auth=keep needs the user root") +
-          "; choose --auth=reset (only root, with a new password)" +
-          (has_root ? ", --auth=keep (enabled, with the users that were found)" : "") +
-          " or --auth=off (anybody can read and write all keys)");
+          "nothing was saved, because --auth=keep needs the user root; choose --auth=reset (only root, "
+          "with a new password) or --auth=off (anybody can read and write all keys)");
     }
     TRY(file_.write(rest));
     if (choice_ == "reset") {
@@ -107,6 +106,12 @@ class SalvageOutput {
       TRY(password.finish());
     }
     report << "In the new snapshot, authentication is " << describe_choice() << '\n';
+    if (is_default_) {
+      print_warning("authentication is in doubt, so only root can log in, with the password in " +
+                    password_path_ + "; to change that, salvage to another file with " +
+                    (has_root ? "--auth=keep (the users that were found) or " : "") +
+                    "--auth=off (anybody can read and write all keys)");
+    }
     return file_.finish();
   }
 
@@ -120,7 +125,8 @@ class SalvageOutput {
 
   AtomicFile file_;
   const std::string password_path_;
-  const std::string choice_;
+  std::string choice_;
+  bool is_default_ = false;  // the operator has not chosen
   std::vector<std::string> doubts_;
   std::string password_;
   std::optional<kv::AuthRewriter> rewriter_;

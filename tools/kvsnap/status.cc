@@ -279,7 +279,8 @@ Outcome<Assessment> examine(const Question& question) {
                                  format_duration(found.risk.loss_max) +
                                  (backups.remote && !member ? kIdleAdvice : kServiceAdvice));
   }
-  if (question.settings && !question.settings->errors.empty()) result = check_settings(*question.settings);
+  if (auto valid = question.settings ? check_settings(*question.settings) : Outcome<void>(); !valid)
+    result = std::move(valid);
   if (question.has_service) add_report(question, found);
   found.catalog = std::move(backups.catalog);
   return found;
@@ -356,8 +357,7 @@ Outcome<void> status(const ParsedOptions& parsed) {
 /// The result is that of this test, whatever the service reports about its own.
 Outcome<void> test_restore(const ParsedOptions& parsed) {
   TRY(require_format("kvsnap test", format_of(parsed), {kSimple}));
-  if (parsed.is_set("identity") && parsed.text("identity").empty())
-    return refuse_usage("--identity is empty");
+  warn_of_empty(parsed, {"identity"});
   TRY_ASSIGN(const Question question, read_question(parsed));
   if (parsed.arguments().empty()) TRY(check_settings(*question.settings));
   TRY_ASSIGN(const Assessment found, examine(question));

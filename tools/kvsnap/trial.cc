@@ -25,7 +25,7 @@ Outcome<void> test_backups(const std::string& location, const std::string& histo
   if (!identity.empty()) words.push_back("--identity=" + identity);
   words.insert(words.end(), {"--", location});
   TRY_ASSIGN(const ParsedOptions options, parse_options({kRestoreOptions, {}}, words));
-  TRY(restore_with(options, Trial{.key = key}));
+  TRY(restore_with(options, Trial{.key = key}, std::cout));
   TRY_ASSIGN(const SnapshotSummary found, verify_path(work.path() + "/data"));
   std::cout << Remote(location).place() << ": OK, " << found.mark.live_keys
             << " keys were restored and verified\n";

@@ -219,13 +219,13 @@ TEST_F(SalvageFile, TheOperatorChoosesIfEitherEndIsLost) {
       fs::remove(output);
       const auto done = salvage_to(path, output, report, auth);
       SCOPED_TRACE(auth + ": " + report.str());
-      ASSERT_EQ(!done, (lost != 0 && auth.empty()) || (lacks_users && auth == "keep"));
+      ASSERT_EQ(!done, lacks_users && auth == "keep");
       ASSERT_EQ(fs::exists(output), done.has_value());
       EXPECT_EQ(report.str().contains("users may be missing"), lacks_users);
       if (!done) continue;
       const SnapshotSummary found = verify_path(output).value();
       EXPECT_EQ(found.auth.enabled, lost == 0 || auth != "off");
-      EXPECT_EQ(found.users, lost != 0 && auth == "reset" ? 1U : lacks_users ? 0U : 2U);
+      EXPECT_EQ(found.users, lost != 0 && (auth == "reset" || auth.empty()) ? 1U : lacks_users ? 0U : 2U);
     }
   }
 }

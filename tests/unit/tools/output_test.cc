@@ -137,7 +137,7 @@ TEST(Output, EndpointStatusAndHealth) {
   status.set_raftterm(2);
   status.add_errors("etcdserver: no leader");
   std::ostringstream line;
-  print_list(line, Format::kSimple, kStatusHeading, {status_item("h:1", status, false)});
+  print_list(line, Format::kSimple, kStatusHeading, {status_item("h:1", status, {})});
   EXPECT_EQ(line.str(),
             "h:1, ca50e9357181d4d0, 3.6.14, 3.6.0, 20 kB, 16 kB, 20%, 0 B, true, false, 2, 0, 0, "
             "etcdserver: no leader, , false\n");

@@ -27,12 +27,15 @@ class Sources : public testing::Test {
     std::filesystem::permissions(file_, std::filesystem::perms::owner_all);
   }
 
+  void save_only(const std::string& text) { std::ofstream(file_) << text; }
+
   /// `line` has variables and options. Returns the resulting values, or the exit code.
   std::string chosen(const std::string& line, bool as_etcdctl = false) {
     static constexpr auto kOptions =
         concat(kServerOptions, kSecurityOptions,
                std::array{text_option("context", "", ""), text_option("auth-jwt-token", "", ""),
-                          text_option("discovery-srv", "", ""), text_option("discovery-srv-name", "", "")});
+                          text_option("discovery-srv", "", ""), text_option("discovery-srv-name", "", ""),
+                          OptionSpec{.name = "insecure-transport", .default_value = "true"}});
     std::map<std::string, std::string> variables = {{"KVCTL_CONFIG", file_}};
     std::vector<std::string> words;
     std::istringstream in(line);
@@ -46,7 +49,7 @@ class Sources : public testing::Test {
     const auto environment = [&](const std::string& name) {
       return variables.contains(name) ? std::optional(variables.at(name)) : std::nullopt;
     };
-    const auto parsed = parse_client_options({{}, kOptions}, words, environment, as_etcdctl);
+    const auto parsed = parse_client_options({{}, kOptions}, words, environment, as_etcdctl, list_members);
     if (!parsed) return std::to_string(parsed.error().exit);
     std::string text = parsed->text(
         parsed->is_set("discovery-srv") && !parsed->is_set("endpoints") ? "discovery-srv" : "endpoints");
@@ -55,6 +58,8 @@ class Sources : public testing::Test {
     }
     return text;
   }
+
+  ListMembers list_members;
 
  private:
   raft::testing::TemporaryDirectory directory_;
@@ -111,6 +116,51 @@ TEST_F(Sources, AnEmptyValueIsOnlyRefusedWhereItMatters) {
   }
   EXPECT_EQ(chosen("KVCTL_ENDPOINTS= ETCDCTL_ENDPOINTS=b:1"), "64");
   EXPECT_EQ(chosen("KVCTL_ENDPOINTS=b:1 ETCDCTL_ENDPOINTS="), "b:1");
+}
+
+TEST_F(Sources, WithoutContextsAnEmptyValueIsNotSet) {
+  for (const char* const text : {"", "context =\n"}) {
+    save_only(text);
+    for (const std::string empty : {"KVCTL_CONTEXT=", "KVCTL_ENDPOINTS=", "ETCDCTL_ENDPOINTS=", "--context="})
+      EXPECT_EQ(chosen(empty), "127.0.0.1:2379") << empty;
+    EXPECT_EQ(chosen("KVCTL_ENDPOINTS= ETCDCTL_ENDPOINTS=b:1"), "b:1");
+    EXPECT_EQ(chosen("KVCTL_ENDPOINTS=b:1 KVCTL_USER=root:x --context="), "b:1 root:x");
+  }
+  save("context =");
+  EXPECT_EQ(chosen(""), "78");
+}
+
+TEST_F(Sources, ALoginIsAlsoForTheMembersThatItsClusterLists) {
+  std::vector<kv::client::Settings> asked;
+  list_members = [&asked](const kv::client::Settings& cluster) {
+    asked.push_back(cluster);
+    if (cluster.endpoints.at(0).host == "down") return std::vector<std::string>();
+    return std::vector<std::string>{"https://m:1", "http://m:2", "http://localhost:3", "http://localhost:4"};
+  };
+  EXPECT_EQ(chosen("KVCTL_CONTEXT=a --endpoints=a:2"), "a:2 ann for-a");
+  EXPECT_EQ(chosen("--endpoints=m:2"), "m:2");
+  EXPECT_EQ(chosen("KVCTL_DISCOVERY_SRV=d KVCTL_USER=root:x --endpoints=m:2"), "m:2");
+  EXPECT_TRUE(asked.empty());
+  EXPECT_EQ(chosen("KVCTL_CONTEXT=a --endpoints=https://m:1,m:2,a:1"), "https://m:1,m:2,a:1 ann for-a");
+  EXPECT_EQ(chosen("KVCTL_CONTEXT=a --endpoints=m:1 --insecure-skip-tls-verify"), "m:1 ann for-a");
+  EXPECT_FALSE(asked.back().tls.skip_verify);
+  const auto gets_login = [&](const std::string& usual, const std::string& typed) {
+    return chosen("KVCTL_USER=root:x KVCTL_ENDPOINTS=" + usual + " --endpoints=" + typed).ends_with("root:x");
+  };
+  EXPECT_TRUE(gets_login("127.0.0.1:9", "m:2") && gets_login("127.0.0.1:3", "localhost:4"));
+  EXPECT_TRUE(gets_login("a:9 KVCTL_INSECURE_TRANSPORT=false", "m:1"));
+  EXPECT_EQ(asked.back().endpoints.at(0).tls, true);
+  const std::vector<std::pair<std::string, std::string>> withheld = {
+      {"a:9", "b:1"},
+      {"a:9", "m:2,b:1"},
+      {"down:1", "m:2"},
+      // Without TLS, or at an address that means something else on this machine.
+      {"a:9", "m:1"},
+      {"a:9", "http://m:1"},
+      {"https://a:9", "http://m:2"},
+      {"a:9", "localhost:4"},
+      {"127.0.0.1:9", "localhost:4"}};
+  for (const auto& [usual, typed] : withheld) EXPECT_FALSE(gets_login(usual, typed)) << usual << " " << typed;
 }
 
 TEST_F(Sources, AnotherServiceSchemeOrContextGetsNoPassword) {

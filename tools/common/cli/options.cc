@@ -113,6 +113,7 @@ std::string find_value_error(const OptionSpec& spec, std::string_view text) {
     case ValueKind::kDuration:
       return parse_duration(text) ? "" : "must be a duration such as 300ms, 5s or 1m30s";
     case ValueKind::kChoice:
+      if (text.empty() && spec.empty_is_default) return {};
       return find_choice(text, spec.choices).empty() ? "must be one of " + std::string(spec.choices) : "";
   }
   return {};
@@ -148,8 +149,10 @@ Outcome<void> set(const OptionSpec& spec, Setting setting, const OptionTables& t
   if (const auto number = parse_measured(setting.value, resolved.measure))
     setting.value = std::to_string(*number);
   if (const std::string error = find_value_error(resolved, setting.value); !error.empty()) {
-    return refuse_usage("invalid value \"" + setting.value + "\" for --" + std::string(spec.name) + ": " +
-                        error + std::string(other_forms(resolved.measure)));
+    return refuse(Failure{kExitUsage,
+                          "invalid value \"" + setting.value + "\" for --" + std::string(spec.name) + ": " +
+                              error + std::string(other_forms(resolved.measure)),
+                          resolved.kind == ValueKind::kChoice ? EtcdExit::kBadFeature : EtcdExit::kError});
   }
   if (resolved.kind == ValueKind::kChoice) setting.value = find_choice(setting.value, resolved.choices);
   settings.insert_or_assign(std::string(resolved.name), std::move(setting));
@@ -255,6 +258,18 @@ std::expected<std::vector<CommandLineItem>, CommandLineError> read_command_line(
   }
 }
 
+std::vector<std::string> write_command_line(std::span<const CommandLineItem> items) {
+  std::vector<std::string> words;
+  for (const CommandLineItem& item : items) {
+    if (item.option != nullptr) words.push_back("--" + item.name + "=" + item.value);
+  }
+  words.emplace_back("--");
+  for (const CommandLineItem& item : items) {
+    if (item.option == nullptr) words.push_back(item.value);
+  }
+  return words;
+}
+
 std::vector<std::size_t> find_arguments(const std::vector<std::string>& words, const OptionTables& tables,
                                         std::size_t count_max) {
   std::vector<std::size_t> positions;
@@ -303,6 +318,11 @@ const Setting& ParsedOptions::find(std::string_view name) const {
   return settings_.find(name)->second;
 }
 
+void ParsedOptions::set(std::string_view name, Setting setting) {
+  RAFT_CHECK(exists(name));
+  settings_.find(name)->second = std::move(setting);
+}
+
 std::int64_t ParsedOptions::number(std::string_view name) const {
   return parse_integer(text(name)).value_or(0);
 }
@@ -330,7 +350,9 @@ Outcome<ParsedOptions> parse_options(const OptionTables& tables, const std::vect
     const auto variable = find_variable(environment, prefixes, spec.name);
     if (!variable) continue;
     if (auto outcome = set(spec, *variable, tables, settings); !outcome)
-      return refuse_usage("environment variable " + variable->origin + ": " + outcome.error().text);
+      return refuse(Failure{kExitUsage,
+                            "environment variable " + variable->origin + ": " + outcome.error().text,
+                            outcome.error().of_etcd});
   }
   return ParsedOptions(std::move(settings), tables, std::move(arguments));
 }

@@ -60,7 +60,7 @@ struct OptionSpec {
   std::string_view choices;        ///< kChoice: words separated by '|'
   std::string_view alias_of;  ///< name of the option that this one is another spelling of; its kind applies
   std::string_view group;     ///< heading in --help of kvd
-  bool empty_is_default = false;  ///< in kvd, as in etcd, an empty value means the default
+  bool empty_is_default = false;  ///< as in etcd and etcdctl, an empty value means the default
   Support support = Support::kSupported;
   bool only_on_command_line = false;  ///< cannot be set in the environment or the configuration file
   Measure measure = Measure::kNone;   ///< of a kCount or a kNumber
@@ -208,6 +208,9 @@ struct CommandLineError {
 std::expected<std::vector<CommandLineItem>, CommandLineError> read_command_line(
     const std::vector<std::string>& words, const OptionTables& tables);
 
+/// The reverse of read_command_line().
+std::vector<std::string> write_command_line(std::span<const CommandLineItem> items);
+
 /// The options and arguments of one command line. Values have been checked against the kind of their option.
 /// Options that were not set and have no default are read as false, an empty string or 0. Asking for an
 /// option that is not in the tables is a bug, and aborts the program.
@@ -231,6 +234,11 @@ class ParsedOptions {
     return std::chrono::duration_cast<std::chrono::milliseconds>(duration(name));
   }
   [[nodiscard]] const std::vector<std::string>& arguments() const { return arguments_; }
+
+  /// Replaces the value of an option. It is not checked.
+  void set(std::string_view name, Setting setting);
+  /// Removes all arguments after the first `count`.
+  void keep_arguments(std::size_t count) { arguments_.resize(std::min(count, arguments_.size())); }
 
  private:
   [[nodiscard]] const Setting& find(std::string_view name) const;

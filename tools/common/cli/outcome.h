@@ -1,6 +1,7 @@
 // The result type of the command line tools: a value, or an exit code with an error message.
 #pragma once
 
+#include <cstdint>
 #include <expected>
 #include <string>
 #include <utility>
@@ -35,13 +36,24 @@ enum ExitCode : int {
   kExitNotFound = 127,   ///< a command does not exist
 };
 
+/// The exit codes of etcdctl and etcdutl, which replace ours if a program follows etcd (etcd_switch.h).
+enum class EtcdExit : std::uint8_t {
+  kError = 1,
+  kBadConnection = 2,  ///< also a login that has failed
+  kInvalidInput = 3,   ///< a malformed transaction
+  kBadFeature = 4,     ///< an unknown or unsupported choice, such as an output format
+  kInterrupted = 5,
+  kBadArguments = 128,
+};
+
 /// An error that ends a command: its exit code, and a message of one line, which is empty if the exit code
 /// says enough.
 struct Failure {
   ExitCode exit = kExitSoftware;
   std::string text;
+  EtcdExit of_etcd = EtcdExit::kError;
 
-  bool operator==(const Failure&) const = default;
+  bool operator==(const Failure& other) const { return exit == other.exit && text == other.text; }
 };
 
 /// Like raft::Result, but the error has an exit code, which distinguishes more cases than raft::ErrorCode.
@@ -59,7 +71,7 @@ inline std::unexpected<Failure> refuse(Failure failure) {
   return std::unexpected<Failure>(std::move(failure));
 }
 inline std::unexpected<Failure> refuse_usage(std::string text) {
-  return refuse(kExitUsage, std::move(text));
+  return refuse(Failure{kExitUsage, std::move(text), EtcdExit::kBadArguments});
 }
 
 /// For a system call on `path` that has just failed: the message has the reason in errno.

@@ -9,9 +9,12 @@
 
 #include <array>
 #include <cerrno>
+#include <iostream>
+#include <streambuf>
 #include <string_view>
 
 #include "libraft/base/durable_file.h"
+#include "tools/common/files/line_reader.h"
 #include "tools/common/process/signals.h"
 #include "tools/common/process/terminal_guard.h"
 
@@ -76,6 +79,20 @@ class TerminalWithoutEcho {
   sigset_t original_signal_mask_{};
 };
 
+/// Standard input without a buffer, so that what follows a line is left for a child process.
+class UnbufferedInput final : public std::streambuf {
+  int_type underflow() override {
+    ssize_t count = 0;
+    while ((count = ::read(STDIN_FILENO, &byte_, 1)) < 0 && errno == EINTR) {
+    }
+    if (count != 1) return traits_type::eof();
+    setg(&byte_, &byte_, &byte_ + 1);
+    return traits_type::to_int_type(byte_);
+  }
+
+  char byte_ = 0;
+};
+
 }  // namespace
 
 Outcome<std::string> read_password_from_terminal(const std::string& prompt) {
@@ -87,6 +104,24 @@ Outcome<std::string> read_password_from_terminal(const std::string& prompt) {
   terminal.print("\n");
   if (!read) return refuse(kExitTemporary, "no password was entered");
   return line;
+}
+
+Outcome<std::string> read_password_line(std::istream& in) {
+  UnbufferedInput bytes;
+  std::istream unbuffered(&bytes);
+  LineReader reader(&in == &std::cin ? unbuffered : in, kPasswordBytesMax, LineReader::Content::kBytes);
+  std::string line;
+  switch (reader.next(line)) {
+    case LineReader::Next::kLine:
+      return line;
+    case LineReader::Next::kEnd:
+      return refuse_usage("there is no password on standard input");
+    case LineReader::Next::kTooLong:
+      return refuse_usage("the password is longer than " + std::to_string(kPasswordBytesMax) + " bytes");
+    case LineReader::Next::kFailed:
+      break;
+  }
+  return refuse(kExitIo, "standard input cannot be read");
 }
 
 }  // namespace tools

@@ -1,8 +1,9 @@
-// Reads passwords from a terminal.
+// Reads passwords from a terminal or from standard input.
 #pragma once
 
 #include <cstddef>
 #include <functional>
+#include <istream>
 #include <string>
 
 #include "tools/common/cli/outcome.h"
@@ -20,5 +21,9 @@ inline constexpr std::size_t kPasswordBytesMax = 4096;
 /// turned on again. Errors: kExitUsage if there is no terminal, kExitTemporary if the input was interrupted.
 /// Must be called before other threads are started.
 Outcome<std::string> read_password_from_terminal(const std::string& prompt);
+
+/// Reads the next line of standard input, and nothing beyond it. Call it before any other read. Fails with
+/// kExitUsage if there is none.
+Outcome<std::string> read_password_line(std::istream& in);
 
 }  // namespace tools

@@ -14,6 +14,7 @@
 
 #include "libkv/version/version.h"
 #include "tools/common/cli/completion.h"
+#include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/cluster/contexts.h"
 #include "tools/common/output/layout.h"
@@ -110,9 +111,14 @@ Outcome<void> dispatch(const Program& program, std::vector<std::string> words) {
 
 int run_program(const Program& program, int argc, char** argv) {
   set_terminal(std::cout, ::isatty(STDOUT_FILENO) == 1);
-  if (program.name != "etcdutl") set_layout_columns(std::cout, terminal_columns());
+  const bool is_etcdutl = program.name == "etcdutl";
+  if (!is_etcdutl) set_layout_columns(std::cout, terminal_columns());
   const std::string name(program.name);
-  const Outcome<void> done = dispatch(program, {argv + 1, argv + argc});
+  const Outcome<bool> follows_etcd = is_etcdutl ? read_etcd_switch(process_environment) : false;
+  Outcome<void> done =
+      follows_etcd ? dispatch(program, {argv + 1, argv + argc}) : refuse(follows_etcd.error());
+  if (!done && done.error().exit != kExitOk && follows_etcd.value_or(false))
+    done.error().exit = static_cast<ExitCode>(done.error().of_etcd);
   if (!done && !done.error().text.empty()) {
     std::fflush(stdout);
     std::fprintf(stderr, "%s: %s\n", name.c_str(), printable_text(done.error().text).c_str());

@@ -24,13 +24,21 @@ std::string_view advice_for(std::string_view fault) {
 
 }  // namespace
 
+void use_tls_by_default(std::vector<kv::client::Endpoint>& endpoints) {
+  for (kv::client::Endpoint& endpoint : endpoints) endpoint.tls = endpoint.tls.value_or(true);
+}
+
 Outcome<void> read_connection(const ParsedOptions& parsed, kv::client::Settings& settings) {
   using std::chrono::milliseconds;
   TRY_ASSIGN(settings.endpoints, kv::client::parse_endpoints(parsed.text("endpoints"), "--endpoints"));
+  if (parsed.exists("insecure-transport") && !parsed.is_on("insecure-transport"))
+    use_tls_by_default(settings.endpoints);
   // Rounded up, so that a short timeout does not become 0, which means no limit.
   settings.timeout = std::chrono::ceil<milliseconds>(parsed.duration("timeout"));
-  settings.dial_timeout =
-      std::max(milliseconds(1), std::chrono::ceil<milliseconds>(parsed.duration("dial-timeout")));
+  settings.dial_timeout = std::chrono::ceil<milliseconds>(parsed.duration("dial-timeout"));
+  // As in etcdctl, 0 leaves only the limit for the whole request.
+  if (settings.dial_timeout.count() == 0)
+    settings.dial_timeout = settings.timeout.count() == 0 ? std::chrono::hours(24) : settings.timeout;
   settings.waits_for_servers = parsed.is_set("timeout") && !parsed.is_set("dial-timeout");
   settings.advice = advice_for;
   settings.tls = {.trusted_ca_file = parsed.text("cacert"),

@@ -26,7 +26,10 @@ inline constexpr std::array kSecurityOptions = {
 /// The prefixes of the environment variables for these options.
 inline constexpr std::array<std::string_view, 2> kClientPrefixes = {"KVCTL_", "ETCDCTL_"};
 
-/// Reads these options, except for the user name and password.
+/// Makes the endpoints that have no scheme use TLS.
+void use_tls_by_default(std::vector<kv::client::Endpoint>& endpoints);
+
+/// Reads these options, except for the user name and password, and --insecure-transport if it exists.
 Outcome<void> read_connection(const ParsedOptions& parsed, kv::client::Settings& settings);
 
 /// Sets tls.allowed_uris from an option. Fails with kExitUsage.

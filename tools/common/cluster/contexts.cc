@@ -45,6 +45,7 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
   const OptionTables allowed(kServerOptions, kSecurityOptions);
   SavedSettings saved;
   std::string section;
+  bool lacks_choice = false;  // of the current context; that only matters if there are several
   LineReader reader(in, kSettingBytesMax);
   std::string line;
   for (auto next = reader.next(line); next != LineReader::Next::kEnd; next = reader.next(line)) {
@@ -57,6 +58,8 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
     if (line.size() > 2 && line.starts_with('[') && line.ends_with(']')) {
       section = boost::trim_copy(line.substr(1, line.size() - 2));
       if (section.empty()) return invalid("the context has no name");
+      if (lacks_choice)
+        return invalid("the name of the context is empty in the line that chooses among these");
       saved.contexts.try_emplace(section);
       continue;
     }
@@ -67,8 +70,8 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
     if (value.size() >= 2 && value.front() == value.back() && (value.front() == '"' || value.front() == '\''))
       value = value.substr(1, value.size() - 2);
     if (name == "context" && section.empty()) {
-      if (value.empty()) return invalid("the name of the context is empty");
-      saved.current = value;
+      lacks_choice = value.empty();
+      saved.current = lacks_choice ? "default" : value;
       continue;
     }
     const OptionSpec* option = allowed.find(name);

@@ -2,13 +2,16 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstdlib>
+#include <functional>
 #include <initializer_list>
 #include <set>
 #include <span>
 #include <string_view>
 #include <utility>
 
+#include "libkv/client/client.h"
 #include "libraft/base/text.h"
 #include "tools/common/cluster/connection.h"
 #include "tools/common/cluster/contexts.h"
@@ -55,7 +58,8 @@ class SourceChooser {
   SourceChooser(const ParsedOptions& typed, const Environment& environment, bool as_etcdctl)
       : environment_(environment),
         as_etcdctl_(as_etcdctl),
-        is_context_typed_(typed.is_set("context")),
+        is_context_empty_(typed.is_set("context") && typed.text("context").empty()),
+        is_context_typed_(typed.is_set("context") && !is_context_empty_),
         named_(is_context_typed_ ? Setting{typed.text("context"), "--context"}
                                  : find_variable(environment, kClientPrefixes, "context")) {
     for (const std::string_view name : kClusterOptionNames) {
@@ -73,7 +77,7 @@ class SourceChooser {
   /// Call once.
   Outcome<ClientOptions> parse(const OptionTables& tables, std::vector<std::string> words,
                                const ParsedOptions& typed) {
-    TRY(check_empty_values());
+    TRY_ASSIGN(std::vector<std::string> warnings, check_empty_values());
     TRY_ASSIGN(const SavedContext saved, find_context(named_ ? named_->value : "", environment_));
     context_name_ = saved.name;
     for (const auto& [name, value] : saved.values)
@@ -88,6 +92,8 @@ class SourceChooser {
     auto login_endpoints = scope == nullptr ? std::nullopt : std::optional(scope->endpoints());
 
     const OptionSource chosen = merge();
+    has_withheld_login_ = typed_.has("endpoints") && !chosen.has_login() &&
+                          std::ranges::any_of(offered, &OptionSource::has_login);
     if (chosen.has("endpoints"))
       TRY(kv::client::parse_endpoints(chosen.endpoints(), chosen.address().origin));
     for (const auto& [name, setting] : chosen.values) hidden_.erase(setting.origin);
@@ -101,8 +107,11 @@ class SourceChooser {
     }
     TRY_ASSIGN(ParsedOptions parsed, parse_options(tables, words, visible, kClientPrefixes));
     return ClientOptions{std::move(parsed), std::move(login_endpoints), describe_unused(offered, chosen),
-                         is_in_context ? std::optional(context_name_) : std::nullopt};
+                         is_in_context ? std::optional(context_name_) : std::nullopt, std::move(warnings)};
   }
+
+  /// Whether parse() has left out a login, because it is meant for other servers than those of --endpoints.
+  [[nodiscard]] bool has_withheld_login() const { return has_withheld_login_; }
 
  private:
   /// In the order of precedence.
@@ -127,8 +136,10 @@ class SourceChooser {
 
   [[nodiscard]] std::string context_text() const { return "the context " + quote(context_name_); }
 
-  /// Refuses an empty value if another one would have chosen the cluster.
-  [[nodiscard]] Outcome<void> check_empty_values() const {
+  /// Finds the empty values that would otherwise have chosen the cluster. On a machine with contexts, the
+  /// command could then change another cluster than was meant, so they are refused. Elsewhere, the result has
+  /// warnings.
+  [[nodiscard]] Outcome<std::vector<std::string>> check_empty_values() const {
     std::vector<std::string> empty;
     const auto check_option = [&](std::string_view name) {
       if (typed_.has(name) && typed_.get(name).value.empty()) empty.push_back(typed_.get(name).origin);
@@ -138,7 +149,7 @@ class SourceChooser {
         if (environment_(name) == "") empty.emplace_back(name);
       }
     };
-    if (named_ && named_->value.empty()) empty.push_back(named_->origin);
+    if (is_context_empty_) empty.emplace_back("--context");
     if (!as_etcdctl_ && !typed_.has("endpoints")) {
       const OptionSource& address = is_context_typed_ && !typed_.has_address() ? context_ : target();
       check_option("discovery-srv");
@@ -152,7 +163,10 @@ class SourceChooser {
           !address.has("discovery-srv-name"))
         check_variables({"KVCTL_DISCOVERY_SRV_NAME", "ETCDCTL_DISCOVERY_SRV_NAME"});
     }
-    if (empty.empty()) return {};
+    if (empty.empty() || context_names(environment_).empty()) {
+      for (std::string& name : empty) name += " is empty, and is ignored";
+      return empty;
+    }
     return refuse_usage(empty.front() +
                         " is empty, so it is not clear which cluster is meant; give it a value, or " +
                         (empty.front().starts_with('-') ? "leave it out" : "unset it"));
@@ -283,6 +297,7 @@ class SourceChooser {
 
   const Environment& environment_;
   const bool as_etcdctl_;
+  const bool is_context_empty_;
   const bool is_context_typed_;
   const std::optional<Setting> named_;  // the context, unless it is the current one of the files
   std::string context_name_;
@@ -291,14 +306,10 @@ class SourceChooser {
   OptionSource etcdctl_;
   OptionSource context_;
   std::set<std::string> hidden_;  // variables that are set, but not used
+  bool has_withheld_login_ = false;
 };
 
-Outcome<kv::client::Settings> settings_from(std::vector<std::string> words, const Environment& environment,
-                                            const AskSecret& ask_secret) {
-  static constexpr auto kOptions =
-      concat(kServerOptions, kSecurityOptions,
-             std::array{text_option("context", "NAME", ""), text_option("auth-jwt-token", "TOKEN", "")});
-  TRY_ASSIGN(const ClientOptions parsed, parse_client_options({{}, kOptions}, std::move(words), environment));
+Outcome<kv::client::Settings> client_settings(const ParsedOptions& parsed, const AskSecret& ask_secret) {
   kv::client::Settings settings;
   TRY(read_connection(parsed, settings));
   TRY(read_credentials(parsed, "user", "password", ask_secret, settings));
@@ -306,12 +317,107 @@ Outcome<kv::client::Settings> settings_from(std::vector<std::string> words, cons
   return settings;
 }
 
+Outcome<kv::client::Settings> settings_from(const std::vector<std::string>& words,
+                                            const Environment& environment, const AskSecret& ask_secret) {
+  static constexpr auto kOptions =
+      concat(kServerOptions, kSecurityOptions,
+             std::array{text_option("context", "NAME", ""), text_option("auth-jwt-token", "TOKEN", ""),
+                        text_option("discovery-srv", "DOMAIN", ""),
+                        OptionSpec{.name = "insecure-transport", .default_value = "true"}});
+  TRY_ASSIGN(const ClientOptions parsed,
+             parse_client_options({{}, kOptions}, words, environment, false, client_urls_of));
+  return client_settings(parsed, ask_secret);
+}
+
+/// Returns the options with the login that the command would have without --endpoints, if these are members
+/// of that cluster. It is asked with its own settings alone, because those on the command line may be for
+/// another.
+std::optional<ClientOptions> as_members_of_usual_cluster(const OptionTables& tables,
+                                                         const std::vector<std::string>& words,
+                                                         const Environment& environment,
+                                                         const std::string& endpoints,
+                                                         const ListMembers& list_members) {
+  auto items = read_command_line(words, tables).value();
+  std::erase_if(items, [](const CommandLineItem& item) { return item.name == "endpoints"; });
+  auto options = parse_client_options(tables, write_command_line(items), environment);
+  std::erase_if(items,
+                [](const auto& item) { return std::ranges::count(kClusterOptionNames, item.name) != 0; });
+  const auto usual = parse_client_options(tables, write_command_line(items), environment);
+  if (!options || !usual || !usual->text("discovery-srv").empty()) return std::nullopt;
+  options->set("endpoints", {endpoints, "--endpoints"});
+  const auto cluster = client_settings(*usual, {});
+  const auto target = client_settings(*options, {});
+  if (!cluster || !target || !are_members(*target, *cluster, list_members)) return std::nullopt;
+  options->login_endpoints = endpoints;
+  return std::move(*options);
+}
+
+/// As the client decides it for an endpoint without a scheme.
+bool uses_tls(const kv::client::Endpoint& endpoint, const kv::rpc::ClientTlsOptions& tls) {
+  return endpoint.tls.value_or(!tls.trusted_ca_file.empty() || !tls.cert_file.empty() || tls.skip_verify ||
+                               !tls.allowed_uris.empty());
+}
+
+/// Whether the address leads to another server on each machine.
+bool is_relative(const kv::client::Endpoint& one) {
+  return one.host == "localhost" || one.host.starts_with("127.") || one.host == "::1" ||
+         one.host == "0.0.0.0" || one.host == "::" || !one.unix_path.empty();
+}
+
+/// Spells the hosts alike.
+std::vector<kv::client::Endpoint> comparable(std::vector<kv::client::Endpoint> endpoints) {
+  for (auto& one : endpoints) one.host = one.host == "localhost" ? "127.0.0.1" : raft::lower_case(one.host);
+  return endpoints;
+}
+
+std::vector<kv::client::Endpoint> comparable(const std::string& list) {
+  return comparable(kv::client::parse_endpoints(list).value_or(std::vector<kv::client::Endpoint>()));
+}
+
 }  // namespace
 
-Outcome<ClientOptions> parse_client_options(const OptionTables& tables, std::vector<std::string> words,
-                                            const Environment& environment, bool as_etcdctl) {
+std::vector<std::string> client_urls_of(const kv::client::Settings& cluster) {
+  constexpr std::chrono::milliseconds kWaitMax{2000};
+  kv::client::Settings settings = cluster;
+  if (settings.timeout.count() == 0 || settings.timeout > kWaitMax) settings.timeout = kWaitMax;
+  settings.waits_for_servers = false;
+  const auto list = kv::client::Client(std::move(settings)).call(etcdserverpb::MemberListRequest());
+  std::vector<std::string> urls;
+  if (!list) return urls;
+  for (const auto& member : list->members())
+    urls.insert(urls.end(), member.clienturls().begin(), member.clienturls().end());
+  return urls;
+}
+
+bool are_members(const kv::client::Settings& target, const kv::client::Settings& cluster,
+                 const ListMembers& list_members) {
+  const auto asked = comparable(cluster.endpoints);
+  std::vector<kv::client::Endpoint> known = comparable(raft::joined(list_members(cluster), ","));
+  // Addresses such as localhost only count if the cluster runs on this machine, and not behind a tunnel.
+  const bool is_local = std::ranges::all_of(asked, [&known](const auto& one) {
+    return is_relative(one) && std::ranges::any_of(known, std::bind_front(same_address, one));
+  });
+  if (!is_local) std::erase_if(known, is_relative);
+  known.insert(known.end(), asked.begin(), asked.end());
+  const bool needs_tls =
+      std::ranges::any_of(asked, [&](const auto& one) { return uses_tls(one, cluster.tls); });
+  return std::ranges::all_of(comparable(target.endpoints), [&](const auto& one) {
+    return std::ranges::any_of(known, [&](const auto& member) {
+      return same_address(one, member) &&
+             (uses_tls(one, target.tls) || !(needs_tls || member.tls.value_or(false)));
+    });
+  });
+}
+
+Outcome<ClientOptions> parse_client_options(const OptionTables& tables, const std::vector<std::string>& words,
+                                            const Environment& environment, bool as_etcdctl,
+                                            const ListMembers& list_members) {
   TRY_ASSIGN(const ParsedOptions typed, parse_options(tables, words));
-  return SourceChooser(typed, environment, as_etcdctl).parse(tables, std::move(words), typed);
+  SourceChooser chooser(typed, environment, as_etcdctl);
+  TRY_ASSIGN(ClientOptions options, chooser.parse(tables, words, typed));
+  if (!list_members || !chooser.has_withheld_login()) return options;
+  return as_members_of_usual_cluster(tables, words, environment, typed.text("endpoints"), list_members)
+      .value_or(std::move(options));
 }
 
 Outcome<void> export_context(const ClientOptions& options) {
@@ -336,7 +442,7 @@ Outcome<kv::client::Settings> settings_for_member(const std::string& url,
     if (context->empty() || lists_endpoints(saved.values["endpoints"], url))
       words.push_back("--context=" + *context);
   }
-  return settings_from(std::move(words), environment, ask_secret);
+  return settings_from(words, environment, ask_secret);
 }
 
 Outcome<kv::client::Settings> settings_of_context(const std::string& name, const Environment& environment,
@@ -353,14 +459,8 @@ bool same_address(const kv::client::Endpoint& a, const kv::client::Endpoint& b) 
 }
 
 bool lists_endpoints(const std::string& known, const std::string& wanted) {
-  const auto read = [](const std::string& list) {
-    auto endpoints =
-        kv::client::parse_endpoints(list, "endpoints").value_or(std::vector<kv::client::Endpoint>());
-    for (auto& one : endpoints) one.host = one.host == "localhost" ? "127.0.0.1" : raft::lower_case(one.host);
-    return endpoints;
-  };
-  const auto listed = read(known);
-  const auto asked = read(wanted);
+  const auto listed = comparable(known);
+  const auto asked = comparable(wanted);
   return !asked.empty() && std::ranges::all_of(asked, [&listed](const auto& one) {
     return std::ranges::any_of(listed, [&one](const auto& other) {
       return same_address(one, other) && (one.tls.value_or(true) || !other.tls.value_or(false));

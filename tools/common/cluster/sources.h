@@ -2,6 +2,7 @@
 // the contexts. CHOOSING A CLUSTER in kvctl(1) has the rules.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -21,16 +22,30 @@ struct ClientOptions : ParsedOptions {
   std::string unused;
   /// The name in --context, unless the command line also has servers that this context does not list.
   std::optional<std::string> typed_context;
+  std::vector<std::string> warnings;
 };
+
+/// Returns the client URLs of all members of a cluster; none if it does not tell them.
+using ListMembers = std::function<std::vector<std::string>(const kv::client::Settings& cluster)>;
+
+/// The ListMembers that asks the cluster. It waits for 2 seconds at most.
+std::vector<std::string> client_urls_of(const kv::client::Settings& cluster);
+
+/// Whether the login of `cluster` may go to all endpoints of `target`: `cluster` has each among its endpoints
+/// or its members, and `target` uses TLS for it unless neither the member's URL nor `cluster` does.
+bool are_members(const kv::client::Settings& target, const kv::client::Settings& cluster,
+                 const ListMembers& list_members);
 
 /// Makes `options.typed_context` the context of child processes: sets KVCTL_CONTEXT, and removes the KVCTL_
 /// variables that --context has overridden. Those of etcdctl stay. Call it before any thread is started.
 Outcome<void> export_context(const ClientOptions& options);
 
 /// `tables` must have kServerOptions, kSecurityOptions and --context. With `as_etcdctl`, the variables apply
-/// to any endpoints, and empty ones count as not set.
-Outcome<ClientOptions> parse_client_options(const OptionTables& tables, std::vector<std::string> words,
-                                            const Environment& environment, bool as_etcdctl = false);
+/// to any endpoints, and empty ones count as not set. `list_members` is called if a login is meant for other
+/// endpoints than --endpoints; it is used after all if these are members of its cluster.
+Outcome<ClientOptions> parse_client_options(const OptionTables& tables, const std::vector<std::string>& words,
+                                            const Environment& environment, bool as_etcdctl = false,
+                                            const ListMembers& list_members = {});
 
 /// Returns the settings for the member at `url`. The context, which is the current one by default, is only
 /// used if it lists the member.

@@ -46,10 +46,12 @@ Outcome<void> require_format(std::string_view command, Format format, const std:
     names += (names.empty() ? "" : left == 1 ? " and " : ", ") + std::string(name);
     --left;
   }
-  return refuse_usage(
+  return refuse(Failure{
+      kExitUsage,
       std::string(command) +
-      (supported.size() == 1 ? " supports only the output format " : " supports the output formats ") +
-      names);
+          (supported.size() == 1 ? " supports only the output format " : " supports the output formats ") +
+          names,
+      EtcdExit::kBadFeature});
 }
 
 std::string draw_table(const std::vector<std::string>& heading,

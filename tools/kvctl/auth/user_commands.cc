@@ -5,9 +5,9 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "libraft/base/text.h"
 #include "tools/common/cli/password.h"
-#include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/etcdctl.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
 
@@ -168,22 +168,6 @@ constexpr std::array kPasswdOptions = {kInteractive};
 constexpr std::array kUserGetOptions = {
     OptionSpec{.name = "detail", .help = "also print the permissions of each role"}};
 
-Outcome<std::string> read_password_line(std::istream& in) {
-  LineReader reader(in, kPasswordBytesMax, LineReader::Content::kBytes);
-  std::string line;
-  switch (reader.next(line)) {
-    case LineReader::Next::kLine:
-      return line;
-    case LineReader::Next::kEnd:
-      return refuse_usage("there is no password on standard input");
-    case LineReader::Next::kTooLong:
-      return refuse_usage("the password is longer than " + std::to_string(kPasswordBytesMax) + " bytes");
-    case LineReader::Next::kFailed:
-      break;
-  }
-  return refuse(kExitIo, "standard input cannot be read");
-}
-
 Outcome<std::string> prompt_twice(const AskSecret& prompt, const std::string& user) {
   constexpr const char* kNoTerminal =
       "cannot prompt for the password: there is no terminal; use --interactive=false to read it from "
@@ -234,9 +218,16 @@ Outcome<etcdserverpb::AuthUserAddRequest> new_user_request(Context& context) {
   return request;
 }
 
+/// Like call_and_show(), for a request with a new password.
+Outcome<ExitCode> set_password(Context& context, std::string_view command, const auto& request,
+                               const std::string& text) {
+  const auto send = [&](Context& logged_in) { return call_and_show(logged_in, request, text); };
+  return etcdctl::logs_in_last(command, context.io) ? etcdctl::with_login(context, send) : send(context);
+}
+
 Outcome<ExitCode> run_user_add(Context& context) {
   TRY_ASSIGN(const auto request, new_user_request(context));
-  return call_and_show(context, request, "User " + request.name() + " created\n");
+  return set_password(context, "user add", request, "User " + request.name() + " created\n");
 }
 
 Outcome<ExitCode> run_user_delete(Context& context) {
@@ -271,7 +262,7 @@ Outcome<ExitCode> run_user_passwd(Context& context) {
   etcdserverpb::AuthUserChangePasswordRequest request;
   request.set_name(context.options.arguments()[0]);
   TRY_ASSIGN(*request.mutable_password(), new_password(context, request.name()));
-  return call_and_show(context, request, "Password updated\n");
+  return set_password(context, "user passwd", request, "Password updated\n");
 }
 
 Outcome<ExitCode> run_grant_role(Context& context) {

@@ -103,8 +103,11 @@ Outcome<void> discover_endpoints(const ParsedOptions& parsed, std::ostream& err,
       }
     }
   }
-  if (errors.size() > 1)
-    return refuse(kExitUnavailable, "dns lookup errors: " + errors[0] + " and " + errors[1]);
+  if (errors.size() > 1) {
+    const std::string text = "dns lookup errors: " + errors[0] + " and " + errors[1];
+    if (!parsed.is_set("endpoints")) return refuse(kExitUnavailable, text);
+    err << "warning: " << text << "; using " << parsed.origin("endpoints") << " instead\n";
+  }
   if (endpoints.empty() && !parsed.is_set("endpoints"))
     return refuse(kExitUnavailable, errors[0] + ", and --insecure-discovery=false allows no other endpoints");
   if (!endpoints.empty()) settings.endpoints = std::move(endpoints);

@@ -1,6 +1,7 @@
 // status, endpoint status, endpoint health, endpoint hashkv: the request is sent to each endpoint separately.
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <future>
 #include <thread>
 
@@ -96,19 +97,20 @@ Outcome<ExitCode> print_status_screen(Context& context, const std::vector<std::s
 
 /// Returns why the endpoint is not healthy, or an empty string if it is. As for etcdctl, an endpoint is
 /// healthy if it serves a linearizable read and no alarm is active.
-MemberResponse<std::string> find_health_problem(Client& client) {
+MemberResponse<std::string> find_health_problem(Client& client, bool follows_etcd) {
   const auto response = client.get("health");
   if (!response && response.error().text != "etcdserver: permission denied") return {response.error().text};
   const auto alarms = client.call(etcdserverpb::AlarmRequest());
   if (!alarms) return {"unable to fetch the alarm list: " + alarms.error().text};
   std::string text;
   for (const auto& alarm : alarms->alarms()) text += " " + etcdserverpb::AlarmType_Name(alarm.alarm());
-  return {text.empty() ? text : "active alarms:" + text, alarms->header().member_id()};
+  if (!text.empty()) text = follows_etcd ? "Active Alarm(s):" + text + " " : "active alarms:" + text;
+  return {text, alarms->header().member_id()};
 }
 
-MemberResponse<EndpointHealth> query_health(Client& client, const Endpoint& endpoint) {
+MemberResponse<EndpointHealth> query_health(bool follows_etcd, Client& client, const Endpoint& endpoint) {
   const auto began = std::chrono::steady_clock::now();
-  const auto [problem, responder] = find_health_problem(client);
+  const auto [problem, responder] = find_health_problem(client, follows_etcd);
   EndpointHealth health{.endpoint = endpoint.text, .error = problem};
   health.took = std::chrono::steady_clock::now() - began;
   return {health, responder};
@@ -131,7 +133,7 @@ void add_build(ListItem& item, const MetricValues& metrics) {
 Outcome<ExitCode> print_endpoint_status(Context& context, bool with_build) {
   const auto query = [&](Client& client, const Endpoint& endpoint) -> Outcome<ItemResponse> {
     TRY_ASSIGN(const auto status, client.call(etcdserverpb::StatusRequest()));
-    ListItem item = status_item(endpoint.text, status, context.settings.hex);
+    ListItem item = status_item(endpoint.text, status, style_of(context.settings));
     if (with_build) add_build(item, read_metrics(client, endpoint).metrics);
     return ItemResponse{item, status.header().member_id()};
   };
@@ -164,8 +166,8 @@ Outcome<ExitCode> run_health(Context& context) {
   TRY_ASSIGN(const Targets targets, endpoints_to_query(context));
   std::vector<EndpointHealth> results;
   std::vector<std::uint64_t> responders;
-  for (const auto& [health, responder] :
-       query_all<MemberResponse<EndpointHealth>>(context.client, targets.endpoints, query_health)) {
+  for (const auto& [health, responder] : query_all<MemberResponse<EndpointHealth>>(
+           context.client, targets.endpoints, std::bind_front(query_health, context.io.follows_etcd))) {
     results.push_back(health);
     responders.push_back(responder);
   }
@@ -185,7 +187,8 @@ Outcome<ExitCode> run_hashkv(Context& context) {
   request.set_revision(context.options.number("rev"));
   const auto query = [&](Client& client, const Endpoint& endpoint) -> Outcome<ItemResponse> {
     TRY_ASSIGN(const auto hash, client.call(request));
-    return ItemResponse{hash_item(endpoint.text, hash, context.settings.hex), hash.header().member_id()};
+    return ItemResponse{hash_item(endpoint.text, hash, style_of(context.settings)),
+                        hash.header().member_id()};
   };
   return query_and_print(context, "hash", {"endpoint", "hash", "hash revision"}, query);
 }

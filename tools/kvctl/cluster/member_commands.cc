@@ -31,14 +31,14 @@ std::string padded(std::uint64_t id) {
   return std::string(16 - text.size(), ' ') + text;
 }
 
-ListItem member_item(const Member& member, bool hex_ids) {
-  std::string fields = field_line("ID", member.id()) + field_line("Name", member.name());
+ListItem member_item(const Member& member, const Style& style) {
+  std::string fields = id_field(style, "ID", member.id()) + field_line("Name", member.name());
   for (const std::string& url : member.peerurls()) fields += field_line("PeerURL", url);
   for (const std::string& url : member.clienturls()) fields += field_line("ClientURL", url);
   return {.cells = {id_text(member.id()), member.name().empty() ? "unstarted" : "started", member.name(),
                     raft::joined(member.peerurls(), ","), raft::joined(member.clienturls(), ","),
                     bool_text(member.islearner())},
-          .json = to_json(member, hex_ids),
+          .json = to_json(member, style.hex),
           .fields = fields + field_line("IsLearner", member.islearner()) + '\n'};
 }
 
@@ -140,9 +140,8 @@ void print_added(Context& context, const MemberAddResponse& response, const std:
                 change_text(response.header(), id, learner ? "added as learner to" : "added to"),
                 field_line("ID", id));
   if (context.settings.format == Format::kSimple) {
-    context.io.out << '\n'
-                   << start_settings(response, name, context.options.text("peer-urls")) << '\n'
-                   << join_command(response, name);
+    context.io.out << '\n' << start_settings(response, name, context.options.text("peer-urls"));
+    if (!context.io.follows_etcd) context.io.out << '\n' << join_command(response, name);
   }
   if (context.io.is_called_etcdctl || name.empty()) return;
   for (const Member& member : response.members()) {
@@ -175,7 +174,8 @@ Outcome<ExitCode> run_list(Context& context) {
     return kExitOk;
   }
   std::vector<ListItem> items;
-  for (const Member& member : response.members()) items.push_back(member_item(member, context.settings.hex));
+  for (const Member& member : response.members())
+    items.push_back(member_item(member, style_of(context.settings)));
   print_list(context.io.out, format, {"ID", "status", "name", "peer addrs", "client addrs", "is learner"},
              items);
   return kExitOk;
@@ -273,6 +273,10 @@ Outcome<ExitCode> run_move_leader(Context& context) {
     TRY_ASSIGN(const auto moved, client.call(request));
     if (context.settings.format == Format::kProtobuf) {
       context.io.out << moved.SerializeAsString();
+      return kExitOk;
+    }
+    if (context.settings.format == Format::kJson && context.io.follows_etcd) {
+      context.io.out << to_json(moved, false) << '\n';
       return kExitOk;
     }
     context.io.out << "Leadership transferred from " << id_text(leader) << " to " << id_text(target.id())

@@ -1,5 +1,6 @@
 // alarm list, alarm disarm, compaction, defrag.
 #include <array>
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <vector>
@@ -38,8 +39,10 @@ void print_alarms(const Context& context, const AlarmResponse& response) {
   std::string fields;
   for (const auto& alarm : response.alarms()) {
     const std::string& type = AlarmType_Name(alarm.alarm());
-    text += "memberID:" + std::to_string(alarm.memberid()) + " alarm:" + type + " \n";
-    fields += field_line("MemberID", alarm.memberid()) + "\"AlarmType\" : " + type + "\n\n";
+    text += "memberID:" + std::to_string(alarm.memberid()) + " alarm:" + type +
+            (context.io.follows_etcd ? "\n" : " \n");
+    fields += id_field(style_of(context.settings), "MemberID", alarm.memberid()) + "\"AlarmType\" : " + type +
+              "\n\n";
     if (in_lines) context.io.out << to_json(alarm, context.settings.hex) << '\n';
   }
   if (!in_lines) show_response(context, response, text, fields);
@@ -87,7 +90,9 @@ Outcome<ExitCode> run_defrag(Context& context) {
   std::vector<std::uint64_t> responders;
   for (const Endpoint& endpoint : targets.endpoints) {
     Client client = context.client.at(endpoint);
+    const auto began = std::chrono::steady_clock::now();
     const auto answer = client.call(etcdserverpb::DefragmentRequest());
+    const std::string took = ". took " + format_duration(std::chrono::steady_clock::now() - began);
     responders.push_back(answer && !targets.owners.empty() ? responder_of(client) : 0);
     if (answer && !answer->warning().empty()) {
       if (!first && context.options.is_on("strict"))
@@ -95,7 +100,8 @@ Outcome<ExitCode> run_defrag(Context& context) {
       context.io.err << "Warning: etcd member[" << endpoint.text
                      << "] is only partly defragmented: " << answer->warning() << '\n';
     } else if (answer) {
-      context.io.out << "Finished defragmenting etcd member[" << endpoint.text << "]\n";
+      context.io.out << "Finished defragmenting etcd member[" << endpoint.text << "]"
+                     << (context.io.follows_etcd ? took : "") << '\n';
     } else {
       report(endpoint, failure_of(answer.error()));
     }
@@ -110,7 +116,7 @@ Outcome<ExitCode> run_defrag(Context& context) {
 Outcome<ExitCode> run_compaction(Context& context) {
   const std::string& text = context.options.arguments()[0];
   const auto revision = parse_number<std::int64_t>(text);
-  if (!revision) return refuse_usage("invalid REVISION \"" + text + "\": must be an integer");
+  if (!revision) return refuse(kExitUsage, "invalid REVISION \"" + text + "\": must be an integer");
   etcdserverpb::CompactionRequest request;
   request.set_revision(*revision);
   request.set_physical(context.options.is_on("physical"));

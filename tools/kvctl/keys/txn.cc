@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/etcdctl.h"
 #include "tools/kvctl/keys/dropped_ttl.h"
 #include "tools/kvctl/keys/txn_parser.h"
 #include "tools/kvctl/output/output.h"
@@ -41,8 +42,15 @@ Outcome<ExitCode> run_txn(Context& context) {
     return context.io.in.rdbuf()->in_avail() > 0 ||
            (&context.io.in == &std::cin && !context.io.in_is_terminal && poll(&input, 1, kLateInputMs) > 0);
   };
+  const ParseWords as_etcdctl = [&](std::string_view verb, std::span<const OptionSpec> options,
+                                    const std::vector<std::string>& words) {
+    auto parsed = parse_options({etcdctl::loosened(options), {}}, words);
+    if (parsed) etcdctl::translate(verb, options, *parsed, context.io);
+    return parsed;
+  };
   TRY_ASSIGN(const TxnRequest request,
-             parse_transaction(interactive ? context.io.in : context.input(), prompt, has_input));
+             parse_transaction(interactive ? context.io.in : context.input(), prompt, has_input,
+                               context.io.is_called_etcdctl ? as_etcdctl : nullptr, context.io.follows_etcd));
   const auto idempotency =
       is_read_only(request) ? kv::Idempotency::kIdempotent : kv::Idempotency::kDeduplicated;
   TRY_ASSIGN(const TxnResponse response, context.client.call(request, {}, idempotency));

@@ -18,7 +18,7 @@ using etcdserverpb::TxnRequest;
 constexpr std::string_view kBlanks = " \t\r\v\f";
 
 std::unexpected<Failure> bad_txn(std::string_view text) {
-  return refuse(kExitData, printable(text));
+  return refuse(Failure{kExitData, printable(text), EtcdExit::kInvalidInput});
 }
 
 std::unexpected<Failure> unbalanced_quotes(std::string_view line) {
@@ -111,18 +111,22 @@ Outcome<std::vector<std::string>> split_at_blanks(std::string_view line) {
   return words;
 }
 
-Outcome<RequestOp> make_operation(const std::string& verb, const std::vector<std::string>& words) {
+Outcome<RequestOp> make_operation(const std::string& verb, const std::vector<std::string>& words,
+                                  const ParseWords& parse_words) {
+  const auto parse = [&](std::span<const OptionSpec> options) {
+    return parse_words ? parse_words(verb, options, words) : parse_options({options, {}}, words);
+  };
   RequestOp operation;
   if (verb == "get") {
-    TRY_ASSIGN(const ParsedOptions options, parse_options({kGetRequestOptions, {}}, words));
+    TRY_ASSIGN(const ParsedOptions options, parse(kGetRequestOptions));
     TRY_ASSIGN(*operation.mutable_request_range(), range_request(options));
     if (operation.request_range().count_only() && has_revision_filter(operation.request_range()))
       return bad_txn("in a transaction, --count-only cannot be used with filters on revisions");
   } else if (verb == "del") {
-    TRY_ASSIGN(const ParsedOptions options, parse_options({kDeleteRequestOptions, {}}, words));
+    TRY_ASSIGN(const ParsedOptions options, parse(kDeleteRequestOptions));
     TRY_ASSIGN(*operation.mutable_request_delete_range(), delete_request(options));
   } else if (verb == "put") {
-    TRY_ASSIGN(const ParsedOptions options, parse_options({kPutRequestOptions, {}}, words));
+    TRY_ASSIGN(const ParsedOptions options, parse(kPutRequestOptions));
     const auto& arguments = options.arguments();
     if (arguments.size() != (options.is_on("ignore-value") ? 1U : 2U))
       return bad_txn("put requires KEY and VALUE");
@@ -135,7 +139,8 @@ Outcome<RequestOp> make_operation(const std::string& verb, const std::vector<std
 }
 
 std::unexpected<Failure> with_line_number(std::size_t number, const Failure& failure) {
-  return refuse(failure.exit, "line " + std::to_string(number) + ": " + failure.text);
+  return refuse(
+      Failure{failure.exit, "line " + std::to_string(number) + ": " + failure.text, failure.of_etcd});
 }
 
 /// Returns the quote that is open at the end of `line`, or 0. `open` is the one that was open before it. In a
@@ -168,7 +173,7 @@ Outcome<std::optional<std::string>> read_txn_line(LineReader& reader, std::size_
 
 /// Parses the item that begins with the line `text`, and reads further lines while a quote is open.
 template <class Item>
-Outcome<Item> read_item(LineReader& reader, std::string text, Outcome<Item> (*parse)(std::string_view)) {
+Outcome<Item> read_item(LineReader& reader, std::string text, const auto& parse) {
   constexpr bool kIsComparison = std::is_same_v<Item, Compare>;
   if (auto item = parse(trim(text))) return item;  // an operand without quotes may contain one
   for (char open = open_quote_after(with_plain_spaces(text), 0, kIsComparison); open != 0;) {
@@ -180,16 +185,15 @@ Outcome<Item> read_item(LineReader& reader, std::string text, Outcome<Item> (*pa
   return parse(trim(text));
 }
 
-/// Reads a section, which ends with a blank line or with the input.
+/// Reads a section, which ends with a blank line or with the input. Returns whether it has that line.
 template <class Item, class Parse>
-Outcome<void> read_section(LineReader& reader, google::protobuf::RepeatedPtrField<Item>& items, Parse parse) {
+Outcome<bool> read_section(LineReader& reader, google::protobuf::RepeatedPtrField<Item>& items, Parse parse) {
   for (;;) {
     auto line = read_txn_line(reader, 0);
     const std::size_t number = reader.number();
     if (!line) return with_line_number(number, line.error());
-    std::string text = std::move(*line).value_or("");
-    if (trim(with_plain_spaces(text)).empty()) return {};
-    auto item = read_item<Item>(reader, std::move(text), parse);
+    if (!*line || trim(with_plain_spaces(**line)).empty()) return line->has_value();
+    auto item = read_item<Item>(reader, std::move(**line), parse);
     if (!item) return with_line_number(number, item.error());
     *items.Add() = std::move(*item);
   }
@@ -234,26 +238,30 @@ Outcome<std::vector<std::string>> split_words(std::string_view line) {
   return words;
 }
 
-Outcome<RequestOp> parse_operation(std::string_view line) {
+Outcome<RequestOp> parse_operation(std::string_view line, const ParseWords& parse_words) {
   TRY_ASSIGN(std::vector<std::string> words, split_words(line));
   if (words.empty()) return bad_txn("an empty request");
   const std::string verb = words.front();
   words.erase(words.begin());
-  auto operation = make_operation(verb, words);
+  auto operation = make_operation(verb, words, parse_words);
   if (!operation) return bad_txn("invalid txn request: " + std::string(line) + ": " + operation.error().text);
   return operation;
 }
 
 Outcome<TxnRequest> parse_transaction(std::istream& in, const std::function<void(std::string_view)>& prompt,
-                                      const std::function<bool()>& has_input) {
+                                      const std::function<bool()>& has_input, const ParseWords& parse_words,
+                                      bool must_be_complete) {
+  const auto parse_request = [&](std::string_view line) { return parse_operation(line, parse_words); };
   TxnRequest request;
   LineReader reader(in, kInputLineBytesMax);
   prompt("compares:");
   TRY(read_section(reader, *request.mutable_compare(), parse_compare));
   prompt("success requests (get, put, del):");
-  TRY(read_section(reader, *request.mutable_success(), parse_operation));
+  TRY(read_section(reader, *request.mutable_success(), parse_request));
   prompt("failure requests (get, put, del):");
-  TRY(read_section(reader, *request.mutable_failure(), parse_operation));
+  TRY_ASSIGN(const bool is_complete, read_section(reader, *request.mutable_failure(), parse_request));
+  if (must_be_complete && !is_complete)
+    return bad_txn("the input ends too early; each of the three sections must end with an empty line");
   for (std::string line; has_input && has_input() && reader.next(line) == LineReader::Next::kLine;) {
     if (trim(with_plain_spaces(line)).empty()) continue;
     return with_line_number(reader.number(),

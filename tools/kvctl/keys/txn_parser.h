@@ -4,11 +4,13 @@
 
 #include <functional>
 #include <istream>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "libkv/api/proto/rpc.pb.h"
+#include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools::kvctl {
@@ -18,8 +20,13 @@ namespace tools::kvctl {
 /// Fails with kExitData.
 Outcome<etcdserverpb::Compare> parse_compare(std::string_view typed);
 
-/// Parses a `get`, `put` or `del` request with its options and arguments. Fails with kExitData.
-Outcome<etcdserverpb::RequestOp> parse_operation(std::string_view line);
+/// Parses the words that follow the `verb` of a request.
+using ParseWords = std::function<Outcome<ParsedOptions>(
+    std::string_view verb, std::span<const OptionSpec> options, const std::vector<std::string>& words)>;
+
+/// Parses a `get`, `put` or `del` request with its options and arguments, by default with parse_options().
+/// Fails with kExitData.
+Outcome<etcdserverpb::RequestOp> parse_operation(std::string_view line, const ParseWords& parse_words = {});
 
 /// Splits a line into words. Words in "double" quotes can contain escapes, words in 'single' quotes cannot.
 /// Fails with kExitData.
@@ -28,8 +35,11 @@ Outcome<std::vector<std::string>> split_words(std::string_view line);
 /// Reads a whole transaction. Sections that are missing at the end of the input are empty. `prompt` is called
 /// with the name of each section before it is read. Fails with kExitData if a line is invalid; the text
 /// contains its number. While `has_input` returns true after the last section, only empty lines may follow.
+/// The end of the input also ends the remaining sections, unless the transaction `must_be_complete`.
 Outcome<etcdserverpb::TxnRequest> parse_transaction(std::istream& in,
                                                     const std::function<void(std::string_view)>& prompt,
-                                                    const std::function<bool()>& has_input = {});
+                                                    const std::function<bool()>& has_input = {},
+                                                    const ParseWords& parse_words = {},
+                                                    bool must_be_complete = false);
 
 }  // namespace tools::kvctl

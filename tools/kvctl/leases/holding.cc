@@ -12,11 +12,12 @@
 namespace tools::kvctl {
 namespace {
 
-Outcome<ExitCode> wait_for_signal(HeldResource& held) {
+Outcome<ExitCode> wait_for_signal(const Context& context, HeldResource& held) {
   std::unique_lock lock(held.notifier.mutex);
   held.notifier.changed.wait(lock, [&] { return held.signals.pending() || held.is_lost(); });
   if (held.is_lost()) return refuse(kExitLost, held.loss_message());
-  return exit_code_of_signal(*held.signals.take());
+  const ExitCode exit = exit_code_of_signal(*held.signals.take());
+  return context.settings.follows_etcd ? kExitOk : exit;
 }
 
 }  // namespace
@@ -26,20 +27,27 @@ Outcome<ExitCode> run_while_held(Context& context, HeldResource& held, Environme
     const std::lock_guard lock(held.notifier.mutex);
     held.notifier.changed.notify_all();
   });
-  if (context.command.empty()) return wait_for_signal(held);
+  if (context.command.empty()) return wait_for_signal(context, held);
   if (held.signals.interrupted().stop_requested()) return refuse(kExitTemporary, "cancelled");
   context.io.out.flush();
   Lease& lease = held.lease;
   auto deadline = held.is_exclusive ? lease.valid_until() : raft::BootClock::time_point::max();
-  TRY_ASSIGN(auto child, Child::start(held.notifier, {.words = context.command,
-                                                      .variables = std::move(variables),
-                                                      .grace = lease.margin(),
-                                                      .deadline = deadline}));
+  const MemoryFile no_input;
+  TRY_ASSIGN(auto child,
+             Child::start(held.notifier, {.words = context.command,
+                                          .variables = std::move(variables),
+                                          .streams = {context.io.follows_etcd ? no_input.fd() : -1, -1, -1},
+                                          .grace = lease.margin(),
+                                          .deadline = deadline}));
   bool was_in_doubt = false;
   pass_signals(held.notifier, held.signals, *child, [&] {
     const bool is_in_doubt = !held.is_exclusive && held.may_have_expired();
-    if (!std::exchange(was_in_doubt, is_in_doubt) && is_in_doubt)
-      context.notify("the lease could not be renewed and may have expired; the command goes on");
+    if (!std::exchange(was_in_doubt, is_in_doubt) && is_in_doubt) {
+      context.io.err
+          << "warning: the lease could not be renewed and may have expired; the command goes on, so "
+             "another owner of its keys can run beside it. To prevent that, use --exclusive"
+          << std::endl;
+    }
     if (raft::BootClock::now() < deadline && deadline < lease.valid_until())
       child->set_deadline(deadline = lease.valid_until());
     return held.is_lost();

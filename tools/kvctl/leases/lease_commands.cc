@@ -29,11 +29,54 @@ constexpr std::array kLeaseTimeOptions = {
 constexpr std::array kLeaseKeepOptions = {
     OptionSpec{.name = "once", .help = "renew the lease once and exit"}};
 
+/// These write the members of the types that etcdctl prints instead of the responses, except for their
+/// header.
+void write_as_etcdctl(JsonWriter& json, const etcdserverpb::LeaseKeepAliveResponse& response) {
+  json.key("ID").id(response.id()).key("TTL").number(response.ttl());
+}
+void write_as_etcdctl(JsonWriter& json, const etcdserverpb::LeaseGrantResponse& response) {
+  json.key("ID").id(response.id()).key("TTL").number(response.ttl()).key("Error").string(response.error());
+}
+void write_as_etcdctl(JsonWriter& json, const etcdserverpb::LeaseTimeToLiveResponse& response) {
+  json.key("ID").id(response.id()).key("TTL").number(response.ttl());
+  if (response.grantedttl() != 0) json.key("grantedTTL").number(response.grantedttl());
+  json.key("id").id(response.id()).key("ttl").number(response.ttl());
+  json.key("granted-ttl").number(response.grantedttl()).key("keys");
+  if (response.keys().empty()) {
+    json.null();
+    return;
+  }
+  json.begin_array();
+  for (const std::string& key : response.keys()) json.base64(key);
+  json.end_array();
+}
+void write_as_etcdctl(JsonWriter& json, const etcdserverpb::LeaseLeasesResponse& response) {
+  json.key("leases").begin_array();
+  for (const auto& lease : response.leases())
+    json.begin_object().key("ID").id(lease.id()).key("id").id(lease.id()).end_object();
+  json.end_array();
+}
+
+/// Like show_response(). Under the name etcdctl, JSON has the keys of that program beside those of the API.
+void show_leases(const Context& context, const auto& response, const std::string& text,
+                 const std::string& fields) {
+  if (!context.io.is_called_etcdctl || context.settings.format != Format::kJson)
+    return show_response(context, response, text, fields);
+  const etcdserverpb::ResponseHeader& header = response.header();
+  JsonWriter json(JsonEscapes::kGo, style_of(context.settings).hex_in_json());
+  write_json(json.begin_object().key("header"), header);
+  json.key("cluster_id").id(header.cluster_id()).key("member_id").id(header.member_id());
+  json.key("revision").number(header.revision()).key("raft_term").unsigned_number(header.raft_term());
+  write_as_etcdctl(json, response);
+  context.io.out << json.end_object().text() << std::endl;
+}
+
 /// Prints a response that has an ID and a TTL.
 void show_lease(const Context& context, const auto& response, const std::string& text,
                 const std::string& more_fields = {}) {
-  show_response(context, response, "lease " + lease_text(response.id()) + " " + text + "\n",
-                field_line("ID", response.id()) + field_line("TTL", response.ttl()) + more_fields);
+  show_leases(context, response, "lease " + lease_text(response.id()) + " " + text + "\n",
+              id_field(style_of(context.settings), "ID", response.id()) + field_line("TTL", response.ttl()) +
+                  more_fields);
 }
 
 /// For a lease that was not found. The other reading of a short ID is never used unasked: a repeated revoke
@@ -124,15 +167,23 @@ Outcome<ExitCode> run_lease_list(Context& context) {
   std::string fields;
   for (const auto& lease : response.leases()) {
     text += lease_text(lease.id()) + "\n";
-    fields += field_line("ID", lease.id());
+    fields += id_field(style_of(context.settings), "ID", lease.id());
   }
-  show_response(context, response, text, fields);
+  show_leases(context, response, text, fields);
   return kExitOk;
 }
 
 /// The time between renewals: a third of the TTL, so that two renewals in a row may fail.
 milliseconds renew_interval(std::int64_t ttl) {
   return std::max(milliseconds(ttl * 1000 / 3), milliseconds(250));
+}
+
+/// For etcdctl, the end of a lease is an error only if a single renewal was asked for.
+Outcome<ExitCode> end_as_etcdctl(const Context& context, std::int64_t id) {
+  if (context.options.is_on("once")) return refuse(kExitNo, "etcdserver: requested lease not found");
+  if (context.settings.format == Format::kSimple)
+    context.io.out << "lease " << lease_text(id) << " expired or revoked.\n";
+  return kExitOk;
 }
 
 Outcome<ExitCode> run_lease_keep(Context& context) {
@@ -153,6 +204,7 @@ Outcome<ExitCode> run_lease_keep(Context& context) {
     const bool has_ended = response.ttl() <= 0;
     if (has_ended) {
       TRY(check_not_rounded(context, id));
+      if (context.io.follows_etcd) return end_as_etcdctl(context, id);
     }
     show_lease(
         context, response,

@@ -25,14 +25,13 @@ inline const std::vector<std::string> kStatusHeading = {
     "downgrade enabled",
 };
 
-/// `hex_ids`: see JsonWriter.
 inline ListItem status_item(const std::string& endpoint, const etcdserverpb::StatusResponse& status,
-                            bool hex_ids) {
+                            const Style& style) {
   const auto size = [](std::int64_t bytes) { return format_bytes(static_cast<std::uint64_t>(bytes)); };
   const std::int64_t unused = status.dbsize() <= 0 ? 0 : 100 - status.dbsizeinuse() * 100 / status.dbsize();
   const std::string errors = raft::joined(status.errors(), ", ");
   const auto& downgrade = status.downgradeinfo();
-  JsonWriter json(JsonEscapes::kGo, hex_ids);
+  JsonWriter json(JsonEscapes::kGo, style.hex_in_json());
   write_json(json.begin_object().key("Endpoint").string(endpoint).key("Status"), status);
   return {.cells = {endpoint, id_text(status.header().member_id()), status.version(), status.storageversion(),
                     size(status.dbsize()), size(status.dbsizeinuse()), std::to_string(unused) + "%",
@@ -41,12 +40,13 @@ inline ListItem status_item(const std::string& endpoint, const etcdserverpb::Sta
                     std::to_string(status.raftindex()), std::to_string(status.raftappliedindex()), errors,
                     downgrade.targetversion(), bool_text(downgrade.enabled())},
           .json = json.end_object().take(),
-          .fields = header_fields(status.header()) + field_line("Version", status.version()) +
+          .fields = header_fields(style, status.header()) + field_line("Version", status.version()) +
                     field_line("StorageVersion", status.storageversion()) +
                     field_line("DBSize", status.dbsize()) + field_line("DBSizeInUse", status.dbsizeinuse()) +
                     field_line("DBSizeQuota", status.dbsizequota()) + field_line("Leader", status.leader()) +
                     field_line("IsLearner", status.islearner()) +
-                    field_line("RaftIndex", status.raftindex()) + field_line("RaftTerm", status.raftterm()) +
+                    field_line("RaftIndex", status.raftindex()) +
+                    (style.follows_etcd ? "" : field_line("RaftTerm", status.raftterm())) +
                     field_line("RaftAppliedIndex", status.raftappliedindex()) + "\"Errors\" : [" + errors +
                     "]\n" + field_line("Endpoint", endpoint) +
                     field_line("DowngradeTargetVersion", downgrade.targetversion()) +
@@ -54,12 +54,12 @@ inline ListItem status_item(const std::string& endpoint, const etcdserverpb::Sta
 }
 
 inline ListItem hash_item(const std::string& endpoint, const etcdserverpb::HashKVResponse& hash,
-                          bool hex_ids) {
-  JsonWriter json(JsonEscapes::kGo, hex_ids);
+                          const Style& style) {
+  JsonWriter json(JsonEscapes::kGo, style.hex_in_json());
   write_json(json.begin_object().key("Endpoint").string(endpoint).key("HashKV"), hash);
   return {.cells = {endpoint, std::to_string(hash.hash()), std::to_string(hash.hash_revision())},
           .json = json.end_object().take(),
-          .fields = header_fields(hash.header()) + field_line("Endpoint", endpoint) +
+          .fields = header_fields(style, hash.header()) + field_line("Endpoint", endpoint) +
                     field_line("Hash", hash.hash()) + field_line("HashRevision", hash.hash_revision()) +
                     '\n'};
 }

@@ -40,7 +40,7 @@ class KeyPrinter {
   KeyPrinter(std::ostream& out, const Style& style) : out_(out), style_(style) {}
 
   void print(const auto& response) {
-    if (is(Format::kFields)) out_ << header_fields(response.header());
+    if (is(Format::kFields)) out_ << header_fields(style_, response.header());
     print_body(response);
   }
 
@@ -107,7 +107,7 @@ class KeyPrinter {
          << field_line(prefix + "CreateRevision", kv.create_revision())
          << field_line(prefix + "ModRevision", kv.mod_revision())
          << field_line(prefix + "Version", kv.version()) << field_line(prefix + "Value", kv.value())
-         << field_line(prefix + "Lease", kv.lease());
+         << id_field(style_, prefix + "Lease", kv.lease());
   }
 
   void print_simple(const mvccpb::KeyValue& kv) {
@@ -130,13 +130,37 @@ class KeyPrinter {
   const Style& style_;
 };
 
-std::string response_json(const google::protobuf::Message& response, bool hex_ids) {
-  return to_json(response, hex_ids);
+std::string response_json(const google::protobuf::Message& response, const Style& style) {
+  return to_json(response, style.hex_in_json());
+}
+
+/// etcdctl 3.4 names the response to a request as in Go, and 3.7 as in the API. Under its name, both are
+/// there.
+std::string response_json(const etcdserverpb::TxnResponse& response, const Style& style) {
+  if (!style.is_called_etcdctl || response.responses().empty()) return to_json(response, style.hex_in_json());
+  JsonWriter json(JsonEscapes::kGo, style.hex_in_json());
+  write_json(json.begin_object().key("header"), response.header());
+  if (response.succeeded()) json.key("succeeded").boolean(true);
+  json.key("responses").begin_array();
+  const auto add = [&json](const google::protobuf::Message& one, std::string_view old_name,
+                           std::string_view name) {
+    json.begin_object().key("Response").begin_object();
+    write_json(json.key(old_name), one);
+    write_json(json.key(name), one);
+    json.end_object().end_object();
+  };
+  for (const auto& op : response.responses()) {
+    if (op.has_response_range()) add(op.response_range(), "ResponseRange", "response_range");
+    if (op.has_response_put()) add(op.response_put(), "ResponsePut", "response_put");
+    if (op.has_response_delete_range())
+      add(op.response_delete_range(), "ResponseDeleteRange", "response_delete_range");
+  }
+  return json.end_array().end_object().take();
 }
 
 /// Like Go's JSON encoding of clientv3.WatchResponse, whose fields have no JSON names of their own.
-std::string response_json(const etcdserverpb::WatchResponse& response, bool hex_ids) {
-  JsonWriter json(JsonEscapes::kGo, hex_ids);
+std::string response_json(const etcdserverpb::WatchResponse& response, const Style& style) {
+  JsonWriter json(JsonEscapes::kGo, style.hex_in_json());
   json.begin_object().key("Header");
   write_json(json, response.header());
   json.key("Events");
@@ -150,6 +174,7 @@ std::string response_json(const etcdserverpb::WatchResponse& response, bool hex_
   json.key("CompactRevision").number(response.compact_revision());
   json.key("Canceled").boolean(response.canceled());
   json.key("Created").boolean(response.created());
+  if (style.is_called_etcdctl) json.key("CancelReason").string(response.cancel_reason());
   return json.end_object().take();
 }
 
@@ -171,12 +196,27 @@ void print_counts(const Context& context,
 }
 
 Style style_of(const Settings& settings) {
-  return {.format = settings.format, .hex = settings.hex, .decode = settings.decode};
+  return {.format = settings.format,
+          .hex = settings.hex,
+          .decode = settings.decode,
+          .is_called_etcdctl = settings.is_called_etcdctl,
+          .follows_etcd = settings.follows_etcd};
 }
 
-std::string header_fields(const etcdserverpb::ResponseHeader& header) {
-  return field_line("ClusterID", header.cluster_id()) + field_line("MemberID", header.member_id()) +
-         field_line("Revision", header.revision()) + field_line("RaftTerm", header.raft_term());
+std::string id_field(const Style& style, const std::string& name, std::uint64_t id) {
+  return style.hex_in_fields() ? '"' + name + "\" : " + id_text(id) + '\n' : field_line(name, id);
+}
+
+std::string id_field(const Style& style, const std::string& name, std::int64_t id) {
+  if (!style.hex_in_fields()) return field_line(name, id);
+  return '"' + name + "\" : " + format_hex(static_cast<std::uint64_t>(id), 16) + '\n';
+}
+
+std::string header_fields(const Style& style, const etcdserverpb::ResponseHeader& header) {
+  const bool has_revision = header.revision() > 0 || !style.follows_etcd;
+  return id_field(style, "ClusterID", header.cluster_id()) + id_field(style, "MemberID", header.member_id()) +
+         (has_revision ? field_line("Revision", header.revision()) : "") +
+         field_line("RaftTerm", header.raft_term());
 }
 
 std::string kv_json(const mvccpb::KeyValue& kv, const KvJsonOptions& json_options) {
@@ -220,7 +260,7 @@ void print(std::ostream& out, const Style& style, const Response& response) {
     return;
   }
   if (style.format != Format::kJson) return KeyPrinter(out, style).print(response);
-  out << response_json(response, style.hex) << '\n';
+  out << response_json(response, style) << '\n';
 }
 
 template void print(std::ostream&, const Style&, const etcdserverpb::RangeResponse&);

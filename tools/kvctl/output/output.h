@@ -25,6 +25,13 @@ struct Style {
   bool values_only = false;
   bool nul_terminated = false;  ///< --print0: end keys and values with a NUL byte instead of a newline
   bool count_only = false;
+  bool is_called_etcdctl = false;  ///< JSON also has the keys of etcdctl 3.7
+  bool follows_etcd = false;       ///< see Io
+
+  /// Whether IDs are hexadecimal. etcdctl applies --hex to those in the format fields, but not to most in
+  /// JSON.
+  [[nodiscard]] bool hex_in_json() const { return hex && !follows_etcd; }
+  [[nodiscard]] bool hex_in_fields() const { return hex && follows_etcd; }
 };
 
 Style style_of(const Settings& settings);
@@ -50,17 +57,22 @@ inline std::string field_line(const std::string& name, std::integral auto value)
 inline std::string field_line(const std::string& name, std::string_view bytes) {
   return '"' + name + "\" : " + quote(bytes) + '\n';
 }
-std::string header_fields(const etcdserverpb::ResponseHeader& header);
+/// For the ID of a cluster or a member, and for that of a lease, which has a sign.
+std::string id_field(const Style& style, const std::string& name, std::uint64_t id);
+std::string id_field(const Style& style, const std::string& name, std::int64_t id);
+std::string header_fields(const Style& style, const etcdserverpb::ResponseHeader& header);
 
 /// Prints any other response: as one object in the formats json and jsonl, as its header followed by `fields`
 /// in the format fields, serialized in the format protobuf, and as `text` in all others.
 void show_response(const Context& context, const auto& response, const std::string& text,
                    const std::string& fields = {}) {
   std::ostream& out = context.io.out;
+  const Style style = style_of(context.settings);
   if (context.settings.format == Format::kJson || context.settings.format == Format::kJsonl) {
-    out << to_json(response, context.settings.hex) << '\n';
+    constexpr bool kHasMembers = requires { response.members(); };
+    out << to_json(response, kHasMembers ? style.hex : style.hex_in_json()) << '\n';
   } else if (context.settings.format == Format::kFields) {
-    out << header_fields(response.header()) << fields;
+    out << header_fields(style, response.header()) << fields;
   } else if (context.settings.format == Format::kProtobuf) {
     out << response.SerializeAsString();
   } else {

@@ -82,7 +82,8 @@ Outcome<Settings> second_settings(const Context& context) {
   if (!context.options.is_set("to-endpoints")) return settings;
   const std::string endpoints = context.options.text("to-endpoints");
   TRY_ASSIGN(settings.endpoints, parse_endpoints(endpoints, "--to-endpoints"));
-  if (settings.login_endpoints && !lists_endpoints(*settings.login_endpoints, endpoints)) {
+  if (settings.login_endpoints && !lists_endpoints(*settings.login_endpoints, endpoints) &&
+      !are_members(settings, context.settings, client_urls_of)) {
     context.notify(
         "note: --to-endpoints does not get the password of the first cluster; to log in there, use "
         "--to-context");

@@ -38,14 +38,14 @@ Outcome<std::string> take_bytes(const json::object& object, const std::string& n
   return std::move(*bytes);
 }
 
-/// An ID in a string is decimal in dumps of kvsnap, and hexadecimal with --hex. Of the two, only dumps say
-/// how long the lease lives, though not those before 0.3.0. `export --hex` does too, and writes a leading 0.
-void read_lease_text(const std::string& text, bool is_etcds, ImportLine& line) {
+/// An ID in a string is decimal in dumps of kvsnap, and hexadecimal with --hex. A dump has the revisions of
+/// each key or the TTL of its lease. `export --hex` may have them too, and therefore writes a leading 0.
+void read_lease_text(const std::string& text, bool is_etcds, bool has_revisions, ImportLine& line) {
   line.lease = parse_lease_id(text).value_or(0);
   const auto decimal = raft::parse_number<std::int64_t>(text);
   if (is_etcds || !decimal || text.starts_with('0') || *decimal == line.lease) return;
   line.other_lease = *decimal;
-  if (line.ttl != 0 || line.lease_ended) std::swap(line.lease, line.other_lease);
+  if (has_revisions || line.ttl != 0 || line.lease_ended) std::swap(line.lease, line.other_lease);
 }
 
 std::int64_t lease_number(const json::value& value) {
@@ -93,7 +93,7 @@ Outcome<ImportLine> read_object(const json::value& value, bool of_etcd) {
     result.ttl = seconds->count();
   }
   if (const json::value lease = member("lease"); lease.is_string()) {
-    read_lease_text(std::string(lease.get_string()), is_etcds, result);
+    read_lease_text(std::string(lease.get_string()), is_etcds, object->contains("create_revision"), result);
   } else {
     result.lease = lease_number(lease);
   }

@@ -8,6 +8,7 @@
 #include "tools/common/output/text.h"
 #include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/etcdctl.h"
 #include "tools/kvctl/retries.h"
 #include "tools/kvctl/transfer/mirror_writer.h"
 
@@ -61,22 +62,26 @@ Outcome<Settings> destination_settings(const Context& context) {
   if (settings.tls.cert_file.empty() != settings.tls.key_file.empty()) {
     return refuse_usage("--dest-cert and --dest-key must be used together");
   }
-  TRY(read_credentials(options, "dest-user", "dest-password", context.io.ask_secret, settings));
+  TRY(context.io.is_called_etcdctl
+          ? etcdctl::read_login(options, "dest-", context.io, settings)
+          : read_credentials(options, "dest-user", "dest-password", context.io.ask_secret, settings));
   return settings;
 }
 
-Outcome<PrefixMapping> prefix_mapping(const ParsedOptions& options, bool as_etcdctl) {
+Outcome<PrefixMapping> prefix_mapping(const Context& context) {
+  const ParsedOptions& options = context.options;
   PrefixMapping mapping{.prefix = options.text("prefix"), .destination = options.text("prefix")};
   if (options.is_on("no-dest-prefix") && options.is_set("dest-prefix")) {
     return refuse_usage("--dest-prefix and --no-dest-prefix cannot be used together");
   }
   if (options.is_on("no-dest-prefix")) mapping.destination.clear();
   if (options.is_set("dest-prefix")) mapping.destination = options.text("dest-prefix");
-  if (as_etcdctl || !mapping.destination.empty()) return mapping;
-  if (options.is_set("prefix") && mapping.prefix.empty())
-    return refuse_usage("--prefix is empty; to copy all keys, leave it out");
-  if (options.is_set("dest-prefix"))
-    return refuse_usage("--dest-prefix is empty; to write the keys without a prefix, use --no-dest-prefix");
+  if (context.io.is_called_etcdctl || !mapping.destination.empty()) return mapping;
+  if (options.is_set("prefix") && mapping.prefix.empty()) {
+    context.io.err << "warning: --prefix is empty, so all keys are copied\n";
+  } else if (options.is_set("dest-prefix")) {
+    context.io.err << "warning: --dest-prefix is empty, so the keys are written without a prefix\n";
+  }
   return mapping;
 }
 
@@ -199,7 +204,7 @@ class Mirror {
 };
 
 Outcome<ExitCode> run_make_mirror(Context& context) {
-  TRY_ASSIGN(PrefixMapping mapping, prefix_mapping(context.options, context.io.is_called_etcdctl));
+  TRY_ASSIGN(PrefixMapping mapping, prefix_mapping(context));
   TRY_ASSIGN(const Settings settings, destination_settings(context));
   Notifier notifier;
   SignalCatcher signals(notifier);

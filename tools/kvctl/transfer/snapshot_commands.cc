@@ -59,7 +59,8 @@ Outcome<ExitCode> run_save(Context& context) {
 
 Outcome<ExitCode> run_snapshot_status(Context& context) {
   const std::string& path = context.options.arguments()[0];
-  TRY(print_snapshot_status(path, context.io.in, context.io.out, context.settings.format));
+  TRY(print_snapshot_status(path, context.io.in, context.io.out, context.settings.format,
+                            context.io.follows_etcd));
   return kExitOk;
 }
 

@@ -65,7 +65,7 @@ Outcome<WatchArguments> parse_watch(const ParsedOptions& options, std::ostream* 
   TRY_ASSIGN(watch.range, key_range(options, key_arguments(options)));
   const std::string& end = watch.range.range_end;
   if (!end.empty() && end != std::string(1, '\0') && end <= watch.range.key) {
-    return refuse_usage("the range is empty: RANGE_END must be greater than KEY");
+    return refuse(kExitUsage, "the range is empty: RANGE_END must be greater than KEY");
   }
   watch.revision = options.number("rev");
   watch.prev_kv = options.is_on("prev-kv");
@@ -105,6 +105,11 @@ Outcome<WatchResult> run_watch_loop(const Context& context, Watcher& watcher, st
     auto next = watcher.next(until);
     if (!next && next.error().code == ErrorCode::kCompacted && context.io.is_called_etcdctl)
       next.error().text.insert(0, "etcdserver: mvcc: required revision has been compacted: ");
+    if (!next && context.io.follows_etcd && watcher.cancellation() &&
+        context.settings.format != Format::kSimple) {
+      const std::lock_guard lock(output);
+      print(context.io.out, style_of(context.settings), *watcher.cancellation());
+    }
     TRY_ASSIGN(auto response, std::move(next));
     if (!response) break;
     auto& events = *response->mutable_events();

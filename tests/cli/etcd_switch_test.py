@@ -1,0 +1,122 @@
+#!/usr/bin/env python3
+"""The programs under etcd's names, with and without KVD_AS_ETCD. The expected results are those of etcd 3.7's programs."""
+
+import json
+import subprocess
+import unittest
+
+from cli_test import NO, NO_PERMISSION, OK, USAGE, KvctlTestCase, testenv
+from cluster import Cluster
+
+PROGRAMS = {"etcd": "kvd", "etcdctl": "kvctl", "etcdutl": "kvsnap"}
+# The exit codes without and with the switch.
+CODES = {
+    "etcdctl get missing": (NO, 0), "etcdctl get": (USAGE, 128), "etcdctl get a --nonsense": (USAGE, 1), "etcdctl nonsense": (USAGE, 1),
+    "etcdctl get a --limit x": (USAGE, 1), "etcdctl get a --prefix --from-key": (USAGE, 128), "etcdctl get a --order x": (USAGE, 4),
+    "etcdctl get a -w table": (USAGE, 4), "etcdctl get a -w x": (USAGE, 4), "etcdctl get a --rev 9999": (79, 1),
+    "etcdctl put a": (USAGE, 128), "etcdctl put a 1 --lease x": (USAGE, 128), "etcdctl put a 1 --lease 7": (NO, 1),
+    "etcdctl lease revoke 7": (NO, 1), "etcdctl lease keep-alive 7": (NO, 0), "etcdctl lease keep-alive 7 --once": (NO, 2),
+    "etcdctl comp x": (USAGE, 1), "etcdctl lock l false": (1, 1), "etcdctl lock l -- sh -c x": (127, 127),
+    "etcdctl lock l no-such-program": (127, 1), "etcdctl get a --endpoints unix://none --dial-timeout 100ms": (69, 1),
+    "etcdctl snapshot save f --endpoints unix://none --dial-timeout 100ms": (69, 5), "etcdctl get a --dial-timeout 0": (NO, 0),
+    "etcdutl snapshot status": (USAGE, 128), "etcdutl snapshot status missing": (66, 1),
+    "etcd --nonsense": (USAGE, 2), "etcd --election-timeout 1": (78, 1),
+    # The switch leaves kvd's own names and commands alone.
+    "kvctl get missing": (NO, NO), "etcdctl cas missing a b": (2, 2), "kvsnap info missing": (66, 66),
+    "kvd config check --election-timeout 1": (78, 78),
+}
+
+
+class Switch(KvctlTestCase):
+    flags = ("--bcrypt-cost=4",)
+
+    def call(self, line, *more, switch=None, stdin="", code=OK, server=None):
+        words = [*line.split(), *more]
+        done = subprocess.run(words, executable=testenv.binary(PROGRAMS.get(words[0], words[0])), cwd=self.directory, input=stdin,
+                              capture_output=True, text=True, start_new_session=True, timeout=120 * testenv.time_scale(),
+                              env=testenv.environment(ETCDCTL_ENDPOINTS=(server or self.server).endpoint, KVD_AS_ETCD=switch,
+                                                      ETCDCTL_COMMAND_TIMEOUT="60s"))
+        self.assertEqual(done.returncode, code, (switch, done))
+        self.stderr = done.stderr
+        return done.stdout
+
+    def test_the_exit_codes_of_common_mistakes(self):
+        for line, codes in CODES.items():
+            for switch, code in zip(("false", "true"), codes, strict=True):
+                self.call(line, switch=switch, code=code)
+        self.call("etcdctl txn", switch="1", stdin="nonsense\n\n\n\n", code=3)
+
+    def test_a_transaction_that_is_cut_off_changes_nothing(self):
+        self.call("etcdctl txn", switch="true", stdin="\nput cut hal", code=3)
+        self.call("etcdctl get cut", code=NO)
+        self.call("etcdctl txn", stdin="\nput cut whole")
+
+    def test_the_command_of_a_lock_leaves_the_input_to_the_script(self):
+        self.assertEqual(self.call("etcdctl lock l cat", switch="true", stdin="next job"), "")
+        self.assertEqual(self.call("etcdctl lock l cat", stdin="for the command"), "for the command")
+
+    def test_a_watch_prints_the_revision_of_a_compaction(self):
+        server = self.enterContext(Cluster("kvd", 1)).servers[0]
+        for line in ("put a 1", "put a 2", "compact 3"):
+            self.call(f"etcdctl {line}", server=server)
+        told = json.loads(self.call("etcdctl watch a --rev 1 -w json", switch="true", server=server, code=5))
+        self.assertEqual((told["CompactRevision"], told["Canceled"]), (3, True))
+        self.assertEqual(self.call("etcdctl watch a --rev 1", switch="true", server=server, code=5), "")
+
+    def test_another_value_of_the_switch_is_an_error(self):
+        for line in ("etcdctl version", "etcdutl version", "etcd --version"):
+            self.call(line, switch="yes", code=USAGE)
+            self.assertIn("KVD_AS_ETCD must be true or false", self.stderr)
+
+    def test_json_has_the_keys_of_etcdctl_beside_those_of_earlier_releases(self):
+        lease = json.loads(self.call("etcdctl lease grant 600 -w json"))["ID"]
+        told = json.loads(self.call(f"etcdctl lease timetolive {lease:x} -w json"))
+        self.assertEqual([told[key] for key in ("id", "ID", "granted-ttl", "grantedTTL", "ttl", "revision")],
+                         [lease, lease, 600, 600, told["TTL"], told["header"]["revision"]])
+        self.assertIn({"id": lease, "ID": lease}, json.loads(self.call("etcdctl lease list -w json"))["leases"])
+        response = json.loads(self.call("etcdctl txn -w json", stdin="\nput t 1\n\n\n"))["responses"][0]["Response"]
+        self.assertEqual(response["response_put"], response["ResponsePut"])
+        self.assertNotIn("ttl", json.loads(self.call(f"kvctl lease timetolive {lease:x} -w json")))
+
+    def test_all_keys_can_be_deleted_as_with_etcdctl(self):
+        for line, more, stdin in (("del", ("", "--prefix"), ""), ("del", ("", "--from-key=true"), ""), ("txn", (), '\ndel "" --prefix\n')):
+            self.call("etcdctl put left over")
+            self.call(f"kvctl {line}", *more, stdin=stdin, code=65 if stdin else USAGE)
+            self.call(f"etcdctl {line}", *more, stdin=stdin)
+            self.call("etcdctl get left", code=NO)
+
+    def test_further_arguments_and_blank_values_are_ignored(self):
+        self.call("etcdctl put words hello world")
+        self.assertIn('ignores the argument "world"', self.stderr)
+        self.call("etcdctl put words other --if-mod-rev=-1", code=USAGE)
+        self.assertEqual(self.call("etcdctl get words --limit -1 --order= --password unused"), "words\nhello\n")
+
+    def test_passwords_can_come_from_a_pipe(self):
+        server = self.enterContext(Cluster("kvd", 1, self.flags)).servers[0]
+        self.call("etcdctl user add root", stdin="right\nright\n", server=server)
+        # The value must not lose its first line to the prompt.
+        self.call("etcdctl --user root put k", stdin="first\nsecond", server=server)
+        self.call("etcdctl --user root txn", stdin="\n\ndel k\n\n", server=server, code=NO_PERMISSION)
+        self.call("etcdctl auth enable", server=server)
+        self.assertEqual(self.call("etcdctl --user root lock l cat", stdin="right\nfor the command", server=server), "for the command")
+        self.assertEqual(self.call("etcdctl --user root get k", stdin="right\n", server=server), "k\nfirst\nsecond\n")
+        self.call("etcdctl --user root user add app", stdin="new\nnew\nright\n", server=server)
+        self.call("etcdctl --user app:new get k", server=server, code=NO_PERMISSION)
+        self.assertIn("permission denied", self.stderr)
+        self.assertEqual(self.call("etcdctl --user root get none", switch="true", stdin="right\n", server=server), "Password: \n")
+        self.call("etcdctl --user root:wrong get k", switch="true", server=server, code=2)
+
+    def test_the_log_is_json_unless_another_format_is_chosen(self):
+        with Cluster("kvd", 1, ("--peer-auto-tls=false", "--enable-v2"), {"KVD_AS_ETCD": "true"}) as cluster:
+            cluster.servers[0].terminate()
+            events = [json.loads(line) for line in cluster.servers[0].log().splitlines()[1:]]
+        self.assertEqual({event["level"] for event in events}, {"info", "warn"})
+        self.assertNotIn("KVD_AS_ETCD", str(events))
+        self.call("etcd --election-timeout 1", switch="true", code=1)
+        self.assertIn("election-timeout", json.loads(self.stderr)["msg"])
+        with Cluster("kvd", 1, ("--log-format=console",), {"KVD_AS_ETCD": "true"}) as cluster:
+            cluster.servers[0].wait_for_log("event=serving")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,130 @@
+#!/usr/bin/python3
+"""What is harmless is accepted with a warning, and only what could lose data or let somebody in is refused."""
+
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+import testenv
+from cluster import Cluster
+from waiting import wait_until
+
+USAGE, NO_PERMISSION, CONFIG = 64, 77, 78
+
+
+class Programs(unittest.TestCase):
+    def setUp(self):
+        self.work = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.variables = {"HOME": str(self.work), "XDG_CONFIG_HOME": None, "KVSNAP_CONFIG": str(self.work / "settings"),
+                          "RCLONE_CONFIG": str(self.work / "rclone.conf"), "KVCTL_TIMEOUT": "60s"}
+
+    def serve(self, *flags, size=1):
+        servers = self.enterContext(Cluster("kvd", size, ("--bcrypt-cost=4", *flags))).servers
+        self.variables["KVCTL_ENDPOINTS"] = servers[0].endpoint
+        return servers
+
+    def run_line(self, line, *more, code=0, **variables):
+        """Returns standard output, and keeps standard error in `said`."""
+        program, *words = line.split()
+        done = subprocess.run([testenv.binary(program), *words, *more], cwd=self.work, capture_output=True, text=True, check=False,
+                              stdin=subprocess.DEVNULL, env=testenv.environment(**self.variables | variables), timeout=300)
+        self.assertEqual(done.returncode, code, done)
+        self.said = done.stderr
+        return done.stdout
+
+    def test_a_password_goes_to_all_members_of_its_cluster_and_to_no_other_server(self):
+        other = self.serve()[0]
+        self.run_line("kvctl user add root:same")
+        self.run_line("kvctl auth enable")
+        second = self.serve(size=2)[1]
+        for line in ("put k v", "user add root:same", "auth enable"):
+            self.run_line(f"kvctl {line}")
+        self.variables["KVCTL_USER"] = "root:same"
+        for line in ("kvctl get k --endpoints", "kvctl diff --to-endpoints", "kvsnap ls"):
+            self.run_line(line, f"http://{second.endpoint}")
+            self.run_line(line, f"http://{other.endpoint}", code=NO_PERMISSION)
+
+    def test_a_mirror_with_an_empty_prefix_copies_all_keys(self):
+        standby = self.serve()[0]
+        self.serve()
+        self.run_line("kvctl put k v")
+        with subprocess.Popen([testenv.binary("kvctl"), "make-mirror", "--prefix=", standby.endpoint], stderr=subprocess.PIPE, text=True,
+                              env=testenv.environment(**self.variables)) as mirror:
+            try:
+                wait_until(lambda: self.run_line(f"kvctl get k --allow-missing --endpoints {standby.endpoint}"), "the key is copied")
+            finally:
+                mirror.terminate()
+            self.assertIn("warning: --prefix is empty", mirror.stderr.read())
+
+    def test_a_short_lease_id_is_decimal_in_a_dump_and_hexadecimal_in_an_export(self):
+        self.serve()
+        (self.work / "old").write_text('{"key":"dump","value":"v","create_revision":2,"mod_revision":2,"version":1,"lease":"4660"}\n'
+                                       '{"key":"export","value":"v","lease":"20"}\n')
+        self.run_line("kvctl import --ttl 1h old")
+        self.assertEqual([one["lease"] for one in json.loads(self.run_line("kvctl get a z -w json"))["kvs"]], [4660, 0x20])
+
+    def test_empty_options_of_a_restore_mean_their_defaults(self):
+        server = self.serve()[0]
+        self.run_line("kvctl snapshot save file")
+        self.run_line(f"kvsnap backup {server.data_dir} --to backups --timeout 60s")
+        for number, (source, option) in enumerate((("backups", "history"), ("file", "history"), ("file", "archive"),
+                                                   ("file", "cluster-id"), ("file", "initial-cluster"))):
+            self.run_line(f"kvsnap restore {source} --data-dir restored{number} --{option}=")
+            self.assertIn(f"--{option} is empty, and is ignored", self.said)
+        self.run_line("kvsnap test backups --identity=")
+
+    def test_a_name_with_a_colon_is_a_folder_unless_rclone_knows_it(self):
+        server = self.serve()[0]
+        for line in (f"kvsnap backup {server.data_dir} --timeout 60s --to 02:00", f"kvwal archive {server.data_dir} --to 02:00/log"):
+            self.run_line(line)
+            self.assertIn("is a directory on this machine", self.said)
+        for line in ("status 02:00 --max-loss 1h", "restore 02:00 --data-dir restored", "upload 02:00 --remote ./copy"):
+            self.run_line(f"kvsnap {line}")
+        (self.work / "rclone.conf").write_text(f"[02]\ntype = alias\nremote = {self.work}/far\n")
+        (self.work / "far/00").mkdir(parents=True)
+        self.run_line(f"kvsnap backup {server.data_dir} --to 02:00", code=USAGE)
+        self.run_line("kvsnap restore 02:00 --data-dir from-the-empty-remote", code=os.EX_NOINPUT)
+        (self.work / "settings").write_text(f"RCLONE_CONFIG={self.work}/rclone.conf\nREMOTE=far:kvd\n")
+        for of_service in ("02:00", "far:other"):
+            self.run_line(f"kvsnap backup {server.data_dir} --to {of_service}", code=USAGE, RCLONE_CONFIG=None)
+
+    def test_variables_of_the_operator_do_not_stop_a_backup(self):
+        server = self.serve()[0]
+        usual = f"DATA_DIR={server.data_dir}\nBACKUP_DIR={self.work}/backups\n"
+        (self.work / "backups").mkdir()
+        (self.work / "settings").write_text(f"{usual}HEALTHCHECK_URL=https://monitor.invalid/$ID\n")
+        self.run_line("kvsnap backup --timeout 60s")
+        self.assertIn("line 3: HEALTHCHECK_URL is not a setting", self.said)
+        self.assertIn("no backups are deleted until KEEP_DAYS is set", self.said)
+        (self.work / "settings").write_text(f"{usual}KEEP_DAY=90\n")
+        self.run_line("kvsnap backup", code=CONFIG)
+
+    def test_placeholders_for_peer_certificates_only_stop_a_member_that_needs_them(self):
+        (self.work / "empty").touch()
+        files = [f"--peer-cert-file={self.work}/empty", f"--peer-key-file={self.work}/empty"]
+        self.serve(*files)[0].wait_for_log("configuration-warning", "the certificate files for peers are ignored")
+        self.run_line("kvd config check --initial-cluster default=http://localhost:2380,b=https://localhost:2480", *files, code=CONFIG)
+
+    def test_only_a_drop_in_with_settings_stops_the_backup_service(self):
+        (self.work / "kvd-backup.service.d").mkdir()
+        (self.work / "a monitor.env").write_text("HEALTHCHECK_URL=x\n#KEEP_DAYS=1\n")
+        (self.work / "other.env").write_text(" KEEP_DAYS=90\n")
+        (self.work / "remotes").write_text("RCLONE_CONFIG=/elsewhere\n")
+        lines = {f"EnvironmentFile={self.work}/remotes": CONFIG, f"EnvironmentFile={self.work}/a monitor.env": 0,
+                 "EnvironmentFile=-/missing": 0, "ExecStartPost=/bin/true": 0,
+                 "EnvironmentFile=/etc/default/kvd-backup": 0, "Environment=URL=x": 0, "Environment=KEEP_DAYS=90": CONFIG,
+                 f"EnvironmentFile=-{self.work}/*.env ": CONFIG, "EnvironmentFile=%E/backup": CONFIG, "ExecStart=": CONFIG}
+        for line, code in lines.items():
+            (self.work / "kvd-backup.service.d/own.conf").write_text(f"[Service]\n{line}\n")
+            done = subprocess.run(["/bin/sh", testenv.ROOT / "tools/packaging/check_drop_ins.sh", self.work], capture_output=True)
+            self.assertEqual(done.returncode, code, (line, done))
+
+
+if __name__ == "__main__":
+    unittest.main()

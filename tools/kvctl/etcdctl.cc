@@ -1,0 +1,251 @@
+#include "tools/kvctl/etcdctl.h"
+
+#include <algorithm>
+#include <array>
+#include <csignal>
+#include <cstddef>
+#include <cstdlib>
+#include <optional>
+#include <utility>
+
+#include "tools/common/output/text.h"
+#include "tools/common/process/signals.h"
+
+namespace tools::kvctl::etcdctl {
+namespace {
+
+/// How a command of etcdctl differs from that of kvctl with the same name.
+struct Habits {
+  std::string_view name;
+  std::optional<std::size_t> arguments_used;  ///< it ignores further arguments, instead of refusing them
+  EtcdExit failed_request = EtcdExit::kError;
+  bool goes_to_each_endpoint = false;  ///< and reports a failed login as a failure of that endpoint
+};
+
+constexpr auto kHabits = std::to_array<Habits>({
+    {"alarm disarm"},
+    {"alarm list"},
+    {"auth disable"},
+    {"auth enable"},
+    {"auth status"},
+    {"check perf", 0},
+    {"compaction"},
+    {"completion"},
+    {"defrag", 0},
+    {"del"},
+    {"downgrade cancel"},
+    {"elect"},
+    {"endpoint hashkv", 0},
+    {"endpoint health", 0, EtcdExit::kError, true},
+    {"endpoint status", 0},
+    {"get", 2},
+    {"help"},
+    {"lease grant"},
+    {"lease keep-alive", {}, EtcdExit::kBadConnection},
+    {"lease list", 0, EtcdExit::kBadConnection},
+    {"lease revoke"},
+    {"lease timetolive", {}, EtcdExit::kBadConnection},
+    {"lock"},
+    {"make-mirror"},
+    {"member add"},
+    {"member list", 0},
+    {"member promote"},
+    {"member remove"},
+    {"member update"},
+    {"move-leader"},
+    {"put", 2},
+    {"role add"},
+    {"role delete"},
+    {"role get"},
+    {"role grant-permission", 4},
+    {"role list"},
+    {"role revoke-permission", 3},
+    {"snapshot restore"},  // only to name its replacement
+    {"snapshot save", {}, EtcdExit::kInterrupted, true},
+    {"snapshot status"},
+    {"txn"},
+    {"user add"},
+    {"user delete"},
+    {"user get"},
+    {"user grant-role"},
+    {"user list"},
+    {"user passwd"},
+    {"user revoke-role"},
+    {"version", 0},
+    {"watch", {}, EtcdExit::kInterrupted},
+});
+
+/// The options for which etcdctl takes a negative number or an empty choice for none.
+constexpr auto kLooseOptions = std::to_array<std::string_view>(
+    {"limit", "rev", "min-create-rev", "max-create-rev", "min-mod-rev", "max-mod-rev", "order", "sort-by"});
+
+const Habits* find_habits(std::string_view name) {
+  const auto* const found = std::ranges::find(kHabits, name, &Habits::name);
+  return found == kHabits.end() ? nullptr : found;
+}
+
+/// Returns the only word that follows `before` in the name of a command and begins with `word`; otherwise
+/// `word`.
+std::string expand_word(const std::string& before, const std::string& word) {
+  std::optional<std::string_view> found;
+  for (const Habits& command : kHabits) {
+    // Release 0.3.0 takes "comp" for compaction.
+    if (!command.name.starts_with(before + word) || command.name == "completion") continue;
+    const std::string_view rest = command.name.substr(before.size());
+    const std::string_view next = rest.substr(0, rest.find(' '));
+    if (found && *found != next) return word;
+    found = next;
+  }
+  return std::string(found.value_or(word));
+}
+
+/// Gives a command's own options their defaults where etcdctl takes a value for none.
+void unset_blank_values(std::span<const OptionSpec> options, ParsedOptions& parsed) {
+  for (const OptionSpec& option : options) {
+    if (!option.alias_of.empty() || !parsed.is_set(option.name)) continue;
+    const bool is_negative = option.kind == ValueKind::kCount && parsed.number(option.name) < 0;
+    const bool is_empty = option.kind == ValueKind::kChoice && parsed.text(option.name).empty();
+    if (is_negative || is_empty) parsed.set(option.name, {std::string(option.default_value), ""});
+  }
+}
+
+void drop_further_arguments(const Habits& habits, ParsedOptions& parsed, std::ostream& err) {
+  const std::size_t count = parsed.arguments().size();
+  if (count <= habits.arguments_used.value_or(count)) return;
+  err << "warning: " << habits.name << " ignores the argument "
+      << quote(parsed.arguments()[*habits.arguments_used])
+      << " and all that follow; put a value with spaces in quotes\n";
+  parsed.keep_arguments(*habits.arguments_used);
+}
+
+/// A login that fails has an exit code of its own.
+Outcome<void> log_in(Client& client) {
+  if (client.settings().user.empty()) return {};
+  const auto token = client.token();
+  if (token) return {};
+  Failure failure = failure_of(token.error());
+  failure.of_etcd = EtcdExit::kBadConnection;
+  return refuse(std::move(failure));
+}
+
+}  // namespace
+
+bool has_command(std::string_view name) {
+  return find_habits(name) != nullptr;
+}
+
+void expand(std::vector<std::string>& names) {
+  if (names.empty()) return;
+  const auto is_known = [](const std::string& name) {
+    return std::ranges::any_of(commands(), [&](const Command& command) {
+      return command.spec.name == name || command.spec.name.starts_with(name + " ");
+    });
+  };
+  if (names[0] == "options") names[0] = "help";
+  if (!is_known(names[0])) names[0] = expand_word("", names[0]);
+  if (names.size() > 1 && !is_known(names[0] + " " + names[1]))
+    names[1] = expand_word(names[0] + " ", names[1]);
+}
+
+std::vector<OptionSpec> loosened(std::span<const OptionSpec> options) {
+  std::vector<OptionSpec> loose(options.begin(), options.end());
+  for (OptionSpec& option : loose) {
+    if (std::ranges::count(kLooseOptions, option.name) == 0) continue;
+    if (option.kind == ValueKind::kCount) option.kind = ValueKind::kNumber;
+    option.empty_is_default = option.kind == ValueKind::kChoice;
+  }
+  return loose;
+}
+
+void translate(std::string_view command, std::span<const OptionSpec> options, ParsedOptions& parsed,
+               const Io& io) {
+  const auto set = [&](std::string_view name, std::string value) {
+    if (parsed.exists(name)) parsed.set(name, {std::move(value), "--" + std::string(name)});
+  };
+  const auto unset = [&](std::string_view name) { parsed.set(name, {}); };
+  if (command != "watch") unset_blank_values(options, parsed);  // whose negative revision is an error
+  drop_further_arguments(*find_habits(command), parsed, io.err);
+  if (parsed.exists("auth-jwt-token") && !parsed.text("auth-jwt-token").empty()) {
+    unset("user");
+    unset("password");
+  }
+  if (command == "del") set("all", "true");
+  if (command == "get" && io.follows_etcd) set("allow-missing", "true");
+  if (command == "user add" && parsed.is_on("no-password")) unset("new-user-password");
+  if (command == "lock" && parse_integer(parsed.text("ttl")).value_or(1) <= 0) set("ttl", "60");
+  if (command == "make-mirror" && parsed.text("dest-prefix").empty() &&
+      (io.follows_etcd || parsed.is_on("no-dest-prefix")))
+    unset("dest-prefix");
+}
+
+AskSecret prompt_for(std::string_view command, const ParsedOptions& parsed, const Io& io) {
+  const bool has_value_in_input =
+      command == "put" && parsed.arguments().size() == 1 && !parsed.is_on("ignore-value");
+  return [&io, has_value_in_input,
+          at_terminal = io.ask_secret](const std::string& prompt) -> Outcome<std::string> {
+    // Earlier releases ask at the terminal even if the input is redirected.
+    if (at_terminal && (io.in_is_terminal || !io.follows_etcd || has_value_in_input)) {
+      auto answer = at_terminal(prompt);
+      if (answer || answer.error().exit != kExitUsage) return answer;
+    }
+    if (io.follows_etcd) io.out << prompt << '\n';
+    if (has_value_in_input) return refuse_usage("there is no terminal, and standard input has the value");
+    Outcome<std::string> line = read_password_line(io.in);
+    // It may be the first line of a transaction, which would then mean something else.
+    if (line && line->empty() && !io.follows_etcd)
+      return refuse(kExitNoPermission, "the password is read from standard input, but that line is empty");
+    return line;
+  };
+}
+
+Outcome<void> read_login(const ParsedOptions& parsed, const std::string& prefix, const Io& io,
+                         Settings& settings) {
+  // A colon without a password must not take one from the input.
+  const bool may_ask = !parsed.text(prefix + "user").contains(':') || (io.in_is_terminal && !io.follows_etcd);
+  const AskSecret ask = [&](const std::string& prompt) {
+    return io.ask_secret(!io.follows_etcd ? prompt
+                         : prefix.empty() ? "Password: "
+                                          : "Destination Password: ");
+  };
+  Outcome<void> read =
+      read_credentials(parsed, prefix + "user", prefix + "password", may_ask ? ask : nullptr, settings);
+  if (read || read.error().exit != kExitUsage) return read;
+  io.err << "warning: --" << prefix << (settings.user.empty() ? "user" : "password")
+         << " is missing, so there is no login\n";
+  settings.user = settings.password = "";
+  return {};
+}
+
+bool logs_in_last(std::string_view command, const Io& io) {
+  return io.is_called_etcdctl && (command == "user add" || command == "user passwd") &&
+         (io.follows_etcd || !io.in_is_terminal);
+}
+
+Outcome<ExitCode> with_login(const Context& context,
+                             const std::function<Outcome<ExitCode>(Context&)>& action) {
+  Settings settings = context.settings;
+  TRY(read_login(context.options, "", context.io, settings));
+  const kv::client::Settings& connection = settings;
+  Client client(connection, settings.debug ? &context.io.err : nullptr);
+  TRY(log_in(client));
+  Context logged_in{settings, context.options, context.command, client, context.io};
+  return action(logged_in);
+}
+
+Outcome<ExitCode> run_with_its_exit_codes(const Command& command, Context& context) {
+  const Habits& habits = *find_habits(command.spec.name);
+  const bool lists_members = context.options.exists("cluster") && context.options.is_on("cluster");
+  if (!habits.goes_to_each_endpoint && !lists_members) TRY(log_in(context.client));
+  if (habits.name == "elect" && context.options.is_on("listen")) {
+    for (const int number : {SIGINT, SIGTERM}) std::signal(number, [](int) { std::_Exit(kExitOk); });
+  }
+  Outcome<ExitCode> outcome = command.run(context);
+  if (!outcome && outcome.error().of_etcd == EtcdExit::kError)
+    outcome.error().of_etcd = habits.failed_request;
+  if (!outcome || *outcome == kExitOk) return outcome;
+  // Only a lock passes on the exit code of its command. Without one, a high code stands for a signal.
+  const bool is_kept = context.command.empty() ? *outcome > exit_code_of_signal(0) : habits.name == "lock";
+  return is_kept ? *outcome : static_cast<ExitCode>(EtcdExit::kError);
+}
+
+}  // namespace tools::kvctl::etcdctl

@@ -15,8 +15,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 COMPILER = os.environ.get("CXX", "c++")
-# Newer headers choose these by themselves, where older ones choose others.
-CHOSEN_BY_HEADERS = re.compile(r"__\w+|[fl]?stat(at)?(64)?|mknod(at)?|(pthread_\w+|sem)_clock\w+")
+# With an older glibc, its headers or support/heap.h choose other functions, and the resolver has other symbols.
+CHOSEN_BY_HEADERS = re.compile(r"__\w+|[fl]?stat(at)?(64)?|mknod(at)?|(pthread_\w+|sem)_clock\w+|mallinfo2|(res|dn)_\w+")
 
 
 def version_of(text):

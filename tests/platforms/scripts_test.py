@@ -37,6 +37,18 @@ class Scripts(unittest.TestCase):
         self.assertRegex(said, "(?s)leveldb/db.h.*ninja")
         self.assertNotRegex(said, "cmake|zstd")
 
+    def test_a_skip_is_noticed_unless_its_reason_is_declared(self):
+        (self.work / "skips.py").write_text(
+            f"import sys, unittest\nsys.path.append('{ROOT}/tests/support')\nimport testenv\nclass T(unittest.TestCase):\n"
+            "    def test_a(self): self.skipTest('3.4 has no AuthStatus')\n    def test_b(self): self.skipTest('needs a program')\n"
+            "unittest.main()")
+        (self.work / "CTestTestfile.cmake").write_text(f"add_test(some {sys.executable} -B skips.py)\n"
+                                                       'add_test(silent /bin/echo "OK (skipped=1)")\n')
+        subprocess.run(["ctest", "--test-dir", self.work], check=True, capture_output=True)
+        script = f'ROOT={ROOT}; source "$ROOT/tools/devkit/test.sh"; skipped_tests {self.work.name} | undeclared_skips'
+        found = subprocess.check_output(["bash", "-c", script], text=True)
+        self.assertRegex(found, r"^ +some +needs a program\n +silent +no reason was printed.*\n$")
+
     def bare_tree(self):
         """Returns tools/dev in a tree in which nothing has been built."""
         tree = self.work / "tree"

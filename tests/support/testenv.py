@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 import sys
+import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -15,6 +16,17 @@ SANITIZER_ENVIRONMENT = {
     "TSAN_OPTIONS": "exitcode=99:halt_on_error=0:second_deadlock_stack=1"
     f":suppressions={ROOT / 'tests' / 'support' / 'tsan.supp'}",
 }
+
+
+class ReportsSkips(unittest.TextTestResult):
+    """Prints the reason for each skip, which tools/dev compares with tests/declared_skips."""
+
+    def addSkip(self, test, reason):
+        super().addSkip(test, reason)
+        print(f"\nSKIPPED: {reason}", file=sys.stderr, flush=True)
+
+
+unittest.TextTestRunner.resultclass = ReportsSkips
 
 
 class MissingTool(Exception):

@@ -208,10 +208,18 @@ keep_sudo() {
   while sleep 30 && kill -0 $$ && sudo -n -v; do :; done >/dev/null 2>&1 &
 }
 
-# skipped_tests PRESET: prints the tests that the last run has skipped, with their reasons (tests/support/needs.sh).
+# skipped_tests PRESET: prints the tests that the last run has skipped, as a whole or in part, with their reasons.
 skipped_tests() {
-  awk '$2 == "Test:" { name = $3 } sub(/^SKIPPED: /, "") { printf "\n  %-32s %s", name, $0 }' \
+  awk '$2 == "Test:" { name = $3 }
+    /^OK .*skipped=/ && !(name in has_reason) { $0 = "SKIPPED: no reason was printed; import tests/support/testenv.py" }
+    sub(/^(SKIPPED:|\[  SKIPPED \]) /, "") && (has_reason[name] = 1) && !seen[name, $0]++ { printf "\n  %-32s %s", name, $0 }' \
     "$ROOT/build/$1/Testing/Temporary/LastTest.log"
+}
+
+# undeclared_skips: prints those lines of skipped_tests in its input whose reason tests/declared_skips does not have.
+undeclared_skips() {
+  awk 'NR == FNR { declared[$0]; next } NF { reason = $0; sub(/^ *[^ ]+ +/, "", reason); if (!(reason in declared)) print }' \
+    "$ROOT/tests/declared_skips" -
 }
 
 # provide_programs PART...: installs what the tests of the parts need, and their builds do not.
@@ -248,6 +256,11 @@ test_parts() {
   echo
   printf '%s\n' "${SUMMARY[@]}"
   [[ -z $skipped ]] || echo "skipped:$skipped"
+  if [[ ${CI:-} == true && -n $(undeclared_skips <<<"$skipped") ]]; then
+    echo "FAILED: with CI=true, these must not be skipped, unless tests/declared_skips has the reason:"
+    undeclared_skips <<<"$skipped"
+    status=1
+  fi
   printf '%-34s %4d s\n' "in all" $SECONDS
   count_tests ${#broken[@]} "${logs[@]}"
   return $status

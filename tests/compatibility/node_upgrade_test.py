@@ -1,10 +1,8 @@
-"""Runs raft::Node on directories that release 4c9a7d4 has written.
+"""Runs raft::Node on directories that release 4c9a7d4 has written, and upgrades its nodes one at a time.
 
-If OLD_NODE_PROGRAM names node_program.cc as compiled against that release, also tests a rolling upgrade and a rollback.
-With RECORD=1 as well, writes the archive of those directories anew.
+tests/chaos/baseline.sh builds node_program with that release. `NodeUpgrade.record` as the argument writes those directories anew.
 """
 
-import os
 import shutil
 import subprocess
 import sys
@@ -19,7 +17,7 @@ from ports import free_port
 from waiting import wait_until
 
 ARCHIVE = Path(__file__).with_name("nodes_of_4c9a7d4.tar.xz")
-OLD = os.environ.get("OLD_NODE_PROGRAM")
+OLD = testenv.ROOT / "build/baseline-4c9a7d4/node_program"
 
 
 class NodeUpgrade(unittest.TestCase):
@@ -70,8 +68,7 @@ class NodeUpgrade(unittest.TestCase):
         self.stop(1)
         self.expect(4, "put i", "abcdefghi")
 
-    @unittest.skipUnless(OLD and os.environ.get("RECORD"), "needs OLD_NODE_PROGRAM and RECORD")
-    def test_record(self):
+    def record(self):
         self.start(1, 2, 3, 4, program=OLD)
         self.expect(1, f"add 4:{self.ports[3]}")
         self.expect(4, "voters -", "4")
@@ -83,7 +80,6 @@ class NodeUpgrade(unittest.TestCase):
             for name in "124":
                 archive.add(self.root / name, name)
 
-    @unittest.skipUnless(OLD, "needs OLD_NODE_PROGRAM")
     def test_rolling_upgrade_and_rollback(self):
         self.start(1, 2, 3, program=OLD)
         for node in (1, 2, 3):

@@ -1,0 +1,143 @@
+"""Decides whether two builds have done the same, apart from what differs from run to run."""
+
+import base64
+import json
+import os
+import re
+from dataclasses import dataclass
+
+from invocations import Invocation
+
+# The exit codes with which a release answers: yes, no, and conflict.
+ANSWERS = (0, 1, 2)
+# Their numbers are measurements, or depend on the files of the server or on the time.
+MEASURING = re.compile(r"(?<!snapshot)(?<!auth) status|doctor|top|endpoint health|defrag|version|"
+                       r"kvsnap (info|test|setup|serve|backup)|kvwal archive")
+# Any number with its unit, except IDs, revisions and numbers of keys.
+MEASUREMENT = re.compile(r"""(?<![\w.]) (?<!revision":) (?<!revision[ ]) (?<!"keys":) (?![0-9a-f]{12}) (?!\d+[ ]keys)
+                             -?\d+ (\.\d+)* (e[-+]?\d+)? ([ ]?([kKMG]i?)?B\b | (ns|µs|us|ms|s|m|h)\b)?""", re.VERBOSE)
+# Text for people, which may be reworded; JSON is compared all the same.
+REPORTS = re.compile(r"^(help|completion|options|doctor|top|(cluster|upgrade) status)")
+REPORTS_AT_A_TERMINAL = re.compile(r"status")
+
+
+@dataclass
+class Finding:
+    invocation: Invocation
+    aspect: str  # exit, output, store or files
+    expected: dict
+    actual: dict
+    mode: str = ""
+
+    @property
+    def codes(self):
+        return self.expected["exit"], self.actual["exit"]
+
+    def __str__(self):
+        def shown(seen):
+            errors = seen["errors"].strip().splitlines()
+            part = "" if self.aspect == "exit" else f", {'...' * (start > 0)}{repr(seen[self.aspect])[start:start + 400]}"
+            return f"exit {seen['exit']}{part}" + (f"; said {errors[-1]!r:.250}" if errors else "")
+
+        start = max(0, len(os.path.commonprefix([repr(seen[self.aspect]) for seen in (self.expected, self.actual)])) - 100)
+        return (f"seed {self.invocation.seed}{self.mode}: other {self.aspect}: {self.invocation}\n"
+                f"    expected {shown(self.expected)}\n    actual   {shown(self.actual)}")
+
+
+def has_succeeded(invocation, seen, answers=ANSWERS):
+    code = seen["exit"]
+    return code in answers or code == "serves" or (isinstance(code, str) and invocation.may_go_on() and invocation.command != "")
+
+
+def documents(text):
+    """Returns the JSON values of which `text` consists, or None."""
+    found = []
+    while text := text.lstrip():
+        try:
+            value, end = json.JSONDecoder().raw_decode(text)
+        except ValueError:
+            return None
+        if not isinstance(value, dict | list):
+            return None
+        found.append(value)
+        text = text[end:]
+    return found or None
+
+
+def sorted_members(responses):
+    """The server sorts them by their IDs, which are random for new ones."""
+    return [one | {"members": sorted(one["members"], key=lambda member: member["peerURLs"])} for one in responses]
+
+
+def has_all(actual, expected):
+    """Whether two JSON values are equal, except that objects may have gained keys."""
+    if isinstance(expected, dict):
+        return isinstance(actual, dict) and all(key in actual and has_all(actual[key], value) for key, value in expected.items())
+    if isinstance(expected, list):
+        return isinstance(actual, list) and len(actual) == len(expected) and all(map(has_all, actual, expected))
+    return type(actual) is type(expected) and actual == expected
+
+
+class Comparison:
+    def __init__(self, facts):
+        ids = [facts[name] for name in ("cluster", "member", "learner")] + ["694d5765fc71500b", "7fffffffffffffff"]
+        self.known = {*ids, *(one.zfill(16) for one in ids), *(str(int(one, 16)) for one in ids)}
+
+    def masked(self, text):
+        """Replaces what is drawn at random or depends on the clock, and keeps JSON valid."""
+        def mask_id(found):
+            word = found[0].strip()
+            is_kept = word in self.known or word.startswith("0000")
+            return found[0] if is_kept else " " * found[0].startswith(" ") + ("9" if word.isdigit() and len(word) > 16 else "f") * 17
+
+        def mask_bytes(found):
+            plain = base64.b64decode(found[2]).decode("latin-1")
+            return f'{found[1]}"{base64.b64encode(self.masked(plain).encode("latin-1")).decode()}"'
+
+        text = re.sub(r'("(?:key|value)": ?)"((?:[A-Za-z0-9+/]{4}){4,}(?:[A-Za-z0-9+/=]{4}))"', mask_bytes, text)
+        text = re.sub(r"\d{4}-\d\d-\d\d([T ]\d\d:?\d\d(:?\d\d(\.\d+)?)?Z?)?", "TIME", text)
+        text = re.sub(r"(?<=revision[ \":])\d{10,}|(?<=revision\":)\d{10,}|(?<=process )\d+|(?<=kvd1\.)\S+", "1", text)
+        text = re.sub(r"(?:\\x[0-9a-f]{2}){17,}", "BYTES", text)
+        text = re.sub(r" *\b[0-9a-f]{12,20}\b", mask_id, text)
+        return re.sub(r"\b8[4-6]\d\d\d(?=s|\b)", "86400", text)  # what remains of a TTL
+
+    def comparable(self, invocation, text):
+        text = self.masked(text)
+        if "protobuf" in str(invocation) and re.match("lease|lock|elect|member add|member replace", invocation.command):
+            return bool(text)  # it has drawn IDs in binary
+        if MEASURING.search(f"{invocation.program} {invocation.command}"):
+            text = re.sub(r"\b(?=\d*[a-f])[0-9a-f]{7,8}\b(-dirty)?|unknown", "1", text)  # commits and checksums
+            text = MEASUREMENT.sub("1", text)
+            text = re.sub(r"([-─ ])\1+", r"\1", text)
+        if invocation.command in ("member add", "member replace"):
+            return set(re.findall(r"[\w:/.=-]+", text)) if not documents(text) else sorted_members(documents(text))
+        if invocation.command.startswith("alarm"):
+            text = text.replace("  ", " ")  # Go's protobuf library varies this on purpose
+        if "--watch" in str(invocation):
+            text = "".join(dict.fromkeys(text.splitlines(keepends=True)))  # it is repeated until the interruption
+        return documents(text) or text
+
+    def has_same_output(self, invocation, expected, actual):
+        expected, actual = self.comparable(invocation, expected), self.comparable(invocation, actual)
+        if isinstance(expected, list):
+            return has_all(actual, expected)
+        is_report = REPORTS.match(invocation.command) or invocation.terminal and REPORTS_AT_A_TERMINAL.search(invocation.command)
+        return bool(actual) == bool(expected) if is_report else actual == expected
+
+    def aspects_that_differ(self, invocation, expected, actual):
+        def same(aspect):
+            return self.masked(json.dumps(expected[aspect], sort_keys=True)) == self.masked(json.dumps(actual[aspect], sort_keys=True))
+
+        def files(seen):
+            return {(re.sub(r"(-?(\b[0-9a-f]+\b|\d+))+", "1", name), self.masked(content)) for name, content in seen["files"].items()}
+
+        def keeps_files():
+            """There may be more new files."""
+            return files(expected) <= files(actual) and all(content != "deleted" for _, content in files(actual) - files(expected))
+
+        if actual["exit"] != expected["exit"]:
+            return ["exit"]
+        is_load = invocation.command in ("bench", "check perf")
+        checks = {"output": is_load or self.has_same_output(invocation, expected["output"], actual["output"]),
+                  "store": is_load or same("store"), "files": keeps_files()}
+        return [aspect for aspect, is_same in checks.items() if not is_same]

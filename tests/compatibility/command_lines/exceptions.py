@@ -1,0 +1,132 @@
+"""The differences that are known. Each names the row of a table in the manual that tells users about it."""
+
+import re
+from collections.abc import Callable
+from dataclasses import dataclass
+
+import testenv
+from comparison import Finding, has_succeeded
+
+RELEASE_NOTES = testenv.ROOT / "man/guides/release-notes.md"
+DIFFERENCES = testenv.ROOT / "man/guides/differences-from-etcd.md"
+ERRORS_OF_ETCD = (1, 2, 3, 4, 5, 128)
+
+
+@dataclass(frozen=True)
+class Known:
+    row: str  # words of that row
+    invocation: str = ""  # patterns for the invocation, and for what this build says on standard error
+    says: str = ""
+    aspects: tuple = ("exit",)
+    holds: Callable[[Finding], bool] = lambda _: True
+    references: tuple = ("4c9a7d4",)
+
+    def applies(self, finding):
+        return (finding.aspect in self.aspects and re.search(self.invocation, str(finding.invocation))
+                and re.search(self.says, finding.actual["errors"]) and self.holds(finding))
+
+
+def rows_that_are_missing():
+    def rows(path):
+        return "".join(line for line in path.read_text().splitlines() if line.startswith("|"))
+
+    return [one.row for path, known in ((RELEASE_NOTES, OF_RELEASES), (DIFFERENCES, OF_ETCD)) for one in known if one.row not in rows(path)]
+
+
+def changes_nothing(finding):
+    return finding.actual["store"] == [{}, {}] and not finding.actual["files"]
+
+
+def is_refused(finding):
+    return finding.actual["exit"] in ERRORS_OF_ETCD + (64,) * bool(finding.mode) and changes_nothing(finding)
+
+
+def is_from_server(seen):
+    return "etcdserver:" in "".join(seen["errors"].strip().splitlines()[-1:])
+
+
+def both_refuse_the_command_line(finding):
+    """The errors of a server must have the same code. tests/cli/etcd_switch_test.py has the common mistakes, which must too."""
+    return (finding.expected["exit"] in ERRORS_OF_ETCD and is_refused(finding)
+            and not (is_from_server(finding.expected) and is_from_server(finding.actual) and finding.codes[0] != 128))
+
+
+def only_kvctl_accepts(finding):
+    return (finding.expected["exit"] in ERRORS_OF_ETCD and not is_from_server(finding.expected)
+            and not (finding.invocation.command == "txn" and finding.expected["exit"] == 3)  # its input, not the command line
+            and has_succeeded(finding.invocation, finding.actual, answers=(0, 7)))  # 7 is from the command of a lock
+
+
+def has_same_cells(finding):
+    def cells(seen):
+        return re.sub(r"[\d.]+ ?(ns|µs|ms|s|k?B|%)|[-+─┌┬┐├┼┤└┴┘ ]", "", seen["output"].replace("│", "|"))
+
+    def without_indexes(text):
+        return re.sub(r"\|\d+(?=\|)", "|", text) if "status" in finding.invocation.command else text
+
+    return without_indexes(cells(finding.expected)) == without_indexes(cells(finding.actual))
+
+
+def lacks_only_a_lease(finding):
+    return [{part: content for part, content in one.items() if part != "leases"} for one in finding.expected["store"]] \
+        == finding.actual["store"]
+
+
+def restores_same_keys(finding):
+    expected, actual = finding.expected["files"], finding.actual["files"]
+    return all(name.endswith(".wal") or name in actual and content in ("binary", actual[name]) for name, content in expected.items())
+
+
+def copies_same_values(finding):
+    def copied(seen):
+        return [(kv["key"], kv.get("value")) for kv in seen["store"][1].get("keys", [])]
+
+    return copied(finding.expected) == copied(finding.actual) and finding.expected["store"][0] == finding.actual["store"][0]
+
+
+def differs_only_in(pattern):
+    """Returns a check that the outputs are equal without the text that matches."""
+    return lambda finding: len({re.sub(pattern, "", seen["output"]) for seen in (finding.expected, finding.actual)}) == 1
+
+
+OF_RELEASES = [
+    Known("on a machine with saved contexts", says="is empty, so it is not clear which cluster|name of the context is empty"),
+    Known("`--discovery-srv` on the command line", r" (-d|--discovery-srv)[= ]", "dns lookup errors"),
+    Known("`kvctl restore-keys \"\"`", "restore-keys", "all keys"),
+    Known("under the name etcdctl, `put`", "etcdctl .*put", "standard input is empty"),
+    Known("looks like a misspelt", "kvd-backup.service", "unknown setting; write KEEP_DAYS"),
+    Known("`kvsnap test --identity`", "kvsnap test", "cannot test --identity"),
+    Known("a relative `--remote`", "kvsnap upload", "lacks the name of a remote"),
+    Known("the file `log/uploaded`", "kvsnap upload", aspects=("files",),
+          holds=lambda finding: len(finding.actual["files"]) == len(finding.expected["files"]) - 1),
+    Known("its temporary directory", "kvsnap test", aspects=("output",), holds=differs_only_in(r"(?m)^.*/test-\w+/data: .*\n|last \w+")),
+]
+
+OF_ETCD = [
+    Known("`etcdctl downgrade validate`", "downgrade", "needs no preparation", holds=is_refused),
+    Known("`etcdutl defrag`", "etcdutl .*(defrag|migrate)", "kvd (releases space|migrates)", holds=is_refused),
+    Known("a command line that etcd's tools refuse", holds=only_kvctl_accepts),
+    Known("an invalid command line", aspects=("exit", "output"), holds=both_refuse_the_command_line),
+    Known("an output format that a command lacks", says="supports the output formats", aspects=("exit", "store"), holds=is_refused),
+    Known("a misspelt command", says="unknown command|needs a subcommand|too many arguments; usage: \\w+ (help|watch|version)",
+          holds=is_refused),
+    Known("a misspelt command", "(help|version|options|completion)", "invalid|must be used together|the list is empty",
+          holds=lambda finding: is_refused(finding) and finding.invocation.command in ("version", "help", "options", "completion")),
+    Known("a number with a plus sign", says=r'invalid .*"[-+]\d', holds=is_refused),
+    Known("a server that cannot be reached", holds=lambda finding: is_refused(finding) and "goes on" in str(finding.codes[0])
+          and not finding.expected["output"].replace("Password: ", "").strip() and finding.expected["store"] == [{}, {}]
+          and re.search("could be reached|PEM|x509|DECODER|the list is empty|invalid endpoint|authentication failed",
+                        finding.actual["errors"])),
+    Known("an empty new password", "user (add|passwd)", "password is empty|no password", holds=is_refused),
+    Known("the password with `--cluster`", "--cluster", aspects=("output",), holds=differs_only_in("Password: \n")),
+    Known("`-w table`", "table", aspects=("output",), holds=has_same_cells),
+    Known("control characters", "terminal", aspects=("output",), holds=differs_only_in(r"\\x00|\\x1b|[\0\x1b]")),
+    Known("the header of `alarm disarm`", "alarm disarm", aspects=("output",), holds=differs_only_in(r'(?s)^.*?"RaftTerm" : \d+')),
+    Known("no endpoint has responded", "endpoint", aspects=("output",),
+          holds=lambda finding: finding.expected["output"].endswith("null\n") and finding.actual["output"].endswith("[]\n")),
+    Known("the lease of `lock`", "lock|elect", aspects=("store",), holds=lacks_only_a_lease),
+    Known("`watch -i`", r"watch .*(-i|--interactive)", aspects=("exit", "output"), holds=lambda finding: finding.codes[0] == 3),
+    Known("the first copy of `make-mirror`", "make-mirror", aspects=("store",), holds=copies_same_values),
+    Known("`etcdutl hashkv`", "etcdutl .*hashkv", aspects=("files",), holds=changes_nothing),
+    Known("`etcdutl snapshot restore`", "etcdutl .*restore", aspects=("files",), holds=restores_same_keys),
+]

@@ -1,0 +1,52 @@
+#!/usr/bin/python3
+"""The comparison notices each kind of difference, and only ignores what is random. Each exception has its row in the manual."""
+
+import sys
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+sys.path.insert(0, str(Path(__file__).resolve().parent / "command_lines"))
+
+import exceptions
+from comparison import Comparison, Finding
+from invocations import Invocation
+
+FACTS = {"cluster": "1111aaaa1111aaaa", "member": "2222bbbb2222bbbb", "learner": "3333cccc3333cccc"}
+SEEN = {"exit": 0, "output": "", "errors": "", "store": [{}, {}], "files": {}}
+GET = Invocation(1, "kvctl", "get", ["get", "a"])
+
+
+def differences(aspect, expected, actual):
+    return Comparison(FACTS).aspects_that_differ(GET, SEEN | {aspect: expected}, SEEN | {aspect: actual})
+
+
+class Comparisons(unittest.TestCase):
+    def test_differences_are_noticed(self):
+        for aspect, expected, actual in (
+                ("exit", 0, 64), ("output", "a\n1\n", "a\n2\n"), ("output", "OK\n", "OK\nmore\n"), ("output", '{"a":1,"b":2}', '{"a":1}'),
+                ("output", '{"a":1}', '{"a":"1"}'), ("output", '{"a":[1]}', '{"a":[1,2]}'), ("output", FACTS["member"], FACTS["cluster"]),
+                ("output", "lease 4d5765fc71500b11", "lease 5573035129371659025"), ("store", [{}, {}], [{"keys": []}, {}]),
+                ("store", [{"leases": [("60", "7")]}, {}], [{"leases": [("61", "7")]}, {}]), ("files", {"new": "text"}, {}),
+                ("files", {"new": "a=1"}, {"new": "a=2"}), ("files", {}, {"saved.snap": "deleted"})):
+            self.assertEqual(differences(aspect, expected, actual), [aspect], (expected, actual))
+
+    def test_new_keys_random_ids_times_and_warnings_are_no_differences(self):
+        for aspect, expected, actual in (
+                ("output", '{"a":{"b":1}}', '{"c":2,"a":{"b":1,"d":3}}'), ("output", "lease 4d5765fc71500b11", "lease 0a5765fc71500b12"),
+                ("output", "at 2026-12-30T02:00:01Z", "at 2026-12-31T03:00:02.5Z"), ("errors", "", "warning: x")):
+            self.assertEqual(differences(aspect, expected, actual), [], (expected, actual))
+
+    def test_no_exception_excuses_a_refusal_of_what_worked_or_another_code_for_an_error_of_the_server(self):
+        failed = SEEN | {"exit": 1, "errors": "Error: etcdserver: permission denied"}
+        for expected, actual in ((SEEN, SEEN | {"exit": 128, "errors": "Error: no"}), (failed, failed | {"exit": 2}), (failed, SEEN),
+                                 (SEEN | {"exit": 128}, SEEN | {"exit": 64})):
+            finding = Finding(GET, "exit", expected, actual)
+            self.assertEqual([one.row for one in exceptions.OF_RELEASES + exceptions.OF_ETCD if one.applies(finding)], [], finding)
+
+    def test_each_exception_has_its_row(self):
+        self.assertEqual(exceptions.rows_that_are_missing(), [])
+
+
+if __name__ == "__main__":
+    unittest.main()

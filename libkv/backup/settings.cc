@@ -283,9 +283,6 @@ std::string_view setting_meant(const std::string& name, const Assignments& all) 
     if (keys == all.end() || keys->second.second.empty() || keys->second.second == kSettingOff)
       return "ENCRYPT_TO";
   }
-  // As in a line of a systemd unit: Environment=KEEP_DAYS=90.
-  const std::string inner = value.substr(0, value.find('='));
-  if (inner != value && is_setting(inner)) return vital_setting_like(inner);
   const std::string_view like = vital_setting_like(name);
   return all.contains(like) && name.starts_with(like) ? "" : like;  // REMOTE2 is fine beside REMOTE
 }
@@ -294,6 +291,11 @@ std::string_view setting_meant(const std::string& name, const Assignments& all) 
 /// passed on. One that seems meant as a vital setting is an error, because another value would apply instead.
 Parsed<void> apply_variable(Settings& settings, const std::string& name, const Assignments& all) {
   const auto& [line, value] = all.at(name);
+  // As in Environment=KEEP_DAYS=90, or in two lines that were joined.
+  for (const std::string_view vital : kVitalSettings) {
+    if (value.contains(std::string(vital) + "="))
+      return std::unexpected(std::string(vital) + " needs its own line");
+  }
   if (!is_passed_on(name)) {
     if (const std::string_view meant = setting_meant(name, all); !meant.empty())
       return std::unexpected("unknown setting; write " + std::string(meant) +

@@ -134,7 +134,8 @@ TEST(BackupSettings, ALineThatSeemsMeantAsAVitalSettingIsAnError) {
   for (const char* line :
        {"KEEP_DAY=90", "KEEP_DAYS=14\nkeep_days=90", "KEEP-DAYS=90", "KEEP DAYS=90", "REMOTES=a:b",
         "RECIPIENT=age1key", "export keep_days 90", "OWN=1 REMOTE=a:b", "Environment=KEEP_DAYS=90",
-        "Environment=\"REMOTE=a:b\"", "ENCRYPT_TO=none\nKEY=age1key"})
+        "AWS_REGION=x;KEEP_DAYS=90", "AWS_REGION=xENCRYPT_TO=age1key", "Environment=\"REMOTE=a:b\"",
+        "ENCRYPT_TO=none\nKEY=age1key"})
     EXPECT_EQ(parse_settings(line).errors.size(), 1U) << line;
 }
 

@@ -19,6 +19,7 @@ MEASUREMENT = re.compile(r"""(?<![\w.]) (?<!revision":) (?<!revision[ ]) (?<!"ke
 # Text for people, which may be reworded; JSON is compared all the same.
 REPORTS = re.compile(r"^(help|completion|options|doctor|top|(cluster|upgrade) status)")
 REPORTS_AT_A_TERMINAL = re.compile(r"status")
+PROMPTS = re.compile(r"((Password|compares|\w+ requests).*: ?(\r?\n|$))*")
 
 
 @dataclass
@@ -115,7 +116,9 @@ class Comparison:
             text = text.replace("  ", " ")  # Go's protobuf library varies this on purpose
         if "--watch" in str(invocation):
             text = "".join(dict.fromkeys(text.splitlines(keepends=True)))  # it is repeated until the interruption
-        return documents(text) or text
+        prompts = PROMPTS.match(text)[0]
+        found = documents(text.removeprefix(prompts))
+        return [prompts, *found] if found else text
 
     def has_same_output(self, invocation, expected, actual):
         expected, actual = self.comparable(invocation, expected), self.comparable(invocation, actual)

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 import testenv
-from comparison import Finding, has_succeeded
+from comparison import PROMPTS, Finding, has_succeeded
 
 RELEASE_NOTES = testenv.ROOT / "man/guides/release-notes.md"
 DIFFERENCES = testenv.ROOT / "man/guides/differences-from-etcd.md"
@@ -84,6 +84,14 @@ def copies_same_values(finding):
     return copied(finding.expected) == copied(finding.actual) and finding.expected["store"][0] == finding.actual["store"][0]
 
 
+def only_keeps_the_prefix(finding):
+    def values(seen):
+        return {kv.get("value") for kv in seen["store"][1].get("keys", [])}
+
+    line = str(finding.invocation).lower()
+    return "rev" in line and "prefix" in line and "dest-prefix" not in line and values(finding.expected) <= values(finding.actual)
+
+
 def differs_only_in(pattern):
     """Returns a check that the outputs are equal without the text that matches."""
     return lambda finding: len({re.sub(pattern, "", seen["output"]) for seen in (finding.expected, finding.actual)}) == 1
@@ -112,20 +120,33 @@ OF_ETCD = [
           holds=is_refused),
     Known("a misspelt command", "(help|version|options|completion)", "invalid|must be used together|the list is empty",
           holds=lambda finding: is_refused(finding) and finding.invocation.command in ("version", "help", "options", "completion")),
-    Known("a number with a plus sign", says=r'invalid .*"[-+]\d', holds=is_refused),
+    Known("the help for an unknown topic", "etcdutl .*help", aspects=("output",), holds=lambda finding: not finding.expected["output"]),
+    Known("a number with a plus sign", says=r'invalid .*"[-+]\d|invalid value "\d{19}" for --ttl', holds=is_refused),
+    Known("a variable with an invalid value", says=r"environment variable \w+: invalid value", holds=is_refused),
+    Known("`role grant-permission` with", "grant-permission", "RANGE_END cannot be used", holds=is_refused),
+    Known("`get --count-only` with", "count-only", aspects=("output",),
+          holds=lambda finding: re.search(r"(?i)m(in|ax).(mod|create).rev", str(finding.invocation))
+          and differs_only_in(r'"Count" : \d+|,"count":\d+')(finding)),
+    Known("the text of `version`", "move-leader", aspects=("output",), holds=lambda finding: finding.mode),
+    Known("a password while standard input is redirected", "terminal; input", "no password was entered",
+          holds=lambda finding: finding.mode and changes_nothing(finding)),
+    Known("the end of the input at a prompt", "terminal$", "no password was entered", holds=changes_nothing),
     Known("a server that cannot be reached", holds=lambda finding: is_refused(finding) and "goes on" in str(finding.codes[0])
-          and not finding.expected["output"].replace("Password: ", "").strip() and finding.expected["store"] == [{}, {}]
-          and re.search("could be reached|PEM|x509|DECODER|the list is empty|invalid endpoint|authentication failed",
+          and PROMPTS.fullmatch(finding.expected["output"]) and finding.expected["store"] == [{}, {}]
+          and re.search("could be reached|could not connect|PEM|x509|DECODER|the list is empty|invalid endpoint|authentication failed",
                         finding.actual["errors"])),
     Known("an empty new password", "user (add|passwd)", "password is empty|no password", holds=is_refused),
     Known("the password with `--cluster`", "--cluster", aspects=("output",), holds=differs_only_in("Password: \n")),
     Known("`-w table`", "table", aspects=("output",), holds=has_same_cells),
     Known("control characters", "terminal", aspects=("output",), holds=differs_only_in(r"\\x00|\\x1b|[\0\x1b]")),
-    Known("the header of `alarm disarm`", "alarm disarm", aspects=("output",), holds=differs_only_in(r'(?s)^.*?"RaftTerm" : \d+')),
+    Known("the header of `alarm disarm`", "alarm disarm", aspects=("output",),
+          holds=lambda finding: "protobuf" in str(finding.invocation) or differs_only_in(r'(?s)^.*?"RaftTerm" : \d+')(finding)),
     Known("no endpoint has responded", "endpoint", aspects=("output",),
           holds=lambda finding: finding.expected["output"].endswith("null\n") and finding.actual["output"].endswith("[]\n")),
     Known("the lease of `lock`", "lock|elect", aspects=("store",), holds=lacks_only_a_lease),
     Known("`watch -i`", r"watch .*(-i|--interactive)", aspects=("exit", "output"), holds=lambda finding: finding.codes[0] == 3),
+    Known("`watch -i`", "watch", "with --interactive, keys and commands are read", holds=is_refused),
+    Known("`make-mirror --prefix` with `--rev`", "make-mirror", aspects=("store",), holds=only_keeps_the_prefix),
     Known("the first copy of `make-mirror`", "make-mirror", aspects=("store",), holds=copies_same_values),
     Known("`etcdutl hashkv`", "etcdutl .*hashkv", aspects=("files",), holds=changes_nothing),
     Known("`etcdutl snapshot restore`", "etcdutl .*restore", aspects=("files",), holds=restores_same_keys),

@@ -95,8 +95,8 @@ TEST_F(SettingsOfAProgram, HarmlessValuesThatOnlyKvdRefusesAreAcceptedWithAWarni
 }
 
 // These were structs of libkv in release 0.2.0.
-static_assert(sizeof(struct kv::MemberInfo) > 0 && sizeof(struct kv::Identity) > 0 &&
-              sizeof(struct kv::OwnPeerUrls) > 0);
+static_assert(std::is_class_v<struct kv::MemberInfo> && std::is_class_v<struct kv::Identity> &&
+              std::is_class_v<struct kv::OwnPeerUrls>);
 
 TEST_F(SettingsOfAProgram, MistakesThatAParserWouldFindAreRefused) {
   EXPECT_EQ(start_error([](Config& c) { c.listen_peer_urls = urls("unix://peer"); }).where,

@@ -15,10 +15,12 @@ MEASURING = re.compile(r"(?<!snapshot)(?<!auth) status|doctor|top|endpoint healt
                        r"kvsnap (info|test|setup|serve|backup)|kvwal archive")
 # Any number with its unit, except IDs, revisions and numbers of keys.
 MEASUREMENT = re.compile(r"""(?<![\w.]) (?<!revision":) (?<!revision[ ]) (?<!"keys":) (?![0-9a-f]{12}) (?!\d+[ ]keys)
-                             -?\d+ (\.\d+)* (e[-+]?\d+)? ([ ]?([kKMG]i?)?B\b | (ns|µs|us|ms|s|m|h)\b)?""", re.VERBOSE)
+                             -? (\d+[hm])* \d+ (\.\d+)* (e[-+]?\d+)? ([ ]?([kKMG]i?)?B\b | (ns|µs|us|ms|s|m|h)\b)?""", re.VERBOSE)
 # Text for people, which may be reworded; JSON is compared all the same.
 REPORTS = re.compile(r"^(help|completion|options|doctor|top|(cluster|upgrade) status)")
 REPORTS_AT_A_TERMINAL = re.compile(r"status")
+# A server prepares these in the background, after it has begun to serve.
+SEGMENTS = re.compile(r"/(segment-\d+/|SEGMENTS)")
 PROMPTS = re.compile(r"((Password|compares|\w+ requests).*: ?(\r?\n|$))*")
 
 
@@ -114,6 +116,8 @@ class Comparison:
             return set(re.findall(r"[\w:/.=-]+", text)) if not documents(text) else sorted_members(documents(text))
         if invocation.command.startswith("alarm"):
             text = text.replace("  ", " ")  # Go's protobuf library varies this on purpose
+        if invocation.program.endswith(".service"):
+            text = text.replace("//", "/")  # a path in the journal
         if "--watch" in str(invocation):
             text = "".join(dict.fromkeys(text.splitlines(keepends=True)))  # it is repeated until the interruption
         prompts = PROMPTS.match(text)[0]
@@ -132,7 +136,8 @@ class Comparison:
             return self.masked(json.dumps(expected[aspect], sort_keys=True)) == self.masked(json.dumps(actual[aspect], sort_keys=True))
 
         def files(seen):
-            return {(re.sub(r"(-?(\b[0-9a-f]+\b|\d+))+", "1", name), self.masked(content)) for name, content in seen["files"].items()}
+            return {(re.sub(r"(-?(\b[0-9a-f]+\b|\d+))+", "1", name), self.masked(content)) for name, content in seen["files"].items()
+                    if not (seen["exit"] == "serves" and SEGMENTS.search(name))}
 
         def keeps_files():
             """There may be more new files."""

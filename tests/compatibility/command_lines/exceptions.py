@@ -103,6 +103,8 @@ OF_RELEASES = [
     Known("`kvctl restore-keys \"\"`", "restore-keys", "all keys"),
     Known("under the name etcdctl, `put`", "etcdctl .*put", "standard input is empty"),
     Known("looks like a misspelt", "kvd-backup.service", "unknown setting; write KEEP_DAYS"),
+    Known("is an invalid setting", "kvd-backup.service", "_DIR: must be an absolute path"),
+    Known("an empty NAME", "wait .*member", "MEMBER is empty"),
     Known("`kvsnap test --identity`", "kvsnap test", "cannot test --identity"),
     Known("a relative `--remote`", "kvsnap upload", "lacks the name of a remote"),
     Known("the file `log/uploaded`", "kvsnap upload", aspects=("files",),

@@ -24,12 +24,14 @@ void write_kv(JsonWriter& json, const mvccpb::KeyValue& kv, const KvJsonOptions&
     write_number(json, "version", kv.version());
   }
   if (kv.lease() == 0) return;
-  // Without a leading 0, kvctl import would take these digits for a decimal ID of kvsnap dump.
+  // Without a leading 0 or a mark, kvctl import would take these digits for a decimal ID of kvsnap dump.
   const std::string hex = id_text(static_cast<std::uint64_t>(kv.lease()));
-  if (json_options.is_export && json_options.hex_ids && hex.size() > 1 && parse_integer(hex)) {
+  const bool looks_decimal = json_options.hex_ids && hex.size() > 1 && parse_integer(hex);
+  if (looks_decimal && json_options.is_export) {
     json.key("lease").string("0" + hex);
   } else {
     json.key("lease").id(kv.lease());
+    if (looks_decimal) json.key("lease_is_hex").boolean(true);
   }
 }
 

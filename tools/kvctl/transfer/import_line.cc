@@ -40,10 +40,10 @@ Outcome<std::string> take_bytes(const json::object& object, const std::string& n
 
 /// An ID in a string is decimal in dumps of kvsnap, and hexadecimal with --hex. A dump has the revisions of
 /// each key or the TTL of its lease. `export --hex` may have them too, and therefore writes a leading 0.
-void read_lease_text(const std::string& text, bool is_etcds, bool has_revisions, ImportLine& line) {
+void read_lease_text(const std::string& text, bool is_hex, bool has_revisions, ImportLine& line) {
   line.lease = parse_lease_id(text).value_or(0);
   const auto decimal = raft::parse_number<std::int64_t>(text);
-  if (is_etcds || !decimal || text.starts_with('0') || *decimal == line.lease) return;
+  if (is_hex || !decimal || text.starts_with('0') || *decimal == line.lease) return;
   line.other_lease = *decimal;
   if (has_revisions || line.ttl != 0 || line.lease_ended) std::swap(line.lease, line.other_lease);
 }
@@ -93,7 +93,8 @@ Outcome<ImportLine> read_object(const json::value& value, bool of_etcd) {
     result.ttl = seconds->count();
   }
   if (const json::value lease = member("lease"); lease.is_string()) {
-    read_lease_text(std::string(lease.get_string()), is_etcds, object->contains("create_revision"), result);
+    read_lease_text(std::string(lease.get_string()), is_etcds || member("lease_is_hex") == true,
+                    object->contains("create_revision"), result);
   } else {
     result.lease = lease_number(lease);
   }

@@ -91,7 +91,9 @@ class Discovery(AsEtcdctl):
         closed, here = "--endpoints=127.0.0.1:1", f"--endpoints={self.server.endpoint}"
         for program in (self.program, testenv.tool("etcdctl", "etcd-client")):
             self.assertEqual(self.run_raw([program, "put", "k", "v", "-d", "a.test", closed]).returncode, OK)
-            self.assertNotEqual(self.run_raw([program, "put", "k", "v", "-d", "none.test", here]).returncode, OK)
+            # Without records, etcdctl fails. Release 0.2.0 used the endpoints.
+            done = self.run_raw([program, "put", "k", "v", "-d", "none.test", here])
+            self.assertEqual(done.returncode == OK, program == self.program, done)
             self.assertEqual(self.endpoints(program, "-d", "a.test", here), [self.server.endpoint])
             self.assertEqual(self.run_raw([program, "defrag", "-d", "a.test", here]).stdout.count(b"Finished"), 1)
 

@@ -18,7 +18,7 @@ kvd_command_test(command_lines COMMAND ${with_both} ${needs} networks ${compare}
 kvd_command_test(command_lines_of_etcd COMMAND ${needs} twin ${compare} --against etcd --seeds 150)
 # The comparison finds breaks of 019a5f7.
 kvd_command_test(command_lines_that_broke COMMAND ${with_both} ${needs} networks ${compare} --against 4c9a7d4 --new 019a5f7
-  --seeds 3000 --only "HEALTHCHECK_URL.*]$|history(=| '') |restore 2026" --must-find "unknown setting" "--history is empty")
+  --seeds 3000 --only "HEALTHCHECK_URL.*'.$|history(=| '') |restore 2026" --must-find "unknown setting" "--history is empty")
 set_tests_properties(node_upgrade command_lines command_lines_of_etcd command_lines_that_broke PROPERTIES LABELS release
   TIMEOUT 3000 ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_TIME_SCALE=${KVD_TIME_SCALE}")
 set_tests_properties(node_upgrade PROPERTIES FIXTURES_REQUIRED baseline_4c9a7d4)

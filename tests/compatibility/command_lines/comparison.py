@@ -72,6 +72,13 @@ def sorted_members(responses):
     return [one | {"members": sorted(one["members"], key=lambda member: member["peerURLs"])} for one in responses]
 
 
+def with_sorted_endpoints(text):
+    """etcdctl lists the health of endpoints in the order of their responses. Each part keeps its place among the other text."""
+    parts = re.split(r'(\{"endpoint".*?\}|"Endpoint" : (?s:.*?)"Error" : .*|[\w:/.]*:\d{4}\b.*)', text)
+    parts[1::2] = sorted(parts[1::2])
+    return "".join(parts)
+
+
 def has_all(actual, expected):
     """Whether two JSON values are equal, except that objects may have gained keys."""
     if isinstance(expected, dict):
@@ -114,6 +121,8 @@ class Comparison:
             text = re.sub(r"([-─ ])\1+", r"\1", text)
         if invocation.command in ("member add", "member replace"):
             return set(re.findall(r"[\w:/.=-]+", text)) if not documents(text) else sorted_members(documents(text))
+        if invocation.command == "endpoint health":
+            text = with_sorted_endpoints(text)
         if invocation.command.startswith("alarm"):
             text = text.replace("  ", " ")  # Go's protobuf library varies this on purpose
         if invocation.program.endswith(".service"):

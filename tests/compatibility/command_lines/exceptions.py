@@ -5,7 +5,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 import testenv
-from comparison import PROMPTS, Finding, has_succeeded
+from comparison import PROMPTS, Finding, has_succeeded, with_sorted_endpoints
 
 RELEASE_NOTES = testenv.ROOT / "man/guides/release-notes.md"
 DIFFERENCES = testenv.ROOT / "man/guides/differences-from-etcd.md"
@@ -59,7 +59,7 @@ def only_kvctl_accepts(finding):
 
 def has_same_cells(finding):
     def cells(seen):
-        return re.sub(r"[\d.]+ ?(ns|µs|ms|s|k?B|%)|[-+─┌┬┐├┼┤└┴┘ ]", "", seen["output"].replace("│", "|"))
+        return re.sub(r"[\d.]+ ?(ns|µs|ms|s|k?B|%)|[-+─┌┬┐├┼┤└┴┘ ]", "", with_sorted_endpoints(seen["output"]).replace("│", "|"))
 
     def without_indexes(text):
         return re.sub(r"\|\d+(?=\|)", "|", text) if "status" in finding.invocation.command else text

@@ -6,6 +6,7 @@ import os
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 from pathlib import Path
 
@@ -104,6 +105,24 @@ class Programs(unittest.TestCase):
         self.assertIn("no backups are deleted until KEEP_DAYS is set", self.said)
         (self.work / "settings").write_text(f"{usual}KEEP_DAY=90\n")
         self.run_line("kvsnap backup", code=CONFIG)
+
+    def test_beside_an_unknown_line_only_an_explicit_retention_deletes_backups(self):
+        backups = self.work / "backups"
+        backups.mkdir()
+        lines = f"DATA_DIR={self.serve()[0].data_dir}\nBACKUP_DIR={backups}\nRETENTION=90\n"
+        (self.work / "settings").write_text(lines)
+        self.run_line("kvsnap backup --timeout 60s")
+        content = next(backups.glob("*.snap")).read_bytes()
+        for days in (20, 40, 60):
+            then = time.time() - days * 86400
+            copy = backups / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(then))
+            copy.write_bytes(content)
+            os.utime(copy, (then, then))
+        self.run_line("kvsnap prune")
+        self.assertEqual(len(list(backups.glob("*.snap"))), 4)
+        (self.work / "settings").write_text(f"{lines}KEEP_DAYS=14\n")
+        self.run_line("kvsnap prune")
+        self.assertFalse(copy.exists())
 
     def test_placeholders_for_peer_certificates_only_stop_a_member_that_needs_them(self):
         (self.work / "empty").touch()

@@ -53,6 +53,8 @@ class Transfer(unittest.TestCase):
                 api.put(key, value, SECONDS)
             api.maintenance.Defragment(pb.DefragmentRequest(), timeout=SECONDS)  # seals the generation
             api.put(b"last", b"", SECONDS)
+        # Each member merges small generations in its own time, which replaces their tables.
+        wait_until(lambda: len(list(self.leader.states_dir.glob("*/generation-*"))) == 2, "only one generation is sealed")
 
     def check_catches_up(self):
         wait_until(lambda: contents(self.behind) == self.values, "the member has all data", 90)

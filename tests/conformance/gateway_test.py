@@ -210,9 +210,10 @@ def cluster(post) -> None:
     post("/v3/maintenance/transfer-leadership", {"targetID": "1"})
     post("/v3/cluster/member/list", {})
     post("/v3/cluster/member/add", {})
-    post("/v3/cluster/member/remove", {"ID": "9"})
-    post("/v3/cluster/member/promote", {"ID": "9"})
-    post("/v3/cluster/member/update", {"ID": "9", "peerURLs": ["http://127.0.0.1:1"]})
+    for change, body in (("remove", {}), ("promote", {}), ("update", {"peerURLs": ["http://127.0.0.1:1"]})):
+        # etcd 3.4 sometimes drops a change that directly follows another, and never answers it. This request goes through its log.
+        post.send_unrecorded("/v3/maintenance/alarm", {"action": "GET"})
+        post(f"/v3/cluster/member/{change}", {"ID": "9"} | body)
 
 
 def leases(post) -> None:

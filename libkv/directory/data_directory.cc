@@ -12,11 +12,11 @@
 #include "libkv/directory/layout.h"
 #include "libkv/directory/link_tree.h"
 #include "libkv/directory/member_files.h"
-#include "libkv/directory/unfinished_restore.h"
 #include "libraft/base/descriptors.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/directory/small_files.h"
 #include "libraft/disk/database.h"
+#include "libraft/disk/file_lock.h"
 #include "libraft/membership/identity.h"
 
 namespace kv {
@@ -113,7 +113,8 @@ DataDirectory DataDirectory::find(const std::string& root) {
   const DataDirectory recorded(root, *log);
   const auto owner = recorded.identity();
   if (!owner) return recorded.has_log() ? recorded : plain;
-  const bool is_own_rest = !plain.has_log() && plain.read(*log + "/owner") == raft::encode_identity(*owner);
+  // It may be damaged, or its disk may not be mounted.
+  const bool is_own_rest = !plain.has_log() && recorded.check_log_owner(*owner);
   return recorded.check_log(*owner) || is_own_rest ? recorded : plain;
 }
 
@@ -174,7 +175,7 @@ raft::Result<void> DataDirectory::end_first_start() const {
 }
 
 raft::Result<void> DataDirectory::check_log(const Identity& identity) const {
-  return MemberFiles(*this).check_log(identity);
+  return MemberFiles(*this).check_log(identity, std::nullopt);
 }
 
 raft::Result<void> DataDirectory::check_log_owner(const Identity& identity) const {
@@ -201,40 +202,7 @@ bool DataDirectory::has_log() const {
 }
 
 raft::Result<void> DataDirectory::check_usable() const {
-  if (const auto partial =
-          disk_ == nullptr && !exists(identity_file()) ? find_unfinished_restore(root_) : std::nullopt) {
-    return fail(ErrorCode::kMismatch, root_,
-                "a restore to this directory is still running or was interrupted; run kvsnap restore again, "
-                "or, to start without its data, delete " +
-                    *partial);
-  }
-  if (state() == State::kOfEtcd)
-    return fail(ErrorCode::kMismatch, root_, "contains data of etcd; take it over with kvd move");
-  RETURN_IF_ERROR(MemberFiles(DataDirectory(root_, "", disk_)).check_has_owner());
-  if (has_separate_log()) RETURN_IF_ERROR(MemberFiles(*this).check_has_owner());
-  if (has_only_placeholders(member())) {
-    if (exists(root_ + "/identity.ignored")) {
-      return fail(ErrorCode::kMismatch, root_,
-                  "has the data from before member/ was replaced; to use it again, rename identity.ignored "
-                  "to identity");
-    }
-    return fail(
-        ErrorCode::kMismatch, member(),
-        "has only placeholders, so the data of this member is missing: kvd 0.2 and older keep it beside "
-        "this folder; put back the whole data directory, or restore a backup; to start without data, "
-        "delete the contents of this folder");
-  }
-  if (is_flat()) return {};
-  if (!exists(identity_file()) && !is_moving() && exists(member() + "/member" + layout::kDatabase))
-    return fail(ErrorCode::kMismatch, member() + "/member",
-                "has data one level too deep; move its contents up");
-  for (const auto& path : raft::list_directory(home()).value_or(raft::Paths())) {
-    if (path.filename() != "db" && path.extension() != ".db" && path.extension() != ".snap") continue;
-    return fail(ErrorCode::kMismatch, path,
-                "was copied into the database directory, which does not restore it; move it away, and run "
-                "kvsnap restore");
-  }
-  return {};
+  return MemberFiles(*this).check_usable();
 }
 
 raft::Result<void> DataDirectory::prepare() const {
@@ -242,9 +210,9 @@ raft::Result<void> DataDirectory::prepare() const {
   if (disk_ != nullptr)
     return exists(root_) ? raft::Result<void>() : raft::to_result(disk_->CreateDir(root_), root_);
   if (is_flat()) return {};
-  for (const std::string& directory : {root_, member(), home()})
-    RETURN_IF_ERROR(layout::create_private(directory));
-  return {};
+  RETURN_IF_ERROR(layout::create_private(root_, raft::Owner::kCaller));
+  RETURN_IF_ERROR(layout::create_private(member()));
+  return layout::create_private(home());
 }
 
 raft::Result<void> DataDirectory::claim(const Identity& identity) const {
@@ -282,7 +250,7 @@ raft::Result<void> DataDirectory::order_set_aside() const {
 }
 
 raft::Result<void> DataDirectory::set_aside_if_ordered() const {
-  const auto suffix = MemberFiles(*this).set_aside_suffix();
+  ASSIGN_OR_RETURN(const auto suffix, MemberFiles(*this).set_aside_suffix());
   if (!suffix) return {};
   if (disk_ == nullptr) RETURN_IF_ERROR(remove(member() + layout::kMigrating));
   if (has_placeholder()) {
@@ -292,21 +260,28 @@ raft::Result<void> DataDirectory::set_aside_if_ordered() const {
     RETURN_IF_ERROR(remove(member() + layout::kDatabase));
     for (const char* part : {"/wal", "/snap"}) ::rmdir((member() + part).c_str());
   }
-  RETURN_IF_ERROR(disk_ != nullptr || !exists(log()) ? rename(log(), log() + *suffix)
-                                                     : set_log_aside(log(), *suffix));
+  for (const std::string& own : MemberFiles(*this).own_logs()) {
+    RETURN_IF_ERROR(disk_ != nullptr || !exists(own) ? rename(own, own + *suffix)
+                                                     : set_log_aside(own, *suffix));
+  }
   return MemberFiles(*this).set_aside({states(), resync_file()}, *suffix);
 }
 
 raft::Result<std::shared_ptr<void>> DataDirectory::lock_log() const {
-  leveldb::FileLock* lock = nullptr;
-  if (noted(files().LockFile(log() + "/LOCK", &lock)).ok())
-    return std::shared_ptr<void>(lock, [env = &files()](leveldb::FileLock* held) { env->UnlockFile(held); });
+  const std::string file = log() + "/LOCK";
+  if (disk_ == nullptr) {
+    std::unique_ptr<leveldb::FileLock> lock;
+    if (noted(raft::lock_file(raft::FilePlace(file), lock)).ok())
+      return std::shared_ptr<void>(std::move(lock));
+  } else if (leveldb::FileLock* lock = nullptr; noted(disk_->LockFile(file, &lock)).ok()) {
+    return std::shared_ptr<void>(lock, [env = disk_](leveldb::FileLock* held) { env->UnlockFile(held); });
+  }
   return fail(ErrorCode::kUnavailable, log(),
               "is in use by a running kvd, or cannot be written; stop it first");
 }
 
 std::optional<std::string> DataDirectory::read(const std::string& path) const {
-  return raft::SmallFiles(disk_).read(path).value_or("");
+  return exists(path) ? raft::SmallFiles(disk_).read(path).value_or("") : std::nullopt;
 }
 
 raft::Result<void> DataDirectory::write(const std::string& path, std::string_view text) const {

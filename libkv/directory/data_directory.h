@@ -99,7 +99,7 @@ class KV_EXPORT DataDirectory {
   raft::Result<void> record_log(const Identity& identity) const;
   /// Records where the log will be when this directory has been renamed to `root`.
   raft::Result<void> record_log_place(const std::string& root, const std::string& log) const;
-  /// Returns kCorruption if the log is missing, and kMismatch if it is that of another member.
+  /// Returns kCorruption if the log is missing or outdated, and kMismatch if it is that of another member.
   raft::Result<void> check_log(const Identity& identity) const;
   /// For a running member: returns an error if a part has vanished, or now belongs to another member.
   raft::Result<void> check_unchanged(const Identity& identity) const;

@@ -43,7 +43,7 @@ std::pair<int, std::string> newest_kept(const DataDirectory& directory) {
 }
 
 raft::Result<void> move_into(const fs::path& file, const fs::path& directory) {
-  RETURN_IF_ERROR(raft::create_directories_durably(directory));
+  RETURN_IF_ERROR(raft::create_directories_durably(directory, raft::Owner::kOfDirectory));
   const fs::path to = directory / file.filename();
   if (std::rename(file.c_str(), to.c_str()) == 0) return raft::sync_path(directory);
   const fs::path partial = directory / "partial";
@@ -112,7 +112,7 @@ raft::Result<void> DataDirectory::create_placeholders(const std::string& member,
   for (const std::string_view file : {layout::kDatabase, layout::kFirstEtcdSegment}) {
     const fs::path path = member + std::string(file);
     if (exists(path) || (file == layout::kFirstEtcdSegment && !with_log)) continue;
-    RETURN_IF_ERROR(raft::create_directories_durably(path.parent_path()));
+    RETURN_IF_ERROR(raft::create_directories_durably(path.parent_path(), raft::Owner::kOfDirectory));
     RETURN_IF_ERROR(write(path, layout::kPlaceholder));
   }
   return {};
@@ -135,7 +135,9 @@ raft::Result<std::string> DataDirectory::lock_out_etcd() const {
   if (is_flat()) {
     RETURN_IF_ERROR(create_placeholders(folder, !has_log_among_etcd_data()));
   } else {
-    RETURN_IF_ERROR(raft::create_directories_durably(folder + "/wal"));  // k3s and RKE2 look for it
+    // k3s and RKE2 look for it. As with etcd, its name stays free for a log that is elsewhere.
+    if (!has_separate_log())
+      RETURN_IF_ERROR(raft::create_directories_durably(folder + "/wal", raft::Owner::kOfDirectory));
     if (folder != root_ && !exists(root_ + "/identity") && layout::is_writable(root_))
       RETURN_IF_ERROR(write(root_ + "/identity", layout::kGuard));
   }

@@ -82,17 +82,16 @@ std::string real_path(const std::string& path) {
   return fs::canonical(path, ignored).string();
 }
 
-raft::Result<void> create_private(const std::string& path) {
+raft::Result<void> create_private(const std::string& path, raft::Owner owner) {
   std::error_code ignored;
   if (fs::exists(path, ignored)) return {};
   if (fs::is_symlink(path, ignored)) {
     return raft::fail(raft::ErrorCode::kIo, path,
                       "is a link to a directory that does not exist; check that its disk is mounted");
   }
-  if (const auto created = raft::create_directories_durably(path); !created)
+  if (const auto created = raft::create_directories_durably(path, owner); !created)
     return raft::fail(created.error().code, path, "cannot be created: " + created.error().what);
-  if (::chmod(path.c_str(), S_IRWXU) != 0 && errno != EPERM)  // some file systems have no modes
-    return raft::fail(raft::ErrorCode::kIo, path, std::strerror(errno));
+  ::chmod(path.c_str(), S_IRWXU);  // some file systems have no modes
   return {};
 }
 

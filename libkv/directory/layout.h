@@ -8,6 +8,7 @@
 
 #include "libkv/directory/data_directory.h"
 #include "libkv/export.h"
+#include "libraft/base/ownership.h"
 #include "libraft/base/result.h"
 
 namespace kv::layout {
@@ -49,7 +50,7 @@ bool is_elsewhere(const std::string& path);
 /// Returns an empty string if the path does not exist.
 std::string real_path(const std::string& path);
 /// Creates a directory with mode 0700, if it does not exist.
-raft::Result<void> create_private(const std::string& path);
+raft::Result<void> create_private(const std::string& path, raft::Owner owner = raft::Owner::kOfDirectory);
 /// Removes a file, a link or a tree durably, if it exists.
 raft::Result<void> remove_tree(const std::string& path);
 

@@ -1,27 +1,44 @@
 #include "libkv/directory/link_tree.h"
 
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
 #include <filesystem>
 #include <system_error>
 
 #include "libraft/base/durable_file.h"
+#include "libraft/base/ownership.h"
+#include "libraft/base/system_error.h"
 
 namespace kv {
 namespace {
 
 namespace fs = std::filesystem;
 
-raft::Result<void> link_error(const std::string& path, const std::error_code& error) {
-  const bool full = error == std::errc::no_space_on_device;
-  return raft::fail(full ? raft::ErrorCode::kNoSpace : raft::ErrorCode::kIo, path, error.message());
+constexpr std::size_t kCopiedBytes = 1U << 20U;
+
+raft::Result<void> copy_bytes(int source, const std::string& from, int target, const std::string& to) {
+  for (std::uint64_t offset = 0;; offset += kCopiedBytes) {
+    ASSIGN_OR_RETURN(const std::string bytes, raft::read_at(source, offset, kCopiedBytes, from));
+    if (!raft::write_all(target, bytes) || (bytes.size() < kCopiedBytes && ::fsync(target) != 0))
+      return raft::fail(raft::system_error(to, errno));
+    if (bytes.size() < kCopiedBytes) return {};
+  }
 }
 
+/// std::filesystem::copy_file() fails where modes cannot be changed.
 raft::Result<void> link_file(const std::string& from, const std::string& to) {
-  std::error_code error;
-  fs::create_hard_link(from, to, error);
-  if (!error) return {};
-  fs::copy_file(from, to, error);
-  if (error) return link_error(to, error);
-  return raft::sync_path(to);
+  if (::link(from.c_str(), to.c_str()) == 0) return {};
+  const int source = ::open(from.c_str(), O_RDONLY | O_CLOEXEC);
+  if (source < 0) return raft::fail(raft::system_error(from, errno));
+  const int target =
+      raft::create_file_at(AT_FDCWD, to, O_WRONLY | O_CLOEXEC, S_IRUSR | S_IWUSR, raft::Owner::kOfDirectory);
+  auto copied = target < 0 ? raft::fail(raft::system_error(to, errno)) : copy_bytes(source, from, target, to);
+  if (target >= 0) ::close(target);
+  ::close(source);
+  return copied;
 }
 
 bool is_left_out(const std::string& name) {
@@ -33,8 +50,9 @@ bool is_left_out(const std::string& name) {
 raft::Result<void> link_tree(const std::string& from, const std::string& to) {
   std::error_code error;
   if (!fs::is_directory(from, error)) return link_file(from, to);
-  fs::create_directory(to, error);
-  if (error) return link_error(to, error);
+  if (!fs::is_directory(to, error) &&
+      raft::create_directory_at(AT_FDCWD, to, S_IRWXU | S_IRWXG | S_IRWXO, raft::Owner::kOfDirectory) != 0)
+    return raft::fail(raft::system_error(to, errno));
   ASSIGN_OR_RETURN(const raft::Paths paths, raft::list_directory(from));
   for (const fs::path& path : paths) {
     if (!is_left_out(path.filename())) RETURN_IF_ERROR(link_tree(path, to / path.filename()));

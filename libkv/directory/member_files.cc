@@ -1,16 +1,37 @@
 #include "libkv/directory/member_files.h"
 
+#include <algorithm>
 #include <cstddef>
+#include <filesystem>
 
 #include "libkv/directory/layout.h"
+#include "libkv/directory/unfinished_restore.h"
+#include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/read_only.h"
-#include "libraft/membership/identity.h"
+#include "libraft/disk/repair.h"
 
 namespace kv {
+namespace {
 
-std::string MemberFiles::usual_log() const {
-  return DataDirectory(directory_.root(), "", directory_.disk_).log();
+raft::Result<void> as_result(const std::optional<Refusal>& refusal) {
+  return refusal ? raft::fail(refusal->error()) : raft::Result<void>();
+}
+
+std::optional<raft::Error> damage_of_log(leveldb::Env& env, const std::string& log) {
+  const auto rest = raft::ReadOnlyDatabase::open(env, log, raft::LogRecoveryMode::kTolerateTornTail);
+  if (rest || rest.error().code != raft::ErrorCode::kCorruption) return std::nullopt;
+  return rest.error();
+}
+
+bool is_named_like_backup(const std::filesystem::path& path) {
+  return path.filename() == "db" || path.extension() == ".db" || path.extension() == ".snap";
+}
+
+}  // namespace
+
+DataDirectory MemberFiles::with_usual_log() const {
+  return {directory_.root(), "", directory_.disk_};
 }
 
 raft::Result<void> MemberFiles::begin_first_start() const {
@@ -21,70 +42,109 @@ raft::Result<void> MemberFiles::begin_first_start() const {
 
 /// An older version may have completed the start, without removing the file.
 bool MemberFiles::is_first_start() const {
-  return MemberDirectory::is_first_start() && !files().exists(directory_.last_start_file());
+  return MemberDirectory::is_first_start() && !has("last-start");
 }
 
-raft::Result<void> MemberFiles::check_log(const Identity& owner) const {
-  if (files().is_file_system() && files().exists(directory_.last_start_file()) &&
-      files().exists(directory_.home() + layout::kRestored)) {
-    return raft::fail(
-        raft::ErrorCode::kMismatch, directory_.member(),
-        "has a restored member that was copied over an older one, so their files are mixed; move this "
-        "folder away, and copy or restore again");
-  }
-  // These come first, so that nobody is told to repair a foreign log.
-  RETURN_IF_ERROR(check_log_owner(owner));
-  RETURN_IF_ERROR(check_log_place());
-  return MemberDirectory::check_log(owner);
+raft::Result<void> MemberFiles::check_usable() const {
+  ASSIGN_OR_RETURN(const Survey found, survey());
+  return as_result(judge_layout(found));
 }
 
-std::optional<raft::Error> MemberFiles::damage_of_log() const {
-  const auto rest =
-      raft::ReadOnlyDatabase::open(files().env(), log(), raft::LogRecoveryMode::kTolerateTornTail);
-  if (rest || rest.error().code != raft::ErrorCode::kCorruption) return std::nullopt;
-  return rest.error();
+raft::Result<void> MemberFiles::check_log(const Identity& owner,
+                                          const std::optional<raft::OpenedParts>& opened) const {
+  ASSIGN_OR_RETURN(Survey found, survey(owner));
+  found.parts.opened = opened;
+  return as_result(judge_parts(found));
 }
 
-std::optional<std::string> MemberFiles::last_separate_log() const {
-  const std::string place = files().is_file_system() ? read("wal-dir").value_or("") : "";
-  const std::size_t line = place.find('\n') + 1;
-  return line == 0 ? std::nullopt : std::optional(place.substr(line, place.size() - line - 1));
+raft::Result<Survey> MemberFiles::survey(const std::optional<Identity>& owner) const {
+  const DataDirectory usual = with_usual_log();
+  Survey found{.must_set_aside = has("set-aside"),
+               .must_resync = has("resync"),
+               .is_recovering = has("recovery"),
+               .is_moving = directory_.is_moving(),
+               .has_usual_log = usual.has_log(),
+               .root = directory_.root(),
+               .member = directory_.member(),
+               .home = directory_.home(),
+               .log = log(),
+               .usual_log = usual.log(),
+               .has_separate_log = directory_.has_separate_log()};
+  ASSIGN_OR_RETURN(found.parts, read_parts(owner));
+  if (!found.parts.has_log && found.parts.identity.content != raft::Content::kMissing)
+    found.damage_of_log = damage_of_log(files().env(), found.log);
+  found.parts.has_rest_of_log = found.damage_of_log.has_value();
+  if (!files().is_file_system()) return found;
+  RETURN_IF_ERROR(survey_log_places(found));
+  survey_misplaced_files(found);
+  return found;
 }
 
-bool MemberFiles::has_usual_log() const {
-  return DataDirectory(directory_.root(), "", directory_.disk_).has_log();
-}
-
-raft::Result<Identity> MemberFiles::owner_of(const std::string& log) const {
-  return raft::decode_identity(owner_file(log), directory_.read(owner_file(log)).value_or(""));
-}
-
-std::optional<std::string> MemberFiles::earlier_place_of_log() const {
-  const auto separate = last_separate_log();
+raft::Result<void> MemberFiles::survey_log_places(Survey& survey) const {
+  ASSIGN_OR_RETURN(const auto record, read("wal-dir"));
+  const std::string text = record.value_or("");
+  if (const std::size_t line = text.find('\n') + 1; line != 0)
+    survey.last_separate_log = text.substr(line, text.size() - line - 1);
+  const std::string last = survey.last_separate_log.value_or(survey.usual_log);
   // The releases before fead8ac recorded neither the owner nor the place.
-  if (!separate && directory_.is_flat() && !owner_of(usual_log())) return std::nullopt;
-  const std::string last = separate.value_or(usual_log());
-  return layout::real_path(last) == layout::real_path(log()) ? std::nullopt : std::optional(last);
+  const bool is_known = survey.last_separate_log || !directory_.is_flat() || owner_of(last);
+  survey.parts.log_was_elsewhere = is_known && layout::real_path(last) != layout::real_path(survey.log);
+  const auto recorded = directory_.recorded_log();
+  if (survey.parts.log_was_elsewhere && (recorded || !survey.last_separate_log))
+    survey.own_log_elsewhere = last;
+  if (const std::string own = recorded.value_or(survey.usual_log); owner_of(own))
+    survey.copy_of_identity = owner_file(own);
+  survey.has_log_elsewhere = survey.own_log_elsewhere && raft::database_exists(files().env(), last);
+  if (survey.parts.has_log || survey.parts.has_rest_of_log) return {};
+  for (const auto& path : raft::list_directory(survey.log).value_or(raft::Paths())) {
+    // Logs that were set aside have a dot in their names.
+    if (!path.has_extension() && owner_of(path) == survey.parts.identity.value) survey.nested_log = path;
+  }
+  return {};
 }
 
-std::optional<std::string> MemberFiles::own_log_elsewhere() const {
-  return last_separate_log() && !directory_.recorded_log() ? std::nullopt : earlier_place_of_log();
+void MemberFiles::survey_misplaced_files(Survey& survey) const {
+  using enum DataDirectory::State;
+  const bool is_flat = directory_.is_flat();
+  const DataDirectory::State state = directory_.state();
+  survey.is_of_etcd = state == kOfEtcd;
+  survey.has_etcd_database = directory_.has_etcd_database();
+  survey.is_mixed = has("last-start") && files().exists(survey.home + layout::kRestored);
+  for (const auto& path :
+       is_flat ? raft::Paths() : raft::list_directory(survey.home).value_or(raft::Paths())) {
+    if (is_named_like_backup(path)) survey.copied_backup = path;
+  }
+  if (survey.parts.identity.content != raft::Content::kMissing) return;
+  survey.unfinished_restore = find_unfinished_restore(survey.root);
+  survey.has_only_placeholders = directory_.has_only_placeholders(survey.member);
+  survey.has_ignored_identity = files().exists(survey.root + "/identity.ignored");
+  survey.is_too_deep = !is_flat && files().exists(survey.member + "/member" + layout::kDatabase);
+  if (!survey.has_separate_log || state != kEmpty) return;
+  const DataDirectory::State of_log = DataDirectory(survey.log).state();
+  survey.is_swapped = of_log == kInUse;
+  // A member that was replaced keeps its folder, and begins again beside the log that it had in etcd.
+  survey.has_only_log_of_etcd = !is_flat && !survey.parts.has_log && !files().exists(survey.member) &&
+                                (of_log == kOfEtcd || !layout::etcd_log_files(survey.log).empty());
 }
 
-raft::Result<void> MemberFiles::check_log_place() const {
-  if (owner_of(log()) || is_first_start()) return {};
-  const auto last = earlier_place_of_log();
-  if (!last || !(has_log() || damage_of_log())) return {};
-  return raft::fail(raft::ErrorCode::kMismatch, log(),
-                    "has no valid file named owner, and the log of this member was last in " + *last +
-                        "; check --wal-dir; only if you have moved that log here, copy " +
-                        directory_.identity_file() + " to " + owner_file(log()));
+std::optional<Identity> MemberFiles::owner_of(const std::string& log) const {
+  const auto owner = read_identity_at(owner_file(log));
+  return owner && owner->is_valid() ? std::optional(owner->value) : std::nullopt;
 }
 
-std::optional<std::string> MemberFiles::copy_of_identity() const {
-  if (!files().is_file_system()) return std::nullopt;
-  const std::string last = directory_.recorded_log().value_or(usual_log());
-  return owner_of(last) ? std::optional(owner_file(last)) : std::nullopt;
+std::vector<std::string> MemberFiles::own_logs() const {
+  const auto self = identity();
+  const auto owner = owner_of(log());
+  std::vector<std::string> logs;
+  if (!self || !owner || owner->member == self->member) logs.push_back(log());
+  if (!self || !files().is_file_system()) return logs;
+  for (const std::string& other : {with_usual_log().log(), directory_.recorded_log().value_or(log())}) {
+    const auto is_listed = [&](const std::string& one) {
+      return layout::real_path(one) == layout::real_path(other);
+    };
+    if (owner_of(other) == *self && std::ranges::none_of(logs, is_listed)) logs.push_back(other);
+  }
+  return logs;
 }
 
 bool MemberFiles::was_recovered_from(std::uint64_t cluster) const {
@@ -92,56 +152,6 @@ bool MemberFiles::was_recovered_from(std::uint64_t cluster) const {
   if (directory_.is_flat() && files().exists(directory_.last_recovery_file())) return true;
   const std::string copy = "\ncopy before-recovery-" + raft::format_hex(cluster);
   return directory_.read(directory_.recovery_file()).value_or("").contains(copy);
-}
-
-raft::Error MemberFiles::explain(Fault fault) const {
-  const std::string& root = directory_.root();
-  if (fault == Fault::kOtherLog && log() == usual_log()) {
-    return {raft::ErrorCode::kMismatch, log(),
-            "is the log of another member or cluster than " + root + ", as its file owner differs from " +
-                directory_.identity_file() + "; put back the part that was replaced, or check --wal-dir"};
-  }
-  if (fault == Fault::kOtherLog) {
-    const std::string restored = has_usual_log() && !last_separate_log()
-                                     ? "; after a restore without --wal-dir, replace it by " + usual_log()
-                                     : "";
-    return {raft::ErrorCode::kMismatch, log(),
-            "is the log of another member or cluster than " + root + "; check --wal-dir" + restored};
-  }
-  if (fault == Fault::kLogLost) {
-    // What is left of a log may have writes that the database lacks.
-    if (const auto damage = damage_of_log()) return *damage;
-    const auto place = last_separate_log();
-    const std::string last = place ? " in " + *place : "";
-    const bool is_at_usual_place = directory_.has_separate_log() && !place && has_usual_log();
-    const std::string restored =
-        is_at_usual_place ? "; after a restore without --wal-dir, move " + usual_log() + " here" : "";
-    return {raft::ErrorCode::kCorruption, log(),
-            "contains no Raft log, but " + root + " belongs to a member that had one" + last +
-                "; check --wal-dir, and that its disk is mounted; if the log is lost and a majority works "
-                "without this member, empty the data directory, or run kvctl member replace; otherwise "
-                "kvsnap restore can read the database" +
-                restored};
-  }
-  if (directory_.has_separate_log()) {
-    return {raft::ErrorCode::kMismatch, log(),
-            "contains a log, but " + root +
-                " belongs to no member; check --data-dir, and that its disk is mounted; if it is lost, "
-                "delete the log too"};
-  }
-  if (files().exists(state())) {
-    const auto copy = copy_of_identity();
-    return {raft::ErrorCode::kMismatch, root,
-            "contains a log or a state but no identity file; " +
-                (copy ? "if only " + directory_.identity_file() + " is lost, replace it with a copy of " +
-                            *copy + "; otherwise "
-                      : "") +
-                "put the missing parts back, or follow DAMAGED DATA in kvd-recovery(7)"};
-  }
-  return {
-      raft::ErrorCode::kMismatch, root,
-      "contains a log or a state but no identity file, so parts of it are missing; put them back, or, if a "
-      "majority of the cluster works without this member, start it with an empty data directory"};
 }
 
 std::string MemberFiles::explain_owner(const Identity& found, const Identity& owner) const {

@@ -1,10 +1,13 @@
-// The layout and the wording of kvd for libraft's rules about data directories.
+// The layout of kvd for libraft's MemberDirectory. Reads the facts about which survey.h decides.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "libkv/directory/data_directory.h"
+#include "libkv/directory/survey.h"
 #include "libkv/export.h"
 #include "libraft/directory/member_directory.h"
 
@@ -22,33 +25,32 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   [[nodiscard]] std::string state() const override { return directory_.states(); }
   raft::Result<Identity> identity() const override { return directory_.identity(); }
   raft::Result<void> prepare() const override { return directory_.prepare(); }
-  raft::Result<void> check_usable() const override { return directory_.check_usable(); }
+  raft::Result<void> check_usable() const override;
+  raft::Result<void> check_log(const Identity& owner,
+                               const std::optional<raft::OpenedParts>& opened) const override;
   raft::Result<void> begin_first_start() const override;
   [[nodiscard]] bool is_first_start() const override;
-  raft::Result<void> check_log(const Identity& owner) const override;
-  /// The log of the last start, if that is known to be another one than now. Nothing for a copy of the data
-  /// directory, which must not use the log of the original.
-  [[nodiscard]] std::optional<std::string> own_log_elsewhere() const;
-  /// Returns kMismatch if the log does not say whose it is, and the member last had its log in another place.
-  raft::Result<void> check_log_place() const;
-  /// The copy of the identity in the log with which the member last ran, if it is known and intact. The log
-  /// that is given now may be that of another member.
-  [[nodiscard]] std::optional<std::string> copy_of_identity() const;
+  /// Hidden, because scripts take the last name in that directory for the database.
+  [[nodiscard]] std::string state_lineage_file() const override {
+    return state() + "/." + raft::kLineageFile;
+  }
+
+  /// Changes nothing, and the member may be running. `owner` takes the place of the stored identity. Fails if
+  /// a file that matters cannot be read.
+  raft::Result<Survey> survey(const std::optional<Identity>& owner = std::nullopt) const;
+  /// The logs that must go when the member does: the configured one unless it is that of another member, and
+  /// those with which it has run before.
+  [[nodiscard]] std::vector<std::string> own_logs() const;
 
  private:
-  [[nodiscard]] raft::Error explain(Fault fault) const override;
   [[nodiscard]] std::string explain_owner(const Identity& found, const Identity& owner) const override;
   [[nodiscard]] std::string permanent_part() const override { return state(); }
   [[nodiscard]] bool was_recovered_from(std::uint64_t cluster) const override;
-  [[nodiscard]] raft::Result<Identity> owner_of(const std::string& log) const;
-  /// Where the log is without --wal-dir.
-  [[nodiscard]] std::string usual_log() const;
-  [[nodiscard]] bool has_usual_log() const;
-  /// The --wal-dir of the last start, even if the data directory was in another place then.
-  [[nodiscard]] std::optional<std::string> last_separate_log() const;
-  /// Where the log was then, if that is known to be another place than now.
-  [[nodiscard]] std::optional<std::string> earlier_place_of_log() const;
-  [[nodiscard]] std::optional<raft::Error> damage_of_log() const;
+  [[nodiscard]] std::optional<Identity> owner_of(const std::string& log) const;
+  [[nodiscard]] DataDirectory with_usual_log() const;
+  /// The parts of survey() that need the machine's files.
+  raft::Result<void> survey_log_places(Survey& survey) const;
+  void survey_misplaced_files(Survey& survey) const;
 
   const DataDirectory directory_;
 };

@@ -53,11 +53,10 @@ raft::Result<void> create_certificate(const raft::TlsOptions& tls, const std::ve
   ASSIGN_OR_RETURN(const auto created, raft::create_certificate({.hosts = hosts}, validity));
   const std::string directory = fs::path(tls.cert_file).parent_path().string();
   RETURN_IF_ERROR(raft::create_directories_durably(directory));
-  std::error_code error;
-  fs::permissions(directory, fs::perms::owner_all, error);
-  if (error) return raft::fail(raft::ErrorCode::kIo, directory, error.message());
-  RETURN_IF_ERROR(raft::write_durably(tls.key_file, created.key));
-  return raft::write_durably(tls.cert_file, created.certificate);
+  std::error_code ignored;  // some file systems have no modes
+  fs::permissions(directory, fs::perms::owner_all, ignored);
+  RETURN_IF_ERROR(raft::write_durably(tls.key_file, created.key, raft::Owner::kOfDirectory));
+  return raft::write_durably(tls.cert_file, created.certificate, raft::Owner::kOfDirectory);
 }
 
 }  // namespace

@@ -78,7 +78,7 @@ bool follows_listen_urls(const Config& config, const LastStart& last, const Urls
 
 raft::Result<std::optional<LastStart>> read_last_start(const DataDirectory& directory) {
   const std::string path = directory.last_start_file();
-  const auto text = directory.read(path);
+  ASSIGN_OR_RETURN(const auto text, MemberFiles(directory).read("last-start"));
   if (!text) return std::optional<LastStart>();
   LastStart start = parse(*text);
   if (text != render(start)) {
@@ -136,7 +136,7 @@ raft::Result<void> check_join_token(const Config& config, const Identity& identi
   const auto& token = config.join_token;
   if (!token) return {};
   const DataDirectory directory = config.directory();
-  const auto founding = read_founding_file(MemberFiles(directory));
+  ASSIGN_OR_RETURN(const auto founding, read_founding_file(MemberFiles(directory)));
   const bool replaces = founding && founding->state.self.member.value() == token->member;
   // A recovery changes the ID of the cluster, and keeps that of the member.
   const bool cluster_fits =

@@ -34,6 +34,7 @@
 #include "libraft/base/detached.h"
 #include "libraft/base/thread.h"
 #include "libraft/core/describe.h"
+#include "libraft/core/effects.h"
 #include "libraft/directory/small_files.h"
 #include "libraft/disk/budget.h"
 #include "libraft/disk/disk_env.h"
@@ -354,7 +355,11 @@ void RunningNode::wait(milliseconds limit, int descriptor) {
 raft::Result<void> RunningNode::tick() {
   if (auto running = participant_->tick(); !running) {
     running.error().what += "; this member has stopped";
-    return raft::fail(with_advice(std::move(running.error()), config_));
+    // Other errors have their own remedies.
+    const raft::Error* const failure = participant_->failure();
+    if (failure != nullptr && failure->where != raft::LostHistory::kPlace)
+      running = with_repair_advice(std::move(running), config_.directory());
+    return raft::fail(with_space_advice(std::move(running.error())));
   }
   const auto now = config_.environment.now();
   migrate_if_confirmed();
@@ -412,14 +417,10 @@ raft::Result<void> complete_and_check(Config& config, const raft::LogSink& log) 
 raft::Result<std::unique_ptr<Member>> start_checked(Config config, raft::LogSink log, StartProgress progress,
                                                     const std::stop_token& stop) {
   const raft::NoDescriptorWait no_wait;
-  RETURN_IF_ERROR(no_wait.checked(prepare_start(config)));
-  const raft::NoDescriptorWait starting({config.data_dir, config.wal_dir});
   if (!progress.step) progress.step = [](const std::string&) {};
   if (!progress.waiting) progress.waiting = progress.step;
-  ASSIGN_OR_RETURN(const bool finished, no_wait.checked(finish_recovery(
-                                            config.data_dir, config.directory().log(), progress.step)));
-  if (finished)
-    log_event(log, raft::LogLevel::kWarning, "recovery-completed", {{"data_dir", config.data_dir}});
+  RETURN_IF_ERROR(no_wait.checked(prepare_start(config, log, progress)));
+  const raft::NoDescriptorWait starting({config.data_dir, config.wal_dir});
   auto node = std::make_unique<RunningNode>(std::move(config), std::move(log));
   RETURN_IF_ERROR(no_wait.checked(node->start(std::move(progress), stop)));
   return node;
@@ -502,7 +503,7 @@ raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink
   RETURN_IF_ERROR(no_wait.checked(complete_and_check(config, log)));
   if (!log) log = [](raft::LogLevel, std::string_view) {};
   auto member = start_checked(config, std::move(log), std::move(progress), stop);
-  if (!member) return raft::fail(with_advice(std::move(member.error()), config));
+  if (!member) return raft::fail(with_space_advice(std::move(member.error())));
   return member;
 }
 

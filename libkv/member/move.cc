@@ -10,7 +10,7 @@
 #include "libraft/base/durable_file.h"
 #include "libraft/cluster/first_start.h"
 #include "libraft/core/describe.h"
-#include "libraft/disk/disk_env.h"
+#include "libraft/disk/held_directories.h"
 
 namespace kv::member {
 namespace {
@@ -92,8 +92,9 @@ raft::Result<move::Converted> convert_member(const Config& config, const MoveFil
   ASSIGN_OR_RETURN(const move::EtcdMember etcd, move::read_etcd_member(files.etcd_states, files.etcd_log));
   ASSIGN_OR_RETURN(FoundingFile founding, members_of(etcd, config));
   RETURN_IF_ERROR(remove_converted(files));
-  RETURN_IF_ERROR(raft::create_directories_durably(directory.home()));
-  auto converted = move::convert(etcd, founding.members, *raft::make_disk_env({}), files.converted());
+  RETURN_IF_ERROR(raft::create_directories_durably(directory.home(), raft::Owner::kOfDirectory));
+  auto converted =
+      move::convert(etcd, founding.members, *raft::make_member_env({directory.top()}), files.converted());
   if (!converted) {
     RETURN_IF_ERROR(remove_converted(files));
     return converted;
@@ -129,7 +130,7 @@ raft::Result<Config> founding_config(Config config, const FoundingFile& founding
 }
 
 raft::Result<FoundingFile> read_founding_of_move(const DataDirectory& directory) {
-  auto founding = read_founding_file(MemberFiles(directory));
+  ASSIGN_OR_RETURN(auto founding, read_founding_file(MemberFiles(directory)));
   if (founding && founding->imported) return std::move(*founding);
   return raft::fail(raft::ErrorCode::kCorruption, directory.founding_file(),
                     "is missing or damaged; go back to etcd with kvd move --back, and move again");

@@ -2,13 +2,17 @@
 
 #include <algorithm>
 #include <utility>
+#include <variant>
 
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/tables/ids.h"
+#include "libkv/member/advice.h"
 #include "libkv/member/cluster_config.h"
 #include "libkv/member/peer_schemes.h"
+#include "libkv/member/recovery.h"
 #include "libkv/member/resync.h"
 #include "libkv/member/settings/rules.h"
+#include "libraft/base/check.h"
 #include "libraft/base/units.h"
 #include "libraft/core/describe.h"
 #include "libraft/membership/reconfiguration.h"
@@ -29,11 +33,31 @@ constexpr std::chrono::minutes kSchemeWarningInterval{1};
 /// A restart must not let a member serve a diverged state.
 constexpr const char* kDivergedFile = "diverged-";
 
+raft::Result<void> resume(Procedure procedure, const DataDirectory& directory, const raft::LogSink& log,
+                          const StartProgress& progress) {
+  if (procedure == Procedure::kSetAside) return directory.set_aside_if_ordered();
+  if (procedure == Procedure::kResync) return resync_if_ordered(directory);
+  RAFT_CHECK(procedure == Procedure::kRecovery);
+  RETURN_IF_ERROR(finish_recovery(directory.root(), directory.log(), progress.step));
+  log_event(log, raft::LogLevel::kWarning, "recovery-completed", {{"data_dir", directory.root()}});
+  return {};
+}
+
 }  // namespace
 
-raft::Result<void> prepare_start(Config& config) {
-  RETURN_IF_ERROR(config.directory().set_aside_if_ordered());
-  RETURN_IF_ERROR(resync_if_ordered(config));
+raft::Result<void> prepare_start(Config& config, const raft::LogSink& log, const StartProgress& progress) {
+  const DataDirectory directory = config.directory();
+  for (std::optional<Procedure> resumed;;) {
+    ASSIGN_OR_RETURN(const Survey survey, MemberFiles(directory).survey());
+    const Verdict verdict = judge(survey);
+    if (const auto* const refusal = std::get_if<Refusal>(&verdict)) return raft::fail(refusal->error());
+    const auto* const procedure = std::get_if<Procedure>(&verdict);
+    if (procedure == nullptr || *procedure == Procedure::kMove) break;
+    if (std::exchange(resumed, *procedure) >= *procedure)
+      return raft::fail(raft::ErrorCode::kIo, survey.home, "still has an order that was carried out");
+    RETURN_IF_ERROR(resume(*procedure, directory, log, progress));
+  }
+  RETURN_IF_ERROR(add_former_peers(config));
   RETURN_IF_ERROR(complete_config(config));
   return raft::check_former_cluster(MemberFiles(config.directory()));
 }
@@ -79,7 +103,7 @@ raft::Result<void> Participant::on_identified() {
                   "directory"}});
     }
   }
-  was_diverged_ = cluster_config().directory->read(own_file(kDivergedFile)).has_value();
+  was_diverged_ = cluster_config().directory->has(own_file(kDivergedFile));
   return {};
 }
 
@@ -147,7 +171,8 @@ raft::Result<raft::RunningReplica*> Participant::start_replica() {
                                    peer_urls_updated_ = true;
                                    wake();
                                  }};
-  ASSIGN_OR_RETURN(server_, ReplicaServer::start(options, parts, log(), std::move(events)));
+  ASSIGN_OR_RETURN(server_, with_repair_advice(ReplicaServer::start(options, parts, log(), std::move(events)),
+                                               directory_));
   // An error is only logged, so that a full disk does not prevent the start.
   if (const auto recorded = directory_.record_log({list().cluster, list().self.value()}); !recorded)
     log_event(log(), raft::LogLevel::kError, "marker-write-failed", {{"error", recorded.error().text()}});

@@ -19,9 +19,10 @@
 
 namespace kv::member {
 
-/// The first step of every start: sets old data aside if that was ordered, and completes `config`. Errors:
-/// kInvalidArgument, kMismatch (former peers have stopped this member), and those of the disk.
-raft::Result<void> prepare_start(Config& config);
+/// The first step of every start: does what judge() says about the data directory, except for a move from
+/// etcd, which needs the peers. Then completes `config`. Errors: kInvalidArgument, kMismatch, kCorruption,
+/// and those of the disk.
+raft::Result<void> prepare_start(Config& config, const raft::LogSink& log, const StartProgress& progress);
 
 /// Used by one thread at a time. The functions that Member has as well are described there.
 class Participant final : public raft::Participant {

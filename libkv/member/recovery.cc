@@ -15,6 +15,7 @@
 #include "libkv/machine/states/complete_state.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/machine/tables/member_table.h"
+#include "libkv/member/advice.h"
 #include "libkv/member/cluster_config.h"
 #include "libkv/member/last_start.h"
 #include "libkv/mvcc/storage/database.h"
@@ -24,7 +25,7 @@
 #include "libraft/base/units.h"
 #include "libraft/cluster/founding_file.h"
 #include "libraft/core/describe.h"
-#include "libraft/disk/disk_env.h"
+#include "libraft/disk/held_directories.h"
 #include "libraft/log/log_store.h"
 #include "libraft/membership/reconfiguration.h"
 
@@ -69,7 +70,7 @@ std::string render(const RecoveryOrder& order) {
 }
 
 raft::Result<std::optional<RecoveryOrder>> read_recovery_order(const std::string& path) {
-  const auto content = DataDirectory(fs::path(path).parent_path()).read(path);
+  ASSIGN_OR_RETURN(const auto content, raft::SmallFiles(nullptr).read(path));
   if (!content) return std::optional<RecoveryOrder>();
   const std::string& text = *content;
   RecoveryOrder order;
@@ -104,17 +105,26 @@ raft::Result<std::shared_ptr<void>> lock_log(const DataDirectory& directory) {
 raft::Result<kv::CompleteState> apply_log(const RecoveryOptions& options, leveldb::Env& env,
                                           const DataDirectory& directory, const Identity& identity) {
   options.progress("reading the log and the database");
-  return kv::open_complete_state(
-      {.env = &env,
-       .paths = {.states = directory.states(), .log = directory.log()},
-       .cluster_id = identity.cluster,
-       .self = raft::NodeId(identity.member),
-       .initial_members = raft::members_of_first_state(MemberFiles(directory), identity),
-       .uncommitted = true,
-       .progress = [&options](raft::Index applied, raft::Index last) {
-         options.progress("applying the log: entry " + std::to_string(applied.value()) + " of " +
-                          std::to_string(last.value()));
-       }});
+  ASSIGN_OR_RETURN(auto initial_members, raft::members_of_first_state(MemberFiles(directory), identity));
+  const auto check_parts = [&](raft::EntryId applied, const raft::LogState& log) -> raft::Result<void> {
+    ASSIGN_OR_RETURN(Survey survey, MemberFiles({options.data_dir, options.wal_dir}).survey(identity));
+    survey.parts.opened = raft::OpenedParts::of(applied, log);
+    const auto refusal = judge_parts(survey);
+    return refusal ? fail(refusal->fault) : raft::Result<void>();
+  };
+  return kv::open_complete_state({.env = &env,
+                                  .paths = {.states = directory.states(), .log = directory.log()},
+                                  .cluster_id = identity.cluster,
+                                  .self = raft::NodeId(identity.member),
+                                  .initial_members = std::move(initial_members),
+                                  .uncommitted = true,
+                                  .progress =
+                                      [&options](raft::Index applied, raft::Index last) {
+                                        options.progress("applying the log: entry " +
+                                                         std::to_string(applied.value()) + " of " +
+                                                         std::to_string(last.value()));
+                                      },
+                                  .check_parts = check_parts});
 }
 
 /// Writes the state to `path` as that of a new cluster with one member.
@@ -152,8 +162,8 @@ raft::Result<void> copy_old_data(const RecoveryOptions& options) {
   const std::string copy = unfinished_copy(options.data_dir);
   std::error_code error;
   fs::remove_all(work_directory(options.data_dir), error);
-  if (!error) fs::create_directories(copy, error);
   if (error) return fail(ErrorCode::kIo, copy, error.message());
+  RETURN_IF_ERROR(raft::create_directories_durably(copy, raft::Owner::kOfDirectory));
   const DataDirectory old(options.data_dir);
   for (const std::string& part :
        {old.identity_file(), old.founding_file(), old.last_start_file(), old.states()}) {
@@ -277,6 +287,7 @@ raft::Result<bool> carry_out_order(const std::string& data_dir, const std::strin
   for (const raft::Index index : installed) {
     if (index < order->base.index) RETURN_IF_ERROR(kv::remove_database(env, kv::state_path(states, index)));
   }
+  RETURN_IF_ERROR(MemberFiles({data_dir, wal_dir}).record_start(order->identity.cluster, order->base.index));
   progress("replacing the identity");
   RETURN_IF_ERROR(DataDirectory(data_dir, wal_dir).replace_identity(order->identity));
   RETURN_IF_ERROR(DataDirectory(data_dir, wal_dir).record_log(order->identity));
@@ -306,8 +317,10 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
   const std::string applied = work_directory(data_dir) + "/applied";
   RETURN_IF_ERROR(link_tree(unfinished_copy(data_dir), applied));
 
-  const std::shared_ptr<leveldb::Env> env = options.env ? options.env : raft::make_disk_env({});
-  ASSIGN_OR_RETURN(kv::CompleteState state, apply_log(options, *env, applied, old));
+  const std::shared_ptr<leveldb::Env> env =
+      options.env ? options.env : raft::make_member_env({directory.states(), directory.log()});
+  ASSIGN_OR_RETURN(kv::CompleteState state,
+                   with_repair_advice(apply_log(options, *env, applied, old), directory));
   if (is_only_member(*state.machine, raft::NodeId(old.member))) {
     RETURN_IF_ERROR(forget_name(directory));
     return std::optional<Recovery>();
@@ -345,7 +358,7 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
   const RecoveryOrder order{
       .identity = recovery.identity, .base = base, .copy = name_of_copy(data_dir, old.cluster)};
   recovery.copy = DataDirectory(data_dir).home() + "/" + order.copy;
-  RETURN_IF_ERROR(raft::write_durably(directory.recovery_file(), render(order)));
+  RETURN_IF_ERROR(directory.write(directory.recovery_file(), render(order)));
   lock.reset();
   RETURN_IF_ERROR(carry_out_order(data_dir, options.wal_dir, options.progress, *env));
   return std::optional(std::move(recovery));
@@ -436,7 +449,8 @@ raft::Result<std::optional<Recovery>> recover_member(const RecoveryOptions& opti
 
 raft::Result<bool> finish_recovery(const std::string& data_dir, const std::string& wal_dir,
                                    const RecoveryProgress& progress) {
-  return carry_out_order(data_dir, wal_dir, progress, *raft::make_disk_env({}));
+  return carry_out_order(data_dir, wal_dir, progress,
+                         *raft::make_member_env({DataDirectory(data_dir).states(), wal_dir}));
 }
 
 bool was_recovered(const std::string& data_dir) {

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "libkv/directory/member_files.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/membership/reconfiguration.h"
 
@@ -68,11 +69,14 @@ raft::Result<void> order_resync(const Config& config, raft::NodeId self,
                                                       std::to_string(applied.value()) + "\n");
 }
 
-raft::Result<void> resync_if_ordered(Config& config) {
+raft::Result<void> resync_if_ordered(const DataDirectory& directory) {
+  ASSIGN_OR_RETURN(const auto order, MemberFiles(directory).read("resync"));
+  return order ? set_diverged_data_aside(directory, *order) : raft::Result<void>();
+}
+
+raft::Result<void> add_former_peers(Config& config) {
   const DataDirectory directory = config.directory();
-  if (const auto order = directory.read(directory.resync_file()))
-    RETURN_IF_ERROR(set_diverged_data_aside(directory, *order));
-  const auto peers = directory.read(former_peers_file(directory));
+  ASSIGN_OR_RETURN(const auto peers, MemberFiles(directory).read("former-peers"));
   if (!peers) return {};
   for (const std::string_view url : raft::split_list(*peers)) {
     if (!url.empty()) config.join_peers.emplace_back(url);

@@ -22,8 +22,11 @@ inline std::string former_peers_file(const DataDirectory& directory) {
 raft::Result<void> order_resync(const Config& config, raft::NodeId self,
                                 const std::vector<MemberInfo>& members, raft::Index applied);
 
-/// Carries out or continues that order, if there is one. From then on, adds the former peers to `config`,
-/// because the settings may name none, and makes it join them instead of founding a cluster.
-raft::Result<void> resync_if_ordered(Config& config);
+/// Carries out or continues that order, if there is one.
+raft::Result<void> resync_if_ordered(const DataDirectory& directory);
+
+/// From then on, the member joins its former peers instead of founding a cluster. Adds them to `config`,
+/// because the settings may name none.
+raft::Result<void> add_former_peers(Config& config);
 
 }  // namespace kv::member

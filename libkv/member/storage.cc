@@ -9,11 +9,13 @@
 #include "libkv/directory/migration.h"
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/states/state_directory.h"
+#include "libkv/member/advice.h"
 #include "libkv/member/last_start.h"
 #include "libkv/member/recovery.h"
 #include "libraft/cluster/participant.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/fail_stop_env.h"
+#include "libraft/disk/held_directories.h"
 #include "libraft/disk/tables.h"
 #include "libraft/log/recover.h"
 
@@ -74,7 +76,8 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
   auto storage = std::make_unique<Storage>();
   Storage& self = *storage;
   leveldb::Env* const disk = config.environment.disk;
-  self.env_ = disk != nullptr ? std::make_unique<raft::FailStopEnv>(disk) : raft::make_disk_env({});
+  self.env_ = disk != nullptr ? std::make_unique<raft::FailStopEnv>(disk)
+                              : raft::make_member_env({directory.log(), directory.states(), directory.top()});
   const raft::EntryId first = list.is_initial_member ? kBootstrapEntry : raft::EntryId();
   const auto from_version = [&self](std::uint32_t version) {
     return [&self, version] { return self.machine_ && self.machine_->command_version() >= version; };
@@ -88,7 +91,7 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
                                .may_use_segments = from_version(kSegmentsVersion),
                                .has_segment_thread = disk == nullptr};
   adjust.log(log_options);
-  ASSIGN_OR_RETURN(self.log_, raft::open_log_store(log_options));
+  ASSIGN_OR_RETURN(self.log_, with_repair_advice(raft::open_log_store(log_options), directory));
   RETURN_IF_ERROR(record_force_option(config, identity));
   // Later starts record the log only when it has turned out to fit the database.
   if (directory.is_first_start()) RETURN_IF_ERROR(directory.record_log(identity));
@@ -108,7 +111,9 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
     self.received_bytes_.store(bytes, std::memory_order_relaxed);
   };
   adjust.state(state);
-  ASSIGN_OR_RETURN(self.machine_, KvStateMachine::open(state));
+  ASSIGN_OR_RETURN(self.machine_, with_repair_advice(KvStateMachine::open(state), directory));
+  const auto opened = raft::OpenedParts::of(self.machine_->applied(), self.log_->initial_state());
+  RETURN_IF_ERROR(raft::accept_parts(MemberFiles(directory), identity, opened, config.environment.random()));
   return storage;
 }
 

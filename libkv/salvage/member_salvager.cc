@@ -71,7 +71,7 @@ raft::Result<RebuiltState> rebuild_from(leveldb::Env& files, const std::string& 
     header.compacted = end.mark->compacted;
     // The end marks of the last changes are missing. If the log has these changes, they must not be applied
     // twice.
-    if (end.revision > end.mark->revision) {
+    if (end.revision > end.mark->revision && !log.empty()) {
       RETURN_IF_ERROR(read_entries(files, log, [&](const raft::Entry& entry) {
         if (entry.index == end.mark->applied.index.next()) revision_max = end.mark->revision;
       }));

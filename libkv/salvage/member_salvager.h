@@ -18,7 +18,7 @@ struct RebuiltState {
 
 /// Builds a state in the directory `work`, which must exist on `disk`, from the newest database of a member
 /// that can be read. `files` are those of the member, and are not changed. Fails with kCorruption if nothing
-/// can be read.
+/// can be read. `paths.log` is empty if no log will be applied afterwards.
 KV_EXPORT raft::Result<RebuiltState> rebuild_state(leveldb::Env& files, const MemberPaths& paths,
                                                    std::uint64_t cluster_id, leveldb::Env& disk,
                                                    const std::string& work);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "libraft/base/result.h"
+#include "libraft/base/system_error.h"
 #include "libraft/export.h"
 
 namespace raft {
@@ -45,7 +46,7 @@ class RAFT_EXPORT NoDescriptorWait {
 
 /// Whether the text of an error contains that of EMFILE or ENFILE.
 inline bool names_lack_of_descriptors(std::string_view error) {
-  return error.contains("Too many open files");
+  return error.contains(kNoDescriptorText);
 }
 
 /// Records the error with which a file of a member could not be opened, if it is a lack of descriptors.

@@ -7,17 +7,19 @@
 #include <string_view>
 #include <vector>
 
+#include "libraft/base/ownership.h"
 #include "libraft/base/result.h"
 
 namespace raft {
 
-/// Replaces the file `path` atomically by one with this text, which only the user who runs the program can
-/// read. The new file is durable when the function returns. Errors: kNoSpace, kIo.
-RAFT_EXPORT Result<void> write_durably(const std::string& path, std::string_view text);
+/// Replaces the file `path` atomically by one with this text, which only its owner can read.
+/// The new file is durable when the function returns. Errors: kNoSpace, kIo.
+RAFT_EXPORT Result<void> write_durably(const std::string& path, std::string_view text,
+                                       Owner owner = Owner::kCaller);
 
 /// Creates a directory and those above it if they do not exist. They are durable when the function returns.
 /// Errors: kNoSpace, kIo.
-RAFT_EXPORT Result<void> create_directories_durably(const std::string& path);
+RAFT_EXPORT Result<void> create_directories_durably(const std::string& path, Owner owner = Owner::kCaller);
 
 /// Renames a file or directory, and syncs the directory of `to`. Errors: kNoSpace, kIo.
 RAFT_EXPORT Result<void> rename_durably(const std::string& from, const std::string& to);

@@ -45,7 +45,7 @@ std::string describe_former_cluster(const ClusterConfig& config, std::uint64_t c
 }
 
 bool FirstStart::is_due(const ClusterConfig& config) {
-  return !config.joins && !config.directory->read("identity");
+  return !config.joins && !config.directory->has("identity");
 }
 
 FirstStart::FirstStart(const ClusterConfig& config, LogSink log, Progress waiting,
@@ -76,8 +76,9 @@ Result<void> FirstStart::open() {
 
   const std::uint64_t options_hash = checksum(token_ + " " + config_.initial_cluster_text);
   // If the file is all that is left of a member, its nonce would let that member vote again.
-  auto stored = config_.directory->is_first_start() ? read_founding_file(*config_.directory) : std::nullopt;
-  if (stored && stored->options == options_hash && stored->state.self.member == initial_.self) {
+  ASSIGN_OR_RETURN(auto stored, read_founding_file(*config_.directory));
+  if (stored && config_.directory->is_first_start() && stored->options == options_hash &&
+      stored->state.self.member == initial_.self) {
     file_ = std::move(*stored);
   } else {
     file_ = {.options = options_hash,

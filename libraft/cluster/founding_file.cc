@@ -77,17 +77,22 @@ FoundingFile parse_founding(std::string_view text) {
 
 }  // namespace
 
-std::optional<FoundingFile> read_founding_file(const MemberDirectory& directory) {
-  const std::string text = directory.read(kFoundingFile).value_or("");
-  FoundingFile file = parse_founding(text);
+Result<std::optional<FoundingFile>> read_founding_file(const MemberDirectory& directory) {
+  ASSIGN_OR_RETURN(const auto text, directory.read(kFoundingFile));
+  FoundingFile file = parse_founding(text.value_or(""));
   return text == render(file) ? std::optional(std::move(file)) : std::nullopt;
 }
 
-std::vector<MemberInfo> members_of_first_state(const MemberDirectory& directory, const Identity& owner) {
-  auto file = read_founding_file(directory);
-  const bool is_founder = file && !file->imported && file->state.self.member.value() == owner.member &&
-                          founded_cluster(file->state.founders) == owner.cluster;
-  return is_founder ? std::move(file->members) : std::vector<MemberInfo>();
+std::vector<MemberInfo> members_of_first_state(FoundingFile file, const Identity& owner) {
+  const bool is_founder = !file.imported && file.state.self.member.value() == owner.member &&
+                          founded_cluster(file.state.founders) == owner.cluster;
+  return is_founder ? std::move(file.members) : std::vector<MemberInfo>();
+}
+
+Result<std::vector<MemberInfo>> members_of_first_state(const MemberDirectory& directory,
+                                                       const Identity& owner) {
+  ASSIGN_OR_RETURN(auto file, read_founding_file(directory));
+  return file ? members_of_first_state(std::move(*file), owner) : std::vector<MemberInfo>();
 }
 
 Result<void> write_founding_file(const MemberDirectory& directory, const FoundingFile& file) {

@@ -36,14 +36,16 @@ struct FoundingFile {
 };
 
 /// Returns nothing if the file does not exist, is damaged, or was written by a newer version. It is then as
-/// if the data directory had been lost before the cluster was founded, which is safe.
-RAFT_EXPORT std::optional<FoundingFile> read_founding_file(const MemberDirectory& directory);
+/// if the data directory had been lost before the cluster was founded, which is safe. A file that cannot be
+/// read is an error.
+RAFT_EXPORT Result<std::optional<FoundingFile>> read_founding_file(const MemberDirectory& directory);
 RAFT_EXPORT Result<void> write_founding_file(const MemberDirectory& directory, const FoundingFile& file);
 
 /// Returns the members from which the owner of the directory creates its first state. Empty unless it has
 /// founded its cluster without data: the first state of all others comes from a leader, a backup or an
 /// import.
-RAFT_EXPORT std::vector<MemberInfo> members_of_first_state(const MemberDirectory& directory,
-                                                           const Identity& owner);
+std::vector<MemberInfo> members_of_first_state(FoundingFile file, const Identity& owner);
+RAFT_EXPORT Result<std::vector<MemberInfo>> members_of_first_state(const MemberDirectory& directory,
+                                                                   const Identity& owner);
 
 }  // namespace raft

@@ -159,20 +159,18 @@ Result<MemberList> member_list_for_joining(const ClusterConfig& config,
   return answers.otherwise();
 }
 
-std::optional<MemberList> founded_member_list(const MemberDirectory& directory, const Identity& identity) {
-  auto founding = read_founding_file(directory);
-  if (!founding) return std::nullopt;
+MemberList founded_member_list(FoundingFile founding, const Identity& identity) {
   const MemberList known{.cluster = identity.cluster, .self = NodeId(identity.member)};
-  if (founding->imported && founded_cluster(founding->state.founders) == known.cluster) {
+  if (founding.imported && founded_cluster(founding.state.founders) == known.cluster) {
     // The state comes from the import or from the leader. A member that has moved late has another ID.
-    std::erase_if(founding->members, [&](const MemberInfo& member) {
-      return member.id == founding->state.self.member && member.id != known.self;
+    std::erase_if(founding.members, [&](const MemberInfo& member) {
+      return member.id == founding.state.self.member && member.id != known.self;
     });
-    return MemberList{.cluster = known.cluster, .self = known.self, .members = std::move(founding->members)};
+    return MemberList{.cluster = known.cluster, .self = known.self, .members = std::move(founding.members)};
   }
   // The initial state may not have reached the disk.
   MemberList list = known;
-  list.members = members_of_first_state(directory, identity);
+  list.members = members_of_first_state(std::move(founding), identity);
   list.is_initial_member = !list.members.empty();
   return list;
 }

@@ -13,6 +13,7 @@
 
 #include "libraft/base/result.h"
 #include "libraft/cluster/config.h"
+#include "libraft/cluster/founding_file.h"
 #include "libraft/core/membership.h"
 #include "libraft/core/types.h"
 #include "libraft/export.h"
@@ -99,8 +100,8 @@ RAFT_EXPORT bool any_member_list(const ClusterConfig& config, const std::vector<
 RAFT_EXPORT MemberList initial_member_list(const ClusterConfig& config);
 
 /// Returns the member that a data directory with this identity belongs to, even if the settings for the first
-/// start have changed since. Returns nothing if it has no file `founding`.
-std::optional<MemberList> founded_member_list(const MemberDirectory& directory, const Identity& identity);
+/// start have changed since.
+MemberList founded_member_list(FoundingFile founding, const Identity& identity);
 
 /// For a server that joins with an empty directory. Asks the other members which member this is, which takes
 /// up to a few seconds. While they have no leader, calls `waiting` and waits, until `stop` is requested.

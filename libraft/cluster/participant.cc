@@ -4,7 +4,6 @@
 #include <charconv>
 #include <utility>
 
-#include "libraft/base/descriptors.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
 #include "libraft/cluster/founding_file.h"
@@ -34,23 +33,33 @@ constexpr const char* kPromiseFile = "lease-reads";
 }  // namespace
 
 Result<void> check_former_cluster(const MemberDirectory& directory) {
-  const auto text = directory.read(kFormerClusterFile);
+  ASSIGN_OR_RETURN(const auto text, directory.read(kFormerClusterFile));
   if (!text) return {};
   return fail(ErrorCode::kMismatch, directory.path(kFormerClusterFile), *text + " and remove this file");
 }
 
 Result<void> claim_directory(const MemberDirectory& directory, const Identity& identity) {
-  if (!directory.read("identity")) RETURN_IF_ERROR(directory.begin_first_start());
+  if (!directory.has("identity")) RETURN_IF_ERROR(directory.begin_first_start());
   RETURN_IF_ERROR(directory.claim(identity));
-  return directory.check_log(identity);
+  return directory.check_log(identity, std::nullopt);
+}
+
+Result<void> accept_parts(const MemberDirectory& directory, const Identity& identity,
+                          const OpenedParts& opened, std::uint64_t random) {
+  RETURN_IF_ERROR(directory.check_log(identity, opened));
+  return directory.record_start(random, opened.last);
 }
 
 Result<void> keep_earlier_promise(const ClusterConfig& config) {
   const MemberDirectory& directory = *config.directory;
-  const std::string text = directory.read(kPromiseFile).value_or("");
-  std::uint32_t earlier_ms = 0;
-  std::from_chars(text.data(), text.data() + text.size(), earlier_ms);
-  const std::chrono::milliseconds earlier(earlier_ms);
+  ASSIGN_OR_RETURN(const auto text, directory.read(kPromiseFile));
+  std::chrono::milliseconds earlier(0);
+  if (text) {
+    // A damaged file may have had any number. This one is taken to be that of the settings.
+    auto earlier_ms = static_cast<std::uint32_t>(config.election_timeout.count());
+    std::from_chars(text->data(), text->data() + text->size(), earlier_ms);
+    earlier = std::chrono::milliseconds(earlier_ms);
+  }
   const auto promise = config.lease_reads ? config.election_timeout : std::chrono::milliseconds(0);
   if (promise == earlier) return {};
   if (promise < earlier) config.sleep(std::min(earlier, kPromiseMax));
@@ -77,13 +86,13 @@ Result<void> Participant::finish_start(const std::stop_token& stop) {
     return finish_start(stop);
   }
   RETURN_IF_ERROR(on_identified());
-  if (const auto lost = config_.directory->read(own_file(kLostHistoryFile)))
-    return fail(ErrorCode::kCorruption, config_.directory->path(own_file(kLostHistoryFile)), *lost);
+  ASSIGN_OR_RETURN(const auto lost, config_.directory->read(own_file(kLostHistoryFile)));
+  if (lost) return fail(ErrorCode::kCorruption, config_.directory->path(own_file(kLostHistoryFile)), *lost);
   // The peer port comes first. If it is in use, another process may be using the data directory as well. At
   // the first start it is open already, and answers the members that have not founded the cluster yet.
   if (!first_start_) RETURN_IF_ERROR(open_peer_port());
   RETURN_IF_ERROR(open_storage(first_start_.has_value()));
-  opened_log_ = config_.directory->log_inode();
+  opened_ = config_.directory->inodes();
   RETURN_IF_ERROR(keep_earlier_promise(config_));
   if (first_start_) {
     first_start_.reset();
@@ -91,7 +100,6 @@ Result<void> Participant::finish_start(const std::stop_token& stop) {
     RETURN_IF_ERROR(open_peer_port());
   }
   peers_.emplace(config_, list_, has_new_urls(), *transport_, log_);
-  RETURN_IF_ERROR(NoDescriptorWait::check());  // a member that could not read its promise must not vote
   ASSIGN_OR_RETURN(replica_, start_replica());
   is_running_ = true;
   return transport_->start_without_thread(
@@ -105,7 +113,8 @@ Result<MemberList> Participant::find_member_list(const std::stop_token& stop) {
   if (!identity && identity.error().code != ErrorCode::kNotFound) return fail(identity.error());
   if (identity) {
     ASSIGN_OR_RETURN(MemberList owner, check_owner(*identity));
-    return founded_member_list(*config_.directory, *identity).value_or(std::move(owner));
+    ASSIGN_OR_RETURN(auto founding, read_founding_file(*config_.directory));
+    return founding ? founded_member_list(std::move(*founding), *identity) : std::move(owner);
   }
   if (config_.has_lost_data) return MemberList{.is_lost = true};
   const auto waiting = [this, logged = std::string()](const std::string& reason) mutable {
@@ -140,7 +149,7 @@ bool Participant::is_settled() const {
 
 Result<void> Participant::open_peer_port() {
   ASSIGN_OR_RETURN(auto options, transport_options(config_, list_, log_));
-  const auto founding = read_founding_file(*config_.directory);
+  ASSIGN_OR_RETURN(const auto founding, read_founding_file(*config_.directory));
   if (founding && founded_cluster(founding->state.founders) == list_.cluster)
     founders_ = founding->state.founders;
   options.member_list = [this](std::string_view request) { return respond_to_member_list_request(request); };
@@ -218,7 +227,7 @@ void Participant::on_other_cluster(bool is_current, std::uint64_t cluster, NodeI
 
 Result<void> Participant::check_directory() const {
   return config_.directory->check_unchanged({.cluster = list_.cluster, .member = list_.self.value()},
-                                            opened_log_);
+                                            opened_);
 }
 
 Result<void> Participant::maintain() {

@@ -22,7 +22,7 @@
 #include "libraft/cluster/first_start.h"
 #include "libraft/cluster/member_list.h"
 #include "libraft/cluster/peers.h"
-#include "libraft/directory/small_files.h"
+#include "libraft/directory/member_directory.h"
 #include "libraft/export.h"
 #include "libraft/founding/founding.h"
 
@@ -33,6 +33,11 @@ RAFT_EXPORT Result<void> check_former_cluster(const MemberDirectory& directory);
 
 /// Makes the directory that of this member, and checks that it may open or create its log there.
 RAFT_EXPORT Result<void> claim_directory(const MemberDirectory& directory, const Identity& identity);
+
+/// The next step, when the log and the state are open: checks that they belong together, and records this
+/// start in both.
+RAFT_EXPORT Result<void> accept_parts(const MemberDirectory& directory, const Identity& identity,
+                                      const OpenedParts& opened, std::uint64_t random);
 
 /// With lease reads, a member promises the leader not to vote for an election timeout. If the last start
 /// promised more than this one does, waits until that has passed. Records the promise of this start.
@@ -113,7 +118,8 @@ class RAFT_EXPORT Participant {
   virtual Result<MemberList> check_owner(const Identity& owner) = 0;
   /// list() is known, and nothing is open yet.
   virtual Result<void> on_identified() { return {}; }
-  /// Calls claim_directory(), and opens the log and the state. `is_new`: a FirstStart has just ended.
+  /// Calls claim_directory(), opens the log and the state, and calls accept_parts(). `is_new`: a FirstStart
+  /// has just ended.
   virtual Result<void> open_storage(bool is_new) = 0;
   /// Whether the settings have new peer URLs for this member.
   [[nodiscard]] virtual bool has_new_urls() const { return false; }
@@ -139,7 +145,7 @@ class RAFT_EXPORT Participant {
   MemberList list_;
   Founders founders_;
   RunningReplica* replica_ = nullptr;  // set before is_running_
-  SmallFiles::Inode opened_log_;
+  MemberDirectory::Inodes opened_;
   Clock::time_point probation_end_;
   bool is_replaced_ = false;
   bool has_asked_leader_ = false;

@@ -1,3 +1,3 @@
 kvd_module(raft_directory
-  SOURCES member_directory.cc small_files.cc
+  SOURCES lineage.cc member_directory.cc parts.cc small_files.cc
   LINKS raft_disk raft_membership)

@@ -1,5 +1,10 @@
 #include "libraft/directory/member_directory.h"
 
+#include <leveldb/env.h>
+
+#include <algorithm>
+#include <utility>
+
 #include "libraft/disk/database.h"
 #include "libraft/membership/identity.h"
 
@@ -12,17 +17,49 @@ constexpr const char* kSetAsideFile = "set-aside";
 
 }  // namespace
 
-std::optional<std::string> MemberDirectory::read(const std::string& name) const {
-  return files_.read(path(name)).value_or("");
-}
-
 Result<void> MemberDirectory::write(const std::string& name, std::string_view text) const {
   return files_.write(path(name), text);
 }
 
-/// Empty if the file is missing, or cannot be read.
-std::string MemberDirectory::text_at(const std::string& file) const {
-  return files_.read(file).value_or("").value_or("");
+Result<StoredRecord<Identity>> MemberDirectory::read_identity_at(const std::string& file) const {
+  ASSIGN_OR_RETURN(const auto text, files_.read(file));
+  if (!text) return StoredRecord<Identity>();
+  if (const auto found = decode_identity(file, *text)) return StoredRecord{Content::kValid, *found};
+  if (text->empty() && file == owner_file(log()))
+    return StoredRecord<Identity>();  // it names no other member
+  return StoredRecord<Identity>{names_later_format(*text) ? Content::kOfLaterRelease : Content::kDamaged};
+}
+
+Result<StoredRecord<Lineage>> MemberDirectory::read_lineage_at(const std::string& file) const {
+  ASSIGN_OR_RETURN(const auto text, files_.read(file));
+  if (!text) return StoredRecord<Lineage>();
+  auto lineage = decode_lineage(*text);
+  if (lineage) return StoredRecord{Content::kValid, std::move(*lineage)};
+  const bool is_later = lineage.error().code == ErrorCode::kMismatch;
+  return StoredRecord<Lineage>{is_later ? Content::kOfLaterRelease : Content::kDamaged};
+}
+
+Result<void> MemberDirectory::read_owner(MemberParts& parts) const {
+  ASSIGN_OR_RETURN(parts.owner, read_identity_at(owner_file(log())));
+  parts.is_recovered = has_other_owner(parts) && was_recovered_from(parts.owner.value.cluster);
+  return {};
+}
+
+Result<MemberParts> MemberDirectory::read_parts(const std::optional<Identity>& owner) const {
+  MemberParts parts;
+  if (owner) {
+    parts.identity = {Content::kValid, *owner};
+  } else {
+    ASSIGN_OR_RETURN(parts.identity, read_identity_at(path(kIdentityFile)));
+  }
+  // In this order, because a member may start meanwhile, and the log may then be the newer one.
+  ASSIGN_OR_RETURN(parts.state_lineage, read_lineage_at(state_lineage_file()));
+  ASSIGN_OR_RETURN(parts.log_lineage, read_lineage_at(log_lineage_file()));
+  RETURN_IF_ERROR(read_owner(parts));
+  parts.has_state = files_.exists(state());
+  parts.is_first_start = is_first_start();
+  parts.has_log = has_log();
+  return parts;
 }
 
 bool MemberDirectory::has_log() const {
@@ -34,17 +71,12 @@ Result<void> MemberDirectory::compare(const Identity& found, const Identity& own
   return fail(ErrorCode::kMismatch, path(kIdentityFile), explain_owner(found, owner));
 }
 
-Result<void> MemberDirectory::check_has_owner() const {
-  if (files_.exists(path(kIdentityFile)) || !(has_log() || files_.exists(state()))) return {};
-  return fail(explain(Fault::kNoIdentity));
-}
-
 Result<void> MemberDirectory::begin_first_start() const {
   return write(kFirstStartFile, "");
 }
 
 bool MemberDirectory::is_first_start() const {
-  return files_.exists(path(kFirstStartFile));
+  return files_.env().FileExists(path(kFirstStartFile));
 }
 
 Result<void> MemberDirectory::end_first_start() const {
@@ -53,7 +85,7 @@ Result<void> MemberDirectory::end_first_start() const {
 
 Result<void> MemberDirectory::claim(const Identity& owner) const {
   RETURN_IF_ERROR(prepare());
-  if (!files_.exists(path(kIdentityFile))) return write(kIdentityFile, encode_identity(owner));
+  if (!has(kIdentityFile)) return write(kIdentityFile, encode_identity(owner));
   const auto found = identity();
   if (found) return compare(*found, owner);
   if (found.error().code != ErrorCode::kNotFound) return fail(found.error());
@@ -63,37 +95,48 @@ Result<void> MemberDirectory::claim(const Identity& owner) const {
 Result<void> MemberDirectory::record_log(const Identity& owner) const {
   const std::string file = owner_file(log());
   const std::string text = encode_identity(owner);
-  return text_at(file) == text ? Result<void>() : files_.write(file, text);
+  ASSIGN_OR_RETURN(const auto found, files_.read(file));
+  return found == text ? Result<void>() : files_.write(file, text);
+}
+
+/// After a crash between the steps, an older release may run, which records nothing. So the log must never
+/// list a start that the state has missed. Meanwhile the state fits the log with or without the new one.
+Result<void> MemberDirectory::record_start(std::uint64_t id, Index last) const {
+  ASSIGN_OR_RETURN(const auto of_state, read_lineage_at(state_lineage_file()));
+  ASSIGN_OR_RETURN(const auto of_log, read_lineage_at(log_lineage_file()));
+  const Lineage lineage = with_start(of_log.value, of_state.value, id, last);
+  if (of_state.is_valid()) {
+    const bool is_complete = std::ranges::count(of_log.value, of_state.value.back()) > 0;
+    const StartRecord& previous = is_complete ? of_state.value.back() : of_state.value.front();
+    RETURN_IF_ERROR(files_.write(state_lineage_file(), encode_lineage({previous, lineage.back()})));
+  }
+  RETURN_IF_ERROR(files_.write(log_lineage_file(), encode_lineage(lineage)));
+  return files_.write(state_lineage_file(), encode_lineage({lineage.back()}));
 }
 
 Result<void> MemberDirectory::check_log_owner(const Identity& owner) const {
-  const std::string text = text_at(owner_file(log()));
-  if (text.empty()) return {};
-  ASSIGN_OR_RETURN(const Identity found, decode_identity(owner_file(log()), text));
-  if (found == owner || (found.member == owner.member && was_recovered_from(found.cluster))) return {};
-  return fail(explain(Fault::kOtherLog));
+  MemberParts parts{.identity = {Content::kValid, owner}};
+  return read_owner(parts) && has_other_owner(parts) ? check_log(owner, std::nullopt) : Result<void>();
 }
 
-Result<void> MemberDirectory::check_log(const Identity& owner) const {
-  if (is_log_lost(
-          {.has_log = has_log(), .has_state = files_.exists(state()), .is_first_start = is_first_start()}))
-    return fail(explain(Fault::kLogLost));
-  return check_log_owner(owner);
-}
-
-Result<void> MemberDirectory::check_unchanged(const Identity& owner,
-                                              const SmallFiles::Inode& opened_log) const {
+Result<void> MemberDirectory::check_unchanged(const Identity& owner, const Inodes& opened) const {
   const std::string file = path(kIdentityFile);
-  for (const std::string& part : {file, log(), permanent_part()}) {
+  const std::array places{log(), permanent_part()};
+  for (const std::string& part : {file, places[0], places[1]}) {
     if (!files_.exists(part, true))
-      return fail(ErrorCode::kCorruption, part, "was removed while the member was running");
+      return fail(ErrorCode::kCorruption, part, "was removed while the member was running; put it back");
   }
-  if (const auto found = decode_identity(file, text_at(file))) RETURN_IF_ERROR(compare(*found, owner));
+  // A member does not stop because it cannot read these for the moment.
+  if (const auto found = read_identity_at(file); found && found->is_valid())
+    RETURN_IF_ERROR(compare(found->value, owner));
   RETURN_IF_ERROR(check_log_owner(owner));
-  if (const auto now = log_inode(); !opened_log || !now || now == opened_log) return {};
-  return fail(
-      ErrorCode::kCorruption, log(),
-      "was replaced while the member was running; put the original back, as it has the newest writes");
+  for (std::size_t i = 0; i < places.size(); ++i) {
+    if (const auto now = files_.inode(places[i]); !opened[i] || !now || now == opened[i]) continue;
+    return fail(
+        ErrorCode::kCorruption, places[i],
+        "was replaced while the member was running; put the original back, as it has the newest writes");
+  }
+  return {};
 }
 
 Result<void> MemberDirectory::order_set_aside() const {
@@ -102,7 +145,7 @@ Result<void> MemberDirectory::order_set_aside() const {
   return write(kSetAsideFile, ".replaced-" + std::to_string(number));
 }
 
-std::optional<std::string> MemberDirectory::set_aside_suffix() const {
+Result<std::optional<std::string>> MemberDirectory::set_aside_suffix() const {
   return read(kSetAsideFile);
 }
 

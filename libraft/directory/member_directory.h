@@ -1,6 +1,7 @@
-// The rules by which a data directory belongs to one member, and keeps it from voting without its log.
+// Reads and writes the files by which a data directory belongs to one member. parts.h decides about them.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -9,6 +10,7 @@
 
 #include "libraft/base/result.h"
 #include "libraft/core/membership.h"
+#include "libraft/directory/parts.h"
 #include "libraft/directory/small_files.h"
 #include "libraft/export.h"
 
@@ -18,6 +20,9 @@ namespace raft {
 /// functions only to add what their own files need. All changes are durable on return.
 class RAFT_EXPORT MemberDirectory {
  public:
+  /// Those of the log and of permanent_part().
+  using Inodes = std::array<SmallFiles::Inode, 2>;
+
   virtual ~MemberDirectory() = default;
 
   /// The path of the small file with this name.
@@ -28,16 +33,16 @@ class RAFT_EXPORT MemberDirectory {
   virtual Result<Identity> identity() const = 0;
   /// Calls check_usable(), and creates the directory.
   virtual Result<void> prepare() const = 0;
+  /// Returns kMismatch if the directory cannot be given to a member, such as one with data but no identity.
+  virtual Result<void> check_usable() const = 0;
+  /// Returns the result of find_fault() for the member `owner`, with a remedy.
+  virtual Result<void> check_log(const Identity& owner, const std::optional<OpenedParts>& opened) const = 0;
 
-  /// Returns a small file, or nothing if it does not exist. One that cannot be read seems empty.
-  [[nodiscard]] virtual std::optional<std::string> read(const std::string& name) const;
-  /// Replaces it atomically.
-  virtual Result<void> write(const std::string& name, std::string_view text) const;
+  /// These three are those of SmallFiles, for a name.
+  [[nodiscard]] bool has(const std::string& name) const { return files_.has_file(path(name)); }
+  Result<std::optional<std::string>> read(const std::string& name) const { return files_.read(path(name)); }
+  Result<void> write(const std::string& name, std::string_view text) const;
 
-  /// Returns kMismatch if there is data, but no identity.
-  Result<void> check_has_owner() const;
-  /// The same, with the checks of the layout.
-  virtual Result<void> check_usable() const { return check_has_owner(); }
   /// Records that the member has never voted, so that it may create a log.
   virtual Result<void> begin_first_start() const;
   [[nodiscard]] virtual bool is_first_start() const;
@@ -47,34 +52,38 @@ class RAFT_EXPORT MemberDirectory {
   Result<void> claim(const Identity& owner) const;
   /// Records in the log whose it is.
   Result<void> record_log(const Identity& owner) const;
-  /// Returns kMismatch if that is another member. A log of an older version does not say.
+  /// Ties the log and the state together by the random number `id` (lineage.h). They must have passed
+  /// check_log(), and must not change before. `last` is the end of the log.
+  Result<void> record_start(std::uint64_t id, Index last) const;
+  /// The part of check_log() that needs only the file `owner`. It passes if that cannot be read.
   Result<void> check_log_owner(const Identity& owner) const;
-  /// Also returns kCorruption if is_log_lost().
-  virtual Result<void> check_log(const Identity& owner) const;
   /// For a running member: returns an error if a part has vanished, or now belongs to another member.
-  /// `opened_log` is log_inode() at the start; a copy in its place would lack all later writes.
-  Result<void> check_unchanged(const Identity& owner, const SmallFiles::Inode& opened_log = {}) const;
-  [[nodiscard]] SmallFiles::Inode log_inode() const { return files_.inode(log()); }
+  /// `opened` is inodes() at the start; a copy in the place of a part would lack all later writes.
+  Result<void> check_unchanged(const Identity& owner, const Inodes& opened = {}) const;
+  [[nodiscard]] Inodes inodes() const { return {files_.inode(log()), files_.inode(permanent_part())}; }
   /// Orders that the next start moves the data out of the way, because the member was replaced.
   Result<void> order_set_aside() const;
   /// Returns the suffix for the names of the old data if there is such an order.
-  [[nodiscard]] std::optional<std::string> set_aside_suffix() const;
+  Result<std::optional<std::string>> set_aside_suffix() const;
   /// Renames `parts` and then the identity, and removes the order. It can be repeated after a crash.
   Result<void> set_aside(const std::vector<std::string>& parts, const std::string& suffix) const;
 
- protected:
-  enum class Fault : std::uint8_t { kNoIdentity, kLogLost, kOtherLog };
+  [[nodiscard]] static std::string owner_file(const std::string& log) { return log + "/owner"; }
+  [[nodiscard]] std::string log_lineage_file() const { return log() + "/" + kLineageFile; }
+  [[nodiscard]] virtual std::string state_lineage_file() const = 0;
 
+ protected:
   /// See SmallFiles.
   explicit MemberDirectory(leveldb::Env* disk) : files_(disk) {}
 
   [[nodiscard]] const SmallFiles& files() const { return files_; }
   [[nodiscard]] bool has_log() const;
-  [[nodiscard]] static std::string owner_file(const std::string& log) { return log + "/owner"; }
+  /// Reads what all layouts have. `owner` takes the place of the stored identity.
+  Result<MemberParts> read_parts(const std::optional<Identity>& owner) const;
+  Result<StoredRecord<Identity>> read_identity_at(const std::string& file) const;
 
  private:
-  /// These two say what is wrong, and what to do.
-  [[nodiscard]] virtual Error explain(Fault fault) const = 0;
+  /// Says whose the directory is, and what to do.
   [[nodiscard]] virtual std::string explain_owner(const Identity& found, const Identity& owner) const = 0;
   /// What exists whenever the member runs, besides the identity and the directory of the log.
   [[nodiscard]] virtual std::string permanent_part() const = 0;
@@ -82,7 +91,8 @@ class RAFT_EXPORT MemberDirectory {
   [[nodiscard]] virtual bool was_recovered_from(std::uint64_t /*cluster*/) const { return false; }
 
   Result<void> compare(const Identity& found, const Identity& owner) const;
-  [[nodiscard]] std::string text_at(const std::string& file) const;
+  Result<void> read_owner(MemberParts& parts) const;
+  Result<StoredRecord<Lineage>> read_lineage_at(const std::string& file) const;
 
   const SmallFiles files_;
 };

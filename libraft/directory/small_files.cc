@@ -1,8 +1,11 @@
 #include "libraft/directory/small_files.h"
 
+#include <fcntl.h>
 #include <leveldb/env.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
+#include <cerrno>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -10,9 +13,24 @@
 
 #include "libraft/base/descriptors.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/system_error.h"
 #include "libraft/disk/database.h"
 
 namespace raft {
+namespace {
+
+Result<std::optional<std::string>> read_from_file_system(const std::string& path) {
+  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return fail(system_error(path, errno));
+  struct stat found{};
+  auto text = ::fstat(fd, &found) == 0 ? read_at(fd, 0, static_cast<std::size_t>(found.st_size), path)
+                                       : fail(system_error(path, errno));
+  ::close(fd);
+  if (!text) return fail(std::move(text.error()));
+  return std::move(*text);
+}
+
+}  // namespace
 
 leveldb::Env& SmallFiles::env() const {
   return is_file_system() ? *leveldb::Env::Default() : *disk_;
@@ -39,6 +57,10 @@ bool SmallFiles::exists(const std::string& path, bool if_unknown) const {
   return if_unknown;
 }
 
+bool SmallFiles::has_file(const std::string& path) const {
+  return is_file_system() ? exists(path, true) : disk_->FileExists(path);
+}
+
 SmallFiles::Inode SmallFiles::inode(const std::string& path) const {
   struct stat found{};
   if (!is_file_system() || ::stat(path.c_str(), &found) != 0) return std::nullopt;
@@ -46,15 +68,20 @@ SmallFiles::Inode SmallFiles::inode(const std::string& path) const {
 }
 
 Result<std::optional<std::string>> SmallFiles::read(const std::string& path) const {
-  if (!exists(path)) return std::nullopt;
-  auto text = read_file(env(), path);
+  if (!has_file(path)) return std::nullopt;
+  if (is_file_system()) {
+    auto text = read_from_file_system(path);
+    return text || has_file(path) ? std::move(text) : std::nullopt;  // it may just have been removed
+  }
+  auto text = read_file(*disk_, path);
   if (text) return std::move(*text);
   note_if_lack_of_descriptors(text.error().what);
   return fail(text.error());
 }
 
 Result<void> SmallFiles::write(const std::string& path, std::string_view text) const {
-  return is_file_system() ? write_durably(path, text) : replace_file(*disk_, path, path + ".new", text);
+  return is_file_system() ? write_durably(path, text, Owner::kOfDirectory)
+                          : replace_file(*disk_, path, path + ".new", text);
 }
 
 Result<void> SmallFiles::remove(const std::string& path) const {

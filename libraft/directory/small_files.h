@@ -16,8 +16,7 @@ class Env;
 
 namespace raft {
 
-/// All changes are durable on return. A lack of descriptors is recorded (libraft/base/descriptors.h), because
-/// callers may take the file for missing or empty. Thread-safe.
+/// All changes are durable on return. What root writes belongs to the owner of the directory. Thread-safe.
 class RAFT_EXPORT SmallFiles {
  public:
   /// `disk` must outlive this object; null means the machine's files.
@@ -29,10 +28,12 @@ class RAFT_EXPORT SmallFiles {
   [[nodiscard]] std::string anchored(const std::string& path) const;
   /// Also for directories.
   [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;
+  /// Only for files. One that cannot be looked up counts as there, so that nobody takes its place.
+  [[nodiscard]] bool has_file(const std::string& path) const;
   /// The device and the inode, which tell a directory from its copy. Nothing if they are not known.
   using Inode = std::optional<std::pair<std::uint64_t, std::uint64_t>>;
   [[nodiscard]] Inode inode(const std::string& path) const;
-  /// Returns nothing if the file does not exist.
+  /// Returns nothing if the file does not exist, and an error if it cannot be read.
   Result<std::optional<std::string>> read(const std::string& path) const;
   /// Replaces the file atomically.
   Result<void> write(const std::string& path, std::string_view text) const;

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "libraft/base/bytes.h"
+#include "libraft/base/system_error.h"
 #include "libraft/disk/crc32c.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/log_format.h"
@@ -82,7 +83,7 @@ Error database_error(const leveldb::Status& status, const std::string& where) {
   ErrorCode code = ErrorCode::kIo;
   if (status.IsCorruption()) code = ErrorCode::kCorruption;
   if (status.IsNotFound()) code = ErrorCode::kNotFound;
-  if (text.contains("No space left") || text.contains("Disk quota exceeded")) code = ErrorCode::kNoSpace;
+  if (text.contains(kNoSpaceText) || text.contains(kNoQuotaText)) code = ErrorCode::kNoSpace;
   return {code, where, text};
 }
 

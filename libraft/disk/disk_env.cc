@@ -1,69 +1,99 @@
 #include "libraft/disk/disk_env.h"
 
+#include <fcntl.h>
 #include <leveldb/env.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <atomic>
-#include <filesystem>
+#include <cerrno>
+#include <cstdio>
+#include <utility>
 #include <vector>
 
 #include "libraft/base/worker.h"
 #include "libraft/disk/database_thread.h"
 #include "libraft/disk/descriptor_wait.h"
+#include "libraft/disk/file_lock.h"
 #include "libraft/disk/files.h"
 #include "libraft/disk/gradual_release.h"
+#include "libraft/disk/held_directories.h"
 
 namespace raft {
 namespace {
 
 using leveldb::Status;
 
-/// Uses LevelDB's default Env for everything else: time, sequential reads and locks.
+/// Uses LevelDB's default Env for what does not concern files.
 class PosixEnv final : public leveldb::EnvWrapper {
  public:
-  explicit PosixEnv(const DiskOptions& options)
-      : leveldb::EnvWrapper(leveldb::Env::Default()), options_(options) {}
+  PosixEnv(const DiskOptions& options, std::vector<std::string> directories)
+      : leveldb::EnvWrapper(leveldb::Env::Default()), options_(options), held_(std::move(directories)) {}
 
   Status NewSequentialFile(const std::string& path, leveldb::SequentialFile** file) override {
-    return with_descriptor(path, [&] { return target()->NewSequentialFile(path, file); });
+    return open_sequential(held_.find(path), file);
   }
   Status NewRandomAccessFile(const std::string& path, leveldb::RandomAccessFile** file) override {
-    return open_random(path, file);
+    return open_random(held_.find(path), file);
   }
   Status NewWritableFile(const std::string& path, leveldb::WritableFile** file) override {
-    return open_writable(path, options_, file);
+    return open_writable(held_.find(path), options_, file);
   }
+  bool FileExists(const std::string& path) override { return status_of(held_.find(path)).has_value(); }
   Status GetChildren(const std::string& directory, std::vector<std::string>* names) override {
-    return with_descriptor(directory, [&] { return target()->GetChildren(directory, names); });
+    return read_names(held_.find(directory), *names);
   }
   /// For log files, returns the size of the written part without the preallocated space.
   Status GetFileSize(const std::string& path, std::uint64_t* bytes) override {
-    Status status = target()->GetFileSize(path, bytes);
-    if (status.ok() && path.ends_with(".log")) *bytes = first_hole(path).value_or(*bytes);
-    return status;
+    const FilePlace place = held_.find(path);
+    const auto found = status_of(place);
+    *bytes = found ? static_cast<std::uint64_t>(found->st_size) : 0;
+    if (!found) return errno_status(path, errno);
+    if (path.ends_with(".log")) *bytes = first_hole(place).value_or(*bytes);
+    return Status::OK();
   }
   Status RemoveFile(const std::string& path) override {
-    const int held = GradualRelease::hold(path);
-    Status status = sync_parent_after(target()->RemoveFile(path), path);
+    const FilePlace place = held_.find(path);
+    const int held = GradualRelease::hold(place);
+    Status status = sync_parent_after(::unlinkat(place.directory, place.name.c_str(), 0), place);
     gradual_release_.release(held);
     return status;
   }
   Status DeleteFile(const std::string& path) override { return RemoveFile(path); }
   Status RenameFile(const std::string& from, const std::string& to) override {
-    return sync_parent_after(target()->RenameFile(from, to), to);
+    const FilePlace source = held_.find(from);
+    const FilePlace place = held_.find(to);
+    if (::renameat(source.directory, source.name.c_str(), place.directory, place.name.c_str()) != 0)
+      return errno_status(from, errno);
+    return sync_parent_directory(place);
   }
   Status CreateDir(const std::string& path) override {
-    std::error_code ignored;
-    if (std::filesystem::is_directory(path, ignored)) return Status::OK();
-    return sync_parent_after(target()->CreateDir(path), path);
+    const FilePlace place = held_.find(path);
+    if (const auto found = status_of(place); found && S_ISDIR(found->st_mode)) return Status::OK();
+    const Status created = with_descriptor(path, [&] {
+      const bool has_failed = create_directory_at(place.directory, place.name, 0755, place.owner()) != 0;
+      return has_failed ? errno_status(path, errno) : Status::OK();
+    });
+    return created.ok() ? sync_parent_directory(place) : created;
   }
-  /// LevelDB's error only names the failed system call. This one adds that another process uses the
-  /// directory.
+  Status RemoveDir(const std::string& path) override {
+    const FilePlace place = held_.find(path);
+    const bool has_failed = ::unlinkat(place.directory, place.name.c_str(), AT_REMOVEDIR) != 0;
+    return has_failed ? errno_status(path, errno) : Status::OK();
+  }
+  Status DeleteDir(const std::string& path) override { return RemoveDir(path); }
   Status LockFile(const std::string& path, leveldb::FileLock** lock) override {
+    *lock = nullptr;
     if (const auto started = background_.start(); !started) return Status::IOError(started.error().text());
     has_thread_ = true;
-    Status status = with_descriptor(path, [&] { return target()->LockFile(path, lock); });
-    if (!status.ToString().contains("lock " + path)) return status;  // it may have failed to open the file
-    return Status::IOError(path, "in use by another process (" + status.ToString() + ")");
+    std::unique_ptr<leveldb::FileLock> taken;
+    Status status = with_descriptor(path, [&] { return lock_file(held_.find(path), taken); });
+    *lock = taken.release();
+    return status;
+  }
+  Status UnlockFile(leveldb::FileLock* lock) override {
+    const std::unique_ptr<leveldb::FileLock> released(lock);
+    return Status::OK();
   }
   void Schedule(void (*function)(void*), void* argument) override {
     if (!has_thread_) return run_on_database_thread(function, argument);
@@ -71,11 +101,19 @@ class PosixEnv final : public leveldb::EnvWrapper {
   }
 
  private:
-  static Status sync_parent_after(const Status& change, const std::string& path) {
-    return change.ok() ? sync_parent_directory(path) : change;
+  /// Sets errno if it returns nothing.
+  static std::optional<struct stat> status_of(const FilePlace& place) {
+    struct stat found{};
+    if (::fstatat(place.directory, place.name.c_str(), &found, 0) != 0) return std::nullopt;
+    return found;
+  }
+  /// `result` is that of the system call that has changed the file.
+  static Status sync_parent_after(int result, const FilePlace& place) {
+    return result == 0 ? sync_parent_directory(place) : errno_status(place.path, errno);
   }
 
   const DiskOptions options_;
+  HeldDirectories held_;
   GradualRelease gradual_release_;
   std::atomic<bool> has_thread_ = false;
   /// Not shared: a member that waits there for a descriptor or its disk would keep others from stopping.
@@ -85,11 +123,15 @@ class PosixEnv final : public leveldb::EnvWrapper {
 }  // namespace
 
 std::unique_ptr<leveldb::Env> make_posix_env(const DiskOptions& options) {
-  return std::make_unique<PosixEnv>(options);
+  return std::make_unique<PosixEnv>(options, std::vector<std::string>());
 }
 
 std::unique_ptr<FailStopEnv> make_disk_env(const DiskOptions& options) {
   return std::make_unique<FailStopEnv>(make_posix_env(options));
+}
+
+std::unique_ptr<FailStopEnv> make_member_env(std::vector<std::string> directories) {
+  return std::make_unique<FailStopEnv>(std::make_unique<PosixEnv>(DiskOptions(), std::move(directories)));
 }
 
 }  // namespace raft

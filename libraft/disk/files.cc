@@ -1,17 +1,16 @@
 #include "libraft/disk/files.h"
 
+#include <dirent.h>
 #include <fcntl.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
-#include <cstring>
-#include <filesystem>
 #include <memory>
-#include <system_error>
 #include <utility>
 
+#include "libraft/base/system_error.h"
 #include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/log_format.h"
@@ -34,20 +33,11 @@ constexpr std::uint64_t kZeroedBytes = 256U << 10U;
 /// so the disk would write twice as much.
 constexpr std::uint64_t kSmallWriteBytesMax = 32U << 10U;
 
-Status errno_status(const std::string& path, int error) {
-  const std::string text = std::strerror(error);
-  return error == ENOENT ? Status::NotFound(path, text) : Status::IOError(path, text);
-}
-
-std::string parent_of(const std::string& path) {
-  const std::string parent = std::filesystem::path(path).parent_path().string();
-  return parent.empty() ? "." : parent;
-}
-
-Status open_descriptor(const std::string& path, int flags, int& fd) {
-  return with_descriptor(path, [&] {
-    fd = ::open(path.c_str(), flags | O_CLOEXEC, 0600);
-    return fd < 0 ? errno_status(path, errno) : Status::OK();
+Status open_descriptor(const FilePlace& place, int flags, int& fd) {
+  return with_descriptor(place.path, [&] {
+    fd = (flags & O_CREAT) != 0 ? open_or_create(place, flags, 0600)
+                                : ::openat(place.directory, place.name.c_str(), flags | O_CLOEXEC);
+    return fd < 0 ? errno_status(place.path, errno) : Status::OK();
   });
 }
 
@@ -230,6 +220,28 @@ class PosixRandomFile final : public leveldb::RandomAccessFile {
   const int fd_;
 };
 
+class PosixSequentialFile final : public leveldb::SequentialFile {
+ public:
+  PosixSequentialFile(std::string path, int fd) : path_(std::move(path)), fd_(fd) {}
+  ~PosixSequentialFile() override { ::close(fd_); }
+
+  Status Read(std::size_t n, Slice* result, char* scratch) override {
+    for (;;) {
+      const ssize_t got = ::read(fd_, scratch, n);
+      *result = Slice(scratch, static_cast<std::size_t>(std::max<ssize_t>(got, 0)));
+      if (got >= 0) return Status::OK();
+      if (errno != EINTR) return errno_status(path_, errno);
+    }
+  }
+  Status Skip(std::uint64_t n) override {
+    return ::lseek(fd_, static_cast<off_t>(n), SEEK_CUR) < 0 ? errno_status(path_, errno) : Status::OK();
+  }
+
+ private:
+  const std::string path_;
+  const int fd_;
+};
+
 }  // namespace
 
 ReadAhead::ReadAhead() {
@@ -244,37 +256,71 @@ bool ReadAhead::is_active() {
   return reads_ahead;
 }
 
-Status sync_parent_directory(const std::string& path) {
-  const std::string directory = parent_of(path);
+Status errno_status(const std::string& path, int error) {
+  const std::string text = describe_errno(error);
+  return error == ENOENT ? Status::NotFound(path, text) : Status::IOError(path, text);
+}
+
+int open_or_create(const FilePlace& place, int flags, mode_t mode) {
+  const int fd = create_file_at(place.directory, place.name, flags | O_CLOEXEC, mode, place.owner());
+  if (fd >= 0 || errno != EEXIST) return fd;
+  return ::openat(place.directory, place.name.c_str(), flags | O_CREAT | O_CLOEXEC, mode);
+}
+
+Status sync_parent_directory(const FilePlace& place) {
+  const FilePlace directory = place.parent();
   int fd = -1;
   if (Status status = open_descriptor(directory, O_RDONLY | O_DIRECTORY, fd); !status.ok()) return status;
   const int error = ::fsync(fd) != 0 ? errno : 0;
   ::close(fd);
-  return error == 0 ? Status::OK() : errno_status(directory, error);
+  return error == 0 ? Status::OK() : errno_status(directory.path, error);
 }
 
-std::optional<std::uint64_t> first_hole(const std::string& path) {
-  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+Status read_names(const FilePlace& directory, std::vector<std::string>& names) {
+  names.clear();
+  int fd = -1;
+  if (Status status = open_descriptor(directory, O_RDONLY | O_DIRECTORY, fd); !status.ok()) return status;
+  DIR* const entries = ::fdopendir(fd);
+  while (entries != nullptr) {
+    errno = 0;
+    const dirent* const entry = ::readdir(entries);
+    if (entry == nullptr) break;
+    names.emplace_back(entry->d_name);
+  }
+  const int error = errno;
+  entries != nullptr ? ::closedir(entries) : ::close(fd);
+  return error == 0 ? Status::OK() : errno_status(directory.path, error);
+}
+
+std::optional<std::uint64_t> first_hole(const FilePlace& place) {
+  const int fd = ::openat(place.directory, place.name.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) return std::nullopt;
   const off_t hole = ::lseek(fd, 0, SEEK_HOLE);
   ::close(fd);
   return hole < 0 ? std::nullopt : std::optional<std::uint64_t>(hole);
 }
 
-Status open_writable(const std::string& path, const DiskOptions& options, leveldb::WritableFile** file) {
+Status open_writable(const FilePlace& place, const DiskOptions& options, leveldb::WritableFile** file) {
   *file = nullptr;
   int fd = -1;
-  if (Status status = open_descriptor(path, O_RDWR | O_CREAT | O_TRUNC, fd); !status.ok()) return status;
-  auto opened = std::make_unique<PosixWritableFile>(path, fd, options);
-  Status status = sync_parent_directory(path);
+  if (Status status = open_descriptor(place, O_RDWR | O_CREAT | O_TRUNC, fd); !status.ok()) return status;
+  auto opened = std::make_unique<PosixWritableFile>(place.path, fd, options);
+  Status status = sync_parent_directory(place);
   if (status.ok()) *file = opened.release();
   return status;
 }
 
-Status open_random(const std::string& path, leveldb::RandomAccessFile** file) {
+Status open_random(const FilePlace& place, leveldb::RandomAccessFile** file) {
   int fd = -1;
-  Status status = open_descriptor(path, O_RDONLY, fd);
-  *file = status.ok() ? std::make_unique<PosixRandomFile>(path, fd).release() : nullptr;
+  Status status = open_descriptor(place, O_RDONLY, fd);
+  *file = status.ok() ? std::make_unique<PosixRandomFile>(place.path, fd).release() : nullptr;
+  return status;
+}
+
+Status open_sequential(const FilePlace& place, leveldb::SequentialFile** file) {
+  int fd = -1;
+  Status status = open_descriptor(place, O_RDONLY, fd);
+  *file = status.ok() ? std::make_unique<PosixSequentialFile>(place.path, fd).release() : nullptr;
   return status;
 }
 

@@ -8,25 +8,37 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "libraft/disk/disk_env.h"
+#include "libraft/disk/held_directories.h"
 
 namespace raft {
 
-/// Syncs the directory that contains `path`, which makes its creation, renaming or removal durable.
-leveldb::Status sync_parent_directory(const std::string& path);
+/// NotFound for ENOENT, and otherwise an IOError.
+leveldb::Status errno_status(const std::string& path, int error);
+
+/// Like openat() with O_CREAT. A new file belongs to FilePlace::owner().
+int open_or_create(const FilePlace& place, int flags, mode_t mode);
+
+/// Syncs the directory that contains a file, which makes its creation, renaming or removal durable.
+leveldb::Status sync_parent_directory(const FilePlace& place);
+
+/// Like leveldb::Env::GetChildren().
+leveldb::Status read_names(const FilePlace& directory, std::vector<std::string>& names);
 
 /// Returns the offset of the first hole in a file, with the precision of a page. In a preallocated log file,
 /// the written part ends there. Returns nullopt if the offset cannot be determined.
-std::optional<std::uint64_t> first_hole(const std::string& path);
+std::optional<std::uint64_t> first_hole(const FilePlace& place);
 
-/// Opens `path` for writing. Creates the file durably, or truncates it if it exists.
-leveldb::Status open_writable(const std::string& path, const DiskOptions& options,
+/// Opens a file for writing. Creates the file durably, or truncates it if it exists.
+leveldb::Status open_writable(const FilePlace& place, const DiskOptions& options,
                               leveldb::WritableFile** file);
 
-/// Opens `path` for reading with pread. A disk error is then returned as a status, whereas it would end the
+/// Opens a file for reading with pread. A disk error is then returned as a status, whereas it would end the
 /// process if the file were mapped into memory (libraft/disk/README.md#f7).
-leveldb::Status open_random(const std::string& path, leveldb::RandomAccessFile** file);
+leveldb::Status open_random(const FilePlace& place, leveldb::RandomAccessFile** file);
+leveldb::Status open_sequential(const FilePlace& place, leveldb::SequentialFile** file);
 
 class MemoryRandomFile final : public leveldb::RandomAccessFile {
  public:

@@ -65,8 +65,8 @@ void shorten(int file, const std::stop_token& stop) {
 
 }  // namespace
 
-int GradualRelease::hold(const std::string& path) {
-  const int file = ::open(path.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW);
+int GradualRelease::hold(const FilePlace& place) {
+  const int file = ::openat(place.directory, place.name.c_str(), O_RDWR | O_CLOEXEC | O_NOFOLLOW);
   if (file >= 0 && size_of(file) <= kStepBytes) {
     ::close(file);
     return -1;

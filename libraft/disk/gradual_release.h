@@ -1,9 +1,8 @@
 // Releases the disk space of removed files in small steps.
 #pragma once
 
-#include <string>
-
 #include "libraft/base/worker.h"
+#include "libraft/disk/held_directories.h"
 
 namespace raft {
 
@@ -15,7 +14,7 @@ class GradualRelease {
  public:
   /// Opens a file that is about to be removed, which keeps its space until release(). Returns -1 if this is
   /// not possible or not worth while; the space is then released at once.
-  static int hold(const std::string& path);
+  static int hold(const FilePlace& place);
   /// The file was removed, or has to remain. Does not wait. `held` may be -1.
   void release(int held);
 

@@ -18,6 +18,8 @@ namespace {
 // The complete file, with two hexadecimal numbers. Later formats change the first line.
 constexpr const char* kIdentityFormat = "kvd data directory, format 1\ncluster %016llx\nmember %016llx\n";
 
+}  // namespace
+
 bool names_later_format(std::string_view text) {
   constexpr std::string_view kHead = "kvd data directory, format ";
   if (!text.starts_with(kHead)) return false;
@@ -25,8 +27,6 @@ bool names_later_format(std::string_view text) {
   std::from_chars(text.data() + kHead.size(), text.data() + text.size(), format);
   return format > 1;
 }
-
-}  // namespace
 
 std::string encode_identity(const Identity& identity) {
   char text[128];
@@ -45,10 +45,6 @@ Result<Identity> decode_identity(const std::string& path, const std::string& fou
     return fail(ErrorCode::kMismatch, path, fault + "; the data directory was not changed");
   }
   return Identity{cluster, member};
-}
-
-bool is_log_lost(const DirectoryParts& parts) {
-  return !parts.has_log && (!parts.is_first_start || parts.has_state);
 }
 
 std::uint64_t hashed_id(const std::string& text) {

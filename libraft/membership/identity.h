@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "libraft/base/result.h"
@@ -15,14 +16,8 @@ RAFT_EXPORT std::string encode_identity(const Identity& identity);
 /// Returns kMismatch if `found`, the content of the file `path`, has another format.
 RAFT_EXPORT Result<Identity> decode_identity(const std::string& path, const std::string& found);
 
-/// What is in a data directory that belongs to a member.
-struct DirectoryParts {
-  bool has_log = false;
-  bool has_state = false;
-  bool is_first_start = false;  ///< it records that the member has never voted
-};
-/// Whether the member must not create a new log, because it may have voted with an earlier one.
-RAFT_EXPORT bool is_log_lost(const DirectoryParts& parts);
+/// Whether a text that decode_identity() refuses is that of a later release, and not damaged.
+RAFT_EXPORT bool names_later_format(std::string_view text);
 
 /// The first eight bytes, big-endian, of the SHA-1 hash of `text`.
 RAFT_EXPORT std::uint64_t hashed_id(const std::string& text);

@@ -14,20 +14,8 @@ constexpr const char* kAdviceForLostParts =
 
 }  // namespace
 
-std::optional<std::string> NodeDirectory::read(const std::string& name) const {
-  const auto text = files().read(path(name));
-  if (text) return *text;
-  reads_ = fail(text.error());
-  return "";
-}
-
-Result<void> NodeDirectory::write(const std::string& name, std::string_view text) const {
-  return reads_ ? MemberDirectory::write(name, text) : reads_;
-}
-
 Result<Identity> NodeDirectory::read_identity(const std::string& name) const {
-  const auto text = read(name);
-  RETURN_IF_ERROR(reads_);
+  ASSIGN_OR_RETURN(const auto text, read(name));
   if (!text) return fail(ErrorCode::kNotFound, path(name), std::string("is missing") + kAdviceForLostParts);
   return decode_identity(path(name), *text);
 }
@@ -37,10 +25,9 @@ Result<Identity> NodeDirectory::identity() const {
 }
 
 Result<void> NodeDirectory::update() const {
-  if (const auto suffix = set_aside_suffix()) {
-    RETURN_IF_ERROR(reads_);
-    RETURN_IF_ERROR(set_aside({log(), state(), path("state.received")}, *suffix));
-  }
+  ASSIGN_OR_RETURN(const auto suffix, set_aside_suffix());
+  if (suffix)
+    RETURN_IF_ERROR(set_aside({log(), state(), path("state.received"), state_lineage_file()}, *suffix));
   if (files().exists(path(kIdentityName), true) || files().exists(owner_file(log()), true) || !has_log())
     return {};
   RETURN_IF_ERROR(write(kOptionsName, encode_identity(configured_)));
@@ -69,13 +56,43 @@ Result<void> NodeDirectory::begin_first_start() const {
   return MemberDirectory::begin_first_start();
 }
 
-Error NodeDirectory::explain(Fault fault) const {
+Result<void> NodeDirectory::check_usable() const {
+  ASSIGN_OR_RETURN(const MemberParts parts, read_parts(std::nullopt));
+  if (find_fault(parts) != PartFault::kNoIdentity) return {};
+  return fail(explain(PartFault::kNoIdentity, parts));
+}
+
+Result<void> NodeDirectory::check_log(const Identity& owner, const std::optional<OpenedParts>& opened) const {
+  ASSIGN_OR_RETURN(MemberParts parts, read_parts(owner));
+  parts.opened = opened;
+  const auto fault = find_fault(parts);
+  return fault ? fail(explain(*fault, parts)) : Result<void>();
+}
+
+Error NodeDirectory::explain(PartFault fault, const MemberParts& parts) const {
   const std::string advice = kAdviceForLostParts;
-  if (fault == Fault::kNoIdentity)
-    return {ErrorCode::kMismatch, root_, "contains data, but no identity file" + advice};
-  if (fault == Fault::kLogLost) return {ErrorCode::kCorruption, log(), "the Raft log is missing" + advice};
-  return {ErrorCode::kMismatch, log(),
-          "belongs to another member or cluster, so the log of this one is missing" + advice};
+  switch (fault) {
+    case PartFault::kNoIdentity:
+    case PartFault::kBadIdentity:
+      return {ErrorCode::kMismatch, root_, "contains data, but no identity file" + advice};
+    case PartFault::kLaterFormat:
+      return {ErrorCode::kMismatch, root_, "has a format that this version does not support"};
+    case PartFault::kDamagedOwner:
+      return {ErrorCode::kMismatch, owner_file(log()),
+              "is damaged; if this is the node's own log, replace it with a copy of the file identity"};
+    case PartFault::kOtherLog:
+    case PartFault::kUnknownLog:
+      return {ErrorCode::kMismatch, log(),
+              "belongs to another member or cluster, so the log of this one is missing" + advice};
+    case PartFault::kOtherHistory:
+      return {ErrorCode::kCorruption, log(),
+              "does not belong to the state and its file lineage, so a part is missing" + advice};
+    case PartFault::kGap:
+      return {ErrorCode::kCorruption, log(), describe_gap(*parts.opened)};
+    case PartFault::kLogLost:
+      break;
+  }
+  return {ErrorCode::kCorruption, log(), "the Raft log is missing" + advice};
 }
 
 std::string NodeDirectory::explain_owner(const Identity& found, const Identity& owner) const {

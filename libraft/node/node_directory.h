@@ -3,14 +3,12 @@
 
 #include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include "libraft/directory/member_directory.h"
 
 namespace raft {
 
-/// Used by one thread at a time.
 class NodeDirectory final : public MemberDirectory {
  public:
   /// `configured`: NodeOptions::cluster_id and NodeOptions::self.
@@ -27,22 +25,21 @@ class NodeDirectory final : public MemberDirectory {
   [[nodiscard]] std::string path(const std::string& name) const override { return root_ + "/" + name; }
   [[nodiscard]] std::string log() const override { return path("log"); }
   [[nodiscard]] std::string state() const override { return path("state"); }
-  [[nodiscard]] std::optional<std::string> read(const std::string& name) const override;
-  Result<void> write(const std::string& name, std::string_view text) const override;
   Result<Identity> identity() const override;
   Result<void> prepare() const override;
+  Result<void> check_usable() const override;
+  Result<void> check_log(const Identity& owner, const std::optional<OpenedParts>& opened) const override;
   Result<void> begin_first_start() const override;
+  [[nodiscard]] std::string state_lineage_file() const override { return path(kLineageFile); }
 
  private:
-  [[nodiscard]] Error explain(Fault fault) const override;
+  [[nodiscard]] Error explain(PartFault fault, const MemberParts& parts) const;
   [[nodiscard]] std::string explain_owner(const Identity& found, const Identity& owner) const override;
   [[nodiscard]] std::string permanent_part() const override { return owner_file(log()); }
   Result<Identity> read_identity(const std::string& name) const;
 
   const std::string root_;
   const Identity configured_;
-  /// After a file could not be read, nothing is written and no identity is returned.
-  mutable Result<void> reads_;
 };
 
 }  // namespace raft

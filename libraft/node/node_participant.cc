@@ -11,8 +11,8 @@
 #include "libraft/base/check.h"
 #include "libraft/base/descriptors.h"
 #include "libraft/cluster/founding_file.h"
-#include "libraft/disk/disk_env.h"
 #include "libraft/disk/fail_stop_env.h"
+#include "libraft/disk/held_directories.h"
 #include "libraft/log/log_store.h"
 #include "libraft/net/peer_url.h"
 
@@ -204,9 +204,10 @@ std::vector<MemberInfo> NodeParticipant::initial_members() const {
 
 Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   const Identity owner{.cluster = list().cluster, .member = self().value()};
-  const auto founding = list().is_initial_member ? read_founding_file(*directory_) : std::nullopt;
+  ASSIGN_OR_RETURN(const auto founding, read_founding_file(*directory_));
   RETURN_IF_ERROR(claim_directory(*directory_, owner));
-  env_ = environment_.disk != nullptr ? std::make_unique<FailStopEnv>(environment_.disk) : make_disk_env({});
+  env_ = environment_.disk != nullptr ? std::make_unique<FailStopEnv>(environment_.disk)
+                                      : make_member_env({options_.directory, directory_->log()});
   ASSIGN_OR_RETURN(log_store_,
                    open_log_store({.env = env_.get(),
                                    .path = directory_->log(),
@@ -224,7 +225,8 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
     // The leader adds those that were late, like any member that is in the table but not in the
     // configuration.
     const auto was_late = [&](NodeId id) {
-      return founding && std::ranges::count(founding->state.founders, id, &Founder::member) == 0;
+      return list().is_initial_member && founding &&
+             std::ranges::count(founding->state.founders, id, &Founder::member) == 0;
     };
     if (std::erase_if(voters, was_late) > 0) machine.initial_table = initial;
     machine.initial_state = {kInitialBase, {.index = kInitialBase.index, .members = {.voters = voters}}};
@@ -234,12 +236,13 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
     if (id.run == run_) requests_.complete(id.number, std::move(result));
   };
   ASSIGN_OR_RETURN(machine_, MemoryStateMachine::open(std::move(machine), state_, applied));
+  const auto opened = OpenedParts::of(machine_->applied(), log_store_->initial_state());
+  RETURN_IF_ERROR(accept_parts(*directory_, owner, opened, run_));
   // The options could not tell these voters if the file `founding` were lost.
   return has_late_members && machine_->applied() == kInitialBase ? machine_->sync() : Result<void>();
 }
 
 Result<RunningReplica*> NodeParticipant::start_replica() {
-  RETURN_IF_ERROR(directory_->identity());  // fails if any file could not be read
   membership_.emplace(
       MembershipManager::Options{
           .request_timeout = options_.request_timeout,

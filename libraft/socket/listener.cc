@@ -131,7 +131,7 @@ Result<std::vector<tcp::acceptor>> listen(asio::io_context& io, Addresses addres
     tcp::acceptor acceptor(io);
     if (const error_code error = open(acceptor, address, true); !error) {
       acceptors.push_back(std::move(acceptor));
-    } else if (names_lack_of_descriptors(error.message())) {
+    } else if (names_lack_of_descriptors(describe_errno(error.value()))) {
       return fail(ErrorCode::kUnavailable, describe(address), "cannot listen: " + error.message());
     } else {
       log_event(log, LogLevel::kInfo, "listen-address-skipped",
@@ -168,7 +168,8 @@ Result<UnixListener> listen_unix(asio::io_context& io, const std::string& path) 
   if (error == asio::error::address_in_use) {
     if (!is_socket(path)) return refuse("cannot listen: the file exists and is not a socket");
     error = try_to_connect(io, address);
-    if (names_lack_of_descriptors(error.message())) return refuse("cannot listen: " + error.message());
+    if (names_lack_of_descriptors(describe_errno(error.value())))
+      return refuse("cannot listen: " + error.message());
     if (error != asio::error::connection_refused)
       return refuse("cannot listen: another process is listening on it");
     ::unlink(path.c_str());

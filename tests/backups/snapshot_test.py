@@ -586,7 +586,7 @@ class LaggingMember(Snapshots):
             time.sleep(0.02)
 
     def states(self) -> list:
-        return [int(path.name) for path in self.late.states_dir.iterdir()]
+        return [int(path.name) for path in self.late.states_dir.glob("[!.]*")]
 
     def test_it_gets_a_snapshot(self):
         self.late.kill()

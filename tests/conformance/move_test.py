@@ -191,6 +191,28 @@ class OneMember(unittest.TestCase):
                             *[word for word in server.command()[1:] if "url" in word], code=CONFIG)
             self.assertIn("that its disk is mounted", unmounted)
 
+    def test_a_second_move_sets_aside_the_log_that_kvd_has_used(self):
+        server = self.server
+        server.flags = separate = (f"--wal-dir={server.directory / 'other disk'}",)
+        with self.cluster:
+            put(server, b"first", 1)
+            server.terminate()
+            move_stopped(server)
+            server.flags = ()
+            become("kvd", server)
+            wait_healthy(server)
+            server.terminate()
+            move_stopped(server, "--back")
+            server.flags = separate
+            become("etcd", server)
+            wait_healthy(server)
+            put(server, b"second", 1)
+            server.terminate()
+            move_stopped(server)
+            become("kvd", server)
+            wait_healthy(server)
+            self.assertEqual(len(state(server)["keys"]), 2)
+
     def test_the_log_of_another_cluster_is_refused(self):
         with self.cluster, Cluster("etcd", 1) as other:
             server, [stranger] = self.server, other.servers
@@ -285,19 +307,21 @@ class OneMember(unittest.TestCase):
             for options in ((), ("--back",)):
                 server.kill()
                 without_database = 0
-                for number in range(1, 50):
-                    if options:
-                        move_stopped(server)
-                    done = subprocess.run([testenv.tool("strace", "strace"), "-o/dev/null", f"--inject=/^rename:signal=KILL:when={number}",
-                                           testenv.binary("kvd"), "move", *server.command()[1:], *options], check=False,
-                                          capture_output=True, env=testenv.environment() | {"LSAN_OPTIONS": "detect_leaks=0"})
-                    if not (server.data_dir / "member/snap/db").is_file():
-                        without_database += 1
-                        self.assertNotEqual(server.start().wait_exit(), 0)
-                    move_stopped(server, "--back")
-                    if done.returncode == 0:
-                        break
-                self.assertEqual(done.returncode, 0)
+                for call in ("rename", "renameat", "renameat2"):  # strace counts each one separately
+                    for number in range(1, 50):
+                        if options:
+                            move_stopped(server)
+                        done = subprocess.run([testenv.tool("strace", "strace"), "-o/dev/null",
+                                               f"--inject=?{call}:signal=KILL:when={number}", testenv.binary("kvd"), "move",
+                                               *server.command()[1:], *options], check=False,
+                                              capture_output=True, env=testenv.environment() | {"LSAN_OPTIONS": "detect_leaks=0"})
+                        if not (server.data_dir / "member/snap/db").is_file():
+                            without_database += 1
+                            self.assertNotEqual(server.start().wait_exit(), 0)
+                        move_stopped(server, "--back")
+                        if done.returncode == 0:
+                            break
+                    self.assertEqual(done.returncode, 0)
                 self.assertGreater(without_database, 1)
                 become("etcd", server)
                 wait_healthy(server)

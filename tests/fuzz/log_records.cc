@@ -1,5 +1,7 @@
 #include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
+#include "libraft/base/units.h"
+#include "libraft/directory/lineage.h"
 #include "libraft/disk/log_format.h"
 #include "libraft/disk/repair.h"
 #include "libraft/log/record.h"
@@ -29,6 +31,9 @@ const Target kLogRecords{
           static_cast<void>(raft::decode_entry(raft::Index(1), record));
           static_cast<void>(raft::decode_segment_list(record, "list"));
           static_cast<void>(raft::decode_state(1, record + static_cast<char>(raft::kEndMark)));
+          static_cast<void>(raft::decode_lineage(input));
+          static_cast<void>(raft::decode_lineage(std::string(input) + "checksum " +
+                                                 raft::format_hex(raft::checksum(input), 16) + "\n"));
         },
     .corpus =
         [] {
@@ -49,6 +54,7 @@ const Target kLogRecords{
                                    {.id = raft::NodeId(2), .name = "1", .peer_urls = {"http://[::1]:1"}}},
                                   {{raft::NodeId(3), {}}})),
               list.substr(0, list.size() - kChecksumBytes),
+              "kvd lineage, format 1\nstart 7 000000000000001f 120\n",
               entry,
               entry.substr(0, entry.size() - kChecksumBytes),
               state,

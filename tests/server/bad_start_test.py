@@ -226,10 +226,15 @@ class WrongDirectories(unittest.TestCase):
 
     def test_the_identity_and_the_owner_of_the_log_replace_each_other(self):
         identity, owner = self.server.home / "identity", self.server.log_dir / "owner"
+
+        def damage_log_of_older_release():
+            owner.write_bytes(bytes(60))
+            (self.server.log_dir / "lineage").unlink()
+
         for damage, advice, remedy in (
                 (identity.unlink, f"if only {identity} is lost, replace it with a copy of {owner}", lambda: shutil.copy(owner, identity)),
                 (lambda: identity.write_text(""), f"with a copy of {owner}", lambda: shutil.copy(owner, identity)),
-                (lambda: owner.write_bytes(bytes(60)), "delete this file", owner.unlink)):
+                (damage_log_of_older_release, "delete this file", owner.unlink)):
             self.server.terminate()
             damage()
             self.assert_exits_with(self.server, CONFIG)
@@ -294,6 +299,8 @@ class WrongDirectories(unittest.TestCase):
         self.server.directory = self.server.directory.rename(self.cluster.directory / "moved")
         self.server.start().wait_healthy().terminate()
         (log.rename(moved) / "owner").unlink()
+        for lineage in (moved / "lineage", self.server.states_dir / ".lineage"):  # older releases write none
+            lineage.unlink()
         self.server.flags = (*self.server.flags[:-1], f"--wal-dir={moved}")
         self.assert_exits_with(self.server, CONFIG, names=[f"copy {self.server.home}/identity to {moved}/owner"])
         shutil.copy(self.server.home / "identity", moved / "owner")

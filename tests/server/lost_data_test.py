@@ -127,7 +127,7 @@ class LostData(unittest.TestCase):
             (cluster.directory / "earlier").rename(log)
             with self.assertRaises(subprocess.CalledProcessError) as refused:
                 tool("kvwal", "verify", server.data_dir)
-            self.assertIn("is missing at the end of the log", refused.exception.stderr)
+            self.assertIn("do not belong together", refused.exception.stderr)
 
     def test_lost_disks_in_a_cluster_that_has_grown_from_one_member(self):
         with prepared_cluster(3) as (cluster, kvctl):

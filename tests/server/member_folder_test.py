@@ -274,6 +274,7 @@ class Upgrade(Base):
         log, unknown = self.unpack_release_with_separate_log(), self.work / "unknown"
         self.store("own")
         (log.rename(unknown) / "owner").unlink()
+        (unknown / "lineage").unlink()
         self.server.flags = (*self.server.flags[:-1], f"--wal-dir={unknown}")
         self.assert_refused(f"the log of this member was last in {log}")
 

@@ -359,6 +359,10 @@ class NewAddress(unittest.TestCase):
             self.assertIn("check --wal-dir", server.log_tail(1))
             shutil.copy(server.home / "identity", older / "owner")
             self.assertNotEqual(server.start().wait_exit(), OK)
+            self.assertIn("do not belong together", server.log_tail(1))
+            (older / "lineage").unlink()  # as older releases leave the two parts
+            (server.states_dir / ".lineage").unlink()
+            self.assertNotEqual(server.start().wait_exit(), OK)
             self.assertIn("is newer than the log", server.log_tail(1))
             mixed = shutil.copytree(server.data_dir, server.directory / "mixed")
             shutil.rmtree(mixed / "member/wal")

@@ -29,19 +29,26 @@ namespace {
 /// pinned. This is so rare that a second attempt succeeds.
 constexpr int kAttempts = 3;
 
+kv::DataDirectory find_directory(const std::string& root, const std::string& log) {
+  kv::DataDirectory found = kv::DataDirectory::find(root);
+  return log.empty() ? std::move(found) : kv::DataDirectory(found.root(), log);
+}
+
 /// The files of a member and its complete state. The fields are in the order of creation, as each needs those
 /// before it.
 struct DirectoryInput final : Input {
-  DirectoryInput(const std::string& root, const kv::Identity& owner)
-      : Input(root), directory(kv::DataDirectory::find(root)), identity(owner) {}
+  DirectoryInput(const std::string& root, const std::string& log, const kv::Identity& owner)
+      : Input(root), directory(find_directory(root, log)), identity(owner) {}
 
   Outcome<std::string> next() override { return outcome_of(source->read(kReadBytes)); }
   Outcome<void> verify_rest() override {
+    if (foreign_log) return refuse(kExitData, foreign_log->error().text());
     const raft::Result<void> log = log_fault ? raft::fail(*log_fault) : verify_files(paths.log);
     // The log can be elsewhere (--wal-dir of kvd). The warning says that it was not found.
     if (!log && log.error().code != raft::ErrorCode::kNotFound) return refuse(damage_in(name(), log.error()));
     if (const auto own = log ? directory.check_log(identity) : raft::Result<void>(); !own)
       return refuse(kExitData, own.error().text());
+    TRY(verify_proof());
     TRY_ASSIGN(const auto states, kv::stored_states(files, paths.states));
     for (const kv::StoredState& one : states) {
       const auto whole = verify_files(one.path);
@@ -57,6 +64,22 @@ struct DirectoryInput final : Input {
     return {};
   }
 
+  [[nodiscard]] Outcome<void> verify_proof() const {
+    const kv::MemberFiles member(directory);
+    TRY_ASSIGN(const kv::Survey survey, member.survey(identity));
+    for (const auto& [content, file] :
+         {std::pair(survey.parts.owner.content, kv::MemberFiles::owner_file(paths.log)),
+          std::pair(survey.parts.log_lineage.content, member.log_lineage_file()),
+          std::pair(survey.parts.state_lineage.content, member.state_lineage_file())}) {
+      if (content == raft::Content::kDamaged)
+        return refuse(
+            kExitData,
+            file +
+                ": is damaged; nothing is missing, and the next start writes it again, but check the disk");
+    }
+    return {};
+  }
+
   raft::Result<void> verify_files(const std::string& path) {
     ASSIGN_OR_RETURN(const auto state, kv::Database::open(&files, path, kv::Database::Access::kRead));
     for (const std::string& part : state->directories()) {
@@ -67,11 +90,24 @@ struct DirectoryInput final : Input {
     return {};
   }
 
+  /// Fails, and sets `foreign_log`, if the entries of the log must not be applied.
+  raft::Result<void> check_log_is_own(const std::optional<raft::OpenedParts>& opened) {
+    const bool is_known = identity != kv::Identity();
+    auto survey = kv::MemberFiles(directory).survey(is_known ? std::optional(identity) : std::nullopt);
+    if (!survey) return is_damaged ? raft::Result<void>() : raft::fail(survey.error());
+    survey->parts.opened = opened;
+    const auto fault = raft::find_foreign_log(survey->parts);
+    if (!fault) return {};
+    foreign_log = kv::explain(*fault, *survey);
+    return raft::fail(foreign_log->fault);
+  }
+
   kv::DataDirectory directory;
   kv::Identity identity;
   kv::MemberPaths paths{.states = directory.states(), .log = directory.log()};
   std::vector<kv::MemberInfo> initial_members =
-      raft::members_of_first_state(kv::MemberFiles(directory), identity);
+      raft::members_of_first_state(kv::MemberFiles(directory), identity)
+          .value_or(std::vector<kv::MemberInfo>());
   std::unique_ptr<leveldb::Env> disk = raft::make_posix_env({});
   raft::OverlayEnv files{disk.get(), raft::OverlayWork::kRun};  // as they were at one moment
   raft::OverlayEnv applied{&files, raft::OverlayWork::kRun};    // with the entries of the log
@@ -81,6 +117,8 @@ struct DirectoryInput final : Input {
   std::unique_ptr<raft::SnapshotSource> source;  // opened by rewind()
   std::string warning;
   std::optional<raft::Error> log_fault;  // why the log could not be applied
+  std::optional<kv::Refusal> foreign_log;
+  bool is_damaged = false;  // so a small file that cannot be read must not cost the log
 };
 
 std::string describe_rest(const kv::CompleteState& state) {
@@ -92,12 +130,18 @@ std::string describe_rest(const kv::CompleteState& state) {
 
 raft::Result<void> open_machine(DirectoryInput& state) {
   RETURN_IF_ERROR(kv::pin_member(state.files, state.paths));
+  const auto check_parts = [&state](raft::EntryId applied, const raft::LogState& log) {
+    return state.check_log_is_own(raft::OpenedParts::of(applied, log));
+  };
   const kv::CompleteStateOptions options{.env = &state.applied,
                                          .paths = state.paths,
                                          .cluster_id = state.identity.cluster,
                                          .self = raft::NodeId(state.identity.member),
-                                         .initial_members = state.initial_members};
-  auto complete = kv::open_complete_state(options);
+                                         .initial_members = state.initial_members,
+                                         .check_parts = check_parts};
+  // The log also chooses among the databases, so a foreign one must not even be opened.
+  const auto own = state.check_log_is_own(std::nullopt);
+  auto complete = own ? kv::open_complete_state(options) : raft::fail(own.error());
   if (complete) {
     state.machine = std::move(complete->machine);
     state.warning = describe_rest(*complete);
@@ -111,14 +155,19 @@ raft::Result<void> open_machine(DirectoryInput& state) {
   state.warning = "only the entries up to " + std::to_string(state.machine->applied().index.value()) +
                   " are included, because the log cannot be used: " + state.log_fault->text() +
                   "; later changes of keys, users, roles and authentication are missing";
-  if (state.log_fault->code == raft::ErrorCode::kCorruption) state.warning += "; kvwal repair may save them";
+  if (state.log_fault->code == raft::ErrorCode::kCorruption && !state.foreign_log)
+    state.warning += "; kvwal repair may save them";
+  if (state.log_fault->code == raft::ErrorCode::kNotFound || state.foreign_log)
+    state.warning +=
+        "; if the log is elsewhere, name it with --wal-dir, or for a restore with --source-wal-dir";
   return {};
 }
 
-raft::Result<std::unique_ptr<DirectoryInput>> open_state(const std::string& directory,
-                                                         const kv::Identity& identity) {
+raft::Result<std::unique_ptr<DirectoryInput>> open_state(const std::string& directory, const std::string& log,
+                                                         const kv::Identity& identity, bool is_damaged) {
   for (int attempt = 1;; ++attempt) {
-    auto state = std::make_unique<DirectoryInput>(directory, identity);
+    auto state = std::make_unique<DirectoryInput>(directory, log, identity);
+    state->is_damaged = is_damaged;
     const auto opened = open_machine(*state);
     const auto fault = opened ? state->log_fault : std::optional(opened.error());
     if (fault && fault->code == raft::ErrorCode::kCorruption && attempt < kAttempts) continue;
@@ -129,6 +178,9 @@ raft::Result<std::unique_ptr<DirectoryInput>> open_state(const std::string& dire
 
 /// Says what is lost of a log whose entries up to `applied` are in the saved state.
 std::string describe_log_loss(DirectoryInput& state, raft::Index applied) {
+  if (state.foreign_log)
+    return "the log is left out, so an unknown number of writes after entry " +
+           std::to_string(applied.value()) + " may be lost";
   const auto log = raft::inspect_log(state.files, state.paths.log);
   if (log && log->end_is_known && log->log.state.last == applied) return "";
   return "the log is included up to entry " + std::to_string(applied.value()) +
@@ -141,14 +193,15 @@ std::string describe_log_loss(DirectoryInput& state, raft::Index applied) {
 /// Builds a new state in `state.work`.
 Outcome<void> rebuild(DirectoryInput& state, SalvagedDirectory& salvaged) {
   TRY(kv::pin_member(state.files, state.paths));
-  auto rebuilt = kv::rebuild_state(state.files, state.paths, state.identity.cluster, *state.work_disk,
-                                   state.work.path());
+  const kv::MemberPaths paths{.states = state.paths.states, .log = state.foreign_log ? "" : state.paths.log};
+  auto rebuilt =
+      kv::rebuild_state(state.files, paths, state.identity.cluster, *state.work_disk, state.work.path());
   if (rebuilt) {
     state.machine = std::move(rebuilt->machine);
     salvaged.rebuilt = std::move(rebuilt->content);
     return {};
   }
-  if (state.initial_members.empty()) return refuse(failure_of(rebuilt.error()));
+  if (state.initial_members.empty() || state.foreign_log) return refuse(failure_of(rebuilt.error()));
   // The log may still begin with the first entry of the cluster.
   TRY_ASSIGN(state.machine, kv::open_state_for_log({.env = state.work_disk.get(),
                                                     .paths = {.states = state.work.path() + "/first"},
@@ -195,28 +248,35 @@ std::vector<std::string> auth_doubts_of(DirectoryInput& state, const SalvagedDir
 
 }  // namespace
 
-Outcome<std::unique_ptr<Input>> open_directory(const std::string& directory) {
+Outcome<std::unique_ptr<Input>> open_directory(const std::string& directory, const std::string& log) {
   TRY(check_readable(directory));
   const auto identity = kv::DataDirectory(directory).identity();
   if (!identity) return refuse(damage_in(directory, identity.error()));
-  auto state = open_state(directory, *identity);
+  auto state = open_state(directory, log, *identity, false);
   if (!state) return refuse(damage_in(directory, state.error()));
+  if (!log.empty() && (*state)->foreign_log) return refuse(kExitData, (*state)->foreign_log->fault.text());
+  if (!log.empty() && (*state)->log_fault) return refuse(failure_of(*(*state)->log_fault));
   TRY((*state)->rewind());
   if (const std::string& warning = (*state)->warning; !warning.empty())
     print_warning(directory + ": " + warning);
   return std::move(*state);
 }
 
-Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, const std::string& work) {
+Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, const std::string& log,
+                                                  const std::string& work) {
   TRY(check_readable(directory));
   SalvagedDirectory salvaged;
   const auto identity = kv::DataDirectory(directory).identity();
   if (!identity) salvaged.damage.push_back(identity.error().text());
   const kv::Identity known = identity ? *identity : kv::Identity();
-  auto state = open_state(directory, known);
+  auto state = open_state(directory, log, known, true);
   if (!state) {
     salvaged.damage.push_back(state.error().text());
-    state = std::make_unique<DirectoryInput>(directory, known);
+    state = std::make_unique<DirectoryInput>(directory, log, known);
+    (*state)->is_damaged = true;
+    if (const auto own = (*state)->check_log_is_own(std::nullopt);
+        !own && own.error().text() != salvaged.damage.back())
+      salvaged.damage.push_back(own.error().text());
     TRY((*state)->work.create_in(work, "salvage"));
     TRY(rebuild(**state, salvaged));
   } else if ((*state)->log_fault) {
@@ -224,7 +284,12 @@ Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, 
   }
   DirectoryInput& open = **state;
   const raft::Index before = open.machine->applied().index;
-  if (!salvaged.damage.empty() && before.value() > 0)
+  if ((open.log_fault || salvaged.rebuilt) && !open.foreign_log) {
+    // A log that is damaged was not compared with the state before.
+    if (const auto own = open.check_log_is_own(raft::OpenedParts{.applied = open.machine->applied()}); !own)
+      salvaged.damage.push_back(own.error().text());
+  }
+  if (!salvaged.damage.empty() && before.value() > 0 && !open.foreign_log)
     TRY(kv::apply_damaged_log(*open.machine, open.files, open.paths.log));
   salvaged.log_loss =
       salvaged.damage.empty() ? open.warning : describe_log_loss(open, open.machine->applied().index);

@@ -220,22 +220,33 @@ Outcome<int> open_for_reading(const std::string& path) {
   return refuse_errno(errno == ENOENT ? kExitNoInput : errno == EACCES ? kExitNoPermission : kExitIo, path);
 }
 
-Outcome<std::unique_ptr<Input>> open_input(const std::string& path) {
+Outcome<void> check_takes_log(const std::string& path, const std::string& log) {
+  if (log.empty()) return {};
+  std::error_code ignored;
+  if (path != "-" && !names_member(path) && !fs::exists(path, ignored)) TRY(check_readable(path));
+  if (!fs::is_directory(path, ignored) || is_from_etcd(path))
+    return refuse_usage(path + ": is no data directory of kvd, so it cannot be read with the log in " + log);
+  return check_readable(log);
+}
+
+Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const std::string& log) {
+  TRY(check_takes_log(path, log));
   if (path.empty()) return refuse(kExitNoInput, "the path is an empty string");
   if (path == "-") return std::make_unique<FileInput>(STDIN_FILENO, "standard input");
   if (names_member(path)) return open_member(path, std::nullopt);
   if (is_remote(path))
     return refuse(kExitNoInput, path + ": is no local snapshot; to read a remote, use kvsnap restore first");
   if (is_from_etcd(path)) return open_etcd(path);
-  std::error_code ignored;
-  if (std::filesystem::is_directory(path, ignored)) return open_directory(path);
+  if (std::error_code ignored; fs::is_directory(path, ignored)) return open_directory(path, log);
   TRY_ASSIGN(const int fd, open_for_reading(path));
   return std::make_unique<FileInput>(fd, path);
 }
 
-Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const ParsedOptions& parsed) {
+Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const ParsedOptions& parsed,
+                                           const char* log_option) {
   const bool has_context = parsed.exists("context") && parsed.origin("context") == "--context";
-  return has_context && names_member(path) ? open_member(path, parsed.text("context")) : open_input(path);
+  if (has_context && names_member(path)) return open_member(path, parsed.text("context"));
+  return open_input(path, parsed.exists(log_option) ? parsed.text(log_option) : "");
 }
 
 bool is_from_etcd(const std::string& path) {

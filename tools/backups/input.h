@@ -98,17 +98,26 @@ Outcome<kv::SnapshotHeader> write_state(Input& input, const std::string& activit
 /// Returns a file descriptor, which the caller closes. Exit codes of failures: 66, 74 and 77.
 Outcome<int> open_for_reading(const std::string& path);
 
+/// Fails if `log` is not empty, but cannot be read, or `path` is no data directory of kvd.
+Outcome<void> check_takes_log(const std::string& path, const std::string& log);
+
 /// Opens a file, standard input if `path` is "-", a data directory, or a running member if `path` is its URL.
 /// Snapshots and data directories of etcd are converted to snapshots of kvd while they are read. Exit codes
 /// of failures: 65 if the state is damaged, 66 if there is nothing, 69 if a member of etcd is running, 74 or
 /// 77 if the file cannot be opened.
-Outcome<std::unique_ptr<Input>> open_input(const std::string& path);
+/// `log` is the directory with the log of a data directory, or empty if it is where the member last had it.
+Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const std::string& log = "");
 
 inline constexpr OptionSpec kContextOption =
     text_option("context", "NAME", "connect to a URL with this context of kvctl");
 
-/// The same for a command that may have kContextOption. In both, context:NAME can take the place of a URL.
-Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const ParsedOptions& parsed);
+inline constexpr OptionSpec kWalDirOption =
+    text_option("wal-dir", "DIR", "log of the data directory, if it has moved since kvd ran");
+
+/// The same for a command that may have kContextOption, and an option with the name `log_option`. In both,
+/// context:NAME can take the place of a URL.
+Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const ParsedOptions& parsed,
+                                           const char* log_option = "wal-dir");
 
 /// Whether `path` is a data directory of etcd, or a file with a database of etcd.
 bool is_from_etcd(const std::string& path);
@@ -118,9 +127,9 @@ bool is_copied_etcd_database(const std::string& path);
 
 /// Opens the state in a data directory, and applies the committed entries of its log in memory. Changes no
 /// file and takes no lock, so the member can be running, and can start and stop at any time. Writes a warning
-/// to standard error if the log has more entries, or cannot be used. Exit codes of failures: 65 if the state
-/// is damaged, 66 if there is none, 77 without permission.
-Outcome<std::unique_ptr<Input>> open_directory(const std::string& directory);
+/// to standard error if the log has more entries, or cannot be used, unless that is a given `log`: this is an
+/// error. Exit codes of failures: 65 if the state is damaged, 66 if there is none, 77 without permission.
+Outcome<std::unique_ptr<Input>> open_directory(const std::string& directory, const std::string& log);
 
 /// What is left of a damaged data directory.
 struct SalvagedDirectory {
@@ -135,6 +144,7 @@ struct SalvagedDirectory {
 /// damaged, builds a new one in a temporary directory in `work`. Then applies the log as far as
 /// it can be read, including entries that are not known to be committed. Fails with kExitData if there is
 /// nothing to salvage.
-Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, const std::string& work);
+Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, const std::string& log,
+                                                  const std::string& work);
 
 }  // namespace tools

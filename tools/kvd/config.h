@@ -45,6 +45,8 @@ std::optional<std::string> missing_for_join(const Settings& settings);
 
 /// Returns the result of kv::member::find_obstacle() with its exit code.
 std::optional<Failure> find_start_error(const Config& config, bool moves = false);
+/// Returns the error of a start with its cause, if that has an exit code of its own.
+std::optional<Failure> explain_failed_start(const Config& config, const raft::Error& error);
 
 /// Finds environment variables that contradict the configuration file. They take precedence in kvd, whereas
 /// etcd ignores them if there is a file, so a unit that was written for etcd may mean something else here.

@@ -287,10 +287,8 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
     auto node = start_node(checked.parsed, process);
     if (!node) {
       process.log.flush();
-      // These errors have exit codes of their own.
-      const auto obstacle = find_start_error(checked.config);
-      return obstacle && obstacle->text == node.error().text() ? print_error(*obstacle)
-                                                               : print_error(node.error());
+      const auto explained = explain_failed_start(checked.config, node.error());
+      return explained ? print_error(*explained) : print_error(node.error());
     }
     if (const auto code = run_until_stopped(std::move(*node), process)) return *code;
   }

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "libraft/base/descriptors.h"
 #include "tools/common/cluster/url.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/options.h"
@@ -53,6 +54,14 @@ std::optional<Failure> find_start_error(const Config& config, bool moves) {
   const auto found = kv::member::find_obstacle(config, moves);
   if (!found) return std::nullopt;
   return Failure{exit_code_for(found->kind), found->error.text()};
+}
+
+std::optional<Failure> explain_failed_start(const Config& config, const raft::Error& error) {
+  if (auto known = find_start_error(config); known && known->text == error.text()) return known;
+  if (error.code != raft::ErrorCode::kIo || raft::has_lacked_descriptors()) return std::nullopt;
+  const auto found = kv::member::find_inaccessible_file(config.directory());
+  if (!found) return std::nullopt;
+  return Failure{exit_code_for(found->kind), error.text() + "; " + found->error.text()};
 }
 
 void report_contradictions(const Settings& settings, const Settings& of_file, CheckedConfig& checked) {

@@ -19,6 +19,7 @@ inline constexpr auto kSourceOptions = std::to_array<OptionSpec>({
     kIdentityOption,
     kHistoryOption,
     {.name = "skip-hash-check", .help = "accept a copy of etcd's database, which may lack its last writes"},
+    text_option("source-wal-dir", "DIR", "log of the data directory that is read, if it has moved"),
 });
 inline constexpr auto kNewClusterOptions = std::to_array<OptionSpec>({
     text_option("data-dir", "DIR", "data directory of the member; it must not exist, or be empty"),
@@ -109,6 +110,6 @@ Outcome<SnapshotHash> hash_snapshot(Input& input, std::int64_t revision);
 /// `new_path`, which is valid, and writes to `report` what is missing. Fails with kExitData if nothing can be
 /// read, and with kExitCantCreate if `new_path` exists. `auth` is the value of --auth; empty means reset.
 Outcome<void> salvage_to(const std::string& path, const std::string& new_path, std::ostream& report,
-                         const std::string& auth = "");
+                         const std::string& auth = "", const std::string& log = "");
 
 }  // namespace tools::kvsnap

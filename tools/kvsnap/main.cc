@@ -29,25 +29,28 @@ constexpr OptionSpec kRevision = count_option("rev", "N", "read the data as of r
 
 constexpr std::array kList = {kPrefix, kRevision,
                               count_option("limit", "N", "print at most N keys (0: no limit)", "0"),
-                              kContextOption};
-constexpr std::array kGet = {kRevision, kValueOnly, kDecodeOption[0], kContextOption};
-constexpr std::array kDump = {kPrefix, kRevision, kValueOnly, kDecodeOption[0], kContextOption};
-constexpr auto kUsageOptions = concat(std::array{kRevision, kContextOption}, kDelimiterOption, kDepthOptions);
+                              kContextOption, kWalDirOption};
+constexpr std::array kGet = {kRevision, kValueOnly, kDecodeOption[0], kContextOption, kWalDirOption};
+constexpr std::array kDump = {kPrefix,          kRevision,      kValueOnly,
+                              kDecodeOption[0], kContextOption, kWalDirOption};
+constexpr auto kUsageOptions =
+    concat(std::array{kRevision, kContextOption, kWalDirOption}, kDelimiterOption, kDepthOptions);
 constexpr std::array kDiff = {kPrefix, kRevision, kDecodeOption[0],
                               OptionSpec{.name = "values", .help = "simple format: also print the values"},
                               kContextOption};
-constexpr std::array kHash = {kRevision};
-constexpr std::array kInfo = {kContextOption};
+constexpr std::array kHash = {kRevision, kWalDirOption};
+constexpr std::array kInfo = {kContextOption, kWalDirOption};
 
 constexpr std::array kConvert = {
     choice_option("format", "FORMAT", "kvd|etcd", "format of the file: kvd, or etcd for etcd's tools", "kvd"),
-    kContextOption};
+    kContextOption, kWalDirOption};
 
 constexpr std::array kSalvage = {
     choice_option("auth", "CHOICE", "reset|keep|off",
-                  "if users or roles may be lost or out of date: reset (default), keep or off")};
+                  "if users or roles may be lost or out of date: reset (default), keep or off"),
+    kWalDirOption};
 
-constexpr std::array kVerify = {kArchiveOption, kContextOption};
+constexpr std::array kVerify = {kArchiveOption, kContextOption, kWalDirOption};
 constexpr OptionSpec kKeepDays =
     measured_option("keep-days", Measure::kDays, "delete what is not needed to restore the last DAYS days");
 constexpr OptionSpec kTimeout =

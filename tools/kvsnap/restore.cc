@@ -13,6 +13,7 @@
 #include "libkv/directory/data_directory.h"
 #include "libkv/directory/layout.h"
 #include "libkv/directory/link_tree.h"
+#include "libkv/directory/member_files.h"
 #include "libkv/directory/unfinished_restore.h"
 #include "libkv/machine/member_info.h"
 #include "libkv/machine/states/state_directory.h"
@@ -26,6 +27,7 @@
 #include "tools/backups/backups.h"
 #include "tools/backups/input.h"
 #include "tools/backups/new_directory.h"
+#include "tools/backups/variant.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/cluster/id.h"
@@ -104,13 +106,13 @@ Outcome<InitialCluster> read_members(const ParsedOptions& parsed) {
 /// Members that are restored one by one cannot draw an ID. They compute it from all that determines their
 /// state, so those that were given different backups or options do not accept each other.
 std::uint64_t derive_cluster_id(const ParsedOptions& parsed, const InitialCluster& members,
-                                const kv::SnapshotHeader& backup) {
+                                const kv::SnapshotHeader& backup, const std::string& variant) {
   std::vector<std::string> peers;
   for (const auto& [name, urls] : members) peers.push_back(comma_list(sorted(urls)) + " ");
   std::ostringstream state;
   state << backup.cluster_id << ' ' << backup.last.index.value() << ' ' << backup.last.term.value() << ' '
         << backup.revision << ' ' << fixed_increase(parsed) << ' ' << parsed.is_on("mark-compacted") << ' '
-        << parsed.text("initial-cluster-token");
+        << parsed.text("initial-cluster-token") << variant;
   std::cerr
       << "kvsnap: warning: without --cluster-id, the ID of the cluster follows from the backup and the "
          "options. If this backup was restored like this before, members of that cluster could join the "
@@ -205,7 +207,7 @@ Outcome<kv::SnapshotHeader> create_members(Input& input, const ParsedOptions& pa
   const kv::DataDirectory first(directory_of(cluster.restored.front(), parent, parsed), log);
   kv::SnapshotHeader header;
   for (const std::string& name : cluster.restored) {
-    const kv::DataDirectory directory(directory_of(name, parent, parsed));
+    const kv::DataDirectory directory(directory_of(name, parent, parsed), log);
     TRY(directory.claim({cluster.id, cluster.member_id(name)}));
     TRY(directory.lock_out_etcd());
     TRY(directory.write(directory.home() + kv::layout::kRestored, ""));
@@ -218,7 +220,10 @@ Outcome<kv::SnapshotHeader> create_members(Input& input, const ParsedOptions& pa
   }
   for (const std::string& name : cluster.restored) {
     const kv::Identity owner{cluster.id, cluster.member_id(name)};
-    TRY(kv::DataDirectory(directory_of(name, parent, parsed), log).record_log(owner));
+    const kv::DataDirectory directory(directory_of(name, parent, parsed), log);
+    TRY(directory.record_log(owner));
+    // Another restore of this backup can have the same IDs, but its log must not continue this one.
+    TRY(kv::MemberFiles(directory).record_start(kv::draw_id(), kv::kBootstrapEntry.index));
   }
   return header;
 }
@@ -245,7 +250,7 @@ Outcome<std::unique_ptr<Input>> open_snapshot(const ParsedOptions& parsed, const
             ": has no checksum, so it is a copy of etcd's database, which lacks the last writes if etcd "
             "was killed; restore the data directory or a snapshot instead, or add --skip-hash-check");
   }
-  return open_input(path, parsed);
+  return open_input(path, parsed, "source-wal-dir");
 }
 
 /// Where --wal-dir is: at the usual place, beside the folder `member`, or outside the data directory.
@@ -268,9 +273,10 @@ Outcome<LogPlace> read_log_place(const ParsedOptions& parsed) {
 
 /// Turns a new data directory into the contents of its folder `member`.
 Outcome<void> unwrap_member_folder(const std::string& directory) {
-  for (const char* part : {"/wal", "/snap"})
-    TRY(raft::rename_durably(directory + "/member" + part, directory + part));
   std::error_code ignored;
+  if (std::filesystem::exists(directory + "/member/wal", ignored))
+    TRY(raft::rename_durably(directory + "/member/wal", directory + "/wal"));
+  TRY(raft::rename_durably(directory + "/member/snap", directory + "/snap"));
   for (const char* rest : {"/member", "/identity"}) std::filesystem::remove(directory + rest, ignored);
   return {};
 }
@@ -304,6 +310,8 @@ Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Tria
   }
   if (!chooses && !parsed.text("history").empty())
     return refuse_usage("--history needs a directory of backups, or a remote");
+  if (chooses && parsed.exists("source-wal-dir") && !parsed.text("source-wal-dir").empty())
+    return refuse_usage("--source-wal-dir needs the data directory of a member");
   TRY_ASSIGN(const LogPlace log_place, read_log_place(parsed));
   const bool is_log_beside = log_place == LogPlace::kBeside;
   // A folder `member` that exists may be a mount point or a link, and the only place with room for the data.
@@ -327,16 +335,19 @@ Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Tria
       has_own_log ? log.create_for_log(parsed.text("wal-dir"), is_repeated) : Outcome<void>();
   TRY(directory.create(fills_member ? place.member() : parent));
   TRY(has_log);
+  const std::string work = directory.partial() + "/.work";
   // Opening can take long, and kvd must not start meanwhile.
   std::unique_ptr<Input> input;
   if (!chooses) {
     TRY_ASSIGN(input, open_snapshot(parsed, source));
     TRY_ASSIGN(const kv::SnapshotHeader old, input->header());
-    if (is_one_of_several && parsed.text("cluster-id").empty())
-      cluster.id = derive_cluster_id(parsed, cluster.initial, old);
+    if (is_one_of_several && parsed.text("cluster-id").empty()) {
+      TRY_ASSIGN(const std::string variant,
+                 is_from_etcd(source) ? Outcome<std::string>() : read_variant(input, work));
+      cluster.id = derive_cluster_id(parsed, cluster.initial, old, variant);
+    }
   }
   const std::string new_log = is_log_beside && !fills_member ? directory.partial() + "/wal" : log.partial();
-  const std::string work = directory.partial() + "/.work";
   // Declared after the directories, so that its database is closed before they are removed.
   std::unique_ptr<Input> state;
   if (chooses) {

@@ -170,9 +170,9 @@ Outcome<void> salvage_file(const std::string& path, SalvageOutput& output, std::
   return {};
 }
 
-Outcome<void> salvage_directory(const std::string& path, const std::string& work, SalvageOutput& output,
-                                std::ostream& report) {
-  TRY_ASSIGN(const SalvagedDirectory salvaged, open_damaged_directory(path, work));
+Outcome<void> salvage_directory(const std::string& path, const std::string& log, const std::string& work,
+                                SalvageOutput& output, std::ostream& report) {
+  TRY_ASSIGN(const SalvagedDirectory salvaged, open_damaged_directory(path, log, work));
   TRY(output.begin(salvaged.auth_doubts));
   TRY(read_pieces(*salvaged.input, "salvaging", [&](std::string_view bytes) { return output.write(bytes); }));
   for (const std::string& damage : salvaged.damage) report << path << ": " << damage << '\n';
@@ -185,7 +185,7 @@ Outcome<void> salvage_directory(const std::string& path, const std::string& work
 }  // namespace
 
 Outcome<void> salvage_to(const std::string& path, const std::string& new_path, std::ostream& report,
-                         const std::string& auth) {
+                         const std::string& auth, const std::string& log) {
   std::error_code ignored;
   if (path == "-" || new_path == "-")
     return refuse_usage("kvsnap salvage needs files, as it reads the snapshot twice");
@@ -194,10 +194,12 @@ Outcome<void> salvage_to(const std::string& path, const std::string& new_path, s
   if (is_from_etcd(path))
     return refuse_usage(path + ": is from etcd, and salvage only reads data of kvd; try: kvsnap convert " +
                         shell_word(path) + " " + shell_word(new_path));
+  TRY(check_takes_log(path, log));
   SalvageOutput output(new_path, auth);
   TRY(output.open());
   if (std::filesystem::is_directory(path, ignored)) {
-    TRY(salvage_directory(path, std::filesystem::absolute(new_path, ignored).parent_path(), output, report));
+    TRY(salvage_directory(path, log, std::filesystem::absolute(new_path, ignored).parent_path(), output,
+                          report));
   } else {
     TRY(salvage_file(path, output, report));
   }
@@ -210,7 +212,8 @@ Outcome<void> salvage_to(const std::string& path, const std::string& new_path, s
 }
 
 Outcome<void> salvage(const ParsedOptions& parsed) {
-  return salvage_to(parsed.arguments()[0], parsed.arguments()[1], std::cout, parsed.text("auth"));
+  return salvage_to(parsed.arguments()[0], parsed.arguments()[1], std::cout, parsed.text("auth"),
+                    parsed.text("wal-dir"));
 }
 
 }  // namespace tools::kvsnap

@@ -18,11 +18,12 @@
 namespace tools::kvwal {
 
 Outcome<void> archive(const ParsedOptions& parsed) {
-  const std::string given = source_of(parsed.arguments().front());
+  const Source source = source_of(parsed.arguments().front(), parsed);
+  const std::string& given = source.path;
   const std::string to = parsed.text("to");
   if (to.empty()) return refuse_usage("--to is missing: the directory of the archive");
   TRY(check_local(to, "--to"));
-  TRY_ASSIGN(const std::string wal, wal_directory(given));
+  TRY_ASSIGN(const std::string wal, wal_directory(source));
   // The log may be given as well, if it is in the data directory.
   const bool is_log =
       wal == given && !kv::DataDirectory(given).identity() && kv::DataDirectory(given + "/..").identity();
@@ -30,7 +31,8 @@ Outcome<void> archive(const ParsedOptions& parsed) {
   ArchiveJob job{.data_dir = is_log ? std::filesystem::canonical(given + "/..", ignored).string() : given,
                  .archive = to,
                  .id = raft::checksum(resolved_path(to)),
-                 .follows = parsed.is_on("follow")};
+                 .follows = parsed.is_on("follow"),
+                 .log = source.log};
   const auto settings = settings_of_directory(to);
   const bool is_work_of_service = settings && job.follows &&
                                   file_id(kv::DataDirectory(job.data_dir).home()) ==

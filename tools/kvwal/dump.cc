@@ -5,7 +5,6 @@
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
-#include <filesystem>
 #include <iostream>
 #include <map>
 #include <memory>
@@ -17,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/directory/member_files.h"
 #include "libkv/machine/states/complete_state.h"
 #include "libkv/mvcc/database_snapshot.h"
 #include "libkv/mvcc/rows/record.h"
@@ -253,7 +253,7 @@ class DeletionFinder {
 constexpr std::chrono::milliseconds kPollInterval{200};
 
 /// Returns only when the log cannot be read any more, or nobody reads the output.
-Outcome<void> follow(const std::string& given, raft::Index from, const raft::EntryVisitor& visit) {
+Outcome<void> follow(const Source& given, raft::Index from, const raft::EntryVisitor& visit) {
   TRY_ASSIGN(const std::string directory, wal_directory(given));
   const auto env = raft::make_posix_env({});
   raft::LogFollower log(*env, directory, raft::Index(std::max<std::uint64_t>(from.value(), 1) - 1));
@@ -265,18 +265,21 @@ Outcome<void> follow(const std::string& given, raft::Index from, const raft::Ent
   return {};
 }
 
-/// Returns null if there is no database beside the log.
-std::unique_ptr<RevisionFinder> open_revisions(const std::string& given) {
+/// Returns null if there is no database that belongs to the log.
+std::unique_ptr<RevisionFinder> open_revisions(const Source& given) {
   const auto wal = wal_directory(given);
   if (!wal) return nullptr;
   const auto log = inspect(*wal);
   if (!log || log->log.record.sequence == 0) return nullptr;
-  const auto root = *wal == given ? (std::filesystem::path(given) / "..").lexically_normal().string() : given;
-  return RevisionFinder::open(kv::DataDirectory(root).states(), log->log.state.base.index);
+  const kv::DataDirectory directory = data_directory(given, *wal);
+  if (const auto survey = kv::MemberFiles(directory).survey();
+      survey && raft::find_foreign_log(survey->parts))
+    return nullptr;
+  return RevisionFinder::open(directory.states(), log->log.state.base.index);
 }
 
 /// Prints the selected entries, and returns how many there are.
-Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const std::string& given,
+Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const Source& given,
                                       const Selection& selection) {
   const auto revisions = parsed.is_on("follow") ? nullptr : open_revisions(given);
   DeletionFinder deletions(selection);
@@ -309,13 +312,14 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const std::st
 
 Outcome<void> dump(const ParsedOptions& parsed) {
   TRY_ASSIGN(const Selection selection, Selection::make(parsed));
-  TRY(print_selected(parsed, source_of(parsed.arguments().front()), selection));
+  TRY(print_selected(parsed, source_of(parsed.arguments().front(), parsed), selection));
   return {};
 }
 
 Outcome<void> grep(const ParsedOptions& parsed) {
   TRY_ASSIGN(const Selection selection, Selection::make(parsed, parsed.arguments()[0]));
-  TRY_ASSIGN(const std::uint64_t count, print_selected(parsed, source_of(parsed.arguments()[1]), selection));
+  TRY_ASSIGN(const std::uint64_t count,
+             print_selected(parsed, source_of(parsed.arguments()[1], parsed), selection));
   if (count == 0) return refuse(kExitNo, "");
   return {};
 }

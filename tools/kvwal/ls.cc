@@ -97,18 +97,19 @@ void print_table(const Files& files, const std::vector<Run>& runs) {
 }  // namespace
 
 Outcome<void> list(const ParsedOptions& parsed) {
-  const std::string given = source_of(parsed.arguments().front());
+  const Source source = source_of(parsed.arguments().front(), parsed);
+  const std::string& given = source.path;
   std::vector<Run> runs;
   std::uint64_t cluster = 0;
   const auto add = [&](const raft::Entry& entry) { add_entry(runs, entry, cluster); };
   const std::vector<std::uint64_t> histories = kv::backup::histories_in(given);
-  Outcome<void> read = histories.empty() ? read_entries(given, raft::Index(), add) : Outcome<void>();
+  Outcome<void> read = histories.empty() ? read_entries(source, raft::Index(), add) : Outcome<void>();
   for (const std::uint64_t history : histories) {
     cluster = history;
     if (auto one = read_history(given, history, raft::Index(), add); read) read = std::move(one);
   }
   if (!read && read.error().exit != kExitData) return read;
-  const auto log = wal_directory(given);
+  const auto log = wal_directory(source);
   const auto files = files_of(log ? *log : given);
   if (format_of(parsed) != Format::kSimple) {
     print_json(format_of(parsed), files, runs);

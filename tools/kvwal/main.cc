@@ -18,18 +18,22 @@ constexpr auto kCommon = std::to_array<OptionSpec>({
                                    "output format: simple, table, json or jsonl", "simple")),
 });
 
+constexpr std::array kWalDir = {
+    text_option("wal-dir", "DIR", "log of the data directory, if it has moved since kvd ran")};
 constexpr std::array kFollow = {OptionSpec{
     .name = "follow", .letter = 'f', .help = "go on with new entries, as soon as they are committed"}};
-constexpr auto kDump = concat(kSelectionOptions, kPrinterOptions, kFollow);
+constexpr auto kDump = concat(kSelectionOptions, kPrinterOptions, kFollow, kWalDir);
+constexpr auto kStat = concat(kSelectionOptions, kWalDir);
 
 constexpr auto kRepair = std::to_array<OptionSpec>({
     {.name = "yes", .help = "repair the log; without this option, only show what would be lost"},
-    text_option("wal-dir", "DIR", "the directory of the log, if it is not in the data directory"),
+    kWalDir[0],
 });
 
 constexpr auto kArchive = std::to_array<OptionSpec>({
     text_option("to", "ARCHIVE", "directory of the archive; it is created if it does not exist"),
     {.name = "follow", .letter = 'f', .help = "go on with new entries, every second"},
+    kWalDir[0],
 });
 
 constexpr std::string_view kWhat =
@@ -48,6 +52,7 @@ constexpr auto kCommands = std::to_array<Command>({
     {{.name = "ls",
       .arguments = "DIR",
       .summary = "List the files and the terms of a log",
+      .options = kWalDir,
       .examples = "kvwal ls /var/lib/kvd"},
      list},
     {{.name = "dump",
@@ -69,13 +74,14 @@ constexpr auto kCommands = std::to_array<Command>({
       .arguments = "DIR",
       .summary = "Show the size, the rate and the largest keys of the entries",
       .details = kWhat,
-      .options = kSelectionOptions,
+      .options = kStat,
       .examples = "kvwal stat /var/lib/kvd --since \"10 minutes ago\""},
      stat},
     {{.name = "verify",
       .arguments = "DIR",
       .summary = "Check a log for damage",
       .details = kWhat,
+      .options = kWalDir,
       .examples = "kvwal verify /var/lib/kvd"},
      verify},
     {{.name = "repair",

@@ -45,30 +45,36 @@ struct RepairPlan {
   std::vector<raft::EntryRange> lost;
   bool end_is_known = false;  // otherwise, more may be lost
   raft::Membership members;
+  std::string name;  // of this member; may be empty
 
   [[nodiscard]] bool is_only_voter() const { return members.voters.size() == 1 && members.outgoing.empty(); }
 };
 
-/// Opens the database as a member would, but changes no file. Sets `base` and `members` of the result.
+/// Opens the database as a member would, but changes no file. Sets `base`, `members` and `name` of the
+/// result.
 Outcome<RepairPlan> read_database(const std::string& data_dir, const kv::Identity& identity,
                                   raft::Index log_base) {
   const std::string states = kv::DataDirectory(data_dir).states();
   const auto disk = raft::make_posix_env({});
   raft::OverlayEnv env(disk.get(), raft::OverlayWork::kRun);
   TRY(kv::pin_member(env, {.states = states, .log = states}));
-  const auto machine = kv::open_state_for_log(
-      {.env = &env,
-       .paths = {.states = states},
-       .cluster_id = identity.cluster,
-       .initial_members = raft::members_of_first_state(kv::MemberFiles(data_dir), identity)},
-      log_base);
+  TRY_ASSIGN(auto initial_members, raft::members_of_first_state(kv::MemberFiles(data_dir), identity));
+  const auto machine = kv::open_state_for_log({.env = &env,
+                                               .paths = {.states = states},
+                                               .cluster_id = identity.cluster,
+                                               .initial_members = std::move(initial_members)},
+                                              log_base);
   if (!machine) {
     return refuse(failure_of(machine.error()).exit,
                   machine.error().text() +
                       "; without its database, the log cannot be repaired; replace this member with "
                       "kvctl member replace, or restore a backup or the database with kvsnap restore");
   }
-  return RepairPlan{.base = (*machine)->applied(), .members = (*machine)->configuration().members};
+  RepairPlan plan{.base = (*machine)->applied(), .members = (*machine)->configuration().members};
+  for (const kv::MemberInfo& member : (*machine)->members()) {
+    if (member.id.value() == identity.member) plan.name = member.name;
+  }
+  return plan;
 }
 
 /// The directory of the newest state, for a log that does not say where it begins.
@@ -78,15 +84,35 @@ Outcome<raft::Index> newest_state(const std::string& data_dir) {
   return states.empty() ? kv::kBootstrapEntry.index : states.back().installed_at;
 }
 
-Outcome<RepairPlan> make_plan(const std::string& data_dir, const std::string& wal,
-                              const kv::Identity& identity) {
+/// Nothing of a log with another history can be kept. Its term is, which can only be too high.
+Outcome<RepairPlan> plan_new_log(const kv::Survey& survey, const raft::InspectedLog& log) {
+  TRY_ASSIGN(const raft::Index newest, newest_state(survey.root));
+  TRY_ASSIGN(RepairPlan plan, read_database(survey.root, survey.parts.identity.value, newest));
+  plan.problem = kv::explain(raft::PartFault::kOtherHistory, survey).fault.text();
+  if (survey.own_log_elsewhere)
+    plan.problem += "; the log of this member was last in " + *survey.own_log_elsewhere;
+  plan.last = plan.base.index;
+  plan.term = std::max(log.log.record.hard_state.term, plan.base.term);
+  plan.stores_commit = log.log.record.commit.has_value();
+  return plan;
+}
+
+Outcome<RepairPlan> make_plan(kv::Survey survey) {
+  const std::string& data_dir = survey.root;
+  const std::string& wal = survey.log;
+  const kv::Identity& identity = survey.parts.identity.value;
   TRY_ASSIGN(const raft::InspectedLog log, inspect(wal));
+  if (raft::find_foreign_log(survey.parts)) return plan_new_log(survey, log);
   const raft::StateRecord& record = log.log.record;
   raft::Index log_base = log.log.state.base.index;
   if (record.sequence == 0) {
     TRY_ASSIGN(log_base, newest_state(data_dir));
   }
   TRY_ASSIGN(RepairPlan plan, read_database(data_dir, identity, log_base));
+  // A damaged log may lack the entry that begins a term.
+  survey.parts.opened =
+      log.damage ? raft::OpenedParts{.applied = plan.base} : raft::OpenedParts::of(plan.base, log.log.state);
+  if (raft::find_foreign_log(survey.parts)) return plan_new_log(survey, log);
   plan.stores_commit = record.commit.has_value();
   if (log.damage) plan.problem = log.damage->text();
   if (!log.damage && log.log.state.last < plan.base.index) {
@@ -138,7 +164,7 @@ Outcome<void> check_only_voter(const RepairPlan& plan, const kv::Identity& ident
       kExitData,
       "the other members have everything that was committed, so replace this one instead of repairing it: "
       "kvctl member replace " +
-          id_text(identity.member) +
+          id_text(identity.member) + " " + (plan.name.empty() ? "NAME" : shell_word(plan.name)) +
           "; if all others are lost, create a new cluster from its database: kvsnap restore");
 }
 
@@ -229,13 +255,19 @@ Outcome<void> repair(const ParsedOptions& parsed) {
   TRY(check_readable(wal));
   TRY_ASSIGN(const auto identity, kv::DataDirectory(data_dir).identity());
   const kv::MemberFiles files(kv::DataDirectory(data_dir, wal));
-  auto own = files.check_log_place();
-  if (own) own = files.check_log_owner(identity);
-  // A damaged file `owner` does not prevent the repair.
-  if (!own && own.error().where == wal) return refuse(kExitData, own.error().text());
+  auto surveyed = files.survey(identity);
+  if (!surveyed)
+    surveyed.error().what += "; if the disk has lost this file, move it away: a repair does not need it";
+  TRY_ASSIGN(const kv::Survey survey, std::move(surveyed));
+  const auto fault = raft::find_fault(survey.parts);
+  if (fault == raft::PartFault::kOtherLog || fault == raft::PartFault::kUnknownLog ||
+      fault == raft::PartFault::kLaterFormat ||
+      (fault == raft::PartFault::kOtherHistory && survey.has_log_elsewhere))
+    return refuse(kExitData, kv::explain(*fault, survey).error().text());
+  if (!survey.parts.has_log) TRY(inspect(wal));  // the lock must not leave a file in an empty directory
   const auto lock = parsed.is_on("yes") ? kv::DataDirectory(data_dir, wal).lock_log() : nullptr;
   if (!lock) return refuse(kExitUnavailable, lock.error().text());
-  TRY_ASSIGN(const RepairPlan plan, make_plan(data_dir, wal, identity));
+  TRY_ASSIGN(const RepairPlan plan, make_plan(survey));
   if (plan.problem.empty()) {
     std::printf("%s: not damaged, so there is nothing to repair\n", wal.c_str());
     return {};
@@ -258,9 +290,11 @@ Outcome<void> repair(const ParsedOptions& parsed) {
   const std::string copy = name_of_copy(in_place ? place + "/wal" : place);
   fs::remove_all(repaired, error);  // from an interrupted repair
   TRY(write_log(wal, repaired, plan));
-  const kv::DataDirectory directory(data_dir);
-  if (const auto name = directory.read(wal + "/owner"); name && own)
-    TRY(directory.write(repaired + "/owner", *name));
+  const kv::MemberFiles new_files({data_dir, repaired});
+  if (survey.parts.owner.is_valid()) TRY(new_files.record_log(identity));
+  // The new log continues the database, so it has seen the same start.
+  if (const auto& lineage = survey.parts.state_lineage; lineage.is_valid())
+    TRY(kv::DataDirectory(data_dir).write(new_files.log_lineage_file(), raft::encode_lineage(lineage.value)));
   TRY(take_owner(wal, repaired));
   TRY(in_place ? swap_files(place, repaired, copy) : swap_logs(place, repaired, copy));
   std::printf("Repaired. The old log is in %s; delete it when you no longer need it.\n", copy.c_str());

@@ -36,17 +36,27 @@ Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, 
   return problems.empty() ? Outcome<void>() : refuse(kExitData, problems);
 }
 
-std::string source_of(const std::string& argument) {
+std::string Source::words() const {
+  return shell_word(path) + (log.empty() ? "" : " --wal-dir " + shell_word(log));
+}
+
+Source source_of(const std::string& argument, const ParsedOptions& parsed) {
   const std::filesystem::path path = (std::filesystem::path(argument) / "").parent_path();
   const std::string parent = path.has_parent_path() ? path.parent_path().string() : ".";
   std::error_code ignored;
   const bool has_moved = path.filename() == "wal" && !std::filesystem::exists(path, ignored) &&
                          kv::DataDirectory(parent).has_log();
-  return has_moved ? parent : argument;
+  return {.path = has_moved ? parent : argument, .log = parsed.text("wal-dir")};
 }
 
-Outcome<std::string> wal_directory(const std::string& given) {
+Outcome<std::string> wal_directory(const Source& source) {
+  const std::string& given = source.path;
   TRY(check_readable(given));
+  if (!source.log.empty()) {
+    TRY(kv::DataDirectory(given).identity());
+    TRY(check_readable(source.log));
+    return source.log;
+  }
   std::error_code error;
   const std::string inside = kv::DataDirectory::find(given).log();
   if (!std::filesystem::is_directory(inside, error)) return given;
@@ -54,18 +64,24 @@ Outcome<std::string> wal_directory(const std::string& given) {
   return inside;
 }
 
+kv::DataDirectory data_directory(const Source& source, const std::string& wal) {
+  if (wal != source.path) return {kv::DataDirectory::find(source.path).root(), wal};
+  return {(std::filesystem::path(wal) / "..").lexically_normal().string(), wal};
+}
+
 Outcome<raft::InspectedLog> inspect(const std::string& path, const raft::EntryVisitor& visit) {
   const auto env = raft::make_posix_env({});
   return outcome_of(raft::inspect_log(*env, path, visit));
 }
 
-Failure damage_failure(const std::string& given, const raft::InspectedLog& log) {
+Failure damage_failure(const Source& source, const raft::InspectedLog& log) {
   std::string text = log.damage->text();
   if (!log.missing.empty()) text += "; missing: " + describe(log.missing);
-  return {kExitData, text + "; to see what can be saved, run: kvwal repair " + shell_word(given)};
+  return {kExitData, text + "; to see what can be saved, run: kvwal repair " + source.words()};
 }
 
-Outcome<void> read_entries(const std::string& given, raft::Index from, const raft::EntryVisitor& visit) {
+Outcome<void> read_entries(const Source& source, raft::Index from, const raft::EntryVisitor& visit) {
+  const std::string& given = source.path;
   if (const std::vector<std::uint64_t> histories = histories_in(given); !histories.empty()) {
     Outcome<void> all;
     for (const std::uint64_t cluster : histories) {
@@ -76,11 +92,11 @@ Outcome<void> read_entries(const std::string& given, raft::Index from, const raf
     }
     return all;
   }
-  TRY_ASSIGN(const std::string directory, wal_directory(given));
+  TRY_ASSIGN(const std::string directory, wal_directory(source));
   TRY_ASSIGN(const raft::InspectedLog inspected, inspect(directory, [&](const raft::Entry& entry) {
                if (entry.index >= from) visit(entry);
              }));
-  if (inspected.damage) return refuse(damage_failure(given, inspected));
+  if (inspected.damage) return refuse(damage_failure(source, inspected));
   return {};
 }
 

@@ -7,26 +7,40 @@
 
 #include "libkv/directory/data_directory.h"
 #include "libraft/log/inspect.h"
+#include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools::kvwal {
 
-/// Returns `argument`, or the data directory if it names the place that the log had there up to 0.2.
-std::string source_of(const std::string& argument);
+/// What the user has named.
+struct Source {
+  std::string path;  ///< a data directory, the directory of a log, or an archive
+  std::string log;   ///< --wal-dir; may be empty
 
-/// Returns the directory of the log: `given` itself, or the one in it if `given` is a data directory. Fails
-/// with 66 if it does not exist, and with 77 without permission to read it.
-Outcome<std::string> wal_directory(const std::string& given);
+  /// As arguments of a command.
+  [[nodiscard]] std::string words() const;
+};
+
+/// If `argument` names the place that the log had in a data directory up to 0.2, the result is that
+/// directory.
+Source source_of(const std::string& argument, const ParsedOptions& parsed);
+
+/// Returns the directory of the log: the path itself, or the log that belongs to it if it is a data
+/// directory. Fails with 66 if it does not exist, and with 77 without permission to read it.
+Outcome<std::string> wal_directory(const Source& source);
+
+/// Returns the data directory that has, or would have, the log in `wal`.
+kv::DataDirectory data_directory(const Source& source, const std::string& wal);
 
 /// Calls inspect_log, and converts its errors to exit codes: 66 if there is no log.
 Outcome<raft::InspectedLog> inspect(const std::string& path, const raft::EntryVisitor& visit = {});
 
 /// Returns what is wrong with a damaged log, with exit code 65, and the next command.
-Failure damage_failure(const std::string& given, const raft::InspectedLog& log);
+Failure damage_failure(const Source& source, const raft::InspectedLog& log);
 
-/// Passes all entries from `from` on to `visit`, in order. `given` is a data directory, the directory of a
-/// log, or an archive. If something is damaged or missing, passes on the rest, and then fails with 65.
-Outcome<void> read_entries(const std::string& given, raft::Index from, const raft::EntryVisitor& visit);
+/// Passes all entries from `from` on to `visit`, in order. If something is damaged or missing, passes on the
+/// rest, and then fails with 65.
+Outcome<void> read_entries(const Source& source, raft::Index from, const raft::EntryVisitor& visit);
 
 /// The same for one of the histories in an archive, also with the entries after gaps.
 Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, raft::Index from,

@@ -140,11 +140,11 @@ class Statistics {
 Outcome<void> stat(const ParsedOptions& parsed) {
   TRY_ASSIGN(const Selection selection, Selection::make(parsed));
   Statistics statistics;
-  const auto read =
-      read_entries(source_of(parsed.arguments().front()), selection.from(), [&](const raft::Entry& raw) {
-        const LogEntry entry(raw);
-        if (selection.contains(entry)) statistics.add(entry);
-      });
+  const auto read = read_entries(source_of(parsed.arguments().front(), parsed), selection.from(),
+                                 [&](const raft::Entry& raw) {
+                                   const LogEntry entry(raw);
+                                   if (selection.contains(entry)) statistics.add(entry);
+                                 });
   if (!read && read.error().exit != kExitData) return read;
   if (format_of(parsed) != Format::kSimple) {
     statistics.print_json();

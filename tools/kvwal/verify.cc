@@ -8,6 +8,7 @@
 #include <iostream>
 
 #include "libkv/backup/archive.h"
+#include "libkv/directory/member_files.h"
 #include "libkv/machine/states/complete_state.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libraft/core/describe.h"
@@ -27,14 +28,34 @@ namespace {
 /// so rare that a second attempt succeeds.
 constexpr int kAttempts = 3;
 
+/// A log that is named by itself need not be that of the directory above, unless it is in the usual place.
+Outcome<void> check_is_own(const Source& source, const kv::DataDirectory& member,
+                           const std::vector<kv::StoredState>& stored, const raft::InspectedLog& inspected) {
+  std::error_code ignored;
+  const bool is_usual =
+      std::filesystem::equivalent(member.log(), kv::DataDirectory(member.root()).log(), ignored);
+  if (!member.identity() || (member.log() == source.path && !is_usual)) return {};
+  TRY_ASSIGN(kv::Survey survey, kv::MemberFiles(member).survey());
+  const raft::LogState& log = inspected.log.state;
+  for (const kv::StoredState& state : stored) {
+    if (state.installed_at <= log.base.index && !inspected.damage)
+      survey.parts.opened = raft::OpenedParts::of(state.applied, log);
+  }
+  const auto fault = raft::find_foreign_log(survey.parts);
+  return fault ? refuse(kExitData, kv::explain(*fault, survey).error().text()) : Outcome<void>();
+}
+
 /// Reads the log, and compares it with the databases in `states`, if there are any.
-Outcome<raft::InspectedLog> inspect_with_states(leveldb::Env& env, const std::string& given,
-                                                const std::string& directory, const std::string& states) {
+Outcome<raft::InspectedLog> inspect_with_states(leveldb::Env& env, const Source& source,
+                                                const kv::DataDirectory& member) {
+  const std::string& directory = member.log();
+  const std::string states = std::filesystem::path(member.states()).lexically_normal();
   for (int attempt = 1;; ++attempt) {
     // The states come first, because the log of a running member must be at least as new.
     TRY_ASSIGN(const auto stored, kv::stored_states(env, states));
     TRY_ASSIGN(const auto installed, kv::state_directories(env, states));
     TRY_ASSIGN(raft::InspectedLog inspected, inspect(directory));
+    TRY(check_is_own(source, member, stored, inspected));
     if (inspected.damage) return inspected;
     if (!installed.empty() && installed.front() > inspected.log.state.base.index) {
       return refuse(kExitData, kv::state_path(states, installed.back()) + ": is newer than the log in " +
@@ -44,8 +65,8 @@ Outcome<raft::InspectedLog> inspect_with_states(leveldb::Env& env, const std::st
     if (compared) return inspected;
     if (attempt == kAttempts) {
       Failure failure = failure_of(compared.error());
-      failure.text = directory + ": " + failure.text + "; to see what can be saved, run: kvwal repair " +
-                     shell_word(given);
+      failure.text =
+          directory + ": " + failure.text + "; to see what can be saved, run: kvwal repair " + source.words();
       return refuse(std::move(failure));
     }
   }
@@ -98,7 +119,8 @@ Outcome<void> verify_history(const std::string& directory, std::uint64_t cluster
 }  // namespace
 
 Outcome<void> verify(const ParsedOptions& parsed) {
-  const std::string given = source_of(parsed.arguments().front());
+  const Source source = source_of(parsed.arguments().front(), parsed);
+  const std::string& given = source.path;
   const bool is_json = format_of(parsed) == Format::kJson;  // with jsonl, scripts expect the text
   if (const std::vector<std::uint64_t> histories = kv::backup::histories_in(given); !histories.empty()) {
     Outcome<void> all;
@@ -111,12 +133,11 @@ Outcome<void> verify(const ParsedOptions& parsed) {
     if (is_json) std::cout << json.end_array().key("ok").boolean(all.has_value()).end_object().text() << '\n';
     return all;
   }
-  TRY_ASSIGN(const std::string directory, wal_directory(given));
-  const std::string root = directory != given ? given : (std::filesystem::path(directory) / "..").string();
-  const std::string states = std::filesystem::path(kv::DataDirectory(root).states()).lexically_normal();
+  TRY_ASSIGN(const std::string directory, wal_directory(source));
   const auto env = raft::make_posix_env({});
-  TRY_ASSIGN(const raft::InspectedLog inspected, inspect_with_states(*env, given, directory, states));
-  if (inspected.damage) return refuse(damage_failure(given, inspected));
+  TRY_ASSIGN(const raft::InspectedLog inspected,
+             inspect_with_states(*env, source, data_directory(source, directory)));
+  if (inspected.damage) return refuse(damage_failure(source, inspected));
   TRY(verify_files(*env, directory));
   if (is_json) {
     print_log_json(inspected);

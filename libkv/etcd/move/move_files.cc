@@ -17,6 +17,7 @@
 #include "libraft/core/describe.h"
 #include "libraft/disk/budget.h"
 #include "libraft/disk/disk_env.h"
+#include "libraft/disk/held_directories.h"
 #include "libraft/log/log_store.h"
 
 namespace kv::move {
@@ -161,7 +162,7 @@ raft::Result<void> check_etcd_has_not_served(const DataDirectory& directory) {
 
 raft::Result<void> adopt_state(const MoveFiles& files, raft::Index applied) {
   if (files.directory.is_in_use()) return {};
-  const auto env = raft::make_disk_env({});
+  const auto env = raft::make_member_env({files.directory.log(), files.directory.top()});
   // The member begins segments itself, if the command version of the state allows it.
   RETURN_IF_ERROR(raft::open_log_store({.env = env.get(),
                                         .path = files.directory.log(),

@@ -97,6 +97,7 @@ raft::Result<CompleteState> open_complete_state(const CompleteStateOptions& opti
     return raft::fail(
         missing_entries({.path = options.paths.states, .installed_at = {}, .applied = applied}, state.log));
   }
+  if (options.check_parts) RETURN_IF_ERROR(options.check_parts(applied, state.log));
   state.committed = is_only_voter(options.self, state.machine->configuration(), state.log)
                         ? state.log.last
                         : std::max(applied.index, state.log.commit);

@@ -41,6 +41,8 @@ struct CompleteStateOptions {
   bool uncommitted = false;
   /// Called after each batch with the last entry in it, and the last one that will be applied. May be empty.
   std::function<void(raft::Index, raft::Index)> progress;
+  /// Called with the last applied entry before the log is applied, and may refuse that. May be empty.
+  std::function<raft::Result<void>(raft::EntryId, const raft::LogState&)> check_parts;
 };
 
 struct CompleteState {

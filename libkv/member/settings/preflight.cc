@@ -11,10 +11,11 @@
 #include <utility>
 #include <vector>
 
-#include "libkv/directory/layout.h"
+#include "libkv/directory/member_files.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/node_options.h"
 #include "libkv/member/peer_schemes.h"
+#include "libraft/base/durable_file.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/tls_context.h"
 
@@ -96,45 +97,36 @@ std::optional<StartObstacle> check_writable(const std::string& option, const std
                       "; check --" + option + " and the owner and permissions of the directory");
 }
 
-/// Finds what a start as root has left behind. Other files are named by the code that opens them.
-std::optional<StartObstacle> check_own_files(const DataDirectory& directory) {
-  for (const std::string& file : {directory.identity_file(), directory.founding_file()}) {
-    if (has_access(file, R_OK) || errno != EACCES) continue;
-    return obstacle(ObstacleKind::kNoPermission, raft::ErrorCode::kIo, file,
-                    "Permission denied for user " + std::to_string(::geteuid()) +
-                        "; make this user the owner of everything in --data-dir, with chown -R");
+std::optional<StartObstacle> check_own(const fs::path& path, int mode, const std::string& option) {
+  if (has_access(path, mode) || errno != EACCES) return std::nullopt;
+  return obstacle(ObstacleKind::kNoPermission, raft::ErrorCode::kIo, path,
+                  "Permission denied for user " + std::to_string(::geteuid()) +
+                      "; make this user the owner of everything in --" + option + ", with chown -R");
+}
+
+/// Leaves out lost+found, and what was set aside: those directories have a dot in their names.
+std::optional<StartObstacle> check_own_tree(const fs::path& path, const std::string& option) {
+  std::error_code ignored;
+  if (!fs::is_directory(path, ignored))
+    return check_own(path, path.filename() == "LOCK" ? R_OK | W_OK : R_OK, option);
+  if (auto found = check_own(path, R_OK | W_OK | X_OK, option)) return found;
+  for (const fs::path& entry : raft::list_directory(path).value_or(raft::Paths())) {
+    if (fs::is_directory(entry, ignored) &&
+        (entry.has_extension() || entry.filename() == "lost+found" || fs::is_symlink(entry, ignored)))
+      continue;
+    if (auto found = check_own_tree(entry, option)) return found;
   }
   return std::nullopt;
 }
 
-/// With swapped options, both directories would look unused, and an empty store would start.
-std::optional<StartObstacle> check_not_swapped(const DataDirectory& directory) {
-  if (!directory.has_separate_log() || directory.state() != DataDirectory::State::kEmpty ||
-      !DataDirectory(directory.log()).is_in_use())
-    return std::nullopt;
-  return obstacle(
-      ObstacleKind::kWrongContent, raft::ErrorCode::kMismatch, directory.log(),
-      "is the data directory of a member, not a log; check whether --data-dir and --wal-dir are swapped");
-}
-
-/// Returns an error if the directory has the data of an etcd server. kvd would start there with an empty
-/// store, which users could mistake for etcd's.
-std::optional<StartObstacle> check_for_etcd(const DataDirectory& directory) {
-  // A member that was replaced keeps its folder, and begins again beside the log that it had in etcd.
-  if (std::error_code ignored;
-      directory.has_separate_log() && directory.state() == DataDirectory::State::kEmpty &&
-      !directory.is_flat() && !directory.has_log() && !std::filesystem::exists(directory.member(), ignored) &&
-      (!layout::etcd_log_files(directory.log()).empty() ||
-       DataDirectory(directory.log()).state() == DataDirectory::State::kOfEtcd)) {
-    return obstacle(
-        ObstacleKind::kWrongContent, raft::ErrorCode::kMismatch, directory.log(),
-        "contains files of etcd, but " + directory.root() +
-            " has no member; check --data-dir and --wal-dir; to start without data, use an empty --wal-dir");
-  }
-  if (directory.state() != DataDirectory::State::kOfEtcd || directory.is_moving()) return std::nullopt;
-  return obstacle(ObstacleKind::kWrongContent, raft::ErrorCode::kMismatch, directory.root(),
-                  "contains data of etcd; to take it over, run kvd move with the same "
-                  "options, and start kvd again");
+/// A start asks the other questions of judge() later, when it has resumed what was interrupted.
+std::optional<StartObstacle> check_directory_options(const DataDirectory& directory, bool moves) {
+  auto survey = MemberFiles(directory).survey();
+  if (!survey) return std::nullopt;
+  if (moves) survey->is_of_etcd = survey->has_only_log_of_etcd = false;
+  const auto refusal = judge_options(*survey);
+  if (!refusal) return std::nullopt;
+  return StartObstacle{ObstacleKind::kWrongContent, refusal->error()};
 }
 
 }  // namespace
@@ -158,10 +150,17 @@ std::optional<StartObstacle> find_obstacle(const Config& config, bool moves) {
   if (auto found = check_token_keys(config)) return found;
   if (config.environment.disk != nullptr) return std::nullopt;
   if (auto found = check_writable("data-dir", config.directory().top())) return found;
-  if (auto found = moves ? std::nullopt : check_for_etcd(config.directory())) return found;
-  if (auto found = moves ? std::nullopt : check_own_files(config.directory())) return found;
-  if (auto found = check_not_swapped(config.directory())) return found;
+  if (auto found = check_directory_options(config.directory(), moves)) return found;
+  for (const std::string& file : {config.directory().identity_file(), config.directory().founding_file()}) {
+    if (auto found = moves ? std::nullopt : check_own(file, R_OK, "data-dir")) return found;
+  }
   return check_writable("wal-dir", config.directory().log());
+}
+
+std::optional<StartObstacle> find_inaccessible_file(const DataDirectory& directory) {
+  if (auto found = check_own_tree(directory.log(), directory.has_separate_log() ? "wal-dir" : "data-dir"))
+    return found;
+  return check_own_tree(directory.home(), "data-dir");
 }
 
 }  // namespace kv::member

@@ -151,7 +151,7 @@ void Server::start() {
       kv::member::StartProgress{.step = ignore, .waiting = ignore}, adjustments());
   is_starting_ = true;
   main_thread_.prepare([this] {
-    result_ = kv::member::prepare_start(config_);
+    result_ = kv::member::prepare_start(config_, {}, {});
     if (result_) result_ = participant_->start({});
   });
   resume();

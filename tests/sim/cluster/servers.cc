@@ -412,7 +412,7 @@ void Servers::interrupt(Random& random, bool empty) {
     return machine.server->disk().cut_power(random.below(kFirstStartStepsMax));
   restart(machine);
   // The others may already have founded the cluster with a server that was ready.
-  const auto file = raft::read_founding_file(kv::MemberFiles(machine.server->settings().directory()));
+  const auto file = raft::read_founding_file(kv::MemberFiles(machine.server->settings().directory())).value();
   const bool was_ready = file && !file->state.founders.empty();
   if (empty && (!was_ready || may_lose(machine))) {
     machine.lost_data = machine.lost_data || was_ready;

@@ -235,7 +235,7 @@ TEST(GradualRelease, ShortensARemovedFileUnlessSomebodyReadsIt) {
   const int reader = ::open(read.c_str(), O_RDONLY | O_CLOEXEC);
   int observer = -1;
   for (const std::string& path : {read, unused}) {
-    const int held = GradualRelease::hold(path);
+    const int held = GradualRelease::hold(FilePlace(path));
     ASSERT_GE(held, 0);
     // A duplicate does not count as another user of the file.
     if (path == unused) observer = ::dup(held);

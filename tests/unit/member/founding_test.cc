@@ -49,9 +49,9 @@ TEST(Formats, PrecedeTheListOfMembers) {
 TEST(FoundingFile, IsReadAsItWasWritten) {
   const TemporaryDirectory directory;
   ASSERT_TRUE(DataDirectory(directory.path()).prepare());
-  EXPECT_FALSE(read_founding_file(MemberFiles(directory.path())));
+  EXPECT_FALSE(read_founding_file(MemberFiles(directory.path())).value());
   ASSERT_TRUE(write_founding_file(MemberFiles(directory.path()), sample_file()));
-  EXPECT_EQ(read_founding_file(MemberFiles(directory.path())), sample_file());
+  EXPECT_EQ(read_founding_file(MemberFiles(directory.path())).value(), sample_file());
   EXPECT_EQ(content(directory.path() + "/member/snap/db/founding"),
             "kvd founding, format 1\n"
             "options 0000000000000033\n"
@@ -63,7 +63,7 @@ TEST(FoundingFile, IsReadAsItWasWritten) {
   two.members.push_back({.id = kSecond.member, .peer_urls = {"http://b:1", "http://b:2"}});
   two.state.founders.push_back(kSecond);
   ASSERT_TRUE(write_founding_file(MemberFiles(directory.path()), two));
-  EXPECT_EQ(read_founding_file(MemberFiles(directory.path())), two);
+  EXPECT_EQ(read_founding_file(MemberFiles(directory.path())).value(), two);
 }
 
 TEST(FoundingFile, IsIgnoredIfItIsDamaged) {
@@ -74,11 +74,11 @@ TEST(FoundingFile, IsIgnoredIfItIsDamaged) {
   const std::string whole = content(path);
   for (std::size_t at = 0; at < whole.size(); ++at) {
     std::ofstream(path, std::ios::binary) << whole.substr(0, at);
-    ASSERT_FALSE(read_founding_file(MemberFiles(directory.path()))) << at;
+    ASSERT_FALSE(read_founding_file(MemberFiles(directory.path())).value()) << at;
     std::string changed = whole;
     changed[at] = static_cast<char>(changed[at] ^ 1);
     std::ofstream(path, std::ios::binary) << changed;
-    ASSERT_FALSE(read_founding_file(MemberFiles(directory.path()))) << at;
+    ASSERT_FALSE(read_founding_file(MemberFiles(directory.path())).value()) << at;
   }
 }
 

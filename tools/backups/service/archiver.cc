@@ -15,6 +15,7 @@
 #include "libkv/backup/backup_directory.h"
 #include "libkv/backup/report.h"
 #include "libkv/directory/data_directory.h"
+#include "libkv/directory/member_files.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/disk/disk_env.h"
@@ -394,8 +395,12 @@ Outcome<void> archive_log(const ArchiveJob& job, const Supervision& supervision)
   TRY_ASSIGN(const auto identity, kv::DataDirectory(job.data_dir).identity());
   for (;; std::this_thread::sleep_for(kArchiveInterval)) {
     TRY(supervision.may_run());
-    const std::string wal = kv::DataDirectory::find(job.data_dir).log();
+    const kv::DataDirectory found = kv::DataDirectory::find(job.data_dir);
+    const std::string wal = job.log.empty() ? found.log() : job.log;
     TRY(check_readable(wal));
+    TRY_ASSIGN(const kv::Survey survey, kv::MemberFiles({found.root(), wal}).survey());
+    if (const auto fault = raft::find_foreign_log(survey.parts))
+      return refuse(kExitData, kv::explain(*fault, survey).fault.text());
     TRY_ASSIGN(const raft::InspectedLog log, raft::inspect_log(*raft::make_posix_env({}), wal, {}));
     TRY(check_commit_index(wal, log));
     TRY(raft::create_directories_durably(job.archive));

@@ -14,6 +14,7 @@ struct ArchiveJob {
   std::string archive;
   std::uint64_t id = 0;  ///< of its report to the member
   bool follows = false;
+  std::string log;  ///< empty: where the member last had it
 };
 
 /// If the job follows the log, this only returns with a failure, for example when another cluster has taken

@@ -10,6 +10,7 @@
 
 #include "libkv/backup/backup_directory.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/system_error.h"
 #include "libraft/base/wall_clock.h"
 #include "tools/backups/backups.h"
 #include "tools/backups/confirmation.h"
@@ -90,8 +91,7 @@ Outcome<void> write_backup(const SaveJob& job, kv::Confirmation& confirmed, std:
 }  // namespace
 
 bool names_lack_of_room(const std::string& error) {
-  return error.contains(std::generic_category().message(ENOSPC)) ||
-         error.contains(std::generic_category().message(EDQUOT));
+  return error.contains(raft::kNoSpaceText) || error.contains(raft::kNoQuotaText);
 }
 
 Outcome<void> save_backup(const SaveJob& job, std::ostream& out) {

@@ -71,6 +71,7 @@ Outcome<void> AtomicFile::open() {
 Outcome<void> AtomicFile::open_partial() {
   const std::string partial = target_ + ".part";
   removal_.emplace(Leftover::kFile, partial);
+  const bool has_existed = ::access(partial.c_str(), F_OK) == 0;
   // The lock is held until the file has been renamed.
   if (!lock_.take(partial)) {
     if (errno != EWOULDBLOCK) return refuse_errno(kExitCantCreate, name_);
@@ -78,8 +79,9 @@ Outcome<void> AtomicFile::open_partial() {
   }
   fd_ = lock_.fd();
   partial_ = partial;
-  // A file that an interrupted process has left may be readable by others.
-  if (::fchmod(fd_, S_IRUSR | S_IWUSR) != 0 || ::ftruncate(fd_, 0) != 0)
+  // A file that was there before may be readable by others. A new one is as private as the file system
+  // allows.
+  if ((::fchmod(fd_, S_IRUSR | S_IWUSR) != 0 && has_existed) || ::ftruncate(fd_, 0) != 0)
     return refuse_errno(kExitCantCreate, name_);
   return {};
 }

@@ -1,0 +1,90 @@
+// What is in a data directory, and the decision whether a member may start there. Pure functions, which
+// kvd and all tools share. MemberFiles::survey() reads the facts.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+
+#include "libkv/export.h"
+#include "libraft/base/result.h"
+#include "libraft/directory/parts.h"
+
+namespace kv {
+
+/// Work that was ordered or interrupted. It is resumed in this order.
+enum class Procedure : std::uint8_t { kSetAside, kResync, kRecovery, kMove };
+
+struct Survey {
+  raft::MemberParts parts;
+
+  // Orders.
+  bool must_set_aside = false;
+  bool must_resync = false;
+  bool is_recovering = false;
+  bool is_moving = false;
+
+  // Files of etcd.
+  bool is_of_etcd = false;  ///< and of no member
+  bool has_etcd_database = false;
+  bool has_only_log_of_etcd = false;  ///< in a separate log, beside a directory that nobody has used
+
+  // Files in the wrong place.
+  bool is_swapped = false;  ///< the separate log is a data directory, and this one is empty
+  bool has_only_placeholders = false;
+  bool is_too_deep = false;
+  bool is_mixed = false;  ///< a restored member was copied over an older one
+  bool has_usual_log = false;
+  std::optional<std::string> unfinished_restore;
+  std::optional<std::string> copied_backup;
+
+  // These only choose the words of a refusal.
+  std::string root;
+  std::string member;
+  std::string home;
+  std::string log;
+  std::string usual_log;  ///< where the log is without --wal-dir
+  bool has_separate_log = false;
+  bool has_ignored_identity = false;
+  std::optional<std::string> nested_log;  ///< in a folder in `log`, which itself has none
+  /// The --wal-dir of the last start, even if the data directory was in another place then.
+  std::optional<std::string> last_separate_log;
+  /// The log of the last start, if that is another one. Nothing for a copy of the data directory, which must
+  /// not use the log of the original.
+  std::optional<std::string> own_log_elsewhere;
+  bool has_log_elsewhere = false;  ///< there is still one in that place
+  /// The file `owner` in the log of the last start, if it is intact.
+  std::optional<std::string> copy_of_identity;
+  std::optional<raft::Error> damage_of_log;  ///< with MemberParts::has_rest_of_log
+};
+
+struct Refusal {
+  raft::Error fault;
+  std::string remedy;
+
+  /// Both in one.
+  [[nodiscard]] raft::Error error() const { return {fault.code, fault.where, fault.what + "; " + remedy}; }
+};
+
+struct MayStart {};
+using Verdict = std::variant<MayStart, Procedure, Refusal>;
+
+/// The whole decision. It is asked again after a procedure, and with MemberParts::opened.
+KV_EXPORT Verdict judge(const Survey& survey);
+
+// Its steps, for callers that have only one of these questions.
+
+/// Whether --data-dir and --wal-dir lead to a place that kvd can use.
+KV_EXPORT std::optional<Refusal> judge_options(const Survey& survey);
+/// Whether the directory can be given to a member, or has one.
+KV_EXPORT std::optional<Refusal> judge_layout(const Survey& survey);
+/// Whether the identity, the log and the database of a member are there, and belong together.
+KV_EXPORT std::optional<Refusal> judge_parts(const Survey& survey);
+
+/// `fault` must have been found in survey.parts.
+KV_EXPORT Refusal explain(raft::PartFault fault, const Survey& survey);
+/// Says what to do about damage in the log, or else in the database.
+KV_EXPORT std::string remedy_for_damage(const Survey& survey, bool is_in_log);
+
+}  // namespace kv

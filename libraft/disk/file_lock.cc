@@ -1,0 +1,75 @@
+#include "libraft/disk/file_lock.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <mutex>
+#include <set>
+#include <utility>
+
+#include "libraft/disk/files.h"
+
+namespace raft {
+namespace {
+
+using FileId = std::pair<dev_t, ino_t>;
+
+/// The kernel lets a process lock a file twice, and unlocks it when any of its descriptors is closed. So a
+/// file that is in this table must not even be opened again.
+struct LockedFiles {
+  std::mutex mutex;
+  std::set<FileId> ids;
+};
+
+/// Never destroyed, as the destructor of another static object may close a database.
+LockedFiles& locked_files() {
+  static auto* const files = std::make_unique<LockedFiles>().release();
+  return *files;
+}
+
+class HeldLock final : public leveldb::FileLock {
+ public:
+  HeldLock(int fd, FileId id) : fd_(fd), id_(std::move(id)) {}
+  ~HeldLock() override {
+    const std::lock_guard guard(locked_files().mutex);
+    ::close(fd_);
+    locked_files().ids.erase(id_);
+  }
+  HeldLock(const HeldLock&) = delete;
+  HeldLock& operator=(const HeldLock&) = delete;
+  HeldLock(HeldLock&&) = delete;
+  HeldLock& operator=(HeldLock&&) = delete;
+
+ private:
+  const int fd_;
+  const FileId id_;
+};
+
+}  // namespace
+
+leveldb::Status lock_file(const FilePlace& place, std::unique_ptr<leveldb::FileLock>& lock) {
+  const auto in_use = [&](const char* how) {
+    return leveldb::Status::IOError(place.path, std::string("in use by another ") + how);
+  };
+  auto& [mutex, ids] = locked_files();
+  const std::lock_guard guard(mutex);
+  struct stat found{};
+  if (::fstatat(place.directory, place.name.c_str(), &found, 0) == 0 &&
+      ids.contains({found.st_dev, found.st_ino}))
+    return in_use("process, or by this one");
+  const int fd = open_or_create(place, O_RDWR, S_IRUSR | S_IWUSR | S_IRGRP | S_IROTH);
+  if (fd < 0) return errno_status(place.path, errno);
+  struct flock whole{};
+  whole.l_type = F_WRLCK;
+  if (::fstat(fd, &found) != 0 || ::fcntl(fd, F_SETLK, &whole) != 0) {
+    const int error = errno;
+    ::close(fd);
+    return error == EAGAIN || error == EACCES ? in_use("process") : errno_status(place.path, error);
+  }
+  lock = std::make_unique<HeldLock>(fd, *ids.emplace(found.st_dev, found.st_ino).first);
+  return leveldb::Status::OK();
+}
+
+}  // namespace raft

@@ -167,6 +167,8 @@ void LogFollower::add_change(std::string_view key, std::optional<std::string_vie
   if (!state) return;
   // Files that were deleted before they were read may have replaced the waiting entries.
   if (*sequence > sequence_ + 1) waiting_.clear();
+  // A base that was never an entry of this log is a snapshot, which has replaced the entries up to it.
+  if (state->base_hash == 0) waiting_.erase(waiting_.begin(), waiting_.upper_bound(state->base.index));
   sequence_ = std::max(sequence_, *sequence);
   commit_ = std::max({commit_, state->base.index, state->commit.value_or(Index())});
 }

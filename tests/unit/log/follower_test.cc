@@ -121,6 +121,20 @@ TEST_F(LogFollowerTest, DoesNotReturnAnEntryThatWasReplacedInASegmentThatItHasMi
   EXPECT_EQ(poll(follower), "2/2");
 }
 
+TEST_F(LogFollowerTest, IgnoresUncommittedEntriesThatASnapshotHasReplaced) {
+  for (const std::uint64_t snapshot : {2, 3, 9}) {
+    log_.close();
+    disk_.restore({});
+    ASSERT_TRUE(log_.open());
+    LogFollower follower(disk_, kLogPath, Index(0));
+    for (std::uint64_t index = 1; index <= 3; ++index) append(index, 1, 1);
+    EXPECT_EQ(poll(follower), "1/1");
+    ASSERT_TRUE(log_.run(EntryId{Index(snapshot), Term(2)}));
+    append(snapshot + 1, 2, snapshot + 1);
+    EXPECT_EQ(poll(follower), "2/" + std::to_string(snapshot + 1));
+  }
+}
+
 TEST_F(LogFollowerTest, ReportsAMissingLog) {
   LogFollower follower(disk_, "/elsewhere", Index(0));
   const auto polled = follower.poll({});

@@ -124,7 +124,8 @@ raft::Result<kv::CompleteState> apply_log(const RecoveryOptions& options, leveld
                                                          std::to_string(applied.value()) + " of " +
                                                          std::to_string(last.value()));
                                       },
-                                  .check_parts = check_parts});
+                                  .check_parts = check_parts,
+                                  .sessions = options.sessions});
 }
 
 /// Writes the state to `path` as that of a new cluster with one member.

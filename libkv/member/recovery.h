@@ -11,6 +11,7 @@
 
 #include "libkv/machine/member_info.h"
 #include "libkv/member/config.h"
+#include "libkv/session/session_limits.h"
 #include "libraft/base/result.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/core/types.h"
@@ -34,6 +35,7 @@ struct RecoveryOptions {
   std::function<bool(const kv::MemberInfo& member)> has_quorum = nullptr;
   /// False if the request may be older than the restore that has created the directory.
   bool may_be_unstarted = true;
+  kv::SessionLimits sessions;  ///< those of the members; only tests change them
 };
 
 /// `config` must exist longer than the result.

@@ -27,7 +27,8 @@ KvStateMachineOptions machine_options(const CompleteStateOptions& options, raft:
           .value_cache_bytes = kCacheBytes,
           .cluster_id = options.cluster_id,
           .log_base = log_base,
-          .first = {}};
+          .first = {},
+          .sessions = options.sessions};
 }
 
 /// Without this check, a state machine would create a new state.

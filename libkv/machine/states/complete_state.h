@@ -43,6 +43,7 @@ struct CompleteStateOptions {
   std::function<void(raft::Index, raft::Index)> progress;
   /// Called with the last applied entry before the log is applied, and may refuse that. May be empty.
   std::function<raft::Result<void>(raft::EntryId, const raft::LogState&)> check_parts;
+  SessionLimits sessions;  ///< see KvStateMachineOptions
 };
 
 struct CompleteState {

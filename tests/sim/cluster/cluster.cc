@@ -233,8 +233,12 @@ void Cluster::continue_from(const Branch& branch, raft::Index stored) {
 
 void Cluster::start_recovered(Node& member, const kv::member::Recovery& recovery, raft::Term term) {
   if (failed()) return;
-  if (recovery.last != kv_.highest_applied() || recovery.old_revision != kv_.model().revision())
-    return fail("the recovery has not applied the whole log of member " + describe(member.self()));
+  if (recovery.last != kv_.highest_applied() || recovery.old_revision != kv_.model().revision()) {
+    return fail("the recovery has not applied the whole log of member " + describe(member.self()) +
+                ": entry " + std::to_string(recovery.last.value()) + " of " +
+                std::to_string(kv_.highest_applied().value()) + ", revision " +
+                std::to_string(recovery.old_revision) + " of " + std::to_string(kv_.model().revision()));
+  }
   if (recovery.revision <= clients_.history().highest_revision())
     return fail("the recovered cluster uses revisions again that clients have seen");
   raft_.record_recovery(member.self(), term);

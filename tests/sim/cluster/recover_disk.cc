@@ -66,7 +66,8 @@ raft::Result<std::optional<kv::member::Recovery>> recover_disk(Server& server, R
        .progress = [](const std::string&) {},
        .now = random.percent(50) ? kRightTime : kTimeBehind,
        .cluster = random.next() | 1U,
-       .env = std::make_shared<raft::FailStopEnv>(std::make_unique<RealFiles>(*files, server.disk()))});
+       .env = std::make_shared<raft::FailStopEnv>(std::make_unique<RealFiles>(*files, server.disk())),
+       .sessions = server.context().options.sessions});
   server.disk().restore(read_image(root.path()));
   return recovery;
 }

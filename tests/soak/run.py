@@ -1,6 +1,7 @@
 """One run: founds a cluster, runs the clients and the schedule against it, and checks the result."""
 
 import collections
+import faulthandler
 import random
 import re
 import threading
@@ -48,11 +49,13 @@ class Run:
                 if world.record.reversions and (self.findings or lost_writes(world.record)):
                     examine(world)
             finally:
+                faulthandler.dump_traceback_later(2 * world.patience)  # shows why, if the end hangs
                 self._is_finished.set()
                 self._abort()
                 world.close()
                 if historian.ident:
                     historian.join()
+        faulthandler.cancel_dump_traceback_later()
         self._check_record()
 
     def _found(self, world: World, numbers, historian) -> None:

@@ -180,7 +180,8 @@ TEST(MixedParts, AMemberHasAHistoryThatExistedOrRefusesAndLosesNothing) {
   const std::uint64_t seeds = wanted != nullptr ? std::stoull(wanted) : 40;
   constexpr std::uint64_t kRounds = 12;
   std::uint64_t refusals = 0;
-  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+  constexpr std::uint64_t kFirstSeed = 381;  // so that the default includes 405, which finds `fork-ignored`
+  for (std::uint64_t seed = kFirstSeed; seed < kFirstSeed + seeds; ++seed) {
     MixedParts member(seed);
     for (std::uint64_t round = 0; round < kRounds; ++round) {
       SCOPED_TRACE("seed " + std::to_string(seed) + ", round " + std::to_string(round));

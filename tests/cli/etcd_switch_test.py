@@ -2,6 +2,8 @@
 """The programs under etcd's names, with and without KVD_AS_ETCD. The expected results are those of etcd 3.7's programs."""
 
 import json
+import signal
+import socket
 import subprocess
 import unittest
 
@@ -54,6 +56,32 @@ class Switch(KvctlTestCase):
     def test_the_command_of_a_lock_leaves_the_input_to_the_script(self):
         self.assertEqual(self.call("etcdctl lock l cat", switch="true", stdin="next job"), "")
         self.assertEqual(self.call("etcdctl lock l cat", stdin="for the command"), "for the command")
+
+    def in_background(self, line, interrupt):
+        process = subprocess.Popen(line.split(), executable=testenv.binary("kvctl"), stdout=subprocess.PIPE,
+                                   env=testenv.environment(ETCDCTL_ENDPOINTS=self.server.endpoint, KVD_AS_ETCD="true"),
+                                   preexec_fn=lambda: signal.signal(signal.SIGINT, interrupt))
+        self.enterContext(process)
+        self.addCleanup(process.kill)
+        return process
+
+    def test_a_script_can_end_a_lock_or_an_election_in_the_background(self):
+        for line in ("etcdctl lock held", "etcdctl elect led me"):
+            process = self.in_background(line, signal.SIG_IGN)
+            process.stdout.readline()
+            process.send_signal(signal.SIGINT)
+            self.assertEqual(process.wait(30 * testenv.time_scale()), 0)
+
+    def test_a_mirror_can_be_interrupted_while_its_destination_is_silent(self):
+        silent = self.enterContext(socket.socket(socket.AF_UNIX))
+        silent.bind(str(self.directory / "silent"))
+        silent.listen()
+        process = self.in_background(f"etcdctl make-mirror unix://{self.directory}/silent --dial-timeout 1h --command-timeout 1h",
+                                     signal.SIG_DFL)
+        silent.settimeout(30 * testenv.time_scale())
+        self.enterContext(silent.accept()[0])
+        process.send_signal(signal.SIGINT)
+        self.assertEqual(process.wait(30 * testenv.time_scale()), -signal.SIGINT)
 
     def test_a_watch_prints_the_revision_of_a_compaction(self):
         server = self.enterContext(Cluster("kvd", 1)).servers[0]

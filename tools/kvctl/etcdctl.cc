@@ -217,6 +217,7 @@ Outcome<void> read_login(const ParsedOptions& parsed, const std::string& prefix,
 }
 
 bool logs_in_last(std::string_view command, const Io& io) {
+  if (command == "make-mirror") return io.follows_etcd;
   return io.is_called_etcdctl && (command == "user add" || command == "user passwd") &&
          (io.follows_etcd || !io.in_is_terminal);
 }
@@ -236,6 +237,8 @@ Outcome<ExitCode> run_with_its_exit_codes(const Command& command, Context& conte
   const Habits& habits = *find_habits(command.spec.name);
   const bool lists_members = context.options.exists("cluster") && context.options.is_on("cluster");
   if (!habits.goes_to_each_endpoint && !lists_members) TRY(log_in(context.client));
+  // etcdctl ends these at SIGINT even in a background job of a script, for which the shell ignores it.
+  if (habits.name == "lock" || habits.name == "elect") std::signal(SIGINT, SIG_DFL);
   if (habits.name == "elect" && context.options.is_on("listen")) {
     for (const int number : {SIGINT, SIGTERM}) std::signal(number, [](int) { std::_Exit(kExitOk); });
   }

@@ -37,7 +37,7 @@ AskSecret prompt_for(std::string_view command, const ParsedOptions& parsed, cons
 Outcome<void> read_login(const ParsedOptions& parsed, const std::string& prefix, const Io& io,
                          Settings& settings);
 
-/// Whether `command` reads a new password before that of its login, and therefore calls with_login().
+/// Whether `command` reads another password before that of its login, and therefore calls with_login().
 bool logs_in_last(std::string_view command, const Io& io);
 /// Reads the login, and calls `action` with a context that has it.
 Outcome<ExitCode> with_login(const Context& context,

@@ -76,18 +76,20 @@ class Shard:
             return "refused by the reference", []
         actual = self.observe(trial.new, invocation, seconds)
         aspects = trial.comparison.aspects_that_differ(invocation, expected, actual)
-        if aspects and trial.later and has_succeeded(invocation, actual, answers=(0, expected["exit"])):
+        findings = [Finding(invocation, aspect, expected, actual, trial.comparison) for aspect in aspects]
+        was_error = expected["exit"] != 0 and "Error:" in expected["errors"]
+        if aspects and trial.later and (was_error or has_succeeded(invocation, actual, answers=(0, expected["exit"]))):
             later = actual if trial.later == trial.new else self.observe(trial.later, invocation, seconds)
             if not trial.comparison.aspects_that_differ(invocation, later, actual):
-                return "as the later release", [Finding(invocation, aspect, expected, actual) for aspect in aspects] * trial.is_strict
-        return "same", [Finding(invocation, aspect, expected, actual) for aspect in aspects]
+                return "as the later release", findings * trial.is_strict
+        return "same", findings
 
     def against_etcd(self, invocation, seconds):
         trial = self.trial
         expected = self.observe(trial.reference, invocation, seconds)
         actual = self.observe(trial.new, invocation, seconds, SWITCH)
         aspects = trial.comparison.aspects_that_differ(invocation, expected, actual)
-        findings = [Finding(invocation, aspect, expected, actual) for aspect in aspects]
+        findings = [Finding(invocation, aspect, expected, actual, trial.comparison) for aspect in aspects]
         if not has_succeeded(invocation, expected, answers=(0,)):
             return "refused alike", findings
         if "exit" in aspects:
@@ -99,7 +101,7 @@ class Shard:
         if not documents(expected["output"]) or "hex" in str(invocation).lower():
             aspects = [aspect for aspect in aspects if aspect != "output"]
         aspects = aspects if is_accepted else ["exit"]
-        return "same", findings + [Finding(invocation, aspect, expected, plain, " without the switch") for aspect in aspects]
+        return "same", findings + [Finding(invocation, aspect, expected, plain, trial.comparison, " without the switch") for aspect in aspects]
 
     def judge(self, invocation):
         """Returns the verdict, and the findings that are no exceptions."""

@@ -19,9 +19,10 @@ MEASUREMENT = re.compile(r"""(?<![\w.]) (?<!revision":) (?<!revision[ ]) (?<!"ke
 # Text for people, which may be reworded; JSON is compared all the same.
 REPORTS = re.compile(r"^(help|completion|options|doctor|top|(cluster|upgrade) status)")
 REPORTS_AT_A_TERMINAL = re.compile(r"status")
+RUNNING_MEMBER = re.compile(r"http://|\.\./main")
 # A server prepares these in the background, after it has begun to serve.
 SEGMENTS = re.compile(r"/(segment-\d+/|SEGMENTS)")
-PROMPTS = re.compile(r"((Password|compares|\w+ requests).*: ?(\r?\n|$))*")
+PROMPTS = re.compile(r"(((Destination )?Password|compares|\w+ requests).*: ?(\r?\n|$))*")
 
 
 @dataclass
@@ -30,6 +31,7 @@ class Finding:
     aspect: str  # exit, output, store or files
     expected: dict
     actual: dict
+    comparison: "Comparison"
     mode: str = ""
 
     @property
@@ -115,6 +117,8 @@ class Comparison:
         text = self.masked(text)
         if "protobuf" in str(invocation) and re.match("lease|lock|elect|member add|member replace", invocation.command):
             return bool(text)  # it has drawn IDs in binary
+        if invocation.program == "kvsnap" and RUNNING_MEMBER.search(str(invocation)):
+            text = re.sub(r'(entry |ndex": ?)\d+', r"\g<1>1", text)  # each of its starts adds entries
         if MEASURING.search(f"{invocation.program} {invocation.command}"):
             text = re.sub(r"\b(?=\d*[a-f])[0-9a-f]{7,8}\b(-dirty)?|unknown", "1", text)  # commits and checksums
             text = MEASUREMENT.sub("1", text)

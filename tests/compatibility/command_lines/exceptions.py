@@ -92,9 +92,15 @@ def only_keeps_the_prefix(finding):
     return "rev" in line and "prefix" in line and "dest-prefix" not in line and values(finding.expected) <= values(finding.actual)
 
 
+def lacks_key(seen):
+    """Nothing remains of the key that equals the prefix."""
+    return "key is not provided" in seen["errors"]
+
+
 def differs_only_in(pattern):
     """Returns a check that the outputs are equal without the text that matches."""
-    return lambda finding: len({re.sub(pattern, "", seen["output"]) for seen in (finding.expected, finding.actual)}) == 1
+    return lambda finding: finding.comparison.has_same_output(
+        finding.invocation, *(re.sub(pattern, "", seen["output"]) for seen in (finding.expected, finding.actual)))
 
 
 OF_RELEASES = [
@@ -123,8 +129,9 @@ OF_ETCD = [
     Known("a misspelt command", "(help|version|options|completion)", "invalid|must be used together|the list is empty",
           holds=lambda finding: is_refused(finding) and finding.invocation.command in ("version", "help", "options", "completion")),
     Known("the help for an unknown topic", "etcdutl .*help", aspects=("output",), holds=lambda finding: not finding.expected["output"]),
-    Known("a number with a plus sign", says=r'invalid .*"[-+]\d|invalid value "\d{19}" for --ttl', holds=is_refused),
-    Known("a variable with an invalid value", says=r"environment variable \w+: invalid value", holds=is_refused),
+    Known("a number with a plus sign", says=r'invalid .*"[-+]\d|invalid value "\d{19}" for --ttl', aspects=("exit", "store"),
+          holds=is_refused),
+    Known("a variable with an invalid value", says=r"environment variable \w+: invalid value", aspects=("exit", "store"), holds=is_refused),
     Known("`role grant-permission` with", "grant-permission", "RANGE_END cannot be used", holds=is_refused),
     Known("`get --count-only` with", "count-only", aspects=("output",),
           holds=lambda finding: re.search(r"(?i)m(in|ax).(mod|create).rev", str(finding.invocation))
@@ -139,6 +146,9 @@ OF_ETCD = [
                         finding.actual["errors"])),
     Known("an empty new password", "user (add|passwd)", "password is empty|no password", holds=is_refused),
     Known("the password with `--cluster`", "--cluster", aspects=("output",), holds=differs_only_in("Password: \n")),
+    Known("the password with `--cluster`", "--cluster.*input",
+          holds=lambda finding: finding.expected["output"].count("Password: ") == 2 and finding.actual["output"].count("Password: ") == 1),
+    Known("`lease keep-alive` that the server refuses", "lease k", "etcdserver: ", holds=lambda finding: finding.codes[0] == 0),
     Known("`-w table`", "table", aspects=("output",), holds=has_same_cells),
     Known("control characters", "terminal", aspects=("output",), holds=differs_only_in(r"\\x00|\\x1b|[\0\x1b]")),
     Known("the header of `alarm disarm`", "alarm disarm", aspects=("output",),
@@ -149,6 +159,9 @@ OF_ETCD = [
     Known("`watch -i`", r"watch .*(-i|--interactive)", aspects=("exit", "output"), holds=lambda finding: finding.codes[0] == 3),
     Known("`watch -i`", "watch", "with --interactive, keys and commands are read", holds=is_refused),
     Known("`make-mirror --prefix` with `--rev`", "make-mirror", aspects=("store",), holds=only_keeps_the_prefix),
+    Known("`make-mirror --prefix` with `--rev`", "(?i)make-mirror(?=.*prefix)(?=.*rev)", holds=lambda finding: lacks_key(finding.expected)),
+    Known('`make-mirror --dest-prefix ""`', r"(?i)dest.prefix(=| )(''| |$)", aspects=("exit", "store"),
+          holds=lambda finding: finding.mode and (finding.aspect == "store" or lacks_key(finding.actual))),
     Known("the first copy of `make-mirror`", "make-mirror", aspects=("store",), holds=copies_same_values),
     Known("`etcdutl hashkv`", "etcdutl .*hashkv", aspects=("files",), holds=changes_nothing),
     Known("`etcdutl snapshot restore`", "etcdutl .*restore", aspects=("files",), holds=restores_same_keys),

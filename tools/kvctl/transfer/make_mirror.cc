@@ -203,11 +203,7 @@ class Mirror {
   Clock::time_point last_report_ = Clock::now();
 };
 
-Outcome<ExitCode> run_make_mirror(Context& context) {
-  TRY_ASSIGN(PrefixMapping mapping, prefix_mapping(context));
-  TRY_ASSIGN(const Settings settings, destination_settings(context));
-  Notifier notifier;
-  SignalCatcher signals(notifier);
+Outcome<ExitCode> mirror_to(const Settings& settings, PrefixMapping mapping, Context& context) {
   Client destination(settings);
   TRY_ASSIGN(const auto source_header, read_header(context.client, mapping.prefix));
   auto reached = read_header(destination, mapping.destination);
@@ -219,8 +215,18 @@ Outcome<ExitCode> run_make_mirror(Context& context) {
     return refuse_usage(
         "source and destination are the same cluster, and the prefixes overlap; use another --dest-prefix");
   }
+  // Until here, a signal ends the process at once, as there is nothing to resume.
+  Notifier notifier;
+  SignalCatcher signals(notifier);
   Mirror mirror(context, notifier, signals, destination, std::move(mapping), destination_header.revision());
   return mirror.run();
+}
+
+Outcome<ExitCode> run_make_mirror(Context& context) {
+  TRY_ASSIGN(const PrefixMapping mapping, prefix_mapping(context));
+  TRY_ASSIGN(const Settings settings, destination_settings(context));
+  const auto run = [&](Context& source) { return mirror_to(settings, mapping, source); };
+  return etcdctl::logs_in_last("make-mirror", context.io) ? etcdctl::with_login(context, run) : run(context);
 }
 
 }  // namespace

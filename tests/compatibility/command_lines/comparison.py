@@ -22,7 +22,7 @@ REPORTS_AT_A_TERMINAL = re.compile(r"status")
 RUNNING_MEMBER = re.compile(r"http://|\.\./main")
 # A server prepares these in the background, after it has begun to serve.
 SEGMENTS = re.compile(r"/(segment-\d+/|SEGMENTS)")
-PROMPTS = re.compile(r"(((Destination )?Password|compares|\w+ requests).*: ?(\r?\n|$))*")
+PROMPTS = re.compile(r"(((Destination |Type )?[Pp]assword|compares|\w+ requests).*: ?(\r?\n|$))*")
 
 
 @dataclass

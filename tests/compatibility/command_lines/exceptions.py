@@ -59,7 +59,8 @@ def only_kvctl_accepts(finding):
 
 def has_same_cells(finding):
     def cells(seen):
-        return re.sub(r"[\d.]+ ?(ns|µs|ms|s|k?B|%)|[-+─┌┬┐├┼┤└┴┘ ]", "", with_sorted_endpoints(seen["output"]).replace("│", "|"))
+        text = with_sorted_endpoints(seen["output"]).replace("│", "|")
+        return re.sub(r"[\d.]+ ?(ns|µs|ms|s|k?B|%)|[-+─┌┬┐├┼┤└┴┘ \n]", "", text)
 
     def without_indexes(text):
         return re.sub(r"\|\d+(?=\|)", "|", text) if "status" in finding.invocation.command else text

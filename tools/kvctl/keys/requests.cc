@@ -26,11 +26,12 @@ RangeRequest::SortTarget sort_target(std::string_view name) {
   return RangeRequest::KEY;
 }
 
-/// Without a sort order, a server may apply the limit before it sorts. --sort-by alone therefore implies
-/// ASCEND.
+/// Without a sort order, a server may apply the limit before it sorts. --sort-by with a limit therefore
+/// implies ASCEND.
 RangeRequest::SortOrder sort_order(const ParsedOptions& options) {
   if (options.text("order") == "DESCEND") return RangeRequest::DESCEND;
-  return options.is_set("order") || options.is_set("sort-by") ? RangeRequest::ASCEND : RangeRequest::NONE;
+  const bool is_implied = options.is_set("sort-by") && options.number("limit") > 0;
+  return options.is_set("order") || is_implied ? RangeRequest::ASCEND : RangeRequest::NONE;
 }
 
 Failure conflict(const std::string& key, const TxnResponse& response) {

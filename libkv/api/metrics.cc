@@ -326,6 +326,15 @@ class PrometheusMetrics final : public Metrics {
     backup_steps_ = steps;
   }
 
+  void set_repairs(const RepairMetrics& repairs) override {
+    const std::lock_guard lock(mutex_);
+    repairs_ = repairs;
+  }
+  void count_snapshot(const std::string& peer, bool has_succeeded) override {
+    const std::lock_guard lock(mutex_);
+    ++(has_succeeded ? snapshots_[peer].passed : snapshots_[peer].failed);
+  }
+
   std::string page(KvServer& server, const std::vector<PeerMetrics>& peers,
                    const ApiOptions& options) override {
     const ServerStatus status = server.status();
@@ -354,6 +363,7 @@ class PrometheusMetrics final : public Metrics {
     const std::lock_guard lock(mutex_);
     add_disk_space(page);
     add_backups(page);
+    add_repairs(page);
     add_round_trips(page);
     add_certificates(page);
     add_checks(page);
@@ -438,6 +448,31 @@ class PrometheusMetrics final : public Metrics {
     }
   }
 
+  void add_repairs(MetricsPage& page) const {
+    page.counter("kvd_repairs_total",
+                 "Number of repairs of damaged data that have begun in this data directory.", repairs_.count);
+    page.gauge(
+        "kvd_last_repair_timestamp_seconds",
+        "Time at which the last repair began, in seconds since 1970-01-01 00:00 UTC; 0 if there was none.",
+        repairs_.last_began);
+    page.gauge("kvd_repair_in_progress", "Whether a repair has begun and is not complete: 1 or 0.",
+               repairs_.is_under_way);
+    page.gauge("kvd_damaged_files_bytes",
+               "Size of the damaged files that are kept until the repair is complete.",
+               repairs_.damaged_bytes);
+    page.gauge("kvd_incomplete_snapshot_bytes",
+               "Size of the part of a snapshot that this member has received.", repairs_.snapshot_bytes);
+    for (const auto& [peer, results] : snapshots_) {
+      page.counter("etcd_network_snapshot_send_success", "Number of snapshots that the peer has installed.",
+                   results.passed, {{"To", peer}});
+    }
+    for (const auto& [peer, results] : snapshots_) {
+      page.counter("etcd_network_snapshot_send_failures",
+                   "Number of transfers of a snapshot to the peer that have failed.", results.failed,
+                   {{"To", peer}});
+    }
+  }
+
   void add_round_trips(MetricsPage& page) const {
     for (const auto& [peer, latency] : round_trips_) {
       page.histogram("etcd_network_peer_round_trip_time_seconds", "Round-trip time to the peer, in seconds.",
@@ -495,6 +530,8 @@ class PrometheusMetrics final : public Metrics {
   std::map<std::pair<std::string, std::string>, CheckResults> checks_;  // by page and check
   std::map<std::string, LatencyHistogram> round_trips_;                 // by peer
   std::optional<raft::DiskSpace> disk_space_;
+  RepairMetrics repairs_;
+  std::map<std::string, CheckResults> snapshots_;  // by peer
   BackupMetrics backups_;
   std::chrono::milliseconds backup_max_loss_ = std::chrono::minutes(1);
   std::vector<BackupStepMetrics> backup_steps_;

@@ -50,6 +50,15 @@ struct BackupMetrics {
   std::optional<std::uint64_t> remote;
 };
 
+/// The repairs of the data directory, and files that are not part of the database.
+struct RepairMetrics {
+  std::uint64_t count = 0;
+  std::uint64_t last_began = 0;  ///< in seconds since 1970; 0: never
+  bool is_under_way = false;
+  std::uint64_t damaged_bytes = 0;   ///< kept until the repair is complete
+  std::uint64_t snapshot_bytes = 0;  ///< of an incomplete snapshot
+};
+
 /// Operations whose duration is measured.
 enum class Timed : std::uint8_t {
   kLogSync,     ///< one write to the Raft log, including fsync
@@ -89,6 +98,9 @@ class Metrics {
   /// Sets whether the data directory still has the layout of an older release, although the upgrade is
   /// confirmed.
   virtual void set_migration_postponed(bool /*is_postponed*/) {}
+  virtual void set_repairs(const RepairMetrics& /*repairs*/) {}
+  /// Counts a transfer of a snapshot to `peer` that has ended.
+  virtual void count_snapshot(const std::string& /*peer*/, bool /*has_succeeded*/) {}
 
   /// Returns the page in Prometheus' text format. Gauges have the current values of `server` and `peers`.
   virtual std::string page(KvServer& server, const std::vector<PeerMetrics>& peers,

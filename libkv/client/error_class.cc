@@ -128,6 +128,9 @@ ErrorClass classify_by_code(const Status& status, Idempotency idempotency) {
 ErrorClass classify(const Status& status, bool sent, Idempotency idempotency) {
   if (const auto known = find_known_error(status.message)) return *known;
   if (is_outcome_lost(status.message)) return {kOutcomeUnknown};
+  if (status.message == "etcdserver: the store cannot be read")
+    return classify_uncertain(idempotency,
+                              {status.code == Code::kDataLoss ? kCorruption : kInternal, Retry::kElsewhere});
   if (sent || status.ok()) return classify_by_code(status, idempotency);
   if (status.code == Code::kDeadlineExceeded) return {kTimeout, Retry::kAnywhere};
   return {kUnreachable, Retry::kAnywhere};

@@ -45,6 +45,11 @@ bool MemberFiles::is_first_start() const {
   return MemberDirectory::is_first_start() && !has("last-start");
 }
 
+raft::Result<raft::MemberParts> MemberFiles::parts() const {
+  ASSIGN_OR_RETURN(Survey found, survey());
+  return std::move(found.parts);
+}
+
 raft::Result<void> MemberFiles::check_usable() const {
   ASSIGN_OR_RETURN(const Survey found, survey());
   return as_result(judge_layout(found));

@@ -28,6 +28,7 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   raft::Result<void> check_usable() const override;
   raft::Result<void> check_log(const Identity& owner,
                                const std::optional<raft::OpenedParts>& opened) const override;
+  raft::Result<raft::MemberParts> parts() const override;
   raft::Result<void> begin_first_start() const override;
   [[nodiscard]] bool is_first_start() const override;
   /// Hidden, because scripts take the last name in that directory for the database.

@@ -28,10 +28,11 @@ namespace fs = std::filesystem;
 
 /// What belongs to a member besides its identity, state and log. A flat directory may have the user's files
 /// too.
-constexpr std::array kSmallFiles{
-    "*.clock",        "archiver-*",      "confirm",  "confirmed",     "diverged-*", "first-start",
-    "former-cluster", "former-peers",    "founding", "last-recovery", "last-start", "lease-reads",
-    "lost-history-*", "moved-from-etcd", "recovery", "resync",        "set-aside",  "wal-dir"};
+constexpr std::array kSmallFiles{"*.clock",        "archiver-*",      "confirm",        "confirmed",
+                                 "diverged-*",     "first-start",     "former-cluster", "former-peers",
+                                 "founding",       "last-recovery",   "last-start",     "lease-reads",
+                                 "lost-history-*", "moved-from-etcd", "recovery",       "repairs",
+                                 "resync",         "set-aside",       "wal-dir"};
 
 /// The entries that come and go in a log or among the states, and the placeholder for etcd's log.
 constexpr std::array kChangingNames{"000000*",      "[0-9][0-9][0-9][0-9][0-9][0-9].l[od][gb]",

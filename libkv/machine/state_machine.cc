@@ -130,6 +130,7 @@ CollectedChanges KvStateMachine::take_changes() {
 raft::Result<bool> KvStateMachine::compact_some(bool /*may_postpone*/) {
   if (fault_) return raft::fail(*fault_);
   Store& store = *state_->store;
+  state_->abandoned.remove_if_outdated(*options_.env, options_.path, store.applied().index);
   // The index comes first: until it is saved, the compaction waits for its view.
   auto more = options_.use_saved_index ? store.save_index_some(*options_.env) : false;
   if (more && !*more) more = store.compact_some();
@@ -210,6 +211,7 @@ raft::Result<std::unique_ptr<raft::SnapshotSink>> KvStateMachine::receive_snapsh
   if (sink.path == state_->view->load()->core()->database->path()) {
     return raft::fail(raft::ErrorCode::kInvalidArgument, sink.path, "is the database in use");
   }
+  state_->abandoned.hand_over();
   auto received = std::make_unique<ReceivedState>(sink, options_.path, snapshot, options_.observer.receiving);
   RETURN_IF_ERROR(received->open());
   return received;
@@ -368,6 +370,14 @@ raft::Result<void> KvStateMachine::verify(const std::function<bool()>& should_co
     }
   }
   return {};
+}
+
+std::optional<raft::Error> KvStateMachine::take_damage() const {
+  return state_->view->load()->core()->database->take_damage();
+}
+
+std::uint64_t KvStateMachine::abandoned_bytes() const {
+  return state_->abandoned.bytes();
 }
 
 std::uint64_t KvStateMachine::bytes_in_use() const {

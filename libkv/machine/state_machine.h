@@ -232,6 +232,12 @@ class KV_EXPORT KvStateMachine {
   /// Reads the whole state from disk, verifies it as a start would, and compares it with what is in memory.
   /// Needs little memory. Fails with kCancelled if `should_continue` returns false.
   [[nodiscard]] raft::Result<void> verify(const std::function<bool()>& should_continue) const;
+  /// Returns the damage that a read, a rewrite or a transfer has met since the last call, if any. Thread:
+  /// any.
+  [[nodiscard]] std::optional<raft::Error> take_damage() const;
+  /// The size of what is left of a transfer from before the start. It is removed when the state no longer
+  /// needs that snapshot. Thread: any.
+  [[nodiscard]] std::uint64_t abandoned_bytes() const;
   /// An estimate of the size of the live data, in bytes. At most bytes_on_disk().
   [[nodiscard]] std::uint64_t bytes_in_use() const;
 

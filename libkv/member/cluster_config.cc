@@ -72,6 +72,7 @@ raft::ClusterConfig make_cluster_config(const Config& config) {
   raft::ClusterConfig cluster{.now = config.environment.now,
                               .sleep = config.environment.sleep,
                               .random = config.environment.random,
+                              .wall_time = config.environment.wall_time,
                               .transport = config.environment.transport,
                               .member_list_client = config.environment.member_list_client,
                               .directory = std::make_shared<MemberFiles>(directory),

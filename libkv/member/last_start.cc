@@ -40,14 +40,18 @@ Urls urls_of(std::string_view list) {
   return {urls.begin(), urls.end()};
 }
 
+std::string with_checksum_line(std::string text) {
+  const std::string checksum = raft::format_hex(raft::checksum(text), 16);
+  return text.append(kChecksum).append(checksum).append("\n");
+}
+
 std::string render(const LastStart& start) {
   std::string text(kFormat);
   text.append(kName).append(start.name).append("\n");
   text.append(kPeerUrls).append(raft::comma_list(start.peer_urls.urls)).append("\n");
   for (const Urls& urls : start.peer_urls.replaces)
     text.append(kReplaces).append(raft::comma_list(urls)).append("\n");
-  const std::string checksum = raft::format_hex(raft::checksum(text), 16);
-  return text.append(kChecksum).append(checksum).append("\n");
+  return with_checksum_line(std::move(text));
 }
 
 /// Does not check the format. The caller compares the file with what render() writes for the result.
@@ -81,12 +85,13 @@ raft::Result<std::optional<LastStart>> read_last_start(const DataDirectory& dire
   ASSIGN_OR_RETURN(const auto text, MemberFiles(directory).read("last-start"));
   if (!text) return std::optional<LastStart>();
   LastStart start = parse(*text);
-  if (text != render(start)) {
-    return fail(ErrorCode::kMismatch, path,
-                "is corrupt or was written by a newer version; if this is the only member, or kvctl member "
-                "list shows its current peer URLs, remove the file and start kvd again");
-  }
-  return std::optional(std::move(start));
+  if (text == render(start)) return std::optional(std::move(start));
+  // Without the file, the table of members tells whose the directory is. The start then writes it again.
+  const std::string_view body = std::string_view(*text).substr(0, text->rfind(kChecksum));
+  if (*text != with_checksum_line(std::string(body))) return std::optional<LastStart>();
+  return fail(ErrorCode::kMismatch, path,
+              "was written by a newer version; if this is the only member, or kvctl member "
+              "list shows its current peer URLs, remove the file and start kvd again");
 }
 
 raft::Result<void> write_last_start(const DataDirectory& directory, const LastStart& start) {

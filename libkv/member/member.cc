@@ -111,7 +111,8 @@ class RunningNode final : public Member {
       : config_(std::move(config)), log_(std::move(log)), expiry_log_(log_) {}
   ~RunningNode() override { RunningNode::stop(milliseconds(0)); }
 
-  raft::Result<void> start(StartProgress progress, const std::stop_token& stop);
+  /// After an error, `attempt` says how far the log and the state were opened.
+  raft::Result<void> start(StartProgress progress, const std::stop_token& stop, raft::OpenAttempt& attempt);
   [[nodiscard]] bool ready() const override {
     return serving_ && participant_->server().has_leader() && participant_->published() &&
            !participant_->awaits_promotion();
@@ -145,6 +146,7 @@ class RunningNode final : public Member {
   Adjustments monitors();
   void serve_clients_if_due();
   void migrate_if_confirmed();
+  void report_repairs();
   void check_certificates();
   void report_expiries(const std::vector<CertificateExpiry>& expiries);
   void save_index();
@@ -173,7 +175,8 @@ class RunningNode final : public Member {
   std::future<std::vector<CertificateExpiry>> expiries_;  // valid while the files are being read
 };
 
-raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_token& stop) {
+raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_token& stop,
+                                      raft::OpenAttempt& attempt) {
   RETURN_IF_ERROR(waiter_.open());
   RETURN_IF_ERROR(create_own_certificates(config_, utc_now(config_)));
   client_servers_.emplace(config_, *metrics_, log_);
@@ -183,9 +186,13 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
   if (config_.environment.disk == nullptr) complete_migration(config_.directory(), log_);
   auto participant = std::make_unique<Participant>(config_, log_, std::move(progress), monitors());
   participant->set_wake([this] { waiter_.wake(); });
-  RETURN_IF_ERROR(participant->start(stop));
+  if (auto started = participant->start(stop); !started) {
+    attempt = participant->repairs().attempt();
+    return started;
+  }
   participant_ = std::move(participant);
   migrate_if_confirmed();
+  report_repairs();
   RETURN_IF_ERROR(client_servers_->listen(participant_->server(),
                                           [this] { return peer_metrics(participant_->transport()); }));
   rearm_force_option(config_, log_);
@@ -214,6 +221,9 @@ Adjustments RunningNode::monitors() {
               },
           .server =
               [this](ReplicaServerOptions& options, const ReplicaServerParts& parts) {
+                options.snapshot_sent = [this](raft::NodeId peer, bool has_succeeded) {
+                  metrics_->count_snapshot(raft::describe(peer), has_succeeded);
+                };
                 if (config_.environment.disk != nullptr) return;
                 backups_.emplace(config_.directory(), options.cluster_id, log_);
                 options.disk_space = [this, &machine = *parts.machine] {
@@ -229,10 +239,21 @@ Adjustments RunningNode::monitors() {
 void RunningNode::migrate_if_confirmed() {
   if (!awaits_confirmation_ || participant_->storage().machine().command_version() < kMemberFolderVersion)
     return;
+  if (participant_->repairs().record().is_under_way) return;  // its damaged files would stay behind
   awaits_confirmation_ = false;
   migrate_while_running(config_.directory(), log_);
   sees_file_changes_.reset();
   metrics_->set_migration_postponed(config_.directory().is_flat());
+}
+
+void RunningNode::report_repairs() {
+  const raft::Repairs& repairs = participant_->repairs();
+  const Storage& storage = participant_->storage();
+  metrics_->set_repairs({.count = repairs.record().number,
+                         .last_began = repairs.record().time,
+                         .is_under_way = repairs.record().is_under_way,
+                         .damaged_bytes = repairs.damaged_bytes(),
+                         .snapshot_bytes = storage.received_bytes() + storage.machine().abandoned_bytes()});
 }
 
 void RunningNode::serve_clients_if_due() {
@@ -362,7 +383,9 @@ raft::Result<void> RunningNode::tick() {
     return raft::fail(with_space_advice(std::move(running.error())));
   }
   const auto now = config_.environment.now();
+  if (participant_->is_replaced()) return {};
   migrate_if_confirmed();
+  report_repairs();
   serve_clients_if_due();
   if (backups_) next_backup_update_ = backups_->update(participant_->server(), *metrics_, now);
   if (now >= next_certificate_check_) {
@@ -386,14 +409,14 @@ void RunningNode::save_index() {
 
 void RunningNode::stop(milliseconds limit) {
   const raft::NoDescriptorWait stopping(directories());
-  const bool is_orderly = participant_ && limit.count() > 0;
+  const bool is_orderly = participant_ && participant_->failure() == nullptr && limit.count() > 0;
   // Transfer leadership while the peers can still be informed, then close the connections of clients.
   if (is_orderly) participant_->server().resign_leadership(limit / 2);
   const bool is_removed = participant_ && participant_->is_removed();
   if (client_servers_) client_servers_->drain(is_removed ? std::max(limit / 2, kLastResponses) : limit / 2);
   if (participant_) participant_->stop();
   client_servers_.reset();
-  if (is_orderly) save_index();
+  if (is_orderly && !participant_->is_replaced()) save_index();
   if (is_orderly) migrate_if_confirmed();
   participant_.reset();
   if (is_orderly && config_.environment.disk == nullptr) complete_migration(config_.directory(), log_);
@@ -413,17 +436,28 @@ raft::Result<void> complete_and_check(Config& config, const raft::LogSink& log) 
   return raft::fail(found->error);
 }
 
-/// `config` has passed all checks.
-raft::Result<std::unique_ptr<Member>> start_checked(Config config, raft::LogSink log, StartProgress progress,
-                                                    const std::stop_token& stop) {
+raft::Result<std::unique_ptr<Member>> start_once(Config config, const raft::LogSink& log,
+                                                 const StartProgress& progress, const std::stop_token& stop,
+                                                 raft::OpenAttempt& attempt) {
   const raft::NoDescriptorWait no_wait;
-  if (!progress.step) progress.step = [](const std::string&) {};
-  if (!progress.waiting) progress.waiting = progress.step;
   RETURN_IF_ERROR(no_wait.checked(prepare_start(config, log, progress)));
   const raft::NoDescriptorWait starting({config.data_dir, config.wal_dir});
-  auto node = std::make_unique<RunningNode>(std::move(config), std::move(log));
-  RETURN_IF_ERROR(no_wait.checked(node->start(std::move(progress), stop)));
+  auto node = std::make_unique<RunningNode>(std::move(config), log);
+  RETURN_IF_ERROR(no_wait.checked(node->start(progress, stop, attempt)));
   return node;
+}
+
+/// `config` has passed all checks.
+raft::Result<std::unique_ptr<Member>> start_checked(const Config& config, const raft::LogSink& log,
+                                                    StartProgress progress, const std::stop_token& stop) {
+  if (!progress.step) progress.step = [](const std::string&) {};
+  if (!progress.waiting) progress.waiting = progress.step;
+  for (int repairs = 0;; ++repairs) {
+    raft::OpenAttempt attempt;
+    auto member = start_once(config, log, progress, stop, attempt);
+    if (member || repairs == raft::kRepairsOfStartMax) return member;
+    RETURN_IF_ERROR(order_repair_after_start(config, member.error(), attempt, log, progress, stop));
+  }
 }
 
 /// Returns a member that is ready. It may have to replace its data first.
@@ -502,7 +536,7 @@ raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink
   const raft::NoDescriptorWait no_wait;
   RETURN_IF_ERROR(no_wait.checked(complete_and_check(config, log)));
   if (!log) log = [](raft::LogLevel, std::string_view) {};
-  auto member = start_checked(config, std::move(log), std::move(progress), stop);
+  auto member = start_checked(config, log, std::move(progress), stop);
   if (!member) return raft::fail(with_space_advice(std::move(member.error())));
   return member;
 }

@@ -46,9 +46,9 @@ class KV_EXPORT Member {
   [[nodiscard]] virtual std::string status_line() const = 0;
   /// Returns false if a thread of the replica has made no progress since the last call, or a disk hangs.
   [[nodiscard]] virtual bool alive() = 0;
-  /// Returns true if this member must be stopped and started again. Its state has diverged from that of the
-  /// majority, or is that of a replaced member, and the next start sets its data aside and joins the
-  /// cluster again.
+  /// Returns true if this member must be stopped and started again. Its data is damaged, has diverged from
+  /// that of the majority, or is that of a replaced member. The next start sets it aside, and gets new data
+  /// from the cluster.
   [[nodiscard]] virtual bool must_restart() = 0;
   /// Must be called a few times a second, or after each wait(). Informs the cluster of this member's name and
   /// addresses, and updates metrics. After an error the member must be stopped: its disk has failed, or it

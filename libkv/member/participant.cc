@@ -15,6 +15,7 @@
 #include "libraft/base/check.h"
 #include "libraft/base/units.h"
 #include "libraft/core/describe.h"
+#include "libraft/core/effects.h"
 #include "libraft/membership/reconfiguration.h"
 
 namespace kv::member {
@@ -108,7 +109,8 @@ raft::Result<void> Participant::on_identified() {
 }
 
 raft::Result<void> Participant::open_storage(bool is_new) {
-  ASSIGN_OR_RETURN(storage_, Storage::open(config_, list(), adjust_, log(), progress_.step, formats_));
+  ASSIGN_OR_RETURN(storage_,
+                   Storage::open(config_, list(), adjust_, log(), progress_.step, formats_, &repair_steps()));
   return update_last_start(is_new);
 }
 
@@ -120,6 +122,18 @@ void Participant::stop() {
 std::string Participant::respond(std::string_view request) const {
   if (request != kFormatsRequest) return "";
   return encode_formats({.command_version = machine().command_version(), .is_flat = directory_.is_flat()});
+}
+
+raft::Soundness Participant::soundness() const {
+  const auto damaged = damage_.part();
+  const bool has_state = !damaged && server_->has_state() && !server_->has_diverged();
+  return {.has_sound_log = damaged != raft::DamagedPart::kLog,
+          .sound_state = has_state ? std::optional(machine().state_hash().index) : std::nullopt};
+}
+
+bool Participant::is_whole() const {
+  return soundness().sound_state && may_serve() && !awaits_promotion() &&
+         server_->status().agreed_index != raft::Index();
 }
 
 /// Saves the options of this start. Must be called before the cluster is informed of them.
@@ -156,8 +170,11 @@ raft::Result<raft::RunningReplica*> Participant::start_replica() {
     ASSIGN_OR_RETURN(options.auth.jwt, Jwt::load(*config_.jwt));
   }
   options.peer_counters = [this] { return transport().counters(); };
-  ReplicaServerParts parts{
-      .log = &storage_->log(), .machine = &machine(), .transport = &transport(), .waiter = &transport()};
+  ReplicaServerParts parts{.log = &storage_->log(),
+                           .machine = &machine(),
+                           .transport = &transport(),
+                           .waiter = &transport(),
+                           .state_sources = repairs().state_sources()};
   adjust_.server(options, parts);
   ReplicaServerEvents events{.failed = [this](const raft::Error& error) { on_failure(error); },
                              .diverged =
@@ -169,6 +186,11 @@ raft::Result<raft::RunningReplica*> Participant::start_replica() {
                              .peer_urls_updated =
                                  [this] {
                                    peer_urls_updated_ = true;
+                                   wake();
+                                 },
+                             .damaged =
+                                 [this](const std::optional<raft::Error>& error) {
+                                   damage_.set(error);
                                    wake();
                                  }};
   ASSIGN_OR_RETURN(server_, with_repair_advice(ReplicaServer::start(options, parts, log(), std::move(events)),
@@ -182,7 +204,16 @@ raft::Result<raft::RunningReplica*> Participant::start_replica() {
 }
 
 raft::Result<void> Participant::tick() {
-  RETURN_IF_ERROR(maintain());
+  // A program that has not followed must_restart() must learn that the replica has stopped.
+  if (is_replaced()) return failure() != nullptr ? raft::fail(*failure()) : raft::Result<void>();
+  if (const auto maintained = maintain(); !maintained) {
+    const bool is_of_replica =
+        failure() != nullptr && failure()->where != raft::LostHistory::kPlace && check_directory();
+    RETURN_IF_ERROR(
+        damage_.order_repair_instead_of(maintained.error(), is_of_replica, cluster_config(), *server_));
+    set_replaced();
+  }
+  if (!is_replaced() && damage_.order_repair(cluster_config(), *server_)) set_replaced();
   if (is_replaced()) return {};
   if (peer_urls_updated_.exchange(false)) {
     // If the process crashes before this, the next start finds that the cluster already has the new URLs.
@@ -253,6 +284,7 @@ void Participant::publish(Clock::time_point now) {
 /// A crash can take entries from the state that clients have seen, so these are applied first. A single
 /// member has committed all that it has written.
 bool Participant::may_serve() const {
+  if (repairs().fetches_state() && !server_->has_state()) return true;
   const raft::LogState& log = storage_->log().initial_state();
   const ServerStatus status = server_->status();
   const bool has_peers = server_->members().size() > 1;

@@ -14,6 +14,7 @@
 #include "libkv/member/config.h"
 #include "libkv/member/last_start.h"
 #include "libkv/member/member.h"
+#include "libkv/member/repair.h"
 #include "libkv/member/storage.h"
 #include "libraft/cluster/participant.h"
 
@@ -49,6 +50,7 @@ class Participant final : public raft::Participant {
   [[nodiscard]] ReplicaServer& server() const { return *server_; }
   [[nodiscard]] Storage& storage() const { return *storage_; }
   using raft::Participant::check_directory;
+  using raft::Participant::is_replaced;
 
  private:
   // raft::Participant
@@ -58,6 +60,8 @@ class Participant final : public raft::Participant {
   bool has_new_urls() const override { return !last_start_.peer_urls.replaces.empty(); }
   raft::Result<raft::RunningReplica*> start_replica() override;
   std::string respond(std::string_view request) const override;
+  raft::Soundness soundness() const override;
+  bool is_whole() const override;
 
   raft::Result<void> update_last_start(bool is_new);
   /// Warns once a minute while the cluster has a URL for this member whose scheme it does not listen on.
@@ -84,6 +88,8 @@ class Participant final : public raft::Participant {
   // Set by other threads.
   std::atomic<bool> peer_urls_updated_ = false;  // the cluster has the new peer URLs
   std::atomic<bool> has_diverged_ = false;       // until on_diverged() has run
+
+  KnownDamage damage_{config_, log()};
 
   std::unique_ptr<Storage> storage_;
   std::unique_ptr<ReplicaServer> server_;

@@ -39,6 +39,15 @@ raft::Result<void> set_diverged_data_aside(const DataDirectory& directory, std::
 
 }  // namespace
 
+raft::Result<void> record_former_peers(const DataDirectory& directory, raft::NodeId self,
+                                       const std::vector<MemberInfo>& members) {
+  std::vector<std::string> peers;
+  for (const MemberInfo& member : members) {
+    if (member.id != self) peers.insert(peers.end(), member.peer_urls.begin(), member.peer_urls.end());
+  }
+  return directory.write(former_peers_file(directory), raft::comma_list(peers));
+}
+
 raft::Result<void> order_resync(const Config& config, raft::NodeId self,
                                 const std::vector<MemberInfo>& members, raft::Index applied) {
   const DataDirectory directory = config.directory();
@@ -59,11 +68,7 @@ raft::Result<void> order_resync(const Config& config, raft::NodeId self,
     return fail(ErrorCode::kMismatch, "--initial-advertise-peer-urls",
                 "are not those in kvctl member list; correct them, and restart this member");
   }
-  std::vector<std::string> peers;
-  for (const MemberInfo& member : members) {
-    if (member.id != self) peers.insert(peers.end(), member.peer_urls.begin(), member.peer_urls.end());
-  }
-  RETURN_IF_ERROR(directory.write(former_peers_file(directory), raft::comma_list(peers)));
+  RETURN_IF_ERROR(record_former_peers(directory, self, members));
   return directory.write(directory.resync_file(), std::string(kResyncFormat) +
                                                       std::string(kDivergedStatePrefix) +
                                                       std::to_string(applied.value()) + "\n");

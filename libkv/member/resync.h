@@ -16,6 +16,10 @@ inline std::string former_peers_file(const DataDirectory& directory) {
   return directory.home() + "/former-peers";
 }
 
+/// Writes that file.
+raft::Result<void> record_former_peers(const DataDirectory& directory, raft::NodeId self,
+                                       const std::vector<MemberInfo>& members);
+
 /// Orders that the next start sets the data of the member `self` aside. `applied` is the last entry in its
 /// state. Fails, and changes nothing, if the member could not join again, or if an earlier diverged state is
 /// still there, whose cause must be found first.

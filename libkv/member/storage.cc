@@ -10,7 +10,6 @@
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/member/advice.h"
-#include "libkv/member/last_start.h"
 #include "libkv/member/recovery.h"
 #include "libraft/cluster/participant.h"
 #include "libraft/disk/disk_env.h"
@@ -43,6 +42,24 @@ std::size_t spread(std::size_t bytes, const MemberList& list) {
   return bytes * (40 + 120 * (static_cast<std::size_t>(before_self) + 1) / (list.members.size() + 1)) / 100;
 }
 
+raft::Result<std::unique_ptr<KvStateMachine>> open_machine(KvStateMachineOptions options,
+                                                           raft::Repairs& repair) {
+  auto machine = KvStateMachine::open(options);
+  if (machine || machine.error().code != raft::ErrorCode::kCorruption) return machine;
+  if (repair.fetches_state()) {
+    // An empty one, until a snapshot replaces it.
+    options.members.clear();
+    options.log_base = {};
+    options.first = {};
+    return KvStateMachine::open(options);
+  }
+  // A state that is ahead of its log is not what is damaged.
+  const auto states = state_directories(*options.env, options.path);
+  if (states && !states->empty() && states->front() > options.log_base)
+    static_cast<void>(repair.opened({.index = states->front(), .term = {}}));
+  return machine;
+}
+
 constexpr int kFileCheckAttempts = 4;
 /// A file that the member removes while it is read looks like damage, but it is another file each time.
 constexpr int kEqualErrorsOfDamage = 3;
@@ -51,7 +68,6 @@ raft::Result<void> verify_files_once(leveldb::Env& env, const DataDirectory& dir
                                      const std::vector<std::string>& state, raft::Index applied) {
   ASSIGN_OR_RETURN(const Identity identity, directory.identity());
   RETURN_IF_ERROR(directory.check_log(identity));
-  RETURN_IF_ERROR(read_last_start(directory));
   for (const std::string& database : state) RETURN_IF_ERROR(raft::check_database_files(env, database));
   ASSIGN_OR_RETURN(const raft::RecoveredLog log, raft::verify_log(env, directory.log()));
   if (log.state.last < applied && !log.is_new) {
@@ -67,7 +83,10 @@ raft::Result<void> verify_files_once(leveldb::Env& env, const DataDirectory& dir
 raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const MemberList& list,
                                                      const Adjustments& adjust, const raft::LogSink& log,
                                                      const std::function<void(const std::string&)>& step,
-                                                     const std::optional<Formats>& formats) {
+                                                     const std::optional<Formats>& formats,
+                                                     raft::Repairs* repairs) {
+  raft::Repairs none;
+  raft::Repairs& repair = repairs != nullptr ? *repairs : none;
   const DataDirectory directory = config.directory();
   const Identity identity{.cluster = list.cluster, .member = list.self.value()};
   RETURN_IF_ERROR(raft::claim_directory(MemberFiles(directory), identity));
@@ -91,6 +110,7 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
                                .may_use_segments = from_version(kSegmentsVersion),
                                .has_segment_thread = disk == nullptr};
   adjust.log(log_options);
+  repair.opening_log();
   ASSIGN_OR_RETURN(self.log_, with_repair_advice(raft::open_log_store(log_options), directory));
   RETURN_IF_ERROR(record_force_option(config, identity));
   // Later starts record the log only when it has turned out to fit the database.
@@ -99,6 +119,7 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
   lock_out_etcd(directory, log);
 
   step("opening the database");
+  RETURN_IF_ERROR(repair.opening_state(identity, raft::OpenedParts::of({}, self.log_->initial_state())));
   KvStateMachineOptions state{.env = self.env_.get(),
                               .path = directory.states(),
                               .members = list.is_initial_member ? list.members : std::vector<MemberInfo>(),
@@ -111,8 +132,8 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
     self.received_bytes_.store(bytes, std::memory_order_relaxed);
   };
   adjust.state(state);
-  ASSIGN_OR_RETURN(self.machine_, with_repair_advice(KvStateMachine::open(state), directory));
-  const auto opened = raft::OpenedParts::of(self.machine_->applied(), self.log_->initial_state());
+  ASSIGN_OR_RETURN(self.machine_, with_repair_advice(open_machine(state, repair), directory));
+  const raft::OpenedParts opened = repair.opened(self.machine_->applied());
   RETURN_IF_ERROR(raft::accept_parts(MemberFiles(directory), identity, opened, config.environment.random()));
   return storage;
 }

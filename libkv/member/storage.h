@@ -12,6 +12,7 @@
 #include "libkv/member/cluster_config.h"
 #include "libkv/member/config.h"
 #include "libkv/member/node_options.h"
+#include "libraft/cluster/repairs.h"
 #include "libraft/log/log_store.h"
 
 namespace kv::member {
@@ -19,12 +20,13 @@ namespace kv::member {
 class Storage {
  public:
   /// Claims the data directory for the member in `list`, checks that all parts are there and belong to it,
-  /// and opens both databases. `step` receives the progress.
+  /// and opens both databases. `step` receives the progress. `repairs` may be null.
   /// Errors: kMismatch, kCorruption (a part is missing or damaged), and those of the disk.
   static raft::Result<std::unique_ptr<Storage>> open(const Config& config, const MemberList& list,
                                                      const Adjustments& adjust, const raft::LogSink& log,
                                                      const std::function<void(const std::string&)>& step,
-                                                     const std::optional<Formats>& formats = {});
+                                                     const std::optional<Formats>& formats = {},
+                                                     raft::Repairs* repairs = nullptr);
 
   [[nodiscard]] raft::LogStore& log() const { return *log_; }
   [[nodiscard]] KvStateMachine& machine() const { return *machine_; }

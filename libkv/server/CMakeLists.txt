@@ -10,7 +10,7 @@ kvd_module(kv_server
     membership/membership_manager.cc membership/version_monitor.cc
     requests/leader_tracker.cc requests/proposed_writes.cc requests/requests.cc
     space/auto_compaction.cc space/disk_monitor.cc space/history_compactor.cc
-    space/space_monitor.cc space/space_policy.cc
+    space/shared_quota.cc space/space_monitor.cc space/space_policy.cc
   LINKS kv_auth kv_lease kv_machine kv_watch raft_node OpenSSL::Crypto Boost::json PkgConfig::CRYPT)
 
 # Programs may also include these installed headers without their folder.

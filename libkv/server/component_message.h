@@ -26,6 +26,7 @@ enum class ComponentMessageKind : std::uint8_t {
   kPeerUrls = 6,
   kDiskNearlyFull = 7,  ///< has no body
   kClock = 8,
+  kQuota = 9,
 };
 
 /// A message with its kind. Refers to the encoded bytes and does not own them.

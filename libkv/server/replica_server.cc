@@ -267,6 +267,7 @@ class Member final : public ReplicaServer,
   [[nodiscard]] std::chrono::nanoseconds sleep_max() const;
   void on_status_changed(const raft::CoreStatus& status);
   void on_diverged(const Divergence& found);
+  void note_state();
 
   const ReplicaServerOptions options_;
   const ReplicaServerParts parts_;
@@ -277,6 +278,7 @@ class Member final : public ReplicaServer,
   AppliedTerms applied_terms_{machine().applied().term, machine().view().revision()};
   std::atomic<bool> has_leader_ = false;
   std::atomic<bool> has_state_ = !machine().members().empty();
+  const raft::Index committed_at_start_ = parts_.log->initial_state().commit;
   std::atomic<raft::Driver*> started_driver_ = nullptr;
 
   DivergenceDetector divergence_;
@@ -300,7 +302,8 @@ class Member final : public ReplicaServer,
            [this, at_start = parts_.log->initial_state().payload_bytes] {
              const std::uint64_t in_log = at_start + machine().bytes_written();  // until it is compacted
              return machine().bytes_on_disk() + std::min(in_log, options_.replica.compaction.bytes);
-           }},
+           },
+       .changed = events_.damaged},
       *this,
       machine()};
   LeaderTracker leader_;
@@ -317,7 +320,7 @@ class Member final : public ReplicaServer,
       {versions_, {kVersion}},
       {members_, {kPromotion, kPeerUrls}},  // a new member can connect
       {auth_},                              // a new token is valid
-      {space_, {kDiskNearlyFull, kClock}},
+      {space_, {kDiskNearlyFull, kClock, kQuota}},
       {health_},
       {damage_},
       {leader_},
@@ -348,6 +351,7 @@ raft::Result<void> Member::start() {
             components_.notify(&MemberComponent::fail_requests);
           },
       .sleep_max = [this] { return sleep_max(); },
+      .snapshot_sent = options_.snapshot_sent,
   };
   const raft::DriverParts parts{
       .log = parts_.log,
@@ -358,7 +362,8 @@ raft::Result<void> Member::start() {
           [this] { return machine().command_version() >= kEntryTimeVersion ? raft::wall_clock_now() : 0; },
       .has_threads = parts_.runner == nullptr,
       .retained = options_.retained,
-      .log_room = options_.log_room};
+      .log_room = options_.log_room,
+      .state_sources = parts_.state_sources};
   ASSIGN_OR_RETURN(driver_, raft::Driver::start(options_.replica, parts, std::move(events), log_));
   requests_.set_driver(*driver_);
   started_driver_.store(driver_.get(), std::memory_order_release);
@@ -409,6 +414,12 @@ void Member::on_diverged(const Divergence& found) {
   if (events_.diverged) events_.diverged(found);
 }
 
+/// A state that replaces a damaged one is only served when it has all that clients may have seen of that one.
+void Member::note_state() {
+  if (!has_state() && applied().index >= committed_at_start_)
+    has_state_.store(true, std::memory_order_release);
+}
+
 raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
   health_.on_apply_thread();
   machine().collect(watches_.begin_batch());
@@ -418,7 +429,7 @@ raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
   AppliedBatch batch(entries, std::move(outcomes), machine());
   if (!entries.empty())
     applied_terms_.on_applied(entries.front().term, entries.back().term, batch.view.revision());
-  has_state_.store(true, std::memory_order_release);
+  note_state();
   if (parts_.runner != nullptr) parts_.runner->on_applied(batch);
   components_.notify(&MemberComponent::on_applied, batch);
   return {};
@@ -438,7 +449,7 @@ raft::Result<void> Member::install(std::unique_ptr<raft::SnapshotSink> received)
   applied_terms_.on_applied(applied_terms_.newest(), applied().term, local_view().revision());
   if (parts_.runner != nullptr) parts_.runner->on_snapshot_installed();
   components_.notify(&MemberComponent::on_snapshot_installed);
-  has_state_.store(true, std::memory_order_release);
+  note_state();
   return {};
 }
 

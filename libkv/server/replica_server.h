@@ -49,7 +49,7 @@ struct ReplicaServerOptions {
   /// `election_timeout` is ignored and computed from `replica`.
   LeaseTimerOptions leases;
   /// The maximum size of this member's data on disk, in bytes. Writes that would exceed it raise the NOSPACE
-  /// alarm. If not set, there is no limit.
+  /// alarm, unless half of the voters allow more. If not set, there is no limit.
   std::optional<std::uint64_t> quota_bytes;
   /// Returns the space on this member's disk, or nullopt if it is not known. If the disks of too few voters
   /// have enough space, clients cannot add data. Called on the maintenance thread. May be null.
@@ -78,6 +78,8 @@ struct ReplicaServerOptions {
       nullptr;
   /// See raft::DriverParts::log_room.
   std::function<std::uint64_t()> log_room = nullptr;
+  /// See raft::DriverEvents. May be null.
+  std::function<void(raft::NodeId peer, bool has_succeeded)> snapshot_sent = nullptr;
 };
 
 /// Not owned. They must exist longer than the server.
@@ -85,8 +87,9 @@ struct ReplicaServerParts {
   raft::LogStore* log = nullptr;
   KvStateMachine* machine = nullptr;
   raft::Transport* transport = nullptr;
-  raft::Waiter* waiter = nullptr;  ///< see raft::DriverParts
-  ServerRunner* runner = nullptr;  ///< only in the simulator
+  raft::Waiter* waiter = nullptr;                ///< see raft::DriverParts
+  ServerRunner* runner = nullptr;                ///< only in the simulator
+  std::vector<raft::NodeId> state_sources = {};  ///< see raft::DriverParts
 };
 
 /// Notifications for the owner of the server. They must not block.
@@ -105,6 +108,9 @@ struct ReplicaServerEvents {
   /// The cluster has accepted the new peer URLs, so ReplicaServerOptions::peer_urls has nothing left to
   /// replace. Called on any thread. May be null.
   std::function<void()> peer_urls_updated;
+  /// Damage was found in the files, or, without an error, is gone again. The member keeps running. Called on
+  /// any thread, but not concurrently. May be null.
+  std::function<void(const std::optional<raft::Error>&)> damaged = nullptr;
 };
 
 class ReplicaServer : public KvServer {

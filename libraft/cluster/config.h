@@ -59,6 +59,7 @@ struct ClusterConfig {
   std::function<std::chrono::steady_clock::time_point()> now;
   std::function<void(std::chrono::milliseconds)> sleep;
   std::function<std::uint64_t()> random;
+  std::function<std::chrono::system_clock::time_point()> wall_time = std::chrono::system_clock::now;
   std::function<Result<std::unique_ptr<PeerTransport>>(AsioTransportOptions)> transport;
   std::function<decltype(MemberListClient::create)> member_list_client;
   std::shared_ptr<const MemberDirectory> directory;  ///< shared by the copies of this struct

@@ -73,6 +73,7 @@ Result<void> Participant::begin_start(ClusterConfig config) {
 }
 
 Result<void> Participant::finish_start(const std::stop_token& stop) {
+  RETURN_IF_ERROR(repairs_.load(config_));
   if (!first_start_) {
     ASSIGN_OR_RETURN(list_, find_member_list(stop));
     if (list_.is_lost) first_start_.emplace(config_, log_, waiting_);
@@ -101,6 +102,10 @@ Result<void> Participant::finish_start(const std::stop_token& stop) {
   }
   peers_.emplace(config_, list_, has_new_urls(), *transport_, log_);
   ASSIGN_OR_RETURN(replica_, start_replica());
+  if (repairs_.fetches_state() && replica_->members().empty()) {
+    for (const MemberInfo& member : repairs_.record().members)
+      replica_->membership().peers().add_urls(member.id, member.peer_urls);
+  }
   is_running_ = true;
   return transport_->start_without_thread(
       [this](NodeId from, std::vector<Message> messages) { replica_->receive(from, std::move(messages)); },
@@ -114,6 +119,9 @@ Result<MemberList> Participant::find_member_list(const std::stop_token& stop) {
   if (identity) {
     ASSIGN_OR_RETURN(MemberList owner, check_owner(*identity));
     ASSIGN_OR_RETURN(auto founding, read_founding_file(*config_.directory));
+    // The state may just have been moved away, and the settings then tell nothing about the member.
+    if (const RepairRecord& repair = repairs_.record(); repair.is_under_way && repair.owner == *identity)
+      owner = {.cluster = identity->cluster, .self = NodeId(identity->member)};
     return founding ? founded_member_list(std::move(*founding), *identity) : std::move(owner);
   }
   if (config_.has_lost_data) return MemberList{.is_lost = true};
@@ -135,6 +143,11 @@ void Participant::stop_transport() {
   if (transport_) transport_->stop();
 }
 
+void Participant::close_peer_port() {
+  stop_transport();
+  if (!peers_) transport_.reset();  // otherwise a replica may refer to it
+}
+
 void Participant::on_failure(const Error& error) {
   failure_ = error;
   has_failed_ = true;
@@ -144,7 +157,7 @@ void Participant::on_failure(const Error& error) {
 bool Participant::is_settled() const {
   const std::vector<MemberInfo> known = replica_->members();
   return replica_->has_leader() && has_asked_leader_ && !peers_->is_looking_up() &&
-         find_member(known, list_.self) != nullptr;
+         !repairs_.record().is_under_way && find_member(known, list_.self) != nullptr;
 }
 
 Result<void> Participant::open_peer_port() {
@@ -171,6 +184,13 @@ Result<void> Participant::open_peer_port() {
 /// Responds to a server that wants to join the cluster, or that has not founded one yet.
 std::string Participant::respond_to_member_list_request(std::string_view bytes) {
   if (const auto nonce = decode_join_request(bytes)) return respond_to_join_request(*nonce);
+  if (bytes == kReportRequest) {
+    return encode_peer_report(config_.codec,
+                              {.identity = {.cluster = list_.cluster, .member = list_.self.value()},
+                               .files = has_failed_ ? Soundness() : soundness(),
+                               .configuration = replica_->configuration().members,
+                               .members = replica_->members()});
+  }
   std::string listed = encode_member_list(config_.codec, list_.cluster, replica_->members());
   const auto request = decode_founding_request(bytes);
   if (!request) return respond(bytes) + listed;
@@ -248,6 +268,7 @@ Result<void> Participant::maintain() {
   }
   // The answer shows whether the leader lacks entries that are committed here, even if their terms agree.
   if (replica_->has_leader() && !std::exchange(has_asked_leader_, true)) replica_->read([](bool) {});
+  if (repairs_.record().is_under_way && replica_->has_leader() && is_whole()) repairs_.complete(log_);
   const std::vector<MemberInfo> known = replica_->members();
   peers_->log_names(known);
   // A new member has no table of members until it has received a snapshot.

@@ -22,6 +22,7 @@
 #include "libraft/cluster/first_start.h"
 #include "libraft/cluster/member_list.h"
 #include "libraft/cluster/peers.h"
+#include "libraft/cluster/repairs.h"
 #include "libraft/directory/member_directory.h"
 #include "libraft/export.h"
 #include "libraft/founding/founding.h"
@@ -63,6 +64,8 @@ class RAFT_EXPORT Participant {
   /// Only from start_replica() on.
   [[nodiscard]] PeerTransport& transport() const { return *transport_; }
 
+  [[nodiscard]] const Repairs& repairs() const { return repairs_; }
+
   /// `wake` is called by any thread when maintain() has new work. Only before the start.
   void set_wake(std::function<void()> wake) { wake_ = std::move(wake); }
   /// Whether maintain() has nothing under way. It is then needed only after wake(), and once in
@@ -85,6 +88,8 @@ class RAFT_EXPORT Participant {
   Result<void> check_directory() const;
   /// Only after the replica has stopped.
   void stop_transport();
+  /// After a start that has failed.
+  void close_peer_port();
 
   /// The replica has stopped. Called once, by any thread.
   void on_failure(const Error& error);
@@ -97,13 +102,15 @@ class RAFT_EXPORT Participant {
 
   [[nodiscard]] const ClusterConfig& cluster_config() const { return config_; }
   [[nodiscard]] const LogSink& log() const { return log_; }
+  [[nodiscard]] Repairs& repair_steps() { return repairs_; }
   /// As known at the start.
   [[nodiscard]] const MemberList& list() const { return list_; }
   /// Whether it is known who has bootstrapped the cluster. It is not after a restore.
   [[nodiscard]] bool has_founders() const { return !founders_.empty(); }
   /// Whether start_replica() has succeeded. Thread-safe.
   [[nodiscard]] bool is_running() const { return is_running_; }
-  /// Whether another member has the place of this one. The next start sets the data aside, and joins again.
+  /// Whether the next start sets data aside: another member has the place of this one, or it is being
+  /// repaired.
   [[nodiscard]] bool is_replaced() const { return is_replaced_; }
   /// The program has ordered that itself.
   void set_replaced() { is_replaced_ = true; }
@@ -118,8 +125,8 @@ class RAFT_EXPORT Participant {
   virtual Result<MemberList> check_owner(const Identity& owner) = 0;
   /// list() is known, and nothing is open yet.
   virtual Result<void> on_identified() { return {}; }
-  /// Calls claim_directory(), opens the log and the state, and calls accept_parts(). `is_new`: a FirstStart
-  /// has just ended.
+  /// Calls claim_directory(), opens the log and the state with repair_steps(), and calls accept_parts().
+  /// `is_new`: a FirstStart has just ended.
   virtual Result<void> open_storage(bool is_new) = 0;
   /// Whether the settings have new peer URLs for this member.
   [[nodiscard]] virtual bool has_new_urls() const { return false; }
@@ -129,6 +136,11 @@ class RAFT_EXPORT Participant {
   /// Returns what precedes the list of members in the response to a request that the program has defined.
   /// Called by any thread.
   [[nodiscard]] virtual std::string respond(std::string_view /*request*/) const { return ""; }
+
+  /// For damaged peers. Called by any thread.
+  [[nodiscard]] virtual Soundness soundness() const = 0;
+  /// Whether the state is known to be right, and the member has its vote, so that a repair is complete.
+  [[nodiscard]] virtual bool is_whole() const = 0;
 
   Result<MemberList> find_member_list(const std::stop_token& stop);
   Result<void> open_peer_port();
@@ -146,6 +158,7 @@ class RAFT_EXPORT Participant {
   Founders founders_;
   RunningReplica* replica_ = nullptr;  // set before is_running_
   MemberDirectory::Inodes opened_;
+  Repairs repairs_;
   Clock::time_point probation_end_;
   bool is_replaced_ = false;
   bool has_asked_leader_ = false;

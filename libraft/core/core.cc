@@ -102,7 +102,7 @@ void Core::handle(Event&& event) {
 bool Core::is_expected_sender(NodeId from, const Message& message) const {
   return std::holds_alternative<RequestVote>(message) || std::holds_alternative<AppendEntries>(message) ||
          shared_.membership().has(from) || shared_.configurations.at(shared_.commit).members.has(from) ||
-         status().leader == from;
+         status().leader == from || (shared_.lacks_state && std::holds_alternative<SnapshotChunk>(message));
 }
 
 /// Enters a later term, but not yet the much later one of the message. So no message can use up the terms
@@ -141,9 +141,12 @@ void Core::receive(NodeId from, Message&& message) {
           [&](ReadIndexRequest& request) {
             if (leader != nullptr) on_read(*leader, shared_, request.id, from);
           },
+          // Without a state, this member starts no election, and might not learn of the sender's term.
+          [&](SnapshotChunk& chunk) {
+            if (shared_.lacks_state && chunk.term > shared_.term()) follow_in_term(chunk.term);
+          },
           // These are not for the core: the replica processes snapshots, and the application its own
           // messages.
-          [&](SnapshotChunk&) {},
           [&](SnapshotAck&) {},
           [&](PeerMessage&) {},
           [&](ElectionPriority& announced) { record_priority(shared_, from, announced.priority); },
@@ -189,8 +192,11 @@ void Core::receive_vote(NodeId from, const VoteReply& reply) {
 }
 
 void Core::restore_snapshot(Restore&& restore) {
-  // Only followers receive snapshots. One that ends at or before the commit index is useless.
-  const bool useful = std::holds_alternative<Follower>(role_) && restore.last.index > shared_.commit;
+  // Only followers receive snapshots. One that ends at or before the commit index is useless,
+  // unless there is no state.
+  const bool is_in_log = restore.last.index >= shared_.log.base().index && shared_.log.matches(restore.last);
+  const bool useful = std::holds_alternative<Follower>(role_) &&
+                      (restore.last.index > shared_.commit || (shared_.lacks_state && is_in_log));
   const bool is_valid = restore.last.term <= shared_.term() && restore.last.index < Index(kCountMax) &&
                         restore.configuration.index <= restore.last.index;
   if (useful && is_valid) shared_.restore(restore.last, std::move(restore.configuration));

@@ -121,6 +121,11 @@ void ConfigurationLog::truncate_from(Index first) {
   while (known_.size() > 1 && known_.back().index >= first) known_.pop_back();
 }
 
+void ConfigurationLog::add_committed(Configuration configuration) {
+  const bool is_next = known_.size() == 1 || configuration.index < known_[1].index;
+  if (is_next && configuration.index >= known_.front().index) known_.front() = std::move(configuration);
+}
+
 void ConfigurationLog::commit_to(Index index) {
   while (known_.size() > 1 && known_[1].index <= index) known_.erase(known_.begin());
 }

@@ -72,6 +72,8 @@ class ConfigurationLog {
   /// with the leader's.
   void truncate_from(Index first);
   void commit_to(Index index);
+  /// Takes that of a snapshot, unless a later one is known to be committed.
+  void add_committed(Configuration configuration);
 
  private:
   std::vector<Configuration> known_ = {{}};  // ascending; all but the first may be uncommitted

@@ -19,7 +19,8 @@ static_assert((kInitialWait << kDoublingsMax) < kWaitReset);
 constexpr std::uint32_t kElectionDelaysMax = 2;
 
 std::uint8_t own_priority(const SharedState& shared) {
-  return shared.tick < shared.priorities.suspended_until ? 0 : shared.options.election_priority;
+  const bool is_suspended = shared.lacks_state || shared.tick < shared.priorities.suspended_until;
+  return is_suspended ? 0 : shared.options.election_priority;
 }
 
 /// Returns the priority that `id` has announced within the last election timeout, or 0.

@@ -26,6 +26,7 @@ bool merge_replies(Message& earlier, const Message& later) {
 SharedState::SharedState(CoreStart start)
     : self(start.self),
       options(start.options),
+      lacks_state(start.lacks_state),
       configurations(std::move(start.configurations)),
       log(std::move(start.log)),
       durable(log.last().index),
@@ -110,7 +111,8 @@ void SharedState::compact(Index upto) {
 }
 
 void SharedState::restore(EntryId last, Configuration configuration) {
-  RAFT_CHECK(last.index > commit);
+  RAFT_CHECK(last.index > commit || (lacks_state && log.matches(last)));
+  lacks_state = false;
   // The writes in progress make no entries after the old commit index durable, until the new base is durable.
   durable = std::min(durable, commit);
   const bool kept = log.term_at(last.index) == std::optional<Term>(last.term);
@@ -123,11 +125,12 @@ void SharedState::restore(EntryId last, Configuration configuration) {
     unwritten_.clear();
   }
   unwritten_base_ = last;
-  commit = last.index;
+  commit = std::max(commit, last.index);
   if (!kept || configuration.index > configurations.newest().index) {
     configurations = ConfigurationLog(std::vector{std::move(configuration)});
   } else {
     configurations.commit_to(commit);
+    configurations.add_committed(std::move(configuration));
   }
   out.accepted_snapshot = last;
 }
@@ -138,8 +141,10 @@ void SharedState::measure_delays() {
   if (last_applied) state_delay.tick(last_applied->value(), *last_applied < out.apply, forget_ticks);
 }
 
+/// Without a state, a member counts as slow, so that a leader prefers other successors.
 std::uint64_t SharedState::delay_ms() const {
-  return std::max({to_ms(log_delay.ticks()), to_ms(state_delay.ticks()), link_delay_ms});
+  const std::uint32_t state_ticks = lacks_state ? 2 * options.heartbeat_ticks : state_delay.ticks();
+  return std::max({to_ms(log_delay.ticks()), to_ms(state_ticks), link_delay_ms});
 }
 
 void SharedState::persisted(std::uint64_t sequence) {

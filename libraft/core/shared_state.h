@@ -88,6 +88,7 @@ struct CoreStart {
   Index commit;   ///< the commit index in the log; may be lower than `applied`
   std::uint64_t newest_time = 0;  ///< of the last entry in the log
   std::uint64_t seed = 0;         ///< for election timeouts
+  bool lacks_state = false;       ///< see SharedState; `applied` is the base of the log then
 };
 
 struct SharedState {
@@ -95,6 +96,9 @@ struct SharedState {
 
   const NodeId self;
   const CoreOptions options;
+  /// The log is intact, but the state was lost. The member votes and acknowledges entries, which needs only
+  /// the log. It does not lead until it has accepted a snapshot, which may end before its commit index.
+  bool lacks_state;
   ConfigurationLog configurations;
   LogView log;
   Index commit;
@@ -156,6 +160,7 @@ struct SharedState {
   /// Whether this member may become the leader. A member that is being removed still may until the removal is
   /// committed, because it may be the only one whose log contains the new configuration (thesis 4.2.2).
   [[nodiscard]] bool may_campaign() const {
+    if (lacks_state) return false;
     return membership().is_voter(self) || configurations.at(commit).members.is_voter(self);
   }
   [[nodiscard]] std::uint64_t to_ms(std::uint64_t ticks) const {

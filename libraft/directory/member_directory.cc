@@ -139,10 +139,10 @@ Result<void> MemberDirectory::check_unchanged(const Identity& owner, const Inode
   return {};
 }
 
-Result<void> MemberDirectory::order_set_aside() const {
-  int number = 1;
-  while (files_.exists(path(kIdentityFile) + ".replaced-" + std::to_string(number))) ++number;
-  return write(kSetAsideFile, ".replaced-" + std::to_string(number));
+Result<void> MemberDirectory::order_set_aside(std::string suffix) const {
+  for (int number = 1; suffix.empty() || files_.exists(path(kIdentityFile) + suffix); ++number)
+    suffix = ".replaced-" + std::to_string(number);
+  return write(kSetAsideFile, suffix);
 }
 
 Result<std::optional<std::string>> MemberDirectory::set_aside_suffix() const {

@@ -38,6 +38,9 @@ class RAFT_EXPORT MemberDirectory {
   /// Returns the result of find_fault() for the member `owner`, with a remedy.
   virtual Result<void> check_log(const Identity& owner, const std::optional<OpenedParts>& opened) const = 0;
 
+  /// Reads the facts about which parts.h decides.
+  virtual Result<MemberParts> parts() const { return read_parts(std::nullopt); }
+
   /// These three are those of SmallFiles, for a name.
   [[nodiscard]] bool has(const std::string& name) const { return files_.has_file(path(name)); }
   Result<std::optional<std::string>> read(const std::string& name) const { return files_.read(path(name)); }
@@ -61,8 +64,9 @@ class RAFT_EXPORT MemberDirectory {
   /// `opened` is inodes() at the start; a copy in the place of a part would lack all later writes.
   Result<void> check_unchanged(const Identity& owner, const Inodes& opened = {}) const;
   [[nodiscard]] Inodes inodes() const { return {files_.inode(log()), files_.inode(permanent_part())}; }
-  /// Orders that the next start moves the data out of the way, because the member was replaced.
-  Result<void> order_set_aside() const;
+  /// Orders that the next start moves the data out of the way, because the member was replaced, or will be.
+  /// The names get this suffix; by default, a free one that begins with ".replaced-".
+  Result<void> order_set_aside(std::string suffix = "") const;
   /// Returns the suffix for the names of the old data if there is such an order.
   Result<std::optional<std::string>> set_aside_suffix() const;
   /// Renames `parts` and then the identity, and removes the order. It can be repeated after a crash.
@@ -71,12 +75,12 @@ class RAFT_EXPORT MemberDirectory {
   [[nodiscard]] static std::string owner_file(const std::string& log) { return log + "/owner"; }
   [[nodiscard]] std::string log_lineage_file() const { return log() + "/" + kLineageFile; }
   [[nodiscard]] virtual std::string state_lineage_file() const = 0;
+  [[nodiscard]] const SmallFiles& files() const { return files_; }
 
  protected:
   /// See SmallFiles.
   explicit MemberDirectory(leveldb::Env* disk) : files_(disk) {}
 
-  [[nodiscard]] const SmallFiles& files() const { return files_; }
   [[nodiscard]] bool has_log() const;
   /// Reads what all layouts have. `owner` takes the place of the stored identity.
   Result<MemberParts> read_parts(const std::optional<Identity>& owner) const;

@@ -69,6 +69,26 @@ std::optional<PartFault> find_fault(const MemberParts& parts) {
   return std::nullopt;
 }
 
+bool is_damage(PartFault fault, const MemberParts& parts) {
+  const bool are_own = kinship_of(parts).kind == Kinship::Kind::kSame;
+  switch (fault) {
+    case PartFault::kNoIdentity:
+    case PartFault::kBadIdentity:
+    case PartFault::kOtherLog:
+      return are_own && parts.identity.content != Content::kOfLaterRelease;
+    case PartFault::kLogLost:
+      return are_own || parts.has_rest_of_log;
+    case PartFault::kGap:
+      return are_own;
+    case PartFault::kLaterFormat:
+    case PartFault::kUnknownLog:
+    case PartFault::kDamagedOwner:
+    case PartFault::kOtherHistory:
+      break;
+  }
+  return false;
+}
+
 std::string describe_gap(const OpenedParts& opened) {
   return "contains the entries " + std::to_string(opened.base.index.value() + 1) + " to " +
          std::to_string(opened.last.value()) + ", but the state includes entry " +

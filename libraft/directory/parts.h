@@ -70,6 +70,10 @@ RAFT_EXPORT std::optional<PartFault> find_fault(const MemberParts& parts);
 /// log is damaged.
 RAFT_EXPORT std::optional<PartFault> find_foreign_log(const MemberParts& parts);
 
+/// Whether a fault is damage to the member's own files. Otherwise a whole part is absent or foreign, which is
+/// somebody's mistake, and can be undone.
+RAFT_EXPORT bool is_damage(PartFault fault, const MemberParts& parts);
+
 /// Whether the log names another member as its owner.
 RAFT_EXPORT bool has_other_owner(const MemberParts& parts);
 

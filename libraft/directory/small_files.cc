@@ -30,6 +30,15 @@ Result<std::optional<std::string>> read_from_file_system(const std::string& path
   return std::move(*text);
 }
 
+/// Returns the paths of the entries of a directory; none for a file.
+std::vector<std::string> names_below(leveldb::Env& env, const std::string& directory) {
+  std::vector<std::string> names;
+  static_cast<void>(env.GetChildren(directory, &names));
+  std::erase_if(names, [](const std::string& name) { return name == "." || name == ".."; });
+  for (std::string& name : names) name.insert(0, directory + "/");
+  return names;
+}
+
 }  // namespace
 
 leveldb::Env& SmallFiles::env() const {
@@ -94,6 +103,32 @@ Result<void> SmallFiles::remove(const std::string& path) const {
 Result<void> SmallFiles::rename(const std::string& from, const std::string& to) const {
   if (!exists(from, true)) return {};
   return is_file_system() ? rename_durably(from, to) : to_result(disk_->RenameFile(from, to), from);
+}
+
+Result<void> SmallFiles::create_directory(const std::string& path) const {
+  if (is_file_system()) return create_directories_durably(path, Owner::kOfDirectory);
+  return exists(path) ? Result<void>() : to_result(disk_->CreateDir(path), path);
+}
+
+std::uint64_t SmallFiles::bytes_in(const std::string& path) const {
+  std::uint64_t bytes = 0;
+  const auto names = names_below(env(), path);
+  for (const std::string& name : names) bytes += bytes_in(name);
+  std::error_code ignored;
+  const bool is_file = is_file_system() ? std::filesystem::is_regular_file(path, ignored) : names.empty();
+  if (is_file) static_cast<void>(env().GetFileSize(path, &bytes));
+  return bytes;
+}
+
+Result<void> SmallFiles::remove_all(const std::string& path) const {
+  if (is_file_system()) {
+    std::error_code error;
+    std::filesystem::remove_all(path, error);
+    return error ? fail(system_error(path, error.value())) : Result<void>();
+  }
+  for (const std::string& name : names_below(*disk_, path)) RETURN_IF_ERROR(remove_all(name));
+  if (!disk_->FileExists(path) || (disk_->RemoveDir(path).ok() && !disk_->FileExists(path))) return {};
+  return to_result(disk_->RemoveFile(path), path);
 }
 
 }  // namespace raft

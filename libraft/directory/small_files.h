@@ -41,6 +41,13 @@ class RAFT_EXPORT SmallFiles {
   Result<void> remove(const std::string& path) const;
   Result<void> rename(const std::string& from, const std::string& to) const;
 
+  // These three are for a directory with all that is in it.
+  Result<void> create_directory(const std::string& path) const;
+  /// Files that cannot be measured count as empty.
+  [[nodiscard]] std::uint64_t bytes_in(const std::string& path) const;
+  /// Not durable: after a crash, some of it may be left.
+  Result<void> remove_all(const std::string& path) const;
+
  private:
   leveldb::Env* disk_;
 };

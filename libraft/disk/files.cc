@@ -12,6 +12,7 @@
 
 #include "libraft/base/system_error.h"
 #include "libraft/disk/descriptor_wait.h"
+#include "libraft/disk/direct_reads.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/log_format.h"
 #include "libraft/disk/read_ahead.h"
@@ -194,6 +195,10 @@ class PosixRandomFile final : public leveldb::RandomAccessFile {
   ~PosixRandomFile() override { ::close(fd_); }
 
   Status Read(std::uint64_t offset, std::size_t n, Slice* result, char* scratch) const override {
+    if (const auto direct = DirectReads::read(direct_, offset, {scratch, n})) {
+      *result = Slice(scratch, *direct);
+      return Status::OK();
+    }
     std::size_t done = 0;
     if (ReadAhead::is_active()) {
       const iovec into{.iov_base = scratch, .iov_len = n};
@@ -218,28 +223,26 @@ class PosixRandomFile final : public leveldb::RandomAccessFile {
  private:
   const std::string path_;
   const int fd_;
+  const DirectReads::File direct_{.descriptor = fd_};
 };
 
 class PosixSequentialFile final : public leveldb::SequentialFile {
  public:
-  PosixSequentialFile(std::string path, int fd) : path_(std::move(path)), fd_(fd) {}
-  ~PosixSequentialFile() override { ::close(fd_); }
+  PosixSequentialFile(std::string path, int fd) : file_(std::move(path), fd) {}
 
   Status Read(std::size_t n, Slice* result, char* scratch) override {
-    for (;;) {
-      const ssize_t got = ::read(fd_, scratch, n);
-      *result = Slice(scratch, static_cast<std::size_t>(std::max<ssize_t>(got, 0)));
-      if (got >= 0) return Status::OK();
-      if (errno != EINTR) return errno_status(path_, errno);
-    }
+    Status status = file_.Read(offset_, n, result, scratch);
+    if (status.ok()) offset_ += result->size();
+    return status;
   }
   Status Skip(std::uint64_t n) override {
-    return ::lseek(fd_, static_cast<off_t>(n), SEEK_CUR) < 0 ? errno_status(path_, errno) : Status::OK();
+    offset_ += n;
+    return Status::OK();
   }
 
  private:
-  const std::string path_;
-  const int fd_;
+  const PosixRandomFile file_;
+  std::uint64_t offset_ = 0;
 };
 
 }  // namespace

@@ -106,9 +106,11 @@ Result<std::unique_ptr<Driver>> Driver::start(const ReplicaOptions& options, Dri
   }
   set_default(events.ticked);
   set_default(events.failed);
+  set_default(events.snapshot_sent);
   ASSIGN_OR_RETURN(
       Replica replica,
-      Replica::create(options, *parts.log, {parts.machine->applied(), parts.machine->configuration()}));
+      Replica::create(options, *parts.log, {parts.machine->applied(), parts.machine->configuration()},
+                      parts.state_sources));
   auto driver = std::make_unique<Driver>(
       std::make_unique<Impl>(options, parts, std::move(events), std::move(log), std::move(replica)));
   Impl& impl = *driver->impl_;
@@ -326,6 +328,11 @@ bool Driver::Impl::dispatch(ReplicaWork& work) {
   for (const LostEntries& lost : work.lost_entries) {
     log_loss(log, lost);
     peer_losses.fetch_add(1, std::memory_order_relaxed);
+  }
+  for (const auto& [peer, match] : work.transfers) {
+    log_event(log, match ? LogLevel::kInfo : LogLevel::kWarning,
+              match ? "snapshot-sent" : "snapshot-not-installed", {{"peer", describe(peer)}});
+    events.snapshot_sent(peer, match.has_value());
   }
   // Queue committed entries first, because clients are waiting for their results.
   if (work.install) queued = apply_items.push(InstallState{*work.install}) && queued;

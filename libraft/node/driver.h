@@ -47,6 +47,8 @@ struct DriverEvents {
   /// than two heartbeat intervals. Called after each step; if the time becomes shorter in between, call
   /// Driver::wake(). If null, `ticked` is called for every tick. Thread: raft.
   std::function<std::chrono::nanoseconds()> sleep_max = nullptr;
+  /// A transfer of a snapshot to `peer` has ended. It has succeeded if the peer has said so. Thread: raft.
+  std::function<void(NodeId peer, bool has_succeeded)> snapshot_sent = nullptr;
 };
 
 /// The parts that a driver uses but does not own. They must outlive it.
@@ -71,6 +73,10 @@ struct DriverParts {
   /// Returns for how many payload bytes the disk of the log has room. If that is less than
   /// CompactionOptions::bytes, the log is compacted earlier and further. May be empty. Thread: raft.
   std::function<std::uint64_t()> log_room = nullptr;
+  /// Allows a start with an empty state machine beside a log that no longer begins with the first entry, as
+  /// after damage. The member votes, but does not lead, until the leader or one of these has sent it a
+  /// snapshot.
+  std::vector<NodeId> state_sources = {};
 };
 
 /// Thread: all methods may be called from any thread.

@@ -152,7 +152,11 @@ Result<void> MemoryStateMachine::load() {
   }
   if (!options_.env->FileExists(received_path_)) return {};
   ASSIGN_OR_RETURN(const std::string newer, read_file(*options_.env, received_path_));
-  if (position_.last.index >= options_.log_base.index) {
+  const auto is_base = [&] {
+    const auto decoded = decode_state(newer, received_path_, options_.has_tls);
+    return decoded && decoded->info.last == options_.log_base;
+  };
+  if (position_.last.index >= options_.log_base.index || (options_.may_be_empty && !is_base())) {
     return to_result(options_.env->RemoveFile(received_path_), received_path_);
   }
   RETURN_IF_ERROR(take(newer, received_path_));

@@ -39,6 +39,7 @@ struct MemoryStateMachineOptions {
   bool has_tls = false;        ///< decides the scheme of the URLs in the member table
   /// Called on the apply thread when the member table or the configuration has changed, before Applied.
   std::function<void()> members_changed = [] {};
+  bool may_be_empty = false;  ///< the state may lack entries before the base: it is being fetched again
 };
 
 /// Thread: as described in StateMachine. `read`, `members` and `configuration` may be called from any thread.

@@ -37,6 +37,8 @@ Result<std::string> wait_for_result(Begin begin) {
 struct Node::Impl final : NodeParticipant {
   using NodeParticipant::NodeParticipant;
 
+  using NodeParticipant::order_repair_for;
+
   Result<void> start();
   void stop();
   Result<void> remove(NodeId id);
@@ -159,9 +161,13 @@ Result<void> Node::Impl::remove(NodeId id) {
 Result<std::unique_ptr<Node>> Node::start(NodeOptions options, MemoryState& state) {
   const NoDescriptorWait no_wait;
   options.directory = SmallFiles(nullptr).anchored(options.directory);
-  auto node = std::make_unique<Node>(std::make_unique<Impl>(std::move(options), state));
-  RETURN_IF_ERROR(no_wait.checked(node->impl_->start()));
-  return node;
+  for (int repairs = 0;; ++repairs) {
+    auto node = std::make_unique<Node>(std::make_unique<Impl>(options, state));
+    const auto started = no_wait.checked(node->impl_->start());
+    if (started) return node;
+    if (repairs == kRepairsOfStartMax) return fail(started.error());
+    RETURN_IF_ERROR(node->impl_->order_repair_for(started.error()));
+  }
 }
 
 Node::Node(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

@@ -174,6 +174,23 @@ Result<void> NodeParticipant::open(const std::stop_token& stop) {
   return {};
 }
 
+Result<void> NodeParticipant::order_repair_for(const Error& error) {
+  const auto damage =
+      check_node_options(options_) ? find_damage(*directory_, error, repairs().attempt()) : std::nullopt;
+  if (!damage) return fail(error);
+  close_peer_port();
+  const auto ordered =
+      order_repair(make_config(), {.damage = *damage, .peer_urls = {}, .is_starting = true}, log());
+  if (ordered) return {};
+  log_refused_repair(log(), ordered.error());
+  return fail(error);
+}
+
+bool NodeParticipant::is_whole() const {
+  const Membership applied = configuration().members;
+  return applied.is_voter(self()) && !applied.joint();
+}
+
 void NodeParticipant::release_requests() {
   const std::lock_guard lock(held_mutex_);
   for (const auto& [number, submit] : std::exchange(held_, {})) {
@@ -208,17 +225,20 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   RETURN_IF_ERROR(claim_directory(*directory_, owner));
   env_ = environment_.disk != nullptr ? std::make_unique<FailStopEnv>(environment_.disk)
                                       : make_member_env({options_.directory, directory_->log()});
+  repair_steps().opening_log();
   ASSIGN_OR_RETURN(log_store_,
                    open_log_store({.env = env_.get(),
                                    .path = directory_->log(),
                                    .first_base = list().is_initial_member ? kInitialBase : EntryId()}));
   RETURN_IF_ERROR(directory_->record_log(owner));
   RETURN_IF_ERROR(directory_->end_first_start());
+  RETURN_IF_ERROR(repair_steps().opening_state(owner, OpenedParts::of({}, log_store_->initial_state())));
   MemoryStateMachineOptions machine{.env = env_.get(),
                                     .directory = options_.directory,
                                     .log_base = log_store_->initial_state().base,
                                     .has_tls = options_.tls.has_value(),
-                                    .members_changed = [this] { on_members_changed(); }};
+                                    .members_changed = [this] { on_members_changed(); },
+                                    .may_be_empty = repairs().fetches_state()};
   if (machine.log_base == kInitialBase) {
     const NodeTable initial(initial_members());
     std::vector<NodeId> voters = initial.target().voters;
@@ -236,8 +256,7 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
     if (id.run == run_) requests_.complete(id.number, std::move(result));
   };
   ASSIGN_OR_RETURN(machine_, MemoryStateMachine::open(std::move(machine), state_, applied));
-  const auto opened = OpenedParts::of(machine_->applied(), log_store_->initial_state());
-  RETURN_IF_ERROR(accept_parts(*directory_, owner, opened, run_));
+  RETURN_IF_ERROR(accept_parts(*directory_, owner, repair_steps().opened(machine_->applied()), run_));
   // The options could not tell these voters if the file `founding` were lost.
   return has_late_members && machine_->applied() == kInitialBase ? machine_->sync() : Result<void>();
 }
@@ -258,7 +277,8 @@ Result<RunningReplica*> NodeParticipant::start_replica() {
                           .machine = machine_.get(),
                           .transport = &transport(),
                           .waiter = &transport(),
-                          .has_threads = environment_.has_threads};
+                          .has_threads = environment_.has_threads,
+                          .state_sources = repairs().state_sources()};
   ASSIGN_OR_RETURN(const auto started, Driver::start(replica, parts, events(), log()));
   driver_.adopt(*started);
   return this;

@@ -63,6 +63,9 @@ class NodeParticipant : public Participant, public RunningReplica {
   /// Checks the options, the port and the directory. Returns whether open() needs other members.
   Result<bool> prepare();
   Result<void> open(const std::stop_token& stop);
+  /// After one of these two has failed with `error`. If damage is the cause, orders its repair, which another
+  /// object carries out. Otherwise returns the error.
+  Result<void> order_repair_for(const Error& error);
   [[nodiscard]] bool is_open() const { return is_open_; }
   [[nodiscard]] bool holds_requests() const { return is_holding_; }
   void check_held_requests();
@@ -77,6 +80,8 @@ class NodeParticipant : public Participant, public RunningReplica {
   Result<MemberList> check_owner(const Identity& owner) override;
   Result<void> open_storage(bool is_new) override;
   Result<RunningReplica*> start_replica() override;
+  Soundness soundness() const override { return {.has_sound_log = true, .sound_state = driver_.applied()}; }
+  bool is_whole() const override;
 
   // RunningReplica
   void receive(NodeId from, std::vector<Message> messages) override;

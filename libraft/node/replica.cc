@@ -33,9 +33,11 @@ Error mismatch_error(const SnapshotInfo& state, const LogState& log) {
 
 }  // namespace
 
-Result<Replica> Replica::create(const ReplicaOptions& options, const LogStore& log,
-                                const SnapshotInfo& state) {
+Result<Replica> Replica::create(const ReplicaOptions& options, const LogStore& log, SnapshotInfo state,
+                                std::vector<NodeId> state_sources) {
   const LogState& found = log.initial_state();
+  if (state.last.index != Index() || found.base.index == Index()) state_sources.clear();
+  if (!state_sources.empty()) state.last = found.base;
   for (const std::string& fault : options.core.validate())
     return fail(ErrorCode::kInvalidArgument, "raft options", fault);
   if (state.last.index < found.base.index || state.last.index > found.last) {
@@ -49,7 +51,8 @@ Result<Replica> Replica::create(const ReplicaOptions& options, const LogStore& l
                   .applied = state.last.index,
                   .commit = found.commit,
                   .newest_time = found.newest_time,
-                  .seed = options.seed};
+                  .seed = options.seed,
+                  .lacks_state = !state_sources.empty()};
   start.options.tick = options.tick;
   if (!start.log.matches(state.last)) {
     return fail(ErrorCode::kCorruption, "data directory",
@@ -60,10 +63,11 @@ Result<Replica> Replica::create(const ReplicaOptions& options, const LogStore& l
     return fail(ErrorCode::kCorruption, "wal",
                 "the term of the last entry is higher than the persisted term");
   }
-  return Replica(options, log, state.last.index, std::move(start));
+  return Replica(options, log, state.last.index, std::move(start), std::move(state_sources));
 }
 
-Replica::Replica(const ReplicaOptions& options, const LogStore& log, Index applied, CoreStart start)
+Replica::Replica(const ReplicaOptions& options, const LogStore& log, Index applied, CoreStart start,
+                 std::vector<NodeId> state_sources)
     : options_(options),
       core_(std::move(start)),
       reads_(options.read_retry_ticks, options.held_reads_max, options.seed),
@@ -73,7 +77,7 @@ Replica::Replica(const ReplicaOptions& options, const LogStore& log, Index appli
       compaction_(options.compaction, core_.log().base().index, scheduled_,
                   log.initial_state().payload_bytes),
       senders_(options.snapshots, options.seed | 1U),
-      receiver_(options.snapshots) {}
+      receiver_(options.snapshots, std::move(state_sources)) {}
 
 bool Replica::is_caught_up(NodeId peer) const {
   const auto* leader = std::get_if<Leader>(&core_.role());
@@ -81,8 +85,8 @@ bool Replica::is_caught_up(NodeId peer) const {
 }
 
 std::uint32_t Replica::quiet_ticks() const {
-  const bool is_waiting =
-      !reads_.empty() || !held_proposals_.empty() || !senders_.empty() || scheduled_ < to_apply_;
+  const bool is_waiting = !reads_.empty() || !held_proposals_.empty() || !senders_.empty() ||
+                          scheduled_ < to_apply_ || lacks_state();
   return is_waiting ? 0 : core_.quiet_ticks();
 }
 
@@ -92,15 +96,22 @@ DiskDelays Replica::disk_delays() const {
           .state = std::chrono::milliseconds(shared.to_ms(shared.state_delay.ticks()))};
 }
 
-/// Processes and removes the messages of snapshot transfers. All others are for the core.
+void Replica::on_transfer_request(NodeId from, Index needed) {
+  if (!lacks_state() && applied_ >= needed && membership().has(from))
+    senders_.begin(from, snapshot_output_, true);
+}
+
+/// Processes and removes the messages of snapshot transfers. All others are for the core, and so is a chunk
+/// of a later term.
 void Replica::process_snapshot_messages(ReplicaInput& input) {
   for (auto& [from, messages] : input.messages) {
     std::erase_if(messages, [&](const Message& message) {
       const auto* chunk = std::get_if<SnapshotChunk>(&message);
       const auto* ack = std::get_if<SnapshotAck>(&message);
       if (chunk != nullptr) receiver_.receive(from, *chunk, core_.status(), snapshot_output_);
+      if (ack != nullptr && ack->transfer == kTransferRequest) on_transfer_request(from, Index(ack->next));
       if (ack != nullptr) senders_.acknowledged(from, *ack, snapshot_output_);
-      return chunk != nullptr || ack != nullptr;
+      return (chunk != nullptr && chunk->term <= core_.status().term) || ack != nullptr;
     });
   }
 }
@@ -139,9 +150,9 @@ void Replica::process_snapshots(ReplicaInput& input, std::vector<Event>& events)
   }
   if (!senders_.empty()) {
     const bool leads = core_.status().role == RoleName::kLeader;
-    senders_.keep_only(leads ? core_.membership().peers_of(options_.self) : std::vector<NodeId>{},
-                       snapshot_output_);
+    senders_.keep_only(core_.membership().peers_of(options_.self), snapshot_output_, leads);
   }
+  for (const NodeId peer : input.disconnected) senders_.disconnected(peer);
   for (const SnapshotEnded& ended : senders_.take_ended()) events.emplace_back(ended);
 }
 
@@ -167,7 +178,7 @@ std::optional<Index> Replica::match_of_late_peer(NodeId peer) const {
 
 void Replica::add_events(ReplicaInput& input, std::vector<Event>& events) {
   events.emplace_back(WallTime{input.wall_time});
-  if (input.ticks > 0) events.emplace_back(Applied{applied_});
+  if (input.ticks > 0 && !lacks_state()) events.emplace_back(Applied{applied_});
   // After a heartbeat, these would shorten the election timeout and the promise for lease reads.
   for (std::uint32_t i = 0; i < input.slept_ticks; ++i) events.emplace_back(Tick{});
   if (input.paused) events.emplace_back(Paused{});
@@ -239,6 +250,7 @@ ReplicaWork Replica::step(ReplicaInput input) {
   handle_effects(std::move(effects), work);
   schedule_entries(work);
   work.sync = compaction_.is_due(applied_);
+  work.transfers = senders_.take_verdicts();
   work.jobs = std::exchange(snapshot_output_.jobs, {});
   for (auto& [to, messages] : snapshot_output_.outgoing) {
     auto& outgoing = work.outgoing[to];
@@ -293,7 +305,7 @@ void Replica::process_entries_read(ReplicaInput& input, std::vector<Event>& even
 }
 
 void Replica::schedule_entries(ReplicaWork& work) {
-  while (!is_reading_ && !receiver_.installing() && scheduled_ < to_apply_ &&
+  while (!lacks_state() && !is_reading_ && !receiver_.installing() && scheduled_ < to_apply_ &&
          applying_bytes_ < options_.applying_bytes_max) {
     const std::size_t room = options_.applying_bytes_max - applying_bytes_;
     if (auto entries = core_.log().cached(scheduled_.next(), to_apply_, room)) {

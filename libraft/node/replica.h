@@ -77,6 +77,7 @@ struct ReplicaWork {
   /// the writes of this step and of later ones begin.
   std::vector<LogReadRequest> log_reads;
   std::optional<LostHistory> lost_history;  ///< see Effects
+  std::vector<SnapshotEnded> transfers;     ///< from this member, that have succeeded or failed
 };
 
 /// Thread: one.
@@ -84,9 +85,9 @@ class Replica {
  public:
   /// `log` is only used in this call. `state` is the position of the state machine. Fails
   /// with kInvalidArgument for invalid options, and with kCorruption if the log and the state do not belong
-  /// together.
-  static Result<Replica> create(const ReplicaOptions& options, const LogStore& log,
-                                const SnapshotInfo& state);
+  /// together. For `state_sources`, see DriverParts.
+  static Result<Replica> create(const ReplicaOptions& options, const LogStore& log, SnapshotInfo state,
+                                std::vector<NodeId> state_sources = {});
 
   ReplicaWork step(ReplicaInput input);
   /// The number of coming ticks that cause no work, unless there is other input. They need no step of their
@@ -102,8 +103,11 @@ class Replica {
   [[nodiscard]] DiskDelays disk_delays() const;
 
  private:
-  Replica(const ReplicaOptions& options, const LogStore& log, Index applied, CoreStart start);
+  Replica(const ReplicaOptions& options, const LogStore& log, Index applied, CoreStart start,
+          std::vector<NodeId> state_sources);
 
+  [[nodiscard]] bool lacks_state() const { return core_.shared().lacks_state; }
+  void on_transfer_request(NodeId from, Index needed);
   void add_events(ReplicaInput& input, std::vector<Event>& events);
   void hold_proposals(std::vector<SharedBytes> proposals);
   void handle_effects(Effects effects, ReplicaWork& work);

@@ -30,6 +30,8 @@ class SnapshotSource {
   [[nodiscard]] virtual const SnapshotInfo& info() const = 0;
   /// Returns the next bytes, at most `bytes_max`. Empty at the end.
   [[nodiscard]] virtual Result<std::string> read(std::size_t bytes_max) = 0;
+  /// The receiver has verified and accepted the snapshot. If this is not called, the transfer has failed.
+  virtual void confirm() {}
 };
 
 /// The ID of a snapshot transfer. The sender chooses it, so a receiver must also consider who the sender is.

@@ -14,6 +14,10 @@
 
 namespace raft {
 
+/// A SnapshotAck with this ID asks for a snapshot that reaches at least the entry in `next`. No transfer has
+/// the ID, so older releases ignore the message.
+inline constexpr TransferId kTransferRequest = 0;
+
 /// Open a snapshot of the current state. Result: SourceOpened.
 struct OpenSource {
   TransferId transfer = 0;
@@ -26,6 +30,7 @@ struct ReadChunk {
 /// Close the snapshot. No result.
 struct CloseSource {
   TransferId transfer = 0;
+  bool is_installed = false;  ///< by the receiver
 };
 /// Prepare to store a snapshot next to the current state, instead of an earlier one that is incomplete.
 /// Result: ChunksStored.

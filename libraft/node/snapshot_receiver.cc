@@ -24,26 +24,60 @@ void SnapshotReceiver::acknowledge(SnapshotAck::Verdict verdict, Term term, Snap
                                                                      .verdict = verdict});
 }
 
+/// Decides about the first chunk of a transfer that arrives.
+void SnapshotReceiver::consider(const IncomingSnapshot& snapshot, const SnapshotChunk& chunk,
+                                const CoreStatus& status, SnapshotOutput& output) {
+  const auto answer = [&](SnapshotAck::Verdict verdict) {
+    output.outgoing[snapshot.from].emplace_back(
+        SnapshotAck{.term = status.term, .transfer = chunk.transfer, .next = 0, .verdict = verdict});
+  };
+  if (installing()) return;
+  // A member numbers its transfers in ascending order.
+  const bool is_same_sender = incoming_ && incoming_->snapshot.from == snapshot.from;
+  const bool is_outdated =
+      is_same_sender && incoming_->term == chunk.term && chunk.transfer < incoming_->snapshot.transfer;
+  if (is_outdated && !incoming_->is_overdue) return;
+  if (!lacks_state()) {
+    if (complete_up_to(status) >= chunk.last.index) return answer(SnapshotAck::Verdict::kInstalled);
+    const bool is_from_leader = status.leader == snapshot.from && chunk.term == status.term;
+    if (is_from_leader && !installed_at_ && pause_ticks_ == 0) start(snapshot, chunk, output);
+    return;
+  }
+  // The leader of this member's term may lack what was committed in a later one.
+  if (chunk.term > status.term || pause_ticks_ > 0) return;
+  if (chunk.last.index < status.base || (incoming_ && !is_same_sender && !incoming_->is_overdue) ||
+      (incoming_ && incoming_->finishing))
+    return answer(SnapshotAck::Verdict::kRefused);
+  if (incoming_ && !is_same_sender) {
+    acknowledge(SnapshotAck::Verdict::kRefused, status.term, output);
+    patience_ticks_ = std::min<std::uint64_t>(2 * patience_ticks_, options_.give_up_ticks);
+  }
+  silent_ticks_ = 0;
+  start(snapshot, chunk, output);
+}
+
+/// Every other request goes to the leader, which may not be among the sources.
+void SnapshotReceiver::ask_for_state(const CoreStatus& status, SnapshotOutput& output) {
+  const bool is_due = ++silent_ticks_ >= patience_ticks_ || (requests_ == 0 && status.leader && !incoming_);
+  if (!is_due) return;
+  const std::uint64_t turn = requests_++;
+  const NodeId source =
+      status.leader && turn % 2 == 0 ? *status.leader : sources_[turn / 2 % sources_.size()];
+  output.outgoing[source].emplace_back(SnapshotAck{.term = status.term,
+                                                   .transfer = kTransferRequest,
+                                                   .next = status.base.value(),
+                                                   .verdict = SnapshotAck::Verdict::kContinue});
+  silent_ticks_ = 0;
+  if (incoming_) incoming_->is_overdue = true;
+}
+
 void SnapshotReceiver::receive(NodeId from, const SnapshotChunk& chunk, const CoreStatus& status,
                                SnapshotOutput& output) {
   const IncomingSnapshot snapshot{.from = from, .transfer = chunk.transfer, .last = chunk.last};
-  if (!incoming_ || incoming_->snapshot != snapshot) {
-    if (status.leader != from || chunk.term != status.term || installing()) return;
-    // A leader numbers its transfers in ascending order.
-    const bool outdated = incoming_ && incoming_->snapshot.from == from && incoming_->term == chunk.term &&
-                          chunk.transfer < incoming_->snapshot.transfer;
-    if (outdated) return;
-    if (complete_up_to(status) >= chunk.last.index) {
-      output.outgoing[from].emplace_back(SnapshotAck{.term = status.term,
-                                                     .transfer = chunk.transfer,
-                                                     .next = 0,
-                                                     .verdict = SnapshotAck::Verdict::kInstalled});
-    } else if (!installed_at_ && pause_ticks_ == 0) {
-      start(snapshot, chunk, output);
-    }
-    return;
-  }
+  if (!incoming_ || incoming_->snapshot != snapshot) return consider(snapshot, chunk, status, output);
   Incoming& incoming = *incoming_;
+  silent_ticks_ = 0;
+  incoming.is_overdue = false;
   if (chunk.number != incoming.next || incoming.finishing) {
     // While chunks are being written, their acknowledgements follow. An earlier one would look like a loss.
     const bool idle = incoming.open && incoming.written == incoming.next;
@@ -109,13 +143,16 @@ void SnapshotReceiver::pause() {
 
 void SnapshotReceiver::tick(const CoreStatus& status, SnapshotOutput& output) {
   if (pause_ticks_ > 0) --pause_ticks_;
-  if (!incoming_ || incoming_->finishing) return;
+  if (incoming_ && incoming_->finishing) return;
+  if (lacks_state() && pause_ticks_ == 0) ask_for_state(status, output);
+  if (!incoming_) return;
   ++incoming_->ticks;
-  if (complete_up_to(status) >= incoming_->snapshot.last.index) drop(output);
+  if (!lacks_state() && complete_up_to(status) >= incoming_->snapshot.last.index) drop(output);
 }
 
 void SnapshotReceiver::accepted(std::uint64_t sequence) {
   incoming_->install_after = sequence;
+  sources_.clear();
 }
 
 void SnapshotReceiver::refused(Term term, SnapshotOutput& output) {

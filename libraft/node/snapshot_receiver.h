@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <utility>
+#include <vector>
 
 #include "libraft/core/event.h"
 #include "libraft/core/status.h"
@@ -16,9 +18,14 @@ namespace raft {
 /// acknowledges entries according to its old log. A transfer may pause for any time, and continue after a
 /// restart of this member. It ends if another one begins, or if the member receives the entries through the
 /// log.
+///
+/// Usually the leader decides that a snapshot is needed. A member that has lost its state asks for one
+/// itself, and takes it from any member, because the others may be unable to elect a leader until it has one.
 class SnapshotReceiver {
  public:
-  explicit SnapshotReceiver(const SnapshotOptions& options) : options_(options) {}
+  /// `sources` is empty if there is a state. Otherwise these members are asked in turn.
+  explicit SnapshotReceiver(const SnapshotOptions& options, std::vector<NodeId> sources = {})
+      : options_(options), sources_(std::move(sources)) {}
 
   void receive(NodeId from, const SnapshotChunk& chunk, const CoreStatus& status, SnapshotOutput& output);
   void handle(const ChunksStored& stored, Term term, SnapshotOutput& output);
@@ -44,15 +51,20 @@ class SnapshotReceiver {
  private:
   struct Incoming {
     IncomingSnapshot snapshot;
-    Term term;                  // of the leader that sends it
+    Term term;                  // of the sender
     bool open = false;          // it is known which chunks are stored from before a restart
     std::uint64_t next = 0;     // the next chunk that is expected
     std::uint64_t written = 0;  // the number of chunks that are stored
     bool finishing = false;
     std::uint64_t install_after = 0;  // the write with which the log accepts it; 0: not accepted yet
     std::uint64_t ticks = 0;          // since it began
+    bool is_overdue = false;          // another member has been asked since the last chunk
   };
 
+  [[nodiscard]] bool lacks_state() const { return !sources_.empty(); }
+  void ask_for_state(const CoreStatus& status, SnapshotOutput& output);
+  void consider(const IncomingSnapshot& snapshot, const SnapshotChunk& chunk, const CoreStatus& status,
+                SnapshotOutput& output);
   void start(const IncomingSnapshot& snapshot, const SnapshotChunk& chunk, SnapshotOutput& output);
   void drop(SnapshotOutput& output);
   void acknowledge(SnapshotAck::Verdict verdict, Term term, SnapshotOutput& output) const;
@@ -61,6 +73,12 @@ class SnapshotReceiver {
   std::optional<Incoming> incoming_;
   std::uint64_t pause_ticks_ = 0;      // that are left
   std::optional<Index> installed_at_;  // the last entry of a snapshot that the state machine is installing
+  // While there is no state.
+  std::vector<NodeId> sources_;
+  std::uint64_t requests_ = 0;
+  std::uint64_t silent_ticks_ = 0;  // since the last request, or the last chunk of `incoming_`
+  /// After so many of them, another member is asked. It grows, so that a slow sender can finish.
+  std::uint64_t patience_ticks_ = 2 * std::uint64_t{options_.probe_ticks};
 };
 
 }  // namespace raft

@@ -5,14 +5,28 @@
 #include <utility>
 
 namespace raft {
+namespace {
 
-void SnapshotSenders::begin(NodeId peer, SnapshotOutput& output) {
+/// From the second failure in a row, the pause is a quarter of the time of the transfer, and at least that
+/// between probes. It doubles up to so many times.
+constexpr std::uint32_t kPauseDoublingsMax = 4;
+constexpr std::uint64_t kTransferTicksPerPause = 4;
+
+}  // namespace
+
+void SnapshotSenders::begin(NodeId peer, SnapshotOutput& output, bool is_for_peer) {
   if (const auto known = transfers_.find(peer); known != transfers_.end()) return;
-  if (transfers_.size() >= options_.transfers_max) {
+  const auto failures = failures_.find(peer);
+  if (transfers_.size() >= options_.transfers_max ||
+      (failures != failures_.end() && tick_ < failures->second.pause_end)) {
     ended_.push_back({peer, std::nullopt});
     return;
   }
-  Transfer transfer{.id = next_++, .peer = peer, .credit_bytes = options_.bytes_per_tick};
+  Transfer transfer{.id = next_++,
+                    .peer = peer,
+                    .credit_bytes = options_.bytes_per_tick,
+                    .is_for_peer = is_for_peer,
+                    .began = tick_};
   output.jobs.emplace_back(OpenSource{transfer.id});
   transfers_.emplace(peer, std::move(transfer));
 }
@@ -72,7 +86,7 @@ void SnapshotSenders::acknowledged(NodeId from, const SnapshotAck& ack, Snapshot
       end(transfer, transfer.last ? std::optional(transfer.last->index) : std::nullopt, output);
       return;
     case SnapshotAck::Verdict::kRefused:
-      end(transfer, std::nullopt, output);
+      end_in_failure(transfer, output);
       return;
     case SnapshotAck::Verdict::kContinue:
       break;
@@ -85,7 +99,7 @@ void SnapshotSenders::acknowledged(NodeId from, const SnapshotAck& ack, Snapshot
   } else if (std::exchange(transfer.probe_unanswered, false)) {
     // The receiver may have lost chunks that it had acknowledged, because its machine lost power. They are no
     // longer in memory, so a new transfer has to begin.
-    if (ack.next < first) return end(transfer, std::nullopt, output);
+    if (ack.next < first) return end_in_failure(transfer, output);
     send_again(transfer, output);
   }
 }
@@ -143,25 +157,48 @@ void SnapshotSenders::tick(SnapshotOutput& output) {
 }
 
 void SnapshotSenders::failed(TransferId id, SnapshotOutput& output) {
-  if (const Transfer* transfer = find(id)) end(*transfer, std::nullopt, output);
+  if (const Transfer* transfer = find(id)) end_in_failure(*transfer, output);
 }
 
-void SnapshotSenders::keep_only(const std::vector<NodeId>& peers, SnapshotOutput& output) {
+void SnapshotSenders::end_in_failure(const Transfer& transfer, SnapshotOutput& output) {
+  if (failures_.size() >= kMembersMax) failures_.clear();  // of former members
+  Failures& failures = failures_[transfer.peer];
+  if (failures.count++ > 0) {
+    const std::uint64_t work_ticks = tick_ - transfer.began - transfer.silent_ticks;
+    const std::uint64_t first =
+        std::max<std::uint64_t>(options_.probe_ticks, work_ticks / kTransferTicksPerPause);
+    const std::uint64_t grown = first << std::min(failures.count - 2, kPauseDoublingsMax);
+    failures.pause_end = tick_ + std::min<std::uint64_t>(grown, options_.give_up_ticks);
+  }
+  verdicts_.push_back({transfer.peer, std::nullopt});
+  end(transfer, std::nullopt, output);
+}
+
+void SnapshotSenders::keep_only(const std::vector<NodeId>& peers, SnapshotOutput& output, bool leads) {
   for (auto known = transfers_.begin(); known != transfers_.end();) {
     const auto here = known++;
-    if (!is_in(peers, here->first)) end(here->second, std::nullopt, output);
+    if (!is_in(peers, here->first) || !(leads || here->second.is_for_peer))
+      end(here->second, std::nullopt, output);
   }
 }
 
 void SnapshotSenders::end(const Transfer& transfer, std::optional<Index> match, SnapshotOutput& output) {
-  output.jobs.emplace_back(CloseSource{transfer.id});
+  output.jobs.emplace_back(CloseSource{transfer.id, match.has_value()});
   ended_.push_back({transfer.peer, match});
-  if (match) installed_[transfer.peer] = transfer.bytes;
+  if (match) {
+    installed_[transfer.peer] = transfer.bytes;
+    failures_.erase(transfer.peer);
+    verdicts_.push_back(ended_.back());
+  }
   transfers_.erase(NodeId(transfer.peer));
 }
 
 std::vector<SnapshotEnded> SnapshotSenders::take_ended() {
   return std::exchange(ended_, {});
+}
+
+std::vector<SnapshotEnded> SnapshotSenders::take_verdicts() {
+  return std::exchange(verdicts_, {});
 }
 
 std::optional<NeededEntries> SnapshotSenders::needed_entries(

@@ -15,7 +15,7 @@
 
 namespace raft {
 
-/// The snapshot transfers of a leader, at most one per peer. The few chunks that are not acknowledged stay in
+/// The snapshot transfers of a member, at most one per peer. The few chunks that are not acknowledged stay in
 /// memory, so that only they are sent again after a connection was lost, and not the whole snapshot.
 ///
 /// Chunks may wait in the network for a long time, so a late acknowledgement does not mean that they were
@@ -27,20 +27,25 @@ class SnapshotSenders {
   /// `first` is the ID of the first transfer. It must be different at every start of this member.
   SnapshotSenders(const SnapshotOptions& options, TransferId first) : options_(options), next_(first) {}
 
-  /// Starts a transfer to `peer`, which the core has requested. If there are too many transfers, this one
-  /// ends at once, and the core requests it again later.
-  void begin(NodeId peer, SnapshotOutput& output);
+  /// Starts a transfer to `peer`, which the core has requested, or else the peer itself. If there are too
+  /// many transfers, or the last ones to this peer have failed, this one ends at once, and is requested again
+  /// later.
+  void begin(NodeId peer, SnapshotOutput& output, bool is_for_peer = false);
+  /// The peer may have been restarted, so its earlier failures no longer delay a transfer.
+  void disconnected(NodeId peer) { failures_.erase(peer); }
   void handle(const SourceOpened& opened, SnapshotOutput& output);
   void handle(const ChunkRead& read, Term term, SnapshotOutput& output);
   void failed(TransferId transfer, SnapshotOutput& output);
   void acknowledged(NodeId from, const SnapshotAck& ack, SnapshotOutput& output);
   void tick(SnapshotOutput& output);
-  /// Ends all transfers to members that are not in `peers`. Pass an empty list if this member is not the
-  /// leader.
-  void keep_only(const std::vector<NodeId>& peers, SnapshotOutput& output);
+  /// Ends all transfers to members that are not in `peers`. Unless this member `leads`, it also ends those
+  /// that the core has requested.
+  void keep_only(const std::vector<NodeId>& peers, SnapshotOutput& output, bool leads = true);
 
   /// Returns the transfers that have ended since the last call, as events for the core.
   std::vector<SnapshotEnded> take_ended();
+  /// Returns those of them that have succeeded or failed, and were not merely put off or no longer needed.
+  std::vector<SnapshotEnded> take_verdicts();
   /// Returns the log entries that must be kept for peers that are being sent a snapshot, and for those that
   /// have installed one. `match_of` returns how far the log of a peer matches, or nothing once the peer has
   /// caught up or does not respond; its entries are then no longer needed.
@@ -67,6 +72,13 @@ class SnapshotSenders {
     std::uint32_t silent_ticks = 0;   // time since the last response
     std::uint32_t waiting_ticks = 0;  // time since a chunk was acknowledged, or since the last probe
     bool probe_unanswered = false;
+    bool is_for_peer = false;  // it has asked for it, and any member may send it
+    std::uint64_t began = 0;   // the tick
+  };
+  /// Of the last transfers to a peer.
+  struct Failures {
+    std::uint32_t count = 0;
+    std::uint64_t pause_end = 0;  // the tick
   };
 
   Transfer* find(TransferId id);
@@ -74,6 +86,7 @@ class SnapshotSenders {
   void remove_acknowledged(Transfer& transfer, std::uint64_t next);
   void send_probe(Transfer& transfer, SnapshotOutput& output);
   void send_again(Transfer& transfer, SnapshotOutput& output);
+  void end_in_failure(const Transfer& transfer, SnapshotOutput& output);
   void end(const Transfer& transfer, std::optional<Index> match, SnapshotOutput& output);
 
   const SnapshotOptions options_;
@@ -81,6 +94,8 @@ class SnapshotSenders {
   std::uint64_t tick_ = 0;
   std::map<NodeId, Transfer> transfers_;
   std::vector<SnapshotEnded> ended_;
+  std::vector<SnapshotEnded> verdicts_;
+  std::map<NodeId, Failures> failures_;
   std::map<NodeId, std::uint64_t> installed_;  // peers that have not caught up yet, with the snapshot's size
 };
 

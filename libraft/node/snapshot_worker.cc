@@ -29,7 +29,8 @@ std::optional<SnapshotResult> SnapshotWorker::run(const ReadChunk& job) {
 }
 
 std::optional<SnapshotResult> SnapshotWorker::run(const CloseSource& job) {
-  sources_.erase(job.transfer);
+  if (const auto closed = sources_.extract(job.transfer); closed && job.is_installed)
+    closed.mapped()->confirm();
   return std::nullopt;
 }
 

@@ -162,7 +162,7 @@ class Damage(OneMember):
         self.kvctl("put", "k", "the last entry")
         table, segment = min(self.state().glob("generation-*/*.ldb")), max(self.server.log_dir.glob("segment-*/*.log"))
         last_entry = segment.read_bytes().rindex(b"the last entry")
-        places = ((table, table.stat().st_size - 8, 8), (segment, last_entry, 4096), (self.server.home / "last-start", 0, 8))
+        places = ((table, table.stat().st_size - 8, 8), (segment, last_entry, 4096), (self.server.home / "identity", 0, 8))
         for path, offset, count in places:
             with self.subTest(path.name), path.open("r+b", buffering=0) as file:
                 intact = os.pread(file.fileno(), count, offset)

@@ -137,14 +137,19 @@ class KvdOnly(unittest.TestCase):
 
     def test_the_alarm_of_a_member_that_is_down_is_cleared_by_the_leader(self):
         cluster = Cluster("kvd", 3)
-        small = cluster.servers[0]
-        small.flags = ("--quota-backend-bytes=500000",)
-        with cluster, Api(cluster.servers[1].endpoint) as api:
+        small, raised, large = cluster.servers
+        small.flags = raised.flags = ("--quota-backend-bytes=500000",)
+        with cluster, Api(large.endpoint) as api, Api(small.endpoint) as of_small:
             api.put(b"large", os.urandom(1 << 20))
-            wait_until(lambda: "event=condition-began alarm=NOSPACE" in cluster.servers[1].log(), "the alarm is logged")
+            alarm = f"alarm=NOSPACE condition=alarm member={of_small.status().header.member_id:x}"
+            wait_until(lambda: f"event=condition-began {alarm}" in large.log(), "the alarm is logged")
             self.assertRaisesRegex(grpc.RpcError, "database space exceeded", api.put, b"small", b"")
             small.kill()
-            wait_until(lambda: "event=condition-ended alarm=NOSPACE" in cluster.servers[1].log(), "the alarm ends")
+            raised.terminate()
+            raised.flags = ()
+            raised.start()
+            wait_until(lambda: f"event=condition-ended {alarm}" in large.log(), "the alarm ends")
+            wait_until(large.is_healthy, "no alarm is left")
             api.put(b"small", b"")
 
     def test_automatic_compaction_keeps_recent_revisions(self):

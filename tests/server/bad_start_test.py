@@ -331,13 +331,13 @@ class WrongDirectories(unittest.TestCase):
         shutil.copytree(stranger.log_dir, self.server.log_dir)
         self.assert_exits_with(self.server, CONFIG, names=[f"differs from {self.server.home}/identity; put back the part"])
 
-    def test_a_damaged_record_of_the_last_start_can_be_removed(self):
+    def test_a_damaged_record_of_the_last_start_is_written_again(self):
         self.server.terminate()
         record = self.server.home / "last-start"
+        intact = record.read_bytes()
         record.write_bytes(bytes(40))
-        self.assert_exits_with(self.server, CONFIG, names=[f"{record}: is corrupt", "remove the file"])
-        record.unlink()
         self.server.start().wait_healthy()
+        self.assertEqual(record.read_bytes(), intact)
         self.assert_keys_exist()
 
     def test_a_separate_log_without_its_current_file_is_found_and_repaired(self):

@@ -31,6 +31,8 @@ inline std::optional<std::string> broken_invariant(const Core& core) {
   if (status.durable > status.last.index) return "durable index beyond the log";
   if (status.last.term > status.term) return "an entry's term is above the current term";
   if (core.log().base().index > status.commit) return "uncommitted entries were compacted";
+  if (core.shared().lacks_state && status.role != RoleName::kFollower)
+    return "a member without a state campaigns";
   if (const auto* leader = std::get_if<Leader>(&core.role())) return broken_in_leader(*leader, core);
   return std::nullopt;
 }

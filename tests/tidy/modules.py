@@ -13,9 +13,10 @@ MODULES = {
     "libraft/socket": ("raft_socket", ["raft_base"]),
     "libraft/disk": ("raft_disk", ["raft_base"]),
     "libraft/directory": ("raft_directory", ["raft_disk", "raft_membership"]),
+    "libraft/repair": ("raft_repair", ["raft_directory"]),
     "libraft/log": ("raft_log", ["raft_base", "raft_core", "raft_disk"]),
     "libraft/net": ("raft_net", ["raft_base", "raft_core", "raft_socket"]),
-    "libraft/cluster": ("raft_cluster", ["raft_directory", "raft_founding", "raft_membership", "raft_net"]),
+    "libraft/cluster": ("raft_cluster", ["raft_directory", "raft_founding", "raft_membership", "raft_net", "raft_repair"]),
     "libraft/node": ("raft_node", ["raft_base", "raft_cluster", "raft_core", "raft_log", "raft_net"]),
     "libkv/version": ("kv_version", []),
     "libkv/etcd/bbolt": ("kv_bbolt", ["raft_base"]),
@@ -69,7 +70,7 @@ EXTERNAL_LIBRARIES = {
     "crypt.h": "PkgConfig::CRYPT",
     "yaml-cpp/": "PkgConfig::YAML",
 }
-PURE = ("libraft/core/", "libraft/founding/", "libraft/membership/", "libkv/mvcc/", "libkv/watch/", "libkv/lease/", "libkv/session/", "libkv/auth/", "libkv/machine/", "libraft/node/replica.")
+PURE = ("libraft/core/", "libraft/founding/", "libraft/membership/", "libraft/repair/", "libkv/mvcc/", "libkv/watch/", "libkv/lease/", "libkv/session/", "libkv/auth/", "libkv/machine/", "libraft/node/replica.")
 IMPURE_INCLUDES = {
     "atomic", "barrier", "condition_variable", "ctime", "filesystem", "fstream", "future", "iostream", "latch",
     "mutex", "random", "semaphore", "shared_mutex", "stop_token", "thread", "time.h", "unistd.h", "pthread.h",

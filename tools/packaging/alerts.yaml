@@ -48,6 +48,12 @@ groups:
         annotations:
           summary: "The data of {{ $labels.instance }} differs from that of the majority. See DIVERGED MEMBERS in kvd(8)."
           runbook_url: "file:///usr/share/doc/kvd/guides/monitoring.md#kvdstatediverged"
+      - alert: KvdDataRepaired
+        expr: kvd_repair_in_progress == 1 or (kvd_last_repair_timestamp_seconds > 0 and time() - kvd_last_repair_timestamp_seconds < 3600)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found damaged files, and replaces them by itself. Check its disk."
+          runbook_url: "file:///usr/share/doc/kvd/guides/monitoring.md#kvddatarepaired"
       - alert: KvdAcknowledgedEntriesLost
         expr: increase(kvd_peer_lost_entries_total[1h]) > 0
         labels: {severity: critical}

@@ -163,7 +163,7 @@ Status status_of(const AuthRefusal& refusal) {
 
 Status status_of(const ReadFault& fault) {
   if (fault.refused) return status_of(*fault.refused);
-  return {Code::kInternal, "etcdserver: the store cannot be read"};
+  return {Code::kUnavailable, "etcdserver: the store cannot be read"};  // so clients try another member
 }
 
 }  // namespace kv::api

@@ -4,6 +4,7 @@
 
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/block_file.h"
@@ -94,11 +95,12 @@ void PartialSnapshot::remove_chunks() {
   }
 }
 
-raft::Result<void> PartialSnapshot::remove_if_outdated(raft::Index applied) {
+raft::Result<std::optional<raft::Index>> PartialSnapshot::remove_if_outdated(raft::Index applied) {
   BlockReader file(env_.FileExists(old_path_) ? old_path_ : path_, /*is_chained=*/false);
   ASSIGN_OR_RETURN(const auto found, read_header(env_, file));
-  if (!found || found->last.index <= applied) remove();
-  return {};
+  if (found && found->last.index > applied) return found->last.index;
+  remove();
+  return std::nullopt;
 }
 
 raft::Result<void> PartialSnapshot::remove_unless_of(const raft::IncomingSnapshot& snapshot) {
@@ -106,6 +108,35 @@ raft::Result<void> PartialSnapshot::remove_unless_of(const raft::IncomingSnapsho
   ASSIGN_OR_RETURN(const auto found, read_header(env_, file));
   if (found != snapshot) remove();
   return {};
+}
+
+raft::Result<void> AbandonedTransfer::find(leveldb::Env& env, const std::string& directory,
+                                           raft::Index applied) {
+  const std::lock_guard lock(mutex_);
+  ASSIGN_OR_RETURN(last_, PartialSnapshot(env, directory).remove_if_outdated(applied));
+  if (!last_) return {};
+  std::vector<std::string> names;
+  RETURN_IF_ERROR(raft::to_result(env.GetChildren(directory, &names), directory));
+  for (const std::string& name : names) {
+    std::uint64_t size = 0;
+    if (name.starts_with("partial") && env.GetFileSize(directory + "/" + name, &size).ok()) bytes_ += size;
+  }
+  return {};
+}
+
+void AbandonedTransfer::remove_if_outdated(leveldb::Env& env, const std::string& directory,
+                                           raft::Index applied) {
+  const std::lock_guard lock(mutex_);
+  if (!last_ || applied < *last_) return;
+  PartialSnapshot(env, directory).remove();
+  last_.reset();
+  bytes_ = 0;
+}
+
+void AbandonedTransfer::hand_over() {
+  const std::lock_guard lock(mutex_);
+  last_.reset();
+  bytes_ = 0;
 }
 
 }  // namespace kv

@@ -2,9 +2,12 @@
 // a restart (libkv/machine/FORMAT.md#an-incomplete-snapshot-snappartial).
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -41,8 +44,9 @@ class PartialSnapshot {
   void remove_chunks();
   /// Releases the space that another transfer has left.
   [[nodiscard]] raft::Result<void> remove_unless_of(const raft::IncomingSnapshot& snapshot);
-  /// Removes the file unless its snapshot is newer than the state, whose last entry is `applied`.
-  [[nodiscard]] raft::Result<void> remove_if_outdated(raft::Index applied);
+  /// Removes the file unless its snapshot is newer than the state, whose last entry is `applied`. Otherwise
+  /// returns the last entry of the snapshot.
+  [[nodiscard]] raft::Result<std::optional<raft::Index>> remove_if_outdated(raft::Index applied);
 
  private:
   leveldb::Env& env_;
@@ -51,6 +55,23 @@ class PartialSnapshot {
   const std::string old_path_;  // of the file from before a restart, while it is being copied
   std::unique_ptr<leveldb::WritableFile> file_;
   std::uint64_t chunks_ = 0;
+};
+
+/// The files of a transfer from before the start, until a further transfer takes care of them. The member may
+/// get the entries from a log instead, and they must not keep deleted values. Thread-safe.
+class AbandonedTransfer {
+ public:
+  /// Looks for them in the directory of the states. `applied` is the last entry of the state.
+  [[nodiscard]] raft::Result<void> find(leveldb::Env& env, const std::string& directory, raft::Index applied);
+  void remove_if_outdated(leveldb::Env& env, const std::string& directory, raft::Index applied);
+  /// Must be called before a PartialSnapshot is opened.
+  void hand_over();
+  [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
+
+ private:
+  std::atomic<std::uint64_t> bytes_ = 0;
+  std::mutex mutex_;                 // guards the following member, and the files while that is set
+  std::optional<raft::Index> last_;  // of the snapshot
 };
 
 }  // namespace kv

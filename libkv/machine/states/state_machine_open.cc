@@ -111,9 +111,9 @@ raft::Result<std::unique_ptr<KvStateMachine>> KvStateMachine::open(const KvState
                           ", but the log begins behind entry " + std::to_string(options.log_base.value()));
   }
   ASSIGN_OR_RETURN(auto store, choose_state(options));
-  RETURN_IF_ERROR(PartialSnapshot(*options.env, options.path).remove_if_outdated(store->applied().index));
   auto state =
       std::make_unique<ReplicatedState>(std::move(store), options.sessions, options.supported_version);
+  RETURN_IF_ERROR(state->abandoned.find(*options.env, options.path, state->store->applied().index));
   RETURN_IF_ERROR(state->load_tables(*state->store));
   return std::make_unique<KvStateMachine>(options, std::move(state));
 }

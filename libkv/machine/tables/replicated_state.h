@@ -10,6 +10,7 @@
 #include "libkv/lease/lease_row.h"
 #include "libkv/lease/shared_lease_table.h"
 #include "libkv/machine/command_version.h"
+#include "libkv/machine/states/partial_snapshot.h"
 #include "libkv/machine/tables/alarm_table.h"
 #include "libkv/machine/tables/member_table.h"
 #include "libkv/mvcc/index/epoch.h"
@@ -145,6 +146,7 @@ struct ReplicatedState {
 
   PublishedFlag auth_enabled = false;      ///< auth.published()->enabled(), for every request
   Published<std::uint64_t> retired_bytes;  ///< of the states that were replaced, but are not deleted yet
+  AbandonedTransfer abandoned;
 };
 
 }  // namespace kv

@@ -60,7 +60,7 @@ raft::Result<std::optional<std::string>> Database::get(std::string_view key) con
   std::string value;
   const leveldb::Status status = generation.rows->Get(raft::scan_options(), slice(key), &value);
   if (status.IsNotFound() || generation.usage->is_dead(key)) return std::optional<std::string>();
-  RETURN_IF_ERROR(check_status(status));
+  RETURN_IF_ERROR(check_status(status, key));
   return std::optional<std::string>(std::move(value));
 }
 
@@ -78,19 +78,29 @@ std::unique_ptr<DatabaseSnapshot> Database::snapshot(std::shared_ptr<const void>
   return std::make_unique<DatabaseSnapshot>(generations_->read_all(), path_, std::move(owner));
 }
 
-raft::Error Database::explain(raft::Error error) const {
-  if (error.code != raft::ErrorCode::kCorruption) return error;
+raft::Error Database::explain(raft::Error error, std::string_view near) const {
+  if (error.code != raft::ErrorCode::kCorruption) return generations_->damage().add(std::move(error));
+  const auto generations = generations_->list();
+  const std::size_t count = generations->size();
+  const std::size_t first = is_history(near) ? generation_of(*generations, near) : 0;
   auto intact = raft::check_tables(*env_, path_, root_.get());
-  for (const auto generations = generations_->list(); const Generation& one : *generations) {
-    if (intact && one.rows != root_)
+  for (std::size_t i = 0; intact && i < count; ++i) {
+    const Generation& one = (*generations)[(first + i) % count];
+    if (one.rows != root_)
       intact = raft::check_tables(*env_, generation_path(path_, one.number), one.rows.get());
   }
+  const bool names_table = !intact && intact.error().code == raft::ErrorCode::kCorruption;
+  generations_->damage().add(names_table ? intact.error() : error);
   return intact ? error : intact.error();
 }
 
-raft::Result<void> Database::check_status(const leveldb::Status& status) const {
+std::optional<raft::Error> Database::take_damage() const {
+  return generations_->damage().take();
+}
+
+raft::Result<void> Database::check_status(const leveldb::Status& status, std::string_view near) const {
   if (status.ok()) return {};
-  return raft::fail(explain(raft::database_error(status, path_)));
+  return raft::fail(explain(raft::database_error(status, path_), near));
 }
 
 raft::Result<void> Database::write(RowBatch& batch) {
@@ -153,6 +163,7 @@ std::vector<std::string> Database::directories() const {
 RowCursor::RowCursor(const Database& database, std::string_view prefix, std::string_view from)
     : database_(database),
       prefix_(prefix),
+      from_(from),
       rows_(is_history(prefix) ? database.generations_->read_history() : database.generations_->read_all()) {
   seek(std::max(prefix, from));
 }
@@ -179,7 +190,7 @@ void RowCursor::read_key() {
 }
 
 raft::Result<void> RowCursor::status() const {
-  return database_.check_status(rows_->status());
+  return database_.check_status(rows_->status(), from_);
 }
 
 std::string generation_path(const std::string& path, std::uint64_t number) {

@@ -111,12 +111,16 @@ class KV_EXPORT Database {
   [[nodiscard]] leveldb::DB& root() const { return *root_; }
   [[nodiscard]] raft::Result<void> write_to_root(leveldb::WriteBatch& batch);
   /// LevelDB's errors do not name a damaged table. If `error` may be due to one, returns an error that does.
-  [[nodiscard]] raft::Error explain(raft::Error error) const;
+  /// The search begins at the row `near`.
+  [[nodiscard]] raft::Error explain(raft::Error error, std::string_view near = {}) const;
+  /// Returns the damage that a reader has met since the last call, if any.
+  [[nodiscard]] std::optional<raft::Error> take_damage() const;
 
  private:
   friend class RowCursor;
 
-  [[nodiscard]] raft::Result<void> check_status(const leveldb::Status& status) const;
+  [[nodiscard]] raft::Result<void> check_status(const leveldb::Status& status,
+                                                std::string_view near = {}) const;
   [[nodiscard]] raft::Result<void> rewrite_root(const std::function<bool()>& go_on);
 
   std::unique_ptr<raft::OverlayEnv> pinned_;  // unless it is written
@@ -148,6 +152,7 @@ class KV_EXPORT RowCursor {
 
   const Database& database_;
   const std::string_view prefix_;
+  const std::string from_;
   const std::unique_ptr<leveldb::Iterator> rows_;
   std::optional<std::string_view> key_;
 };

@@ -46,7 +46,8 @@ std::unique_ptr<leveldb::Iterator> Generations::read_all() const {
                    .last_key = last_key_,
                    .root = std::move(root),
                    .changes = waiting_changes_,
-                   .original = list_};
+                   .original = list_,
+                   .owner = this};
   lock.unlock();
   return new_state_iterator(std::move(parts));
 }
@@ -55,6 +56,10 @@ std::unique_ptr<leveldb::Iterator> Generations::read_history() const {
   if (!have_begun()) return read_all();
   const std::lock_guard lock(mutex_);
   return new_state_iterator({.generations = list_, .last_key = last_key_});
+}
+
+void Generations::note_failed_read(const leveldb::Status& status) const {
+  damage_.add(raft::database_error(status, path_));
 }
 
 raft::Result<void> Generations::write(RowBatch& batch) {

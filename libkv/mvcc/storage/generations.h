@@ -13,6 +13,7 @@
 #include <string>
 
 #include "libkv/mvcc/storage/catalog.h"
+#include "libkv/mvcc/storage/damage_note.h"
 #include "libkv/mvcc/storage/database.h"
 #include "libkv/mvcc/storage/row_batch.h"
 #include "libkv/mvcc/storage/sealed_generation.h"
@@ -46,6 +47,11 @@ class Generations {
   /// if as many changes wait for one. write() does so at 2, but then has to wait for the disk. Only earlier
   /// calls ask the disk budget.
   [[nodiscard]] raft::Result<void> roll_over(std::uint64_t fullness);
+
+  /// Reads, copies and transfers all add to it.
+  [[nodiscard]] DamageNote& damage() const { return damage_; }
+  /// Adds the error of an iterator, whose owner may only pass it on to a client.
+  void note_failed_read(const leveldb::Status& status) const;
 
   /// Their files are kept as long as the result.
   [[nodiscard]] std::shared_ptr<const GenerationList> list() const;
@@ -88,8 +94,8 @@ class Generations {
   /// Reads and verifies a table. Thread: any.
   [[nodiscard]] raft::Result<void> read_sealed(const Generation& generation, const SealedTable& table,
                                                std::string& content) const;
-  /// Reports whether a split with sealed generations was sent to its end. After repeated failures, one split
-  /// has none: rows need less space, and may be readable in a damaged file. Thread: any.
+  /// Reports whether the receiver has accepted a split with sealed generations. After repeated failures, one
+  /// split has none: rows need less space, and may be readable in a damaged file. Thread: any.
   void end_transfer(bool is_complete);
   /// Puts generations in front of those of a state that is being built. `end` is a key between the rows of
   /// both. `move_table` has to give the next of their tables this path.
@@ -145,6 +151,7 @@ class Generations {
   std::atomic<std::uint64_t> copied_bytes_ = 0;
   std::atomic<int> failed_transfers_ = 0;  // in a row
   bool was_written_ = false;               // a generation was; only for the writer
+  mutable DamageNote damage_;
   // Only for the thread of the copies.
   bool root_has_copied_rows_ = true;  // not known after a start
   std::set<std::uint64_t> damaged_;
@@ -170,6 +177,7 @@ struct StateParts {
   std::string changes;  ///< of these rows, which `root` may lack (RowChange)
   /// If `generations` are frozen(), the original, which keeps their files.
   std::shared_ptr<const GenerationList> original = nullptr;
+  const Generations* owner = nullptr;  ///< is told of damage
 };
 
 /// Presents the root database and the generations as one sequence of rows (state_iterator.cc).

@@ -141,7 +141,7 @@ raft::Result<bool> Generations::copy_some(const GoOn& go_on, double dead_share_m
     if (fault_) return raft::fail(*fault_);
   }
   if (!replaced && replaced.error().code == raft::ErrorCode::kCorruption)
-    replaced = raft::fail(note_damage(*chosen, replaced.error()));
+    replaced = raft::fail(damage_.add(note_damage(*chosen, replaced.error())));
   if (replaced) replaced = remove_replaced();
   copied_bytes_ = 0;
   RETURN_IF_ERROR(replaced);

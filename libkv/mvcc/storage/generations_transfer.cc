@@ -35,6 +35,7 @@ raft::Result<Generations::Split> Generations::split() {
   GenerationList original;
   GenerationList all;
   StateParts rest;
+  rest.owner = this;
   {
     // Between checkpoints, all generations but the newest have their rows in tables.
     const std::lock_guard flushed(checkpoint_mutex_);
@@ -67,10 +68,11 @@ raft::Result<Generations::Split> Generations::split() {
 raft::Result<void> Generations::read_sealed(const Generation& generation, const SealedTable& table,
                                             std::string& content) const {
   const std::string path = raft::table_path(directory(generation), table.number);
-  RETURN_IF_ERROR(read_table_file(*env_, path, table.file.bytes, content));
-  if (content.size() != table.file.bytes)
-    return raft::fail(raft::ErrorCode::kCorruption, path, "is truncated");
-  return raft::verify_table(content, path);
+  auto read = read_table_file(*env_, path, table.file.bytes, content);
+  if (read && content.size() != table.file.bytes)
+    read = raft::fail(raft::ErrorCode::kCorruption, path, "is truncated");
+  if (read) read = raft::verify_table(content, path);
+  return read ? read : raft::fail(damage_.add(read.error()));
 }
 
 void Generations::end_transfer(bool is_complete) {

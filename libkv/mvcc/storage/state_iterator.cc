@@ -70,7 +70,9 @@ class StateIterator final : public leveldb::Iterator {
   leveldb::Slice key() const override { return row_ != nullptr ? row_->key() : slice(change_->first); }
   leveldb::Slice value() const override { return row_ != nullptr ? row_->value() : slice(*change_->second); }
   leveldb::Status status() const override {
-    return parts_.root->status().ok() ? history_.status() : parts_.root->status();
+    leveldb::Status status = parts_.root->status().ok() ? history_.status() : parts_.root->status();
+    if (!status.ok() && parts_.owner != nullptr) parts_.owner->note_failed_read(status);
+    return status;
   }
 
   void SeekToFirst() override { Seek(""); }

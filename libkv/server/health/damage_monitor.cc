@@ -6,6 +6,7 @@
 #include "libraft/base/descriptors.h"
 #include "libraft/base/thread.h"
 #include "libraft/base/thread_priority.h"
+#include "libraft/disk/direct_reads.h"
 
 namespace kv {
 namespace {
@@ -53,7 +54,12 @@ void DamageMonitor::report_returned_records() {
                    {"action", "the database is repaired; verify older backups with kvsnap verify"}});
 }
 
+void DamageMonitor::on_tick(Clock::time_point now) {
+  if (const auto damage = machine_.take_damage(); damage && !condition(now)) report(raft::fail(*damage));
+}
+
 raft::Result<void> DamageMonitor::check(const std::stop_token& stop) {
+  const raft::DirectReads from_disk;
   auto verified = machine_.verify([&] { return !stop.stop_requested() && !options_.is_rewriting(); });
   if (verified && options_.verify_files) {
     const std::vector<std::string> state = machine_.directories();
@@ -76,13 +82,16 @@ void DamageMonitor::report(const raft::Result<void>& verified) {
   const auto damage = verified ? std::nullopt : std::optional(verified.error().text());
   std::unique_lock lock(mutex_);
   if (!damage_) damaged_since_ = Clock::now();
-  if (std::exchange(damage_, damage).has_value() == damage.has_value()) return;
+  const std::optional<std::string> before = std::exchange(damage_, damage);
+  if (before != damage && options_.changed)
+    options_.changed(verified ? std::nullopt : std::optional(verified.error()));
+  if (before.has_value() == damage.has_value()) return;
   lock.unlock();
   if (!damage) return context_.report(raft::LogLevel::kInfo, "condition-ended", {{"condition", "damaged"}});
   context_.report(raft::LogLevel::kError, "condition-began",
                   {{"condition", "damaged"},
                    {"error", *damage},
-                   {"action", "this member may not start again; see DAMAGED DATA in kvd-recovery(7)"}});
+                   {"action", "unless this member repairs itself, see DAMAGED DATA in kvd-recovery(7)"}});
 }
 
 std::optional<Condition> DamageMonitor::condition(Clock::time_point now) const {

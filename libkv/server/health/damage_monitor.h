@@ -1,5 +1,5 @@
-// Verifies the files of a running member again and again, so that damage is found before the next start
-// would find it.
+// Collects the damage that reads have met, and verifies the files of a running member again and again, so
+// that other damage is found before the next start would find it.
 #pragma once
 
 #include <chrono>
@@ -28,14 +28,16 @@ struct DamageMonitorOptions {
   std::function<bool()> is_rewriting;
   /// Returns about how many bytes a check would read now. Only the thread of the monitor needs it.
   std::function<std::uint64_t()> bytes_to_check = nullptr;
+  /// See ReplicaServerEvents::damaged. May be null.
+  std::function<void(const std::optional<raft::Error>&)> changed = nullptr;
 };
 
 /// The time between two checks that read `bytes`. It grows with them, so that checks take about 0.1 % of a
 /// CPU core on average, up to the size at which they run once an hour.
 std::chrono::seconds damage_check_interval(std::uint64_t bytes);
 
-/// A member with damaged files keeps running: what it serves is verified when it is read, and it might not
-/// start again. Thread-safe.
+/// A member with damaged files keeps running until it can be repaired: what it serves is verified when it is
+/// read, and it might not start again. Thread-safe.
 class DamageMonitor final : public MemberComponent {
  public:
   /// Does not own `context` and `machine`.
@@ -46,10 +48,11 @@ class DamageMonitor final : public MemberComponent {
   raft::Result<void> start();
   /// Verifies everything once. Returns kCancelled if that was given up.
   raft::Result<void> check(const std::stop_token& stop = {});
-  /// Set while the last complete check has found damage.
+  /// Set from the first damage until a complete check finds none.
   [[nodiscard]] std::optional<Condition> condition(Clock::time_point now) const;
 
   // MemberComponent
+  void on_tick(Clock::time_point now) override;
   void stop_threads() override { thread_ = {}; }
 
  private:

@@ -40,7 +40,8 @@ std::unexpected<raft::Error> stopped() {
 
 SpaceMonitor::SpaceMonitor(const SpaceMonitorOptions& options, MemberContext& context,
                            KvStateMachine& machine)
-    : quota_(options.quota_bytes),
+    : own_quota_(options.quota_bytes),
+      quota_(options.quota_bytes, options.election_timeout, context),
       context_(context),
       machine_(machine),
       disk_(options.disk_space, options.election_timeout, context, machine),
@@ -50,7 +51,7 @@ SpaceMonitor::SpaceMonitor(const SpaceMonitorOptions& options, MemberContext& co
 }
 
 bool SpaceMonitor::admits(const Operation& operation) const {
-  return fits_quota(quota_, bytes_on_disk(), cost_of(operation));
+  return fits_quota(quota_.get(), bytes_on_disk(), cost_of(operation));
 }
 
 AlarmOp SpaceMonitor::own_alarm() const {
@@ -159,16 +160,17 @@ void SpaceMonitor::stop_threads() {
 
 void SpaceMonitor::on_message(raft::NodeId from, const ComponentMessage& message) {
   if (message.kind == ComponentMessageKind::kClock) return compactor_.on_message(from, message);
+  if (message.kind == ComponentMessageKind::kQuota) return quota_.on_message(from, message);
   disk_.on_report(from);
 }
 
 void SpaceMonitor::warn_if_near_quota(Clock::time_point now) {
-  if (now < next_warning_ || !quota_ || !is_near_quota(*quota_, bytes_on_disk())) return;
+  if (now < next_warning_ || !nears_quota()) return;
   next_warning_ = now + kWarningInterval;
   const auto megabytes = [](std::uint64_t bytes) { return std::to_string(bytes / 1'000'000) + " MB"; };
   context_.report(raft::LogLevel::kWarning, "space-low",
-                  {{"reason", "the database has " + megabytes(bytes_on_disk()) + " of " + megabytes(*quota_) +
-                                  ", its maximum"},
+                  {{"reason", "the database has " + megabytes(bytes_on_disk()) + " of " +
+                                  megabytes(*own_quota_) + ", its maximum"},
                    {"action", "compact the history, delete keys, or raise --quota-backend-bytes"}});
 }
 
@@ -181,8 +183,7 @@ std::uint64_t SpaceMonitor::measure_if_changing(Clock::time_point now) {
   measure();
   const std::uint64_t unused = machine_.measure_unused_bytes();
   are_files_changing_ = unused > 0 || bytes_on_disk() + raft::budget::kSmallBytes < before;
-  const bool has_settled =
-      is_idle && unused == 0 && bytes_on_disk() == before && !(quota_ && is_near_quota(*quota_, before));
+  const bool has_settled = is_idle && unused == 0 && bytes_on_disk() == before && !nears_quota();
   settled_until_ = has_settled ? now + kSettledMeasureInterval : now;
   return unused;
 }
@@ -199,6 +200,8 @@ SpacePolicy::Advice SpaceMonitor::check_disk_space(Clock::time_point now) {
     return one.type != AlarmType::kNoSpace || !one.automatic || one.member == context_.self() ||
            context_.connected(one.member);
   });
+  const bool is_final = quota_.update(now);
+  policy_.set_quota(is_final || (!raised && of_absent.empty()) ? quota_.get() : own_quota_);
   const SpacePolicy::Advice advice = policy_.evaluate({.now = now,
                                                        .bytes_on_disk = bytes_on_disk(),
                                                        .bytes_in_use = bytes_in_use(),

@@ -14,6 +14,7 @@
 #include "libkv/server/space/disk_monitor.h"
 #include "libkv/server/space/history_compactor.h"
 #include "libkv/server/space/idle_flag.h"
+#include "libkv/server/space/shared_quota.h"
 #include "libkv/server/space/space_policy.h"
 #include "libraft/base/queue.h"
 #include "libraft/disk/disk_env.h"
@@ -68,7 +69,9 @@ class SpaceMonitor final : public MemberComponent {
   void on_applied(AppliedBatch& batch) override;
   void on_status_changed(const raft::CoreStatus& /*status*/) override { note_change(); }
   void on_message(raft::NodeId from, const ComponentMessage& message) override;
+  void on_tick(Clock::time_point now) override { quota_.on_tick(now); }
   void on_snapshot_installed() override {
+    quota_.update(Clock::now());
     measure();
     compactor_.on_snapshot_installed();
     note_change();
@@ -78,7 +81,7 @@ class SpaceMonitor final : public MemberComponent {
 
  private:
   [[nodiscard]] AlarmOp own_alarm() const;
-  [[nodiscard]] bool nears_quota() const { return quota_ && is_near_quota(*quota_, bytes_on_disk()); }
+  [[nodiscard]] bool nears_quota() const { return own_quota_ && is_near_quota(*own_quota_, bytes_on_disk()); }
   void note_change();
   void measure();
   void answer_compactions(const std::expected<void, ServerError>& result);
@@ -99,7 +102,8 @@ class SpaceMonitor final : public MemberComponent {
   void collect_garbage(const ShouldContinue& should_continue);
   void report_failed_rewrite(const raft::Error& error);
 
-  const std::optional<std::uint64_t> quota_;
+  const std::optional<std::uint64_t> own_quota_;  // quota_ is never lower
+  SharedQuota quota_;
   MemberContext& context_;
   KvStateMachine& machine_;
   /// The size of the files minus the bytes written since the state was opened, so that the current size can

@@ -59,6 +59,7 @@ class SpacePolicy {
 
   explicit SpacePolicy(std::optional<std::uint64_t> quota) : quota_(quota) {}
 
+  void set_quota(std::optional<std::uint64_t> quota) { quota_ = quota; }
   Advice evaluate(const Observation& observation);
 
   /// Whether rewriting the files can release space. This is the case once after each compaction, because only
@@ -78,7 +79,7 @@ class SpacePolicy {
  private:
   [[nodiscard]] bool has_much_unused_space(const Observation& observation) const;
 
-  const std::optional<std::uint64_t> quota_;
+  std::optional<std::uint64_t> quota_;
   /// The revision at which the alarm was raised; if it is disarmed manually, it is not raised again before
   /// the next write.
   std::int64_t raised_at_ = -1;

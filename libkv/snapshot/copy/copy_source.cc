@@ -31,11 +31,7 @@ class CopySource final : public raft::SnapshotSource {
 
   [[nodiscard]] raft::Result<std::string> read(std::size_t bytes_max) override {
     if (sent_ == part_.size()) {
-      if (sealed_.empty()) {
-        auto chunk = rest_->read(bytes_max);
-        is_complete_ = chunk && chunk->empty();
-        return chunk;
-      }
+      if (sealed_.empty()) return rest_->read(bytes_max);
       sent_ = 0;
       RETURN_IF_ERROR(read_part());
     }
@@ -43,6 +39,7 @@ class CopySource final : public raft::SnapshotSource {
     sent_ += chunk.size();
     return chunk;
   }
+  void confirm() override { is_complete_ = true; }
 
  private:
   raft::Result<void> read_part() {

@@ -198,6 +198,7 @@ void RaftChecks::check_membership(NodeId node, const CoreState& before, const ra
 /// Checks that all members agree on the committed memberships, including those that were received in a
 /// snapshot (Raft section 7).
 void RaftChecks::check_configuration(NodeId node, const raft::Core& core) {
+  if (core.shared().lacks_state) return;  // it uses none
   const Index commit = core.status().commit;
   const raft::Configuration& counts = core.shared().configurations.at(commit);
   const auto after = configurations_.upper_bound(commit);

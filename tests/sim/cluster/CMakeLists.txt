@@ -2,7 +2,7 @@ target_sources(sim_lib PRIVATE
   auth_clients.cc
   careless_operator.cc
   clients.cc
-  clone.cc
+  clone.cc damage.cc
   deposed_faults.cc
   faults.cc
   fiber.cc

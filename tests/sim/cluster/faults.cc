@@ -266,6 +266,9 @@ void Faults::empty_disk() {
     });
   } else if (kind < 55) {
     if (servers.empty_disk(id)) note("empty a disk", victim);
+  } else if (kind < 80) {
+    const auto part = random_.percent(60) ? raft::DamagedPart::kState : raft::DamagedPart::kLog;
+    if (servers.damage(id, part, random_)) note("damage a file", victim);
   } else if (servers.remove_parts(id, random_.between(1, (1U << Servers::kDirectoryParts) - 1))) {
     note("remove parts of a data directory", victim);
   }

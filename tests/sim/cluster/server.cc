@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "libkv/directory/member_files.h"
 #include "libraft/base/check.h"
 #include "libraft/core/describe.h"
 
@@ -133,13 +134,13 @@ void Server::on_log_event(std::string_view event, const raft::LogFields& fields)
   context_.trace.note(context_.queue.now(), "log", address_.value(), 0, 0,
                       [&] { return raft::log_line(event, fields); });
   if (event == "snapshot-continued") context_.coverage.hit(CoverageEvent::kSnapshotContinued);
+  if (event == "repair-completed") events_.repaired();
   if (event == "peer-lost-entries") context_.raft.check_loss(address_, fields.front().value);
   if (event.starts_with("state-diverged"))
     context_.verdict.fail("member " + describe(address_) + ": false alarm: " + raft::log_line(event, fields));
 }
 
-void Server::start() {
-  if (participant_) return;
+void Server::create_participant() {
   config_ = settings_;
   events_.configure(config_);
   const auto ignore = [](const std::string&) {};
@@ -149,11 +150,30 @@ void Server::start() {
         on_log_event(event, fields);
       }),
       kv::member::StartProgress{.step = ignore, .waiting = ignore}, adjustments());
+}
+
+/// As kv::member::Member::start() does.
+raft::Result<void> Server::start_member() {
+  for (int repairs = 0;; ++repairs) {
+    auto started = kv::member::prepare_start(config_, {}, {});
+    if (started) started = participant_->start({});
+    if (started || disk_->fault_happened() || repairs == raft::kRepairsOfStartMax) return started;
+    const raft::OpenAttempt attempt = participant_->repairs().attempt();
+    if (!raft::find_damage(kv::MemberFiles(config_.directory()), started.error(), attempt)) return started;
+    participant_.reset();
+    Disk::run_background();
+    create_participant();
+    RETURN_IF_ERROR(kv::member::order_repair_after_start(
+        config_, started.error(), attempt, [](raft::LogLevel, std::string_view) {},
+        {.step = [](const std::string&) {}, .waiting = {}}, {}));
+  }
+}
+
+void Server::start() {
+  if (participant_) return;
+  create_participant();
   is_starting_ = true;
-  main_thread_.prepare([this] {
-    result_ = kv::member::prepare_start(config_, {}, {});
-    if (result_) result_ = participant_->start({});
-  });
+  main_thread_.prepare([this] { result_ = start_member(); });
   resume();
 }
 

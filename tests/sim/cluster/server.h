@@ -31,6 +31,7 @@ class Server {
     /// replaced. It must be stopped.
     std::function<void(const raft::Error&)> failed;
     std::function<void()> replaced;
+    std::function<void()> repaired = [] {};
     /// Returns the server with this host name, or null.
     std::function<Server*(const std::string&)> find;
   };
@@ -99,6 +100,8 @@ class Server {
   [[nodiscard]] kv::member::Adjustments adjustments();
   void adjust(kv::ReplicaServerOptions& options, kv::ReplicaServerParts& parts);
   void on_log_event(std::string_view event, const raft::LogFields& fields);
+  void create_participant();
+  raft::Result<void> start_member();
   void resume_after(Micros delay);
   void resume();
   void on_main_thread_idle();

@@ -10,6 +10,7 @@
 #include "libraft/core/effects.h"
 #include "libraft/membership/reconfiguration.h"
 #include "tests/sim/cluster/cluster.h"
+#include "tests/sim/cluster/damage.h"
 
 namespace sim {
 namespace {
@@ -31,7 +32,8 @@ Servers::Machine& Servers::add(raft::NodeId number, Peers peers) {
                                      raft::NodeId id) { on_identified(machine, cluster, id); },
       .started =
           [this, &machine] {
-            if (machine.data != Data::kIncomplete) return;
+            if (machine.data != Data::kIncomplete || machine.server->participant()->repairs().fetches_state())
+              return;
             cluster_.coverage().hit(CoverageEvent::kIncompleteDirectoryUsed);
             machine.data = Data::kUsual;
           },
@@ -47,6 +49,11 @@ Servers::Machine& Servers::add(raft::NodeId number, Peers peers) {
               return restart_without(machine, directory.resync_file());
             give_up_member(machine);
             if (has_diverged) replace_disk(machine);  // kvd would rename a directory of the real machine
+          },
+      .repaired =
+          [this, &machine] {
+            cluster_.coverage().hit(CoverageEvent::kDamageRepaired);
+            if (machine.data == Data::kIncomplete) machine.data = Data::kUsual;
           },
       .find = [this](const std::string& host) { return cluster_.server_at(host); }};
   machine.server = std::make_unique<Server>(number, cluster_.context(), std::move(events));
@@ -347,6 +354,22 @@ bool Servers::remove_parts(raft::NodeId member, std::uint64_t parts) {
   if (!files.contains(directory.identity_file())) give_up_member(*machine);
   server.start();
   return true;
+}
+
+bool Servers::damage(raft::NodeId member, raft::DamagedPart part, Random& random, bool is_rash) {
+  Machine* const machine =
+      is_rash ? &machine_of(cluster_.node(member)->host()) : machine_that_may_lose(member);
+  if (machine == nullptr) return false;
+  Server& server = *machine->server;
+  server.stop(false);
+  const kv::DataDirectory directory = server.settings().directory();
+  const bool is_log = part == raft::DamagedPart::kLog;
+  const bool is_damaged = is_log ? damage_log(server.disk(), directory.log(), random)
+                                 : damage_state(server.disk(), directory.states(), random);
+  if (is_damaged) machine->data = Data::kIncomplete;
+  if (is_damaged && is_log) give_up_member(*machine);  // so it is a fault if that member takes part again
+  server.start();
+  return is_damaged;
 }
 
 bool Servers::unmount(raft::NodeId member) {

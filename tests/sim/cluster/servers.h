@@ -47,6 +47,10 @@ class Servers {
   /// others. If it refuses to, its disk is emptied, as the error message says.
   bool remove_parts(raft::NodeId member, std::uint64_t parts);
   static constexpr std::size_t kDirectoryParts = 4;
+  /// Changes a byte, shortens a file or removes one in the log or in the state, in a way that a start
+  /// notices. If the server does not repair itself, its disk is emptied. With `is_rash`, a majority need not
+  /// remain.
+  bool damage(raft::NodeId member, raft::DamagedPart part, Random& random, bool is_rash = false);
   /// Like empty_disk(), but the volume with the data still exists.
   bool unmount(raft::NodeId member);
   /// Mounts one such volume again if its member has been replaced, and a majority does not need the data of
@@ -94,7 +98,7 @@ class Servers {
   /// What is special about the content of a disk.
   enum class Data : std::uint8_t {
     kUsual,
-    kIncomplete,      // parts were removed, and no start has succeeded since
+    kIncomplete,      // parts were removed or damaged, and no start with a state has succeeded since
     kOutdated,        // of a member that was replaced
     kSecondCluster,   // its server has founded one alone, after it had lost its disk
     kStoppedCluster,  // and former peers have stopped that

@@ -56,6 +56,8 @@ std::string_view name(CoverageEvent what) {
       return "disks emptied";
     case CoverageEvent::kIncompleteDirectoryRefused:
       return "incomplete data directories refused";
+    case CoverageEvent::kDamageRepaired:
+      return "damaged data directories repaired";
     case CoverageEvent::kIncompleteDirectoryUsed:
       return "incomplete data directories that were sufficient";
     case CoverageEvent::kFirstStartInterrupted:

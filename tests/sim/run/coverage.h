@@ -37,6 +37,7 @@ enum class CoverageEvent : std::uint8_t {
   kDiskEmptied,
   kIncompleteDirectoryRefused,
   kIncompleteDirectoryUsed,
+  kDamageRepaired,
   kFirstStartInterrupted,
   kJoinedMemberReplaced,
   kSecondClusterFounded,

@@ -1,9 +1,11 @@
-"""A log and a state that do not belong together."""
+"""A log and a state that do not belong together, or are damaged."""
 
 import shutil
+import time
 
 from findings import Wrong
 from machine import copy
+from operators.members import changing, settle
 from operators.restarts import stop
 from schedule import operation
 from world import Skipped
@@ -45,3 +47,35 @@ def outdated_log(world, numbers):
         twin.replace_data(directory / "data")
         must_refuse(world, twin)
         world.retire(twin)
+
+
+@operation(every=40)
+def damage(world, numbers):
+    """A file of a stopped member goes bad. It is started as often as it finds no majority, and may be killed during its repair."""
+    with world.risk(), changing(world):
+        if world.old_program:
+            raise Skipped("older builds do not help")
+        with world.claim(numbers, where=lambda one: one.is_settled and not (one.home / "repairs").exists()) as (machine,):
+            world.crashes.append(time.monotonic())
+            machine.switch_off()
+            found = [*machine.states_dir.glob("*/MANIFEST-*")] if numbers.random() < 0.6 else [*machine.log_dir.glob("MANIFEST-*")]
+            for path in found:
+                path.write_bytes(b"\xff" * 8 + path.read_bytes()[8:])
+            machine.is_settled = False
+            kills = [time.monotonic() + numbers.uniform(0, 3)] * (numbers.random() < 0.5)
+
+            def is_repaired() -> bool:
+                if kills and time.monotonic() > kills[0]:
+                    kills.clear()
+                    world.crashes.append(time.monotonic())
+                    machine.stop()
+                if not machine.is_running():
+                    with machine.lock:
+                        world.start(machine)
+                        machine.is_on = False  # it may end by itself
+                record = machine.home / "repairs"
+                return record.exists() and " complete" in record.read_text()
+
+            world.until(is_repaired, f"{machine} repairs itself", "damage")
+            machine.is_on = True
+        settle(world, machine)

@@ -99,7 +99,7 @@ TEST(Errors, IoErrorsAreReportedWithoutDetails) {
   ReadFault fault{.refused = std::nullopt,
                   .storage_error = raft::Error{raft::ErrorCode::kIo, "/var/lib/x", "bad block"}};
   const Status status = status_of(fault);
-  EXPECT_EQ(status.code, Code::kInternal);
+  EXPECT_EQ(status.code, Code::kUnavailable);
   EXPECT_EQ(status.message.find("/var/lib"), std::string::npos);
 }
 

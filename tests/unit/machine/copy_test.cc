@@ -32,7 +32,9 @@ struct Peer {
   [[nodiscard]] Chunks backup() const { return chunks_of(*machine->open_snapshot().value()).value(); }
   [[nodiscard]] raft::Result<Chunks> send() const {
     ASSIGN_OR_RETURN(const auto source, machine->open_snapshot_for_member());
-    return chunks_of(*source);
+    auto chunks = chunks_of(*source);
+    if (chunks) source->confirm();
+    return chunks;
   }
   [[nodiscard]] std::vector<std::string> files_with(std::string_view text) const {
     auto paths = disk.files();
@@ -185,6 +187,13 @@ TEST_F(Copy, ThatIsGivenUpTwiceIsFollowedByOnePortableSnapshot) {
     EXPECT_EQ(sender_.machine->open_snapshot_for_member().value()->read(300).value(), chunks_.front());
   EXPECT_EQ(sender_.send().value(), sender_.backup());
   EXPECT_EQ(sender_.send().value().front(), chunks_.front());
+}
+
+TEST_F(Copy, ThatIsSentToItsEndHasFailedUnlessTheReceiverConfirmsIt) {
+  for (int i = 0; i < 2; ++i)
+    EXPECT_EQ(chunks_of(*sender_.machine->open_snapshot_for_member().value()).value().front(),
+              chunks_.front());
+  EXPECT_EQ(sender_.send().value(), sender_.backup());
 }
 
 TEST_F(Copy, AWrongSizeOfAGenerationDoesNotSpread) {

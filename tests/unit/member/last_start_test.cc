@@ -9,6 +9,8 @@
 #include <iterator>
 
 #include "libkv/member/cluster_config.h"
+#include "libraft/base/checksum.h"
+#include "libraft/base/units.h"
 #include "libraft/cluster/participant.h"
 
 namespace kv::member {
@@ -106,7 +108,7 @@ TEST_F(LastStartFile, IsReadAsItWasWritten) {
   EXPECT_EQ(*read, written);
 }
 
-TEST_F(LastStartFile, AFlippedBitIsReportedWithThePath) {
+TEST_F(LastStartFile, WithAFlippedBitCountsAsMissing) {
   ASSERT_TRUE(
       write_last_start(directory_, make_last_start(kLast, options("a", "http://new:1"), {"http://old:1"})));
   const std::string path = DataDirectory(directory_).last_start_file();
@@ -116,10 +118,14 @@ TEST_F(LastStartFile, AFlippedBitIsReportedWithThePath) {
     std::string flipped = whole;
     flipped[bit / 8] = static_cast<char>(flipped[bit / 8] ^ (1 << (bit % 8)));
     std::ofstream(path, std::ios::binary) << flipped;
-    const auto refused = read_last_start(directory_);
-    ASSERT_FALSE(refused) << "bit " << bit;
-    EXPECT_EQ(refused.error().where, path);
+    EXPECT_EQ(read_last_start(directory_).value(), std::nullopt) << "bit " << bit;
   }
+  const std::string later = "kvd last start, format 2\n";
+  std::ofstream(path, std::ios::binary)
+      << later << "checksum " << raft::format_hex(raft::checksum(later), 16) << "\n";
+  const auto refused = read_last_start(directory_);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().where, path);
 }
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <fstream>
 #include <map>
 #include <mutex>
 #include <thread>
@@ -51,6 +52,7 @@ class NodeCluster : public ::testing::Test {
     own.replica.core.election_ticks = 30;
     own.replica.core.election_jitter_ticks = 15;
     own.replica.core.heartbeat_ticks = 2;
+    own.replica.compaction = compaction_;
     own.tls = tls_;
     own.bootstrap_expect = needs_all_ ? initial_ : 0;
     own.log = [this, id](LogLevel, std::string_view line) {
@@ -138,6 +140,7 @@ class NodeCluster : public ::testing::Test {
   };
   int initial_ = 3;
   bool needs_all_ = true;
+  CompactionOptions compaction_;
   std::optional<TlsOptions> tls_;
   const testing::TemporaryDirectory directory_;
   std::mutex mutex_;  // guards the following member
@@ -211,6 +214,27 @@ TEST_F(NodeCluster, ForeignAndIncompleteDirectoriesAreRefused) {
   EXPECT_EQ(try_start(options_of(3)), ErrorCode::kCorruption);
   fs::rename(path(2) + "/log", path(3) + "/log");
   EXPECT_EQ(try_start(options_of(3)), ErrorCode::kMismatch);
+}
+
+TEST_F(NodeCluster, ADamagedStateIsFetchedAndADamagedLogIsALostDisk) {
+  compaction_.entries = 2;
+  compaction_.keep_entries = 0;
+  start_cluster();
+  ASSERT_TRUE(eventually([&] {
+    write(1, "b");
+    return node(2).driver().status().base > Index(1);
+  }));
+  for (const auto& [id, file] : {std::pair(2, "/state"), std::pair(3, "/log/SEGMENTS")}) {
+    stop(id);
+    std::ofstream(path(id) + file) << "damaged";
+    start(id);
+    ASSERT_TRUE(logs(id, "event=repair-completed"));
+    EXPECT_EQ(read(id), "ab");
+    await_vote(id);
+    EXPECT_EQ(node(id).raft_id(NodeId(id)) == NodeId(id), id == 2);
+    for (const auto& entry : fs::directory_iterator(path(id)))
+      EXPECT_FALSE(entry.path().string().contains("before-repair")) << entry;
+  }
 }
 
 TEST_F(NodeCluster, TwoClustersWithTheSameOptionsDoNotMix) {

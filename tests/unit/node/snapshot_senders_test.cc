@@ -220,6 +220,25 @@ TEST_F(SnapshotSendersTest, EntriesAfterTheSnapshotAreNeededUntilThePeerHasCaugh
   EXPECT_FALSE(needed_if_match(Index(60)));
 }
 
+TEST_F(SnapshotSendersTest, FailuresAreCountedAndThePauseAfterThemGrowsUntilOneSucceeds) {
+  TransferId next = kFirst;
+  const auto ticks_until_transfer = [&](SnapshotAck::Verdict verdict) {
+    int waited = 0;
+    for (snapshot_output_.jobs.clear(); open(kPeer, next), jobs<OpenSource>() == 0; ++waited) ticks(1);
+    senders_.acknowledged(kPeer, {.term = Term(3), .transfer = next++, .next = 0, .verdict = verdict},
+                          snapshot_output_);
+    const bool is_installed = verdict == SnapshotAck::Verdict::kInstalled;
+    EXPECT_EQ(std::get<CloseSource>(snapshot_output_.jobs.back()).is_installed, is_installed);
+    const std::vector<SnapshotEnded> verdicts = senders_.take_verdicts();
+    EXPECT_TRUE(verdicts.size() == 1 && verdicts.front().match.has_value() == is_installed);
+    return waited;
+  };
+  for (const int pause : {0, 0, 3, 6, 12, 24, 48, 48})
+    EXPECT_EQ(ticks_until_transfer(SnapshotAck::Verdict::kRefused), pause);
+  EXPECT_EQ(ticks_until_transfer(SnapshotAck::Verdict::kInstalled), 48);
+  EXPECT_EQ(ticks_until_transfer(SnapshotAck::Verdict::kRefused), 0);
+}
+
 TEST_F(SnapshotSendersTest, ASourceThatOpensAfterTheTransferHasEndedIsClosed) {
   senders_.begin(kPeer, snapshot_output_);
   ticks(options().give_up_ticks);

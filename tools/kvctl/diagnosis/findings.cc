@@ -349,10 +349,24 @@ class Examination {
               seconds_text(std::floor(uptime)),
           "on the machine of " + member.name() + ": journalctl -u kvd -g leader");
     }
+    if (was_repaired(member)) {
+      const bool is_under_way = metrics.sum("kvd_repair_in_progress").value_or(0) > 0;
+      add(is_under_way ? Severity::kWarning : Severity::kNote, member.name(),
+          is_under_way ? "it is replacing damaged data; check its disk"
+                       : "it has repaired damaged data within the last day; check its disk",
+          "on the machine of " + member.name() + ": journalctl -u kvd -g repair-started");
+    }
     if (member.member.islearner()) {
       add(Severity::kNote, member.name(), "it is a learner, and does not count for the quorum",
           "kvctl member promote " + member_argument(member));
     }
+  }
+
+  /// Within the time in which it would not be repaired again.
+  [[nodiscard]] bool was_repaired(const MemberReport& member) const {
+    constexpr double kDay = 86400;
+    const double began = member.metrics.sum("kvd_last_repair_timestamp_seconds").value_or(0);
+    return began > 0 && time_ - began < kDay;
   }
 
   /// Alarms and members that do not respond have checks of their own.
@@ -374,8 +388,11 @@ class Examination {
           "on the machines of the members: df -h; df -i");
     if (name == "damaged")
       add(Severity::kError, member.name(),
-          "the data on its disk is damaged, so it may not start again; see DAMAGED DATA in kvd-recovery(7)",
-          on_machine + "journalctl -u kvd -g condition=damaged");
+          std::string("the data on its disk is damaged") +
+              (was_repaired(member) ? " again after a repair, so the disk has to be replaced"
+                                    : ", so it may not start again") +
+              "; see DAMAGED DATA in kvd-recovery(7)",
+          on_machine + "journalctl -u kvd -g 'condition=damaged|repair-refused'");
     if (name == "raft-stalled")
       add(Severity::kError, member.name(), "its raft thread has not run for " + time,
           on_machine + "systemctl restart kvd");

@@ -1,0 +1,154 @@
+#include "libkv/member/repair.h"
+
+#include <ranges>
+#include <utility>
+#include <vector>
+
+#include "libkv/directory/layout.h"
+#include "libkv/directory/member_files.h"
+#include "libkv/machine/states/state_directory.h"
+#include "libkv/machine/tables/member_table.h"
+#include "libkv/member/cluster_config.h"
+#include "libkv/member/resync.h"
+#include "libkv/member/settings/rules.h"
+#include "libkv/mvcc/storage/database.h"
+#include "libraft/disk/disk_env.h"
+#include "libraft/membership/reconfiguration.h"
+
+namespace kv::member {
+namespace {
+
+constexpr std::chrono::seconds kRepairAttemptInterval{3};
+
+/// Returns the peer URLs in what is readable of the database. The settings of the first member of a cluster
+/// that has grown name no other one.
+std::vector<std::string> stored_peer_urls(const Config& config) {
+  const auto own = config.environment.disk == nullptr ? raft::make_posix_env({}) : nullptr;
+  leveldb::Env& env = own ? *own : *config.environment.disk;
+  const std::string states = config.directory().states();
+  std::vector<std::string> urls;
+  for (const raft::Index number : state_directories(env, states).value_or(std::vector<raft::Index>())) {
+    auto database = Database::open(&env, state_path(states, number), Database::Access::kRead);
+    if (!database) database = Database::open(&env, state_path(states, number), Database::Access::kSalvage);
+    if (!database) continue;
+    for (RowCursor rows(**database, kMemberPrefix); rows.valid(); rows.next()) {
+      if (const auto row = decode_member(rows.key(), rows.value()); row && !row->removed)
+        urls.insert(urls.end(), row->member.peer_urls.begin(), row->member.peer_urls.end());
+    }
+  }
+  return urls;
+}
+
+raft::Result<void> prepare_repair(const DataDirectory& directory, const raft::RepairRecord& repair) {
+  if (layout::is_elsewhere(directory.states())) {
+    return raft::fail(raft::ErrorCode::kInvalidArgument, directory.states(),
+                      "is a link or a mount point, so this member cannot set it aside");
+  }
+  if (repair.part == raft::DamagedPart::kState) return {};
+  // The new member joins through these, whatever its settings name.
+  return record_former_peers(directory, raft::NodeId(repair.owner.member), repair.members);
+}
+
+}  // namespace
+
+raft::Result<void> order_repair_after_start(Config config, const raft::Error& error,
+                                            const raft::OpenAttempt& attempt, const raft::LogSink& log,
+                                            const StartProgress& progress, const std::stop_token& stop) {
+  // With that option, the operator has chosen this data over that of the others.
+  if (config.force_new_cluster) return raft::fail(error);
+  const auto damage = raft::find_damage(MemberFiles(config.directory()), error, attempt);
+  if (!damage || !add_former_peers(config) || !complete_config(config)) return raft::fail(error);
+  progress.step("asking the other members whether they have sound data");
+  const auto ordered = raft::order_repair(make_cluster_config(config),
+                                          {.damage = *damage,
+                                           .peer_urls = stored_peer_urls(config),
+                                           .is_starting = true,
+                                           .stop = stop,
+                                           .prepare = std::bind_front(prepare_repair, config.directory())},
+                                          log);
+  if (ordered) return {};
+  raft::log_refused_repair(log, ordered.error());
+  return raft::fail(error);
+}
+
+/// If an error of the log names no file, the next start finds out that it was the log.
+raft::DamagedPart KnownDamage::part_with(const raft::Error& error) const {
+  const DataDirectory directory = config_.directory();
+  const std::string& log = directory.log();
+  const bool is_in_log =
+      error.where == log || error.where.starts_with(log + "/") || error.where.starts_with(log + ":");
+  const bool is_of_log =
+      (is_in_log && !error.where.starts_with(directory.states())) || error.where == directory.identity_file();
+  return is_of_log ? raft::DamagedPart::kLog : raft::DamagedPart::kState;
+}
+
+void KnownDamage::set(const std::optional<raft::Error>& error) {
+  auto damage = error.transform([this](const raft::Error& found) {
+    return raft::Damage{.part = part_with(found), .error = found, .needed = {}};
+  });
+  const std::lock_guard lock(mutex_);
+  // A check ends at the first damage, so one in the state does not show that the log is sound again.
+  if (!damage || !damage_ || damage_->part <= damage->part) damage_ = std::move(damage);
+}
+
+std::optional<raft::DamagedPart> KnownDamage::part() const {
+  const std::lock_guard lock(mutex_);
+  return damage_.transform([](const raft::Damage& damage) { return damage.part; });
+}
+
+bool KnownDamage::order_repair(const raft::ClusterConfig& cluster, ReplicaServer& server) {
+  std::unique_lock lock(mutex_);
+  const std::optional<raft::Damage> damage = damage_;
+  lock.unlock();
+  if (!damage) refusal_.clear();
+  if (!damage || config_.environment.now() < next_attempt_) return false;
+  const auto ordered = order(damage->error, damage->part, cluster, server);
+  next_attempt_ = config_.environment.now() + kRepairAttemptInterval;
+  if (ordered) return true;
+  if (std::exchange(refusal_, ordered.error().text()) != ordered.error().text())
+    raft::log_refused_repair(log_, ordered.error());
+  return false;
+}
+
+raft::Result<void> KnownDamage::order_repair_instead_of(const raft::Error& error, bool is_of_replica,
+                                                        const raft::ClusterConfig& cluster,
+                                                        ReplicaServer& server) {
+  const auto ordered =
+      order(error, is_of_replica ? std::optional(part_with(error)) : std::nullopt, cluster, server);
+  if (ordered) return {};
+  raft::log_refused_repair(log_, ordered.error());
+  return raft::fail(error);
+}
+
+/// The others must learn of the damage before they are asked. Then the last one of several damaged members
+/// finds no sound one, and keeps its data.
+raft::Result<void> KnownDamage::order(const raft::Error& error, std::optional<raft::DamagedPart> suspect,
+                                      const raft::ClusterConfig& cluster, ReplicaServer& server) {
+  auto damage = raft::find_damage(*cluster.directory, error, {.opening = suspect, .opened = std::nullopt});
+  if (!damage) return raft::fail(raft::ErrorCode::kNotFound, config_.data_dir, "is not damaged");
+  const ServerStatus status = server.status();
+  damage->needed = status.applied;  // not before the base of the log
+  {
+    const std::lock_guard lock(mutex_);
+    if (damage_ || !suspect) damage_ = damage;
+  }
+  const std::vector<MemberInfo> members = server.members();
+  std::optional<raft::NodeId> successor;
+  raft::RepairRequest request{.damage = *damage,
+                              .peer_urls = {},
+                              .prepare = std::bind_front(prepare_repair, config_.directory()),
+                              .report = [&](const raft::PeerReport& report) {
+                                const raft::NodeId id(report.identity.member);
+                                if (report.files.sound_state && raft::may_lead(members, id)) successor = id;
+                              }};
+  for (const MemberInfo& member : members) {
+    if (member.id != status.member)
+      request.peer_urls.insert(request.peer_urls.end(), member.peer_urls.begin(), member.peer_urls.end());
+  }
+  auto ordered = raft::order_repair(cluster, request, log_);
+  if (successor && status.leader == status.member && !ordered)
+    server.move_leader(*successor, [](const auto&) {});
+  return ordered;
+}
+
+}  // namespace kv::member

@@ -1,0 +1,57 @@
+// When kvd asks for the repair of damaged files (libraft/repair/README.md): after a start that has failed,
+// and while it runs.
+#pragma once
+
+#include <chrono>
+#include <mutex>
+#include <optional>
+#include <stop_token>
+#include <string>
+
+#include "libkv/member/config.h"
+#include "libkv/member/member.h"
+#include "libkv/server/replica_server.h"
+#include "libraft/cluster/repairs.h"
+
+namespace kv::member {
+
+/// If damage has made a start fail with `error`, orders its repair, and the next start carries that out.
+/// Otherwise returns the error. The ports and the files of the start must be closed.
+raft::Result<void> order_repair_after_start(Config config, const raft::Error& error,
+                                            const raft::OpenAttempt& attempt, const raft::LogSink& log,
+                                            const StartProgress& progress, const std::stop_token& stop);
+
+/// The damage that a running member knows of. It stays in service until a repair is possible.
+class KnownDamage {
+ public:
+  using Clock = std::chrono::steady_clock;
+
+  /// Does not own `config`.
+  KnownDamage(const Config& config, raft::LogSink log) : config_(config), log_(std::move(log)) {}
+
+  // These two are thread-safe.
+  void set(const std::optional<raft::Error>& error);
+  [[nodiscard]] std::optional<raft::DamagedPart> part() const;
+
+  // The following ones are for one thread. If they return true or succeed, the member must start again.
+
+  /// Tries to order the repair, from time to time. Meanwhile a leader hands over to a sound member.
+  bool order_repair(const raft::ClusterConfig& cluster, ReplicaServer& server);
+  /// For an error that would stop the member. Unless `is_of_replica`, only its small files can be the cause.
+  raft::Result<void> order_repair_instead_of(const raft::Error& error, bool is_of_replica,
+                                             const raft::ClusterConfig& cluster, ReplicaServer& server);
+
+ private:
+  [[nodiscard]] raft::DamagedPart part_with(const raft::Error& error) const;
+  raft::Result<void> order(const raft::Error& error, std::optional<raft::DamagedPart> suspect,
+                           const raft::ClusterConfig& cluster, ReplicaServer& server);
+
+  const Config& config_;
+  const raft::LogSink log_;
+  Clock::time_point next_attempt_;
+  std::string refusal_;       // as last logged
+  mutable std::mutex mutex_;  // guards the following member
+  std::optional<raft::Damage> damage_;
+};
+
+}  // namespace kv::member

@@ -1,0 +1,292 @@
+#include "libraft/cluster/repairs.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <utility>
+
+#include "libraft/base/bytes.h"
+#include "libraft/base/url_spelling.h"
+#include "libraft/cluster/founding_file.h"
+#include "libraft/cluster/member_list.h"
+#include "libraft/cluster/peer_schemes.h"
+#include "libraft/cluster/peers.h"
+#include "libraft/disk/budget.h"
+#include "libraft/disk/space.h"
+#include "libraft/membership/identity.h"
+
+namespace raft {
+namespace {
+
+constexpr const char* kRepairsFile = "repairs";
+
+/// How long a start waits for the other members, as when all of them are started at once.
+constexpr std::chrono::milliseconds kWaitForReports{10000};
+constexpr std::chrono::milliseconds kReportInterval{200};
+/// For how long the reports justify that a start moves the state.
+constexpr std::chrono::minutes kOrderLifetime{10};
+
+std::uint64_t seconds_now(const ClusterConfig& config) {
+  return static_cast<std::uint64_t>(std::chrono::system_clock::to_time_t(config.wall_time()));
+}
+
+std::string folder_name(std::uint64_t number) {
+  return "before-repair-" + std::to_string(number);
+}
+
+/// A damaged record counts as none. If a repair was under way, the start then finds its damage again.
+Result<RepairRecord> read_repair_record(const MemberDirectory& directory) {
+  ASSIGN_OR_RETURN(const auto text, directory.read(kRepairsFile));
+  return decode_repair_record(text.value_or("")).value_or(RepairRecord());
+}
+
+/// All that might know the members, as the state may be unreadable.
+Result<std::vector<std::string>> urls_to_ask(const ClusterConfig& config, const RepairRequest& request,
+                                             const RepairRecord& last) {
+  std::vector<std::string> urls = request.peer_urls;
+  const auto add = [&urls](const std::vector<std::string>& more) {
+    urls.insert(urls.end(), more.begin(), more.end());
+  };
+  add(peer_urls_in_settings(config));
+  for (const MemberInfo& member : last.members) add(member.peer_urls);
+  std::erase_if(urls, [&](const std::string& url) { return share_url({url}, texts(config.own_urls)); });
+  if (urls.empty()) return fail(ErrorCode::kNotFound, config.data_dir, "no other member is known");
+  return urls;
+}
+
+/// Adds reports to `facts` until they decide, or the time is up.
+Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairRequest& request,
+                                  std::vector<std::string> urls, RepairFacts& facts) {
+  MemberListQuery query(config, std::string(kReportRequest));
+  const auto ask = [&] {
+    for (const std::string& url : urls) {
+      // One URL that cannot be used must not keep this member from asking the others.
+      if (const auto dialled = urls_to_dial(config, {url})) static_cast<void>(query.ask(texts(*dialled)));
+    }
+  };
+  const auto until = config.now() + scaled(config, request.is_starting ? kWaitForReports : kRequestTimeout);
+  RETURN_IF_ERROR(query.ask({}));
+  Result<RepairRecord> plan = plan_repair(facts);
+  ask();
+  for (auto asked_at = config.now(); !plan && config.now() < until && !request.stop.stop_requested();) {
+    if (!request.is_starting && query.is_done()) break;
+    if (request.is_starting && config.now() - asked_at >= kReportInterval) {
+      ask();
+      asked_at = config.now();
+    }
+    const auto response = query.next(kReportInterval);
+    auto report = response ? decode_peer_report(config.codec, response->bytes) : std::nullopt;
+    if (!report) continue;
+    if (request.report) request.report(*report);
+    for (const MemberInfo& member : report->members) {
+      for (const std::string& url :
+           config.is_own(member) ? std::vector<std::string>() : config.urls_of(member)) {
+        if (urls.size() < kMembersMax && std::ranges::count(urls, url) == 0) urls.push_back(url);
+      }
+    }
+    std::erase_if(facts.reports, [&](const PeerReport& one) { return one.identity == report->identity; });
+    facts.reports.push_back(std::move(*report));
+    plan = plan_repair(facts);
+  }
+  return plan;
+}
+
+/// A second process that was started by mistake must not move the files of a running member.
+Result<void> check_is_only_process(const ClusterConfig& config, const LogSink& log) {
+  RETURN_IF_ERROR(check_peer_port(config, log));
+  return {};
+}
+
+/// The record comes first, so that no files are moved of which it does not know.
+Result<void> write_order(const MemberDirectory& directory, const RepairRecord& record) {
+  RETURN_IF_ERROR(directory.write(kRepairsFile, encode_repair_record(record)));
+  if (record.part == DamagedPart::kState) return {};
+  // Only what belongs to the member is set aside, and these two say what does.
+  RETURN_IF_ERROR(directory.write("identity", encode_identity(record.owner)));
+  RETURN_IF_ERROR(directory.record_log(record.owner));
+  return directory.order_set_aside("." + folder_name(record.number));
+}
+
+}  // namespace
+
+std::string encode_peer_report(const MemberCodec& codec, const PeerReport& report) {
+  std::string bytes(kReportRequest);
+  ByteWriter writer(bytes);
+  writer.u64(report.identity.member);
+  writer.u8(report.files.has_sound_log ? 1 : 0);
+  writer.u64(report.files.sound_state.value_or(Index()).value());
+  writer.bytes(encode_membership(report.configuration));
+  return bytes + encode_member_list(codec, report.identity.cluster, report.members);
+}
+
+std::optional<PeerReport> decode_peer_report(const MemberCodec& codec, std::string_view bytes) {
+  if (!bytes.starts_with(kReportRequest)) return std::nullopt;
+  ByteReader reader(bytes.substr(kReportRequest.size()));
+  PeerReport report;
+  report.identity.member = reader.u64();
+  report.files.has_sound_log = reader.u8() == 1;
+  if (const Index applied(reader.u64()); applied != Index()) report.files.sound_state = applied;
+  auto configuration = decode_membership(reader.bytes());
+  auto list = decode_member_list(codec, reader.rest());
+  if (!reader.ok() || !configuration || !list) return std::nullopt;
+  // Every quorum would agree to a configuration without voters.
+  if (configuration->voters.empty()) report.files.sound_state.reset();
+  report.identity.cluster = list->cluster;
+  report.configuration = std::move(*configuration);
+  report.members = std::move(list->members);
+  return report;
+}
+
+std::optional<Damage> find_damage(const MemberDirectory& directory, const Error& error,
+                                  const OpenAttempt& attempt) {
+  auto parts = directory.parts();
+  if (!parts) return std::nullopt;
+  parts->opened = attempt.opened;
+  const auto part = find_damaged_part(*parts, error, attempt.opening);
+  const bool is_state_absent =
+      parts->state_lineage.content == Content::kMissing && directory.files().bytes_in(directory.state()) == 0;
+  if (!part || is_state_absent) return std::nullopt;
+  return Damage{.part = *part, .error = error, .needed = attempt.opened.value_or(OpenedParts()).base.index};
+}
+
+Result<void> order_repair(const ClusterConfig& config, const RepairRequest& request, const LogSink& log) {
+  const MemberDirectory& directory = *config.directory;
+  ASSIGN_OR_RETURN(const MemberParts parts, directory.parts());
+  RepairFacts facts{.damage = request.damage,
+                    .is_own = config.is_own,
+                    .may_replace = config.replace_lost_members,
+                    .now = seconds_now(config)};
+  for (const auto* const record : {&parts.identity, &parts.owner}) {
+    if (record->is_valid()) facts.owners.push_back(record->value);
+  }
+  ASSIGN_OR_RETURN(facts.last, read_repair_record(directory));
+  ASSIGN_OR_RETURN(auto urls, urls_to_ask(config, request, facts.last));
+  if (request.is_starting) {
+    if (const auto alone = plan_repair(facts); alone.error().code != ErrorCode::kUnavailable)
+      return fail(alone.error());
+    RETURN_IF_ERROR(check_is_only_process(config, log));
+  }
+  ASSIGN_OR_RETURN(RepairRecord record, ask_for_plan(config, request, std::move(urls), facts));
+  // The damaged files stay until the new ones are complete.
+  if (directory.files().is_file_system()) {
+    const std::uint64_t bytes = directory.files().bytes_in(directory.state()) + budget::kBaseBytes;
+    if (const auto room = check_room(directory.path("."), bytes); !room) {
+      return fail(ErrorCode::kNoSpace, "this member does not repair itself",
+                  "its disk has no room for a second copy of the data: " + room.error().what);
+    }
+  }
+  while (directory.files().exists(directory.path(folder_name(record.number)))) ++record.number;
+  if (request.prepare) RETURN_IF_ERROR(request.prepare(record));
+  RETURN_IF_ERROR(write_order(directory, record));
+  const Error& error = request.damage.error;  // its advice is not needed now
+  log_event(log, LogLevel::kWarning, "repair-started",
+            {{"part", record.part == DamagedPart::kLog ? "log" : "state"},
+             {"error", error.where + ": " + error.what.substr(0, error.what.find("; "))},
+             {"action", record.part == DamagedPart::kLog
+                            ? "this member sets its data aside, and joins again with a new ID"
+                            : "this member sets its database aside, and gets a new one"},
+             {"damaged_files", directory.path(folder_name(record.number))}});
+  return {};
+}
+
+void log_refused_repair(const LogSink& log, const Error& refusal) {
+  if (refusal.code != ErrorCode::kNotFound)
+    log_event(log, LogLevel::kError, "repair-refused", {{"msg", refusal.text()}});
+}
+
+Result<void> Repairs::load(const ClusterConfig& config) {
+  directory_ = config.directory.get();
+  ASSIGN_OR_RETURN(record_, read_repair_record(*directory_));
+  const bool is_only_ordered = record_.is_under_way && record_.part == DamagedPart::kState &&
+                               !directory_->files().exists(place_of_damaged_state(), true);
+  const std::uint64_t end = record_.time + std::chrono::seconds(kOrderLifetime).count();
+  if (!is_only_ordered || seconds_now(config) < end) return {};
+  record_.is_under_way = false;
+  record_.time = 0;  // so that the damage can be repaired if it is still there
+  return directory_->write(kRepairsFile, encode_repair_record(record_));
+}
+
+std::string Repairs::place_of_damaged_state() const {
+  const std::string name = std::filesystem::path(directory_->state()).filename().string();
+  return directory_->path(folder_name(record_.number)) + "/" + name;
+}
+
+Result<void> Repairs::opening_state(const Identity& owner, OpenedParts log) {
+  log.applied = log.base;
+  attempt_ = {.opening = std::nullopt, .opened = std::move(log)};
+  fetches_state_ = record_.is_under_way && record_.part == DamagedPart::kState && record_.owner == owner;
+  // The end of a log can be lost without a trace. Only the state shows that, and it will not be read.
+  if (fetches_state_ && attempt_.opened->last < record_.applied) {
+    attempt_.opened->applied.index = record_.applied;
+    return fail(ErrorCode::kCorruption, directory_->log(), describe_gap(*attempt_.opened));
+  }
+  if (record_.is_under_way) {
+    RETURN_IF_ERROR(move_damaged_files());
+    for (const std::string& path : damaged_paths()) damaged_bytes_ += directory_->files().bytes_in(path);
+  }
+  attempt_.opening = DamagedPart::kState;
+  return {};
+}
+
+/// Their folder is a data directory, which the tools can read. The state is last: its place shows that all is
+/// done.
+Result<void> Repairs::move_damaged_files() const {
+  const SmallFiles& files = directory_->files();
+  const std::string suffix = "." + folder_name(record_.number);
+  const std::string folder = directory_->path(folder_name(record_.number));
+  const std::string state = directory_->state() + (fetches_state_ ? "" : suffix);
+  const std::string target = place_of_damaged_state();
+  if (files.exists(target, true) || !files.exists(state)) return {};
+  RETURN_IF_ERROR(files.create_directory(folder));
+  RETURN_IF_ERROR(files.write(folder + "/identity", encode_identity(record_.owner)));
+  static_cast<void>(
+      files.rename(directory_->log() + suffix, folder + "/wal"));  // unless it is on another disk
+  return files.rename(state, target);
+}
+
+OpenedParts Repairs::opened(EntryId applied) {
+  attempt_.opening.reset();
+  OpenedParts& parts = attempt_.opened.value();
+  if (!fetches_state_ || applied.index != Index()) parts.applied = applied;
+  return parts;
+}
+
+std::vector<NodeId> Repairs::state_sources() const {
+  std::vector<NodeId> ids;
+  for (const MemberInfo& member : record_.members) {
+    if (fetches_state_) ids.push_back(member.id);
+  }
+  return ids;
+}
+
+/// Also those of the repair that this one has continued. A log on another disk is set aside there.
+std::vector<std::string> Repairs::damaged_paths() const {
+  std::vector<std::string> paths;
+  std::error_code ignored;
+  const std::string log = directory_->files().is_file_system()
+                              ? std::filesystem::weakly_canonical(directory_->log(), ignored).string()
+                              : directory_->log();
+  for (const std::uint64_t number : {record_.number - 1, record_.number}) {
+    paths.push_back(directory_->path(folder_name(number)));
+    for (const std::string& part : {log, log + "/wal", directory_->state(), directory_->path("identity"),
+                                    directory_->path("state.received"), directory_->state_lineage_file()})
+      paths.push_back(part + "." + folder_name(number));
+  }
+  return paths;
+}
+
+/// The record is first: if the files went without it, the next start would take the new state for damaged.
+/// After an error, the damaged files are the operator's to delete.
+void Repairs::complete(const LogSink& log) {
+  record_.is_under_way = fetches_state_ = false;
+  auto done = directory_->write(kRepairsFile, encode_repair_record(record_));
+  for (const std::string& path : damaged_paths()) {
+    if (done && directory_->files().exists(path)) done = directory_->files().remove_all(path);
+  }
+  if (done) damaged_bytes_ = 0;
+  log_event(log, LogLevel::kWarning, "repair-completed",
+            {{"msg", "this member has sound data again"},
+             {"action",
+              done ? "check its disk" : "check its disk; the damaged files remain: " + done.error().text()}});
+}
+
+}  // namespace raft

@@ -1,0 +1,95 @@
+// Carries out the repair of a damaged data directory (libraft/repair/README.md).
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "libraft/base/log_sink.h"
+#include "libraft/cluster/config.h"
+#include "libraft/export.h"
+#include "libraft/repair/plan.h"
+
+namespace raft {
+
+/// Asks for a PeerReport, which the list of members follows (FORMAT.md).
+inline constexpr std::string_view kReportRequest = "\x05";
+RAFT_EXPORT std::string encode_peer_report(const MemberCodec& codec, const PeerReport& report);
+/// Returns nothing if it is malformed, or the response of an older release.
+RAFT_EXPORT std::optional<PeerReport> decode_peer_report(const MemberCodec& codec, std::string_view bytes);
+
+/// One of the state, and then one of the log.
+inline constexpr int kRepairsOfStartMax = 2;
+
+/// What a start has learned about the log and the state before it has failed.
+struct OpenAttempt {
+  std::optional<DamagedPart> opening;  ///< that part was being opened
+  std::optional<OpenedParts> opened;   ///< until the state is open, `applied` is the base of the log
+};
+
+/// Returns the damage that has made a start fail with `error`, if that is the cause.
+RAFT_EXPORT std::optional<Damage> find_damage(const MemberDirectory& directory, const Error& error,
+                                              const OpenAttempt& attempt);
+
+struct RepairRequest {
+  Damage damage;
+  std::vector<std::string> peer_urls;  ///< besides those in the settings
+  bool is_starting = false;            ///< then the others get some seconds to start too
+  std::stop_token stop = {};
+  /// Called when the repair may begin, before it is ordered. May be null.
+  std::function<Result<void>(const RepairRecord&)> prepare = nullptr;
+  /// Receives the reports of the others, even if there is no repair. May be null.
+  std::function<void(const PeerReport&)> report = nullptr;
+};
+
+/// Asks the other members whether the damage can be repaired. If so, orders that the next start does it.
+/// Otherwise changes nothing, and returns why not: kNotFound if no other member is known.
+RAFT_EXPORT Result<void> order_repair(const ClusterConfig& config, const RepairRequest& request,
+                                      const LogSink& log);
+
+/// Logs why order_repair() has refused, unless there is no other member.
+RAFT_EXPORT void log_refused_repair(const LogSink& log, const Error& refusal);
+
+/// The part of a repair that a start and the member after it have to do. Used by one thread at a time.
+class RAFT_EXPORT Repairs {
+ public:
+  /// The directory of `config` must outlive this object.
+  Result<void> load(const ClusterConfig& config);
+
+  // The steps of a start, in this order.
+  void opening_log() { attempt_ = {.opening = DamagedPart::kLog, .opened = {}}; }
+  /// Moves damaged files to their folder. The state only goes now, when its log has turned out to be sound.
+  Result<void> opening_state(const Identity& owner, OpenedParts log);
+  /// Returns what accept_parts() needs.
+  OpenedParts opened(EntryId applied);
+
+  [[nodiscard]] const OpenAttempt& attempt() const { return attempt_; }
+  [[nodiscard]] const RepairRecord& record() const { return record_; }
+  /// Whether the state may be empty, although the log lacks the first entries.
+  [[nodiscard]] bool fetches_state() const { return fetches_state_; }
+  /// See DriverParts.
+  [[nodiscard]] std::vector<NodeId> state_sources() const;
+  /// The size of the damaged files that are kept.
+  [[nodiscard]] std::uint64_t damaged_bytes() const { return damaged_bytes_; }
+
+  /// The member has a verified state again, and its vote. Removes the damaged files.
+  void complete(const LogSink& log);
+
+ private:
+  [[nodiscard]] std::vector<std::string> damaged_paths() const;
+  [[nodiscard]] std::string place_of_damaged_state() const;
+  Result<void> move_damaged_files() const;
+
+  const MemberDirectory* directory_ = nullptr;
+  RepairRecord record_;
+  OpenAttempt attempt_;
+  bool fetches_state_ = false;
+  std::uint64_t damaged_bytes_ = 0;
+};
+
+}  // namespace raft

@@ -1,0 +1,3 @@
+kvd_module(raft_repair
+  SOURCES plan.cc record.cc
+  LINKS raft_directory)

@@ -1,0 +1,352 @@
+#!/usr/bin/env python3
+"""Damage to the files of one member is repaired without an operator, and nothing is made worse.
+
+Sweep tries a sample of its cases. KVD_SWEEP=all tries every kind of file, place and role; KVD_SWEEP_SEED chooses another sample.
+"""
+
+import contextlib
+import itertools
+import mmap
+import os
+import random
+import re
+import shutil
+import subprocess
+import tempfile
+import threading
+import time
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from first_start_test import identity, kill, prepared_cluster, serve, start, testenv, wait_until
+from lost_data_test import DATA, grow, tool, wait_for_voters
+
+from api import Api, grpc
+
+FLAGS = ("--snapshot-count=20", "--snapshot-catchup-entries=2")
+VALUES = {b"big/%d" % number: random.Random(number).randbytes(100_000) for number in range(6)}
+SECONDS = 90
+# The largest file that matches is damaged.
+FILES = {"table": "member/snap/db/snap/*/generation-*/*.ldb", "table of the root": "member/snap/db/snap/*/*.ldb",
+         "log of the database": "member/snap/db/snap/*/generation-*/*.log", "MANIFEST of the root": "member/snap/db/snap/*/MANIFEST-*",
+         "MANIFEST of a generation": "member/snap/db/snap/*/generation-*/MANIFEST-*", "CURRENT of the root": "member/snap/db/snap/*/CURRENT",
+         "CURRENT of a generation": "member/snap/db/snap/*/generation-*/CURRENT", "segment": "member/wal/segment-*/*.log",
+         "SEGMENTS": "member/wal/SEGMENTS", "CURRENT of the log": "member/wal/CURRENT", "MANIFEST of the log": "member/wal/MANIFEST-*",
+         "identity": "member/snap/db/identity", "owner": "member/wal/owner", "lineage of the log": "member/wal/lineage",
+         "lineage of the database": "member/snap/db/snap/.lineage", "founding": "member/snap/db/founding",
+         "last-start": "member/snap/db/last-start", "guard": "identity"}
+WAYS = ("beginning", "middle", "end", "truncated", "deleted")
+
+
+def damage(server, kind, way="middle"):
+    path = max(server.data_dir.glob(FILES[kind]), key=lambda one: len(one.read_bytes().rstrip(b"\0")))
+    used = len(path.read_bytes().rstrip(b"\0"))
+    if way == "deleted":
+        path.unlink()
+    elif way == "truncated":
+        os.truncate(path, used // 2)
+    elif used:
+        with path.open("r+b", buffering=0) as file:
+            place = {"beginning": 0, "middle": used // 2, "end": max(used - 2, 0)}[way]
+            os.pwrite(file.fileno(), bytes([os.pread(file.fileno(), 1, place)[0] ^ 1]), place)
+    return path
+
+
+def fill(cluster, kvctl):
+    """Afterwards the values are in tables, and no log has its first entries."""
+    with Api(cluster.servers[0].endpoint) as api:
+        for key, value in [*VALUES.items(), *((b"small/%d" % number, b"v") for number in range(50))]:
+            api.put(key, value)
+    kvctl("defrag", "--cluster")
+    kvctl("put", "last", "v")
+
+
+@contextlib.contextmanager
+def filled_cluster(size=3, flags=()):
+    with prepared_cluster(size, FLAGS + flags) as (cluster, kvctl):
+        serve(*cluster.servers)
+        fill(cluster, kvctl)
+        yield cluster, kvctl
+
+
+def own_values(server, prefix=b"big/"):
+    """Returns nothing if the member cannot tell. A client must then be told to try another one."""
+    try:
+        with Api(server.endpoint) as api:
+            return {kv.key: kv.value for kv in api.range(prefix, range_end=prefix[:-1] + b"0", serializable=True).kvs}
+    except grpc.RpcError as error:
+        if error.code() not in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED):
+            raise
+        return None
+
+
+def has_values(server):
+    values = own_values(server)
+    assert values in (None, VALUES), "a client has read wrong values"
+    return values is not None
+
+
+def await_repair(server, kvctl, count=1):
+    def is_repaired():
+        has_values(server)  # so that a damaged table is read
+        return server.log().count("event=repair-completed") >= count
+
+    wait_until(is_repaired, server.log_tail, SECONDS)
+    wait_until(lambda: has_values(server), server.log_tail)
+    wait_for_voters(kvctl, 3)
+
+
+def files_in(directory):
+    return {path: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
+
+
+def restart(server):
+    """Empties its caches."""
+    server.terminate()
+    serve(server)
+
+
+class Repairs(unittest.TestCase):
+    def test_a_database_that_a_client_cannot_read_is_replaced_once_and_that_is_visible(self):
+        with filled_cluster() as (cluster, kvctl):
+            victim = cluster.follower()
+            restart(victim)
+            before = identity(victim)
+            damage(victim, "table")
+            await_repair(victim, kvctl)
+            self.assertEqual((identity(victim), victim.starts), (before, 2))
+            self.assertEqual(list(victim.home.glob("*before-repair*")), [])
+            wait_until(lambda: (victim.metric("kvd_repairs_total"), victim.metric("kvd_damaged_files_bytes")) == (1, 0))
+            wait_until(lambda: victim.metric("kvd_repair_in_progress") == 0)
+            self.assertIn("it has repaired damaged data", kvctl.run("doctor").stdout)
+            self.assertRegex("".join(one.http("/metrics")[1] for one in cluster.servers), r"etcd_network_snapshot_send_success\S+ 1\n")
+            kvctl("defrag", "--cluster")
+            restart(victim)
+            kvctl("move-leader", before["member"])
+            damage(victim, "table")
+            wait_until(lambda: not has_values(victim) and "has to be replaced" in victim.log(), victim.log_tail)
+            wait_until(lambda: cluster.leader() is not victim, "it hands over")
+            self.assertEqual(victim.log().count("event=repair-started"), 1)
+
+    def test_a_leader_that_cannot_send_its_database_makes_way(self):
+        with filled_cluster() as (cluster, kvctl):
+            victim, new = cluster.leader(), cluster.follower()
+            new.kill()
+            shutil.rmtree(new.data_dir)
+            damage(victim, "table")
+            start(new)
+            wait_until(lambda: has_values(new), new.log_tail, SECONDS)
+            await_repair(victim, kvctl)
+
+    def test_two_of_three_databases_are_replaced_at_once_and_the_old_ones_can_be_salvaged_meanwhile(self):
+        with filled_cluster() as (cluster, kvctl):
+            *victims, sound = cluster.servers
+            before = [identity(one) for one in victims]
+            for server in cluster.servers:
+                server.terminate()
+            for victim in victims:
+                damage(victim, "MANIFEST of the root", "beginning")
+            start(sound)
+            wait_until(lambda: has_values(sound), sound.log_tail)
+            damage(sound, "table")  # so that no transfer succeeds
+            start(victims[0])
+            victims[0].wait_for_log("event=waiting-for-state")
+            self.assertIsNone(own_values(victims[0]))
+            self.assertGreater(victims[0].metric("kvd_damaged_files_bytes"), 600_000)
+            tool("kvsnap", "salvage", victims[0].home / "before-repair-1", cluster.directory / "saved.snap", "--wal-dir", victims[0].log_dir)
+            self.assertEqual(len(tool("kvsnap", "ls", cluster.directory / "saved.snap", "big/").splitlines()), len(VALUES))
+            victims[0].kill()
+            sound.kill()
+            damage(sound, "table")  # undoes it
+            start(sound)
+            start(*victims)
+            for victim in victims:
+                await_repair(victim, kvctl)
+            self.assertEqual([identity(one) for one in victims], before)
+
+    def test_a_member_with_a_damaged_log_on_another_disk_gets_a_new_id(self):
+        with prepared_cluster(3, FLAGS) as (cluster, kvctl):
+            victim, log = cluster.servers[0], cluster.directory / "fast disk"
+            victim.flags += (f"--wal-dir={log}",)
+            serve(*cluster.servers)
+            fill(cluster, kvctl)
+            before = identity(victim)
+            (log / "SEGMENTS").write_text("nonsense")
+            await_repair(victim, kvctl)
+            self.assertNotEqual(identity(victim)["member"], before["member"])
+            self.assertEqual(list(cluster.directory.rglob("*before-repair*")), [])
+
+    def test_a_log_that_has_lost_its_end_is_noticed_beside_a_damaged_database(self):
+        with filled_cluster() as (cluster, kvctl):
+            victim = cluster.follower()
+            restart(victim)
+            before = identity(victim)
+            for number in range(5):
+                kvctl("put", "end", f"of the log {number}", endpoints=victim.endpoint)
+            (segment,) = (one for one in victim.log_dir.glob("segment-*/*.log") if b"of the log 1" in one.read_bytes())
+            content = segment.read_bytes()
+            segment.unlink()  # the member goes on writing to the old file
+            segment.write_bytes(content[:content.index(b"of the log 1")])
+            damage(victim, "table")
+            await_repair(victim, kvctl)
+            self.assertNotEqual(identity(victim)["member"], before["member"])
+
+    def test_the_first_member_of_a_cluster_that_has_grown_finds_the_others(self):
+        with prepared_cluster(3, FLAGS) as (cluster, kvctl):
+            grow(cluster, kvctl)
+            fill(cluster, kvctl)
+            victim = cluster.servers[0]
+            victim.terminate()
+            damage(victim, "MANIFEST of the root", "deleted")
+            start(victim)
+            await_repair(victim, kvctl)
+
+
+class Refusals(unittest.TestCase):
+    def test_without_a_majority_nothing_is_changed_until_it_is_back(self):
+        with filled_cluster() as (cluster, kvctl):
+            victim, down, _ = cluster.servers
+            kill(victim, down)
+            damage(victim, "SEGMENTS")
+            before = files_in(victim.data_dir)
+            self.assertEqual(victim.start().wait_exit(SECONDS), DATA)
+            self.assertIn("too few members with sound data respond", victim.log())
+            self.assertEqual(files_in(victim.data_dir), before)
+            start(down, victim)
+            await_repair(victim, kvctl)
+
+    def test_a_part_that_is_absent_or_foreign_is_no_damage(self):
+        with filled_cluster() as (cluster, _):
+            victim, other, _ = cluster.servers
+            victim.terminate()
+            for part, foreign in ((victim.log_dir, None), (victim.states_dir, None), (victim.log_dir, other.log_dir)):
+                saved = part.rename(cluster.directory / "saved")
+                shutil.copytree(foreign, part) if foreign else part.mkdir()
+                self.assertIn(victim.start().wait_exit(), (DATA, 78))
+                shutil.rmtree(part)
+                saved.rename(part)
+            serve(victim)
+            self.assertNotIn("event=repair-started", victim.log())
+
+    def test_a_database_on_another_disk_is_not_moved(self):
+        with filled_cluster() as (cluster, _):
+            victim = cluster.follower()
+            victim.terminate()
+            victim.states_dir.symlink_to(victim.states_dir.rename(cluster.directory / "other disk"))
+            damage(victim, "MANIFEST of the root", "beginning")
+            self.assertEqual(victim.start().wait_exit(SECONDS), DATA)
+            self.assertIn("is a link or a mount point", victim.log())
+            self.assertFalse((victim.home / "repairs").exists())
+
+
+class Settings(unittest.TestCase):
+    def test_a_lower_quota_of_one_member_stops_nobody_but_that_of_a_majority_does(self):
+        with filled_cluster() as (cluster, kvctl):
+            first, second, _ = cluster.servers
+            first.flags += ("--quota-backend-bytes=100000",)
+            restart(first)
+            first.wait_for_log("event=space-low")
+            kvctl("move-leader", identity(first)["member"])
+            with Api(first.endpoint) as api:
+                api.put(b"k", b"v")
+            self.assertEqual(kvctl("alarm", "list"), "")
+            second.flags = first.flags
+            second.terminate()
+            start(second)
+            wait_until(lambda: "NOSPACE" in kvctl("alarm", "list", endpoints=first.endpoint), first.log_tail)
+
+
+class PageCache(unittest.TestCase):
+    def test_the_check_does_not_fill_it(self):
+        def is_cached(path):
+            with path.open("rb") as file:
+                try:
+                    return os.preadv(file.fileno(), [bytearray(1)], path.stat().st_size // 2, os.RWF_NOWAIT) == 1
+                except BlockingIOError:
+                    return False
+
+        def evict(path):
+            with path.open("rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+        with prepared_cluster(1) as (cluster, kvctl), tempfile.TemporaryDirectory(dir=testenv.bin_dir()) as disk:  # not in memory
+            server = cluster.servers[0]
+            server.directory = Path(disk)
+            serve(server)
+            fill(cluster, kvctl)
+            table = max(server.data_dir.glob(FILES["table"]), key=os.path.getsize)
+            descriptor = os.open(table, os.O_WRONLY | os.O_DIRECT)
+            self.addCleanup(os.close, descriptor)
+            os.pwrite(descriptor, mmap.mmap(-1, 4096), table.stat().st_size // 4096 * 4096 - 8192)
+            evict(table)
+            server.wait_for_log("condition=damaged")
+            server.kill()
+            self.assertFalse(is_cached(table))
+
+
+class Load(threading.Thread):
+    """Writes new keys through all members in turn, and remembers those that were acknowledged."""
+
+    def __init__(self, servers):
+        super().__init__(daemon=True)
+        self.servers, self.acknowledged, self.is_over = servers, {}, threading.Event()
+
+    def run(self):
+        for number, server in enumerate(itertools.cycle(self.servers)):
+            if self.is_over.wait(0.02):
+                return
+            with contextlib.suppress(grpc.RpcError), Api(server.endpoint) as api:
+                api.put(b"load/%d" % number, b"%d" % number, timeout=1)
+                self.acknowledged[b"load/%d" % number] = b"%d" % number
+
+
+class Sweep(unittest.TestCase):
+    def try_case(self, case):
+        kind, way, role, is_running = case
+        with filled_cluster() as (cluster, kvctl):
+            victim = getattr(cluster, role)()
+            load = Load(cluster.servers)
+            load.start()
+            self.addCleanup(load.is_over.set)
+            wait_until(lambda: len(load.acknowledged) > 5)
+            if not is_running:
+                victim.terminate()
+            damage(victim, kind, way)
+            if is_running:  # until the periodic check has run; what it leaves is for the next start
+                deadline = time.monotonic() + 12 * testenv.time_scale()
+                wait_until(lambda: "event=repair-" in victim.log() or time.monotonic() > deadline or not victim.is_running(), seconds=SECONDS)
+                self.assertTrue(victim.is_running(), victim.log_tail())
+                victim.terminate()
+            start(victim)
+
+            def is_sound():
+                self.assertTrue(victim.is_running(), victim.log_tail())
+                page = victim.http("/metrics")[1] if has_values(victim) and victim.is_healthy() else ""
+                return "kvd_repair_in_progress 0" in page and 'condition="damaged"' not in page
+
+            wait_until(is_sound, victim.log_tail, SECONDS)
+            load.is_over.set()
+            load.join()
+            for server in cluster.servers:
+                wait_until(lambda one=server: load.acknowledged.items() <= (own_values(one, b"load/") or {}).items(), server.log_tail)
+            wait_until(is_sound, victim.log_tail, SECONDS)
+            wait_for_voters(kvctl, 3)
+            victim.terminate()
+            checked = subprocess.run([testenv.binary("kvsnap"), "verify", victim.data_dir], capture_output=True, text=True, check=False)
+            self.assertEqual(checked.returncode, 0, checked.stderr)
+            return re.findall(r"event=repair-started part=(\w+)", victim.log())
+
+    def test_any_file_of_one_member_may_be_damaged(self):
+        cases = list(itertools.product(FILES, WAYS, ("leader", "follower"), (False, True)))
+        wanted = os.environ.get("KVD_SWEEP", "6")
+        random.Random(os.environ.get("KVD_SWEEP_SEED", "1")).shuffle(cases)
+        with ThreadPoolExecutor(int(os.environ.get("KVD_SWEEP_JOBS", "3"))) as pool:
+            runs = {case: pool.submit(self.try_case, case) for case in (cases if wanted == "all" else cases[:int(wanted)])}
+            for case, run in runs.items():
+                with self.subTest(case):
+                    print(case, "repaired:", run.result(), flush=True)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

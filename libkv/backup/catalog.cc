@@ -23,6 +23,8 @@ constexpr std::uint64_t kDayMilliseconds = 86'400'000;
 constexpr std::uint64_t kSuspiciousPause = 60 * kDayMilliseconds;
 constexpr std::uint64_t kSuspiciousPauseOfArchive = 2 * kDayMilliseconds;
 constexpr std::uint64_t kClockProbation = kDayMilliseconds / 2;
+/// A cluster that runs beside another one for so long has uploaded a backup or a confirmation meanwhile.
+constexpr std::uint64_t kIdleSilenceMax = 2 * kDayMilliseconds;
 
 bool is_newer(const Backup& one, const Backup& other) {
   return std::tie(one.index, one.time) > std::tie(other.index, other.time);
@@ -110,22 +112,47 @@ std::vector<Backup> backups_where(const Catalog& catalog, const BackupFilter& fi
   return found;
 }
 
-/// Whether `later` began after the end of `earlier`, at a revision that only a restore or a recovery gives.
-bool has_replaced(const Catalog& catalog, const History& later, const History& earlier) {
-  const Backup* const first = first_backup(catalog, {.cluster = later.cluster, .branch = later.branch});
+/// The history must have a backup.
+const Backup& oldest_backup(const Catalog& catalog, const History& history) {
+  return *first_backup(catalog, {.cluster = history.cluster, .branch = history.branch});
+}
+
+std::set<History> histories_with_backups(const Catalog& catalog) {
+  std::set<History> histories;
+  for (const Backup& backup : catalog.backups) histories.insert(history_of(backup));
+  return histories;
+}
+
+/// Whether `later` began after the last sign of `earlier`, at a revision that only a restore or a recovery
+/// gives.
+bool succeeds(const Catalog& catalog, const History& later, const History& earlier) {
+  const Backup& first = oldest_backup(catalog, later);
+  if (later.cluster == earlier.cluster || first.revision < kFixedIncrease) return false;
   const Period end = *newest_period(catalog, earlier);
   const Backup& last = *newest_backup(catalog, earlier);
   // An entry creates at most one revision.
   const std::uint64_t reached = static_cast<std::uint64_t>(last.revision) + (end.last - last.index);
-  return later.cluster != earlier.cluster && first->revision >= kFixedIncrease &&
-         static_cast<std::uint64_t>(first->revision) > reached && end.until <= first->time + kBackupTimeStep;
+  return static_cast<std::uint64_t>(first.revision) > reached && end.until <= first.time + kBackupTimeStep;
+}
+
+/// Whether the cluster of `silent` may only be idle, while that of `other` is a rehearsal.
+bool may_be_idle(const Catalog& catalog, const History& silent, const History& other) {
+  if (!catalog.is_remote || silent.cluster == other.cluster) return false;
+  const std::uint64_t last_sign = newest_period(catalog, silent)->until;
+  const auto ends_it = [&](const EndMarker& one) {
+    return history_of(one) == silent && last_sign <= one.time;
+  };
+  return std::ranges::none_of(catalog.end_markers, ends_it) &&
+         newest_period(catalog, other)->until <=
+             std::max(last_sign, oldest_backup(catalog, other).time) + kIdleSilenceMax;
 }
 
 /// Returns backups of several histories if it is not obvious which one is meant.
 std::vector<Backup> backups_for_newest(const Catalog& catalog, const History& history) {
-  std::set<History> rivals;
-  for (const Backup& backup : catalog.backups) rivals.insert(history_of(backup));
-  std::erase_if(rivals, [&](const History& other) { return has_replaced(catalog, history, other); });
+  std::set<History> rivals = histories_with_backups(catalog);
+  std::erase_if(rivals, [&](const History& other) {
+    return succeeds(catalog, history, other) && !may_be_idle(catalog, other, history);
+  });
   const std::uint64_t newest = newest_backup(catalog, history)->index;
   return backups_where(catalog, [&](const Backup& one, const Period& period) {
     return history_of(one) == history ? period.last >= newest : rivals.contains(history_of(one));
@@ -136,7 +163,14 @@ std::vector<Backup> backups_for_time(const Catalog& catalog, std::uint64_t time)
   auto found = backups_where(catalog, [time](const Backup&, const Period& period) {
     return period.from <= time && time <= period.until;
   });
-  if (!found.empty()) return found;
+  if (!found.empty()) {
+    const History known = history_of(found.front());
+    for (const History& other : histories_with_backups(catalog)) {
+      if (may_be_idle(catalog, other, known) && newest_period(catalog, other)->until < time)
+        found.push_back(*newest_backup(catalog, other));
+    }
+    return found;
+  }
   // The history of the keys in the next backup may go back far enough, if that is of the history of the time.
   const auto by_time = [](const Backup& one) { return one.time; };
   const auto is_later = [time](const Backup& one, const Period& period) {
@@ -469,16 +503,42 @@ raft::Result<std::vector<Backup>> choose_backups(const Catalog& catalog, const W
   if (found.empty()) {
     return raft::fail(raft::ErrorCode::kLimit, "",
                       "the state at " + raft::format_timestamp(*wanted.time) +
-                          " is not known; without --at, the newest one is restored; " +
+                          " is not known; without --at, the newest one is restored" +
+                          (catalog.is_remote ? ", which is that state if the cluster was idle; " : "; ") +
                           describe_periods(catalog));
   }
   if (std::ranges::all_of(found, [&](const Backup& one) { return history_of(one) == history_of(found[0]); }))
     return found;
-  return raft::fail(
-      raft::ErrorCode::kInvalidArgument, "",
-      std::string(wanted.time || wanted.revision ? "several histories may have had this state"
-                                                 : "the newest history does not continue the others") +
-          "; choose one with --history; " + describe_periods(catalog));
+  return raft::fail(raft::ErrorCode::kInvalidArgument, "",
+                    std::string(wanted.time || wanted.revision ? "several histories may have had this state"
+                                                               : "several histories may still be in use") +
+                        "; choose one with --history; " + describe_periods(catalog));
+}
+
+raft::Result<void> check_chosen(const Catalog& catalog, const History& history) {
+  const std::set<History> histories = histories_with_backups(catalog);
+  if (!histories.contains(history) || (histories.size() == 1 && catalog.unreadable.empty())) return {};
+  RETURN_IF_ERROR(choose_backups(catalog, {.cluster = history.cluster, .branch = history.branch}));
+  const auto chosen = choose_backups(catalog, {});
+  if (!chosen && chosen.error().code == raft::ErrorCode::kMismatch) return raft::fail(chosen.error());
+  if (!chosen || history_of(chosen->front()) == history) return {};
+  return raft::fail(raft::ErrorCode::kMismatch, "",
+                    "a restore would take cluster " + history_name(catalog, history_of(chosen->front())) +
+                        " for the successor of " + history_name(catalog, history) +
+                        "; make a new backup, or move the files of that cluster away");
+}
+
+std::vector<EndMarker> succeeded_histories(const Catalog& catalog) {
+  const std::set<History> histories = histories_with_backups(catalog);
+  std::vector<EndMarker> found;
+  for (const History& earlier : histories) {
+    const auto later =
+        std::ranges::find_if(histories, [&](const History& one) { return succeeds(catalog, one, earlier); });
+    if (later != histories.end())
+      found.push_back(
+          {earlier.cluster, earlier.branch, oldest_backup(catalog, *later).time + kBackupTimeStep});
+  }
+  return found;
 }
 
 std::vector<Piece> choose_pieces(const std::vector<Piece>& pieces, std::uint64_t after,

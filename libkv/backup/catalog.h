@@ -112,6 +112,14 @@ struct KeyMarker {
   std::string path;
 };
 
+/// On a remote: in the directory from which a history was uploaded, a restored cluster took its place at
+/// `time`.
+struct EndMarker {
+  std::uint64_t cluster = 0;
+  std::uint64_t branch = 1;
+  std::uint64_t time = 0;
+};
+
 /// Clocks that differ by more than this are not both right.
 inline constexpr std::uint64_t kClockSlack = 10'000;
 
@@ -144,8 +152,11 @@ struct Catalog {
   std::vector<Unfinished> unfinished;
   std::vector<Unreadable> unreadable;
   std::vector<KeyMarker> key_markers;
+  std::vector<EndMarker> end_markers;
   std::vector<Piece> fences;  ///< FORMAT.md#markers
   std::vector<std::string> damage;
+  /// An idle cluster confirms its state in a directory every second, but leaves no trace on a remote.
+  bool is_remote = false;
   std::uint64_t now = std::numeric_limits<std::int64_t>::max();  ///< when it was read
 
   /// A time in the future proves nothing.
@@ -232,6 +243,11 @@ struct WantedState {
 /// if the history is not obvious, kNotFound if it has no backup, kLimit if the time is in no period,
 /// kMismatch if the newest state may be in an unreadable file.
 KV_EXPORT raft::Result<std::vector<Backup>> choose_backups(const Catalog& catalog, const WantedState& wanted);
+/// Fails if the backups of a history must not be called complete, because a restore of the newest state would
+/// take another history without asking, or would refuse an unreadable file.
+KV_EXPORT raft::Result<void> check_chosen(const Catalog& catalog, const History& history);
+/// Returns the histories that show no sign of life since a restored cluster has begun, and the time of that.
+KV_EXPORT std::vector<EndMarker> succeeded_histories(const Catalog& catalog);
 /// Returns few pieces of one history with the entries after `after`, in order: up to a gap, or to an entry
 /// that is later than `time`.
 KV_EXPORT std::vector<Piece> choose_pieces(const std::vector<Piece>& pieces, std::uint64_t after,

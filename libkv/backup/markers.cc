@@ -104,6 +104,14 @@ std::set<std::uint64_t> current_keys(const Catalog& remote, const History& histo
   return keys;
 }
 
+bool lacks_end_marker(const Catalog& remote, const EndMarker& end) {
+  const auto period = newest_period(remote, history_of(end));
+  return period && period->until <= end.time &&
+         std::ranges::none_of(remote.end_markers, [&](const EndMarker& one) {
+           return history_of(one) == history_of(end) && period->until <= one.time;
+         });
+}
+
 MarkerPlan plan_markers(const Catalog& remote, const History& history, std::uint64_t key) {
   MarkerPlan plan;
   plan_key_marker(remote, history, key, plan);

@@ -7,6 +7,7 @@
 #include <set>
 #include <tuple>
 
+#include "libkv/backup/segment.h"
 #include "libraft/base/units.h"
 
 namespace kv::backup {
@@ -14,6 +15,7 @@ namespace {
 
 constexpr std::string_view kPieceFolder = "log/";
 constexpr std::string_view kKeyMarkerPrefix = "key-";
+constexpr std::string_view kEndMarkerPrefix = "end-";
 /// Indexes and revisions are below this, so sums of them cannot overflow.
 constexpr std::uint64_t kNumberLimit = std::uint64_t{1} << 63U;
 
@@ -97,7 +99,18 @@ bool add_listed_backup(Catalog& catalog, std::string_view name, std::uint64_t by
   return backup.branch > 0 && add_if_complete(catalog, catalog.backups, std::move(backup), bytes);
 }
 
+bool add_listed_end_marker(Catalog& catalog, std::string_view name) {
+  std::string_view rest = name.substr(kEndMarkerPrefix.size());
+  const EndMarker marker{.cluster = take_number(rest, '-', 16),
+                         .branch = take_number(rest, '-'),
+                         .time = take_number(rest, '.')};
+  if (!size_in(name, remote_stem(marker))) return false;
+  catalog.end_markers.push_back(marker);
+  return true;
+}
+
 bool add_listed_file(Catalog& catalog, std::string_view name, std::uint64_t bytes) {
+  if (name.starts_with(kEndMarkerPrefix)) return add_listed_end_marker(catalog, name);
   if (name.starts_with(kPieceFolder)) return add_listed_piece(catalog, name, bytes);
   if (!name.starts_with(kKeyMarkerPrefix)) return add_listed_backup(catalog, name, bytes);
   std::string_view rest = name.substr(kKeyMarkerPrefix.size());
@@ -214,6 +227,11 @@ std::string remote_stem(const KeyMarker& marker) {
          raft::format_hex(marker.key) + "-" + std::to_string(marker.index);
 }
 
+std::string remote_stem(const EndMarker& marker) {
+  return std::string(kEndMarkerPrefix) + raft::format_hex(marker.cluster) + "-" +
+         std::to_string(marker.branch) + "-" + std::to_string(marker.time);
+}
+
 bool has_short_name(std::string_view name) {
   return !name.starts_with(kKeyMarkerPrefix) &&
          std::ranges::count(name, '-') == (name.starts_with(kPieceFolder) ? 3 : 5);
@@ -226,7 +244,7 @@ std::string stored_name(const std::string& stem, std::uint64_t bytes, bool is_en
 }
 
 Catalog parse_listing(std::string_view listing) {
-  Catalog catalog;
+  Catalog catalog{.is_remote = true};
   std::vector<std::string_view> unknown;
   while (!listing.empty()) {
     std::string_view line = take_field(listing, '\n');
@@ -252,6 +270,13 @@ std::optional<Unreadable> guess_content(std::string_view name) {
   if (is_in_log) name.remove_prefix(kPieceFolder.size());
   // Another folder may be the remote of another cluster.
   if (name.contains('/') || is_being_written(name)) return std::nullopt;
+  // A segment that was copied from a directory of backups.
+  if (const auto copied = parse_segment_name(name)) {
+    guess.cluster = copied->cluster;
+    guess.index = copied->first.value();
+    guess.time = 1;  // only its first entry can show that it is newer
+    return guess;
+  }
   std::string_view rest = name;
   const auto time = parse_backup_name(std::string(take_field(rest, 'Z')) + "Z.snap");
   if (time) take_field(rest, '-');
@@ -339,6 +364,48 @@ Missing missing_files(const Catalog& local, const Catalog& stored, std::uint64_t
   if (missing.older) missing.older->second = std::min(missing.older->second, base);
   if (missing.older && missing.older->first > base) missing.older.reset();
   return missing;
+}
+
+bool needs_confirmation(Catalog remote, const History& history, const Confirmed& confirmed) {
+  const auto is_misjudged = [&] {
+    return !check_chosen(remote, history) ||
+           std::ranges::count(succeeded_histories(remote), history, history_of<EndMarker>) != 0;
+  };
+  if (!is_misjudged()) return false;
+  remote.confirmations.push_back(confirmed);
+  return !is_misjudged();
+}
+
+Catalog take_files(Catalog& from, const std::function<bool(const std::string&)>& is_taken) {
+  Catalog taken{.now = from.now};
+  const auto has_path = [&](const auto& one) { return is_taken(one.path); };
+  std::ranges::copy_if(from.backups, std::back_inserter(taken.backups), has_path);
+  std::ranges::copy_if(from.pieces, std::back_inserter(taken.pieces), has_path);
+  std::erase_if(from.backups, has_path);
+  std::erase_if(from.pieces, has_path);
+  return taken;
+}
+
+std::vector<std::string> replaced_files(const Catalog& damaged, const Catalog& intact) {
+  std::vector<std::string> names;
+  if (damaged.backups.empty() && damaged.pieces.empty()) return names;
+  const std::vector<Period> periods = periods_of(intact);
+  const auto has_states = [&](const History& history, std::uint64_t first, std::uint64_t last) {
+    return std::ranges::any_of(periods, [&](const Period& one) {
+      return history_of(one) == history && one.first <= first && last <= one.last;
+    });
+  };
+  for (const Backup& one : damaged.backups) {
+    if (has_states(history_of(one), one.index, one.index)) names.push_back(one.path);
+  }
+  for (const Piece& one : damaged.pieces) {
+    // The entries before the oldest backup restore nothing.
+    const Backup* const oldest = first_backup(intact, {.cluster = one.cluster, .branch = one.branch});
+    if (oldest != nullptr &&
+        has_states(history_of(one), std::max(one.first - 1, oldest->index), one.last.index))
+      names.push_back(one.path);
+  }
+  return names;
 }
 
 std::uint64_t time_of_piece(const Catalog& local, const Catalog& stored, std::uint64_t begin,

@@ -25,6 +25,7 @@ inline constexpr std::uint64_t kFenceCluster = ~std::uint64_t{0};
 KV_EXPORT std::string remote_stem(const Backup& backup);
 KV_EXPORT std::string remote_stem(const Piece& piece);
 KV_EXPORT std::string remote_stem(const KeyMarker& marker);
+KV_EXPORT std::string remote_stem(const EndMarker& marker);
 /// Whether the name or stem of a backup or piece has the short form.
 KV_EXPORT bool has_short_name(std::string_view name);
 /// `bytes` is the size of the file as it is uploaded. `writer` tells apart uploaders, unless it is 0.
@@ -67,6 +68,15 @@ struct Missing {
 };
 /// Returns what the remote lacks, without what would have expired there at `cutoff`.
 KV_EXPORT Missing missing_files(const Catalog& local, const Catalog& stored, std::uint64_t cutoff);
+
+/// Whether the remote has to be told that the idle cluster of `history` still runs, because a restore would
+/// otherwise take it for ended, or refuse a file that seems newer. `remote` has all histories.
+KV_EXPORT bool needs_confirmation(Catalog remote, const History& history, const Confirmed& confirmed);
+
+/// Moves the backups and pieces whose paths satisfy `is_taken` to the result.
+KV_EXPORT Catalog take_files(Catalog& from, const std::function<bool(const std::string&)>& is_taken);
+/// Returns the damaged files without which every state can still be restored.
+KV_EXPORT std::vector<std::string> replaced_files(const Catalog& damaged, const Catalog& intact);
 
 /// Returns the time for a new piece whose first entry is dated `begin`. Its entries must all be misdated, or
 /// none. In the first case, the result is before their times, so that the name shows the fault.

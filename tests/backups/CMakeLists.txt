@@ -9,6 +9,7 @@ kvd_python_test(remote_backups SCRIPT remote_backup_test.py NEEDS mounts LABELS 
 kvd_python_test(backup_service SCRIPT service_test.py NEEDS mounts LABELS backups)
 # LeakSanitizer does not work under strace.
 kvd_python_test(backups_interrupted SCRIPT interruption_test.py NEEDS mounts LABELS release)
+kvd_python_test(backups_judge SCRIPT judge_test.py LABELS backups)
 kvd_python_test(backups_reading SCRIPT reading_test.py LABELS backups)
 
 # The tools of the releases that have uploads.

@@ -122,8 +122,13 @@ class RemoteBackups(BackupTest):
         for server in servers:
             self.new_volumes(server)
 
+        history = ()
+        if len({period["cluster"] for period in self.status(f"rclone:{REMOTE}")["periods"]}) > 1:
+            # The remote does not show that the first cluster is lost, and not just idle.
+            self.restored(f"rclone:{REMOTE}", "--identity", self.key, "--at", chosen, code=USAGE)
+            history = ("--history", self.status(f"rclone:{REMOTE}")["history"])
         self.run_tool("kvsnap", "restore", f"rclone:{REMOTE}", "--identity", self.key, "--at", chosen, "--data-dir", first.data_dir,
-                      "--wal-dir", first.directory / "wal", "--name", first.name,
+                      "--wal-dir", first.directory / "wal", "--name", first.name, *history,
                       "--initial-cluster", first.initial_cluster.split(",")[0])
         end(running["remote"])
         self.assertEqual(self.keys_in(first.data_dir), expected)

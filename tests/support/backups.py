@@ -108,12 +108,13 @@ class BackupTest(unittest.TestCase):
         found = map(json.loads, self.run_tool("kvsnap", "dump", source, "-w", "jsonl").splitlines())
         return {key["key"]: key["value"] for key in found}
 
-    def restored(self, source, *options, code: int = OK) -> dict:
-        """Restores a state, and returns its keys."""
+    def restored(self, source, *options, code: int | None = OK) -> dict:
+        """Restores a state, and returns its keys. Without a `code`, the restore may fail."""
         target = self.unused_path()
         self.run_tool("kvsnap", "restore", source, "--data-dir", target, *options, code=code)
-        self.assertEqual(target.exists(), code == OK)
-        said, keys = self.said, self.keys_in(target) if code == OK else {}
+        if code is not None:
+            self.assertEqual(target.exists(), code == OK)
+        said, keys = self.said, self.keys_in(target) if target.exists() else {}
         self.said = said
         return keys
 

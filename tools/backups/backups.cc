@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
+#include <functional>
 #include <iostream>
 #include <set>
 #include <utility>
@@ -17,6 +18,7 @@
 #include "libkv/machine/states/state_directory.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/disk/disk_env.h"
+#include "tools/backups/notes.h"
 #include "tools/backups/summary.h"
 #include "tools/common/cluster/id.h"
 #include "tools/common/output/progress.h"
@@ -74,21 +76,40 @@ Outcome<WantedState> wanted_state(const Target& target, std::string_view history
   return refuse_usage("--history must be the hexadecimal ID of a cluster, as kvsnap status lists it");
 }
 
-/// Turns a downloaded piece into a segment in `work`/log, if it has what its name says and continues the
-/// entry `end`. Returns its last entry.
-Outcome<Mark> add_piece(const Catalog& catalog, const Piece& piece, const Mark& end, PrivateKey& key,
-                        const std::string& work) {
-  const SegmentId id{.cluster = piece.cluster, .first = raft::Index(piece.first), .member = piece.last.index};
-  const StoredSegment segment{.id = id, .path = work + "/unchecked"};
-  ::unlink(segment.path.c_str());
-  TRY(key.unpack(work + "/" + piece.path, segment.path));
+/// Calls `read` for a file that was downloaded to `work`. One that is gone may have been merged or pruned.
+template <class Read>
+auto read_noting_damage(const Backups& backups, const std::string& name, const std::string& work,
+                        const Read& read) {
+  const bool exists = !backups.remote || ::access((work + "/" + name).c_str(), F_OK) == 0;
+  auto result = read();
+  if (exists && !result && result.error().exit == kExitData) backups.note_damage(name);
+  return result;
+}
+
+/// Returns the last entry of a downloaded piece, if it has what its name says.
+Outcome<Mark> unpack_piece(const Piece& piece, const std::string& file, PrivateKey& key,
+                           const StoredSegment& segment) {
+  TRY(key.unpack(file, segment.path));
   TRY_ASSIGN(const ScannedSegment scanned, scan_segment(segment));
   const Mark last = last_mark(scanned.pieces);
   if (scanned.pieces.size() != 1 || scanned.pieces[0].first != piece.first ||
       last.index != piece.last.index || contradicts(last, piece.last))
     return refuse(kExitData, piece.path + ": is damaged");
+  return last;
+}
+
+/// Turns a downloaded piece into a segment in `work`/log, if it has what its name says and continues the
+/// entry `end`. Returns its last entry.
+Outcome<Mark> add_piece(const Backups& backups, const Piece& piece, const Mark& end, PrivateKey& key,
+                        const std::string& work) {
+  const SegmentId id{.cluster = piece.cluster, .first = raft::Index(piece.first), .member = piece.last.index};
+  const StoredSegment segment{.id = id, .path = work + "/unchecked"};
+  ::unlink(segment.path.c_str());
+  TRY_ASSIGN(const Mark last, read_noting_damage(backups, piece.path, work, [&]() -> Outcome<Mark> {
+               return unpack_piece(piece, work + "/" + piece.path, key, segment);
+             }));
   const auto mark_at = [&](std::uint64_t index) { return mark_in(segment, raft::Index(index)); };
-  if (is_of_later_branch(catalog, piece, mark_at))
+  if (is_of_later_branch(backups.catalog, piece, mark_at))
     return refuse(kExitData, piece.path + ": belongs to a later history");
   const std::uint64_t hash =
       piece.first > end.index ? piece.before : mark_at(end.index).value_or(Mark()).hash;
@@ -112,10 +133,12 @@ Outcome<std::string> fetch(const Backups& backups, const Backup& backup, Private
   if (backups.remote) {
     TRY(raft::create_directories_durably(work));
     TRY(backups.remote->download({backup.path}, work));
-    TRY(key.unpack(work + "/" + backup.path, file));
   }
-  if (backups.remote || !backup.changed) TRY(verify_path(file));
-  return file;
+  return read_noting_damage(backups, backup.path, work, [&]() -> Outcome<std::string> {
+    if (backups.remote) TRY(key.unpack(work + "/" + backup.path, file));
+    if (backups.remote || !backup.changed) TRY(verify_path(file));
+    return file;
+  });
 }
 
 Outcome<void> fetch_log(const Backups& backups, const Backup& backup, Target& target, PrivateKey& key,
@@ -148,7 +171,7 @@ Outcome<void> fetch_log(const Backups& backups, const Backup& backup, Target& ta
         pieces = part_of(listing, backup.cluster, backup.branch, only_key).pieces;
         break;
       }
-      const Outcome<Mark> added = add_piece(backups.catalog, piece, end, key, work);
+      const Outcome<Mark> added = add_piece(backups, piece, end, key, work);
       if (added) {
         end = *added;
         target.archive = work + "/log";
@@ -295,21 +318,43 @@ Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, c
 }
 
 Outcome<Backups> Backups::open(const std::string& location) {
-  Backups backups;
-  if (is_remote(location)) {
-    TRY_ASSIGN(backups.catalog, backups.remote.emplace(location).list());
-  } else {
+  Backups backups{.notes = notes_about(location)};
+  Catalog& catalog = backups.catalog;
+  if (!is_remote(location)) {
     TRY(check_readable(backups.directory.emplace(location).archive()));
-    TRY_ASSIGN(backups.catalog, backups.directory->read());
+    TRY_ASSIGN(catalog, backups.directory->read());
+    for (const std::string& damage : catalog.damage) backups.note_damage(damage);
+    return backups;
   }
+  TRY_ASSIGN(catalog, backups.remote.emplace(location).list());
+  const auto confirmed = noted_confirmation(backups.notes);
+  if (confirmed && newest_backup(catalog, history_of(*confirmed)) != nullptr)
+    catalog.confirmations.push_back(*confirmed);
+  // A damaged file without a replacement stays, so that a restore does not take an older state for the
+  // newest.
+  Catalog intact = catalog;
+  const Catalog damaged = take_files(intact, std::bind_front(&DamageNotes::has, DamageNotes(backups.notes)));
+  const std::vector<std::string> replaced = replaced_files(damaged, intact);
+  take_files(catalog, [&](const std::string& name) { return std::ranges::count(replaced, name) != 0; });
   return backups;
+}
+
+void Backups::note_damage(const std::string& subject) const {
+  DamageNotes::add(notes, subject);
 }
 
 Outcome<void> Backups::leave_out_damaged(std::optional<std::uint64_t> cutoff) {
   if (const std::size_t cold = leave_out_cold(catalog); cold > 0)
     catalog.damage.push_back(std::to_string(cold) +
                              " files do not count, because they are in cold storage such as Glacier");
-  if (remote) return {};
+  if (remote) {
+    const Catalog damaged = take_files(catalog, std::bind_front(&DamageNotes::has, DamageNotes(notes)));
+    if (damaged.backups.empty() && damaged.pieces.empty()) return {};
+    const std::string& name =
+        damaged.backups.empty() ? damaged.pieces.front().path : damaged.backups.front().path;
+    return refuse(kExitData,
+                  remote->place() + ": has damaged files that are not replaced yet, such as " + name);
+  }
   for (Outcome<void> all;;) {
     const std::vector<std::string> expired = expired_files(catalog, cutoff.value_or(0));
     Catalog kept = catalog;
@@ -328,6 +373,7 @@ Outcome<void> Backups::leave_out_damaged(std::optional<std::uint64_t> cutoff) {
     if (next == catalog.backups.end()) return all;
     if (const Outcome<void> intact = inspect_backup(*directory, *next); !intact) {
       if (all) all = intact;
+      if (intact.error().exit == kExitData) note_damage(next->path);
       catalog.backups.erase(next);
     }
   }

@@ -56,17 +56,23 @@ Outcome<void> inspect_backup(const kv::backup::BackupDirectory& directory, kv::b
 
 /// Has either a remote or a directory.
 struct Backups {
+  /// For the destinations of this machine's service, the catalog includes what its notes say (notes.h).
   static Outcome<Backups> open(const std::string& location);
+
+  /// Tells the service and the other commands that a file is damaged.
+  void note_damage(const std::string& subject) const;
 
   /// Inspects the newest backup of each history, and the first one of each period. With a `cutoff`, the
   /// latter is only the one that replaces the expired backups. Leaves damaged ones out of the catalog, and
   /// returns the first failure. Without a `cutoff`, also inspects those that are named earlier than their
-  /// last entry. Backups on a remote are not read, but its files in cold storage are left out.
+  /// last entry. Backups on a remote are not read, but its files in cold storage and those with noted damage
+  /// are left out.
   Outcome<void> leave_out_damaged(std::optional<std::uint64_t> cutoff = {});
 
   std::optional<Remote> remote;
   std::optional<kv::backup::BackupDirectory> directory;
   kv::backup::Catalog catalog;
+  std::string notes;  ///< their directory; empty if there is none
 };
 
 }  // namespace tools

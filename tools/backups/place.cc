@@ -43,13 +43,24 @@ bool is_known_remote(const std::string& place) {
          (::access(config.c_str(), R_OK) == 0 && may_list(name, {"--config=" + config}));
 }
 
-bool has_only_uploaded_backups(const std::string& directory) {
+std::string_view plain_remote(std::string_view place) {
+  if (place.starts_with(kRemotePrefix)) place.remove_prefix(kRemotePrefix.size());
+  while (place.ends_with('/')) place.remove_suffix(1);
+  return place;
+}
+
+/// Somebody may also have copied backups there, so the settings decide if it has both kinds.
+bool is_directory_of_uploads(const std::string& directory) {
   const auto is_uploaded = [](const std::filesystem::path& path) {
     const auto listed = kv::backup::parse_listing("0 " + path.filename().string());
     return !listed.backups.empty() || !listed.unfinished.empty();
   };
-  return std::ranges::any_of(raft::list_directory(directory).value_or(raft::Paths()), is_uploaded) &&
-         kv::backup::BackupDirectory(directory).read_backups().backups.empty();
+  if (std::ranges::none_of(raft::list_directory(directory).value_or(raft::Paths()), is_uploaded))
+    return false;
+  if (kv::backup::BackupDirectory(directory).read_backups().backups.empty()) return true;
+  const auto settings = kv::backup::read_settings(kv::backup::settings_path());
+  return settings && is_configured_remote(*settings, directory) &&
+         !is_configured_remote(*settings, settings->backup_dir);
 }
 
 }  // namespace
@@ -60,12 +71,16 @@ bool is_remote(const std::string& place) {
     return false;
   std::error_code ignored;
   const bool is_directory = std::filesystem::is_directory(place, ignored);
-  if (!has_remote_name(place)) return is_directory && has_only_uploaded_backups(place);
+  if (!has_remote_name(place)) return is_directory && is_directory_of_uploads(place);
   // The names of snapshots and folders often contain a time of day.
   return !place.ends_with(".snap") && !place.ends_with(".db") &&
          !std::filesystem::is_regular_file(place, ignored) &&
          kv::DataDirectory(place).state() == kv::DataDirectory::State::kEmpty &&
          (!is_directory || is_known_remote(place));
+}
+
+bool is_configured_remote(const kv::backup::Settings& settings, const std::string& place) {
+  return !settings.remote.empty() && plain_remote(place) == plain_remote(settings.remote);
 }
 
 Outcome<void> check_local(const std::string& place, const std::string& option) {

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "libkv/backup/settings.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools {
@@ -18,6 +19,9 @@ inline constexpr const char* kRcloneConfig = "/etc/kvd/rclone.conf";
 /// file, a data directory, or a directory whose NAME rclone does not know; or a directory to which backups
 /// were uploaded.
 bool is_remote(const std::string& place);
+
+/// `place` may have kRemotePrefix.
+bool is_configured_remote(const kv::backup::Settings& settings, const std::string& place);
 
 /// For places that are written to. `option` is its name in the message. Both fail with kExitUsage.
 Outcome<void> check_local(const std::string& place, const std::string& option);

@@ -180,7 +180,13 @@ Outcome<void> PrivateKey::unpack(const std::string& file, const std::string& to)
 }
 
 Remote::Remote(std::string_view place)
-    : place_(place.substr(place.starts_with(kRemotePrefix) ? kRemotePrefix.size() : 0)) {}
+    : place_(place.substr(place.starts_with(kRemotePrefix) ? kRemotePrefix.size() : 0)) {
+  draw_new_writer();
+}
+
+void Remote::draw_new_writer() {
+  writer_ = std::random_device()();
+}
 
 Outcome<std::string> Remote::rclone(const std::vector<std::string>& arguments,
                                     const std::vector<std::string>& names) const {
@@ -247,10 +253,8 @@ Outcome<std::string> Remote::upload(const std::string& file, const std::string& 
                                     const BeforeSending& before) const {
   if (recipients.encrypts()) TRY(recipients.encrypt(file, scratch));
   const std::string source = local_path(recipients.encrypts() ? scratch : file);
-  // On SFTP, the uploads of two members to one name would be mixed.
-  static const std::uint64_t kWriter = std::random_device()();
   std::string name =
-      stored_name(stem, file_state(source).bytes, recipients.encrypts(), has_short_name(stem) ? 0 : kWriter);
+      stored_name(stem, file_state(source).bytes, recipients.encrypts(), has_short_name(stem) ? 0 : writer_);
   // Another member may store its own file under a short name.
   if (before && !has_short_name(stem)) TRY(before(name, source));
   const std::string target = as_folder(place_) + name;

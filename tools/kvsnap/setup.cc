@@ -21,12 +21,15 @@
 #include <vector>
 
 #include "libkv/backup/remote_plan.h"
+#include "libkv/backup/service_record.h"
 #include "libkv/backup/settings.h"
 #include "libkv/directory/backup_notes.h"
 #include "libkv/directory/data_directory.h"
 #include "libraft/base/durable_file.h"
 #include "tools/backups/place.h"
 #include "tools/backups/remote.h"
+#include "tools/backups/service/configuration.h"
+#include "tools/backups/service/file_lock.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/atomic_file.h"
 #include "tools/common/files/scratch_directory.h"
@@ -292,6 +295,28 @@ class Setup {
     return words;
   }
 
+  [[nodiscard]] Outcome<void> check_service_is_stopped() const {
+    const std::string lock = service_lock_path(settings_.data_dir);
+    // Taking the lock waits for the children of a service that has just ended.
+    if (!FileLock::is_held(lock) || FileLock().take(lock).value_or(true)) return {};
+    return refuse(kExitTemporary,
+                  settings_.data_dir +
+                      ": its backup service was not started by a unit for these settings; stop that "
+                      "kvsnap serve, run this command again, and then start it again");
+  }
+
+  /// Otherwise the report would take the last heartbeat of the trial for that of a running service.
+  void record_end_of_trial() const {
+    const std::string home = kv::DataDirectory(settings_.data_dir).home();
+    auto record = kv::backup::read_service_record(home);
+    if (!record) return;
+    record->written = 0;
+    const std::string path = home + kv::backup::kServiceRecordFile;
+    if (!kv::write_text_note(path, encode_service_record(*record)) ||
+        (::geteuid() != owner_.st_uid && ::lchown(path.c_str(), owner_.st_uid, owner_.st_gid) != 0))
+      print_warning(path + ": could not be replaced for the user of the service");
+  }
+
   Outcome<void> try_and_store(Notifier& notifier, SignalCatcher& signals, const std::string& text,
                               const std::string& identity) const {
     const auto run = [&](std::vector<std::string> words, const std::string& what) -> Outcome<void> {
@@ -305,6 +330,7 @@ class Setup {
       return refuse(static_cast<ExitCode>(child->exit_code()), what + " has failed");
     };
     if (has_unit_) TRY(systemctl({"stop"}));
+    TRY(check_service_is_stopped());
     TrialChanges changes(kv::DataDirectory(settings_.data_dir).home());
     TRY(changes.provide_directory(settings_.backup_dir, owner_));
     if (settings_.remote.starts_with('/')) TRY(changes.provide_directory(settings_.remote, owner_));
@@ -318,6 +344,7 @@ class Setup {
     TRY(write_draft(draft_, text, path_, owner_.st_gid));
     TRY(raft::rename_durably(draft_, resolved(path_)));
     changes.keep();
+    record_end_of_trial();
     return {};
   }
 

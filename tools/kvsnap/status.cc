@@ -11,6 +11,7 @@
 #include "tools/backups/backups.h"
 #include "tools/backups/confirmation.h"
 #include "tools/backups/input.h"
+#include "tools/backups/notes.h"
 #include "tools/backups/service/configuration.h"
 #include "tools/backups/service/upload_progress.h"
 #include "tools/backups/summary.h"
@@ -131,7 +132,8 @@ struct Destination {
 struct Assessment {
   Catalog catalog;
   Risk risk;
-  Outcome<void> files;  // what is wrong with them, or with the member
+  Outcome<void> files;    // what is wrong with them, or with the member
+  bool is_chosen = true;  // by a restore of the newest state
   std::vector<Destination> destinations;
   std::vector<StepReport> steps;
 };
@@ -228,6 +230,7 @@ void add_report(const Question& question, Assessment& found) {
   const std::uint64_t now = raft::wall_clock_now();
   Report report = judge(input, now);
   report.max_loss = found.risk.loss_max;
+  if (report.archive && !found.is_chosen) report.archive = 0;
   const auto add = [&](const char* place, const std::string& location, std::optional<std::uint64_t> until) {
     if (until) found.destinations.push_back({place, location, *until, report.is_current(*until, now)});
   };
@@ -269,7 +272,11 @@ Outcome<Assessment> examine(const Question& question) {
   found.risk = assess(backups, live, member, now, question);
   if (const auto chosen = choose_backups(catalog, {});
       !chosen && chosen.error().code == raft::ErrorCode::kInvalidArgument)
-    print_warning("the newest history does not continue the others, so a restore needs --history");
+    print_warning("several histories may still be in use, so a restore needs --history");
+  if (const auto chosen = check_chosen(catalog, live); !chosen) {
+    found.is_chosen = false;
+    if (result) result = refuse(kExitData, location + ": " + chosen.error().text());
+  }
   if (result && catalog.backups.empty() && catalog.pieces.empty() && is_remote(location))
     result = refuse(kExitNoInput, location + ": does not exist, or contains no backup; check the spelling");
   if (result && catalog.backups.empty())
@@ -374,7 +381,10 @@ Outcome<void> test_restore(const ParsedOptions& parsed) {
   if (question.has_service && identity.empty()) act_as_service(*question.settings);
   const std::string& location = question.settings ? question.settings->backup_dir : question.location;
   if (!is_remote(location)) TRY(begin_writing_to(location));
-  TRY(test_backups(location, history, tests_remote ? "" : identity));
+  Outcome<void> restored = test_backups(location, history, tests_remote ? "" : identity);
+  if (!restored && restored.error().exit == kExitData && question.has_service)
+    DamageNotes::add(location, restored.error().text);
+  if (!restored) return restored;
   if (tests_remote && identity.empty()) remote = read_back(*question.settings);
   return remote ? found.files : remote;
 }

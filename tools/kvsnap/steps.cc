@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <fstream>
 #include <functional>
 #include <iostream>
 #include <string_view>
@@ -19,13 +18,10 @@
 #include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"
 #include "tools/backups/backups.h"
+#include "tools/backups/notes.h"
 #include "tools/backups/service/archiver.h"
 #include "tools/backups/service/destination.h"
 #include "tools/backups/service/saving.h"
-#include "tools/backups/service/sent_checksums.h"
-#include "tools/backups/service/upload_progress.h"
-#include "tools/backups/summary.h"
-#include "tools/common/files/scratch_directory.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 
@@ -48,13 +44,6 @@ constexpr std::chrono::seconds kPruneIntervalIfFull{30};
 bool has_elapsed(std::uint64_t since, std::chrono::milliseconds interval) {
   const std::uint64_t now = raft::wall_clock_now();
   return since > now + kClockSlack || now >= since + static_cast<std::uint64_t>(interval.count());
-}
-
-bool has_header_of_age(const std::string& path) {
-  constexpr std::string_view kHeader = "age-encryption.org/";
-  std::string found(kHeader.size(), '\0');
-  std::ifstream(path, std::ios::binary).read(found.data(), std::ssize(found));
-  return found == kHeader;
 }
 
 /// Runs one step for ever. Thread: its own.
@@ -111,6 +100,7 @@ class StepRunner {
     TRY(prepare_directory());
     TRY_ASSIGN(const History history, current_history());
     const Catalog catalog = BackupDirectory(settings_.backup_dir).read_backups();
+    for (const std::string& damage : catalog.damage) DamageNotes::add(settings_.backup_dir, damage);
     std::uint64_t newest = 0;
     for (const Backup& one : catalog.backups) {
       if (history_of(one) == history && catalog.is_past(one.time)) newest = std::max(newest, one.time);
@@ -141,9 +131,14 @@ class StepRunner {
     return std::optional(raft::wall_clock_now());
   }
 
+  /// Also runs as soon as anybody has found new damage in the directory, so that the report shows what it
+  /// means.
   Attempt test() {
     const StepRecord own = recorder_.record(Step::kTest);
-    if (own.error.empty() && !has_elapsed(own.succeeded, settings_.test_interval)) return std::nullopt;
+    const DamageNotes damage(settings_.backup_dir);
+    if (own.error.empty() && !has_elapsed(own.succeeded, settings_.test_interval) &&
+        !damage.has_more_than(tested_damage_))
+      return std::nullopt;
     const Report report = judge(read_report_input(settings_), raft::wall_clock_now());
     if (report.archive == 0U || report.remote == 0U) return std::nullopt;
     TRY(prepare_directory());
@@ -152,6 +147,8 @@ class StepRunner {
     TRY(backups.leave_out_damaged());
     TRY(test_backups(settings_.backup_dir, history_name(backups.catalog, history), ""));
     if (!settings_.remote.empty()) TRY(read_back(settings_));
+    damage.keep_only(backups.catalog.damage);
+    tested_damage_ = damage;
     return std::optional(raft::wall_clock_now());
   }
 
@@ -209,6 +206,7 @@ class StepRunner {
   std::chrono::seconds retry_pause_ = kStepPause;
   std::optional<std::uint64_t> last_save_;  // at the last call of prune()
   FileId archive_;
+  DamageNotes tested_damage_;
 };
 
 }  // namespace
@@ -221,42 +219,6 @@ UploadJob upload_job(const BackupSettings& settings) {
           .interval = settings.upload_interval,
           .remote_id = remote_id(settings),
           .may_lack_key = settings.encrypt_to.empty()};
-}
-
-Outcome<void> read_back(const BackupSettings& settings) {
-  const Remote remote(settings.remote);
-  TRY_ASSIGN(const Recipients recipients, Recipients::read(upload_job(settings).recipients));
-  TRY_ASSIGN(const Catalog listing, remote.list());
-  const std::uint64_t cluster = newest_history(BackupDirectory(settings.backup_dir).read_backups()).cluster;
-  const Catalog files = part_of(listing, cluster, std::nullopt, recipients.id());
-  const Backup* const newest = newest_backup(files, newest_history(files));
-  if (newest == nullptr)
-    return refuse(kExitNoInput,
-                  remote.place() + ": has no backup of cluster " + id_text(cluster) + " for ENCRYPT_TO");
-  ScratchDirectory work;
-  TRY(work.create_in(settings.backup_dir, "test"));
-  std::vector<std::string> names = {newest->path};
-  for (const Piece& one :
-       choose_pieces(part_of(files, cluster, newest->branch).pieces, newest->index, std::nullopt))
-    names.push_back(one.path);
-  TRY(remote.download(names, work.path()));
-  const SentChecksums sent(upload_directory(BackupDirectory(settings.backup_dir), settings.remote));
-  std::erase_if(names, [&](const std::string& name) {
-    const std::string file = work.path() + "/" + name;
-    const bool is_piece = name != newest->path;
-    if (file_id(file) == FileId()) return is_piece;  // it may have been merged meanwhile
-    if (sent.knows(name)) return sent.matches(name, file);
-    return recipients.encrypts() ? has_header_of_age(file) : is_piece || verify_path(file).has_value();
-  });
-  for (const std::string& name : names) print_warning(remote.place() + ": " + name + " is damaged");
-  if (!names.empty()) {
-    return refuse(kExitData, remote.place() + ": has damaged files, such as " + names.front() +
-                                 "; delete them there, and the service sends them again");
-  }
-  std::cout << remote.place() + ": OK, the newest backup was read back with its log" +
-                   (recipients.encrypts() ? "; to test the key as well, run: kvsnap test --identity FILE\n"
-                                          : "\n");
-  return {};
 }
 
 ReportInput read_report_input(const BackupSettings& settings) {

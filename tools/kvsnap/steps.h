@@ -28,7 +28,8 @@ Outcome<std::uint64_t> upload_once(const UploadJob& job);
 /// Only returns with a failure: at the start, or from `supervision`.
 Outcome<void> keep_uploading(const UploadJob& job, const Supervision& supervision);
 
-/// Downloads the files of the newest state from the configured remote, and compares them with what was sent.
+/// Downloads the files of the newest state from the configured remote, and the next share of the older ones.
+/// Compares them with what was sent, and notes those that are damaged.
 Outcome<void> read_back(const BackupSettings& settings);
 
 /// Reads the notes in the data directory.

@@ -20,6 +20,7 @@
 #include "libraft/base/wall_clock.h"
 #include "tools/backups/backups.h"
 #include "tools/backups/external.h"
+#include "tools/backups/notes.h"
 #include "tools/backups/service/file_lock.h"
 #include "tools/backups/service/sent_checksums.h"
 #include "tools/backups/service/upload_progress.h"
@@ -77,6 +78,8 @@ struct Sender {
   [[nodiscard]] Outcome<Catalog> send(Backup backup) const;
   [[nodiscard]] Outcome<Catalog> send(const IndexSet::Range& range, Form form = Form::kLimited) const;
   [[nodiscard]] Outcome<void> send(const MarkerPlan& plan) const;
+  /// Returns the newest confirmation whose entries can be restored from the remote, with its branch there.
+  [[nodiscard]] std::optional<Confirmed> confirmed() const;
 };
 
 /// The calling thread only uploads the newest entries. Three others list the remote, upload backups and older
@@ -101,6 +104,13 @@ class Uploader {
   [[nodiscard]] Sender sender_for(std::uint64_t cluster) const;
   [[nodiscard]] std::uint64_t cutoff_for(std::uint64_t cluster) const;
   void take_listing(Catalog listing);
+  /// Moves the files with noted damage out of stored_, so that they are sent again.
+  void set_damaged_aside();
+  /// Sends the last entry again with a later time, if a restore would misjudge the silence of the cluster.
+  Outcome<void> confirm_if_needed();
+  /// Fails if a restore would refuse the remote, or choose another history.
+  [[nodiscard]] Outcome<void> check_choice() const;
+  [[nodiscard]] Outcome<void> check_damage_is_replaced() const;
   void add_sent(const Catalog& files);
   Outcome<void> send_newest(const std::function<void()>& after_piece = [] {});
   /// Returns false if the remote lacks no backup and no older entry.
@@ -113,7 +123,7 @@ class Uploader {
   void note_progress();
 
   BackupDirectory directory_;
-  const Remote remote_;
+  Remote remote_;
   const UploadSettings settings_;
   Recipients recipients_;
   Catalog local_;
@@ -121,11 +131,13 @@ class Uploader {
   std::map<History, std::uint64_t> branches_;  // on the remote, for the histories in the directory
   int rounds_behind_ = 0;                      // for which the remote has had later entries
   Catalog stored_;                             // the last listing, and what was sent since it began
-  Catalog others_;                             // in that listing, and not sent by this process
-  Catalog recent_;                             // sent since the newest listing began
-  std::set<std::string> sent_;                 // the paths in stored_ that this process has sent
-  std::set<std::string> damaged_;              // backups that are not uploaded
-  std::string sending_;                        // the backup that is being uploaded
+  Catalog broken_;                             // the damaged files of that listing
+  DamageNotes damage_;
+  Catalog others_;                 // in that listing, and not sent by this process
+  Catalog recent_;                 // sent since the newest listing began
+  std::set<std::string> sent_;     // the paths in stored_ that this process has sent
+  std::set<std::string> damaged_;  // backups that are not uploaded
+  std::string sending_;            // the backup that is being uploaded
   std::uint64_t files_ = 0;
   std::optional<Clock::time_point> listed_;  // when the last successful listing began
   std::optional<Clock::time_point> listing_began_;
@@ -150,6 +162,13 @@ bool is_ready(const std::future<T>& future) {
 void append(Catalog& to, const Catalog& files) {
   to.backups.insert(to.backups.end(), files.backups.begin(), files.backups.end());
   to.pieces.insert(to.pieces.end(), files.pieces.begin(), files.pieces.end());
+}
+
+std::vector<std::string> paths_of(const Catalog& files) {
+  std::vector<std::string> paths;
+  std::ranges::transform(files.backups, std::back_inserter(paths), &Backup::path);
+  std::ranges::transform(files.pieces, std::back_inserter(paths), &Piece::path);
+  return paths;
 }
 
 /// Writes a segment with the entries of `range`. It ends where times become wrong or right, so that the names
@@ -248,10 +267,24 @@ Outcome<void> Sender::send(const MarkerPlan& plan) const {
                 ": the encryption has changed; until they expire, earlier files remain unencrypted or "
                 "readable with their old key");
   }
+  for (const EndMarker& end : plan.ends)
+    TRY(send_marker(remote_stem(end),
+                    "The name of this file says that a restored cluster has replaced this one."));
   if (plan.fence) TRY(send_marker(remote_stem(*plan.fence), "The newest backups need kvsnap 0.2 or later."));
   if (plan.entry && IndexSet(local.pieces).reach(*plan.entry - 1) >= *plan.entry)
     TRY(send(IndexSet::Range(*plan.entry, *plan.entry), Form::kShortName));
   return {};
+}
+
+std::optional<Confirmed> Sender::confirmed() const {
+  const auto period = newest_period(stored, {own.cluster, branch});
+  std::optional<Confirmed> newest;
+  for (const Confirmed& one : local.confirmations) {
+    if (period && one.index <= period->last && local.is_past(one.time) &&
+        (!newest || one.time > newest->time))
+      newest = {.cluster = own.cluster, .branch = branch, .index = one.index, .time = one.time};
+  }
+  return newest;
 }
 
 Uploader::Uploader(const std::string& directory, Remote remote, UploadSettings settings)
@@ -280,12 +313,18 @@ Outcome<std::uint64_t> Uploader::run_once() {
     if (round == 1) TRY(look());
     TRY(send_newest());
     while (start_older()) TRY(finish_older());
+    if (round == 1) TRY(confirm_if_needed());
     if (files_ > before && round == 3) break;
     if (files_ > before) continue;
     note_progress();
     start_tidying();
     const bool has_merged = tidying_.get();
-    if (!has_lost_files_.exchange(false) && (!has_merged || round == 3)) return files_;
+    if (!has_lost_files_.exchange(false) && (!has_merged || round == 3)) {
+      for (const Outcome<void>& checked : {check_choice(), check_damage_is_replaced()}) {
+        if (!checked) print_warning(checked.error().text);
+      }
+      return files_;
+    }
   }
   return refuse(kExitUnavailable, remote_.place() + ": does not list the files that were uploaded");
 }
@@ -295,6 +334,7 @@ Outcome<void> Uploader::run_round() {
   next_round_ = Clock::now() + settings_.interval;
   TRY(look());
   Outcome<void> sent = send_newest([this] { note_progress(); });  // under load, a round has several
+  if (sent && needs_tidying_) sent = confirm_if_needed();         // after each listing
   note_progress();
   if (listed_ && needs_tidying_ && (!tidying_.valid() || is_ready(tidying_))) start_tidying();
   while ((older_.valid() || start_older()) && older_.wait_until(next_round_) == std::future_status::ready) {
@@ -302,7 +342,10 @@ Outcome<void> Uploader::run_round() {
     note_progress();
     if (Clock::now() >= next_round_) break;
   }
-  return sent ? last_listing_ : sent;
+  TRY(sent);
+  TRY(last_listing_);
+  TRY(check_choice());
+  return older_.valid() ? Outcome<void>() : check_damage_is_replaced();
 }
 
 void Uploader::keep_listing() {
@@ -350,12 +393,54 @@ void Uploader::take_listing(Catalog listing) {
   append(stored_, recent_);
   listed_ = listing_began_;
   needs_tidying_ = true;
+  broken_ = {};
+  set_damaged_aside();
+  damage_.keep_only(paths_of(broken_));
+}
+
+void Uploader::set_damaged_aside() {
+  const DamageNotes earlier = std::exchange(damage_, DamageNotes(settings_.work));
+  if (damage_.has_more_than(earlier)) remote_.draw_new_writer();
+  append(broken_, take_files(stored_, [this](const std::string& name) { return damage_.has(name); }));
+}
+
+Outcome<void> Uploader::confirm_if_needed() {
+  const Sender sender = sender_for(cluster_);
+  const auto confirmed = sender.confirmed();
+  if (!confirmed || IndexSet(sender.local.pieces).reach(confirmed->index - 1) < confirmed->index ||
+      !needs_confirmation(stored_, history_of(*confirmed), *confirmed))
+    return {};
+  TRY_ASSIGN(const Catalog sent, sender.send(IndexSet::Range(confirmed->index, confirmed->index)));
+  add_sent(sent);
+  print_warning(remote_.place() + ": has later files that cluster " + id_text(cluster_) +
+                " has not uploaded, so a restore may need --history; see: kvsnap status " +
+                shell_word(remote_.place()));
+  return {};
+}
+
+Outcome<void> Uploader::check_choice() const {
+  const auto own = std::ranges::find(branches_, cluster_, [](const auto& one) { return one.first.cluster; });
+  if (own == branches_.end()) return {};
+  const auto chosen = check_chosen(stored_, {cluster_, own->second});
+  return chosen ? Outcome<void>() : refuse(kExitData, remote_.place() + ": " + chosen.error().text());
+}
+
+Outcome<void> Uploader::check_damage_is_replaced() const {
+  const Catalog damaged = part_of(broken_, cluster_);
+  const std::vector<std::string> replaced = replaced_files(damaged, stored_);
+  for (const std::string& name : paths_of(damaged)) {
+    if (std::ranges::count(replaced, name) != 0) continue;
+    return refuse(kExitData, remote_.place() + ": " + name + " is damaged, and " + directory_.root() +
+                                 " cannot replace it; to end this error, delete it on the remote");
+  }
+  return {};
 }
 
 Outcome<void> Uploader::look() {
   TRY_ASSIGN(recipients_, Recipients::read(settings_.recipients));
   TRY_ASSIGN(local_, directory_.read());
   stored_.now = local_.now;
+  set_damaged_aside();
   cluster_ = newest_history(local_).cluster;
   std::set<std::uint64_t> clusters;
   for (const Backup& one : local_.backups) clusters.insert(one.cluster);
@@ -466,6 +551,8 @@ Outcome<void> Uploader::finish_older() {
   if (!sent && sent.error().exit == kExitData) damaged_.insert(sending_);
   if (!sent) return refuse(sent.error());
   add_sent(*sent);
+  // The next listing lets an end marker follow, and damaged files go.
+  if (!sent->backups.empty()) next_listing_ = std::min(next_listing_, Clock::now() + settings_.interval);
   return {};
 }
 
@@ -478,7 +565,11 @@ void Uploader::start_tidying() {
   Catalog listed = part_of(stored_, cluster_);
   std::erase_if(listed.backups, [&](const Backup& one) { return unlisted.contains(one.path); });
   std::erase_if(listed.pieces, [&](const Piece& one) { return unlisted.contains(one.path); });
-  const auto tidy = [this](const Sender& sender, const Catalog& files, const MarkerPlan& markers) {
+  const Catalog damaged = part_of(broken_, cluster_);
+  // Those without a replacement expire like incomplete files.
+  for (const Backup& one : damaged.backups) listed.unfinished.push_back({one.cluster, one.time, one.path});
+  for (const Piece& one : damaged.pieces) listed.unfinished.push_back({one.cluster, one.written, one.path});
+  const auto tidy = [this, damaged](const Sender& sender, Catalog files, const MarkerPlan& markers) {
     if (const auto marked = sender.send(markers); !marked)
       warn_rarely("marker", marked.error().text + "; it is tried again");
     std::vector<std::string> names =
@@ -487,6 +578,10 @@ void Uploader::start_tidying() {
       std::ranges::copy(expired_files(files, expiry_cutoff(files, *settings_.keep_days)),
                         std::back_inserter(names));
     std::ranges::copy(markers.obsolete, std::back_inserter(names));
+    for (const std::string& name : replaced_files(damaged, files)) {
+      if (std::ranges::count(names, name) == 0) names.push_back(name);
+    }
+    append(files, damaged);
     delete_replaced(files, names);
     const auto span = static_cast<std::uint64_t>((kRoundsPerMerge * settings_.interval).count());
     bool has_merged = false;
@@ -500,6 +595,12 @@ void Uploader::start_tidying() {
   };
   Sender sender = sender_for(cluster_);
   MarkerPlan markers = plan_markers(stored_, {cluster_, sender.branch}, recipients_.id());
+  for (EndMarker end : succeeded_histories(local_)) {
+    const auto branch = branches_.find(history_of(end));
+    if (branch == branches_.end()) continue;
+    end.branch = branch->second;
+    if (lacks_end_marker(stored_, end)) markers.ends.push_back(end);
+  }
   tidying_ = std::async(std::launch::async, tidy, std::move(sender), std::move(listed), std::move(markers));
 }
 
@@ -538,14 +639,15 @@ void Uploader::note_progress() {
   if (directory_.current(cluster_) != sender.own) return;
   if (leave_out_cold(sender.stored) > 0)
     warn_hourly(remote_.place() + ": has files in cold storage such as Glacier, which do not count");
-  for (Confirmed one : sender.local.confirmations) {
-    one.branch = sender.branch;
-    sender.stored.confirmations.push_back(one);
+  Outcome<void> noted;
+  if (const auto confirmed = sender.confirmed()) {
+    sender.stored.confirmations.push_back(*confirmed);
+    if (settings_.remote_id != 0) noted = note_confirmed(settings_.work, *confirmed);
   }
   const std::uint64_t until =
-      newest_period(sender.stored, {cluster_, sender.branch}).value_or(Period()).until;
-  if (const auto noted = note_uploaded(settings_.work, sender.own, until, settings_.remote_id); !noted)
-    warn_rarely("note", noted.error().text);
+      check_choice() ? newest_period(sender.stored, {cluster_, sender.branch}).value_or(Period()).until : 0;
+  if (noted) noted = note_uploaded(settings_.work, sender.own, until, settings_.remote_id);
+  if (!noted) warn_rarely("note", noted.error().text);
   // The archive lags behind the cluster, and that time is at risk too.
   const std::uint64_t now = raft::wall_clock_now();
   const std::chrono::milliseconds age(now - std::min(now, until));

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <array>
 #include <random>
 #include <set>
 
@@ -105,6 +107,65 @@ TEST(Catalog, ARestoredClusterReplacesThoseThatEndedBeforeIt) {
   catalog.confirmations.push_back({.cluster = 2, .index = 80, .time = 99'000});
   catalog.confirmations.push_back({.cluster = 1, .index = 60, .time = 90'000});
   EXPECT_EQ(chosen_for(catalog, {}), "invalid-argument") << "both have been running";
+}
+
+/// Cluster 1 is silent after second 70. Cluster 2 was restored from it, and has files from second 80 to 90.
+Catalog remote_with_a_rehearsal() {
+  Catalog catalog = with_a_gap();
+  catalog.is_remote = true;
+  catalog.backups.push_back(backup_at(80, 2));
+  catalog.backups.back().revision += kFixedIncrease;
+  catalog.pieces.push_back(piece_of(81, 90, 2));
+  return catalog;
+}
+
+TEST(Catalog, SilenceOnARemoteDoesNotEndAHistory) {
+  const Catalog catalog = remote_with_a_rehearsal();
+  EXPECT_EQ(chosen_for(catalog, {}), "invalid-argument");
+  EXPECT_EQ(chosen_for(catalog, {.time = 85'000}), "invalid-argument");
+  EXPECT_EQ(chosen_for(catalog, {.time = 60'000}), "50 ") << "the other one had not begun";
+  EXPECT_EQ(chosen_for(catalog, {.cluster = 1}), "50 ");
+  EXPECT_EQ(chosen_for(catalog, {.cluster = 2, .time = 85'000}), "80 ");
+  EXPECT_TRUE(check_chosen(catalog, {1}) && check_chosen(catalog, {2})) << "a question loses nothing";
+}
+
+TEST(Catalog, AHistoryEndsWithAMarkerOrWhenItsSuccessorHasRunForDays) {
+  Catalog marked = remote_with_a_rehearsal();
+  const EndMarker end = succeeded_histories(marked).at(0);
+  EXPECT_TRUE(lacks_end_marker(marked, end));
+  marked.end_markers = parse_listing("5 " + stored_name(remote_stem(end), 5, true, 7)).end_markers;
+  EXPECT_FALSE(lacks_end_marker(marked, end));
+  Catalog later = remote_with_a_rehearsal();
+  later.pieces.push_back(piece_of(91, 180'000, 2));
+  for (Catalog& catalog : std::array{marked, later}) {
+    EXPECT_EQ(chosen_for(catalog, {}), "80 ");
+    EXPECT_EQ(chosen_for(catalog, {.time = 85'000}), "80 ");
+    EXPECT_FALSE(check_chosen(catalog, {1})) << "it must not be called complete";
+    const Confirmed alive{.cluster = 1, .index = 60, .time = 82'000};
+    EXPECT_FALSE(needs_confirmation(catalog, {1}, {.cluster = 1, .index = 60, .time = 75'000}));
+    EXPECT_TRUE(needs_confirmation(catalog, {1}, alive));
+    catalog.confirmations.push_back(alive);
+    EXPECT_EQ(chosen_for(catalog, {}), "invalid-argument");
+    EXPECT_TRUE(check_chosen(catalog, {1}));
+    EXPECT_FALSE(needs_confirmation(catalog, {1}, {.cluster = 1, .index = 60, .time = 99'000}))
+        << "once is enough";
+  }
+}
+
+TEST(Catalog, ADamagedFileIsReplacedWhenOthersHaveAllItsStates) {
+  const auto is_replaced = [](const std::string& name, const std::vector<Piece>& sent_again) {
+    Catalog intact = with_a_gap();
+    const Catalog damaged = take_files(intact, [&](const std::string& path) { return path == name; });
+    std::ranges::copy(sent_again, std::back_inserter(intact.pieces));
+    return replaced_files(damaged, intact) == std::vector{name};
+  };
+  EXPECT_TRUE(is_replaced("backup 20", {}));
+  EXPECT_FALSE(is_replaced("backup 10", {}));
+  EXPECT_FALSE(is_replaced("backup 50", {}));
+  EXPECT_FALSE(is_replaced("from 16", {piece_of(21, 30)}));
+  EXPECT_TRUE(is_replaced("from 16", {piece_of(21, 30), piece_of(16, 20)}));
+  EXPECT_TRUE(is_replaced("from 1", {piece_of(11, 15)}))
+      << "the entries before the first backup are not needed";
 }
 
 TEST(Catalog, ATimeInTheFutureEndsNoPeriodAndIsNamed) {
@@ -213,15 +274,18 @@ TEST(RemoteNames, OnlyCompleteFilesWithOwnNamesAreListed) {
 
 TEST(RemoteNames, AFileThatIsNotUnderstoodPreventsTheNewestStateOnlyIfItMayBeNewer) {
   const std::string known = "5 1970-01-01T000010Z-c1-10-10.snap.5\n5 log/c1-11-12-12000.kvlog.5\n5 ";
-  for (const char* name : {"log/c1-13-13-12000.kvlog.5.zst", "log/v2.kvlog", "log/c2-1-2-13000.other",
-                           "1970-01-01T000013Z.v2"}) {
+  for (const char* name :
+       {"log/c1-13-13-12000.kvlog.5.zst", "log/v2.kvlog", "log/c2-1-2-13000.other", "1970-01-01T000013Z.v2",
+        "log/00000000000000c1-00000000000000000013-000000000000000a.kvlog"}) {
     const Catalog listed = parse_listing(known + name);
     ASSERT_FALSE(choose_backups(listed, {})) << name;
     EXPECT_EQ(choose_backups(listed, {}).error().where, name);
     EXPECT_TRUE(choose_backups(listed, {.revision = 11}));
+    EXPECT_FALSE(check_chosen(listed, {0xc1}));
   }
   for (const char* name :
-       {"notes.txt", "log/c1-11-12-12000.kvlog.5.sha256", "other/1970-01-01T000013Z-c2-1-1.snap.5"}) {
+       {"notes.txt", "log/c1-11-12-12000.kvlog.5.sha256", "other/1970-01-01T000013Z-c2-1-1.snap.5",
+        "log/00000000000000c1-00000000000000000012-000000000000000a.kvlog"}) {
     const Catalog listed = parse_listing(known + name);
     EXPECT_TRUE(choose_backups(listed, {})) << name;
     EXPECT_EQ(listed.damage.size(), 1U);

@@ -83,7 +83,9 @@ bool BaseBackups::poll(std::uint64_t last, std::size_t gaps) {
 }
 
 bool BaseBackups::has_lost_files() {
-  bool has_lost = false;
+  const DamageNotes earlier = std::exchange(damage_, DamageNotes(BackupDirectory(places_.archive).root()));
+  bool has_lost = damage_.has_more_than(earlier);
+  doubts_backup_ = doubts_backup_ || has_lost;
   for (const auto& [path, before] : std::exchange(files_, backups_and_segments(places_.archive))) {
     const auto found = files_.find(path);
     // Segments grow.

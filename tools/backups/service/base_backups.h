@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "libkv/backup/archive.h"
+#include "tools/backups/notes.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools {
@@ -35,7 +36,7 @@ class BaseBackups {
   [[nodiscard]] const Outcome<void>& last_attempt() const { return last_attempt_; }
 
  private:
-  /// Whether a file was deleted or overwritten since the last call.
+  /// Whether a file was deleted, overwritten or found to be damaged since the last call.
   bool has_lost_files();
 
   const ArchivePlaces places_;
@@ -43,6 +44,7 @@ class BaseBackups {
   std::chrono::steady_clock::time_point next_check_;
   std::size_t gaps_ = 0;  // when the last check began
   std::map<std::string, kv::backup::FileState> files_;
+  DamageNotes damage_;
   bool doubts_backup_ = false;  // so the next check reads all of it
   Outcome<void> last_attempt_;
   std::atomic<bool> has_base_ = false;

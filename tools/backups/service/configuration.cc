@@ -7,7 +7,6 @@
 #include <cstdlib>
 #include <iostream>
 #include <limits>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -27,12 +26,6 @@ using namespace kv::backup;
 namespace {
 
 constexpr std::chrono::minutes kWarnAgainAfter{1};
-
-std::string_view plain_remote(std::string_view place) {
-  if (place.starts_with(kRemotePrefix)) place.remove_prefix(kRemotePrefix.size());
-  while (place.ends_with('/')) place.remove_suffix(1);
-  return place;
-}
 
 }  // namespace
 
@@ -59,10 +52,6 @@ std::optional<BackupSettings> settings_of_directory(const std::string& directory
   if (real != resolved_path(settings->backup_dir) && real != resolved_path(settings->archive()))
     return std::nullopt;
   return settings;
-}
-
-bool is_configured_remote(const BackupSettings& settings, const std::string& place) {
-  return !settings.remote.empty() && plain_remote(place) == plain_remote(settings.remote);
 }
 
 void export_environment(const BackupSettings& settings) {

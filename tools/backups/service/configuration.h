@@ -20,8 +20,6 @@ Outcome<void> check_settings(const BackupSettings& settings);
 Outcome<BackupSettings> machine_settings();
 /// Returns the settings, also invalid ones, if `directory` is their BACKUP_DIR or the archive in it.
 std::optional<BackupSettings> settings_of_directory(const std::string& directory);
-/// `place` may have the prefix "rclone:".
-bool is_configured_remote(const BackupSettings& settings, const std::string& place);
 /// Sets the variables for rclone. Call it before starting threads.
 void export_environment(const BackupSettings& settings);
 

@@ -5,10 +5,9 @@
 
 #include "libkv/backup/report.h"
 #include "libkv/directory/backup_notes.h"
-#include "libraft/base/checksum.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/wall_clock.h"
 #include "tools/backups/service/file_lock.h"
-#include "tools/common/output/text.h"
 
 namespace tools {
 
@@ -16,20 +15,17 @@ using namespace kv::backup;
 
 namespace {
 
-constexpr const char* kUploadPrefix = ".upload-";
-
 std::uint64_t noted_time(const std::string& work, const History& history,
                          std::optional<std::uint64_t> remote_id = {}) {
   const auto note = kv::read_note(work + kUploadNoteFile, 4);
   if (!note || History{(*note)[0], (*note)[1]} != history) return 0;
+  // The uploader has not judged the remote with this damage yet.
+  const std::uint64_t damaged = DamageNotes(work).newest_time();
+  if (damaged > file_state(work + kUploadNoteFile).written && damaged <= raft::wall_clock_now()) return 0;
   return !remote_id || (*note)[3] == *remote_id ? (*note)[2] : 0;
 }
 
 }  // namespace
-
-std::string upload_directory(const BackupDirectory& directory, const std::string& remote) {
-  return directory.root() + "/" + kUploadPrefix + id_text(raft::checksum(remote));
-}
 
 Outcome<void> note_uploaded(const std::string& work, const History& history, std::uint64_t until,
                             std::uint64_t remote_id) {

@@ -7,13 +7,12 @@
 #include <string>
 
 #include "libkv/backup/backup_directory.h"
+#include "tools/backups/notes.h"
 #include "tools/backups/service/configuration.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools {
 
-/// Returns the work directory of the uploader for one remote.
-std::string upload_directory(const kv::backup::BackupDirectory& directory, const std::string& remote);
 /// In a work directory: the uploader's lock, and its note.
 inline constexpr const char* kUploadLockFile = "/lock";
 inline constexpr const char* kUploadNoteFile = "/complete";

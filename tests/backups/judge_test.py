@@ -1,0 +1,185 @@
+#!/usr/bin/env python3
+"""The report, the test and the restore agree about a destination, and what one of them learns counts for all."""
+
+import json
+import os
+import re
+import shutil
+import sys
+import time
+import unittest
+from datetime import datetime
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+import testenv
+from backups import DATA, LIMIT, NO, USAGE, BackupTest, end, start
+from waiting import wait_until
+
+TEMPORARY = 75
+
+
+def eventually(condition, what):
+    wait_until(lambda: condition() or time.sleep(0.2), what, seconds=90)
+
+
+def rot(path):
+    """Changes a byte, but neither the size nor the time of the file."""
+    before = path.stat()
+    with open(path, "r+b") as file:
+        file.seek(-40, os.SEEK_END)
+        flipped = bytes([file.read(1)[0] ^ 1])
+        file.seek(-40, os.SEEK_END)
+        file.write(flipped)
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+
+
+class Judge(BackupTest):
+    def setUp(self):
+        super().setUp()
+        self.storage, self.file = self.directory / "storage", self.directory / "settings"
+        self.remote = f"rclone:{self.storage}"
+        self.storage.mkdir()
+        [self.server] = self.members("a")
+        self.file.write_text(f"DATA_DIR={self.server.data_dir}\nBACKUP_DIR={self.backups}\nREMOTE={self.storage}\nENCRYPT_TO=none\n"
+                             "UPLOAD_INTERVAL=500ms\n")
+        self.environment = {"KVSNAP_CONFIG": str(self.file), "RCLONE_CONFIG": "", "TMPDIR": str(self.directory)}
+        self.server.environment = dict(self.environment)
+        start([self.server])
+        self.put(self.server, "production")
+
+    def put(self, server, owner):
+        self.run_tool("kvctl", "put", "owner", owner, "--endpoints", server.endpoint, "--timeout=60s")
+
+    def report(self):
+        return json.loads(self.run_tool("kvsnap", "status", "-w", "json", code=None))
+
+    def state_in_metrics(self, step):
+        found = re.search(rf'^kvd_backup_step_state{{(?=.*step="{step}").*state="(.*?)"', self.server.http("/metrics", timeout=30)[1],
+                          re.MULTILINE)
+        return found and found[1]
+
+    def remote_until(self):
+        [until] = (one["complete_until"] for one in self.report()["destinations"] if one["place"] == "remote")
+        return until
+
+    def wait_until_well(self):
+        now = time.time()
+
+        def is_well():
+            until = self.remote_until()
+            return until and datetime.fromisoformat(until).timestamp() > now and {one["state"] for one in self.report()["steps"]} == {"ok"}
+
+        eventually(is_well, self.report)
+
+    def serve(self):
+        service = self.launch(testenv.binary("kvsnap"), "serve")
+        self.wait_until_well()
+        return service
+
+    def restored_elsewhere(self, *options, **expected):
+        """Restores the remote on a machine that has no settings."""
+        own, self.environment = self.environment, self.environment | {"KVSNAP_CONFIG": str(self.directory / "absent")}
+        try:
+            return self.restored(self.remote, *options, **expected)
+        finally:
+            self.environment = own
+
+    def restore_member(self, server, source):
+        self.run_tool("kvsnap", "restore", source, "--data-dir", server.data_dir, "--name", server.name,
+                      "--initial-cluster", server.initial_cluster)
+        start([server])
+
+    def test_a_rehearsal_does_not_replace_an_idle_cluster(self):
+        end(self.serve())
+        cluster, other = self.report()["cluster"], self.directory / "other"
+        [spare] = self.members("b")
+        self.restore_member(spare, self.remote)
+        self.put(spare, "rehearsal")
+        self.run_tool("kvsnap", "backup", spare.data_dir, "--to", other)
+        self.run_tool("kvsnap", "upload", other, "--remote", self.storage)
+        during = json.loads(self.run_tool("kvsnap", "status", other, "-w", "json"))["periods"][0]["until"]
+        for options in ((), ("--at", during)):
+            self.restored_elsewhere(*options, code=USAGE)
+            self.assertIn("--history", self.said)
+        # The service tells the remote that its cluster has lived through the rehearsal.
+        self.serve()
+        eventually(lambda: self.restored_elsewhere("--history", cluster, "--at", during, code=None), lambda: self.said)
+        self.assertEqual(self.restored_elsewhere("--history", cluster, "--at", during), {"owner": "production"})
+        self.restored_elsewhere(code=USAGE)
+
+    def test_a_restore_on_the_machine_of_the_service_ends_the_old_history(self):
+        self.serve()
+        self.server.kill()
+        shutil.rmtree(self.server.data_dir)
+        self.restore_member(self.server, self.backups)
+        self.put(self.server, "successor")
+        eventually(lambda: self.restored_elsewhere(code=None) == {"owner": "successor"}, lambda: self.said)
+
+    def test_the_report_promises_what_a_restore_accepts(self):
+        self.serve()
+        self.wait_until_well()
+        until = self.remote_until()
+        self.assertEqual(self.restored(self.remote, "--at", until), {"owner": "production"})
+        self.restored_elsewhere("--at", until, code=LIMIT)
+        self.assertIn("if the cluster was idle", self.said)
+
+        for file in (*self.backups.glob("log/*.kvlog"), *self.backups.glob("log/*.snap")):
+            shutil.copy(file, self.storage / "log")
+        self.put(self.server, "later")
+        self.wait_until_well()
+        self.assertEqual(self.restored_elsewhere(), {"owner": "later"})
+        self.assertEqual(self.restored(self.storage), {"owner": "later"})
+        unknown = self.storage / "2099-01-01T000000Z-v2"
+        unknown.write_text("a later format")
+        self.restored_elsewhere(code=DATA)
+        eventually(lambda: self.remote_until() is None and self.state_in_metrics("upload") == "failed", self.report)
+        self.run_tool("kvsnap", "status", self.remote, code=DATA)
+        unknown.rename(self.backups / "2099-01-01T000000Z.snap")
+        eventually(lambda: self.state_in_metrics("upload") == "ok" and self.state_in_metrics("test") == "failed", self.report)
+        self.run_tool("kvsnap", "status", code=DATA)
+
+    def test_damage_that_a_command_finds_is_repaired_or_reported(self):
+        self.serve()
+        [first] = self.storage.glob("*.snap.*")
+        rot(first)
+        self.restored(self.remote, code=DATA)
+        eventually(lambda: not first.exists(), self.report)
+        self.assertEqual(self.restored_elsewhere(), {"owner": "production"})
+
+        [older] = self.storage.glob("*.snap.*")
+        self.put(self.server, "later")
+        self.run_tool("kvsnap", "backup")
+        eventually(lambda: len(list(self.storage.glob("*.snap.*"))) == 2, self.report)
+        rot(older)
+        self.run_tool("kvsnap", "test", code=DATA)
+        self.assertIn(f"{older.name} is damaged", self.said)
+        eventually(lambda: not older.exists(), self.report)
+        self.assertEqual(self.restored_elsewhere("--rev=2"), {"owner": "production"})
+
+        [newest] = self.backups.glob("*.snap")
+        rot(newest)
+        self.run_tool("kvsnap", "status", code=DATA)
+        eventually(lambda: len(list(self.backups.rglob("*.snap"))) == 3, "a new backup")
+        newest.unlink()
+        self.wait_until_well()
+
+        [oldest, *_], [base, *_] = sorted(self.storage.glob("*.snap.*")), sorted(self.backups.glob("log/*.snap"))
+        base.unlink()
+        rot(oldest)
+        self.run_tool("kvsnap", "test", code=DATA)
+        eventually(lambda: self.state_in_metrics("upload") == "failed", self.report)
+        self.run_tool("kvsnap", "status", code=NO)
+        self.assertIn("cannot replace it", self.said)
+
+    def test_setup_without_systemd_tells_the_truth_about_the_service(self):
+        self.run_tool("kvsnap", "setup")
+        self.assertIn("service: stopped", self.run_tool("kvsnap", "status", code=NO))
+        self.serve()
+        self.run_tool("kvsnap", "setup", "--keep-days=3", code=TEMPORARY)
+        self.assertIn("stop that kvsnap serve", self.said)
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=1)

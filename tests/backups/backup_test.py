@@ -344,6 +344,34 @@ class Backups(BackupTest):
         self.run_tool("kvsnap", "test", self.backups, "--data-dir", a.data_dir, "--timeout", "100ms", code=UNAVAILABLE)
         self.assertEqual(list(self.backups.glob("*.snap*")), [backup])
 
+    def test_a_snapshot_is_current_or_marked(self):
+        a, b = pair = self.members("ab")
+        [healthy] = self.members("c")
+        start([*pair, healthy])
+        put(a, "stale", "stale")
+        put(healthy, "current")
+        b.kill()
+        file, converted = self.directory / "saved", self.directory / "converted"
+
+        def save(*servers) -> bool:
+            """Returns whether the file is marked."""
+            printed = self.run_tool("kvctl", "snapshot", "save", file, "--endpoints", ",".join(one.endpoint for one in servers))
+            self.assertRegex(printed, r"^Snapshot saved at \S+\nServer version \S+\n$")
+            has_warned = "may lack acknowledged writes" in self.said
+            self.assertEqual("\nunconfirmed " in self.run_tool("kvsnap", "info", file), has_warned)
+            return has_warned
+
+        self.assertTrue(save(b, a))
+        self.assertEqual(set(self.restored(file)), {"stale"})
+        self.assertIn("may lack acknowledged writes", self.said)
+        self.run_tool("kvsnap", "convert", file, converted, "--format=etcd")
+        self.assertTrue(json.loads(self.run_tool("kvsnap", "info", converted, "-w", "json"))["unconfirmed"])
+        # The member without a quorum comes first, and has the higher revision.
+        self.assertFalse(save(a, healthy))
+        self.assertEqual(set(self.keys_in(file)), {"current"})
+        shutil.copy(file, converted)
+        self.assertNotIn("unconfirmed", self.run_tool("kvsnap", "info", converted), "the mark is that of another file")
+
     def test_only_own_files_expire_and_never_the_last_backup_that_can_be_restored(self):
         server = self.one_member()
         made = []

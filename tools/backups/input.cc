@@ -14,6 +14,7 @@
 #include "libkv/etcd/log_reader.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/node/snapshot.h"
+#include "tools/backups/current_member.h"
 #include "tools/backups/place.h"
 #include "tools/common/cluster/connection.h"
 #include "tools/common/cluster/sources.h"
@@ -60,6 +61,9 @@ class FileInput final : public Input {
     return {};
   }
   [[nodiscard]] std::uint64_t bytes_total() const override { return total_; }
+  [[nodiscard]] bool is_unconfirmed() const override {
+    return is_file_ && fd_ != STDIN_FILENO && has_unconfirmed_mark(name());
+  }
 
  private:
   const int fd_;
@@ -70,19 +74,25 @@ class FileInput final : public Input {
 
 class MemberInput final : public Input {
  public:
-  MemberInput(kv::client::Settings settings, std::string url)
-      : Input(std::move(url)), client_(std::move(settings)) {}
+  MemberInput(const kv::client::Client& cluster, const SnapshotSourceChoice& source, std::string url)
+      : Input(std::move(url)),
+        is_confirmed_(source.confirmed.has_value()),
+        client_(cluster, source.settings) {}
+
+  [[nodiscard]] bool is_unconfirmed() const override { return !is_confirmed_; }
 
   Outcome<std::string> next() override {
     for (;;) {
       auto part = outcome_of(download_.next());
       if (!part) return refuse(part.error().exit, name() + ": " + part.error().text);
+      if (!*part && !is_confirmed_) print_warning(name() + kUnconfirmedText);
       if (!*part) return std::string();
       if (!(*part)->blob().empty()) return std::move(*(*part)->mutable_blob());
     }
   }
 
  private:
+  const bool is_confirmed_;
   kv::client::Client client_;
   kv::client::SnapshotDownload download_{client_};
 };
@@ -101,7 +111,10 @@ Outcome<std::unique_ptr<Input>> open_member(const std::string& place,
                  ? settings_of_context(place.substr(kContextScheme.size()), process_environment,
                                        read_password_from_terminal)
                  : settings_for_member(place, context, process_environment, read_password_from_terminal));
-  return std::make_unique<MemberInput>(std::move(settings), place);
+  kv::client::Client cluster(std::move(settings));
+  const auto source = choose_snapshot_source(cluster);
+  if (!source) return refuse(source.error().exit, place + ": " + source.error().text);
+  return std::make_unique<MemberInput>(cluster, *source, place);
 }
 
 constexpr const char* kEtcdDatabase = "/member/snap/db";
@@ -159,6 +172,7 @@ class EtcdInput final : public Input {
     TRY_ASSIGN(source_, open_etcd_source(name()));
     return {};
   }
+  [[nodiscard]] bool is_unconfirmed() const override { return has_unconfirmed_mark(name()); }
 
  private:
   std::unique_ptr<raft::SnapshotSource> source_;
@@ -236,6 +250,8 @@ Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const std::s
   if (names_member(path)) return open_member(path, std::nullopt);
   if (is_remote(path))
     return refuse(kExitNoInput, path + ": is no local snapshot; to read a remote, use kvsnap restore first");
+  if (std::error_code ignored; fs::is_regular_file(path, ignored) && has_unconfirmed_mark(path))
+    print_warning(path + kUnconfirmedText);
   if (is_from_etcd(path)) return open_etcd(path);
   if (std::error_code ignored; fs::is_directory(path, ignored)) return open_directory(path, log);
   TRY_ASSIGN(const int fd, open_for_reading(path));

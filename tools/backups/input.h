@@ -54,6 +54,8 @@ class Input {
   }
   /// Checks what read() does not read. Called after the end.
   [[nodiscard]] virtual Outcome<void> verify_rest() { return {}; }
+  /// Whether it comes from a member that could not prove that it was current (current_member.h).
+  [[nodiscard]] virtual bool is_unconfirmed() const { return false; }
   /// Returns the name of the input in messages.
   [[nodiscard]] const std::string& name() const { return name_; }
 

@@ -5,6 +5,7 @@
 
 #include "libkv/etcd/database_writer.h"
 #include "libkv/snapshot/digest.h"
+#include "tools/backups/current_member.h"
 #include "tools/backups/input.h"
 #include "tools/backups/summary.h"
 #include "tools/common/files/atomic_file.h"
@@ -68,8 +69,12 @@ Outcome<void> convert(const ParsedOptions& parsed) {
   } else {
     TRY(read_summary(*input, {.activity = "converting", .copy = &file}));
   }
+  const bool is_unconfirmed = input->is_unconfirmed();  // the file may replace its source
   TRY(file.finish());
-  if (!file.is_stream()) std::cout << to << ": saved\n";
+  if (file.is_stream()) return {};
+  if (const auto marked = set_unconfirmed_mark(to, is_unconfirmed); !marked)
+    print_warning(marked.error().text);
+  std::cout << to << ": saved\n";
   return {};
 }
 

@@ -7,6 +7,7 @@
 #include "libkv/mvcc/read/history_hasher.h"
 #include "libraft/base/text.h"
 #include "libraft/core/describe.h"
+#include "tools/backups/current_member.h"
 #include "tools/backups/input.h"
 #include "tools/backups/summary.h"
 #include "tools/common/cluster/url.h"
@@ -51,7 +52,7 @@ void print_text(const std::string& name, const SnapshotSummary& found) {
   }
 }
 
-void print_json(const SnapshotSummary& found) {
+void print_json(const SnapshotSummary& found, bool is_unconfirmed) {
   const kv::SnapshotHeader& header = found.header;
   JsonWriter json;
   json.begin_object().key("format").unsigned_number(kv::kSnapshotFormat);
@@ -75,6 +76,7 @@ void print_json(const SnapshotSummary& found) {
     json.strings("peer_urls", member.peer_urls).end_object();
   }
   json.end_array();
+  if (is_unconfirmed) json.key("unconfirmed").boolean(true);
   std::printf("%s\n", json.end_object().text().c_str());
 }
 
@@ -87,8 +89,11 @@ Outcome<void> info(const ParsedOptions& parsed) {
   TRY_ASSIGN(const SnapshotSummary found, read_summary(*input));
   if (format == kSimple) {
     print_text(input->name(), found);
+    // The lines for a running member are those of earlier releases; a warning tells about it.
+    if (has_unconfirmed_mark(parsed.arguments().front()))
+      line("unconfirmed", "saved without a quorum; may lack acknowledged writes");
   } else {
-    print_json(found);
+    print_json(found, input->is_unconfirmed());
   }
   return {};
 }

@@ -5,6 +5,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/snapshot.h"
+#include "tools/backups/current_member.h"
 #include "tools/backups/snapshot_status.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/atomic_file.h"
@@ -28,11 +29,13 @@ Outcome<ExitCode> run_save(Context& context) {
   const std::string format = is_chosen ? context.options.text("format") : "etcd";
   AtomicFile file(path);
   TRY(file.open());
+  TRY_ASSIGN(const SnapshotSourceChoice source, choose_snapshot_source(context.client));
   SnapshotVerifier verifier;
   std::string version;
   {
     Progress progress(context.progress(), "saving", "bytes");
-    SnapshotDownload download(context.client, {.format = format});
+    Client member(context.client, source.settings);
+    SnapshotDownload download(member, {.format = format});
     for (;;) {
       TRY_ASSIGN(const auto part, download.next());
       if (!part) break;
@@ -42,13 +45,20 @@ Outcome<ExitCode> run_save(Context& context) {
       TRY(file.write(part->blob()));
     }
   }
-  TRY(verifier.finish());
+  TRY_ASSIGN(const kv::EndMark end, verifier.finish());
   if (format == "etcd" && !verifier.is_etcd()) {
     return refuse(kExitProtocol,
                   "this server does not support --format etcd; save the snapshot without it, and "
                   "convert it: kvsnap convert --format etcd");
   }
   TRY(file.finish());
+  // Behind a load balancer, the snapshot can come from another member than the proof.
+  const bool is_current = source.confirmed && (verifier.is_etcd() || end.revision >= *source.confirmed);
+  if (!is_current)
+    context.io.err << "warning: " << (path == "-" ? "the snapshot" : path) << kUnconfirmedText << std::endl;
+  if (const auto marked = file.is_stream() ? Outcome<void>() : set_unconfirmed_mark(path, !is_current);
+      !marked)
+    context.io.err << "warning: " << marked.error().text << std::endl;
   std::ostream* const notices = file.is_stream() ? context.notices() : &context.io.out;
   if (notices != nullptr) {
     *notices << "Snapshot saved at " << (path == "-" ? "standard output" : path) << "\nServer version "
@@ -67,20 +77,24 @@ Outcome<ExitCode> run_snapshot_status(Context& context) {
 }  // namespace
 
 extern const CommandList kSnapshotCommands = {
-    Command(run_save, kAnyFormat,
-            {.name = "snapshot save",
-             .arguments = "FILE",
-             .summary = "Save a backup of the cluster to a file",
-             .details = "The snapshot is consistent, and writes continue while it is taken. It is verified\n"
-                        "while it is received, and FILE is created or replaced only when it is complete.\n"
-                        "If FILE is -, the snapshot is written to standard output.\n"
-                        "\n"
-                        "Use kvsnap to read a snapshot and to restore a cluster from it. Snapshots with\n"
-                        "--format etcd can also be restored with etcd's tools.",
-             .options = kSaveOptions,
-             .examples = "kvctl snapshot save backup.snap\n"
-                         "kvsnap restore backup.snap --data-dir /var/lib/kvd\n"
-                         "kvctl snapshot save - | kvsnap verify -"}),
+    Command(
+        run_save, kAnyFormat,
+        {.name = "snapshot save",
+         .arguments = "FILE",
+         .summary = "Save a backup of the cluster to a file",
+         .details = "The snapshot is consistent, and writes continue while it is taken. It is verified\n"
+                    "while it is received, and FILE is created or replaced only when it is complete.\n"
+                    "If FILE is -, the snapshot is written to standard output.\n"
+                    "\n"
+                    "It comes from a member that confirms with a majority that it is current. If none can,\n"
+                    "it is saved with a warning, and FILE.unconfirmed marks it.\n"
+                    "\n"
+                    "Use kvsnap to read a snapshot and to restore a cluster from it. Snapshots with\n"
+                    "--format etcd can also be restored with etcd's tools.",
+         .options = kSaveOptions,
+         .examples = "kvctl snapshot save backup.snap\n"
+                     "kvsnap restore backup.snap --data-dir /var/lib/kvd\n"
+                     "kvctl snapshot save - | kvsnap verify -"}),
     Command(run_snapshot_status, kListFormats,
             {.name = "snapshot status",
              .arguments = "FILE",

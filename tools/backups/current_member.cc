@@ -1,0 +1,126 @@
+#include "tools/backups/current_member.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <condition_variable>
+#include <filesystem>
+#include <fstream>
+#include <mutex>
+#include <stop_token>
+#include <system_error>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "libkv/snapshot/format.h"
+#include "libraft/base/checksum.h"
+#include "libraft/base/units.h"
+#include "tools/common/cluster/connection.h"
+#include "tools/common/files/atomic_file.h"
+
+namespace tools {
+namespace {
+
+/// Long enough for an election. A rescue must not wait for all of a long --timeout.
+constexpr std::chrono::seconds kProofTimeMax{5};
+constexpr std::chrono::seconds kRevisionTimeMax{1};
+/// The next endpoint is asked when one has not answered for so long.
+constexpr std::chrono::milliseconds kProofHeadStart{250};
+
+struct MemberState {
+  bool is_confirmed = false;
+  std::int64_t revision = -1;  // -1: unknown
+
+  auto operator<=>(const MemberState&) const = default;
+};
+
+MemberState ask_member(const kv::client::Client& cluster, const kv::client::Endpoint& endpoint,
+                       const std::stop_token& stop) {
+  kv::client::Client member = cluster.at(endpoint);
+  etcdserverpb::RangeRequest read;
+  read.set_key(std::string(1, '\0'));
+  read.set_count_only(true);
+  if (const auto proof = member.call(read, {std::chrono::steady_clock::now() + kProofTimeMax, stop}))
+    return {.is_confirmed = true, .revision = proof->header().revision()};
+  if (stop.stop_requested() || cluster.settings().endpoints.size() == 1) return {};
+  const auto status =
+      member.call(etcdserverpb::StatusRequest(), {std::chrono::steady_clock::now() + kRevisionTimeMax, stop});
+  return {.revision = status ? status->header().revision() : -1};
+}
+
+/// Returns the state at each endpoint. Those after the first confirmation stay unknown.
+std::vector<MemberState> ask_members(const kv::client::Client& cluster) {
+  const auto& endpoints = cluster.settings().endpoints;
+  std::mutex mutex;  // guards the next two
+  std::vector<MemberState> states(endpoints.size());
+  std::size_t answers = 0;
+  std::condition_variable answered;
+  std::vector<std::jthread> threads;
+  std::unique_lock lock(mutex);  // released before the threads are stopped and joined
+  const auto has_proof = [&] { return std::ranges::any_of(states, &MemberState::is_confirmed); };
+  const auto is_decided = [&] { return has_proof() || answers == threads.size(); };
+  for (std::size_t i = 0; i < endpoints.size() && !has_proof(); ++i) {
+    threads.emplace_back([&, i](const std::stop_token& stop) {
+      const MemberState state = ask_member(cluster, endpoints[i], stop);
+      const std::lock_guard guard(mutex);
+      states[i] = state;
+      ++answers;
+      answered.notify_one();
+    });
+    answered.wait_for(lock, kProofHeadStart, is_decided);
+  }
+  answered.wait(lock, is_decided);
+  return {states.begin(), states.end()};
+}
+
+std::string mark_path(const std::string& path) {
+  std::error_code error;
+  const std::filesystem::path target = std::filesystem::canonical(path, error);
+  return (error ? path : target.string()) + ".unconfirmed";
+}
+
+/// A snapshot ends with its digest, so a mark does not count for another file that takes its name.
+std::string mark_line(const std::string& path) {
+  std::string digest(kv::kDigestBytes, '\0');
+  std::ifstream(path, std::ios::binary)
+      .seekg(-std::ssize(digest), std::ios::end)
+      .read(digest.data(), std::ssize(digest));
+  return "kvd snapshot, not confirmed by a majority: " + raft::format_hex(raft::checksum(digest));
+}
+
+}  // namespace
+
+Outcome<SnapshotSourceChoice> choose_snapshot_source(kv::client::Client& client) {
+  TRY(client.token());
+  // This waits for a server for as long as the settings say.
+  const auto reached = client.call(etcdserverpb::StatusRequest());
+  if (!reached && reached.error().code == kv::client::ErrorCode::kUnreachable) return refuse(reached.error());
+  const std::vector<MemberState> states = ask_members(client);
+  SnapshotSourceChoice choice{.settings = client.settings()};
+  const auto best = std::ranges::max_element(states);
+  if (best == states.end() || best->revision < 0) return choice;
+  choice.settings.endpoints = {client.settings().endpoints[static_cast<std::size_t>(best - states.begin())]};
+  if (best->is_confirmed) choice.confirmed = best->revision;
+  return choice;
+}
+
+Outcome<void> set_unconfirmed_mark(const std::string& path, bool is_unconfirmed) {
+  if (!is_unconfirmed) {
+    ::unlink(mark_path(path).c_str());
+    return {};
+  }
+  AtomicFile mark(mark_path(path));
+  TRY(mark.open());
+  TRY(mark.write(mark_line(path) + "\n"));
+  return mark.finish();
+}
+
+bool has_unconfirmed_mark(const std::string& path) {
+  std::ifstream mark(mark_path(path));
+  std::string line;
+  return std::getline(mark, line) && line == mark_line(path);
+}
+
+}  // namespace tools

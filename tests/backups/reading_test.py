@@ -13,7 +13,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
-from backups import DATA, NO_INPUT, NO_PERMISSION, OK, USAGE, BackupTest
+from backups import DATA, LIMIT, NO, NO_INPUT, NO_PERMISSION, OK, USAGE, BackupTest, moment
 from ports import free_port
 
 REMOTE, IO_ERROR = "far:kvd", 74
@@ -69,6 +69,27 @@ class Reading(BackupTest):
         self.upload(remote="mock:bukcet/kvd", code=NO_INPUT)
         self.assertIn("bucket does not exist", self.said)
         self.assertEqual(s3.methods, {"GET"})
+
+    def test_earlier_states_are_read_without_a_restore(self):
+        between, live = moment(), f"http://127.0.0.1:{self.server.client_port}"
+        self.archive_keys(self.server, "second")
+        self.upload("--encrypt-to", self.make_key(self.directory / "key"))
+        for place in ((self.backups,), (REMOTE, "--identity=key")):
+            self.assertEqual(self.run_tool("kvsnap", "ls", *place), "first\nsecond\n")
+            self.assertEqual(self.run_tool("kvsnap", "dump", *place, "--rev=2"), "first\nv\n")
+            self.run_tool("kvsnap", "get", *place, "second", "--at", between, code=NO)
+            self.assertEqual(self.run_tool("kvsnap", "diff", *place, live, "--at", between, code=NO), "+ second\n")
+            self.assertIn(f"{place[0]}: OK, revision 2, 1 keys", self.run_tool("kvsnap", "verify", *place, "--at", between))
+        self.assertEqual(self.run_tool("kvsnap", "ls", self.server.data_dir, "--at", between), "first\n")
+        self.run_tool("kvsnap", "ls", self.backups, "--rev=9", code=LIMIT)
+        self.run_tool("kvsnap", "ls", REMOTE, code=USAGE)
+        self.run_tool("kvsnap", "ls", "missing-12:00", code=NO_INPUT)
+
+        newest = Path(self.run_tool("kvsnap", "backup", self.server.data_dir, "--to", self.backups).split(": saved")[0])
+        newest.write_bytes(newest.read_bytes()[:-1])
+        self.assertEqual(self.run_tool("kvsnap", "get", self.backups, "second"), "second\nv\n")
+        self.run_tool("kvsnap", "verify", self.backups, code=DATA)
+        self.assertEqual(list(self.directory.glob("*-kvd-scratch-*")), [])
 
     def test_only_the_key_of_the_last_upload_passes(self):
         keys = {name: self.make_key(self.directory / name) for name in ("one", "two")}

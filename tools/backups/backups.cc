@@ -21,6 +21,7 @@
 #include "tools/backups/notes.h"
 #include "tools/backups/summary.h"
 #include "tools/common/cluster/id.h"
+#include "tools/common/files/scratch_directory.h"
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
@@ -63,6 +64,25 @@ class StateInput final : public Input {
   std::unique_ptr<raft::SnapshotSource> source_;
 };
 
+/// A state with the directory in which it was built.
+struct TemporaryInput final : Input {
+  using Input::Input;
+
+  Outcome<std::string> next() override { return state->read(); }
+  Outcome<void> verify_rest() override {
+    if (damaged.empty()) return {};
+    return refuse(kExitData,
+                  name() + ": " + damaged.front() + " is damaged; other files still have this state");
+  }
+
+  ScratchDirectory work;
+  std::unique_ptr<Input> state;  // closed before `work` is removed
+  std::vector<std::string> damaged;
+};
+
+/// A state can be too large for /tmp, which is often in memory.
+constexpr const char* kStateParent = "/var/tmp";
+
 /// An uploader may replace pieces by merged ones while they are downloaded.
 constexpr int kRelistingsMax = 3;
 
@@ -78,7 +98,7 @@ Outcome<WantedState> wanted_state(const Target& target, std::string_view history
 
 /// Calls `read` for a file that was downloaded to `work`. One that is gone may have been merged or pruned.
 template <class Read>
-auto read_noting_damage(const Backups& backups, const std::string& name, const std::string& work,
+auto read_noting_damage(Backups& backups, const std::string& name, const std::string& work,
                         const Read& read) {
   const bool exists = !backups.remote || ::access((work + "/" + name).c_str(), F_OK) == 0;
   auto result = read();
@@ -100,7 +120,7 @@ Outcome<Mark> unpack_piece(const Piece& piece, const std::string& file, PrivateK
 
 /// Turns a downloaded piece into a segment in `work`/log, if it has what its name says and continues the
 /// entry `end`. Returns its last entry.
-Outcome<Mark> add_piece(const Backups& backups, const Piece& piece, const Mark& end, PrivateKey& key,
+Outcome<Mark> add_piece(Backups& backups, const Piece& piece, const Mark& end, PrivateKey& key,
                         const std::string& work) {
   const SegmentId id{.cluster = piece.cluster, .first = raft::Index(piece.first), .member = piece.last.index};
   const StoredSegment segment{.id = id, .path = work + "/unchecked"};
@@ -127,8 +147,7 @@ std::optional<std::uint64_t> archived_time(const BackupDirectory& directory, con
   return entry ? std::optional(entry->time) : std::nullopt;
 }
 
-Outcome<std::string> fetch(const Backups& backups, const Backup& backup, PrivateKey& key,
-                           const std::string& work) {
+Outcome<std::string> fetch(Backups& backups, const Backup& backup, PrivateKey& key, const std::string& work) {
   std::string file = backups.remote ? work + "/" + backup_name(backup.time) : backup.path;
   if (backups.remote) {
     TRY(raft::create_directories_durably(work));
@@ -141,7 +160,7 @@ Outcome<std::string> fetch(const Backups& backups, const Backup& backup, Private
   });
 }
 
-Outcome<void> fetch_log(const Backups& backups, const Backup& backup, Target& target, PrivateKey& key,
+Outcome<void> fetch_log(Backups& backups, const Backup& backup, Target& target, PrivateKey& key,
                         const std::string& work, bool is_trial) {
   const auto only_key = is_trial ? std::optional(backup.key) : std::nullopt;
   std::vector<Piece> pieces = part_of(backups.catalog, backup.cluster, backup.branch, only_key).pieces;
@@ -196,7 +215,7 @@ Outcome<void> fetch_log(const Backups& backups, const Backup& backup, Target& ta
 }
 
 /// Returns the newest backup with the key of today's uploads.
-Outcome<Backup> backup_for_trial(const Backups& backups, const History& history, const Trial& trial,
+Outcome<Backup> backup_for_trial(Backups& backups, const History& history, const Trial& trial,
                                  PrivateKey& key, const std::string& work) {
   const std::string& place = backups.remote->place();
   std::optional<Backup> chosen;
@@ -218,7 +237,8 @@ Outcome<Backup> backup_for_trial(const Backups& backups, const History& history,
 /// Returns the file of the best intact backup for `target`, and sets the archive and the evidence of the
 /// target. `history` is as --history takes it. Files of a remote are stored in `work`.
 Outcome<std::string> prepare(Backups& backups, Target& target, const std::string& history, PrivateKey& key,
-                             const std::string& work, const std::optional<Trial>& trial) {
+                             const std::string& work, const std::optional<Trial>& trial,
+                             const char* activity) {
   for (Backup& one : backups.catalog.backups) {
     // Only its content shows whether it has the state at this time. Damage is reported if it is chosen.
     const bool is_close = one.time <= target.time && target.time <= one.time + kClockSlack;
@@ -245,7 +265,7 @@ Outcome<std::string> prepare(Backups& backups, Target& target, const std::string
     if (!file && file.error().exit != kExitNoPermission && file.error().exit != kExitUsage) return file;
     if (!file && backup.key != 0) wrong_keys.insert(backup.key);
     if (!file) continue;
-    std::fprintf(stderr, "%s: restoring this backup of cluster %s\n", backup.path.c_str(),
+    std::fprintf(stderr, "%s: %s this backup of cluster %s\n", backup.path.c_str(), activity,
                  history_name(backups.catalog, history_of(backup)).c_str());
     const Catalog part = part_of(backups.catalog, backup.cluster, backup.branch);
     target.confirmations = confirmations_of(part);
@@ -260,11 +280,34 @@ Outcome<std::string> prepare(Backups& backups, Target& target, const std::string
   return file;
 }
 
+Outcome<void> check_has_no_archive(const Target& target) {
+  if (target.archive.empty()) return {};
+  return refuse_usage("--archive needs the file of a backup; a directory of backups has its own archive");
+}
+
+Outcome<std::unique_ptr<Input>> open_chosen(Backups& backups, const ParsedOptions& parsed, Target target,
+                                            const std::string& work, const std::optional<Trial>& trial,
+                                            const char* activity) {
+  PrivateKey key(parsed.text("identity"));
+  TRY_ASSIGN(const std::string file,
+             prepare(backups, target, parsed.text("history"), key, work + "/download", trial, activity));
+  TRY_ASSIGN(auto snapshot, open_input(file));
+  if (!target.is_set()) return snapshot;
+  auto state = open_target(*snapshot, target, work);
+  if (!state && state.error().exit == kExitLimit)
+    state.error().text += "; " + describe_periods(backups.catalog);
+  return state;
+}
+
 }  // namespace
 
 Outcome<Target> read_target(const ParsedOptions& parsed) {
-  warn_of_empty(parsed, {"archive", "history"});
-  Target target{.archive = parsed.text("archive")};
+  Target target;
+  if (parsed.exists("archive")) {
+    warn_of_empty(parsed, {"archive"});
+    target.archive = parsed.text("archive");
+  }
+  warn_of_empty(parsed, {"history"});
   if (parsed.is_set("at") && parsed.is_set("rev"))
     return refuse_usage("--at and --rev cannot be used together");
   if (parsed.is_set("at")) {
@@ -303,18 +346,29 @@ bool names_backups(const std::string& location) {
 Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, const ParsedOptions& parsed,
                                                   Target target, const std::string& work,
                                                   const std::optional<Trial>& trial) {
-  if (!target.archive.empty())
-    return refuse_usage("--archive needs the file of a backup; a directory of backups has its own archive");
-  PrivateKey key(parsed.text("identity"));
+  TRY(check_has_no_archive(target));
   TRY_ASSIGN(Backups backups, Backups::open(location));
-  TRY_ASSIGN(const std::string file,
-             prepare(backups, target, parsed.text("history"), key, work + "/download", trial));
-  TRY_ASSIGN(auto snapshot, open_input(file));
-  if (!target.is_set()) return snapshot;
-  auto state = open_target(*snapshot, target, work);
-  if (!state && state.error().exit == kExitLimit)
-    state.error().text += "; " + describe_periods(backups.catalog);
-  return state;
+  return open_chosen(backups, parsed, std::move(target), work, trial, "restoring");
+}
+
+Outcome<std::unique_ptr<Input>> read_from_backups(const std::string& location, const ParsedOptions& parsed) {
+  TRY_ASSIGN(Target target, read_target(parsed));
+  TRY(check_has_no_archive(target));
+  auto input = std::make_unique<TemporaryInput>(location);
+  TRY(input->work.create("state", kStateParent));
+  TRY_ASSIGN(Backups backups, Backups::open(location));
+  backups.found_damage.clear();  // only the files of this state count
+  TRY_ASSIGN(input->state,
+             open_chosen(backups, parsed, std::move(target), input->work.path(), std::nullopt, "reading"));
+  input->damaged = std::move(backups.found_damage);
+  return input;
+}
+
+Outcome<std::unique_ptr<Input>> read_at_time(Input& snapshot, std::uint64_t time) {
+  auto input = std::make_unique<TemporaryInput>(snapshot.name());
+  TRY(input->work.create("state", kStateParent));
+  TRY_ASSIGN(input->state, open_target(snapshot, {.time = time}, input->work.path()));
+  return input;
 }
 
 Outcome<Backups> Backups::open(const std::string& location) {
@@ -339,7 +393,8 @@ Outcome<Backups> Backups::open(const std::string& location) {
   return backups;
 }
 
-void Backups::note_damage(const std::string& subject) const {
+void Backups::note_damage(const std::string& subject) {
+  found_damage.push_back(subject);
   DamageNotes::add(notes, subject);
 }
 

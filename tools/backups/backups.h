@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "libkv/backup/backup_directory.h"
 #include "libkv/backup/restore.h"
@@ -35,7 +36,7 @@ Outcome<std::unique_ptr<Input>> open_target(Input& snapshot, kv::backup::Target 
 inline constexpr OptionSpec kIdentityOption =
     text_option("identity", "FILE", "private key of age, for encrypted backups on a remote");
 inline constexpr OptionSpec kHistoryOption =
-    text_option("history", "ID", "restore the backups of this cluster, as kvsnap status lists it");
+    text_option("history", "ID", "use the backups of this cluster, as kvsnap status lists it");
 
 /// Whether the argument is a remote, or a directory with backups or an archive.
 bool names_backups(const std::string& location);
@@ -51,6 +52,12 @@ Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, c
                                                   kv::backup::Target target, const std::string& work,
                                                   const std::optional<Trial>& trial = {});
 
+/// Opens the state that --at or --rev choose, for a command that only reads it. It is built in a temporary
+/// directory, which ends with the result. Input::verify_rest() fails if a damaged file had to be passed over.
+Outcome<std::unique_ptr<Input>> read_from_backups(const std::string& location, const ParsedOptions& parsed);
+/// The same for the state of a snapshot at an earlier time.
+Outcome<std::unique_ptr<Input>> read_at_time(Input& snapshot, std::uint64_t time);
+
 /// Reads all of a backup in `directory`, and sets `changed`. Fails with kExitData if it is damaged.
 Outcome<void> inspect_backup(const kv::backup::BackupDirectory& directory, kv::backup::Backup& backup);
 
@@ -60,7 +67,7 @@ struct Backups {
   static Outcome<Backups> open(const std::string& location);
 
   /// Tells the service and the other commands that a file is damaged.
-  void note_damage(const std::string& subject) const;
+  void note_damage(const std::string& subject);
 
   /// Inspects the newest backup of each history, and the first one of each period. With a `cutoff`, the
   /// latter is only the one that replaces the expired backups. Leaves damaged ones out of the catalog, and
@@ -72,7 +79,8 @@ struct Backups {
   std::optional<Remote> remote;
   std::optional<kv::backup::BackupDirectory> directory;
   kv::backup::Catalog catalog;
-  std::string notes;  ///< their directory; empty if there is none
+  std::vector<std::string> found_damage;  ///< the subjects of note_damage()
+  std::string notes;                      ///< their directory; empty if there is none
 };
 
 }  // namespace tools

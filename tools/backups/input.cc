@@ -249,7 +249,8 @@ Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const std::s
   if (path == "-") return std::make_unique<FileInput>(STDIN_FILENO, "standard input");
   if (names_member(path)) return open_member(path, std::nullopt);
   if (is_remote(path))
-    return refuse(kExitNoInput, path + ": is no local snapshot; to read a remote, use kvsnap restore first");
+    return refuse(kExitNoInput,
+                  path + ": is no local snapshot; to read a remote, use kvsnap ls, get, dump or restore");
   if (std::error_code ignored; fs::is_regular_file(path, ignored) && has_unconfirmed_mark(path))
     print_warning(path + kUnconfirmedText);
   if (is_from_etcd(path)) return open_etcd(path);

@@ -31,18 +31,6 @@ bool may_list(const std::string& name, std::vector<std::string> options) {
   return listed->exit_code != 0 || ("\n" + listed->output).contains("\n" + name + ":");
 }
 
-/// Whether this user or the backup service has the remote in `place`. If not, it is a local path with a
-/// colon.
-bool is_known_remote(const std::string& place) {
-  if (place.starts_with(kRemotePrefix) || place.starts_with(':') || place.contains("://")) return true;
-  const auto name_in = [](const std::string& path) { return path.substr(0, path.find_first_of(",:")); };
-  const std::string name = name_in(place);
-  auto service = kv::backup::read_settings(kv::backup::settings_path()).value_or(kv::backup::Settings());
-  const std::string config = service.environment.try_emplace("RCLONE_CONFIG", kRcloneConfig).first->second;
-  return name == name_in(service.remote) || may_list(name, {}) ||
-         (::access(config.c_str(), R_OK) == 0 && may_list(name, {"--config=" + config}));
-}
-
 std::string_view plain_remote(std::string_view place) {
   if (place.starts_with(kRemotePrefix)) place.remove_prefix(kRemotePrefix.size());
   while (place.ends_with('/')) place.remove_suffix(1);
@@ -64,6 +52,16 @@ bool is_directory_of_uploads(const std::string& directory) {
 }
 
 }  // namespace
+
+bool is_known_remote(const std::string& place) {
+  if (place.starts_with(kRemotePrefix) || place.starts_with(':') || place.contains("://")) return true;
+  const auto name_in = [](const std::string& path) { return path.substr(0, path.find_first_of(",:")); };
+  const std::string name = name_in(place);
+  auto service = kv::backup::read_settings(kv::backup::settings_path()).value_or(kv::backup::Settings());
+  const std::string config = service.environment.try_emplace("RCLONE_CONFIG", kRcloneConfig).first->second;
+  return name == name_in(service.remote) || may_list(name, {}) ||
+         (::access(config.c_str(), R_OK) == 0 && may_list(name, {"--config=" + config}));
+}
 
 bool is_remote(const std::string& place) {
   if (place.starts_with(kRemotePrefix)) return true;

@@ -15,6 +15,9 @@ inline constexpr std::string_view kRemotePrefix = "rclone:";
 /// Where the backup service has its remotes, unless its settings have RCLONE_CONFIG.
 inline constexpr const char* kRcloneConfig = "/etc/kvd/rclone.conf";
 
+/// Whether this user or the backup service has the remote in `place`. If not, it is a local path with a
+/// colon.
+bool is_known_remote(const std::string& place);
 /// Whether backups are read from this place through rclone: rclone:PATH, NAME:PATH unless that is a local
 /// file, a data directory, or a directory whose NAME rclone does not know; or a directory to which backups
 /// were uploaded.

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <cstdlib>
 #include <iostream>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -147,6 +148,31 @@ void use_rclone_settings(const ParsedOptions& parsed) {
   const auto settings = read_settings(settings_path());
   if (settings && (parsed.arguments().empty() || is_configured_remote(*settings, parsed.arguments().front())))
     export_environment(*settings);
+}
+
+bool reads_backups(const std::string& argument) {
+  // A missing file whose name has a colon is not taken for a remote.
+  return names_backups(argument) && (::access(argument.c_str(), F_OK) == 0 || is_known_remote(argument));
+}
+
+Outcome<std::unique_ptr<Input>> open_state(const std::string& argument, const ParsedOptions& parsed,
+                                           bool is_beside_backups) {
+  if (reads_backups(argument)) {
+    if (parsed.exists("wal-dir") && !parsed.text("wal-dir").empty())
+      return refuse_usage("--wal-dir needs the data directory of a member");
+    const auto settings = read_settings(settings_path());
+    if (settings && is_configured_remote(*settings, argument)) export_environment(*settings);
+    return read_from_backups(argument, parsed);
+  }
+  if (!is_beside_backups && !parsed.text("history").empty())
+    return refuse_usage("--history needs a directory of backups, or a remote");
+  if (is_beside_backups || !parsed.is_set("at")) return open_input(argument, parsed);
+  TRY_ASSIGN(const Target target, read_target(parsed));
+  if (!target.archive.empty())
+    return refuse_usage(
+        "--archive and --at cannot be used together; name the directory of the backups instead");
+  TRY_ASSIGN(const auto snapshot, open_input(argument, parsed));
+  return read_at_time(*snapshot, target.time.value_or(0));
 }
 
 Outcome<void> backup(const ParsedOptions& parsed) {

@@ -45,6 +45,13 @@ inline Format format_of(const ParsedOptions& parsed) {
   return parse_format(parsed.text("write-out"));
 }
 
+/// Whether an argument of a command that reads keys is a directory of backups or a remote.
+bool reads_backups(const std::string& argument);
+/// Opens such backups, or else what open_input() does, as of --at. In a comparison with backups, a snapshot
+/// is read as it is. The caller applies --rev to a snapshot.
+Outcome<std::unique_ptr<Input>> open_state(const std::string& argument, const ParsedOptions& parsed,
+                                           bool is_beside_backups = false);
+
 /// Prints a summary of a snapshot.
 Outcome<void> info(const ParsedOptions& parsed);
 /// Checks a snapshot for damage, row by row.

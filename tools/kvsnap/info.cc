@@ -101,9 +101,11 @@ Outcome<void> info(const ParsedOptions& parsed) {
 Outcome<void> verify(const ParsedOptions& parsed) {
   const Format format = format_of(parsed);
   TRY(require_format("kvsnap verify", format, {kSimple, kJson, kJsonl}));
-  TRY_ASSIGN(const auto input, open_input(parsed.arguments().front(), parsed));
+  TRY_ASSIGN(const auto input, open_state(parsed.arguments().front(), parsed));
   HistoryVerifier verifier;
   TRY_ASSIGN(const SnapshotSummary found, verifier.verify(*input));
+  if (const std::int64_t revision = parsed.number("rev"); revision != 0)
+    TRY(outcome_in(*input, check_revision(found.header, revision)));
   const std::uint64_t entry = found.header.last.index.value();
   const std::string archive = parsed.text("archive");
   Outcome<std::string> continuation;

@@ -1,4 +1,5 @@
 // kvsnap ls, get, dump, du and diff: print and compare the keys of snapshots.
+#include <algorithm>
 #include <iostream>
 #include <utility>
 
@@ -59,8 +60,8 @@ void print_keys(const ParsedOptions& parsed, const kv::LiveKeyMap& keys, bool wi
 }
 
 Outcome<kv::LiveKeyMap> keys_in(const ParsedOptions& parsed, kv::LiveKeyOptions options,
-                                std::size_t argument = 0) {
-  TRY_ASSIGN(const auto input, open_input(parsed.arguments()[argument], parsed));
+                                std::size_t argument = 0, bool is_beside_backups = false) {
+  TRY_ASSIGN(const auto input, open_state(parsed.arguments()[argument], parsed, is_beside_backups));
   return read_keys(*input, parsed, std::move(options));
 }
 
@@ -126,8 +127,9 @@ Outcome<void> diff(const ParsedOptions& parsed) {
   const bool keep = options.values || options.format != kSimple;
   const kv::LiveKeyOptions wanted{.prefix = parsed.text("prefix"),
                                   .values = keep ? kv::LiveKeyValues::kKeep : kv::LiveKeyValues::kDigest};
-  TRY_ASSIGN(kv::LiveKeyMap before, keys_in(parsed, wanted, 0));
-  TRY_ASSIGN(kv::LiveKeyMap after, keys_in(parsed, wanted, 1));
+  const bool has_backups = std::ranges::any_of(parsed.arguments(), reads_backups);
+  TRY_ASSIGN(kv::LiveKeyMap before, keys_in(parsed, wanted, 0, has_backups));
+  TRY_ASSIGN(kv::LiveKeyMap after, keys_in(parsed, wanted, 1, has_backups));
   const KeySequence first = map_sequence(std::move(before));
   const KeySequence second = map_sequence(std::move(after));
   TRY_ASSIGN(const bool differs, print_key_diff(std::cout, options, first, second));

@@ -27,17 +27,23 @@ constexpr OptionSpec kValueOnly{.name = "print-value-only", .help = "print value
 
 constexpr OptionSpec kRevision = count_option("rev", "N", "read the data as of revision N (0: latest)");
 
-constexpr std::array kList = {kPrefix, kRevision,
-                              count_option("limit", "N", "print at most N keys (0: no limit)", "0"),
-                              kContextOption, kWalDirOption};
-constexpr std::array kGet = {kRevision, kValueOnly, kDecodeOption[0], kContextOption, kWalDirOption};
-constexpr std::array kDump = {kPrefix,          kRevision,      kValueOnly,
-                              kDecodeOption[0], kContextOption, kWalDirOption};
+constexpr std::array kPast = {
+    kRevision,
+    text_option("at", "TIME", "read the data as of this time: \"2026-12-17T14:00Z\" or \"5 minutes ago\""),
+    kHistoryOption, kIdentityOption};
+
+constexpr auto kList =
+    concat(std::array{kPrefix, count_option("limit", "N", "print at most N keys (0: no limit)", "0"),
+                      kContextOption, kWalDirOption},
+           kPast);
+constexpr auto kGet = concat(std::array{kValueOnly, kDecodeOption[0], kContextOption, kWalDirOption}, kPast);
+constexpr auto kDump = concat(std::array{kPrefix}, kGet);
 constexpr auto kUsageOptions =
-    concat(std::array{kRevision, kContextOption, kWalDirOption}, kDelimiterOption, kDepthOptions);
-constexpr std::array kDiff = {kPrefix, kRevision, kDecodeOption[0],
-                              OptionSpec{.name = "values", .help = "simple format: also print the values"},
-                              kContextOption};
+    concat(std::array{kContextOption, kWalDirOption}, kPast, kDelimiterOption, kDepthOptions);
+constexpr auto kDiff = concat(
+    std::array{kPrefix, kDecodeOption[0],
+               OptionSpec{.name = "values", .help = "simple format: also print the values"}, kContextOption},
+    kPast);
 constexpr std::array kHash = {kRevision, kWalDirOption};
 constexpr std::array kInfo = {kContextOption, kWalDirOption};
 
@@ -50,7 +56,7 @@ constexpr std::array kSalvage = {
                   "if users or roles may be lost or out of date: reset (default), keep or off"),
     kWalDirOption};
 
-constexpr std::array kVerify = {kArchiveOption, kContextOption, kWalDirOption};
+constexpr auto kVerify = concat(std::array{kArchiveOption, kContextOption, kWalDirOption}, kPast);
 constexpr OptionSpec kKeepDays =
     measured_option("keep-days", Measure::kDays, "delete what is not needed to restore the last DAYS days");
 constexpr OptionSpec kTimeout =
@@ -99,6 +105,12 @@ constexpr std::string_view kWhere =
     "of a running member, or context:NAME for the cluster of a context of kvctl.\n"
     "Snapshots and data directories of etcd are read as well.";
 
+constexpr std::string_view kWhereOrBackups =
+    "SNAPSHOT is a file, - for standard input, the data directory of a member, the URL\n"
+    "of a running member, or context:NAME for the cluster of a context of kvctl.\n"
+    "Snapshots and data directories of etcd are read as well. It can also be a directory\n"
+    "of backups or a remote; the state is then the one that kvsnap restore would choose.";
+
 constexpr std::string_view kFromSettings =
     "Without an argument, the command follows /etc/default/kvd-backup.";
 
@@ -123,7 +135,7 @@ constexpr auto kCommands = std::to_array<Command>({
     {{.name = "verify",
       .arguments = "SNAPSHOT",
       .summary = "Check a snapshot for damage",
-      .details = kWhere,
+      .details = kWhereOrBackups,
       .options = kVerify,
       .examples = "kvsnap verify backup.snap\n"
                   "kvctl snapshot save - | tee backup.snap | kvsnap verify -"},
@@ -131,28 +143,29 @@ constexpr auto kCommands = std::to_array<Command>({
     {{.name = "ls",
       .arguments = "SNAPSHOT [PREFIX]",
       .summary = "List the keys in a snapshot",
-      .details = kWhere,
+      .details = kWhereOrBackups,
       .options = kList,
       .examples = "kvsnap ls backup.snap --prefix cfg/"},
      list},
     {{.name = "get",
       .arguments = "SNAPSHOT KEY",
       .summary = "Print a key from a snapshot",
-      .details = kWhere,
+      .details = kWhereOrBackups,
       .options = kGet,
-      .examples = "kvsnap get backup.snap cfg/x --print-value-only"},
+      .examples = "kvsnap get backup.snap cfg/x --print-value-only\n"
+                  "kvsnap get /backup cfg/x --at \"2 days ago\""},
      get},
     {{.name = "dump",
       .arguments = "SNAPSHOT",
       .summary = "Print all keys and values in a snapshot",
-      .details = kWhere,
+      .details = kWhereOrBackups,
       .options = kDump,
       .examples = "kvsnap dump backup.snap -w jsonl | kvctl import -"},
      dump},
     {{.name = "du",
       .arguments = "SNAPSHOT [PREFIX]",
       .summary = "Print the size and number of keys, by directory",
-      .details = kWhere,
+      .details = kWhereOrBackups,
       .options = kUsageOptions,
       .examples = "kvsnap du backup.snap --depth 1 | sort -n"},
      disk_usage},
@@ -162,7 +175,8 @@ constexpr auto kCommands = std::to_array<Command>({
       .details = "Prints \"- KEY\" for a key that only the first snapshot has, \"+ KEY\" for one that only\n"
                  "the second one has, and \"~ KEY\" for different values. Exits with code 1 if there are\n"
                  "differences. Each snapshot is a file, a data directory, or the URL of a running\n"
-                 "member; one of them can be - for standard input.",
+                 "member; one of them can be - for standard input. If one is a directory of backups or a\n"
+                 "remote, --at applies only to that one.",
       .options = kDiff,
       .examples = "kvsnap diff monday.snap tuesday.snap --values\n"
                   "kvsnap diff backup.snap http://10.0.0.1:2379 --prefix cfg/"},

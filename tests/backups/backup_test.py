@@ -362,6 +362,7 @@ class Backups(BackupTest):
             return has_warned
 
         self.assertTrue(save(b, a))
+        self.assertEqual({one.name for one in self.directory.glob("*saved*")}, {"saved", ".saved.unconfirmed"})
         self.assertEqual(set(self.restored(file)), {"stale"})
         self.assertIn("may lack acknowledged writes", self.said)
         self.run_tool("kvsnap", "convert", file, converted, "--format=etcd")

@@ -75,10 +75,12 @@ std::vector<MemberState> ask_members(const kv::client::Client& cluster) {
   return {states.begin(), states.end()};
 }
 
+/// The mark is hidden, so that scripts which list a directory do not take it for a snapshot.
 std::string mark_path(const std::string& path) {
   std::error_code error;
-  const std::filesystem::path target = std::filesystem::canonical(path, error);
-  return (error ? path : target.string()) + ".unconfirmed";
+  std::filesystem::path target = std::filesystem::canonical(path, error);
+  if (error) target = path;
+  return target.replace_filename("." + target.filename().string() + ".unconfirmed").string();
 }
 
 /// A snapshot ends with its digest, so a mark does not count for another file that takes its name.

@@ -87,7 +87,7 @@ extern const CommandList kSnapshotCommands = {
                     "If FILE is -, the snapshot is written to standard output.\n"
                     "\n"
                     "It comes from a member that confirms with a majority that it is current. If none can,\n"
-                    "it is saved with a warning, and FILE.unconfirmed marks it.\n"
+                    "it is saved with a warning, and .FILE.unconfirmed marks it.\n"
                     "\n"
                     "Use kvsnap to read a snapshot and to restore a cluster from it. Snapshots with\n"
                     "--format etcd can also be restored with etcd's tools.",

@@ -135,6 +135,18 @@ bool succeeds(const Catalog& catalog, const History& later, const History& earli
   return static_cast<std::uint64_t>(first.revision) > reached && end.until <= first.time + kBackupTimeStep;
 }
 
+/// Whether `other` has run for so long after the last sign of `silent` that this cannot be idle.
+bool has_outlived(const Catalog& catalog, const History& other, const History& silent) {
+  const std::uint64_t last_sign = newest_period(catalog, silent)->until;
+  const Backup& first = oldest_backup(catalog, other);
+  // Retention removes the first backups, but a revision that was set by the clock still shows the beginning.
+  const auto by_clock = static_cast<std::uint64_t>(kRevisionEpochMilliseconds + first.revision / 1000);
+  const bool is_by_clock =
+      by_clock >= last_sign || first.revision - newest_backup(catalog, silent)->revision > 2 * kFixedIncrease;
+  const std::uint64_t begin = is_by_clock ? std::min(by_clock, first.time) : first.time;
+  return newest_period(catalog, other)->until > std::max(last_sign, begin) + kIdleSilenceMax;
+}
+
 /// Whether the cluster of `silent` may only be idle, while that of `other` is a rehearsal.
 bool may_be_idle(const Catalog& catalog, const History& silent, const History& other) {
   if (!catalog.is_remote || silent.cluster == other.cluster) return false;
@@ -142,9 +154,11 @@ bool may_be_idle(const Catalog& catalog, const History& silent, const History& o
   const auto ends_it = [&](const EndMarker& one) {
     return history_of(one) == silent && last_sign <= one.time;
   };
+  const auto outlives_it = [&](const History& one) {
+    return (one == other || succeeds(catalog, one, silent)) && has_outlived(catalog, one, silent);
+  };
   return std::ranges::none_of(catalog.end_markers, ends_it) &&
-         newest_period(catalog, other)->until <=
-             std::max(last_sign, oldest_backup(catalog, other).time) + kIdleSilenceMax;
+         std::ranges::none_of(histories_with_backups(catalog), outlives_it);
 }
 
 /// Returns backups of several histories if it is not obvious which one is meant.
@@ -517,10 +531,12 @@ raft::Result<std::vector<Backup>> choose_backups(const Catalog& catalog, const W
 
 raft::Result<void> check_chosen(const Catalog& catalog, const History& history) {
   const std::set<History> histories = histories_with_backups(catalog);
-  if (!histories.contains(history) || (histories.size() == 1 && catalog.unreadable.empty())) return {};
+  if (!histories.contains(history)) return {};
+  if (histories.size() == 1 && catalog.unreadable.empty() && newest_history(catalog) == history) return {};
   RETURN_IF_ERROR(choose_backups(catalog, {.cluster = history.cluster, .branch = history.branch}));
   const auto chosen = choose_backups(catalog, {});
-  if (!chosen && chosen.error().code == raft::ErrorCode::kMismatch) return raft::fail(chosen.error());
+  // A question for the history loses nothing.
+  if (!chosen && chosen.error().code != raft::ErrorCode::kInvalidArgument) return raft::fail(chosen.error());
   if (!chosen || history_of(chosen->front()) == history) return {};
   return raft::fail(raft::ErrorCode::kMismatch, "",
                     "a restore would take cluster " + history_name(catalog, history_of(chosen->front())) +

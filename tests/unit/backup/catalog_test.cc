@@ -152,6 +152,44 @@ TEST(Catalog, AHistoryEndsWithAMarkerOrWhenItsSuccessorHasRunForDays) {
   }
 }
 
+TEST(Catalog, AnEndedHistoryStaysEndedAfterRetentionAndFurtherRestores) {
+  constexpr std::uint64_t kDay = 86'400'000;
+  constexpr std::uint64_t kStart = 1'800'000'000'000;
+  const auto backup = [](std::uint64_t cluster, std::uint64_t day, std::int64_t revision) {
+    const std::uint64_t time = kStart + day * kDay;
+    return Backup{.cluster = cluster, .index = day, .revision = revision, .time = time, .changed = time};
+  };
+  const auto restored_on = [](std::uint64_t day) { return *increase_by_clock(0, kStart + day * kDay); };
+  for (const std::int64_t revision : {std::int64_t{5}, restored_on(0)}) {
+    const auto with_successor = [&](std::int64_t next) {
+      return Catalog{.backups = {backup(1, 5, revision), backup(2, 9, next), backup(2, 10, next)},
+                     .is_remote = true};
+    };
+    EXPECT_EQ(chosen_for(with_successor(restored_on(9)), {}), "invalid-argument");
+    EXPECT_EQ(chosen_for(with_successor(revision + kFixedIncrease + 1), {}), "invalid-argument")
+        << "this revision is no time";
+    EXPECT_EQ(chosen_for(with_successor(restored_on(4)), {}), "10 ") << "both have run for a day";
+    Catalog catalog = with_successor(restored_on(6));
+    EXPECT_EQ(chosen_for(catalog, {}), "10 ");
+    catalog.backups.push_back(backup(3, 11, restored_on(11)));
+    EXPECT_EQ(chosen_for(catalog, {}), "invalid-argument");
+    catalog.end_markers.push_back({.cluster = 2, .time = kStart + 11 * kDay});
+    EXPECT_EQ(chosen_for(catalog, {}), "11 ");
+  }
+}
+
+TEST(Catalog, AnIdleClusterAnswersARehearsalThatHasLeftNoBackup) {
+  Catalog catalog = remote_with_a_rehearsal();
+  catalog.backups.pop_back();
+  EXPECT_FALSE(choose_backups(catalog, {}));
+  EXPECT_FALSE(check_chosen(catalog, {1}));
+  const Confirmed alive{.cluster = 1, .index = 60, .time = 95'000};
+  EXPECT_TRUE(needs_confirmation(catalog, {1}, alive));
+  catalog.confirmations.push_back(alive);
+  EXPECT_EQ(chosen_for(catalog, {}), "50 ");
+  EXPECT_TRUE(check_chosen(catalog, {1}));
+}
+
 TEST(Catalog, ADamagedFileIsReplacedWhenOthersHaveAllItsStates) {
   const auto is_replaced = [](const std::string& name, const std::vector<Piece>& sent_again) {
     Catalog intact = with_a_gap();

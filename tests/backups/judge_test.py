@@ -55,6 +55,10 @@ class Judge(BackupTest):
     def report(self):
         return json.loads(self.run_tool("kvsnap", "status", "-w", "json", code=None))
 
+    def step(self, name):
+        [found] = (one for one in self.report()["steps"] if one["step"] == name)
+        return found
+
     def state_in_metrics(self, step):
         found = re.search(rf'^kvd_backup_step_state{{(?=.*step="{step}").*state="(.*?)"', self.server.http("/metrics", timeout=30)[1],
                           re.MULTILINE)
@@ -141,7 +145,7 @@ class Judge(BackupTest):
         self.run_tool("kvsnap", "status", code=DATA)
 
     def test_damage_that_a_command_finds_is_repaired_or_reported(self):
-        self.serve()
+        service = self.serve()
         [first] = self.storage.glob("*.snap.*")
         rot(first)
         self.restored(self.remote, code=DATA)
@@ -172,6 +176,34 @@ class Judge(BackupTest):
         eventually(lambda: self.state_in_metrics("upload") == "failed", self.report)
         self.run_tool("kvsnap", "status", code=NO)
         self.assertIn("cannot replace it", self.said)
+        # The upload keeps the alarm, so the test of the service need not fail again and again.
+        end(service)
+        tested = self.step("test")["last_success"]
+        self.file.write_text(self.file.read_text() + "TEST_INTERVAL=1s\n")
+        self.launch(testenv.binary("kvsnap"), "serve")
+        eventually(lambda: self.step("test")["last_success"] != tested and self.step("upload")["state"] == "failed", self.report)
+        self.run_tool("kvsnap", "test", code=DATA)
+
+    def test_a_damaged_piece_is_deleted_without_waiting_for_a_listing(self):
+        """Another uploader would take its replacement for a duplicate."""
+        wrapper, block, blocked = self.directory / "bin" / "rclone", self.directory / "block", self.directory / "blocked"
+        wrapper.parent.mkdir()
+        wrapper.write_text(f'#!/bin/sh\ncase "$*" in *--max-depth*) [ -e {block} ] && touch {blocked} && exit 1;; esac\n'
+                           f'exec {shutil.which("rclone")} "$@"\n')
+        wrapper.chmod(0o755)
+        self.environment["PATH"] = f"{wrapper.parent}:{os.environ['PATH']}"
+        self.serve()
+        del self.environment["PATH"]
+        block.touch()
+        eventually(blocked.exists, "a listing")
+        before = set(self.storage.glob("log/*.kvlog.*[0-9]"))
+        self.put(self.server, "later")
+        eventually(lambda: self.restored_elsewhere(code=None) == {"owner": "later"}, lambda: self.said)
+        piece = max(set(self.storage.glob("log/*.kvlog.*[0-9]")) - before, key=lambda one: int(one.name.split("-")[2]))
+        rot(piece)
+        self.run_tool("kvsnap", "test", code=DATA)
+        eventually(lambda: not piece.exists(), self.report)
+        self.assertEqual(self.restored_elsewhere(), {"owner": "later"})
 
     def test_setup_without_systemd_tells_the_truth_about_the_service(self):
         self.run_tool("kvsnap", "setup")

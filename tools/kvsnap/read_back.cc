@@ -132,7 +132,7 @@ std::vector<RemoteFile> remote_files(const Catalog& catalog) {
 
 }  // namespace
 
-Outcome<void> read_back(const BackupSettings& settings) {
+Outcome<void> read_back(const BackupSettings& settings, bool skips_noted) {
   const std::string place = Remote(settings.remote).place();
   TRY_ASSIGN(const Recipients recipients, Recipients::read(upload_job(settings).recipients));
   TRY_ASSIGN(const Backups backups, Backups::open(std::string(kRemotePrefix) + place));
@@ -146,8 +146,9 @@ Outcome<void> read_back(const BackupSettings& settings) {
     return refuse(kExitData, place + ": " + chosen.error().text());
   const std::vector<RemoteFile> newest = remote_files(
       {.backups = {*backup}, .pieces = choose_pieces(older.pieces, backup->index, std::nullopt)});
+  const DamageNotes noted(upload_directory(BackupDirectory(settings.backup_dir), settings.remote));
   take_files(older, [&](const std::string& name) {
-    return std::ranges::count(newest, name, &RemoteFile::name) != 0;
+    return std::ranges::count(newest, name, &RemoteFile::name) != 0 || (skips_noted && noted.has(name));
   });
   leave_out_cold(older);
   RemoteChecker checker(settings);

@@ -32,7 +32,7 @@ using namespace kv::backup;
 namespace {
 
 constexpr std::chrono::seconds kStepPause{1};
-/// The pause after a failure doubles up to this one.
+/// The pause after a failure doubles up to this one, except for the test.
 constexpr std::chrono::seconds kStepRetryPauseMax{8};
 /// A long step that keeps failing must not keep the disk busy.
 constexpr int kPausePerFailedTime = 3;
@@ -69,8 +69,7 @@ class StepRunner {
       const auto took = std::chrono::steady_clock::now() - began;
       if (!is_continuous()) std::this_thread::sleep_for(kPausePerFailedTime * took);
       if (step_ == Step::kTest && took > kCostlyTest) std::this_thread::sleep_for(settings_.step_timeout);
-      std::this_thread::sleep_for(
-          std::exchange(retry_pause_, std::min(2 * retry_pause_, kStepRetryPauseMax)));
+      std::this_thread::sleep_for(std::exchange(retry_pause_, std::min(2 * retry_pause_, retry_pause_max())));
     }
   }
 
@@ -146,7 +145,8 @@ class StepRunner {
     TRY_ASSIGN(Backups backups, Backups::open(settings_.backup_dir));
     TRY(backups.leave_out_damaged());
     TRY(test_backups(settings_.backup_dir, history_name(backups.catalog, history), ""));
-    if (!settings_.remote.empty()) TRY(read_back(settings_));
+    // The uploader reports noted damage that it cannot repair.
+    if (!settings_.remote.empty()) TRY(read_back(settings_, /*skips_noted=*/true));
     damage.keep_only(backups.catalog.damage);
     tested_damage_ = damage;
     return std::optional(raft::wall_clock_now());
@@ -154,6 +154,12 @@ class StepRunner {
 
  private:
   [[nodiscard]] bool is_continuous() const { return step_ == Step::kArchive || step_ == Step::kUpload; }
+  /// Each test restores and downloads a backup.
+  [[nodiscard]] std::chrono::seconds retry_pause_max() const {
+    if (step_ != Step::kTest) return kStepRetryPauseMax;
+    const auto pause = std::min(settings_.step_timeout, settings_.test_interval);
+    return std::max(kStepRetryPauseMax, std::chrono::duration_cast<std::chrono::seconds>(pause));
+  }
   void begin() { recorder_.begin(step_, is_continuous() ? settings_.max_loss : settings_.step_timeout); }
   void finish(const Outcome<void>& result, std::uint64_t time = raft::wall_clock_now()) {
     if (result) retry_pause_ = kStepPause;

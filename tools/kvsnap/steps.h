@@ -29,8 +29,9 @@ Outcome<std::uint64_t> upload_once(const UploadJob& job);
 Outcome<void> keep_uploading(const UploadJob& job, const Supervision& supervision);
 
 /// Downloads the files of the newest state from the configured remote, and the next share of the older ones.
-/// Compares them with what was sent, and notes those that are damaged.
-Outcome<void> read_back(const BackupSettings& settings);
+/// Compares them with what was sent, and notes those that are damaged. With `skips_noted`, older files
+/// that already have a note are left out.
+Outcome<void> read_back(const BackupSettings& settings, bool skips_noted = false);
 
 /// Reads the notes in the data directory.
 kv::backup::ReportInput read_report_input(const BackupSettings& settings);

@@ -116,7 +116,11 @@ class Uploader {
   /// Returns false if the remote lacks no backup and no older entry.
   bool start_older();
   Outcome<void> finish_older();
+  [[nodiscard]] bool can_tidy() const;
   void start_tidying();
+  /// Does not wait for a listing: until a damaged piece is gone, other uploaders may delete its replacement
+  /// as a duplicate.
+  void start_deleting_damaged();
   /// On the thread of tidying_.
   void delete_replaced(const Catalog& listed, const std::vector<std::string>& names);
   void keep_listing();
@@ -146,7 +150,8 @@ class Uploader {
   Clock::time_point resumed_until_;  // an earlier process has sent files, so backups wait for a listing
   Outcome<void> last_listing_;
   bool needs_tidying_ = false;
-  std::atomic<bool> has_lost_files_ = false;           // since the last listing began
+  bool has_resent_ = false;                   // entries of a damaged piece, which is still to be deleted
+  std::atomic<bool> has_lost_files_ = false;  // since the last listing began
   std::optional<Clock::time_point> deletion_refused_;  // only used by the thread of tidying_
   // Last, because their threads use the other fields.
   std::future<Outcome<Catalog>> listing_;
@@ -336,9 +341,11 @@ Outcome<void> Uploader::run_round() {
   Outcome<void> sent = send_newest([this] { note_progress(); });  // under load, a round has several
   if (sent && needs_tidying_) sent = confirm_if_needed();         // after each listing
   note_progress();
-  if (listed_ && needs_tidying_ && (!tidying_.valid() || is_ready(tidying_))) start_tidying();
+  if (has_resent_ && can_tidy()) start_deleting_damaged();
+  if (needs_tidying_ && can_tidy()) start_tidying();
   while ((older_.valid() || start_older()) && older_.wait_until(next_round_) == std::future_status::ready) {
     TRY(finish_older());
+    if (has_resent_ && can_tidy()) start_deleting_damaged();
     note_progress();
     if (Clock::now() >= next_round_) break;
   }
@@ -509,6 +516,12 @@ void Uploader::add_sent(const Catalog& files) {
   append(recent_, files);
   for (const Backup& one : files.backups) sent_.insert(one.path);
   for (const Piece& one : files.pieces) sent_.insert(one.path);
+  for (const Piece& one : files.pieces) {
+    has_resent_ |= std::ranges::any_of(broken_.pieces, [&](const Piece& damaged) {
+      return history_of(damaged) == history_of(one) && damaged.first <= one.last.index &&
+             one.first <= damaged.last.index;
+    });
+  }
   ++files_;
 }
 
@@ -554,6 +567,22 @@ Outcome<void> Uploader::finish_older() {
   // The next listing lets an end marker follow, and damaged files go.
   if (!sent->backups.empty()) next_listing_ = std::min(next_listing_, Clock::now() + settings_.interval);
   return {};
+}
+
+bool Uploader::can_tidy() const {
+  return listed_ && (!tidying_.valid() || is_ready(tidying_));
+}
+
+void Uploader::start_deleting_damaged() {
+  has_resent_ = false;
+  const Catalog damaged{.pieces = part_of(broken_, cluster_).pieces};
+  Catalog files = part_of(stored_, cluster_);
+  std::vector<std::string> names = replaced_files(damaged, files);
+  append(files, damaged);
+  tidying_ = std::async(std::launch::async, [this, all = std::move(files), replaced = std::move(names)] {
+    delete_replaced(all, replaced);
+    return false;
+  });
 }
 
 void Uploader::start_tidying() {

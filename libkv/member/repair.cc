@@ -11,6 +11,7 @@
 #include "libkv/member/cluster_config.h"
 #include "libkv/member/resync.h"
 #include "libkv/member/settings/rules.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/database.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/membership/reconfiguration.h"

@@ -61,7 +61,8 @@ def repair(cluster):
     before = victim.log().count("event=repair-started")
 
     def damage():
-        with min(victim.states_dir.glob("*/generation-*/*.ldb"), key=lambda path: (path.stat().st_size < 1 << 20, path)).open("r+b") as file:
+        table = min(victim.states_dir.glob("*/generation-*/*.ldb"), key=lambda path: (path.stat().st_size < 1 << 20, path))
+        with table.open("r+b") as file:
             os.pwrite(file.fileno(), b"damaged", 1 << 19)
         subprocess.run([testenv.binary("kvctl"), "--endpoints", victim.endpoint, "endpoint", "hashkv"], capture_output=True, check=False)
         wait_until(lambda: victim.log().count("event=repair-started") > before, victim.log_tail)

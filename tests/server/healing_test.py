@@ -30,8 +30,9 @@ SECONDS = 90
 # The largest file that matches is damaged.
 FILES = {"table": "member/snap/db/snap/*/generation-*/*.ldb", "table of the root": "member/snap/db/snap/*/*.ldb",
          "log of the database": "member/snap/db/snap/*/generation-*/*.log", "MANIFEST of the root": "member/snap/db/snap/*/MANIFEST-*",
-         "MANIFEST of a generation": "member/snap/db/snap/*/generation-*/MANIFEST-*", "CURRENT of the root": "member/snap/db/snap/*/CURRENT",
-         "CURRENT of a generation": "member/snap/db/snap/*/generation-*/CURRENT", "segment": "member/wal/segment-*/*.log",
+         "MANIFEST of a generation": "member/snap/db/snap/*/generation-*/MANIFEST-*",
+         "CURRENT of the root": "member/snap/db/snap/*/CURRENT", "CURRENT of a generation": "member/snap/db/snap/*/generation-*/CURRENT",
+         "segment": "member/wal/segment-*/*.log",
          "SEGMENTS": "member/wal/SEGMENTS", "CURRENT of the log": "member/wal/CURRENT", "MANIFEST of the log": "member/wal/MANIFEST-*",
          "identity": "member/snap/db/identity", "owner": "member/wal/owner", "lineage of the log": "member/wal/lineage",
          "lineage of the database": "member/snap/db/snap/.lineage", "founding": "member/snap/db/founding",
@@ -154,8 +155,9 @@ class Repairs(unittest.TestCase):
             victims[0].wait_for_log("event=waiting-for-state")
             self.assertIsNone(own_values(victims[0]))
             self.assertGreater(victims[0].metric("kvd_damaged_files_bytes"), 600_000)
-            tool("kvsnap", "salvage", victims[0].home / "before-repair-1", cluster.directory / "saved.snap", "--wal-dir", victims[0].log_dir)
-            self.assertEqual(len(tool("kvsnap", "ls", cluster.directory / "saved.snap", "big/").splitlines()), len(VALUES))
+            saved = cluster.directory / "saved.snap"
+            tool("kvsnap", "salvage", victims[0].home / "before-repair-1", saved, "--wal-dir", victims[0].log_dir)
+            self.assertEqual(len(tool("kvsnap", "ls", saved, "big/").splitlines()), len(VALUES))
             victims[0].kill()
             sound.kill()
             damage(sound, "table")  # undoes it
@@ -315,7 +317,8 @@ class Sweep(unittest.TestCase):
             damage(victim, kind, way)
             if is_running:  # until the periodic check has run; what it leaves is for the next start
                 deadline = time.monotonic() + 12 * testenv.time_scale()
-                wait_until(lambda: "event=repair-" in victim.log() or time.monotonic() > deadline or not victim.is_running(), seconds=SECONDS)
+                wait_until(lambda: "event=repair-" in victim.log() or time.monotonic() > deadline or not victim.is_running(),
+                           seconds=SECONDS)
                 self.assertTrue(victim.is_running(), victim.log_tail())
                 victim.terminate()
             start(victim)

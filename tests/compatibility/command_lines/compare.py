@@ -101,7 +101,8 @@ class Shard:
         if not documents(expected["output"]) or "hex" in str(invocation).lower():
             aspects = [aspect for aspect in aspects if aspect != "output"]
         aspects = aspects if is_accepted else ["exit"]
-        return "same", findings + [Finding(invocation, aspect, expected, plain, trial.comparison, " without the switch") for aspect in aspects]
+        findings += [Finding(invocation, aspect, expected, plain, trial.comparison, " without the switch") for aspect in aspects]
+        return "same", findings
 
     def judge(self, invocation):
         """Returns the verdict, and the findings that are no exceptions."""

@@ -103,7 +103,7 @@ bool KnownDamage::order_repair(const raft::ClusterConfig& cluster, ReplicaServer
   lock.unlock();
   if (!damage) refusal_.clear();
   if (!damage || config_.environment.now() < next_attempt_) return false;
-  const auto ordered = order(damage->error, damage->part, cluster, server);
+  const auto ordered = order(damage->error, damage->part, false, cluster, server);
   next_attempt_ = config_.environment.now() + kRepairAttemptInterval;
   if (ordered) return true;
   if (std::exchange(refusal_, ordered.error().text()) != ordered.error().text())
@@ -115,7 +115,7 @@ raft::Result<void> KnownDamage::order_repair_instead_of(const raft::Error& error
                                                         const raft::ClusterConfig& cluster,
                                                         ReplicaServer& server) {
   const auto ordered =
-      order(error, is_of_replica ? std::optional(part_with(error)) : std::nullopt, cluster, server);
+      order(error, is_of_replica ? std::optional(part_with(error)) : std::nullopt, true, cluster, server);
   if (ordered) return {};
   raft::log_refused_repair(log_, ordered.error());
   return raft::fail(error);
@@ -124,7 +124,8 @@ raft::Result<void> KnownDamage::order_repair_instead_of(const raft::Error& error
 /// The others must learn of the damage before they are asked. Then the last one of several damaged members
 /// finds no sound one, and keeps its data.
 raft::Result<void> KnownDamage::order(const raft::Error& error, std::optional<raft::DamagedPart> suspect,
-                                      const raft::ClusterConfig& cluster, ReplicaServer& server) {
+                                      bool has_failed, const raft::ClusterConfig& cluster,
+                                      ReplicaServer& server) {
   auto damage = raft::find_damage(*cluster.directory, error, {.opening = suspect, .opened = std::nullopt});
   if (!damage) return raft::fail(raft::ErrorCode::kNotFound, config_.data_dir, "is not damaged");
   const ServerStatus status = server.status();
@@ -137,6 +138,7 @@ raft::Result<void> KnownDamage::order(const raft::Error& error, std::optional<ra
   std::optional<raft::NodeId> successor;
   raft::RepairRequest request{.damage = *damage,
                               .peer_urls = {},
+                              .has_failed = has_failed,
                               .prepare = std::bind_front(prepare_repair, config_.directory()),
                               .report = [&](const raft::PeerReport& report) {
                                 const raft::NodeId id(report.identity.member);

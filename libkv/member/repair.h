@@ -44,7 +44,7 @@ class KnownDamage {
  private:
   [[nodiscard]] raft::DamagedPart part_with(const raft::Error& error) const;
   raft::Result<void> order(const raft::Error& error, std::optional<raft::DamagedPart> suspect,
-                           const raft::ClusterConfig& cluster, ReplicaServer& server);
+                           bool has_failed, const raft::ClusterConfig& cluster, ReplicaServer& server);
 
   const Config& config_;
   const raft::LogSink log_;

@@ -154,7 +154,7 @@ Result<MemberList> FirstStart::run(const std::stop_token& stop) {
             {{"cluster", describe(NodeId(member_list.cluster))},
              {"member", describe(member_list.self)},
              founded ? LogField{"members", std::to_string(file_.state.founders.size())}
-                     : LogField{"msg", "joins with a new ID, because the data directory was empty"}});
+                     : LogField{"msg", "joins with a new ID, because its data was missing or damaged"}});
   return member_list;
 }
 

@@ -156,7 +156,7 @@ std::string MembershipManager::replace_lost(NodeId lost, std::uint64_t nonce) {
   LogFields lost_member{{"member", describe(lost)}};
   if (adds) lost_member.push_back({"replaced_by", describe(op->member.id)});
   lost_member.push_back({"peer_urls", comma_list(member.peer_urls)});
-  lost_member.push_back({"msg", "it runs with an empty data directory, and joins again as a new member"});
+  lost_member.push_back({"msg", "its data is missing or damaged, and it joins again as a new member"});
   context_.report(LogLevel::kWarning, "member-lost", lost_member);
   context_.propose(*op, [this] { is_replacing_ = false; });
   return !adds ? "the leader is removing the learner whose data was lost"

@@ -63,13 +63,15 @@ Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairReque
       if (const auto dialled = urls_to_dial(config, {url})) static_cast<void>(query.ask(texts(*dialled)));
     }
   };
-  const auto until = config.now() + scaled(config, request.is_starting ? kWaitForReports : kRequestTimeout);
   RETURN_IF_ERROR(query.ask({}));
   Result<RepairRecord> plan = plan_repair(facts);
+  const bool waits =
+      request.is_starting || (request.has_failed && !plan && plan.error().code == ErrorCode::kUnavailable);
+  const auto until = config.now() + scaled(config, waits ? kWaitForReports : kRequestTimeout);
   ask();
   for (auto asked_at = config.now(); !plan && config.now() < until && !request.stop.stop_requested();) {
-    if (!request.is_starting && query.is_done()) break;
-    if (request.is_starting && config.now() - asked_at >= kReportInterval) {
+    if (!waits && query.is_done()) break;
+    if (waits && config.now() - asked_at >= kReportInterval) {
       ask();
       asked_at = config.now();
     }
@@ -94,6 +96,19 @@ Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairReque
 Result<void> check_is_only_process(const ClusterConfig& config, const LogSink& log) {
   RETURN_IF_ERROR(check_peer_port(config, log));
   return {};
+}
+
+/// A file in a directory that may not be entered looks like a missing one.
+Result<void> check_access(const std::string& top) {
+  std::error_code error;
+  std::string path = top;
+  for (std::filesystem::recursive_directory_iterator at(top, error), end; !error && at != end;) {
+    path = at->path().string();
+    if (at->path().filename() == "lost+found") at.disable_recursion_pending();
+    at.increment(error);
+  }
+  if (error != std::errc::permission_denied) return {};
+  return fail(ErrorCode::kIo, "this member does not repair itself", path + ": " + error.message());
 }
 
 /// The record comes first, so that no files are moved of which it does not know.
@@ -160,6 +175,9 @@ Result<void> order_repair(const ClusterConfig& config, const RepairRequest& requ
   }
   ASSIGN_OR_RETURN(facts.last, read_repair_record(directory));
   ASSIGN_OR_RETURN(auto urls, urls_to_ask(config, request, facts.last));
+  for (const std::string& part : {directory.log(), directory.state()}) {
+    if (directory.files().is_file_system()) RETURN_IF_ERROR(check_access(part));
+  }
   if (request.is_starting) {
     if (const auto alone = plan_repair(facts); alone.error().code != ErrorCode::kUnavailable)
       return fail(alone.error());

@@ -515,9 +515,11 @@ void Driver::Impl::run_jobs(std::vector<SnapshotJob>& jobs) {
 
 void Driver::Impl::fail_stop(const Error& error) {
   if (failed.exchange(true)) return;
-  log_event(
-      log, LogLevel::kError, "fatal-error",
-      {{"code", std::string(name(error.code))}, {"error", error.text()}, {"action", "this member stops"}});
+  const char* const action = error.code == ErrorCode::kCorruption
+                                 ? "this member stops, unless it can repair itself"
+                                 : "this member stops";
+  log_event(log, LogLevel::kError, "fatal-error",
+            {{"code", std::string(name(error.code))}, {"error", error.text()}, {"action", action}});
   events.failed(error);
 }
 

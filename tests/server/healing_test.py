@@ -130,6 +130,33 @@ class Repairs(unittest.TestCase):
             wait_until(lambda: cluster.leader() is not victim, "it hands over")
             self.assertEqual(victim.log().count("event=repair-started"), 1)
 
+    def test_a_scan_that_finds_a_gap_reports_the_damage_at_once(self):
+        with filled_cluster() as (cluster, kvctl):
+            victim = cluster.follower()
+            with Api(victim.endpoint) as api:
+                for number in range(2000):
+                    api.put(b"row/%04d" % number, random.Random(number).randbytes(2000))
+            kvctl("defrag", "--cluster")
+            restart(victim)
+            path = damage(victim, "table")
+            self.assertIsNone(own_values(victim, b"row/"))
+            # The periodic check would follow after 20 seconds.
+            wait_until(lambda: "event=repair-started" in victim.log(), victim.log_tail, 10)
+            self.assertRegex(victim.log(), f"event=repair-started .*{path.name}")
+            await_repair(victim, kvctl)
+
+    def test_a_member_that_fails_right_after_its_start_waits_for_the_others(self):
+        with filled_cluster() as (cluster, kvctl):
+            victim, *others = cluster.servers
+            for server in cluster.servers:
+                server.terminate()
+            damage(victim, "table")
+            victim.start()
+            wait_until(lambda: "event=fatal-error" in victim.log(), victim.log_tail)
+            time.sleep(1)
+            start(*others)
+            await_repair(victim, kvctl)
+
     def test_a_leader_that_cannot_send_its_database_makes_way(self):
         with filled_cluster() as (cluster, kvctl):
             victim, new = cluster.leader(), cluster.follower()
@@ -230,6 +257,25 @@ class Refusals(unittest.TestCase):
                 saved.rename(part)
             serve(victim)
             self.assertNotIn("event=repair-started", victim.log())
+
+    def test_a_directory_that_may_not_be_entered_is_no_damage_and_lost_and_found_prevents_no_repair(self):
+        with filled_cluster() as (cluster, kvctl):
+            victim = cluster.follower()
+            victim.terminate()
+            if os.geteuid() == 0:
+                command = victim.command()
+                victim.command = lambda: ["setpriv", "--bounding-set=-dac_override,-dac_read_search", "--inh-caps=-all", *command]
+            closed = max(victim.data_dir.glob(FILES["table"])).parent
+            closed.chmod(0)
+            self.assertNotEqual(victim.start().wait_exit(SECONDS), 0)
+            closed.chmod(0o700)
+            self.assertIn(f"{closed}: Permission denied", victim.log())
+            self.assertFalse((victim.home / "repairs").exists())
+            damage(victim, "MANIFEST of the root", "beginning")
+            (victim.log_dir / "lost+found").mkdir(0)
+            start(victim)
+            await_repair(victim, kvctl)
+            (victim.log_dir / "lost+found").rmdir()
 
     def test_a_database_on_another_disk_is_not_moved(self):
         with filled_cluster() as (cluster, _):

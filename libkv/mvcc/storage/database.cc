@@ -168,7 +168,10 @@ RowCursor::RowCursor(const Database& database, std::string_view prefix, std::str
   seek(std::max(prefix, from));
 }
 
-RowCursor::~RowCursor() = default;
+/// A reader may give up at the gap that a skipped block leaves. The database must still learn of the damage.
+RowCursor::~RowCursor() {
+  static_cast<void>(status());
+}
 
 std::string_view RowCursor::value() const {
   return view(rows_->value());

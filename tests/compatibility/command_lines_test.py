@@ -41,7 +41,7 @@ class Comparisons(unittest.TestCase):
         failed = SEEN | {"exit": 1, "errors": "Error: etcdserver: permission denied"}
         for expected, actual in ((SEEN, SEEN | {"exit": 128, "errors": "Error: no"}), (failed, failed | {"exit": 2}), (failed, SEEN),
                                  (SEEN | {"exit": 128}, SEEN | {"exit": 64})):
-            finding = Finding(GET, "exit", expected, actual)
+            finding = Finding(GET, "exit", expected, actual, Comparison(FACTS))
             self.assertEqual([one.row for one in exceptions.OF_RELEASES + exceptions.OF_ETCD if one.applies(finding)], [], finding)
 
     def test_each_exception_has_its_row(self):

@@ -111,10 +111,17 @@ void Servers::tidy_up() {
 }
 
 /// A member that was switched off after its removal only counts if a disk may have forgotten that.
+bool Servers::awaits_state(const Node& member) {
+  return member.running() && member.host().participant()->repairs().fetches_state() &&
+         !member.host().participant()->server().has_state();
+}
+
 bool Servers::has_lost_majority() {
   const bool may_forget = cluster_.is_forked() || cluster_.raft().has_forgotten_promises();
   const auto is_lost = [&](raft::NodeId id) {
-    return lost_.contains(id) || cluster_.node(id) == nullptr || (may_forget && cluster_.is_retired(id));
+    const Node* const member = cluster_.node(id);
+    return lost_.contains(id) || member == nullptr || (may_forget && cluster_.is_retired(id)) ||
+           awaits_state(*member);
   };
   const auto lacks_majority = [&](const raft::Membership& members) {
     return std::ranges::any_of(std::array{&members.voters, &members.outgoing}, [&](const auto* voters) {

@@ -276,9 +276,15 @@ bool Servers::has_data(Machine& machine) {
 bool Servers::may_lose(const Machine& machine) {
   if (cluster_.options().faults.is_careless) {
     // There are no backups, so a recovery needs a member that has a state.
+    // One that has been removed stops as soon as it has applied that.
+    const auto stays = [](const Node& member) {
+      return !member.running() || member.membership().voters.empty() ||
+             raft::is_in(member.membership().voters, member.self()) ||
+             member.membership().is_learner(member.self());
+    };
     const auto can_be_recovered = [&](Machine& one) {
       const Node* const member = one.server->member();
-      return &one != &machine && member != nullptr && is_on(one) && has_data(one) &&
+      return &one != &machine && member != nullptr && is_on(one) && has_data(one) && stays(*member) &&
              (member->last_applied() != nullptr || cluster_.raft().was_voter(member->self()));
     };
     // Without any of the servers that its settings name, a server cannot know of the cluster.

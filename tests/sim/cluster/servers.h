@@ -85,6 +85,8 @@ class Servers {
   void tidy_up();
   /// Whether members whose data is gone are at least half of the voters of a configuration that counts.
   [[nodiscard]] bool has_lost_majority();
+  /// True if it has set its damaged state aside. It counts as lost, as the only source of a new one may be.
+  [[nodiscard]] static bool awaits_state(const Node& member);
   /// Switches all servers off, and returns those that were on.
   std::vector<Server*> stop_all();
   /// Switches on the server of a member that is now the only one of this new cluster.

@@ -84,7 +84,8 @@ bool add_again(Cluster& cluster, Server& server) {
 void recover_lost_majority(Cluster& cluster) {
   cluster.coverage().hit(CoverageEvent::kQuorumLost);
   const std::string before = cluster.describe_members();
-  const std::vector<Node*> members = cluster.running();
+  std::vector<Node*> members = cluster.running();
+  std::erase_if(members, [](const Node* member) { return Servers::awaits_state(*member); });
   std::vector<Server*> others = cluster.servers().stop_all();
   cluster.run_for(cluster.network().until_all_arrived() + kSecond);
   const auto first = recover_newest(cluster, members);

@@ -41,7 +41,7 @@ struct RepairRequest {
   std::vector<std::string> peer_urls;  ///< besides those in the settings
   bool is_starting = false;            ///< then the others get some seconds to start too
   bool has_failed = false;             ///< so they do then, as a refusal ends the member
-  std::stop_token stop = {};
+  std::stop_token stop;
   /// Called when the repair may begin, before it is ordered. May be null.
   std::function<Result<void>(const RepairRecord&)> prepare = nullptr;
   /// Receives the reports of the others, even if there is no repair. May be null.

@@ -54,7 +54,10 @@ class StateSource final : public raft::SnapshotSource {
       finished_ = true;
       return {};
     }
-    RETURN_IF_ERROR(take_row());
+    if (auto taken = take_row(); !taken) {
+      RETURN_IF_ERROR(rows_->status());  // a skipped block is the cause, and the member must learn of it
+      return taken;
+    }
     rows_->next();
     return {};
   }

@@ -20,7 +20,10 @@ raft::Result<bool> RecordCheck::step(const Database& database, std::int64_t comp
     if (parsed.revision.main > last_revision_) break;
     more = verified++ == kRowsPerStep;
     if (more) break;
-    RETURN_IF_ERROR(verify(parsed, rows.value(), index, returned));
+    if (auto checked = verify(parsed, rows.value(), index, returned); !checked) {
+      RETURN_IF_ERROR(rows.status());  // a skipped block is the cause, and its error names the table
+      return raft::fail(std::move(checked.error()));
+    }
   }
   RETURN_IF_ERROR(rows.status());
   if (more) next_ = rows.key();

@@ -2,6 +2,8 @@
 #include <leveldb/env.h>
 #include <leveldb/write_batch.h>
 
+#include <filesystem>
+#include <fstream>
 #include <random>
 #include <string>
 
@@ -243,6 +245,24 @@ TEST_F(SavedIndex, DamagedRecordsAreFoundAfterTheStart) {
   while (more && *more) more = (*store)->compact_some();
   ASSERT_FALSE(more);
   EXPECT_EQ(more.error().code, raft::ErrorCode::kCorruption);
+}
+
+TEST_F(SavedIndex, TheCheckAfterTheStartNamesATableWithASkippedBlock) {
+  write_keys(2000);
+  reopen();  // flushes the log into a table
+  save();
+  store_.reset();
+  std::string table;
+  for (const auto& file : std::filesystem::directory_iterator(directory_.path())) {
+    if (file.path().extension() == ".ldb" && file.file_size() > 50'000) table = file.path().string();
+  }
+  std::fstream(table).seekp(static_cast<std::streamoff>(std::filesystem::file_size(table) / 2)) << "damaged";
+  auto store = Store::open(options(directory_.path(), true));
+  ASSERT_TRUE(store) << store.error().text();
+  raft::Result<bool> more = true;
+  while (more && *more) more = (*store)->compact_some();
+  ASSERT_FALSE(more);
+  EXPECT_EQ(more.error().where, table);
 }
 
 }  // namespace

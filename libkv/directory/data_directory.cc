@@ -84,7 +84,7 @@ std::string DataDirectory::home() const {
   if (is_flat()) return root_;
   const std::string folder = member();
   const auto has = [&](const std::string& name) { return files().FileExists(folder + name); };
-  const bool is_second = !has(layout::kDatabase + std::string("/.")) &&
+  const bool is_second = !has(layout::kDatabase + std::string("/")) &&
                          (has(layout::kSecondHome) || (has(layout::kDatabase) && !has_placeholder()));
   return folder + (is_second ? layout::kSecondHome : layout::kDatabase);
 }

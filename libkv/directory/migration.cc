@@ -18,6 +18,7 @@
 #include "libkv/directory/link_tree.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/log_event.h"
+#include "libraft/directory/small_files.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/membership/identity.h"
 
@@ -201,8 +202,9 @@ raft::Result<void> migrate_and_tidy(const DataDirectory& directory, const raft::
   }
   // `member` was put into a flat directory. The flat data must not come back when it is removed again.
   const std::string flat = directory.root() + "/identity";
-  const auto text = directory.read(flat);
-  if (!text || layout::is_guard(flat)) return {};
+  if (layout::is_guard(flat)) return {};
+  ASSIGN_OR_RETURN(const auto text, raft::SmallFiles(nullptr).read(flat));
+  if (!text) return {};
   const bool is_damaged_guard =
       !raft::decode_identity(flat, *text) && ::access((directory.root() + "/snap").c_str(), F_OK) != 0;
   if (is_damaged_guard) return directory.write(flat, layout::kGuard);

@@ -98,19 +98,6 @@ Result<void> check_is_only_process(const ClusterConfig& config, const LogSink& l
   return {};
 }
 
-/// A file in a directory that may not be entered looks like a missing one.
-Result<void> check_access(const std::string& top) {
-  std::error_code error;
-  std::string path = top;
-  for (std::filesystem::recursive_directory_iterator at(top, error), end; !error && at != end;) {
-    path = at->path().string();
-    if (at->path().filename() == "lost+found") at.disable_recursion_pending();
-    at.increment(error);
-  }
-  if (error != std::errc::permission_denied) return {};
-  return fail(ErrorCode::kIo, "this member does not repair itself", path + ": " + error.message());
-}
-
 /// The record comes first, so that no files are moved of which it does not know.
 Result<void> write_order(const MemberDirectory& directory, const RepairRecord& record) {
   RETURN_IF_ERROR(directory.write(kRepairsFile, encode_repair_record(record)));
@@ -175,9 +162,6 @@ Result<void> order_repair(const ClusterConfig& config, const RepairRequest& requ
   }
   ASSIGN_OR_RETURN(facts.last, read_repair_record(directory));
   ASSIGN_OR_RETURN(auto urls, urls_to_ask(config, request, facts.last));
-  for (const std::string& part : {directory.log(), directory.state()}) {
-    if (directory.files().is_file_system()) RETURN_IF_ERROR(check_access(part));
-  }
   if (request.is_starting) {
     if (const auto alone = plan_repair(facts); alone.error().code != ErrorCode::kUnavailable)
       return fail(alone.error());

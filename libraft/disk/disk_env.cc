@@ -39,7 +39,11 @@ class PosixEnv final : public leveldb::EnvWrapper {
   Status NewWritableFile(const std::string& path, leveldb::WritableFile** file) override {
     return open_writable(held_.find(path), options_, file);
   }
-  bool FileExists(const std::string& path) override { return status_of(held_.find(path)).has_value(); }
+  /// A file that cannot be looked up counts as there, so that the attempt to read it reports the cause.
+  bool FileExists(const std::string& path) override {
+    const FilePlace place = held_.find(path);
+    return status_of(place) || (errno != ENOENT && errno != ENOTDIR);
+  }
   Status GetChildren(const std::string& directory, std::vector<std::string>* names) override {
     return read_names(held_.find(directory), *names);
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <iterator>
 #include <utility>
 
 #include "libraft/base/escape.h"
@@ -217,10 +218,15 @@ std::string Participant::respond_to_join_request(std::uint64_t nonce) {
       if (succeeded) join_requests_.emplace(nonce, true);
     });
   }
+  // An outgoing voter has run too, and members that have missed the change still count its vote.
+  const Membership applied = replica_->configuration().members;
+  std::vector<NodeId> voters = applied.voters;
+  std::ranges::copy_if(applied.outgoing, std::back_inserter(voters),
+                       [&](NodeId id) { return !is_in(applied.voters, id); });
   return encode_join_response(config_.codec, {.cluster = list_.cluster,
                                               .members = replica_->members(),
                                               .is_current = is_current,
-                                              .voters = replica_->configuration().members.voters});
+                                              .voters = std::move(voters)});
 }
 
 /// The leader knows the current members. So does each of two voters, because no change is committed without

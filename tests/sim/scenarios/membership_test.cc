@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "libkv/member/cluster_config.h"
+#include "libraft/cluster/member_list.h"
 #include "tests/sim/run/aftermath.h"
 #include "tests/sim/scenarios/scenario.h"
 
@@ -128,6 +130,29 @@ TEST(Membership, AMemberThatIsBehindIsNotBelievedAboutAnId) {
     reach(s, "it joins as another member",
           [&] { return cluster.servers().complete() && table_size(s) == 5; });
   });
+}
+
+/// Without a name, nothing else would keep an empty disk from taking its ID.
+TEST(Membership, AServerThatJoinsIsToldThatAnOutgoingVoterHasRun) {
+  for_seeds_with(
+      [](SimOptions& options) {
+        options.members = 3;
+        options.network.delay_min = 25 * kMillisecond;
+      },
+      [](Scenario& s) {
+        s.put_to_leader();
+        Node& leader = s.leader();
+        const NodeId leaves = s.follower().self();
+        s.cluster().clients().write(leader, kv::RemoveMemberOp{leaves}, kSecond);
+        reach(s, "a joint configuration is applied",
+              [&] { return leader.machine().configuration().members.joint(); });
+        const std::string response = leader.host().port()->respond(raft::encode_join_request(1));
+        const auto list = raft::decode_member_list(kv::member::member_codec(), response);
+        ASSERT_TRUE(list);
+        EXPECT_TRUE(raft::is_in(list->voters, leaves));
+        reach(s, "it has left", [&] { return !leader.machine().configuration().members.joint(); });
+        s.cluster().retire(leaves);
+      });
 }
 
 TEST(Membership, AReplacementIsWithdrawnWhenTheVolumeIsBack) {

@@ -96,9 +96,9 @@ Result<RepairRecord> plan_repair(const RepairFacts& facts) {
     const MemberInfo* const self = find_member(source->members, NodeId(owner.member));
     if (self != nullptr && facts.is_own(*self)) return plan_for(facts, owner, *source);
   }
-  return no_repair(ErrorCode::kUnavailable, has_source
-                                                ? "the cluster has no member with its ID at its address"
-                                                : "no other member with sound data responds");
+  return no_repair(ErrorCode::kUnavailable,
+                   has_source ? "the cluster has no member with its ID at its address"
+                              : "no other member with sound data responds; they need release 0.4 or later");
 }
 
 }  // namespace raft

@@ -23,6 +23,7 @@ from first_start_test import identity, kill, prepared_cluster, serve, start, tes
 from lost_data_test import DATA, grow, tool, wait_for_voters
 
 from api import Api, grpc
+from watch_stream import Ended, WatchStream
 
 FLAGS = ("--snapshot-count=20", "--snapshot-catchup-entries=2")
 VALUES = {b"big/%d" % number: random.Random(number).randbytes(100_000) for number in range(6)}
@@ -145,6 +146,14 @@ class Repairs(unittest.TestCase):
             self.assertRegex(victim.log(), f"event=repair-started .*{path.name}")
             await_repair(victim, kvctl)
 
+    def test_a_backup_that_meets_damage_starts_the_repair(self):
+        with filled_cluster() as (cluster, kvctl):
+            victim = cluster.follower()
+            damage(victim, "table")
+            kvctl.run("snapshot", "save", str(cluster.directory / "saved"), endpoints=victim.endpoint)
+            victim.wait_for_log("event=repair-started")
+            self.assertRegex(victim.log(), "event=repair-started .*checksum mismatch")
+
     def test_a_member_that_fails_right_after_its_start_waits_for_the_others(self):
         with filled_cluster() as (cluster, kvctl):
             victim, *others = cluster.servers
@@ -186,6 +195,10 @@ class Repairs(unittest.TestCase):
             tool("kvsnap", "salvage", victims[0].home / "before-repair-1", saved, "--wal-dir", victims[0].log_dir)
             self.assertEqual(len(tool("kvsnap", "ls", saved, "big/").splitlines()), len(VALUES))
             victims[0].kill()
+            # A cluster that is recovered from its empty state would have lost all keys.
+            program, *flags = victims[0].command()
+            recovered = subprocess.run([program, "recover", *flags], capture_output=True, text=True, check=False)
+            self.assertEqual(recovered.returncode, DATA, recovered.stderr)
             sound.kill()
             damage(sound, "table")  # undoes it
             start(sound)
@@ -258,19 +271,48 @@ class Refusals(unittest.TestCase):
             serve(victim)
             self.assertNotIn("event=repair-started", victim.log())
 
-    def test_a_directory_that_may_not_be_entered_is_no_damage_and_lost_and_found_prevents_no_repair(self):
+    def test_a_watch_of_damaged_history_may_resume_elsewhere_until_it_is_clear_that_no_repair_follows(self):
+        def end_of_watch():
+            with grpc.insecure_channel(victim.endpoint) as channel, WatchStream(channel) as stream, self.assertRaises(Ended) as end:
+                stream.create(b"big/", b"big0", start=1)
+                while True:
+                    stream.next()
+            return end.exception.code
+
+        with filled_cluster() as (cluster, _):
+            victim = cluster.servers[0]
+            kill(victim)
+            serve(victim)
+            kill(*cluster.servers[1:])
+            damage(victim, "table")
+            self.assertEqual(end_of_watch(), grpc.StatusCode.UNAVAILABLE)
+            wait_until(lambda: end_of_watch() == grpc.StatusCode.DATA_LOSS, victim.log_tail, SECONDS)
+
+    def test_what_may_not_be_read_is_no_damage_and_lost_and_found_prevents_no_repair(self):
         with filled_cluster() as (cluster, kvctl):
             victim = cluster.follower()
             victim.terminate()
-            if os.geteuid() == 0:
-                command = victim.command()
-                victim.command = lambda: ["setpriv", "--bounding-set=-dac_override,-dac_read_search", "--inh-caps=-all", *command]
-            closed = max(victim.data_dir.glob(FILES["table"])).parent
-            closed.chmod(0)
-            self.assertNotEqual(victim.start().wait_exit(SECONDS), 0)
-            closed.chmod(0o700)
-            self.assertIn(f"{closed}: Permission denied", victim.log())
-            self.assertFalse((victim.home / "repairs").exists())
+            unprivileged = ["setpriv", "--bounding-set=-dac_override,-dac_read_search", "--inh-caps=-all"] * (os.geteuid() == 0)
+            command = victim.command()
+            victim.command = lambda: [*unprivileged, *command]
+            files = [pattern for kind, pattern in FILES.items() if kind != "guard"]
+            for pattern in sorted({*files, *map(os.path.dirname, files), "member", "member/snap"}):
+                with self.subTest(pattern):
+                    modes = {path: path.stat().st_mode for path in victim.data_dir.glob(pattern)}
+                    for path in modes:
+                        path.chmod(0)
+                    try:
+                        before = len(victim.log())
+                        self.assertNotIn(victim.start().wait_exit(), (0, DATA), victim.log_tail())
+                        checked = subprocess.run([*unprivileged, testenv.binary("kvsnap"), "verify", victim.data_dir],
+                                                 capture_output=True, text=True, check=False)
+                    finally:
+                        victim.kill()
+                        for path, mode in modes.items():
+                            path.chmod(mode)
+                    self.assertRegex(victim.log()[before:], "Permission denied|chown")
+                    self.assertNotEqual(checked.returncode, DATA, checked.stderr)
+                    self.assertFalse((victim.home / "repairs").exists())
             damage(victim, "MANIFEST of the root", "beginning")
             (victim.log_dir / "lost+found").mkdir(0)
             start(victim)
@@ -303,6 +345,26 @@ class Settings(unittest.TestCase):
             second.terminate()
             start(second)
             wait_until(lambda: "NOSPACE" in kvctl("alarm", "list", endpoints=first.endpoint), first.log_tail)
+
+    def test_no_other_limit_or_timeout_of_one_member_stops_the_clients_of_the_others(self):
+        limits = ("--max-request-bytes=1024", "--max-txn-ops=1", "--max-client-connections=8", "--max-concurrent-streams=1",
+                  "--snapshot-count=1", "--snapshot-catchup-entries=1", "--auto-compaction-mode=revision", "--auto-compaction-retention=1")
+        hasty = ("--heartbeat-interval=10", "--election-timeout=50", "--pre-vote=false")
+        slow = ("--heartbeat-interval=5000", "--election-timeout=50000")
+        with prepared_cluster(3) as (cluster, kvctl):
+            serve(*cluster.servers)
+            odd, other, _ = cluster.servers
+            usual = odd.flags
+            for flags in (limits, hasty, slow):
+                with self.subTest(flags):
+                    odd.flags = (*usual, *flags, "--election-priority=9")
+                    restart(odd)
+                    kvctl.run("move-leader", identity(odd)["member"], endpoints=other.endpoint)
+                    for number in range(6):
+                        value = random.Random(number).randbytes(20_000).hex()
+                        kvctl("put", "key", value, "--command-timeout=20s", endpoints=other.endpoint)
+                        self.assertIn(value, kvctl("get", "key", "--command-timeout=20s", endpoints=other.endpoint))
+                        time.sleep(0.4 * number)  # the last pauses are longer than the election timeout of the others
 
 
 class PageCache(unittest.TestCase):

@@ -113,15 +113,25 @@ void send_events(etcdserverpb::WatchResponse head, const WatchEvents& events, st
   }
 }
 
-rpc::Status status_at_end(WatchEnd why) {
+/// Clients resume a watch elsewhere after Unavailable, and never tell their application. That is right while
+/// the member is about to repair itself, but a client with no other endpoint must not wait for ever.
+rpc::Status status_of_damaged_history(WatchContext context) {
+  constexpr std::chrono::seconds kRepairDelayMax{10};
+  const bool is_lasting = context.membership().members().size() <= 1 ||
+                          std::ranges::any_of(context.health().conditions(), [&](const Condition& one) {
+                            return one.kind == Condition::Kind::kDamaged && one.delay > kRepairDelayMax;
+                          });
+  return {is_lasting ? rpc::Code::kDataLoss : rpc::Code::kUnavailable, status_of(ReadFault{}).message};
+}
+
+rpc::Status status_at_end(WatchContext context, WatchEnd why) {
   switch (why) {
     case WatchEnd::kNoLeader:
       return status_of(ServerError::kNoLeader);
     case WatchEnd::kStopped:
       return status_of(ServerError::kStopped);
     case WatchEnd::kStorageError:
-      // After Internal, etcd's Go client would try again for ever, and never tell its application.
-      return {rpc::Code::kDataLoss, status_of(ReadFault{}).message};
+      return status_of_damaged_history(context);
   }
   return {};
 }
@@ -196,7 +206,7 @@ class CallSink final : public WatchSink {
   void progress(std::int64_t watch_id, std::int64_t revision) override {
     call_->send(response_of(revision, watch_id).SerializeAsString());
   }
-  void ended(WatchEnd why) override { call_->finish(status_at_end(why)); }
+  void ended(WatchEnd why) override { call_->finish(status_at_end(context_, why)); }
   [[nodiscard]] std::size_t queued_bytes() const override { return call_->queued_bytes(); }
   [[nodiscard]] bool is_memory_short() const override { return call_->is_memory_short(); }
 

@@ -17,6 +17,7 @@
 #include "libraft/disk/held_directories.h"
 #include "libraft/disk/tables.h"
 #include "libraft/log/recover.h"
+#include "libraft/repair/check.h"
 
 namespace kv::member {
 namespace {
@@ -60,22 +61,12 @@ raft::Result<std::unique_ptr<KvStateMachine>> open_machine(KvStateMachineOptions
   return machine;
 }
 
-constexpr int kFileCheckAttempts = 4;
-/// A file that the member removes while it is read looks like damage, but it is another file each time.
-constexpr int kEqualErrorsOfDamage = 3;
-
 raft::Result<void> verify_files_once(leveldb::Env& env, const DataDirectory& directory,
                                      const std::vector<std::string>& state, raft::Index applied) {
   ASSIGN_OR_RETURN(const Identity identity, directory.identity());
   RETURN_IF_ERROR(directory.check_log(identity));
   for (const std::string& database : state) RETURN_IF_ERROR(raft::check_database_files(env, database));
-  ASSIGN_OR_RETURN(const raft::RecoveredLog log, raft::verify_log(env, directory.log()));
-  if (log.state.last < applied && !log.is_new) {
-    return raft::fail(
-        raft::ErrorCode::kCorruption, directory.log(),
-        "ends with entry " + std::to_string(log.state.last.value()) + ", before the last applied one");
-  }
-  return {};
+  return raft::verify_log_reaches(env, directory.log(), applied);
 }
 
 }  // namespace
@@ -142,14 +133,8 @@ raft::Result<void> verify_files(const DataDirectory& directory, const std::vecto
                                 raft::Index applied) {
   // Not the Env of the member, in which every error is final.
   const auto env = raft::make_posix_env({});
-  std::string previous;
-  for (int attempt = 0, equal = 0; attempt < kFileCheckAttempts; ++attempt) {
-    auto verified = verify_files_once(*env, directory, state, applied);
-    if (verified) return verified;
-    equal = std::exchange(previous, verified.error().text()) == verified.error().text() ? equal + 1 : 1;
-    if (equal == kEqualErrorsOfDamage) return verified;
-  }
-  return raft::fail(raft::ErrorCode::kCancelled, directory.log(), "changes too often to be verified");
+  return raft::verify_changing_files(directory.log(),
+                                     [&] { return verify_files_once(*env, directory, state, applied); });
 }
 
 }  // namespace kv::member

@@ -286,4 +286,11 @@ Result<RecoveredLog> verify_log(leveldb::Env& env, const std::string& path, cons
   }
 }
 
+Result<void> verify_log_reaches(leveldb::Env& env, const std::string& path, Index applied) {
+  ASSIGN_OR_RETURN(const RecoveredLog log, verify_log(env, path));
+  if (log.state.last >= applied || log.is_new) return {};
+  return fail(ErrorCode::kCorruption, path,
+              "ends with entry " + std::to_string(log.state.last.value()) + ", before the last applied one");
+}
+
 }  // namespace raft

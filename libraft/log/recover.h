@@ -40,6 +40,8 @@ using EntryVisitor = std::function<void(const Entry&)>;
 /// may be running. kNotFound if there is no log; kCorruption names the damaged file or entry.
 RAFT_EXPORT Result<RecoveredLog> verify_log(leveldb::Env& env, const std::string& path,
                                             const EntryVisitor& visit = {});
+/// The same for the log of a running member, which must reach the last entry that it has `applied`.
+RAFT_EXPORT Result<void> verify_log_reaches(leveldb::Env& env, const std::string& path, Index applied);
 
 /// What a member needs to continue a log.
 struct LoadedLog {

@@ -9,6 +9,7 @@ kvd_module(raft_node
     node.cc
     node_directory.cc
     node_participant.cc
+    node_run.cc
     replica.cc
     snapshot_worker.cc
     snapshot_receiver.cc

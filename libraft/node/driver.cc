@@ -126,14 +126,17 @@ Result<std::unique_ptr<Driver>> Driver::start(const ReplicaOptions& options, Dri
   return driver;
 }
 
-Driver::Driver(std::unique_ptr<Impl> impl) : impl_(std::move(impl)), is_started_(true) {}
+Driver::Driver(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
-Driver::Driver() = default;
+Driver::Driver() : adoption_mutex_(std::make_unique<std::shared_mutex>()) {}
 
-void Driver::adopt(Driver& started) {
-  started.is_started_ = false;
-  impl_ = std::move(started.impl_);
-  is_started_ = true;
+void Driver::adopt(std::unique_ptr<Driver> started) {
+  const std::lock_guard lock(*adoption_mutex_);
+  impl_ = started ? std::move(started->impl_) : nullptr;
+}
+
+std::shared_lock<std::shared_mutex> Driver::hold() const {
+  return adoption_mutex_ ? std::shared_lock(*adoption_mutex_) : std::shared_lock<std::shared_mutex>();
 }
 
 Driver::~Driver() {
@@ -143,7 +146,8 @@ Driver::~Driver() {
 /// Stops the threads in the order in which they pass work on, so that each can still complete what it was
 /// given.
 void Driver::stop() {
-  if (!is_started_) return;
+  const auto held = hold();
+  if (!impl_) return;
   std::lock_guard lock(impl_->stop_mutex);
   const NoDescriptorWait stopping({impl_->log_thread.joinable() ? directory_of_log(*impl_->parts.log) : ""});
   impl_->inbox->close();
@@ -158,85 +162,100 @@ void Driver::stop() {
 }
 
 bool Driver::propose(SharedBytes payload) {
-  if (!is_started_) return false;
+  const auto held = hold();
+  if (!impl_) return false;
   return impl_->inbox->propose(std::move(payload));
 }
 
 bool Driver::read(std::uint64_t ticket) {
-  if (!is_started_) return false;
+  const auto held = hold();
+  if (!impl_) return false;
   return impl_->inbox->read(ticket);
 }
 
 bool Driver::may_read_at_once() const {
-  if (!is_started_) return false;
-  return !impl_->failed && impl_->sole_voter_end <= applied().value();
+  const auto held = hold();
+  if (!impl_) return false;
+  return !impl_->failed && impl_->sole_voter_end <= impl_->applier.applied().value();
 }
 
 void Driver::receive(NodeId from, std::vector<Message> messages) {
-  if (!is_started_) return;
+  const auto held = hold();
+  if (!impl_) return;
   impl_->inbox->receive(from, std::move(messages));
 }
 
 void Driver::disconnected(NodeId peer) {
-  if (!is_started_) return;
+  const auto held = hold();
+  if (!impl_) return;
   impl_->inbox->add([&](ReplicaInput& input) {
     if (!is_in(input.disconnected, peer)) input.disconnected.push_back(peer);
   });
 }
 
 void Driver::transfer_leadership(std::optional<NodeId> target) {
-  if (!is_started_) return;
+  const auto held = hold();
+  if (!impl_) return;
   impl_->inbox->add([&](ReplicaInput& input) { input.transfer = TransferLeadership{target}; });
 }
 
 void Driver::wake() {
-  if (!is_started_) return;
+  const auto held = hold();
+  if (!impl_) return;
   impl_->inbox->add([](ReplicaInput&) {});
 }
 
 CoreStatus Driver::status() const {
-  if (!is_started_) return {};
+  const auto held = hold();
+  if (!impl_) return {};
   std::lock_guard lock(impl_->status_mutex);
   return impl_->status;
 }
 
 Membership Driver::membership() const {
-  if (!is_started_) return {};
+  const auto held = hold();
+  if (!impl_) return {};
   std::lock_guard lock(impl_->status_mutex);
   return impl_->membership;
 }
 
 std::vector<NodeId> Driver::caught_up_peers() const {
-  if (!is_started_) return {};
+  const auto held = hold();
+  if (!impl_) return {};
   std::lock_guard lock(impl_->status_mutex);
   return impl_->caught_up_peers;
 }
 
 DiskDelays Driver::disk_delays() const {
-  if (!is_started_) return {};
+  const auto held = hold();
+  if (!impl_) return {};
   std::lock_guard lock(impl_->status_mutex);
   return impl_->disk_delays;
 }
 
 Index Driver::applied() const {
-  if (!is_started_) return {};
+  const auto held = hold();
+  if (!impl_) return {};
   return impl_->applier.applied();
 }
 
 std::uint64_t Driver::backlog() const {
-  if (!is_started_) return 0;
-  const std::uint64_t done = applied().value();
+  const auto held = hold();
+  if (!impl_) return 0;
+  const std::uint64_t done = impl_->applier.applied().value();
   const std::uint64_t committed = impl_->committed.load(std::memory_order_acquire);
   return committed > done ? committed - done : 0;
 }
 
 Driver::ProgressCounters Driver::progress_counters() const {
-  if (!is_started_) return {};
+  const auto held = hold();
+  if (!impl_) return {};
   return {impl_->raft_steps.load(), impl_->applier.batches(), impl_->synced_batches.load()};
 }
 
 std::uint64_t Driver::peer_losses() const {
-  if (!is_started_) return 0;
+  const auto held = hold();
+  if (!impl_) return 0;
   return impl_->peer_losses.load(std::memory_order_relaxed);
 }
 

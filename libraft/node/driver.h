@@ -12,6 +12,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <shared_mutex>
 #include <span>
 #include <vector>
 
@@ -95,7 +96,7 @@ class RAFT_EXPORT Driver {
   /// served. Returns false if the inbox is full.
   [[nodiscard]] bool read(std::uint64_t ticket);
   /// True if a read of the state machine that begins now is linearizable without read(): this member is the
-  /// only voter, and has applied its whole log. Takes no lock.
+  /// only voter, and has applied its whole log. It is cheap.
   [[nodiscard]] bool may_read_at_once() const;
   /// Receives messages from a peer: for the transport's ReceiveHandler.
   void receive(NodeId from, std::vector<Message> messages);
@@ -133,14 +134,16 @@ class RAFT_EXPORT Driver {
   friend class DriverStages;
   friend class NodeParticipant;
 
-  /// A Node hands out its driver before it knows which member it is. Until adopt(), that driver accepts
-  /// nothing and has an empty status.
+  /// A Node hands out its driver before it knows which member it is, and keeps it through a repair. While it
+  /// has adopted no other, that driver accepts nothing and has an empty status.
   Driver();
-  /// Takes the place of `started`, which no other thread may use. At most once.
-  void adopt(Driver& started);
+  /// Takes the place of `started`, or of none if that is null. The previous one must have stopped.
+  void adopt(std::unique_ptr<Driver> started);
+  /// Keeps impl_ in place. Only the driver of a Node needs a lock for that.
+  [[nodiscard]] std::shared_lock<std::shared_mutex> hold() const;
 
+  const std::unique_ptr<std::shared_mutex> adoption_mutex_;
   std::unique_ptr<Impl> impl_;
-  std::atomic<bool> is_started_ = false;  // impl_ is set
 };
 
 }  // namespace raft

@@ -140,6 +140,7 @@ Result<std::unique_ptr<MemoryStateMachine>> MemoryStateMachine::open(MemoryState
                                                                      MemoryState& state, Applied applied) {
   auto machine = std::make_unique<MemoryStateMachine>(std::move(options), state, std::move(applied));
   RETURN_IF_ERROR(machine->load());
+  machine->has_file_ = machine->position_.last != machine->options_.initial_state.last;
   return machine;
 }
 
@@ -234,9 +235,19 @@ Result<void> MemoryStateMachine::apply(std::span<const Entry> entries) {
 }
 
 Result<void> MemoryStateMachine::sync() {
+  const std::lock_guard replacing(file_mutex_);
   ASSIGN_OR_RETURN(const auto source, open_snapshot());
   ASSIGN_OR_RETURN(const std::string file, source->read(std::string::npos));
-  return replace_file(*options_.env, path_, path_ + ".new", file);
+  RETURN_IF_ERROR(replace_file(*options_.env, path_, path_ + ".new", file));
+  has_file_ = true;
+  return {};
+}
+
+Result<void> MemoryStateMachine::verify_file(leveldb::Env& env) const {
+  if (!has_file_ && !env.FileExists(path_)) return {};
+  ASSIGN_OR_RETURN(const std::string file, read_file(env, path_));
+  RETURN_IF_ERROR(decode_state(file, path_, options_.has_tls));
+  return {};
 }
 
 Result<std::unique_ptr<SnapshotSource>> MemoryStateMachine::open_snapshot() {
@@ -252,10 +263,13 @@ Result<std::unique_ptr<SnapshotSink>> MemoryStateMachine::receive_snapshot(
 Result<void> MemoryStateMachine::install(std::unique_ptr<SnapshotSink> received) {
   auto* const text = dynamic_cast<MemorySnapshotSink*>(received.get());
   RAFT_CHECK(text != nullptr);
+  const std::lock_guard replacing(file_mutex_);
   std::lock_guard lock(mutex_);
   RETURN_IF_ERROR(take(text->content(), path_));
   options_.members_changed();
-  return to_result(options_.env->RenameFile(received_path_, path_), path_);
+  RETURN_IF_ERROR(to_result(options_.env->RenameFile(received_path_, path_), path_));
+  has_file_ = true;
+  return {};
 }
 
 }  // namespace raft

@@ -2,6 +2,7 @@
 // (FORMAT.md in this folder).
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -68,6 +69,8 @@ class MemoryStateMachine final : public StateMachine {
   [[nodiscard]] Result<void> install(std::unique_ptr<SnapshotSink> received) override;
   [[nodiscard]] Result<BackgroundWork> background_work() override { return BackgroundWork::kNone; }
 
+  /// Checks the file that the next start would load, if there should be one. Thread: any.
+  Result<void> verify_file(leveldb::Env& env) const;
   /// Calls `reader`. The state does not change during the call.
   void read(const std::function<void()>& reader) const;
   /// Does not wait for the program's state, which may be busy for long.
@@ -82,6 +85,8 @@ class MemoryStateMachine final : public StateMachine {
   const std::string path_ = options_.directory + "/state";
   const std::string received_path_ = path_ + ".received";
   const Applied applied_;
+  std::atomic<bool> has_file_ = false;
+  std::mutex file_mutex_;     // lets any thread call sync(); taken before mutex_
   mutable std::mutex mutex_;  // guards the members below
   MemoryState& state_;
   SnapshotInfo position_;

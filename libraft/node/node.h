@@ -82,6 +82,8 @@ class RAFT_EXPORT Node {
   /// have accepted it as a new member (libraft/README.md). That happens in the background, and requests wait
   /// for it. Errors: kInvalidArgument, kUnavailable (the port is in use), kMismatch (the data is that of
   /// another node or cluster), kCorruption (a part of it is missing or damaged), and those of the disk.
+  ///
+  /// A node repairs damaged files by itself, now or while it runs. Requests may fail or wait meanwhile.
   static Result<std::unique_ptr<Node>> start(NodeOptions options, MemoryState& state);
   struct Impl;
   explicit Node(std::unique_ptr<Impl> impl);  ///< used by start()

@@ -46,6 +46,13 @@ Result<void> NodeDirectory::check_options() const {
   return fail(ErrorCode::kMismatch, path(kOptionsName), what);
 }
 
+bool NodeDirectory::is_about_options(const Error& error) const {
+  if (error.where != path(kOptionsName)) return false;
+  const auto found = read_identity_at(error.where);
+  return found && found->content != Content::kOfLaterRelease &&
+         !(found->is_valid() && found->value == configured_);
+}
+
 Result<void> NodeDirectory::prepare() const {
   RETURN_IF_ERROR(check_usable());
   return files().is_file_system() ? create_directories_durably(root_) : Result<void>();

@@ -20,6 +20,8 @@ class NodeDirectory final : public MemberDirectory {
   Result<void> update() const;
   /// Returns kMismatch if the directory was created with other options.
   Result<void> check_options() const;
+  /// Whether that check has found the record of the options to be different, damaged or missing.
+  [[nodiscard]] bool is_about_options(const Error& error) const;
 
   // MemberDirectory
   [[nodiscard]] std::string path(const std::string& name) const override { return root_ + "/" + name; }

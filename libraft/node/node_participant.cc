@@ -3,6 +3,7 @@
 #include <leveldb/env.h>
 
 #include <algorithm>
+#include <iterator>
 #include <random>
 #include <ranges>
 #include <thread>
@@ -11,10 +12,14 @@
 #include "libraft/base/check.h"
 #include "libraft/base/descriptors.h"
 #include "libraft/cluster/founding_file.h"
+#include "libraft/disk/direct_reads.h"
+#include "libraft/disk/disk_env.h"
 #include "libraft/disk/fail_stop_env.h"
 #include "libraft/disk/held_directories.h"
 #include "libraft/log/log_store.h"
+#include "libraft/log/recover.h"
 #include "libraft/net/peer_url.h"
+#include "libraft/repair/check.h"
 
 namespace raft {
 namespace {
@@ -91,7 +96,8 @@ NodeEnvironment NodeEnvironment::of_this_machine() {
           .member_list_client = MemberListClient::create};
 }
 
-NodeParticipant::NodeParticipant(NodeOptions options, MemoryState& state, NodeEnvironment environment)
+NodeParticipant::NodeParticipant(NodeOptions options, MemoryState& state, NodeEnvironment environment,
+                                 std::shared_ptr<Driver> driver)
     : Participant(options.log, [](const std::string&) {}),
       options_(std::move(options)),
       environment_(std::move(environment)),
@@ -99,9 +105,20 @@ NodeParticipant::NodeParticipant(NodeOptions options, MemoryState& state, NodeEn
       state_(state),
       directory_(std::make_shared<NodeDirectory>(
           options_.directory, Identity{options_.cluster_id, options_.self.value()}, environment_.disk)),
-      run_(environment_.random()) {}
+      run_(environment_.random()),
+      driver_(std::move(driver)) {}
 
-NodeParticipant::~NodeParticipant() = default;
+NodeParticipant::~NodeParticipant() {
+  driver_->stop();
+  driver_->adopt(nullptr);
+}
+
+std::shared_ptr<Driver> NodeParticipant::make_driver() {
+  struct Vacant final : Driver {
+    Vacant() : Driver() {}
+  };
+  return std::make_shared<Vacant>();
+}
 
 /// Nodes may know each other by different addresses: one listens on all interfaces, or is behind a proxy. So
 /// they compare only IDs, and an address in the options is preferred to all others.
@@ -175,15 +192,71 @@ Result<void> NodeParticipant::open(const std::stop_token& stop) {
 }
 
 Result<void> NodeParticipant::order_repair_for(const Error& error) {
-  const auto damage =
-      check_node_options(options_) ? find_damage(*directory_, error, repairs().attempt()) : std::nullopt;
+  if (!check_node_options(options_)) return fail(error);
+  auto damage = find_damage(*directory_, error, repairs().attempt());
+  // Either this file is damaged, or the options are wrong. The others can tell, but a mistake must not wait.
+  const bool is_certain = damage.has_value();
+  if (!damage && directory_->is_about_options(error))
+    damage = Damage{.part = DamagedPart::kLog, .error = error, .needed = {}};
   if (!damage) return fail(error);
   close_peer_port();
   const auto ordered =
-      order_repair(make_config(), {.damage = *damage, .peer_urls = {}, .is_starting = true}, log());
+      order_repair(make_config(), {.damage = *damage, .peer_urls = {}, .is_starting = is_certain}, log());
   if (ordered) return {};
-  log_refused_repair(log(), ordered.error());
+  if (is_certain) log_refused_repair(log(), ordered.error());
   return fail(error);
+}
+
+/// Each check has an Env of its own, because every error in that of the node is final.
+void NodeParticipant::save_state_if_damaged() {
+  const DirectReads from_disk;
+  const auto verified = machine_->verify_file(*make_posix_env({}));
+  if (verified) return;
+  const Error& error = verified.error();
+  if (error.code != ErrorCode::kCorruption && error.code != ErrorCode::kNotFound) return;
+  if (const auto saved = machine_->sync(); !saved) return log_refused_repair(log(), saved.error());
+  report(LogLevel::kWarning, "repair-completed",
+         {{"msg", "this member has saved its state again"},
+          {"error", error.text()},
+          {"action", "check its disk"}});
+}
+
+std::optional<Damage> NodeParticipant::find_damage_of_log() {
+  const NoDescriptorWait no_wait;
+  const DirectReads from_disk;
+  const auto env = make_posix_env({});
+  const Index applied = driver_->applied();
+  const auto verified = verify_changing_files(options_.directory, [&]() -> Result<void> {
+    ASSIGN_OR_RETURN(const Identity identity, directory_->identity());
+    RETURN_IF_ERROR(directory_->check_log(identity, std::nullopt));
+    return verify_log_reaches(*env, directory_->log(), applied);
+  });
+  if (verified) has_sound_log_ = true;
+  // A copy that has taken the place of the directory is a mistake, and no damage.
+  if (verified || directory_->inodes() != inodes_) return std::nullopt;
+  auto damage =
+      find_damage(*directory_, verified.error(), {.opening = DamagedPart::kLog, .opened = std::nullopt});
+  if (!damage || !NoDescriptorWait::check()) return std::nullopt;
+  has_sound_log_ = false;  // the others must learn of it before they are asked (libraft/repair/README.md)
+  return damage;
+}
+
+bool NodeParticipant::order_repair_if_damaged(bool has_failed, const std::stop_token& stop) {
+  const std::optional<Damage> damage = find_damage_of_log();
+  if (!damage) return false;
+  RepairRequest request{.damage = *damage, .peer_urls = {}, .has_failed = has_failed, .stop = stop};
+  for (const MemberInfo& member : known_members())
+    std::ranges::copy(cluster_config().urls_of(member), std::back_inserter(request.peer_urls));
+  const auto ordered = order_repair(cluster_config(), request, log());
+  if (!ordered) {
+    report(LogLevel::kError, "repair-refused",
+           {{"msg", ordered.error().text()}, {"error", damage->error.text()}});
+  }
+  return ordered.has_value();
+}
+
+Soundness NodeParticipant::soundness() const {
+  return has_sound_log_ ? Soundness{.has_sound_log = true, .sound_state = driver_->applied()} : Soundness();
 }
 
 bool NodeParticipant::is_whole() const {
@@ -202,7 +275,7 @@ void NodeParticipant::release_requests() {
 void NodeParticipant::close(const Error& why) {
   const NoDescriptorWait stopping({options_.directory});
   requests_.close(why);  // first, because a stopped driver looks like a full one
-  driver_.stop();
+  driver_->stop();
   stop_transport();
   if (membership_) membership_->stop();
 }
@@ -257,6 +330,7 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   };
   ASSIGN_OR_RETURN(machine_, MemoryStateMachine::open(std::move(machine), state_, applied));
   RETURN_IF_ERROR(accept_parts(*directory_, owner, repair_steps().opened(machine_->applied()), run_));
+  inodes_ = directory_->inodes();
   // The options could not tell these voters if the file `founding` were lost.
   return has_late_members && machine_->applied() == kInitialBase ? machine_->sync() : Result<void>();
 }
@@ -279,8 +353,8 @@ Result<RunningReplica*> NodeParticipant::start_replica() {
                           .waiter = &transport(),
                           .has_threads = environment_.has_threads,
                           .state_sources = repairs().state_sources()};
-  ASSIGN_OR_RETURN(const auto started, Driver::start(replica, parts, events(), log()));
-  driver_.adopt(*started);
+  ASSIGN_OR_RETURN(auto started, Driver::start(replica, parts, events(), log()));
+  driver_->adopt(std::move(started));
   return this;
 }
 
@@ -345,7 +419,7 @@ bool NodeParticipant::was_removed(NodeId id) const {
 
 /// In a cluster of one member, the creation and each election add one entry and one term.
 bool NodeParticipant::has_data() const {
-  const EntryId last = driver_.status().last;
+  const EntryId last = driver_->status().last;
   return last.index.value() > last.term.value();
 }
 
@@ -373,11 +447,11 @@ void NodeParticipant::receive(NodeId from, std::vector<Message> messages) {
     if (upgraded_.size() < kMembersMax) upgraded_.insert(from);
     return true;
   });
-  if (!messages.empty()) driver_.receive(from, std::move(messages));
+  if (!messages.empty()) driver_->receive(from, std::move(messages));
 }
 
 void NodeParticipant::disconnected(NodeId peer) {
-  driver_.disconnected(peer);
+  driver_->disconnected(peer);
   const std::lock_guard lock(upgraded_mutex_);
   upgraded_.erase(peer);
 }
@@ -418,7 +492,7 @@ void NodeParticipant::check_held_requests() {
 
 void NodeParticipant::propose_command(std::string_view command, Node::Done done) {
   const auto submit = [this](std::string_view bytes, std::uint64_t number) {
-    return driver_.propose(std::make_shared<const std::string>(encode_command({run_, number}, bytes)));
+    return driver_->propose(std::make_shared<const std::string>(encode_command({run_, number}, bytes)));
   };
   // Only a command that may have to wait is copied.
   if (is_holding_) return request(std::bind_front(submit, std::string(command)), std::move(done));
@@ -429,13 +503,13 @@ void NodeParticipant::propose_change(MemberCommand command, Node::Done done) {
   request(
       [this, command = std::move(command)](std::uint64_t number) mutable {
         command.initial = addresses_of(initial_members());
-        return driver_.propose(std::make_shared<const std::string>(encode_command({run_, number}, command)));
+        return driver_->propose(std::make_shared<const std::string>(encode_command({run_, number}, command)));
       },
       std::move(done));
 }
 
 void NodeParticipant::request_read(Node::Done done) {
-  request([this](std::uint64_t ticket) { return driver_.read(ticket); }, std::move(done));
+  request([this](std::uint64_t ticket) { return driver_->read(ticket); }, std::move(done));
 }
 
 void NodeParticipant::read(std::function<void(bool)> done) {

@@ -36,13 +36,17 @@ struct NodeEnvironment {
   bool has_threads = true;       ///< see DriverParts
 };
 
-/// Node::Impl derives from this class, and adds the threads that start and maintain it. The public functions
+/// NodeRun derives from this class, and starts and maintains it in real time. The public functions
 /// are thread-safe.
 class NodeParticipant : public Participant, public RunningReplica {
  public:
   NodeParticipant(NodeOptions options, MemoryState& state,
-                  NodeEnvironment environment = NodeEnvironment::of_this_machine());
+                  NodeEnvironment environment = NodeEnvironment::of_this_machine(),
+                  std::shared_ptr<Driver> driver = make_driver());
   ~NodeParticipant() override;
+
+  /// Returns a driver that one participant after the other can use.
+  static std::shared_ptr<Driver> make_driver();
 
   // These requests wait until the start is complete, but not longer than the request timeout.
   void propose_command(std::string_view command, Node::Done done);
@@ -54,7 +58,7 @@ class NodeParticipant : public Participant, public RunningReplica {
   /// Whether a connected member may run a release up to 0.2.
   [[nodiscard]] bool has_older_peer() const;
   [[nodiscard]] const NodeOptions& options() const { return options_; }
-  [[nodiscard]] Driver& driver() { return driver_; }
+  [[nodiscard]] Driver& driver() { return *driver_; }
   /// The following two functions require that a request has succeeded.
   [[nodiscard]] const MemoryStateMachine& machine() const { return *machine_; }
   [[nodiscard]] MembershipManager& membership() override { return *membership_; }
@@ -66,6 +70,11 @@ class NodeParticipant : public Participant, public RunningReplica {
   /// After one of these two has failed with `error`. If damage is the cause, orders its repair, which another
   /// object carries out. Otherwise returns the error.
   Result<void> order_repair_for(const Error& error);
+  /// The same for a node that is open: verifies its log and its identity, and returns whether a repair was
+  /// ordered. If it `has_failed`, it waits some seconds for the others.
+  bool order_repair_if_damaged(bool has_failed, const std::stop_token& stop);
+  /// The state in memory is sound, so its file needs no other member.
+  void save_state_if_damaged();
   [[nodiscard]] bool is_open() const { return is_open_; }
   [[nodiscard]] bool holds_requests() const { return is_holding_; }
   void check_held_requests();
@@ -80,7 +89,7 @@ class NodeParticipant : public Participant, public RunningReplica {
   Result<MemberList> check_owner(const Identity& owner) override;
   Result<void> open_storage(bool is_new) override;
   Result<RunningReplica*> start_replica() override;
-  Soundness soundness() const override { return {.has_sound_log = true, .sound_state = driver_.applied()}; }
+  Soundness soundness() const override;
   bool is_whole() const override;
 
   // RunningReplica
@@ -88,16 +97,16 @@ class NodeParticipant : public Participant, public RunningReplica {
   void disconnected(NodeId peer) override;
   bool was_removed(NodeId id) const override;
   bool has_data() const override;
-  bool has_applied_all() const override { return driver_.backlog() == 0; }
+  bool has_applied_all() const override { return driver_->backlog() == 0; }
   std::vector<MemberInfo> members() const override;
   Configuration configuration() const override { return machine_->configuration(); }
-  bool has_leader() const override { return driver_.status().leader.has_value(); }
+  bool has_leader() const override { return driver_->status().leader.has_value(); }
   void read(std::function<void(bool)> done) override;
   NodeId self() const override { return list().self; }
   std::vector<NodeId> removed_members() const override;
   bool inherits_urls() const override { return true; }
   std::string objection_to(const MemberChange& change, const MemberInfo& lost) const override;
-  bool is_leader() const override { return driver_.status().role == RoleName::kLeader; }
+  bool is_leader() const override { return driver_->status().role == RoleName::kLeader; }
   bool connected(NodeId member) const override { return transport().connected(member); }
   void propose(const MemberChange& change, std::function<void()> done) override;
   void send_urls(NodeId to, const std::vector<std::string>& urls) override;
@@ -107,6 +116,7 @@ class NodeParticipant : public Participant, public RunningReplica {
 
   [[nodiscard]] ClusterConfig make_config() const;
   [[nodiscard]] std::vector<MemberInfo> initial_members() const;
+  [[nodiscard]] std::optional<Damage> find_damage_of_log();
   [[nodiscard]] DriverEvents events();
   void on_members_changed();
   void request(Submit submit, Node::Done done);
@@ -121,6 +131,8 @@ class NodeParticipant : public Participant, public RunningReplica {
   const std::uint64_t run_;                               // different for each start of each member
   PendingRequests requests_{options_.request_timeout};
 
+  MemberDirectory::Inodes inodes_;  // when the storage was opened
+  std::atomic<bool> has_sound_log_ = true;
   std::atomic<bool> is_open_ = false;
   std::atomic<bool> is_holding_ = true;
   std::mutex held_mutex_;  // guards the following member, and changes of is_holding_
@@ -132,7 +144,7 @@ class NodeParticipant : public Participant, public RunningReplica {
   std::unique_ptr<LogStore> log_store_;
   std::unique_ptr<MemoryStateMachine> machine_;
   std::optional<MembershipManager> membership_;
-  Driver driver_;
+  const std::shared_ptr<Driver> driver_;  // shared with the Node, which hands it out
 };
 
 }  // namespace raft

@@ -3,7 +3,9 @@
 
 #include <chrono>
 #include <cstdint>
+#include <future>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -13,6 +15,15 @@
 #include "libraft/node/node.h"
 
 namespace raft {
+
+/// Waits for the result of a request that `begin` starts. The promise is shared, because the thread that
+/// completes it may still use it after the waiting thread has continued.
+template <class Begin>
+Result<std::string> wait_for_result(Begin begin) {
+  const auto result = std::make_shared<std::promise<Result<std::string>>>();
+  begin([result](Result<std::string> given) { result->set_value(std::move(given)); });
+  return result->get_future().get();
+}
 
 /// Commands and reads that are not completed yet, by their numbers, which increase.
 /// Thread: any. Callbacks run without the lock.

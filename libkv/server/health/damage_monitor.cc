@@ -7,22 +7,15 @@
 #include "libraft/base/thread.h"
 #include "libraft/base/thread_priority.h"
 #include "libraft/disk/direct_reads.h"
+#include "libraft/repair/check.h"
 
 namespace kv {
 namespace {
 
-constexpr std::uint64_t kCheckedBytesPerSecond = 256U << 10U;
-constexpr std::chrono::seconds kCheckIntervalMin{10};
-constexpr std::chrono::seconds kCheckIntervalMax = std::chrono::hours(1);
 /// A check that was given up is repeated as soon as one that is so many times smaller.
 constexpr std::uint64_t kRetriesPerCheck = 10;
 
 }  // namespace
-
-std::chrono::seconds damage_check_interval(std::uint64_t bytes) {
-  return std::clamp(std::chrono::seconds(bytes / kCheckedBytesPerSecond), kCheckIntervalMin,
-                    kCheckIntervalMax);
-}
 
 raft::Result<void> DamageMonitor::start() {
   ASSIGN_OR_RETURN(thread_, raft::start_thread("verify", [this](const std::stop_token& stop) { run(stop); }));
@@ -36,10 +29,11 @@ void DamageMonitor::run(const std::stop_token& stop) {
   std::condition_variable_any stopping;
   Clock::time_point last = Clock::now();
   bool was_given_up = false;
-  while (!stopping.wait_for(lock, stop, kCheckIntervalMin, [&stop] { return stop.stop_requested(); })) {
+  while (!stopping.wait_for(lock, stop, raft::kDamageCheckIntervalMin,
+                            [&stop] { return stop.stop_requested(); })) {
     report_returned_records();
     const std::uint64_t bytes = options_.bytes_to_check() / (was_given_up ? kRetriesPerCheck : 1);
-    if (Clock::now() < last + damage_check_interval(bytes)) continue;
+    if (Clock::now() < last + raft::damage_check_interval(bytes)) continue;
     const auto verified = check(stop);
     was_given_up = !verified && verified.error().code == raft::ErrorCode::kCancelled;
     last = Clock::now();

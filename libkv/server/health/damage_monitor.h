@@ -32,10 +32,6 @@ struct DamageMonitorOptions {
   std::function<void(const std::optional<raft::Error>&)> changed = nullptr;
 };
 
-/// The time between two checks that read `bytes`. It grows with them, so that checks take about 0.1 % of a
-/// CPU core on average, up to the size at which they run once an hour.
-std::chrono::seconds damage_check_interval(std::uint64_t bytes);
-
 /// A member with damaged files keeps running until it can be repaired: what it serves is verified when it is
 /// read, and it might not start again. Thread-safe.
 class DamageMonitor final : public MemberComponent {

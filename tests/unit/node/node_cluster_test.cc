@@ -224,7 +224,8 @@ TEST_F(NodeCluster, ADamagedStateIsFetchedAndADamagedLogIsALostDisk) {
     write(1, "b");
     return node(2).driver().status().base > Index(1);
   }));
-  for (const auto& [id, file] : {std::pair(2, "/state"), std::pair(3, "/log/SEGMENTS")}) {
+  for (const auto& [id, file] :
+       {std::pair(2, "/state"), std::pair(3, "/log/SEGMENTS"), std::pair(1, "/node-options")}) {
     stop(id);
     std::ofstream(path(id) + file) << "damaged";
     start(id);
@@ -235,6 +236,46 @@ TEST_F(NodeCluster, ADamagedStateIsFetchedAndADamagedLogIsALostDisk) {
     for (const auto& entry : fs::directory_iterator(path(id)))
       EXPECT_FALSE(entry.path().string().contains("before-repair")) << entry;
   }
+}
+
+TEST_F(NodeCluster, RunningNodesRepairThemselvesWhileTheProgramUsesThem) {
+  start_cluster();
+  make_leader(2);
+  write(2, "b");
+  const Driver& driver = node(2).driver();
+  std::jthread program([&](const std::stop_token& stop) {
+    for (; !stop.stop_requested(); std::this_thread::sleep_for(std::chrono::milliseconds(1))) {
+      static_cast<void>(node(2).read([&] { EXPECT_EQ(running_.at(2).letters.text, "ab"); }));
+      static_cast<void>(driver.status());
+      EXPECT_FALSE(node(2).members().empty());
+    }
+  });
+  std::ofstream(path(1) + "/state") << "damaged";
+  std::ofstream(path(2) + "/log/SEGMENTS") << "damaged";
+  for (const int id : {2, 3}) {
+    if (id == 3) fs::remove(path(3) + "/identity");
+    ASSERT_TRUE(logs(id, "event=repair-completed"));
+    await_vote(id);
+    EXPECT_EQ(read(id), "ab");
+    EXPECT_NE(node(id).raft_id(NodeId(id)), NodeId(id));
+    EXPECT_FALSE(has_logged(id, "FAILED"));
+  }
+  EXPECT_GT(driver.applied(), Index(1));
+  program = {};
+  ASSERT_TRUE(logs(1, "has saved its state again"));
+  start(1);
+  EXPECT_EQ(read(1), "ab");
+  EXPECT_FALSE(has_logged(1, "event=repair-started"));
+}
+
+TEST_F(NodeCluster, WrongOptionsAndALaterFormatAreNoDamage) {
+  start_cluster();
+  NodeOptions wrong = options_of(3);
+  wrong.cluster_id = 2;
+  EXPECT_EQ(try_start(wrong), ErrorCode::kMismatch);
+  std::ofstream(path(3) + "/node-options") << "kvd data directory, format 9\n";
+  EXPECT_EQ(try_start(options_of(3)), ErrorCode::kMismatch);
+  EXPECT_FALSE(has_logged(3, "event=repair-started"));
 }
 
 TEST_F(NodeCluster, TwoClustersWithTheSameOptionsDoNotMix) {

@@ -1,0 +1,102 @@
+"""The bounds and rules of the models, and what each search must find."""
+
+from dataclasses import dataclass
+
+A, B, C, D = 1, 2, 4, 8
+AS_FOURTH, FOR_A, FOR_C, FOR_ANY = 1, 2, 8, 255
+
+DEFAULTS = {
+    "FAULTS": 1,  # how often a disk is lost, is damaged, or returns
+    "VOLUMES": 0,  # a lost disk can return as it was
+    # founding.pml
+    "EXPECT": 3,  # --bootstrap-expect
+    "LATE": 0,  # one answer at a time can be overtaken by any other steps
+    # replacement.pml
+    "TERMS": 2,  # at most 3
+    "WRITES": 0,  # entries of clients; no_loss covers all other entries too
+    "PENDING": 2,  # a leader proposes no command while it has this many uncommitted entries
+    "FAILING": A | B | C | D,  # the machines that can lose their disks
+    "SPARE": 0,  # the operator can add D; SPARE + FAULTS is at most 3
+    "SPARE_FOR": FOR_ANY,
+    "CANCELS": 0,  # the operator can remove D while it is a learner
+    "COPIES": 0,  # an old copy of a member can start: 1 after its removal, 2 at any time
+    "NAMED": 1,  # the name of a member is committed: 1 just before it gets a vote, 0 never
+    "OUTGOING_SHOWS_RUN": 0,  # the outgoing voters of a joint configuration count as having run, as in raft::Node
+    "RECOVERY": 1,  # check the property `recovers`, which doubles the states
+}
+
+
+@dataclass(frozen=True)
+class Check:
+    model: str
+    constants: dict[str, int]
+    violates: str | None = None
+    is_large: bool = False
+
+
+def holds(model: str, *, is_large: bool = True, **constants: int) -> Check:
+    return Check(model, constants, None, is_large)
+
+
+def fails(model: str, violates: str, *, is_large: bool = False, **constants: int) -> Check:
+    return Check(model, {"RECOVERY": 0} | constants, violates, is_large)
+
+
+PROTOCOL = {
+    "bootstrap": holds("founding", is_large=False),
+    "bootstrap-late-answers": holds("founding", LATE=1),
+    "bootstrap-two-disks": holds("founding", FAULTS=2),
+    "bootstrap-by-majority": holds("founding", EXPECT=2, FAULTS=0, LATE=1),
+    "one-disk": holds("replacement", WRITES=1, is_large=False),
+    "one-disk-unnamed": holds("replacement", WRITES=1, NAMED=0, is_large=False),
+    "three-terms": holds("replacement", WRITES=1, TERMS=3, RECOVERY=0),
+    "two-disks": holds("replacement", WRITES=1, FAULTS=2, VOLUMES=1),
+    "spare": holds("replacement", SPARE=1, SPARE_FOR=AS_FOURTH | FOR_A | FOR_C),
+    "spare-cancelled": holds("replacement", SPARE=1, SPARE_FOR=FOR_C, CANCELS=1, FAILING=C, RECOVERY=0),
+    "spare-two-disks": holds("replacement", SPARE=1, FAULTS=2, VOLUMES=1, TERMS=1),
+    "spare-two-disks-election": holds("replacement", SPARE=1, SPARE_FOR=FOR_C, FAILING=C | D, FAULTS=2, PENDING=1, RECOVERY=0),
+    "damage": holds("repair", FAULTS=3, is_large=False),
+}
+
+# For each rule: a check of PROTOCOL, and the property that fails in it without the rule.
+RULES = {
+    "ALL_ARE_READY": ("bootstrap", "one_cluster"),
+    "NONCE_MUST_MATCH": ("bootstrap", "one_directory"),
+    "NONCE_IS_USED_ONCE": ("bootstrap", "one_directory"),
+    "FOUNDERS_FOLLOW": ("bootstrap", "recovers"),
+    "LISTED_STAY": ("bootstrap-by-majority", "one_cluster"),
+    "LIST_IS_DURABLE": ("bootstrap-by-majority", "one_cluster"),
+    "VOTE_SHOWS_RUN": ("one-disk-unnamed", "no_loss"),
+    "NAME_SHOWS_RUN": ("spare", "one_vote"),
+    "LIST_IS_CURRENT": ("spare", "one_vote"),
+    "JOINT_CONSENSUS": ("spare", "no_loss"),
+    "SUCCESSOR_INHERITS": ("two-disks", "recovers"),
+    "WITHDRAWAL": ("two-disks", "recovers"),
+    "SET_ASIDE": ("two-disks", "recovers"),
+    "NEEDS_SOURCE": ("damage", "keeps_files"),
+    "NEEDS_MAJORITY": ("damage", "keeps_files"),
+    "DAMAGE_IS_REPORTED": ("damage", "keeps_files"),
+    "ANY_MEMBER_SENDS": ("damage", "recovers"),
+}
+
+# Counterexamples with all rules in place. man/guides/membership.md warns of each.
+LIMITS = {
+    "unnamed-outgoing": fails("replacement", "no_loss", NAMED=0, SPARE=1, SPARE_FOR=FOR_C, FAILING=C),
+    "unnamed-cancelled": fails("replacement", "no_loss", NAMED=0, SPARE=1, SPARE_FOR=FOR_C, FAILING=C, CANCELS=1,
+                               OUTGOING_SHOWS_RUN=1, is_large=True),
+    "unnamed-incoming": fails("replacement", "no_loss", NAMED=0, SPARE=1, SPARE_FOR=FOR_C, FAILING=D, OUTGOING_SHOWS_RUN=1),
+    "unnamed-volume": fails("replacement", "one_vote", SPARE=1, SPARE_FOR=FOR_C, FAILING=D, FAULTS=2, VOLUMES=1, PENDING=1),
+    "old-copy": fails("replacement", "no_loss", WRITES=1, COPIES=2),
+    "old-copy-after-removal": fails("replacement", "no_loss", COPIES=1, SPARE=1, SPARE_FOR=FOR_C),
+    "volume-during-bootstrap": fails("founding", "one_history", FAULTS=2, VOLUMES=1),
+    "majority-with-empty-disk": fails("founding", "one_cluster", EXPECT=2),
+}
+
+CHECKS = PROTOCOL | LIMITS | {
+    "without-" + rule.lower().replace("_", "-"): Check(PROTOCOL[name].model, PROTOCOL[name].constants | {rule: 0}, violates)
+    for rule, (name, violates) in RULES.items()
+}
+
+
+def constants_of(check: Check) -> dict[str, int | str]:
+    return {**DEFAULTS, **dict.fromkeys(RULES, 1), **check.constants, "ONLY": check.violates or "every"}

@@ -79,17 +79,24 @@ MessageBuilder::MessageBuilder(const google::protobuf::Descriptor& type)
 
 std::string MessageBuilder::take() {
   std::string bytes = message_->SerializeAsString();
-  message_.reset(message_->New());  // Clear() would keep the memory for as long as the call lasts
-  text_.shrink_to_fit();
+  discard();
   return bytes;
 }
 
+void MessageBuilder::discard() {
+  levels_.clear();
+  message_.reset(message_->New());  // Clear() would keep the memory for as long as the call lasts
+  std::string().swap(text_);
+  std::string().swap(bytes_);
+}
+
 bool MessageBuilder::append(Text part) {
-  text_.append(part.data(), part.size());
+  if (!is_skipping_) text_.append(part.data(), part.size());
   return true;
 }
 
 bool MessageBuilder::on_key(Text rest, std::size_t, Error&) {
+  if (is_skipping_) return true;
   append(rest);
   if (ignored_depth_ == 0) levels_.back().field = find_field(*levels_.back().message->GetDescriptor(), text_);
   text_.clear();
@@ -97,6 +104,7 @@ bool MessageBuilder::on_key(Text rest, std::size_t, Error&) {
 }
 
 bool MessageBuilder::on_value(Kind kind, Text rest, Error& error) {
+  if (is_skipping_) return true;
   append(rest);
   const bool is_accepted = read_value(kind);
   text_.clear();
@@ -192,6 +200,7 @@ bool MessageBuilder::open(Kind kind) {
 }
 
 bool MessageBuilder::close() {
+  if (is_skipping_) return true;
   if (ignored_depth_ > 0) {
     --ignored_depth_;
   } else if (!std::exchange(levels_.back().is_in_array, false)) {

@@ -24,6 +24,10 @@ class MessageBuilder {
 
   /// Returns the complete message in protobuf's binary format, and begins the next one.
   [[nodiscard]] std::string take();
+  /// Frees a message that cannot be completed.
+  void discard();
+  /// While this is true, all events are ignored, so that the parser only finds the end of a value.
+  void set_skipping(bool is_skipping) { is_skipping_ = is_skipping; }
   /// Why this handler has stopped the parser; empty if it has not.
   [[nodiscard]] const std::string& error() const { return error_; }
 
@@ -92,6 +96,7 @@ class MessageBuilder {
   std::string text_;               // of the current name, string or number
   std::string bytes_;              // that are being given as an array of numbers
   std::string error_;
+  bool is_skipping_ = false;
 };
 
 }  // namespace kv::gateway

@@ -186,6 +186,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
 
   /// Passes the client's messages to the handler, then signals their end. See rpc::HttpRequest.
   void run(std::string_view body, bool body_continues) {
+    has_streamed_body_ = body_continues;
     reader_.add(body, !body_continues);
     read_requests();
     if (body_continues) exchange_->read_body(std::bind_front(&GatewayCall::receive, shared_from_this()));
@@ -333,7 +334,9 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
     if (method_.unary) {
       delay_stop();
       method_.observer->received();
-      return method_.unary(self, std::exchange(requests_, {}).front());
+      const auto requests = std::exchange(requests_, {});
+      count_requests();
+      return method_.unary(self, requests.front());
     }
     handler_ = method_.stream(self);
     pass_requests();
@@ -349,10 +352,8 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
     } else if (!is_started_) {
       add_text(received.text, is_last);
       read_requests();
-      if (refusal_ || !requests_.empty() || is_last) {
-        reader_.add({}, true);
-        start();
-      }
+      count_requests();
+      if (refusal_ || !requests_.empty() || is_last) start();
     }
     if (received.has_client_left && is_started_) cancel();
   }
@@ -373,12 +374,27 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
       auto request = reader_.next();
       if (!request) {
         if (request.error().code == rpc::Code::kResourceExhausted) exchange_->report_limit("message_size");
-        refusal_ = std::move(request.error());
-        return;
+        return refuse(std::move(request.error()));
       }
       is_drained_ = !*request || !types_.client_streaming();
       if (*request) requests_.push_back(std::move(**request));
+      if (*request && is_drained_) reader_.discard();
     }
+  }
+
+  void refuse(rpc::Status status) {
+    refusal_ = std::move(status);
+    reader_.discard();
+  }
+
+  /// The connection counts a body only until it has passed it on.
+  void count_requests() {
+    if (!has_streamed_body_) return;
+    std::size_t bytes = reader_.held_bytes();
+    for (const std::string& request : requests_) bytes += request.size();
+    if (exchange_->hold_request(bytes) || refusal_) return;
+    exchange_->report_limit("request_memory");
+    refuse({Code::kResourceExhausted, "etcdserver: too many requests"});
   }
 
   void pass_requests() {
@@ -391,6 +407,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
       method_.observer->received();
       handler_->on_message(requests_.front());
     }
+    count_requests();
     exchange_->pause_body(!may_pass() || !is_drained_);
     if (!may_pass()) return;
     if (refusal_) return finish(*refusal_);
@@ -502,6 +519,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
   bool is_drained_ = false;                 // reader_ has no further complete request
   std::optional<rpc::Status> last_status_;  // ends the call after lines_
   bool is_converting_ = false;              // the text of lines_ is not completely written
+  bool has_streamed_body_ = false;
   bool is_started_ = false;
   bool is_paused_ = false;
   bool is_half_closed_ = false;

@@ -71,6 +71,7 @@ class JsonStream {
 };
 
 /// Reads the messages of a request from the JSON in its body. The body may arrive in pieces of any size.
+/// A message can take over 20 times the memory of its text, so it is only built when the text is complete.
 /// After an error, the reader cannot be used any more.
 class RequestReader {
  public:
@@ -83,8 +84,16 @@ class RequestReader {
   [[nodiscard]] std::expected<std::optional<std::string>, rpc::Status> next();
   /// Whether all of the body was added.
   [[nodiscard]] bool has_ended() const { return has_ended_; }
+  /// The size of the text that is kept for further messages.
+  [[nodiscard]] std::size_t held_bytes() const { return text_.size(); }
+  /// Frees that text, because no further message is wanted.
+  void discard();
 
  private:
+  /// Returns whether the end of the current value, or an error in it, has arrived.
+  bool scan();
+  std::expected<std::optional<std::string>, rpc::Status> build();
+  void free_used_text();
   [[nodiscard]] std::unexpected<rpc::Status> malformed(std::string why) const;
 
   struct Parser;
@@ -94,7 +103,7 @@ class RequestReader {
   const std::unique_ptr<Parser> parser_;
   std::string text_;
   std::size_t used_ = 0;         // of text_
-  std::size_t value_bytes_ = 0;  // that the parser has got of the current value
+  std::size_t value_bytes_ = 0;  // that scan() has seen of the value that begins at used_
   bool has_ended_ = false;
 };
 

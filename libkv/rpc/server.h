@@ -243,6 +243,10 @@ class HttpExchange {
   virtual void delay_stop() {}
   /// Server::drain() calls `end` instead of cutting the response off. Both happen on the connection's thread.
   virtual void on_stop(const std::function<void()>& /*end*/) {}
+  /// The reader of read_body() keeps so many bytes that it cannot serve yet. Returns false if the requests of
+  /// clients use too much memory, so that this one must be refused. Must be called on the connection's
+  /// thread.
+  [[nodiscard]] virtual bool hold_request(std::size_t /*bytes*/) { return true; }
 
   /// Sent after the headers that begin() gets. A handler can set them before it passes the request on.
   Metadata added_headers;

@@ -24,6 +24,14 @@ namespace http = boost::beast::http;
 using boost::system::error_code;
 using Parser = http::request_parser<http::string_body>;
 
+std::size_t memory_of_headers(const Parser& parser) {
+  constexpr std::size_t kFieldNodeBytes = 64;
+  std::size_t bytes = parser.get().target().size();
+  for (const auto& field : parser.get())
+    bytes += kFieldNodeBytes + field.name_string().size() + field.value().size();
+  return bytes;
+}
+
 class Http1Server final : public Protocol, private HttpResponseWriter, private PacedCall {
  public:
   Http1Server(ServerWorker& worker, ServerConnection& connection)
@@ -60,13 +68,16 @@ class Http1Server final : public Protocol, private HttpResponseWriter, private P
   void report_limit(std::string_view limit) override {
     worker_.shared().report_limit(remote_.address, limit);
   }
+  [[nodiscard]] bool hold_request(std::size_t bytes) override;
   PacedCall& call() override { return *this; }
   ServerWorker& worker() override { return worker_; }
   void resume_body() override { worker_.loop().flush_next_turn(connection_); }
   Holding review() override;
   void give_up(std::string_view limit) override { connection_.close_at_limit(limit); }
   void on_source_changed() override;
-  [[nodiscard]] bool awaits_request() const { return !exchange_ && (!input_.empty() || parser_->got_some()); }
+  [[nodiscard]] bool awaits_request() const {
+    return exchange_ ? kept_bytes_ > 0 && exchange_->wants_body() : !input_.empty() || parser_->got_some();
+  }
   [[nodiscard]] bool has_streamed_body() const;
   void parse_streamed_body();
   void count_memory();
@@ -92,6 +103,7 @@ class Http1Server final : public Protocol, private HttpResponseWriter, private P
   // What is counted for the worker.
   std::size_t response_bytes_ = 0;
   std::size_t request_bytes_ = 0;
+  std::size_t kept_bytes_ = 0;  // by the handler; before it runs, by the parser for the headers
   bool keep_alive_ = true;
   bool head_only_ = false;
   bool expect_checked_ = false;  // the Expect header of this request was checked
@@ -127,6 +139,12 @@ void Http1Server::receive(std::string_view bytes) {
   }
 }
 
+bool Http1Server::hold_request(std::size_t bytes) {
+  const std::size_t before = std::exchange(kept_bytes_, bytes);
+  if (bytes != before) count_memory();
+  return bytes <= std::max(before, kAllowanceBytes) || worker_.request_bytes <= kThreadRequestBytesMax;
+}
+
 void Http1Server::run(Work&& task) {
   end_turn();
   must_park(output_.size(), *account_) ? parked_tasks.push_back(std::move(task)) : task();
@@ -141,6 +159,7 @@ void Http1Server::drop_source() {
   end_turn();
   source = {};
   sent_bytes = 0;
+  kept_bytes_ = 0;
   parked_tasks.clear();
   count_memory();
 }
@@ -164,7 +183,8 @@ Loss::Kind Http1Server::loss() const {
 /// Must be called after the input, the output or the source has changed.
 void Http1Server::count_memory() {
   const std::size_t responses = output_.size() + source.reserved_bytes();
-  const std::size_t requests = input_.size() + parser_->get().body().size() + (turn ? turn->bytes() : 0);
+  const std::size_t requests =
+      input_.size() + kept_bytes_ + parser_->get().body().size() + (turn ? turn->bytes() : 0);
   worker_.stalls().count_responses(std::exchange(response_bytes_, responses), responses);
   worker_.request_bytes += requests - std::exchange(request_bytes_, requests);
   if (responses + requests > 0 || source.is_outdated) worker_.stalls().watch(*this);
@@ -229,6 +249,7 @@ bool Http1Server::advance() {
   if (!had_headers && parser_->is_header_done()) {
     connection_.on_established();
     connection_.on_call();
+    if (!parser_->is_done()) kept_bytes_ = memory_of_headers(*parser_);
   }
   // A streamed body is passed on in pieces, and each may have the full size.
   if (body_continues_) parser_->body_limit(worker_.options().http_body_bytes_max);
@@ -263,6 +284,7 @@ void Http1Server::refuse(const error_code& error) {
 }
 
 void Http1Server::dispatch() {
+  kept_bytes_ = 0;
   progress.restart(worker_.loop().now());
   auto& message = parser_->get();
   HttpRequest request;

@@ -32,6 +32,7 @@ class HttpResponseWriter {
   virtual void run_slow(SlowTask&& task) = 0;
   [[nodiscard]] virtual bool congested() const = 0;
   virtual void report_limit(std::string_view limit) = 0;
+  [[nodiscard]] virtual bool hold_request(std::size_t bytes) = 0;
   virtual PacedCall& call() = 0;
   virtual ServerWorker& worker() = 0;
   /// HttpExchangeImpl::wants_body() has become true. Must not call the reader at once.
@@ -73,6 +74,9 @@ class HttpExchangeImpl final : public InboxReceiver,
   [[nodiscard]] bool congested() const override { return writer_ != nullptr && writer_->congested(); }
   void read_body(const BodyReader& reader) override;
   void pause_body(bool paused) override;
+  [[nodiscard]] bool hold_request(std::size_t bytes) override {
+    return writer_ == nullptr || writer_->hold_request(bytes);
+  }
   [[nodiscard]] bool wants_body() const { return body_reader_ && !is_body_paused_; }
   /// Requires wants_body().
   void on_body(std::string_view piece, bool is_last);

@@ -115,6 +115,8 @@ void RequestHead::add_binary(std::string_view name, std::string_view value) {
     }
     if (comma == std::string_view::npos) return;
     value.remove_prefix(comma + 1);
+    bytes_ += name.size() + kHeaderOverheadBytes;  // each value has a copy of the name
+    if (too_large()) return;
   }
 }
 

@@ -88,7 +88,14 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
     server_.flush();  // sends the window update
   }
 
-  [[nodiscard]] bool awaits_request() const override { return !has_streamed_body_ && !has_request_ended_; }
+  [[nodiscard]] bool awaits_request() const override {
+    if (has_request_ended_) return false;
+    return !has_streamed_body_ || (kept_bytes_ > 0 && exchange_ && exchange_->wants_body());
+  }
+  [[nodiscard]] bool hold_request(std::size_t bytes) override {
+    if (bytes > 0) server_.worker().stalls().watch(*this);
+    return server_.hold_request(*this, held_bytes + bytes - std::exchange(kept_bytes_, bytes));
+  }
   Holding review() override { return server_.review(*this); }
   void give_up(std::string_view limit) override { server_.give_up(*this, limit); }
   void on_source_changed() override { server_.on_source_changed(*this); }
@@ -192,7 +199,8 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
   std::shared_ptr<HttpExchangeImpl>
       exchange_;  // shared with the handler; null unless the handler is answering
   bool has_streamed_body_ = false;
-  std::string unread_body_;  // of a streamed body: what the handler has not got yet
+  std::string unread_body_;     // of a streamed body: what the handler has not got yet
+  std::size_t kept_bytes_ = 0;  // what it has got, and keeps
   bool has_unread_end_ = false;
   bool has_request_ended_ = false;
   bool answered_ = false;

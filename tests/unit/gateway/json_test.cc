@@ -162,6 +162,19 @@ TEST(RequestReader, LimitsEachValueButNotTheBody) {
             "grpc: received message larger than max (210 vs. 200)");
 }
 
+TEST(RequestReader, HoldsOnlyTheTextOfAnIncompleteMessage) {
+  RequestReader reader(*etcdserverpb::TxnRequest::descriptor(), 100, rpc::Code::kUnknown);
+  const std::string begun = R"({"compare":[{},"no object",)";
+  reader.add("{}\n" + begun, false);
+  EXPECT_TRUE(reader.next().value().has_value());
+  EXPECT_FALSE(reader.next().value().has_value());
+  EXPECT_EQ(reader.held_bytes(), begun.size());
+  reader.add("{}]}", false);
+  EXPECT_FALSE(reader.next().has_value());
+  reader.discard();
+  EXPECT_EQ(reader.held_bytes(), 0U);
+}
+
 TEST(RequestReader, LimitsTheNesting) {
   const auto nested = [](std::size_t depth) {
     return read<etcdserverpb::RangeRequest>("{\"other\":" + std::string(depth, '[') +

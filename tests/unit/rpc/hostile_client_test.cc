@@ -2,6 +2,7 @@
 // clients.
 #include <gtest/gtest.h>
 
+#include "libkv/rpc/http/request_head.h"
 #include "tests/unit/rpc/raw_socket.h"
 #include "tests/unit/rpc/support.h"
 
@@ -99,6 +100,13 @@ TEST_F(HostileClientTest, HeadersAboveTheLimitAreRefusedWithAStatus) {
   EXPECT_TRUE(result.status.message.starts_with("grpc: header list larger than max ("))
       << result.status.message;
   EXPECT_EQ(client.call("Unary", "same connection").response, "same connection");
+}
+
+TEST(BinaryMetadata, EachValueCountsAsAHeader) {
+  RequestHead head;
+  head.add(std::string(1024, 'x') + "-bin", std::string(1000, ','));
+  EXPECT_TRUE(head.too_large());
+  EXPECT_LT(head.metadata().size(), 64U);
 }
 
 /// Sends one DATA frame with END_STREAM as the request of a call, and expects a response that consists of a

@@ -32,6 +32,21 @@ TEST(SlowClients, AStalledUploadLosesItsMemoryWhenThatIsNeededAndASmallOneDoesNo
   EXPECT_TRUE(modest.read_until("POST slow"));
 }
 
+TEST(SlowClients, WhatAHandlerKeepsOfAStreamedBodyCounts) {
+  TestServer server({.io_threads = 1,
+                     .queued_bytes_max = 1U << 20U,
+                     .slow_reader_time = 20ms,
+                     .has_streamed_body = [](std::string_view) { return true; }});
+  RawSocket http1(server.port);
+  http1.send("POST /keep HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n");
+  EXPECT_TRUE(http1.read_to_end());
+  EXPECT_TRUE(server.logged("request_time"));
+  RawSocket http2(server.port);
+  const std::string head = hpack(":method", "POST") + hpack(":scheme", "http") + hpack(":path", "/keep");
+  http2.send(h2_preface() + h2_frame(kHeaders, kEndHeaders, 1, head) + h2_frame(kData, 0, 1, "x"));
+  EXPECT_TRUE(http2.read_until(h2_frame(kReset, 0, 1, std::string("\0\0\0\2", 4))));
+}
+
 TEST(SlowClients, AnUnreadHttp1ResponseLosesItsMemoryWhenThatIsNeeded) {
   TestServer server({.io_threads = 1, .queued_bytes_max = 1U << 17U, .slow_reader_time = 20ms});
   server.slow_tasks_end.raise();

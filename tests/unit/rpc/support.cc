@@ -238,6 +238,10 @@ void TestServer::add_http() {
       request.exchange->added_headers = {{"X-Added", "yes"}};
       request.exchange->begin(response);
       return request.exchange->end();
+    } else if (request.target == "/keep") {
+      return request.exchange->read_body([exchange = request.exchange](std::string_view, bool) {
+        static_cast<void>(exchange->hold_request(2U << 20U));
+      });
     } else if (request.target == "/large") {
       response.body.assign(1 << 20, 'z');
     } else {

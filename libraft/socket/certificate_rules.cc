@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <cstdint>
 #include <memory>
 #include <new>
 #include <string>
@@ -51,6 +52,24 @@ std::vector<std::string> alternative_names(const X509* certificate, int wanted) 
                        static_cast<std::size_t>(ASN1_STRING_length(name)));
   }
   return found;
+}
+
+bool is_spiffe_uri(std::string_view uri) {
+  return uri.starts_with(kSpiffeScheme);
+}
+
+/// Returns why a certificate with a SPIFFE ID is no leaf certificate by the specification X.509-SVID. Empty
+/// if it is one, or if it has no such ID.
+std::string_view svid_fault(const X509* certificate) {
+  const std::vector<std::string> uris = alternative_names(certificate, GEN_URI);
+  if (std::ranges::none_of(uris, is_spiffe_uri)) return {};
+  if (uris.size() > 1) return "it has several URIs";
+  auto* const cached = const_cast<X509*>(certificate);  // OpenSSL only fills its cache of the extensions
+  const std::uint32_t flags = X509_get_extension_flags(cached);
+  const std::uint32_t usage = (flags & EXFLAG_KUSAGE) != 0 ? X509_get_key_usage(cached) : 0;
+  if ((flags & EXFLAG_CA) != 0 || (usage & (KU_KEY_CERT_SIGN | KU_CRL_SIGN)) != 0)
+    return "it is a signing certificate";
+  return is_workload_id(uris.front()) ? "" : "its SPIFFE ID is malformed";
 }
 
 bool is_sent_by_peer(const X509_STORE_CTX* verification, const X509* certificate) {
@@ -119,8 +138,9 @@ struct CertificateRules {
     });
   }
   [[nodiscard]] bool has_allowed_uri(const X509* certificate) const {
-    return std::ranges::find_first_of(uris, alternative_names(certificate, GEN_URI), matches_uri) !=
-           uris.end();
+    std::vector<std::string> own = alternative_names(certificate, GEN_URI);
+    if (!svid_fault(certificate).empty()) std::erase_if(own, is_spiffe_uri);
+    return std::ranges::find_first_of(uris, own, matches_uri) != uris.end();
   }
   [[nodiscard]] bool has_allowed_name(const X509* certificate) const {
     if (common_names.empty() && hosts.empty() && uris.empty()) return true;
@@ -160,6 +180,9 @@ void record_reason(X509_STORE_CTX* verification) {
   *reason = "the certificate of " + subject_of(certificate) + ": " +
             (error == X509_V_ERR_APPLICATION_VERIFICATION ? "it has none of the allowed names"
                                                           : X509_verify_cert_error_string(error));
+  const std::string_view fault = svid_fault(certificate);
+  if (error == X509_V_ERR_APPLICATION_VERIFICATION && !fault.empty())
+    reason->append(", and is not a valid SVID: ").append(fault);
 }
 
 /// Called by OpenSSL instead of X509_verify_cert(). Every trusted certificate ends a chain, also that of an
@@ -253,7 +276,7 @@ std::string selected_name_of(const SSL* connection, const X509* certificate) {
   if (selected == CertificateName::kCommonName) return common_name_of(certificate);
   const std::vector<std::string> uris = alternative_names(certificate, GEN_URI);
   if (uris.empty() && selected == CertificateName::kUriOrCommonName) return common_name_of(certificate);
-  return uris.size() == 1 ? uris.front() : "";
+  return uris.size() == 1 && svid_fault(certificate).empty() ? uris.front() : "";
 }
 
 std::string subject_of(const X509* certificate) {

@@ -22,7 +22,8 @@ from steady_writer import SteadyWriter, kvctl  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
 MEMBERS, APP = "spiffe://test/kvd/*", "spiffe://test/apps/shop"
-FLAGS = (f"--peer-cert-allowed-uri={MEMBERS}", "--client-cert-allowed-uri=spiffe://test/apps/*", "--client-cert-user=uri")
+FLAGS = (f"--peer-cert-allowed-uri={MEMBERS}", "--client-cert-allowed-uri=spiffe://test/apps/*", "--client-cert-user=uri",
+         "--client-cert-allowed-hostname=app.test")
 
 
 def options(server: Server, files: Certificates, allowed: str = MEMBERS) -> list:
@@ -89,8 +90,23 @@ class WorkloadIdentities(unittest.TestCase):
             self.ask(server, *command.split())
         named_root = self.authority.issue("root", f"URI:{APP}")
         self.assertIn("permission denied", kvctl(*options(server, named_root), "put", "other", "1").stderr)
-        ambiguous = self.authority.issue_for_uris("two", APP, "spiffe://test/apps/other")
-        self.assertIn("user name is empty", kvctl(*options(server, ambiguous), "put", "cart", "2").stderr)
+        ambiguous = self.authority.issue("two", f"DNS:app.test,URI:{APP},URI:spiffe://test/apps/other")
+        signing = self.authority.issue("signing", f"DNS:app.test,URI:{APP}", "-addext", "keyUsage=digitalSignature,cRLSign")
+        for files in (ambiguous, signing):
+            self.assertIn("user name is empty", kvctl(*options(server, files), "put", "cart", "2").stderr)
+
+    def test_an_invalid_svid_is_refused(self):
+        (server,) = self.start("a")
+        authority = self.authority
+        for port, uri in ((server.tls_port, APP), (server.peer_port, "spiffe://test/kvd/b")):
+            signing = authority.issue_for_uris("signing", uri)
+            self.assertTrue(presented(port, signing))
+            authority.create("signing", "-CA", authority.path("ca.pem"), "-CAkey", authority.path("ca.key"),
+                             "-addext", f"subjectAltName=URI:{uri}", "-addext", "basicConstraints=critical,CA:TRUE")
+            for files in (signing, authority.issue_for_uris("two", uri, "urn:a:b"), authority.issue_for_uris("dots", f"{uri}/../../x"),
+                          authority.issue("usage", f"URI:{uri}", "-addext", "keyUsage=digitalSignature,keyCertSign")):
+                self.assertIsNone(presented(port, files), files.certificate)
+        server.wait_for_log("is not a valid SVID: it is a signing certificate")
 
     def test_files_are_loaded_while_nobody_connects(self):
         (server,) = self.start("a")
@@ -124,23 +140,24 @@ class WorkloadIdentities(unittest.TestCase):
     def test_all_certificates_and_the_ca_are_replaced_under_load(self):
         servers = self.start("a", "b", "c")
         second = Authority(self.directory / "second")  # with the same name
-        old, new = (one.issue_for_uris("probe", APP, "spiffe://test/kvd/probe") for one in (self.authority, second))
         ports = {port: server for server in servers for port in (server.tls_port, server.peer_port)}
+        old, new = ({port: one.issue_for_uris(f"probe-{port}", APP if port == server.tls_port else "spiffe://test/kvd/probe")
+                     for port, server in ports.items()} for one in (self.authority, second))
         everyone = (*self.files.values(), self.app)
         # Each write has a new connection, and reads the files of the client anew.
         with SteadyWriter(lambda number: self.ask(servers[number % 3], "put", f"k{number}", "v")) as writer:
             for files in everyone:
                 files.trust(self.authority, second)
-            wait_until(lambda: all(presented(port, new) for port in ports), "the new CA is trusted")
+            wait_until(lambda: all(presented(port, new[port]) for port in ports), "the new CA is trusted")
             for server, files in self.files.items():
                 files.renew(second.issue_for_uris(server.name, f"spiffe://test/kvd/{server.name}"), writer.await_writes)
             self.app.renew(second.issue_for_uris("app", APP), lambda: None)
-            wait_until(lambda: all(presented(port, new) == ssl.PEM_cert_to_DER_cert(server.tls.certificate.read_text())
+            wait_until(lambda: all(presented(port, new[port]) == ssl.PEM_cert_to_DER_cert(server.tls.certificate.read_text())
                                    for port, server in ports.items()), "the new certificates are in use")
             writer.await_writes()
             for files in everyone:
                 files.trust(second)
-            wait_until(lambda: not any(presented(port, old) for port in ports), "the old CA is no longer trusted")
+            wait_until(lambda: not any(presented(port, old[port]) for port in ports), "the old CA is no longer trusted")
             writer.await_writes()
         # Only a new connection shows that the running members also dial with the new files.
         servers[0].kill()

@@ -147,7 +147,7 @@ if __name__ == "__main__":
     authority.issue("elsewhere", "DNS:elsewhere.example")
     authority.create("stranger", "-addext", f"subjectAltName={LOOPBACK}")
     authority.issue_for_uris("workload", "spiffe://test/kvd/a")
-    authority.issue("two-uris", "URI:spiffe://test/one,URI:spiffe://test/two")
+    authority.issue("two-uris", "URI:spiffe://test/one,URI:urn:test:two")
     authority.issue("expired")
     authority.set_expiry("expired", -60)
     authority.issue("revoked")

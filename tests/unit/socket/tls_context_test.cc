@@ -216,7 +216,8 @@ TEST(TlsContextTest, AnAllowedUriReplacesTheHostOfAServer) {
     options.allowed_common_names = {"elsewhere"};
     return connect(server_with(options_for(server)), client_with(options), Observer::kClient);
   };
-  EXPECT_EQ(outcome("two-uris", {"spiffe://test/two"}), "two-uris");
+  EXPECT_EQ(outcome("two-uris", {"urn:test:two"}), "two-uris");
+  EXPECT_TRUE(outcome("two-uris", {"spiffe://test/one"}).ends_with("it has several URIs"));
   EXPECT_TRUE(outcome("workload", {}).ends_with("URI:spiffe://test/kvd/a: hostname mismatch"));
   EXPECT_TRUE(outcome("workload", {"spiffe://test/kvd"}).ends_with("none of the allowed names"));
   EXPECT_EQ(outcome("server", {"spiffe://test/*"}), refusal("server", "it has none of the allowed names"));
@@ -261,6 +262,19 @@ TEST(UriPatternTest, AnAsteriskStandsOnlyForWhatIsBelowAPath) {
        {"spiffe://a/b", "spiffe://a/b/", "spiffe://a/bc/d", "spiffe://a/B/c", "spiffe://a/*"})
     EXPECT_FALSE(matches_uri("spiffe://a/b/*", other)) << other;
   EXPECT_FALSE(matches_uri("a:b", std::string_view("a:b\0c", 5)));
+}
+
+TEST(UriPatternTest, ADotSegmentIsNotBelowAPath) {
+  for (const std::string rest : {"..", "../c", "c/../../d", "%2e%2E/c", "./", "..?c"})
+    EXPECT_FALSE(matches_uri("https://a/b/*", "https://a/b/" + rest)) << rest;
+  EXPECT_TRUE(matches_uri("https://a/b/*", "https://a/b/.c/.../d.."));
+}
+
+TEST(UriPatternTest, AWorkloadIdHasOnlyATrustDomainAndAPath) {
+  EXPECT_TRUE(is_workload_id("spiffe://a.org/B-1/c_.d"));
+  for (const std::string rest :
+       {"", "a", "a/", "/b", "a//b", "a/b/", "a/./b", "a/%62", "a/b?c", "a/b#c", "u@a/b", "a:1/b", "a/b c"})
+    EXPECT_FALSE(is_workload_id("spiffe://" + rest)) << rest;
 }
 
 TEST(TlsContextTest, AClientPresentsItsOwnCertificateIfThereIsOne) {

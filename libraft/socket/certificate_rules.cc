@@ -14,9 +14,10 @@
 #include <new>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
-#include "libraft/socket/certificate_files.h"
+#include "libraft/socket/revocations.h"
 #include "libraft/socket/uri_pattern.h"
 
 namespace raft {
@@ -111,7 +112,7 @@ int check_purposes(const STACK_OF(X509) * chain, std::uint32_t usage) {
 
 /// Belongs to an SSL_CTX, and is freed together with it.
 struct CertificateRules {
-  std::vector<RevocationList> revoked;
+  std::shared_ptr<const Revocations> revoked;  // shared with the contexts that replace this one
   std::vector<std::string> common_names;
   std::vector<std::string> hosts;
   std::vector<std::string> uris;
@@ -124,19 +125,11 @@ struct CertificateRules {
 
   /// Returns an error code of OpenSSL; X509_V_OK if the chain is accepted.
   [[nodiscard]] int check(const STACK_OF(X509) * chain) const {
-    for (int i = 0; i < sk_X509_num(chain); ++i) {
-      if (is_revoked(sk_X509_value(chain, i))) return X509_V_ERR_CERT_REVOKED;
-    }
+    if (revoked->has_any_of(chain)) return X509_V_ERR_CERT_REVOKED;
     return has_allowed_name(sk_X509_value(chain, 0)) ? X509_V_OK : X509_V_ERR_APPLICATION_VERIFICATION;
   }
 
  private:
-  [[nodiscard]] bool is_revoked(X509* certificate) const {
-    return std::ranges::any_of(revoked, [certificate](const RevocationList& list) {
-      X509_REVOKED* entry = nullptr;
-      return X509_CRL_get0_by_cert(list.get(), &entry, certificate) == 1;
-    });
-  }
   [[nodiscard]] bool has_allowed_uri(const X509* certificate) const {
     std::vector<std::string> own = alternative_names(certificate, GEN_URI);
     if (!svid_fault(certificate).empty()) std::erase_if(own, is_spiffe_uri);
@@ -159,6 +152,11 @@ void free_rules(void* /*parent*/, void* rules, CRYPTO_EX_DATA* /*data*/, int /*i
 int rules_index() {
   static const int index = SSL_CTX_get_ex_new_index(0, nullptr, nullptr, nullptr, free_rules);
   return index;
+}
+
+const CertificateRules& rules_of(const SSL* connection) {
+  return *static_cast<const CertificateRules*>(
+      SSL_CTX_get_ex_data(SSL_get_SSL_CTX(connection), rules_index()));
 }
 
 int reason_index() {
@@ -219,11 +217,10 @@ int verify(X509_STORE_CTX* verification, void* argument) {
 
 }  // namespace
 
-Result<void> add_certificate_rules(SSL_CTX* context, const TlsOptions& options) {
+Result<void> add_certificate_rules(SSL_CTX* context, const TlsOptions& options,
+                                   std::shared_ptr<const Revocations> revoked) {
   auto rules = std::make_unique<CertificateRules>();
-  if (!options.crl_file.empty()) {
-    ASSIGN_OR_RETURN(rules->revoked, read_revocation_lists(options.crl_file));
-  }
+  rules->revoked = std::move(revoked);
   rules->common_names = options.allowed_common_names;
   rules->hosts = options.allowed_hosts;
   rules->uris = options.allowed_uris;
@@ -237,6 +234,10 @@ Result<void> add_certificate_rules(SSL_CTX* context, const TlsOptions& options) 
   X509_STORE_set_check_issued(SSL_CTX_get_cert_store(context), is_issuer);
   SSL_CTX_set_cert_verify_callback(context, verify, rules.release());
   return {};
+}
+
+const Revocations& revocations_of(const SSL* connection) {
+  return *rules_of(connection).revoked;
 }
 
 void record_refused_certificate(SSL* connection, std::string& reason) {
@@ -270,9 +271,7 @@ std::string common_name_of(const X509* certificate) {
 }
 
 std::string selected_name_of(const SSL* connection, const X509* certificate) {
-  const CertificateName selected =
-      static_cast<const CertificateRules*>(SSL_CTX_get_ex_data(SSL_get_SSL_CTX(connection), rules_index()))
-          ->client_name;
+  const CertificateName selected = rules_of(connection).client_name;
   if (selected == CertificateName::kCommonName) return common_name_of(certificate);
   const std::vector<std::string> uris = alternative_names(certificate, GEN_URI);
   if (uris.empty() && selected == CertificateName::kUriOrCommonName) return common_name_of(certificate);

@@ -2,6 +2,7 @@
 // of Go, because etcd's users have made their certificates for them.
 #pragma once
 
+#include <memory>
 #include <string>
 
 #include "libraft/base/result.h"
@@ -14,9 +15,14 @@ struct x509_st;
 
 namespace raft {
 
+class Revocations;
+
 /// Lets connections of `context` refuse certificates that are revoked, or that have none of the allowed
-/// names. kInvalidArgument names the file that cannot be used.
-Result<void> add_certificate_rules(ssl_ctx_st* context, const TlsOptions& options);
+/// names. kInvalidArgument names the option that cannot be used.
+Result<void> add_certificate_rules(ssl_ctx_st* context, const TlsOptions& options,
+                                   std::shared_ptr<const Revocations> revoked);
+/// Returns what add_certificate_rules() has got. It exists as long as the connection.
+const Revocations& revocations_of(const ssl_st* connection);
 
 /// When a certificate of the other side is refused, `reason` is set to its subject and to what is wrong with
 /// it. `reason` must exist as long as the connection.

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "libraft/socket/certificate_rules.h"
+#include "libraft/socket/revocations.h"
 
 namespace raft {
 namespace {
@@ -106,6 +107,7 @@ class OpensslSession final : public TlsSession {
   }
 
   std::size_t read(std::span<char> into, error_code& error, Wait& waits_for) override {
+    if (is_revoked(error)) return 0;
     std::size_t count = 0;
     forget_errors();
     const int result = SSL_read_ex(tls_.get(), into.data(), into.size(), &count);
@@ -114,6 +116,7 @@ class OpensslSession final : public TlsSession {
   }
 
   std::size_t write(std::string_view bytes, error_code& error, Wait& waits_for) override {
+    if (is_revoked(error)) return 0;
     std::size_t written = 0;
     BIO* const bio = SSL_get_wbio(tls_.get());
     for (const std::size_t end = std::min(bytes.size(), kTlsWriteBytesMax); written < end;) {
@@ -161,6 +164,19 @@ class OpensslSession final : public TlsSession {
   }
 
  private:
+  /// Sets `error` if the other side's certificate has been revoked since the handshake.
+  bool is_revoked(error_code& error) {
+    const std::uint64_t version = revocations_.version();
+    if (version == checked_version_) return false;
+    if (verified_certificate() == nullptr || !revocations_.has_any_of(SSL_get0_verified_chain(tls_.get()))) {
+      checked_version_ = version;
+      return false;
+    }
+    error.assign(static_cast<int>(ERR_PACK(ERR_LIB_SSL, 0, SSL_R_CERTIFICATE_VERIFY_FAILED)),
+                 asio::error::get_ssl_category());
+    return true;
+  }
+
   /// SSL_get_verify_result() also returns X509_V_OK if no certificate was verified.
   [[nodiscard]] const x509_st* verified_certificate() const {
     if (SSL_get_verify_result(tls_.get()) != X509_V_OK) return nullptr;
@@ -169,6 +185,8 @@ class OpensslSession final : public TlsSession {
   }
 
   TlsConnection tls_;
+  const Revocations& revocations_ = revocations_of(tls_.get());
+  std::uint64_t checked_version_ = 0;
 };
 
 }  // namespace

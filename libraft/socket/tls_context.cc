@@ -25,6 +25,7 @@
 #include "libraft/base/text.h"
 #include "libraft/socket/certificate_rules.h"
 #include "libraft/socket/openssl_session.h"
+#include "libraft/socket/revocations.h"
 #include "libraft/socket/system_cas.h"
 #include "libraft/socket/tls_options.h"
 
@@ -112,7 +113,8 @@ void name_authorities(SSL_CTX* context, const std::string& ca_file) {
   if (bytes > kAuthorityNamesBytesMax) SSL_CTX_set_client_CA_list(context, nullptr);
 }
 
-Result<AsioTlsContext> load_server(const TlsOptions& options, const char* protocols) {
+Result<AsioTlsContext> load_server(const TlsOptions& options, const char* protocols,
+                                   const std::shared_ptr<Revocations>& revoked) {
   AsioTlsContext context(AsioTlsContext::tls_server);
   SSL_CTX* const native = context.native_handle();
   RETURN_IF_ERROR(apply(options.policy, native));
@@ -130,11 +132,12 @@ Result<AsioTlsContext> load_server(const TlsOptions& options, const char* protoc
     const int required = is_required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
     SSL_CTX_set_verify(native, SSL_VERIFY_PEER | required, nullptr);
   }
-  RETURN_IF_ERROR(add_certificate_rules(native, options));
+  RETURN_IF_ERROR(add_certificate_rules(native, options, revoked));
   return context;
 }
 
-Result<AsioTlsContext> load_client(const TlsOptions& options, const char* protocols) {
+Result<AsioTlsContext> load_client(const TlsOptions& options, const char* protocols,
+                                   const std::shared_ptr<Revocations>& revoked) {
   AsioTlsContext context(AsioTlsContext::tls_client);
   SSL_CTX* const native = context.native_handle();
   RETURN_IF_ERROR(apply(options.policy, native));
@@ -151,7 +154,7 @@ Result<AsioTlsContext> load_client(const TlsOptions& options, const char* protoc
     RETURN_IF_ERROR(trust(context, options.trusted_ca_file));
   }
   SSL_CTX_set_verify(native, options.skip_verification ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, nullptr);
-  RETURN_IF_ERROR(add_certificate_rules(native, options));
+  RETURN_IF_ERROR(add_certificate_rules(native, options, revoked));
   return context;
 }
 
@@ -177,7 +180,8 @@ void FreeTls::operator()(ssl_st* connection) const {
 /// The files, as they were when they were last loaded.
 class TlsContext::Loaded final : public TlsSessionSource, public std::enable_shared_from_this<Loaded> {
  public:
-  using Load = Result<AsioTlsContext> (*)(const TlsOptions& options, const char* protocols);
+  using Load = Result<AsioTlsContext> (*)(const TlsOptions& options, const char* protocols,
+                                          const std::shared_ptr<Revocations>& revoked);
 
   Loaded(Load loader, TlsOptions options, const char* protocols, LogSink log)
       : load_(loader),
@@ -199,7 +203,10 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
     const auto deadline = Clock::now() + replacement_time;
     for (;; std::this_thread::sleep_for(kLoadRetryDelay)) {
       states_ = current_states(files_);  // first, so that later changes are noticed
-      auto loaded = load_(options_, protocols_);
+      auto loaded = load_(options_, protocols_, revoked_);
+      if (loaded) {
+        if (auto used = use_lists(read_lists(options_)); !used) loaded = fail(used.error());
+      }
       if (!loaded && names_lack_of_descriptors(loaded.error().what))
         return fail(ErrorCode::kUnavailable, loaded.error().where, loaded.error().what);
       if (!loaded && Clock::now() < deadline && has_changed_within(replacement_time)) continue;
@@ -263,31 +270,49 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
                                [&](const FileState& file) { return file.changed > since; });
   }
 
+  using Lists = Result<std::vector<RevocationList>>;
+
+  static Lists read_lists(const TlsOptions& options) {
+    return options.crl_file.empty() ? Lists() : read_revocation_lists(options.crl_file);
+  }
+
+  Result<void> use_lists(Lists lists) {
+    if (!lists) return fail(lists.error());
+    if (!lists->empty()) revoked_->replace(std::move(*lists));
+    return {};
+  }
+
   struct Check {
     std::vector<FileState> states;
     std::optional<Result<AsioTlsContext>> loaded;  // none if the files are unchanged, or still changing
+    Lists lists;
   };
 
   /// The files may be on a network file system that hangs, and the caller serves other connections as well.
   void begin_check() {
     was_awaited_ = false;
     check_ = run_detached("certificates", [loader = load_, options = options_, protocols = protocols_,
-                                           files = files_, known = states_] {
+                                           files = files_, known = states_, revoked = revoked_] {
       Check check{.states = current_states(files)};
-      if (check.states != known) check.loaded = loader(options, protocols);
+      if (check.states == known) return check;
+      check.loaded = loader(options, protocols, revoked);
+      check.lists = read_lists(options);
       // The first half of a bundle can be a valid file.
-      if (check.loaded && current_states(files) != check.states) check.loaded.reset();
+      if (current_states(files) != check.states) check.loaded.reset();
       return check;
     });
   }
 
-  /// After an error, the files that were loaded before stay in use.
+  /// After an error, the files that were loaded before stay in use. The revocation lists and the other
+  /// files do not wait for each other, because a change in either may shut somebody out.
   void finish_check(Clock::time_point now) {
     if (!check_.valid() || !is_ready(check_)) return;
     Check check = check_.get();
     if (!check.loaded) return;
+    const Result<void> lists_used = use_lists(std::move(check.lists));
     if (!*check.loaded) return report(check.loaded->error().text(), now);
     context_ = std::move(**check.loaded);
+    if (!lists_used) return report(lists_used.error().text(), now);
     states_ = std::move(check.states);
     last_error_.clear();
     log_event(log_, LogLevel::kInfo, "certificates-reloaded", {{"files", joined(files_, ",")}});
@@ -307,6 +332,7 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
   const TlsOptions options_;
   const char* const protocols_;
   const LogSink log_;
+  const std::shared_ptr<Revocations> revoked_ = std::make_shared<Revocations>();  // shared with the contexts
   std::vector<std::string> files_;  // constant after the constructor
   std::mutex mutex_;                // guards the following members after the first load()
   std::optional<AsioTlsContext> context_;

@@ -152,6 +152,34 @@ class OptionsOfEtcd(TlsTest):
         self.assertTrue(self.is_served(server.tls_port, "client"))
         self.assertTrue(self.is_member(server.peer_port, "client"))
 
+    @unittest.skipIf(KIND == "etcd", "etcd checks the list only when it accepts a connection")
+    def test_a_revocation_ends_open_connections_even_while_another_file_is_empty(self):
+        server = self.started(f"--client-crl-file={self.authority.revoke()}")
+
+        def connect(name: str) -> http.client.HTTPSConnection:
+            self.authority.issue(name)
+            connection = http.client.HTTPSConnection("127.0.0.1", server.tls_port, context=self.context(name), timeout=60)
+            self.addCleanup(connection.close)
+            return connection
+
+        def put(connection: http.client.HTTPSConnection, key: str) -> None:
+            connection.request("POST", "/v3/kv/put", f'{{"key":{list(key.encode())}}}')
+            self.assertIn(b"revision", connection.getresponse().read())
+
+        kept, lost, watching = connect("client"), connect("lost"), connect("watcher")
+        put(kept, "before")
+        put(lost, "before")
+        watching.request("POST", "/v3/watch", f'{{"create_request":{{"key":{list(b"kept")}}}}}')
+        events = watching.getresponse()
+        self.assertIn(b"created", events.readline())
+        Path(self.path("server.key")).write_text("")
+        self.authority.revoke("lost", "watcher")
+        wait_until(lambda: not self.is_served(server.tls_port, "lost"), "the list is loaded")
+        self.assertRaises(OSError, put, lost, "lost")
+        put(kept, "kept")
+        self.assertRaises((http.client.IncompleteRead, ssl.SSLError, ConnectionError), events.read, 1)
+        self.assertEqual(self.kvctl(server, "get", "", "--prefix", "--keys-only").split(), ["before", "kept"])
+
     def test_expired_certificates_are_refused(self):
         self.authority.issue("client")
         server = self.started()

@@ -185,6 +185,22 @@ TEST_F(ReplacedFilesTest, ACertificateCanBeRevoked) {
             refusal("revoked", "certificate revoked"));
 }
 
+TEST_F(ReplacedFilesTest, AnEmptyRevocationFileKeepsItsListAndDelaysNoOtherFile) {
+  options_.crl_file = directory_.path() + "/ca.crl";
+  options_.trusted_ca_file = directory_.path() + "/ca.pem";
+  copy("ca.crl", options_.crl_file);
+  copy("ca.pem", options_.trusted_ca_file);
+  const TlsContext server = server_with(options_);
+  std::filesystem::resize_file(options_.crl_file, 0);
+  pass_time({server});
+  EXPECT_EQ(connect(server, client_with(options_for("revoked")), Observer::kServer),
+            refusal("revoked", "certificate revoked"));
+  copy("stranger.pem", options_.trusted_ca_file);
+  pass_time({server});
+  EXPECT_EQ(connect(server, client_with(options_for("client")), Observer::kServer),
+            refusal("client", "self-signed certificate in certificate chain"));
+}
+
 TEST(TlsContextTest, BothSidesRefuseExpiredCertificates) {
   const std::string reason = refusal("expired", "certificate has expired");
   const TlsOptions usual = options_for("server");

@@ -58,7 +58,7 @@ using RecipeContext = ServiceContext<ServerReads, ServerWrites, ServerLeaseTimes
 using AuthContext = ServiceContext<ServerReads, ServerWrites, ServerLogins>;
 using ClusterContext = ServiceContext<ServerMembership>;
 using MaintenanceContext = ServiceContext<ServerReads, ServerWrites, ServerHealth, ServerMaintenance>;
-using SnapshotContext = ServiceContext<ServerMaintenance>;
+using SnapshotContext = ServiceContext<ServerReads, ServerMaintenance>;
 using ProbeContext = ServiceContext<ServerReads, ServerHealth>;
 
 /// The functions of audit_log.h for services.

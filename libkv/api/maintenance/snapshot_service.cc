@@ -58,6 +58,14 @@ class SnapshotSender : private SnapshotCall {
       return;
     }
     const auto opened = open();
+    // The state may be newer than the one with which the token was checked.
+    if (context.access().auth_enabled()) {
+      const auto known = identify_caller(context, *call);
+      if (!known || !*known) {
+        finish(known ? known->error() : status_of(ServerError::kUnknownToken));
+        return;
+      }
+    }
     const auto status = opened ? rpc::Status{} : status_of_failed_read(opened.error());
     if (context.audit() != nullptr) context.audit()->record_snapshot(*call, caller, status);
     if (!opened) finish(status);
@@ -178,9 +186,14 @@ void serve_stream(SnapshotContext context, const rpc::CallPtr& call,
   }
   call->delay_stop();
   with_caller(context, call, [context, &streams = state.snapshots, call, format](const Caller& caller) {
-    post_with_memory(*call, kSenderBytes, [context, &streams, call, caller, format] {
+    const auto begin = [context, &streams, call, caller, format] {
       call->hold_memory(kSenderBytes);
       streams.add({context, call, caller, format == "etcd"});
+    };
+    if (!caller || !context.state().has_leader()) return post_with_memory(*call, kSenderBytes, begin);
+    // This member may have missed a change of the user. If the read fails, a backup is needed all the more.
+    context.reads().read([call, begin](const std::expected<ReadView, RequestFailure>&) {
+      post_with_memory(*call, kSenderBytes, begin);
     });
   });
 }

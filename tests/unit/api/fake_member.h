@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <chrono>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -74,7 +75,11 @@ class FakeMember final : public KvServer, public kv::testing::FakeMemberContext 
     if (failure) return done(std::unexpected(failure->error));
     done({});
   }
+  /// If set, the next read is passed to it instead of being answered.
+  std::atomic<std::promise<ReadDone>*> next_read = nullptr;
   void read(ReadDone done) override {
+    if (auto* const held = next_read.exchange(nullptr))
+      return std::promise(std::move(*held)).set_value(std::move(done));
     if (failure) return done(std::unexpected(*failure));
     done(machine_->view());
   }

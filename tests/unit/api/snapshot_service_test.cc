@@ -7,6 +7,7 @@
 #include "libkv/snapshot/digest.h"
 #include "libkv/snapshot/stream_reader.h"
 #include "tests/support/wait_limit.h"
+#include "tests/unit/api/auth_fixture.h"
 #include "tests/unit/api/services_fixture.h"
 
 namespace kv::api {
@@ -122,6 +123,29 @@ TEST_F(Snapshot, MoreThanThereIsMemoryForWaitForTheirTurn) {
 TEST_F(Snapshot, IsServedByLearners) {
   member_.learner = true;
   EXPECT_EQ(receive().status, rpc::Status{});
+}
+
+using SnapshotAccess = AuthTest;
+
+TEST_F(SnapshotAccess, AMemberCatchesUpBeforeItTrustsATokenButNeedsNoLeader) {
+  enable();
+  const std::string path = "/etcdserverpb.Maintenance/Snapshot";
+  const rpc::Metadata old_token = as("root");
+  member_.leader = false;
+  EXPECT_EQ(stream_status(path, "", old_token), rpc::Status{});
+  member_.leader = true;
+
+  std::promise<ReadDone> held;
+  auto read = held.get_future();
+  member_.next_read = &held;
+  auto status = std::async(std::launch::async, [&] { return stream_status(path, "", old_token); });
+  ASSERT_EQ(read.wait_for(raft::testing::kWaitLimit), std::future_status::ready);
+  etcdserverpb::AuthUserChangePasswordRequest change;
+  change.set_name("root");
+  change.set_password("another");
+  expect_ok("UserChangePassword", change, old_token);
+  member_.read(read.get());
+  EXPECT_EQ(status.get().code, rpc::Code::kUnauthenticated);
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include "libkv/rpc/grpc/grpc_headers.h"
 #include "libraft/base/base64.h"
 #include "libraft/base/text.h"
+#include "libraft/base/units.h"
 
 namespace kv::rpc {
 namespace {
@@ -94,7 +95,9 @@ bool RequestHead::add_reserved(std::string_view name, std::string_view value) {
   } else if (name == "grpc-encoding") {
     encoding_ = value;
   } else if (name == "content-length") {
-    has_content_length_ = true;
+    const auto length = raft::parse_number<std::uint64_t>(value);
+    if (!length || (content_length_ && content_length_ != length)) has_bad_length_ = true;
+    content_length_ = length;
   } else if (name == "user-agent") {
     return !value.starts_with(kOwnUserAgent);
   } else {

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -22,12 +23,16 @@ class RequestHead {
 
   /// Whether the headers violate HTTP/2 (RFC 9113 section 8), so that the stream must be reset. nghttp2 does
   /// not check this.
-  [[nodiscard]] bool malformed() const { return malformed_ || (pseudo_seen_ & kRequired) != kRequired; }
+  [[nodiscard]] bool malformed() const {
+    return malformed_ || (pseudo_seen_ & kRequired) != kRequired || (has_bad_length_ && !is_grpc_);
+  }
+  [[nodiscard]] bool malformed_as_trailers() const { return malformed_ || pseudo_seen_ != 0; }
   /// The first error in gRPC's headers; OK if there is none.
   [[nodiscard]] Status fault() const;
   [[nodiscard]] bool is_grpc() const { return is_grpc_; }
   [[nodiscard]] bool is_post() const { return method() == "POST"; }
-  [[nodiscard]] bool has_content_length() const { return has_content_length_; }
+  /// Not used for gRPC, whose messages have their own lengths.
+  [[nodiscard]] std::optional<std::uint64_t> content_length() const { return content_length_; }
   [[nodiscard]] bool too_large() const { return bytes_ > kHeaderListBytesMax; }
   /// The size of all headers, as HTTP/2 defines it.
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
@@ -59,13 +64,14 @@ class RequestHead {
   std::string encoding_;
   std::string timeout_text_;
   std::optional<std::chrono::nanoseconds> timeout_;
+  std::optional<std::uint64_t> content_length_;
   Metadata metadata_;
   std::string fault_;
   std::size_t bytes_ = 0;
   unsigned pseudo_seen_ = 0;  // set of Pseudo values
   bool regular_seen_ = false;
   bool is_grpc_ = false;
-  bool has_content_length_ = false;
+  bool has_bad_length_ = false;
   bool malformed_ = false;
 };
 

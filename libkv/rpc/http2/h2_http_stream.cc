@@ -1,5 +1,7 @@
 // A plain HTTP request over HTTP/2.
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -44,9 +46,10 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
     if (!head.content_type().empty()) request_.headers.emplace_back("content-type", head.content_type());
     if (!head.timeout_text().empty()) request_.headers.emplace_back("grpc-timeout", head.timeout_text());
     if (head.too_large()) return respond(plain_response(431));
+    content_length_ = head.content_length();
     const auto is_streamed = server_.worker().options().has_streamed_body;
     has_streamed_body_ = request_.body_continues =
-        is_streamed != nullptr && is_streamed(request_.target) && !head.has_content_length();
+        is_streamed != nullptr && is_streamed(request_.target) && !content_length_;
     if (has_streamed_body_) server_.run_handler(*this, [this] { serve(); });
   }
 
@@ -57,6 +60,8 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
       unread_body_.append(bytes);
       resume_body();
     } else {
+      if (content_length_ && request_.body.size() + bytes.size() > *content_length_)
+        return server_.reset_malformed(*this, "a body is longer than its content-length");
       const std::size_t limit = server_.worker().options().http_body_bytes_max;
       if (request_.body.size() + bytes.size() > limit) return refuse_at_limit("body_size", 413);
       request_.body.append(bytes);
@@ -71,6 +76,8 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
       has_unread_end_ = true;
       resume_body();
     } else if (!answered_) {
+      if (content_length_ && request_.body.size() < *content_length_)
+        return server_.reset_malformed(*this, "a body is shorter than its content-length");
       server_.take_turn(*this, request_.body.size());
       server_.run_handler(*this, [this] { serve(); });
     }
@@ -195,6 +202,7 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
 
   H2Server& server_;     // not used after on_closed()
   HttpRequest request_;  // until it is moved to the handler
+  std::optional<std::uint64_t> content_length_;
   bool is_head_ = false;
   std::shared_ptr<HttpExchangeImpl>
       exchange_;  // shared with the handler; null unless the handler is answering

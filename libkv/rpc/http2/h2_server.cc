@@ -157,8 +157,18 @@ void H2Server::close(ServerStream& stream) {
   worker_.loop().retire(streams_.remove(stream));
 }
 
-void H2Server::on_headers_end(std::int32_t id, H2Stream*, bool trailers) {
-  if (trailers) return;  // gRPC has no trailers in requests
+void H2Server::reset_malformed(ServerStream& stream, std::string_view why) {
+  on_violation(why);
+  stream.abandon();
+  session_.reset(stream.id, H2Error::kProtocol);
+}
+
+void H2Server::on_headers_end(std::int32_t id, H2Stream* stream, bool trailers) {
+  if (trailers) {
+    if (stream != nullptr && head_.malformed_as_trailers())
+      reset_malformed(static_cast<ServerStream&>(*stream), "malformed trailers");
+    return;
+  }
   if (head_.malformed() && !head_.too_large()) {
     on_violation("malformed request headers");
     return session_.reset(id, H2Error::kProtocol);

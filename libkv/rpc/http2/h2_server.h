@@ -87,6 +87,8 @@ class H2Server final : public Protocol, private H2Events {
   void report_limit(std::string_view limit) const {
     worker_.shared().report_limit(connection_info_->remote.address, limit);
   }
+  /// Ends a call whose request violates RFC 9113 section 8.1.
+  void reset_malformed(ServerStream& stream, std::string_view why);
   /// Drops the tasks of a stream that have not started, and its source. Called when its call has finished.
   void drop_tasks(ServerStream& stream);
 
@@ -96,6 +98,9 @@ class H2Server final : public Protocol, private H2Events {
     head_.add(name, value);
   }
   void on_headers_end(std::int32_t id, H2Stream* stream, bool trailers) override;
+  void on_misplaced_headers(H2Stream& stream) override {
+    reset_malformed(static_cast<ServerStream&>(stream), "trailers that do not end their stream");
+  }
   void on_empty_data() override;
   void on_stream_closed(H2Stream& stream, std::uint32_t) override {
     close(static_cast<ServerStream&>(stream));

@@ -31,7 +31,7 @@ OptionPtr make_options() {
   // nghttp2 otherwise keeps closed streams for its priority tree, without a limit if the number of streams is
   // unlimited.
   nghttp2_option_set_no_closed_streams(made, 1);
-  // RequestHead::malformed makes these checks instead, in less time.
+  // H2Server and its streams make these checks instead, in less time.
   nghttp2_option_set_no_http_messaging(made, 1);
   nghttp2_option_set_max_outbound_ack(made, kQueuedAcksMax);
   nghttp2_option_set_max_settings(made, kSettingsPerFrameMax);
@@ -98,6 +98,16 @@ bool opens_stream(const nghttp2_frame& frame) {
 
 /// The callbacks, with the signatures that nghttp2 requires. `user` is the H2Session.
 struct H2Callbacks {
+  static int begin_frame(nghttp2_session* session, const nghttp2_frame_hd* head, void* user) {
+    H2Session& self = session_of(user);
+    if (head->type != NGHTTP2_HEADERS || self.side_ != H2Side::kServer ||
+        self.skipped_.admit(head->stream_id))
+      return 0;
+    self.events_.on_violation("a request has a lower stream ID than an earlier one");
+    nghttp2_session_terminate_session(session, NGHTTP2_PROTOCOL_ERROR);
+    return 0;
+  }
+
   static int begin_headers(nghttp2_session*, const nghttp2_frame*, void* user) {
     session_of(user).events_.on_headers_begin();
     return 0;
@@ -118,6 +128,10 @@ struct H2Callbacks {
       case NGHTTP2_HEADERS: {
         const bool trailers = self.side_ == H2Side::kServer ? frame->headers.cat != NGHTTP2_HCAT_REQUEST
                                                             : frame->headers.cat != NGHTTP2_HCAT_RESPONSE;
+        if (trailers && self.side_ == H2Side::kServer && !ends_stream(*frame)) {
+          if (H2Stream* stream = self.find(id)) self.events_.on_misplaced_headers(*stream);
+          return 0;
+        }
         self.events_.on_headers_end(id, self.find(id), trailers);
         break;
       }
@@ -230,6 +244,7 @@ using CallbacksPtr = std::unique_ptr<nghttp2_session_callbacks, decltype(&nghttp
 CallbacksPtr make_callbacks() {
   nghttp2_session_callbacks* made = nullptr;
   RAFT_CHECK(nghttp2_session_callbacks_new(&made) == 0);
+  nghttp2_session_callbacks_set_on_begin_frame_callback(made, H2Callbacks::begin_frame);
   nghttp2_session_callbacks_set_on_begin_headers_callback(made, H2Callbacks::begin_headers);
   nghttp2_session_callbacks_set_on_header_callback(made, H2Callbacks::header);
   nghttp2_session_callbacks_set_on_frame_recv_callback(made, H2Callbacks::frame_received);

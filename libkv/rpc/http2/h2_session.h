@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "libkv/rpc/http2/send_queue.h"
+#include "libkv/rpc/http2/skipped_streams.h"
 
 struct nghttp2_session;
 
@@ -119,6 +120,8 @@ class H2Events {
   virtual void on_headers_begin() {}
   virtual void on_header(H2Stream* stream, std::string_view name, std::string_view value) = 0;
   virtual void on_headers_end(std::int32_t id, H2Stream* stream, bool trailers) = 0;
+  /// Server: called instead for a second header block that does not end its stream.
+  virtual void on_misplaced_headers(H2Stream& /*stream*/) {}
   /// An empty DATA frame that does not end the stream.
   virtual void on_empty_data() {}
   /// The last event of a stream. `error` is an HTTP/2 error code.
@@ -200,6 +203,7 @@ class H2Session {
   // The result of the last look-up. Consecutive callbacks often refer to the same stream.
   std::int32_t found_id_ = 0;
   H2Stream* found_ = nullptr;
+  SkippedStreams skipped_;
   bool broken_ = false;
   std::string last_frame_;  // tells the peer why the session is broken
 };

@@ -277,6 +277,48 @@ TEST_F(HostileClientTest, DeferredResponsesAreSentWhenTheClientReads) {
   EXPECT_TRUE(answered.wait(200));
 }
 
+TEST_F(HostileClientTest, MalformedBodiesAndTrailersReachNoHandler) {
+  const auto post = [](const std::string& fields) {
+    return h2_frame(kHeaders, kEndHeaders, 1,
+                    hpack(":method", "POST") + hpack(":scheme", "http") + hpack(":path", "/echo") + fields);
+  };
+  const auto length = [](std::string_view value) { return hpack("content-length", value); };
+  const auto trailers = [](std::string_view name) {
+    return h2_frame(kHeaders, kEndHeaders | kEndStream, 1, hpack(name, "x"));
+  };
+  const std::string body = h2_frame(kData, kEndStream, 1, std::string(5, '\0'));
+  const std::string misplaced = h2_frame(kHeaders, kEndHeaders, 1, hpack("note", "x"));
+  const std::vector<std::string> requests{
+      post(length("4")) + body,     post(length("6")) + body,
+      post(length("five")) + body,  post(length("4") + length("5")) + body,
+      post("") + misplaced + body,  post("") + trailers(":path"),
+      post("") + trailers("Upper"), h2_call(1, "/test.Echo/Hang") + misplaced + body};
+  for (const std::string& request : requests) {
+    RawSocket socket(server.port);
+    socket.send(h2_preface() + request);
+    EXPECT_TRUE(socket.read_until(h2_frame(kReset, 0, 1, std::string("\0\0\0\1", 4))))
+        << testing::PrintToString(request);
+  }
+  RawSocket socket(server.port);
+  socket.send(h2_preface() + post(length("2")) + h2_frame(kData, 0, 1, "ok") + trailers("note"));
+  EXPECT_TRUE(socket.read_until("POST ok"));
+  EXPECT_EQ(server.made.count() + server.hanging.count(), 1);
+}
+
+TEST_F(HostileClientTest, ASkippedStreamEndsTheConnectionAndLateTrailersDoNot) {
+  RawSocket socket(server.port);
+  socket.send(h2_preface() + h2_call(1, "/test.Echo/Unknown"));
+  ASSERT_TRUE(socket.read_until(h2_frame(kReset, 0, 1, std::string(4, '\0'))));
+  const std::string message("\0\0\0\0\2ok", 7);
+  socket.send(h2_call(5, "/test.Echo/Unary") +
+              h2_frame(kHeaders, kEndHeaders | kEndStream, 1, hpack("note", "x")) +
+              h2_frame(kData, kEndStream, 5, message));
+  ASSERT_TRUE(socket.read_until(message));
+  socket.send(h2_call(3, "/test.Echo/Unary"));
+  EXPECT_TRUE(socket.read_until(h2_frame(kGoaway, 0, 0, std::string("\0\0\0\5\0\0\0\1", 8))));
+  EXPECT_TRUE(socket.read_to_end());
+}
+
 TEST_F(HostileClientTest, MalformedHeadersOnlyResetTheirStream) {
   const std::string method = hpack(":method", "POST");
   const std::string scheme = hpack(":scheme", "http");

@@ -26,6 +26,8 @@ class Framing {
   virtual void begin(rpc::HttpResponse head) = 0;
   virtual void write(std::string text) = 0;
   virtual void end(bool has_succeeded) = 0;
+  /// The call is going to fail because of the size of a request.
+  virtual void on_request_too_large() {}
 };
 
 }  // namespace kv::gateway

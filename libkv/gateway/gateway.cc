@@ -27,6 +27,7 @@
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/server.h"
 #include "libraft/base/units.h"
+#include "libraft/base/utf8.h"
 
 namespace kv::gateway {
 namespace {
@@ -87,10 +88,22 @@ int http_status(Code code) {
   return found == std::end(kStatuses) ? 500 : found->second;
 }
 
+/// An error may quote any bytes of a request. Those that are not UTF-8 become U+FFFD, as in Go.
+std::string valid_utf8(std::string_view bytes) {
+  std::string text;
+  while (!bytes.empty()) {
+    const std::size_t length = raft::utf8_length(bytes);
+    text += length == 0 ? "\xef\xbf\xbd" : bytes.substr(0, length);
+    bytes.remove_prefix(std::max<std::size_t>(length, 1));
+  }
+  return text;
+}
+
 /// A response {"error":…,"message":…,"code":…} with the HTTP status for the code.
 rpc::HttpResponse error_page(const rpc::Status& status) {
+  const std::string message = valid_utf8(status.message);
   const boost::json::object body{
-      {"error", status.message}, {"message", status.message}, {"code", static_cast<int>(status.code)}};
+      {"error", message}, {"message", message}, {"code", static_cast<int>(status.code)}};
   return {.status = http_status(status.code),
           .content_type = "application/json",
           .body = boost::json::serialize(body),
@@ -102,7 +115,7 @@ std::string error_line(const rpc::Status& status) {
   const int http = http_status(status.code);
   const boost::json::object error{{"grpc_code", static_cast<int>(status.code)},
                                   {"http_code", http},
-                                  {"message", status.message},
+                                  {"message", valid_utf8(status.message)},
                                   {"http_status", rpc::http_reason(http)},
                                   {"code", static_cast<int>(status.code)}};
   return boost::json::serialize(boost::json::object{{"error", error}}) + "\n";
@@ -373,7 +386,10 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
     while (!is_drained_ && !refusal_ && requests_.size() < kRequestsAtOnce) {
       auto request = reader_.next();
       if (!request) {
-        if (request.error().code == rpc::Code::kResourceExhausted) exchange_->report_limit("message_size");
+        if (request.error().code == rpc::Code::kResourceExhausted) {
+          exchange_->report_limit("message_size");
+          framing_->on_request_too_large();
+        }
         return refuse(std::move(request.error()));
       }
       is_drained_ = !*request || !types_.client_streaming();

@@ -55,8 +55,10 @@ class WebSocketFraming final : public Framing {
   void end(bool has_succeeded) override {
     const std::lock_guard lock(mutex_);
     send(writer_.write("\n"));  // a unary response in pieces has no newline
-    close(has_succeeded ? CloseCode::kNormal : CloseCode::kFailure);
+    close(has_succeeded ? CloseCode::kNormal : failure_);
   }
+
+  void on_request_too_large() override { failure_ = CloseCode::kTooLarge; }
 
  private:
   // These two require the lock.
@@ -70,6 +72,7 @@ class WebSocketFraming final : public Framing {
 
   const std::shared_ptr<rpc::HttpExchange> exchange_;  // shared with the connection
   FrameReader reader_;
+  CloseCode failure_ = CloseCode::kFailure;
   std::mutex mutex_;  // guards the following members, and keeps the Close frame last
   FrameWriter writer_;
   bool is_closed_ = false;

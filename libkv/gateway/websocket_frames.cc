@@ -76,7 +76,7 @@ ClientInput FrameReader::read(std::string_view bytes) {
       if (!add_to_header(bytes.front())) input.close = CloseCode::kProtocolError;
       bytes.remove_prefix(1);
     }
-    if (frame_ && frame_->offset == frame_->size) end_frame(input);
+    if (!input.close && frame_ && frame_->offset == frame_->size) end_frame(input);
     is_closed_ = input.close.has_value();
   }
   return input;
@@ -100,6 +100,7 @@ bool FrameReader::add_to_header(char byte) {
   if (std::cmp_greater(frame.size, std::numeric_limits<std::int64_t>::max())) return false;
   header_.copy(frame.mask.data(), frame.mask.size(), 2 + size_bytes);
   header_.clear();
+  if (frame.opcode == kTextOpcode || frame.opcode == kBinaryOpcode) is_text_ = frame.opcode == kTextOpcode;
   frame_ = frame;
   return true;
 }
@@ -125,16 +126,34 @@ std::size_t FrameReader::read_payload(std::string_view bytes, ClientInput& input
   Frame& frame = *frame_;
   std::string& out = is_control(frame.opcode) ? control_payload_ : input.text;
   const std::size_t count = std::min<std::uint64_t>(bytes.size(), frame.size - frame.offset);
-  for (const char byte : bytes.substr(0, count))
-    out += static_cast<char>(byte ^ frame.mask[frame.offset++ % frame.mask.size()]);
+  const bool is_text = is_text_ && !is_control(frame.opcode);
+  for (const char masked : bytes.substr(0, count)) {
+    const auto byte = static_cast<char>(masked ^ frame.mask[frame.offset++ % frame.mask.size()]);
+    if (is_text && !add_to_character(byte)) {
+      input.close = CloseCode::kInvalidText;
+      break;
+    }
+    out += byte;
+  }
   return count;
+}
+
+bool FrameReader::add_to_character(char byte) {
+  if (static_cast<std::uint8_t>(byte) < 0x80) return character_.empty();
+  character_ += byte;
+  // Each valid beginning can be completed with the lowest continuation byte, or with the highest.
+  const std::size_t length = std::max(raft::utf8_length(character_ + "\x80\x80\x80"),
+                                      raft::utf8_length(character_ + "\xbf\xbf\xbf"));
+  if (length == character_.size()) character_.clear();
+  return length > 0;
 }
 
 void FrameReader::end_frame(ClientInput& input) {
   const Frame frame = *std::exchange(frame_, std::nullopt);
   if (!is_control(frame.opcode)) {
     is_in_message_ = !frame.is_final;
-    if (frame.is_final) input.text += '\n';
+    if (frame.is_final && !character_.empty()) input.close = CloseCode::kInvalidText;
+    if (frame.is_final && !input.close) input.text += '\n';
     return;
   }
   if (frame.opcode == kPingOpcode) input.pings.push_back(control_payload_);

@@ -17,6 +17,8 @@ enum class CloseCode : std::uint16_t {
   kNormal = 1000,
   kProtocolError = 1002,
   kNone = 1005,  ///< stands for a Close frame without a code
+  kInvalidText = 1007,
+  kTooLarge = 1009,
   kFailure = 1011,
 };
 
@@ -52,11 +54,15 @@ class FrameReader {
   [[nodiscard]] bool may_begin_with(std::uint8_t first, std::uint8_t second) const;
   /// Returns the number of bytes that belong to the frame.
   std::size_t read_payload(std::string_view bytes, ClientInput& input);
+  /// Returns false if UTF-8 cannot continue with this byte.
+  bool add_to_character(char byte);
   void end_frame(ClientInput& input);
 
   std::string header_;          // incomplete
   std::optional<Frame> frame_;  // its header is complete, and its payload is not
   std::string control_payload_;
+  std::string character_;  // of a text message; incomplete
+  bool is_text_ = false;   // the current message
   bool is_in_message_ = false;
   bool is_closed_ = false;
 };

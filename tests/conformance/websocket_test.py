@@ -12,6 +12,7 @@ import signal
 import socket
 import ssl
 import sys
+import time
 import unittest
 from contextlib import closing
 from pathlib import Path
@@ -25,7 +26,7 @@ from waiting import wait_until  # noqa: E402
 
 KIND = os.environ.get("KVD_TEST_SERVER", "kvd")
 PATIENCE = 30 * testenv.time_scale()
-NORMAL, PROTOCOL_ERROR, FAILURE = 1000, 1002, 1011
+NORMAL, PROTOCOL_ERROR, INVALID_TEXT, TOO_LARGE, FAILURE = 1000, 1002, 1007, 1009, 1011
 only_kvd = unittest.skipUnless(KIND == "kvd", "etcd differs (libkv/api/ETCD_API.md#websocket)")
 
 
@@ -173,7 +174,24 @@ class Calls(WithServer):
             self.assertEqual(client.close_code(), FAILURE)
             client = self.connect(path)
             client.send_frame(TEXT, b'{"key":"' + b"A" * 4_300_000, is_final=False)
-            self.assertEqual((client.receive()["code"], client.close_code()), (8, FAILURE))
+            self.assertEqual((client.receive()["code"], client.close_code()), (8, TOO_LARGE))
+
+    @only_kvd
+    def test_text_is_utf8_in_both_directions(self) -> None:
+        client = self.connect("/v3/kv/range")
+        client.send_frame(TEXT, b'{"key":"\xff"}')
+        self.assertEqual(client.close_code(), INVALID_TEXT)
+        client = self.connect("/v3/kv/range")
+        client.send_frame(TEXT, rb'{"sort_order":"\udc00"}')
+        self.assertEqual(json.loads(client.step().decode())["code"], 3)
+
+    @only_kvd
+    def test_a_client_may_send_pings_until_it_has_read_the_close_frame(self) -> None:
+        client, _ = self.ask("/v3/maintenance/status", {})
+        for _ in range(8):  # longer than other connections linger; after a reset, sending would fail
+            time.sleep(0.2)
+            client.send_frame(PING, b"")
+        self.assertEqual(client.close_code(), NORMAL)
 
     def test_large_responses_are_complete_after_a_pause(self) -> None:
         values = [str(number % 10) * 500_000 for number in range(16)]

@@ -49,6 +49,7 @@ class Http1Server final : public Protocol, private HttpResponseWriter, private P
   [[nodiscard]] Loss::Kind loss() const override;
   [[nodiscard]] bool wants_input() const override { return input_.size() < kReadBytesMax; }
   [[nodiscard]] bool finished() const override { return closing_ && !exchange_ && output_.size() == 0; }
+  [[nodiscard]] bool client_closes() const override { return is_upgraded_; }
   void on_connection_lost() override;
   void drain() override { closing_ = true; }
   void end() override;

@@ -46,6 +46,10 @@ void ServerConnection::start_protocol(bool is_http2) {
 }
 
 void ServerConnection::on_bytes(std::string_view bytes) {
+  if (awaits_close_) {
+    ignored_bytes_ += bytes.size();
+    if (ignored_bytes_ > kAllowanceBytes) limit_lingering();
+  }
   if (lingering_ || closed_) return;
   progress_.add(bytes.size(), worker_.loop().now());
   if (protocol_) return receive(bytes);
@@ -118,10 +122,16 @@ void ServerConnection::on_writable() {
 /// would reset the connection, and the peer might lose the last response.
 void ServerConnection::linger() {
   lingering_ = true;
-  worker_.on_connection_ended();
+  awaits_close_ = protocol_->client_closes() && !is_stopping_;
+  if (!awaits_close_) limit_lingering();
   protocol_->on_connection_lost();
   transport_->end_output();
   transport_->resume();
+}
+
+void ServerConnection::limit_lingering() {
+  awaits_close_ = false;
+  worker_.on_connection_ended();
   worker_.loop().arm_after(timer_, kLingerTime);
 }
 
@@ -131,6 +141,7 @@ void ServerConnection::on_call() {
 }
 
 Loss ServerConnection::loss() const {
+  if (awaits_close_) return {.kind = Loss::Kind::kIdle, .stalled = progress_.stalled(worker_.loop().now())};
   if (closed_ || lingering_) return {};
   Loss::Kind kind = Loss::Kind::kUnused;
   if (had_call_) kind = transport_->writable() ? protocol_->loss() : Loss::Kind::kStalled;
@@ -142,6 +153,8 @@ int ServerConnection::descriptor() const {
 }
 
 void ServerConnection::shut_down(void (Protocol::*step)()) {
+  is_stopping_ = true;
+  if (awaits_close_) limit_lingering();
   if (closed_ || lingering_) return;
   if (!protocol_) return close("draining");
   (*protocol_.*step)();
@@ -160,7 +173,7 @@ void ServerConnection::close_at_limit(std::string_view limit) {
 void ServerConnection::close(std::string_view reason) {
   if (closed_) return;
   closed_ = true;
-  if (!lingering_) worker_.on_connection_ended();
+  if (!lingering_ || std::exchange(awaits_close_, false)) worker_.on_connection_ended();
   timer_.disarm();
   worker_.shared().debug("client-connection-closed", {{"client", peer_}, {"reason", std::string(reason)}});
   if (protocol_) protocol_->on_connection_lost();

@@ -69,6 +69,8 @@ class Protocol {
   [[nodiscard]] virtual bool wants_input() const = 0;
   /// Whether the connection can be closed, because there is nothing more to read or write.
   [[nodiscard]] virtual bool finished() const = 0;
+  /// Whether the client may go on sending until it has read all output, as with the pings of a WebSocket.
+  [[nodiscard]] virtual bool client_closes() const { return false; }
   /// The connection was lost. Ends all calls.
   virtual void on_connection_lost() = 0;
   /// Refuses new requests, and completes the open ones.
@@ -119,6 +121,7 @@ class ServerConnection final : public Flushable, private TransportEvents {
   [[nodiscard]] bool wants_input() const;
   bool write_output();
   void linger();
+  void limit_lingering();
 
   ServerWorker& worker_;
   std::shared_ptr<Transport> transport_;  // shared with pending I/O operations
@@ -130,8 +133,11 @@ class ServerConnection final : public Flushable, private TransportEvents {
   std::size_t unsent_bytes_max_ = 0;  // as set in the socket
   Progress progress_;                 // in either direction
   CallbackTimer timer_;               // first the handshake timeout, later the time limit of linger()
+  std::size_t ignored_bytes_ = 0;     // received while awaits_close_
   bool had_call_ = false;
   bool lingering_ = false;
+  bool awaits_close_ = false;  // it lingers without a time limit, and counts as an idle connection
+  bool is_stopping_ = false;
   bool closed_ = false;
 };
 

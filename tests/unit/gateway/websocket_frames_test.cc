@@ -79,6 +79,18 @@ TEST(WebSocketFrames, ViolationsOfTheProtocolEndTheInput) {
   }
 }
 
+TEST(WebSocketFrames, ATextMessageMustBeUtf8AcrossItsFragments) {
+  const auto close_of = [](const std::string& text, std::size_t at) {
+    return read_frames(client_frame(kFirstFragment, text.substr(0, at)) + client_frame(kPing, "\xff") +
+                       client_frame(kLastFragment, text.substr(at)))
+        .close;
+  };
+  const std::string valid = "\xc3\xa4\xe0\xa0\x80\xed\x9f\xbf\xf0\x90\x80\x80\xf4\x8f\xbf\xbf";
+  for (std::size_t at = 0; at <= valid.size(); ++at) EXPECT_FALSE(close_of(valid, at)) << at;
+  for (const char* const invalid : {"\x80", "\xc3", "\xc3x", "\xc0\x80", "\xed\xa0\x80", "\xf4\x90\x80\x80"})
+    EXPECT_EQ(close_of(invalid, 1), CloseCode::kInvalidText) << invalid;
+}
+
 TEST(WebSocketFrames, RandomMessagesSurviveAnyFragmentationAndAnyPieces) {
   constexpr std::array<std::size_t, 8> kSizes{0, 1, 7, 125, 126, 127, 65535, 65536};
   for (unsigned seed = 0; seed < 30; ++seed) {
@@ -98,7 +110,7 @@ TEST(WebSocketFrames, RandomMessagesSurviveAnyFragmentationAndAnyPieces) {
         bytes += client_frame(kPing, sent.pings.back(), random_bytes(4));
       }
       const bool is_last = random() % 2 == 0;
-      const auto start = static_cast<std::uint8_t>((is_first ? 1U : 0U) | (is_last ? 0x80U : 0U));
+      const auto start = static_cast<std::uint8_t>((is_first ? 2U : 0U) | (is_last ? 0x80U : 0U));
       const std::string payload = random_bytes(kSizes[random() % kSizes.size()]);
       bytes += client_frame(start, payload, random_bytes(4));
       sent.text.append(payload).append(is_last ? "\n" : "");

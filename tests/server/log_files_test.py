@@ -4,6 +4,8 @@
 import json
 import os
 import signal
+import socket
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -11,7 +13,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import testenv
 from cluster import Cluster
+from ports import free_port
 from waiting import wait_until
 
 
@@ -48,6 +52,18 @@ class LogFiles(unittest.TestCase):
         file.parent.mkdir()
         self.log_to(file)
         self.assertEqual(self.server.log_path.read_text().count("log-file-not-written"), 1)
+
+    def test_the_last_line_says_why_the_member_has_ended(self):
+        taken = self.enterContext(socket.create_server(("127.0.0.1", free_port())))
+        clients, peers = (f"http://127.0.0.1:{port}" for port in (taken.getsockname()[1], free_port()))
+        command = [testenv.binary("kvd"), f"--data-dir={self.directory / 'data'}", f"--log-outputs={self.file}", "--log-format=json",
+                   f"--listen-client-urls={clients}", f"--advertise-client-urls={clients}", f"--listen-peer-urls={peers}",
+                   f"--initial-advertise-peer-urls={peers}"]
+        for flags, reason in (([], "in use"), (["--heartbeat-interval=often"], "--heartbeat-interval")):
+            done = subprocess.run([*command, *flags], capture_output=True, text=True, check=False, env=testenv.environment(), timeout=120)
+            last = json.loads(self.file.read_text().splitlines()[-1])
+            self.assertIn(reason, last["msg"])
+            self.assertEqual(done.stderr.splitlines()[-1], f"kvd: {last['msg']}")
 
     def test_a_full_file_is_rotated_and_the_oldest_goes(self):
         for name, text in (("log", "a" * 2**20), ("log.1", "b"), ("log.2", "c")):

@@ -141,13 +141,13 @@ class LogOutputs {
   }
 
   void write(const Event& event) {
-    write_event(*standard_, options_, event);
+    if (!options_.only_files) write_event(*standard_, options_, event);
     if (files_.empty()) return;
     line_.str("");
     write_event(*to_line_, file_options_, event);
     for (auto& [path, output] : files_) {
       const std::error_code error = output.file.append(line_.view());
-      if (std::exchange(output.last_error, error) == error || !error) continue;
+      if (std::exchange(output.last_error, error) == error || !error || options_.only_files) continue;
       write_event(*standard_, options_,
                   {event.time,
                    raft::LogLevel::kError,

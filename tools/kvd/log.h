@@ -55,6 +55,7 @@ struct LogOptions {
   JournalSend send_to_journal = nullptr;
   std::vector<std::string> outputs;  ///< the files among them get each line too
   std::optional<LogRotation> rotation;
+  bool only_files = false;  ///< nothing goes to standard error or the journal
 };
 
 /// Returns whether standard error is connected to systemd's journal, according to $JOURNAL_STREAM.

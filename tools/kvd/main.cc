@@ -12,6 +12,7 @@
 #include <filesystem>
 #include <fstream>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -67,13 +68,30 @@ int exit_code(const raft::Error& error) {
 /// Set at the start if this process is a server, and the switch in etcd_switch.h is on.
 bool follows_etcd = false;
 
+/// Set once the settings are read, if this process is a server that has log files.
+std::optional<LogOptions> log_files;
+
+void copy_errors_to_log_files(const Config& config) {
+  if (std::ranges::none_of(config.log_outputs, is_log_file)) return;
+  log_files = LogOptions{.json = config.log_json,
+                         .has_etcd_levels = follows_etcd,
+                         .outputs = config.log_outputs,
+                         .rotation = config.log_rotation,
+                         .only_files = true};
+}
+
+void log_fatal_error(const LogOptions& options, const std::string& text) {
+  const Log log(options);
+  log_event(log.sink(), raft::LogLevel::kError, "fatal-error", {{"msg", text}});
+}
+
 int print_error(const std::string& text, int code) {
   if (follows_etcd) {
-    const Log log({.json = true, .has_etcd_levels = true});
-    log_event(log.sink(), raft::LogLevel::kError, "fatal-error", {{"msg", text}});
-    return code;
+    log_fatal_error({.json = true, .has_etcd_levels = true}, text);
+  } else {
+    std::fprintf(stderr, "%skvd: %s\n", stderr_is_journal() ? "<3>" : "", text.c_str());
   }
-  std::fprintf(stderr, "%skvd: %s\n", stderr_is_journal() ? "<3>" : "", text.c_str());
+  if (log_files) log_fatal_error(*log_files, text);
   return code;
 }
 int print_error(const Failure& start_error) {
@@ -401,6 +419,7 @@ int main_with(std::vector<std::string> arguments) {
   if (const auto missing = join ? missing_for_join(settings) : std::nullopt)
     return print_error(*missing, kExitUsage);
   const CheckedConfig checked = check_settings_and_environment(*collected, moves);
+  if (!check_only && !moves && !recover) copy_errors_to_log_files(checked.config);
   for (const std::string& error : checked.errors) print_error(error, kExitConfig);
   if (!checked.errors.empty()) return kExitConfig;
   if (check_only) return report_check(checked);

@@ -285,12 +285,13 @@ class PrometheusMetrics final : public Metrics {
   void observe(Timed what, std::chrono::nanoseconds took) override {
     switch (what) {
       case Timed::kLogSync:
+        commit_.observe(took);
         return log_sync_.observe(took);
       case Timed::kApply:
         if (took > kSlowApply) slow_applies_.fetch_add(1, std::memory_order_relaxed);
-        commit_.observe(took);
         return apply_.observe(took);
       case Timed::kStateSync:
+        commit_.observe(took);
         return state_sync_.observe(took);
       case Timed::kDefragment:
         return defragment_.observe(took);
@@ -374,8 +375,9 @@ class PrometheusMetrics final : public Metrics {
   void add_disk(MetricsPage& page) const {
     page.histogram("etcd_disk_wal_fsync_duration_seconds",
                    "Duration of writes with fsync to the Raft log, in seconds.", log_sync_);
+    // The database is synced too seldom for an alert. In between, the log makes its changes durable.
     page.histogram("etcd_disk_backend_commit_duration_seconds",
-                   "Duration of applying a batch of committed entries, in seconds.", commit_);
+                   "Duration of syncs of the Raft log and of the database, in seconds.", commit_);
     // etcd has a series for each kind of operation. kvd applies operations in batches, and measures whole
     // batches.
     page.histogram("etcd_server_apply_duration_seconds",

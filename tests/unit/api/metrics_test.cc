@@ -127,11 +127,13 @@ TEST_F(MetricsTest, DurationsHaveTheMetricNamesOfEtcd) {
   metrics_->observe(Timed::kLogSync, milliseconds(3));
   metrics_->observe(Timed::kApply, milliseconds(1));
   metrics_->observe(Timed::kApply, milliseconds(101));
+  metrics_->observe(Timed::kStateSync, milliseconds(400));
   metrics_->observe(Timed::kDefragment, milliseconds(300));
   metrics_->observe_round_trip("8211f1d0f64f3269", std::chrono::microseconds(150));
   expect_line(R"(etcd_disk_wal_fsync_duration_seconds_bucket{le="0.002"} 0)");
   expect_line(R"(etcd_disk_wal_fsync_duration_seconds_bucket{le="0.004"} 1)");
   expect_line("etcd_disk_backend_commit_duration_seconds_count 2");
+  expect_line(R"(etcd_disk_backend_commit_duration_seconds_bucket{le="0.256"} 1)");
   expect_line(
       R"(etcd_server_apply_duration_seconds_bucket{op="Batch",success="true",version="v3",le="0.0016"} 1)");
   expect_line("etcd_server_slow_apply_total 1");

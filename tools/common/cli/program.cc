@@ -17,6 +17,7 @@
 #include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/cluster/contexts.h"
+#include "tools/common/output/colour.h"
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/descriptors.h"
@@ -113,6 +114,7 @@ int run_program(const Program& program, int argc, char** argv) {
   set_terminal(std::cout, ::isatty(STDOUT_FILENO) == 1);
   const bool is_etcdutl = program.name == "etcdutl";
   if (!is_etcdutl) set_layout_columns(std::cout, terminal_columns());
+  choose_colours(std::cout, process_environment);
   const std::string name(program.name);
   const Outcome<bool> follows_etcd = is_etcdutl ? read_etcd_switch(process_environment) : false;
   Outcome<void> done =

@@ -2,6 +2,7 @@
 
 #include "tools/common/cluster/connection.h"
 #include "tools/common/keys/kubernetes.h"
+#include "tools/common/output/colour.h"
 #include "tools/common/output/format.h"
 #include "tools/common/output/text.h"
 
@@ -24,18 +25,23 @@ std::string change_json(const MaybeKey& before, const MaybeKey& after, bool deco
 
 void print_change(std::ostream& out, const KeyDiffOptions& options, const MaybeKey& before,
                   const MaybeKey& after) {
-  const char sign = !before ? '+' : !after ? '-' : '~';
   const std::string& key = before ? before->key : after->key;
   if (options.format == Format::kJsonl)
     return JsonList(out, options.format).add(change_json(before, after, options.decode));
-  out << sign << ' ' << utf8_name_for(out, key) << '\n';
+  const auto print_line = [&out](const std::string& sign, const std::string& text) {
+    const Colour colour = sign.contains('+')   ? Colour::kGreen
+                          : sign.contains('-') ? Colour::kRed
+                                               : Colour::kYellow;
+    out << painted(colours_results(out) ? colour : Colour::kNone, sign + text) << '\n';
+  };
+  print_line(!before ? "+ " : !after ? "- " : "~ ", utf8_name_for(out, key));
   if (!options.values) return;
   const auto shown = [&](const std::string& value) {
     const auto decoded = options.decode ? kubernetes_json(value) : std::nullopt;
     return utf8_name_for(out, decoded ? *decoded : value);
   };
-  if (before) out << "  - " << shown(before->value) << '\n';
-  if (after) out << "  + " << shown(after->value) << '\n';
+  if (before) print_line("  - ", shown(before->value));
+  if (after) print_line("  + ", shown(after->value));
 }
 
 KeySequence cluster_sequence(kv::client::Client& client, kv::client::PagesOptions options,

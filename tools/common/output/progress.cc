@@ -28,7 +28,11 @@ Progress::Progress(std::string activity, std::string unit)
     : Progress(::isatty(STDERR_FILENO) == 1 ? &std::cerr : nullptr, std::move(activity), std::move(unit)) {}
 
 Progress::~Progress() {
-  if (visible_) *out_ << "\r\033[K" << std::flush;
+  erase();
+}
+
+void Progress::erase() {
+  if (std::exchange(visible_, false)) *out_ << "\r\033[K" << std::flush;
 }
 
 void Progress::update(std::uint64_t done, std::uint64_t total) {

@@ -24,6 +24,9 @@ class Progress {
   /// bar.
   void update(std::uint64_t done, std::uint64_t total);
 
+  /// Removes the line until the next update, so that something else can be printed.
+  void erase();
+
   /// Returns the line for `done` of `total` after `elapsed`.
   [[nodiscard]] std::string line(std::uint64_t done, std::uint64_t total,
                                  std::chrono::duration<double> elapsed) const;

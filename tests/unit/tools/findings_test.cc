@@ -221,6 +221,37 @@ TEST(Findings, AMemberThatHasNotStartedVotesOnlyInEtcd) {
   EXPECT_TRUE(examine(cluster).at(0).text.starts_with("the cluster has no quorum"));
 }
 
+TEST(Findings, AllMembersOfARestoredClusterVoteBeforeTheyHaveNames) {
+  ClusterReport cluster = healthy_cluster(3);
+  stop(cluster, 2);
+  cluster.members[2].member.clear_name();
+  EXPECT_FALSE(describe(examine(cluster)).contains("member add")) << "the third one only has to start";
+  stop(cluster, 1);
+  for (MemberReport& member : cluster.members) member.member.clear_name();
+  const std::string text = describe(examine(cluster));
+  EXPECT_TRUE(text.contains("no quorum: 1 of 3 voting members respond, and 2 are needed")) << text;
+  EXPECT_FALSE(text.contains("kvctl member")) << text;
+  EXPECT_FALSE(describe(examine(ClusterReport())).contains("voting"));
+}
+
+TEST(Findings, ALowQuotaCountsOnlyIfAMajorityHasItOrTheMembersAreOld) {
+  const auto is_short = [](const std::string& version, const std::vector<std::string>& quotas) {
+    const std::string page =
+        "kvd_build_info{version=\"" + version + "\"} 1\netcd_mvcc_db_total_size_in_bytes 90\n";
+    ClusterReport cluster = healthy_cluster(quotas.size());
+    for (std::size_t i = 0; i < quotas.size(); ++i)
+      cluster.members[i].metrics =
+          MetricValues(testing::with_value(page, "etcd_server_quota_backend_bytes", quotas[i]));
+    EXPECT_EQ(describe(examine(cluster)).contains("clients cannot add data"), is_short_of_quota(cluster));
+    return is_short_of_quota(cluster);
+  };
+  EXPECT_FALSE(is_short("0.4.0", {"100", "1000", "1000"}));
+  EXPECT_FALSE(is_short("0.4.0", {"100", "-1", "-1"}));
+  EXPECT_FALSE(is_short("0.4.0", {"100", "1000"}));
+  EXPECT_TRUE(is_short("0.4.0", {"100", "100", "1000"}));
+  EXPECT_TRUE(is_short("0.3.0", {"100", "1000", "1000"}));
+}
+
 TEST(Findings, NamesInCommandsAreQuoted) {
   ClusterReport cluster = healthy_cluster(4);
   cluster.members[3].member.set_islearner(true);

@@ -1,6 +1,7 @@
 #include "tools/kvctl/diagnosis/cluster_report.h"
 
 #include <algorithm>
+#include <limits>
 #include <map>
 #include <set>
 
@@ -77,6 +78,22 @@ std::vector<etcdserverpb::AlarmMember> reported_alarms(const ClusterReport& clus
   return alarms;
 }
 
+constexpr double kNoQuota = std::numeric_limits<double>::infinity();
+
+std::optional<double> configured_quota(const MemberReport& member) {
+  const auto quota = member.metrics.sum("etcd_server_quota_backend_bytes");
+  if (!quota) return std::nullopt;
+  return *quota > 0 ? *quota : kNoQuota;
+}
+
+/// Members of etcd, and of kvd before 0.4, know only their own quota.
+bool shares_quota(const MemberReport& member) {
+  const auto& builds = member.metrics.series("kvd_build_info");
+  if (builds.empty()) return false;
+  const std::string version = builds.front().label("version");
+  return !version.starts_with("0.1.") && !version.starts_with("0.2.") && !version.starts_with("0.3.");
+}
+
 }  // namespace
 
 MemberReport read_metrics(const Client& client, const Endpoint& endpoint) {
@@ -127,6 +144,23 @@ std::int64_t ClusterReport::revision() const {
     if (member.status) latest = std::max(latest, member.status->header().revision());
   }
   return latest;
+}
+
+bool ClusterReport::awaits_first_quorum() const {
+  return std::ranges::all_of(members, [](const MemberReport& one) { return one.member.name().empty(); });
+}
+
+std::optional<double> ClusterReport::quota_of(const MemberReport& member) const {
+  const auto own = configured_quota(member);
+  if (!own) return std::nullopt;
+  std::vector<double> of_voters;
+  for (const MemberReport& one : members) {
+    if (shares_quota(member) && !one.member.islearner())
+      of_voters.push_back(shares_quota(one) ? configured_quota(one).value_or(*own) : *own);
+  }
+  std::ranges::sort(of_voters);
+  const double quota = of_voters.empty() ? *own : std::max(*own, of_voters[of_voters.size() / 2]);
+  return quota < kNoQuota ? quota : 0;
 }
 
 Outcome<HistorySize> measure_history(Client& client, std::int64_t revision) {

@@ -56,6 +56,12 @@ struct ClusterReport {
   [[nodiscard]] const MemberReport* leader() const;
   /// The latest revision of the store that a member has reported; 0 if none has.
   [[nodiscard]] std::int64_t revision() const;
+  /// Whether no member has published its name yet, as after a restore. All of them are then initial members.
+  [[nodiscard]] bool awaits_first_quorum() const;
+  /// The size in bytes at which a member raises the alarm NOSPACE: its own quota, or a higher one of at least
+  /// half of the voting members (libkv/server/space/shared_quota.h). 0 if there is no limit; nothing if it is
+  /// not known.
+  [[nodiscard]] std::optional<double> quota_of(const MemberReport& member) const;
   /// The names of the members that pass `filter`, separated by commas.
   [[nodiscard]] std::string names_of(const std::function<bool(const MemberReport&)>& filter) const;
 };

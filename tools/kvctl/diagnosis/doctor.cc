@@ -42,13 +42,17 @@ void print_text(std::ostream& out, const std::vector<Finding>& findings, std::si
   for (const Finding& finding : findings) {
     const std::string severity = severity_name(finding.severity) + ": ";
     const std::string member = finding.member.empty() ? "" : printable(finding.member) + ": ";
+    const std::string lines = wrapped(severity, member + printable(finding.text), layout_columns(out));
     // The next command stays on one line, so that it can be pasted.
-    out << wrapped(severity, member + printable(finding.text), layout_columns(out))
+    out << painted(colours_reports(out) ? severity_colour(finding.severity) : Colour::kNone, lines)
         << "  next: " << printable(finding.next) << '\n';
   }
+  const std::string counts =
+      count_text(findings, Severity::kError) + ", " + count_text(findings, Severity::kWarning);
+  const Severity worst = findings.empty() ? Severity::kNote : findings.front().severity;
+  const Colour colour = worst == Severity::kNote ? Colour::kGreen : severity_colour(worst);
   out << members << (members == 1 ? " member" : " members")
-      << " checked: " << count_text(findings, Severity::kError) << ", "
-      << count_text(findings, Severity::kWarning) << '\n';
+      << " checked: " << painted(colours_reports(out) ? colour : Colour::kNone, counts) << '\n';
 }
 
 void print_findings(const Context& context, const std::vector<Finding>& findings, std::size_t members) {

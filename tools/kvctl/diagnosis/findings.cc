@@ -66,8 +66,8 @@ double share_above(const DurationCounts& durations, double bound) {
 }
 
 /// From 0 to 1, or more; 0 if it is not known.
-double used_quota(const MemberReport& member) {
-  const double quota = member.metrics.sum("etcd_server_quota_backend_bytes").value_or(0);
+double used_quota(const ClusterReport& cluster, const MemberReport& member) {
+  const double quota = cluster.quota_of(member).value_or(0);
   return quota > 0 ? member.metrics.sum("etcd_mvcc_db_total_size_in_bytes").value_or(0) / quota : 0;
 }
 
@@ -124,7 +124,7 @@ class Examination {
   /// metrics tell which of them this is, a leader shows that the quorum does not depend on the new member.
   [[nodiscard]] bool votes(const MemberReport& member) const {
     if (member.member.islearner()) return false;
-    if (!member.member.name().empty()) return true;
+    if (!member.member.name().empty() || cluster_.awaits_first_quorum()) return true;
     const auto any_has = [this](std::string_view metric) {
       return std::ranges::any_of(cluster_.members, [metric](const MemberReport& one) {
         return one.metrics.sum(metric).has_value();
@@ -142,7 +142,7 @@ class Examination {
       if (member.status || leader_reaches(member)) ++alive;
     }
     const std::size_t quorum = voters / 2 + 1;
-    if (alive < quorum) {
+    if (voters > 0 && alive < quorum) {
       add(Severity::kError, "",
           "the cluster has no quorum: " + std::to_string(alive) + " of " + std::to_string(voters) +
               " voting members respond, and " + std::to_string(quorum) +
@@ -161,6 +161,9 @@ class Examination {
           "start the member that does not respond; if its disk is lost, see ONE DISK LOST in "
           "kvd-recovery(7)");
     }
+    // Such a member votes already or soon will, so there is no need to add one.
+    const bool awaits_voter = std::ranges::any_of(
+        cluster_.members, [this](const MemberReport& one) { return !one.member.islearner() && !votes(one); });
     if (voters == 1) {
       const bool has_backups = std::ranges::any_of(cluster_.members, [](const MemberReport& one) {
         return one.metrics.sum("kvd_backup_complete_timestamp_seconds").value_or(0) > 0;
@@ -170,7 +173,7 @@ class Examination {
       const std::string advice = "add two members: kvctl member add NAME --peer-urls URL";
       add(Severity::kNote, "", has_backups ? text : text + ", and the data is lost with its disk",
           has_backups ? advice : "kvctl snapshot save FILE, or " + advice);
-    } else if (voters % 2 == 0) {
+    } else if (voters > 0 && voters % 2 == 0 && !awaits_voter) {
       add(voters == 2 ? Severity::kWarning : Severity::kNote, "",
           "with " + std::to_string(voters) +
               " voting members, the cluster tolerates no more failures than with " +
@@ -310,7 +313,11 @@ class Examination {
 
   void check_unreachable(const MemberReport& member) {
     const std::string on_machine = "on the machine of " + member.name() + ": systemctl status kvd";
-    if (member.member.name().empty()) {
+    if (cluster_.awaits_first_quorum()) {
+      const auto& urls = member.member.peerurls();
+      add(Severity::kWarning, member.name(), "it has not joined the new cluster yet",
+          "on the machine of " + (urls.empty() ? member.name() : urls[0]) + ": systemctl start kvd");
+    } else if (member.member.name().empty()) {
       add(Severity::kWarning, member.name(), "it was added to the cluster, but has not started yet",
           "start it, or run: kvctl member remove " + member_argument(member));
     } else if (leader_reaches(member)) {
@@ -421,10 +428,10 @@ class Examination {
 
   void check_space(const MemberReport& member) {
     const MetricValues& metrics = member.metrics;
-    const double quota = metrics.sum("etcd_server_quota_backend_bytes").value_or(0);
-    if (used_quota(member) > kNearLimit) {
+    const double quota = cluster_.quota_of(member).value_or(0);
+    if (const double used = used_quota(cluster_, member); used > kNearLimit) {
       add(Severity::kWarning, member.name(),
-          "its database has used " + percent(used_quota(member)) + " of the quota of " + bytes_text(quota) +
+          "its database has used " + percent(used) + " of the quota of " + bytes_text(quota) +
               "; when the quota is reached, clients cannot add data",
           space_advice(&member, ""));
     }
@@ -556,6 +563,11 @@ std::string severity_name(Severity severity) {
   return kNames[static_cast<std::size_t>(severity)];
 }
 
+Colour severity_colour(Severity severity) {
+  constexpr std::array kColours = {Colour::kNone, Colour::kYellow, Colour::kRed};  // in the order of Severity
+  return kColours[static_cast<std::size_t>(severity)];
+}
+
 std::string count_text(const std::vector<Finding>& findings, Severity severity) {
   const auto count = std::ranges::count(findings, severity, &Finding::severity);
   return std::to_string(count) + " " + severity_name(severity) + (count == 1 ? "" : "s");
@@ -563,8 +575,9 @@ std::string count_text(const std::vector<Finding>& findings, Severity severity) 
 
 bool is_short_of_quota(const ClusterReport& cluster) {
   return std::ranges::count(cluster.alarms, etcdserverpb::NOSPACE, &etcdserverpb::AlarmMember::alarm) > 0 ||
-         std::ranges::any_of(cluster.members,
-                             [](const MemberReport& member) { return used_quota(member) > kNearLimit; });
+         std::ranges::any_of(cluster.members, [&cluster](const MemberReport& member) {
+           return used_quota(cluster, member) > kNearLimit;
+         });
 }
 
 }  // namespace tools::kvctl

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "tools/common/output/colour.h"
 #include "tools/kvctl/diagnosis/cluster_report.h"
 
 namespace tools::kvctl {
@@ -39,6 +40,7 @@ std::vector<Finding> find_backup_problems(const ClusterReport& cluster, const Me
                                           std::chrono::sys_seconds time);
 
 std::string severity_name(Severity severity);
+Colour severity_colour(Severity severity);
 /// Returns, for example, "2 warnings".
 std::string count_text(const std::vector<Finding>& findings, Severity severity);
 

@@ -19,6 +19,7 @@ constexpr std::size_t kProblemsShown = 4;
 struct StatusAnswer {
   std::string word;  ///< in JSON
   std::string text;
+  Colour colour = Colour::kNone;
 };
 
 bool is_note(const Finding& finding) {
@@ -50,20 +51,22 @@ std::string members_without_metrics(const ClusterReport& cluster) {
 StatusAnswer health_answer(const ClusterStatus& status, const std::vector<Finding>& problems) {
   const auto serving =
       std::ranges::count_if(status.reads, [](const auto& read) { return read.second.empty(); });
-  const auto voters = std::ranges::count_if(status.now.members, [](const MemberReport& member) {
-    return !member.member.islearner() && !member.member.name().empty();
+  const auto voters = std::ranges::count_if(status.now.members, [&status](const MemberReport& member) {
+    return !member.member.islearner() && (!member.member.name().empty() || status.now.awaits_first_quorum());
   });
-  if (serving == 0) return {"unavailable", "UNAVAILABLE: no member serves linearizable reads"};
+  if (serving == 0) return {"unavailable", "UNAVAILABLE: no member serves linearizable reads", Colour::kRed};
   const std::string members =
       std::to_string(serving) + " of " + std::to_string(voters) + " voting members serving";
   if (problems.empty()) {
     const std::string unchecked = members_without_metrics(status.now);
-    if (unchecked.empty()) return {"healthy", "healthy: " + members};
-    return {"unknown", "partly checked: " + members + ", but no metrics from " + unchecked};
+    if (unchecked.empty()) return {"healthy", "healthy: " + members, Colour::kGreen};
+    return {"unknown", "partly checked: " + members + ", but no metrics from " + unchecked, Colour::kYellow};
   }
   if (problems.front().severity == Severity::kError)
-    return {"unhealthy", "UNHEALTHY: " + count_text(problems, Severity::kError) + "; " + members};
-  return {"warning", "needs attention: " + count_text(problems, Severity::kWarning) + "; " + members};
+    return {"unhealthy", "UNHEALTHY: " + count_text(problems, Severity::kError) + "; " + members,
+            Colour::kRed};
+  return {"warning", "needs attention: " + count_text(problems, Severity::kWarning) + "; " + members,
+          Colour::kYellow};
 }
 
 /// Returns the leader of the latest term, even if this machine cannot reach it; null if there is none.
@@ -114,7 +117,8 @@ std::string storage_answer(const ClusterReport& cluster) {
   DatabaseSize fullest;
   std::optional<double> free;
   for (const MemberReport& member : cluster.members) {
-    const DatabaseSize size = database_size(member);
+    DatabaseSize size = database_size(member);
+    if (const auto quota = cluster.quota_of(member)) size.quota = byte_count(*quota);
     if (std::pair(size.percent(), size.bytes) >= std::pair(fullest.percent(), fullest.bytes)) fullest = size;
     if (const auto own = member.metrics.sum("kvd_disk_free_bytes"))
       free = std::min(*own, free.value_or(*own));
@@ -138,9 +142,11 @@ StatusAnswer backups_answer(const ClusterStatus& status) {
   const std::string current = cluster.names_of(is_current);
   const std::string silent = members_without_metrics(cluster);
   if (!failing.empty())
-    return {"failing", "FAILING on " + failing + (current.empty() ? "" : "; current on " + current)};
+    return {"failing", "FAILING on " + failing + (current.empty() ? "" : "; current on " + current),
+            Colour::kRed};
   if (!current.empty())
-    return {"current", "current on " + current + (silent.empty() ? "" : "; no report from " + silent)};
+    return {"current", "current on " + current + (silent.empty() ? "" : "; no report from " + silent),
+            Colour::kGreen};
   if (!silent.empty()) return {"unknown", "unknown: no report from " + silent};
   return {"none", "none that the members know of; see CONTINUOUS BACKUPS in kvsnap(1)"};
 }
@@ -167,17 +173,19 @@ std::string problem_text(const Finding& problem) {
 
 }  // namespace
 
-std::string status_screen(const ClusterStatus& status, std::size_t columns) {
+std::string status_screen(const ClusterStatus& status, std::size_t columns, bool has_colours) {
   const std::vector<Finding> problems = problems_of(status);
   const UpgradeState upgrade = upgrade_state(status.now);
   std::string screen;
-  const auto add = [&](std::string_view label, const std::string& text) {
-    screen += wrapped(label, printable(text), columns);
+  const auto add = [&](std::string_view label, const std::string& text, Colour colour = Colour::kNone) {
+    screen += painted(has_colours ? colour : Colour::kNone, wrapped(label, printable(text), columns));
   };
-  add("Health   ", health_answer(status, problems).text);
+  const StatusAnswer health = health_answer(status, problems);
+  const StatusAnswer backups = backups_answer(status);
+  add("Health   ", health.text, health.colour);
   add("Leader   ", leader_answer(status));
   add("Storage  ", storage_answer(status.now));
-  add("Backups  ", backups_answer(status).text);
+  add("Backups  ", backups.text, backups.colour);
   add("Upgrade  ", upgrade.text);
   if (!upgrade.next.empty()) add("         ", "next: " + upgrade.next);
   screen += '\n' + member_table(status, columns);
@@ -185,7 +193,8 @@ std::string status_screen(const ClusterStatus& status, std::size_t columns) {
   screen += '\n';
   const std::size_t shown = std::min(problems.size(), kProblemsShown);
   for (std::size_t i = 0; i < shown; ++i)
-    add(problems[i].severity == Severity::kError ? "Error    " : "Warning  ", problem_text(problems[i]));
+    add(problems[i].severity == Severity::kError ? "Error    " : "Warning  ", problem_text(problems[i]),
+        severity_colour(problems[i].severity));
   if (shown < problems.size())
     add("         ", "... and " + std::to_string(problems.size() - shown) + " more");
   add("Next     ", "kvctl doctor");

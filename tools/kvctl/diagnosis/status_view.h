@@ -22,7 +22,7 @@ struct ClusterStatus {
 };
 
 /// Calls a cluster healthy only if all voting members have served a read and doctor has nothing to warn of.
-std::string status_screen(const ClusterStatus& status, std::size_t columns);
+std::string status_screen(const ClusterStatus& status, std::size_t columns, bool has_colours = false);
 
 /// Returns the same answers as one object.
 std::string status_json(const ClusterStatus& status);

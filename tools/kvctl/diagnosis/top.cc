@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/common/output/text.h"
 #include "tools/common/process/terminal_guard.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
@@ -217,34 +218,36 @@ std::vector<std::string> observe_or_explain(Observer& observer) {
 }
 
 /// Shows the lines until the user quits. The members are asked on another thread, so that this is possible at
-/// any time.
-Outcome<ExitCode> show_screen(Context& context, std::int64_t count) {
+/// any time. Returns the last lines if `count` has ended the display.
+std::vector<std::string> show_screen(Context& context, std::int64_t count) {
   using Event = TerminalScreen::Event;
   Observer observer(context);
   std::future<std::vector<std::string>> pending;  // before the screen, which is then closed first
   TerminalScreen screen(context.io.out);
   screen.show({"Asking the members ..."});
-  for (std::int64_t shown = 0; count == 0 || shown <= count; ++shown) {
+  for (std::int64_t shown = 0;; ++shown) {
     const auto next = std::chrono::steady_clock::now() + context.options.milliseconds("interval");
     pending = std::async(std::launch::async, [&observer] { return observe_or_explain(observer); });
     while (pending.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
-      if (screen.wait_until(std::chrono::steady_clock::now() + kKeyInterval) == Event::kQuit) return kExitOk;
+      if (screen.wait_until(std::chrono::steady_clock::now() + kKeyInterval) == Event::kQuit) return {};
     }
-    const std::vector<std::string> lines = pending.get();
+    std::vector<std::string> lines = pending.get();
+    if (count != 0 && shown == count) return lines;
     for (auto event = Event::kResized; event == Event::kResized;) {
       screen.show(lines);
       event = screen.wait_until(next);
-      if (event == Event::kQuit) return kExitOk;
+      if (event == Event::kQuit) return {};
     }
   }
-  return kExitOk;
 }
 
 Outcome<ExitCode> run_top(Context& context) {
   if (context.options.duration("interval") < std::chrono::milliseconds(100))
     return refuse_usage("--interval must be at least 100ms");
   const std::int64_t count = context.options.number("count");
-  return context.io.out_is_terminal ? show_screen(context, count) : print_lines(context, count);
+  if (!context.io.out_is_terminal) return print_lines(context, count);
+  for (const std::string& line : show_screen(context, count)) context.io.out << printable_text(line) << '\n';
+  return kExitOk;
 }
 
 constexpr std::array kTopOptions = {
@@ -267,6 +270,6 @@ extern const CommandList kTopCommand = {Command(
                 "interval.",
      .options = kTopOptions,
      .examples = "kvctl top\n"
-                 "kvctl top --prefixes --interval 10s --count 1 | cat"})};
+                 "kvctl top --prefixes --interval 10s --count 1"})};
 
 }  // namespace tools::kvctl

@@ -89,6 +89,19 @@ TEST(SavedSettingsFile, IsReadOrRefusedWithTheNumberOfALine) {
   }
 }
 
+TEST(SavedSettingsFile, HasACommentAfterAValueUnlessItCanBePartOfIt) {
+  std::istringstream in(
+      "context = b # usual\n[b] # lab\nendpoints = h:1  # was: g:1\ntimeout = '3s'\t# slow\npassword = x "
+      "#y\nuser = \"u #v\"\n");
+  const SavedSettings saved = parse_saved_settings(in, "file").value();
+  EXPECT_EQ(saved.current, "b");
+  EXPECT_EQ(saved.contexts.at("b"),
+            (std::map<std::string, std::string>{
+                {"endpoints", "h:1"}, {"timeout", "3s"}, {"password", "x #y"}, {"user", "u #v"}}));
+  ASSERT_EQ(saved.warnings.at("b").size(), 1U);
+  EXPECT_TRUE(saved.warnings.at("b")[0].starts_with("file line 5: "));
+}
+
 TEST(SavedSettingsFile, GivesBackWhatWasWrittenInAnyStyle) {
   for (unsigned seed = 0; seed < kParserSeeds; ++seed) {
     std::mt19937 random(seed);

@@ -1,5 +1,6 @@
 #include "tools/common/cluster/contexts.h"
 
+#include <algorithm>
 #include <boost/algorithm/string/trim.hpp>
 #include <filesystem>
 #include <fstream>
@@ -39,6 +40,30 @@ Outcome<void> check_secrets(const std::map<std::string, std::string>& context, c
                 path + " contains a password, and everybody can read it; run: chmod 600 " + shell_word(path));
 }
 
+bool is_in_quotes(const std::string& text) {
+  return text.size() >= 2 && text.front() == text.back() && (text.front() == '"' || text.front() == '\'');
+}
+
+std::string without_quotes(const std::string& text) {
+  return is_in_quotes(text) ? text.substr(1, text.size() - 2) : text;
+}
+
+std::string without_comment(const std::string& text) {
+  if (is_in_quotes(text)) return text;
+  return boost::trim_copy(text.substr(0, std::min(text.find(" #"), text.find("\t#"))));
+}
+
+Outcome<ParsedOptions> parse_saved_option(const OptionTables& allowed, const std::string& name,
+                                          const std::string& value) {
+  return parse_options(allowed, {std::string("--").append(name).append("=").append(value)});
+}
+
+/// Whether what looks like a comment is part of the value. A password or a path may contain " #".
+bool includes_comment(const OptionTables& allowed, const std::string& name, const std::string& text) {
+  return without_comment(text) != text && parse_saved_option(allowed, name, text) &&
+         (name != "endpoints" || kv::client::parse_endpoints(text));
+}
+
 }  // namespace
 
 Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string& path) {
@@ -49,12 +74,12 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
   LineReader reader(in, kSettingBytesMax);
   std::string line;
   for (auto next = reader.next(line); next != LineReader::Next::kEnd; next = reader.next(line)) {
-    const auto invalid = [&](const std::string& why) {
-      return refuse(kExitConfig, (path + " line " + std::to_string(reader.number()) + ": ").append(why));
-    };
+    const std::string place = path + " line " + std::to_string(reader.number()) + ": ";
+    const auto invalid = [&place](const std::string& why) { return refuse(kExitConfig, place + why); };
     if (next != LineReader::Next::kLine) return invalid("is too long, or cannot be read");
     boost::trim(line);
     if (line.empty() || line.starts_with('#')) continue;
+    if (line.starts_with('[') && !line.ends_with(']')) line = without_comment(line);
     if (line.size() > 2 && line.starts_with('[') && line.ends_with(']')) {
       section = boost::trim_copy(line.substr(1, line.size() - 2));
       if (section.empty()) return invalid("the context has no name");
@@ -66,9 +91,8 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
     const std::size_t equals = line.find('=');
     if (equals == std::string::npos) return invalid("must be NAME = VALUE, or [CONTEXT]");
     const std::string name = boost::trim_copy(line.substr(0, equals));
-    std::string value = boost::trim_copy(line.substr(equals + 1));
-    if (value.size() >= 2 && value.front() == value.back() && (value.front() == '"' || value.front() == '\''))
-      value = value.substr(1, value.size() - 2);
+    const std::string text = boost::trim_copy(line.substr(equals + 1));
+    std::string value = without_quotes(text);
     if (name == "context" && section.empty()) {
       lacks_choice = value.empty();
       saved.current = lacks_choice ? "default" : value;
@@ -77,15 +101,24 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
     const OptionSpec* option = allowed.find(name);
     if (option == nullptr)
       return invalid(quote(name) + " is not one of " + raft::joined(allowed.names(), ", "));
-    const auto checked = parse_options(allowed, {std::string("--").append(name).append("=").append(value)});
+    const std::string context = section.empty() ? "default" : section;
+    if (includes_comment(allowed, name, text)) {
+      saved.warnings[context].push_back(
+          place +
+          "the text from # on is part of the value; put a comment on its own line, or the value in quotes");
+    } else {
+      value = without_quotes(without_comment(text));
+    }
+    const auto checked = parse_saved_option(allowed, name, value);
     if (!checked) return invalid(checked.error().text);
     if (option->placeholder == "FILE" && !value.empty())
       value = std::filesystem::path(path).parent_path() / value;
-    if (!saved.contexts[section.empty() ? "default" : section]
-             .emplace(allowed.resolve(*option).name, value)
-             .second)
+    if (!saved.contexts[context].emplace(allowed.resolve(*option).name, value).second)
       return invalid(quote(name) + " is set twice in this context");
   }
+  if (const std::string plain = without_quotes(without_comment(saved.current));
+      !saved.contexts.contains(saved.current) && saved.contexts.contains(plain))
+    saved.current = plain;
   return saved;
 }
 
@@ -98,11 +131,12 @@ Outcome<SavedContext> find_context(std::string name, const Environment& environm
     const auto found = saved.contexts.find(name.empty() ? "default" : name);
     if (found == saved.contexts.end()) continue;
     TRY(check_secrets(found->second, path));
-    return SavedContext{found->first, std::move(found->second)};
+    return SavedContext{found->first, std::move(found->second), std::move(saved.warnings[found->first])};
   }
   if (name.empty()) return SavedContext();
   return refuse(kExitConfig, "there is no context " + quote(name) + " in " +
-                                 raft::joined(settings_files(environment), " or "));
+                                 raft::joined(settings_files(environment), " or ") + "; " +
+                                 describe_contexts(environment));
 }
 
 std::vector<std::string> context_names(const Environment& environment) {
@@ -114,6 +148,12 @@ std::vector<std::string> context_names(const Environment& environment) {
     for (const auto& [name, values] : saved->contexts) names.insert(name);
   }
   return {names.begin(), names.end()};
+}
+
+std::string describe_contexts(const Environment& environment) {
+  const std::vector<std::string> names = context_names(environment);
+  if (names.empty()) return "no contexts are saved (see FILES in kvctl(1))";
+  return "the saved contexts are: " + raft::joined(names, ", ");
 }
 
 }  // namespace tools

@@ -15,6 +15,7 @@ struct SavedSettings {
   std::string current = "default";  ///< the context to use without --context
   /// The values of options, by the names of the contexts and of the options.
   std::map<std::string, std::map<std::string, std::string>> contexts;
+  std::map<std::string, std::vector<std::string>> warnings;  ///< by the names of the contexts
 };
 
 /// Parses the content of the file `path`. Relative paths in it start at its directory. Fails with
@@ -24,6 +25,7 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
 struct SavedContext {
   std::string name = "default";
   std::map<std::string, std::string> values;
+  std::vector<std::string> warnings;
 };
 
 /// Returns the context `name`, or the current one if the name is empty, from the first file that has it.
@@ -32,5 +34,8 @@ Outcome<SavedContext> find_context(std::string name, const Environment& environm
 
 /// Returns the sorted names of the contexts in all files that are valid.
 std::vector<std::string> context_names(const Environment& environment);
+
+/// Returns a part of a message that lists them.
+std::string describe_contexts(const Environment& environment);
 
 }  // namespace tools

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <functional>
 #include <initializer_list>
+#include <iostream>
 #include <set>
 #include <span>
 #include <string_view>
@@ -106,8 +107,13 @@ class SourceChooser {
         words.insert(words.begin(), std::string("--").append(name).append("=").append(setting.value));
     }
     TRY_ASSIGN(ParsedOptions parsed, parse_options(tables, words, visible, kClientPrefixes));
-    return ClientOptions{std::move(parsed), std::move(login_endpoints), describe_unused(offered, chosen),
-                         is_in_context ? std::optional(context_name_) : std::nullopt, std::move(warnings)};
+    return ClientOptions{std::move(parsed),
+                         std::move(login_endpoints),
+                         describe_unused(offered, chosen),
+                         is_in_context ? std::optional(context_name_) : std::nullopt,
+                         std::move(warnings),
+                         context_.values.empty() ? std::vector<std::string>() : saved.warnings,
+                         chosen.get(chosen.has("user") ? "user" : "auth-jwt-token").origin};
   }
 
   /// Whether parse() has left out a login, because it is meant for other servers than those of --endpoints.
@@ -326,6 +332,7 @@ Outcome<kv::client::Settings> settings_from(const std::vector<std::string>& word
                         OptionSpec{.name = "insecure-transport", .default_value = "true"}});
   TRY_ASSIGN(const ClientOptions parsed,
              parse_client_options({{}, kOptions}, words, environment, false, client_urls_of));
+  for (const std::string& warning : parsed.context_warnings) std::cerr << "warning: " << warning << '\n';
   return client_settings(parsed, ask_secret);
 }
 

@@ -71,7 +71,7 @@ class Base(KvctlTestCase):
     kind = "kvd"
 
     def environment(self, **extra):
-        return super().environment(**{"KVCTL_TIMEOUT": "60s"} | extra)
+        return super().environment(**{"KVCTL_TIMEOUT": "60s", "NO_COLOR": "1"} | extra)
 
     def at_terminal(self, line, codes=(OK,)):
         terminal = Terminal(line.split(), env=self.environment())

@@ -9,6 +9,8 @@
 #include "libraft/base/text.h"
 #include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/help.h"
+#include "tools/common/cluster/contexts.h"
+#include "tools/common/output/colour.h"
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/descriptors.h"
@@ -20,6 +22,9 @@
 namespace tools::kvctl {
 namespace {
 
+constexpr std::string_view kIntroduction =
+    "kvctl is a command-line client for clusters of kvd and etcd.\n\n"
+    "Usage:\n  kvctl [OPTIONS] COMMAND [ARGUMENTS]\n";
 constexpr std::string_view kHint = "Run \"kvctl help\" for the options that every command has.";
 
 const Command* find_command(std::string_view name) {
@@ -38,12 +43,29 @@ std::vector<std::string_view> verbs_of(const std::string& noun) {
 }
 
 /// Names that other stores use for these commands.
-constexpr std::array<std::array<std::string_view, 2>, 6> kOtherNames = {{{"set", "put"},
-                                                                         {"delete", "del"},
-                                                                         {"remove", "del"},
-                                                                         {"rm", "del"},
-                                                                         {"list", "ls"},
-                                                                         {"compact", "compaction"}}};
+constexpr auto kOtherNames = std::to_array<std::array<std::string_view, 2>>({
+    {"set", "put"},
+    {"write", "put"},
+    {"read", "get"},
+    {"cat", "get"},
+    {"delete", "del"},
+    {"remove", "del"},
+    {"rm", "del"},
+    {"list", "ls"},
+    {"keys", "ls"},
+    {"history", "log"},
+    {"dump", "export"},
+    {"compact", "compaction"},
+    {"backup", "snapshot save"},
+    {"health", "endpoint health"},
+    {"info", "status"},
+    {"leader", "status"},
+    {"members", "member list"},
+    {"leases", "lease list"},
+    {"alarms", "alarm list"},
+    {"users", "user list"},
+    {"roles", "role list"},
+});
 
 /// Returns the command that the user probably meant, or an empty string if no name is similar.
 std::string_view guess_command(std::string_view name) {
@@ -219,11 +241,22 @@ void note_cluster_of_child(const Context& context, const Environment& environmen
       "choose the cluster for both, use a context or KVCTL_ENDPOINTS instead");
 }
 
+/// Whether an error can be about another user than the one who runs the command: one in its arguments, or at
+/// a second cluster.
+bool may_concern_other_user(const CommandSpec& command, const ParsedOptions& parsed, const Failure& failure) {
+  const auto has = [&parsed](std::string_view name) { return parsed.exists(name) && parsed.is_set(name); };
+  if (command.name == "make-mirror" || has("to-context") || has("to-endpoints") || has("snapshot"))
+    return true;
+  return failure.exit == kExitNo && command.name.starts_with("user ") && command.name != "user add" &&
+         command.name != "user list";
+}
+
 Outcome<ExitCode> run_command(const Command& command, const std::vector<std::string>& words,
                               const std::vector<std::string>& to_run, const Environment& environment,
                               Io& io) {
   TRY_ASSIGN(const ClientOptions parsed, options_of(command.spec, words, environment, io));
   for (const std::string& warning : parsed.warnings) io.err << "warning: " << warning << '\n';
+  for (const std::string& warning : parsed.context_warnings) io.err << "warning: " << warning << '\n';
   TRY(check_arguments("kvctl", command.spec, parsed.arguments().size()));
   TRY_ASSIGN(Settings settings, read_settings(parsed));
   settings.is_called_etcdctl = io.is_called_etcdctl;
@@ -240,6 +273,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   if (discovers) TRY(discover_endpoints(parsed, io.err, settings));
   if (!command.spec.offline) TRY(read_login_of(command.spec, parsed, io, settings));
   settings.login_endpoints = parsed.login_endpoints;
+  settings.user_origin = parsed.user_origin;
   if (!to_run.empty()) TRY(export_context(parsed));
   Client client(settings, settings.debug ? &io.err : nullptr);
   Context context{.settings = settings, .options = parsed, .command = to_run, .client = client, .io = io};
@@ -247,6 +281,8 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
       find_arguments(words, {command.spec.options, common_options()}, words.size()).size();
   note_cluster_of_child(context, environment);
   auto outcome = io.follows_etcd ? etcdctl::run_with_its_exit_codes(command, context) : command.run(context);
+  if (!outcome && !may_concern_other_user(command.spec, parsed, outcome.error()))
+    outcome.error().text += login_advice(settings, outcome.error().text);
   if (!outcome && (outcome.error().exit == kExitNoPermission || outcome.error().exit == kExitUnavailable))
     outcome.error().text += parsed.unused;
   if (!outcome && outcome.error().text == "etcdserver: user name is empty") {
@@ -256,6 +292,27 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
     outcome.error().text += "; use --endpoints or KVCTL_ENDPOINTS to specify the addresses of the servers";
   }
   return outcome;
+}
+
+/// What --help shows at a terminal, where the whole page would scroll away.
+Outcome<ExitCode> print_short_help(std::ostream& out) {
+  constexpr std::size_t kSummaryColumn = 17;
+  std::string page = std::string(kIntroduction) + "\nCommon commands:\n";
+  for (const std::string_view name :
+       {"get", "put", "del", "cas", "ls", "log", "diff", "restore-keys", "watch", "lock", "export", "import",
+        "status", "doctor", "top", "member list", "snapshot save"}) {
+    if (const Command* command = find_command(name))
+      page += help_line(name, command->spec.summary, kSummaryColumn);
+  }
+  const OptionTables common{{}, common_options()};
+  std::vector<OptionSpec> options;
+  for (const std::string_view name : {"endpoints", "context", "user", "cacert", "cert", "key", "write-out"})
+    options.push_back(*common.find(name));
+  page += "\nCommon options:\n" + option_list(options) +
+          "\nRun \"kvctl help\" for all commands and options, and \"kvctl help COMMAND\" for help on a "
+          "command.\n";
+  out << fit_help(page, layout_columns(out));
+  return kExitOk;
 }
 
 Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& environment, Io& io) try {
@@ -269,7 +326,10 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
   }
   if (words == std::vector<std::string>{"--version"}) words = {"version"};
   if (asks_for_help(words) && find_arguments(words, {{}, common_options()}, 1).empty())
-    return print_help(io.out, {});
+    return is_for_people(io.out) ? print_short_help(io.out) : print_help(io.out, {});
+  if (!words.empty() && (words[0] == "context" || words[0] == "contexts"))
+    return no_such_command(words[0], "",
+                           "choose a context with --context; " + describe_contexts(environment));
   if (asks_for_help(words)) {
     const auto positions = name_positions(words);
     if (positions.size() == 1 && !verbs_of(words[positions[0]]).empty())
@@ -295,9 +355,7 @@ Outcome<std::string> help_page(const std::vector<std::string>& arguments) {
     TRY_ASSIGN(const Command* command, resolve(arguments));
     return command_help("kvctl", command->spec, kHint);
   }
-  std::string page =
-      "kvctl is a command-line client for clusters of kvd and etcd.\n\n"
-      "Usage:\n  kvctl [OPTIONS] COMMAND [ARGUMENTS]\n";
+  std::string page(kIntroduction);
   std::string_view group;
   for (const Command& command : commands()) {
     if (command.group != group) page += "\n" + std::string(command.group) + ":\n";
@@ -334,6 +392,7 @@ bool needs_only_known_command(const std::vector<std::string>& words) {
 int run(std::vector<std::string> words, const Environment& environment, Io& io) {
   set_terminal(io.out, io.out_is_terminal);
   if (io.out_is_terminal && !io.is_called_etcdctl) set_layout_columns(io.out, terminal_columns());
+  choose_colours(io.out, environment);
   auto outcome = run_with_descriptors([&] { return run_words(std::move(words), environment, io); });
   io.out.flush();
   if (!io.out) {

@@ -101,4 +101,16 @@ Outcome<Settings> in_context(Settings settings, const std::string& name, const A
   return settings;
 }
 
+std::string login_advice(const Settings& settings, std::string_view error) {
+  const bool is_refused =
+      error.contains("etcdserver: permission denied") || error.contains(": authentication failed") ||
+      error.contains("etcdserver: user name not found") || error.contains("etcdserver: invalid auth token");
+  if (!is_refused || settings.is_called_etcdctl) return "";
+  if (!settings.user.empty() || !settings.token.empty())
+    return settings.user_origin.starts_with("--") ? "" : "; the user comes from " + settings.user_origin;
+  if (settings.tls.cert_file.empty()) return "";
+  return "; the user is the name in the certificate " + settings.tls.cert_file +
+         "; to log in as another, use --user";
+}
+
 }  // namespace tools::kvctl

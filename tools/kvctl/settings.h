@@ -26,6 +26,7 @@ struct Settings : kv::client::Settings {
   bool is_called_etcdctl = false;              ///< see Io
   bool follows_etcd = false;                   ///< see Io
   std::optional<std::string> login_endpoints;  ///< see ClientOptions
+  std::string user_origin;                     ///< see ClientOptions
 };
 
 std::span<const OptionSpec> common_options();
@@ -41,5 +42,8 @@ Outcome<ClientOptions> parse_with_saved_settings(std::span<const OptionSpec> own
 
 /// Returns `settings` with the address and the identity of the context `name`, for a second cluster.
 Outcome<Settings> in_context(Settings settings, const std::string& name, const AskSecret& ask_secret);
+
+/// If `error` is about the user of `settings`, returns a text to append that says where its name comes from.
+std::string login_advice(const Settings& settings, std::string_view error);
 
 }  // namespace tools::kvctl

@@ -5,6 +5,7 @@
 #include <future>
 #include <thread>
 
+#include "tools/common/output/colour.h"
 #include "tools/common/output/layout.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
@@ -49,7 +50,8 @@ ExitCode print_results(Context& context, std::string_view what, const std::vecto
       successful.push_back(results[i]->value);
     } else {
       context.io.err << "Failed to get the " << what << " of endpoint " << endpoints[i].text << " ("
-                     << results[i].error().text << ")\n";
+                     << results[i].error().text << login_advice(context.settings, results[i].error().text)
+                     << ")\n";
     }
   }
   print_list(context.io.out, context.settings.format, heading, successful);
@@ -81,7 +83,8 @@ Outcome<ExitCode> print_status_screen(Context& context, const std::vector<std::s
     return refuse(exit, status.error().text);
   }
   if (!status) {
-    context.notify("the cluster as a whole cannot be checked: " + status.error().text);
+    context.notify("the cluster as a whole cannot be checked: " + status.error().text +
+                   login_advice(context.settings, status.error().text));
     return print_results(context, "status", heading, endpoints, results);
   }
   for (std::size_t i = 0; i < results.size(); ++i) {
@@ -91,7 +94,8 @@ Outcome<ExitCode> print_status_screen(Context& context, const std::vector<std::s
     if (!results[i] && std::ranges::none_of(status->now.members, explains))
       status->failed_endpoints.push_back(endpoints[i].text);
   }
-  context.io.out << status_screen(*status, layout_columns(context.io.out)) << std::flush;
+  context.io.out << status_screen(*status, layout_columns(context.io.out), colours_reports(context.io.out))
+                 << std::flush;
   return exit;
 }
 
@@ -177,7 +181,8 @@ Outcome<ExitCode> run_health(Context& context) {
   }
   print(context.io.out, context.io.err, style_of(context.settings), results);
   for (const EndpointHealth& health : results) {
-    if (!health.healthy) return refuse(kExitNo, "unhealthy cluster");
+    if (!health.healthy)
+      return refuse(kExitNo, "unhealthy cluster" + login_advice(context.settings, health.error));
   }
   return kExitOk;
 }

@@ -1,5 +1,6 @@
 #include "libkv/client/pages.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
@@ -89,7 +90,10 @@ Outcome<ExitCode> run_get(Context& context) {
   }
   print(context.io.out, style, response);
   const bool excused = with_default || context.options.is_on("allow-missing");
-  return missing && !excused ? kExitNo : kExitOk;
+  if (!missing || excused) return kExitOk;
+  if (!has_revision_filter(request))
+    hint_at_similar_keys(context, {request.key(), request.range_end()}, state.revision);
+  return kExitNo;
 }
 
 }  // namespace

@@ -197,4 +197,10 @@ Outcome<etcdserverpb::DeleteRangeResponse> write_if(Client& client, std::vector<
                    &ResponseOp::mutable_response_delete_range);
 }
 
+Outcome<etcdserverpb::RangeResponse> read_if(Client& client, std::vector<Compare> compares,
+                                             RangeRequest request) {
+  return commit_if(client, std::move(compares), std::move(request), &RequestOp::mutable_request_range,
+                   &ResponseOp::mutable_response_range);
+}
+
 }  // namespace tools::kvctl

@@ -104,4 +104,8 @@ Outcome<etcdserverpb::DeleteRangeResponse> write_if(Client& client,
                                                     std::vector<etcdserverpb::Compare> compares,
                                                     etcdserverpb::DeleteRangeRequest request);
 
+/// The same for a read.
+Outcome<etcdserverpb::RangeResponse> read_if(Client& client, std::vector<etcdserverpb::Compare> compares,
+                                             etcdserverpb::RangeRequest request);
+
 }  // namespace tools::kvctl

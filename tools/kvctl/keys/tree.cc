@@ -1,5 +1,8 @@
 // ls, tree and du: the commands that treat keys as paths.
+#include <algorithm>
+#include <iomanip>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "libkv/client/pages.h"
@@ -8,6 +11,7 @@
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/history.h"
 
 namespace tools::kvctl {
@@ -22,30 +26,18 @@ struct TreeOptions {
   std::size_t hidden = 0;  ///< bytes at the beginning of the keys that ls and tree leave out
 };
 
-Outcome<std::int64_t> count_below(const Context& context, const std::string& prefix, std::int64_t revision) {
-  const KeyRange range = prefix_range(prefix);
-  etcdserverpb::RangeRequest request;
-  request.set_key(range.key);
-  request.set_range_end(range.range_end);
-  request.set_revision(revision);
-  request.set_count_only(true);
-  request.set_serializable(context.settings.serializable);
-  TRY_ASSIGN(const auto response, context.client.call(request));
-  return response.count();
-}
-
 /// People write a directory without the delimiter at its end, as in a shell.
 Outcome<void> enter_directory(const Context& context, std::int64_t revision, TreeOptions& options) {
   if (options.prefix.empty() || options.prefix.ends_with(options.delimiter)) return {};
   const std::string directory = options.prefix + options.delimiter;
-  TRY_ASSIGN(const std::int64_t inside, count_below(context, directory, revision));
+  TRY_ASSIGN(const std::int64_t inside, count_keys(context, prefix_range(directory), revision));
   if (inside == 0) {
     const std::size_t parent = options.prefix.rfind(options.delimiter);
     options.hidden = parent == std::string::npos ? 0 : parent + options.delimiter.size();
     return {};
   }
   // The user may have permission only for the directory.
-  if (count_below(context, options.prefix, revision).value_or(0) > inside)
+  if (count_keys(context, prefix_range(options.prefix), revision).value_or(0) > inside)
     context.notify("showing " + quote(directory) + "; other keys also begin with " + quote(options.prefix));
   options.prefix = directory;
   options.hidden = directory.size();
@@ -68,26 +60,91 @@ Outcome<TreeOptions> tree_options(const Context& context) {
   return options;
 }
 
-/// Prints a name for ls. In the format json, the first one opens the array.
-void print_name(std::ostream& out, Format format, const std::string& name, bool is_directory, bool is_first) {
-  if (format == Format::kSimple) {
-    out << name_for(out, name) << '\n';
-    return;
-  }
-  JsonWriter json;
-  json.begin_object();
-  json.member("name", name);
-  json.key("directory").boolean(is_directory).end_object();
-  if (format == Format::kJsonl) {
-    out << json.text() << '\n';
-  } else {
-    out << (is_first ? "[" : ",") << json.text();
-  }
+ExitCode report_no_keys(const Context& context, const TreeOptions& options) {
+  hint_at_similar_keys(context, options.keys.range, options.keys.revision);
+  return kExitNo;
 }
+
+constexpr auto kLsOptions =
+    concat(kTreeOptions,
+           std::array{OptionSpec{.name = "long",
+                                 .letter = 'l',
+                                 .help = "also print the size, remaining TTL and revision of each key"}});
+
+/// Prints the names that ls finds, as they come.
+class NamePrinter {
+ public:
+  explicit NamePrinter(const Context& context) : context_(context), out_(context.io.out) {}
+
+  /// `kv` is null for a directory. In the format json, the first name opens the array.
+  Outcome<void> print(const std::string& name, const mvccpb::KeyValue* kv, bool is_first) {
+    std::optional<std::int64_t> ttl;
+    if (is_long_ && kv != nullptr && kv->lease() != 0) {
+      TRY_ASSIGN(ttl, remaining_ttl(kv->lease()));
+    }
+    const Format format = context_.settings.format;
+    if (format == Format::kJson) out_ << (is_first ? '[' : ',') << json_of(name, kv, ttl);
+    if (format == Format::kJsonl) out_ << json_of(name, kv, ttl) << '\n';
+    if (format != Format::kSimple) return {};
+    if (is_long_ && is_first && is_for_people(out_)) print_cells({"SIZE", "TTL", "REVISION"}) << "NAME\n";
+    if (is_long_) print_cells(kv == nullptr ? Cells{"-", "-", "-"} : cells_of(*kv, ttl));
+    out_ << name_for(out_, name) << '\n';
+    return {};
+  }
+
+ private:
+  using Cells = std::array<std::string, 3>;
+  static constexpr std::size_t kLeasesMax = 100'000;
+  static constexpr int kCellWidth = 10;
+
+  /// In seconds; 0 if the lease has ended.
+  Outcome<std::int64_t> remaining_ttl(std::int64_t lease) {
+    if (const auto known = ttls_.find(lease); known != ttls_.end()) return known->second;
+    etcdserverpb::LeaseTimeToLiveRequest request;
+    request.set_id(lease);
+    TRY_ASSIGN(const auto response, context_.client.call(request));
+    if (ttls_.size() == kLeasesMax) ttls_.clear();
+    return ttls_[lease] = std::max<std::int64_t>(response.ttl(), 0);
+  }
+
+  [[nodiscard]] std::string json_of(const std::string& name, const mvccpb::KeyValue* kv,
+                                    const std::optional<std::int64_t>& ttl) const {
+    JsonWriter json;
+    json.begin_object();
+    json.member("name", name);
+    json.key("directory").boolean(kv == nullptr);
+    if (is_long_ && kv != nullptr)
+      json.key("bytes").unsigned_number(kv->value().size()).key("mod_revision").number(kv->mod_revision());
+    if (ttl) json.key("ttl").number(*ttl);
+    return json.end_object().take();
+  }
+
+  [[nodiscard]] Cells cells_of(const mvccpb::KeyValue& kv, const std::optional<std::int64_t>& ttl) const {
+    const std::string revision = std::to_string(kv.mod_revision());
+    if (!is_for_people(out_))
+      return {std::to_string(kv.value().size()), ttl ? std::to_string(*ttl) : "-", revision};
+    return {format_bytes(kv.value().size()), ttl ? format_duration(std::chrono::seconds(*ttl)) : "-",
+            revision};
+  }
+
+  std::ostream& print_cells(const Cells& cells) {
+    const bool is_aligned = is_for_people(out_);
+    for (const std::string& cell : cells)
+      out_ << std::setw(is_aligned ? kCellWidth : 0) << cell << (is_aligned ? "  " : "\t");
+    return out_;
+  }
+
+  const Context& context_;
+  std::ostream& out_;
+  const bool is_long_ = context_.options.is_on("long");
+  std::map<std::int64_t, std::int64_t> ttls_;
+};
 
 Outcome<ExitCode> run_ls(Context& context) {
   const Format format = context.settings.format;
-  TRY_ASSIGN(const TreeOptions tree, tree_options(context));
+  TRY_ASSIGN(TreeOptions tree, tree_options(context));
+  tree.keys.keys_only = !context.options.is_on("long");
+  NamePrinter printer(context);
   Pages pages(context.client, tree.keys);
   std::string directory;  // prefix of the last directory that was printed
   bool found = false;
@@ -99,7 +156,7 @@ Outcome<ExitCode> run_ls(Context& context) {
       const bool is_directory = end != std::string::npos;
       if (is_directory) directory = kv.key().substr(0, end + tree.delimiter.size());
       const std::string& path = is_directory ? directory : kv.key();
-      print_name(context.io.out, format, path.substr(tree.hidden), is_directory, !found);
+      TRY(printer.print(path.substr(tree.hidden), is_directory ? nullptr : &kv, !found));
       found = true;
     }
     // The remaining keys of this directory do not have to be read.
@@ -108,7 +165,7 @@ Outcome<ExitCode> run_ls(Context& context) {
     if (pages.more() && inside) pages.skip_prefix(directory);
   }
   if (format == Format::kJson) context.io.out << (found ? "]\n" : "[]\n");
-  return found ? kExitOk : kExitNo;
+  return found ? kExitOk : report_no_keys(context, tree);
 }
 
 constexpr auto kTreeCommandOptions = concat(kTreeOptions, kDepthOptions);
@@ -166,7 +223,7 @@ Outcome<ExitCode> run_tree(Context& context) {
   draw(drawing, root, "", options.delimiter);
   context.notify(std::to_string(drawing.directories) + " directories, " + std::to_string(drawing.keys) +
                  " keys");
-  return root.children.empty() ? kExitNo : kExitOk;
+  return root.children.empty() ? report_no_keys(context, options) : kExitOk;
 }
 
 constexpr std::array kOwnDuOptions = {
@@ -214,7 +271,7 @@ Outcome<ExitCode> run_du(Context& context) {
   }
   TRY(usage.print(context.io.out, "kvctl du", context.settings.format));
   if (auto* notices = context.notices()) *notices << usage.notice();
-  return usage.empty() ? kExitNo : kExitOk;
+  return usage.empty() ? report_no_keys(context, options) : kExitOk;
 }
 
 }  // namespace
@@ -228,9 +285,9 @@ extern const CommandList kTreeCommands = {
          .details = "Treats keys as paths and lists the names directly below PREFIX. Names of\n"
                     "directories end with the delimiter. Scripts must write it at the end of PREFIX, too.\n"
                     "Exits with code 1 if no key was found.",
-         .options = kTreeOptions,
+         .options = kLsOptions,
          .examples = "kvctl ls\n"
-                     "kvctl ls app/cfg/\n"
+                     "kvctl ls -l app/cfg/\n"
                      "kvctl ls a. --delim . -w jsonl"}),
     Command(run_tree, kTextFormat,
             {.name = "tree",

@@ -10,6 +10,7 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/counter.h"
 #include "tools/kvctl/keys/dropped_ttl.h"
+#include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
 
@@ -153,15 +154,42 @@ Outcome<ExitCode> run_cas(Context& context) {
   return put_with_ttl(context, {is_unchanged}, std::move(request));
 }
 
-constexpr auto kDelOptions = concat(kDeleteRequestOptions, kConditionOptions);
+constexpr std::array kOwnDelOptions = {
+    OptionSpec{.name = "dry-run", .help = "only print the keys that would be deleted"},
+};
+constexpr auto kDelOptions = concat(kDeleteRequestOptions, kConditionOptions, kOwnDelOptions);
+
+Outcome<ExitCode> preview_deletion(const Context& context, std::vector<etcdserverpb::Compare> compares,
+                                   const KeyRange& range) {
+  Style style = style_of(context.settings);
+  style.keys_only = !context.options.is_on("prev-kv");
+  etcdserverpb::RangeRequest request = get_op(range).request_range();
+  request.set_keys_only(style.keys_only);
+  TRY_ASSIGN(const auto response, read_if(context.client, std::move(compares), std::move(request)));
+  std::ostream& out = context.io.out;
+  if (style.format == Format::kSimple && style.keys_only) {
+    for (const auto& kv : response.kvs())
+      out << (style.hex ? hex_escape(kv.key()) : name_for(out, kv.key())) << '\n';
+  } else {
+    print(out, style, response);
+  }
+  out.flush();
+  context.notify("dry run: would delete " + std::to_string(response.count()) +
+                 (response.count() == 1 ? " key" : " keys"));
+  if (response.count() == 0) hint_at_similar_keys(context, range, 0);
+  return kExitOk;
+}
 
 Outcome<ExitCode> run_del(Context& context) {
   TRY_ASSIGN(auto request, delete_request(context.options));
   auto compares = conditions(context.options, request.key());
   if (!compares.empty() && !request.range_end().empty())
     return refuse_usage("the --if options can only be used with a single key");
+  const KeyRange range{request.key(), request.range_end()};
+  if (context.options.is_on("dry-run")) return preview_deletion(context, std::move(compares), range);
   TRY_ASSIGN(const auto response, write_if(context.client, std::move(compares), std::move(request)));
   print(context.io.out, style_of(context.settings), response);
+  if (response.deleted() == 0) hint_at_similar_keys(context, range, 0);
   return kExitOk;
 }
 
@@ -209,7 +237,7 @@ extern const CommandList kWriteCommands = {
                         "revisions are printed to standard error, and the exit code is 2.",
              .options = kDelOptions,
              .examples = "kvctl del cfg/x\n"
-                         "kvctl del app/ --prefix\n"
+                         "kvctl del app/ --prefix --dry-run\n"
                          "kvctl del lock/a --if-value \"$me\""}),
     Command(run_cas, kKeyFormats,
             {.name = "cas",

@@ -7,6 +7,7 @@
 #include "libkv/snapshot/stream_reader.h"
 #include "tools/common/keys/key_diff.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/history.h"
 
 namespace tools::kvctl {
@@ -109,6 +110,7 @@ Outcome<ExitCode> run_diff(Context& context) {
                                .values = context.options.is_on("values"),
                                .decode = context.settings.decode};
   TRY_ASSIGN(const bool differs, print_key_diff(context.io.out, options, first, second));
+  if (differs) hint_at_neighbours(context, prefixes.front());
   return differs ? kExitNo : kExitOk;
 }
 

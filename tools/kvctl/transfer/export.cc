@@ -1,3 +1,6 @@
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <chrono>
 #include <map>
 #include <optional>
@@ -6,6 +9,7 @@
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/output/output.h"
 
@@ -46,11 +50,23 @@ class GrantedTtls {
   bool gave_up_ = false;
 };
 
+/// Whether the keys cannot reach the terminal, where they would run into the progress bar. Through a pipe,
+/// they can.
+bool exports_to_file() {
+  struct stat output{};
+  return ::fstat(STDOUT_FILENO, &output) == 0 && S_ISREG(output.st_mode);
+}
+
 Outcome<ExitCode> run_export(Context& context) {
+  const auto& arguments = context.options.arguments();
+  if (!arguments.empty() && context.options.is_set("prefix"))
+    return refuse_usage("PREFIX and --prefix cannot be used together");
+  const std::string prefix = arguments.empty() ? context.options.text("prefix") : arguments[0];
   const auto began = std::chrono::steady_clock::now();
   TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
-  std::optional<Progress> progress(std::in_place, context.progress(), "exporting", "keys");
-  Pages pages(context.client, {.range = prefix_range(context.options.text("prefix")),
+  std::optional<Progress> progress(std::in_place, exports_to_file() ? context.progress() : nullptr,
+                                   "exporting", "keys");
+  Pages pages(context.client, {.range = prefix_range(prefix),
                                .revision = state.revision,
                                .serializable = context.settings.serializable});
   const KvJsonOptions json_options{
@@ -75,6 +91,12 @@ Outcome<ExitCode> run_export(Context& context) {
   const auto took = std::chrono::floor<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
   context.notify("exported " + std::to_string(keys) + " keys at revision " +
                  std::to_string(pages.revision()) + " in " + format_duration(took));
+  if (keys > 0) {
+    hint_at_neighbours(context, prefix);
+  } else if (!hint_at_similar_keys(context, prefix_range(prefix), state.revision) && !arguments.empty()) {
+    context.notify("hint: no key begins with " + quote(prefix) +
+                   "; to export into a file, redirect the output");
+  }
   return kExitOk;
 }
 
@@ -83,11 +105,12 @@ Outcome<ExitCode> run_export(Context& context) {
 extern const CommandList kExportCommand = {
     Command(run_export, kJsonFormats,
             {.name = "export",
+             .arguments = "[PREFIX]",
              .summary = "Print keys and values in JSON Lines format",
              .details = "Prints one JSON object per line, sorted by key, all as of the same revision.\n"
                         "kvctl import reads this format.",
              .options = kExportOptions,
              .examples = "kvctl export > backup.jsonl\n"
-                         "kvctl export --prefix app/ | jq -r .key"})};
+                         "kvctl export app/ | jq -r .key"})};
 
 }  // namespace tools::kvctl

@@ -26,6 +26,7 @@ struct Tally {
   std::uint64_t keys = 0;
   std::uint64_t with_lease = 0;
   std::uint64_t with_flags = 0;
+  ValueEncodings encodings;
 };
 
 Outcome<ImportLeases::Options> read_lease_options(const ParsedOptions& options) {
@@ -40,14 +41,23 @@ Outcome<ImportLeases::Options> read_lease_options(const ParsedOptions& options) 
 Outcome<Tally> read_lines(ImportLeases& leases, std::istream& in, Progress& progress,
                           const ImportVisitor& handle_line) {
   Tally tally;
-  TRY(read_import(in, [&](ImportLine line, std::size_t number) -> Outcome<void> {
+  const auto visit = [&](ImportLine line, std::size_t number) -> Outcome<void> {
     tally.with_lease += line.had_lease ? 1 : 0;
     tally.with_flags += line.had_flags ? 1 : 0;
     if (auto settled = leases.settle(line); !settled) return refuse(mark_not_applied(settled.error()));
     progress.update(++tally.keys, 0);
     return handle_line(std::move(line), number);
-  }));
+  };
+  TRY_ASSIGN(tally.encodings, read_import(in, visit));
   return tally;
+}
+
+/// Such values are not decoded, because plain text such as 5432 is valid base64 too.
+void warn_of_mixed_values(std::ostream& err, const ValueEncodings& encodings) {
+  if (encodings.decoded == 0 || encodings.literal == 0) return;
+  err << "warning: values that are taken as plain text, although others are base64 from Consul or etcdctl: "
+      << encodings.literal << " (the first: " << quote(encodings.first_literal)
+      << "); if they are base64, rename \"value\" to \"value_b64\" and import again\n";
 }
 
 Outcome<void> grant_lease(Client& client, const ImportLine& line) {
@@ -86,6 +96,8 @@ Outcome<ExitCode> check_only(Context& context, std::istream& in) {
   Progress progress(context.progress(), "checking", "keys");
   TRY_ASSIGN(const Tally tally, read_lines(leases, in, progress,
                                            [](const ImportLine&, std::size_t) { return Outcome<void>(); }));
+  progress.erase();
+  warn_of_mixed_values(context.io.err, tally.encodings);
   if (auto* err = context.notices()) *err << "dry run: " << tally.keys << " keys read, nothing was written\n";
   leases.report(context.io.err, context.settings.quiet);
   print_import_json(context, tally, {});
@@ -122,6 +134,7 @@ Outcome<ExitCode> import_from(Context& context, std::istream& in) {
                    << '\n';
   if (!counts) return refuse(with_advice(counts.error(), importer.counts()));
   if (!tally) return refuse(with_advice(tally.error(), *counts));
+  warn_of_mixed_values(context.io.err, tally->encodings);
   const auto took =
       std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
   if (auto* err = context.notices()) summarise(*err, *tally, *counts, format_duration(took));

@@ -69,7 +69,7 @@ bool is_from_etcdctl(const json::object& object) {
 }
 
 /// `of_etcd`: the object is known to be from etcdctl, which leaves out empty values.
-Outcome<ImportLine> read_object(const json::value& value, bool of_etcd) {
+Outcome<ImportLine> read_object(const json::value& value, bool of_etcd, ValueEncodings& encodings) {
   const json::object* object = value.if_object();
   if (object == nullptr) return bad_line("not a JSON object");
   const auto member = [object](std::string_view name) {
@@ -83,6 +83,11 @@ Outcome<ImportLine> read_object(const json::value& value, bool of_etcd) {
     TRY_ASSIGN(result.value, take_bytes(*object, "value", is_etcds || is_consuls));
   }
   if (result.key.empty()) return bad_line("the key is empty");
+  if (is_etcds || is_consuls) {
+    ++encodings.decoded;
+  } else if (object->contains("value") && !result.value.empty()) {
+    if (encodings.literal++ == 0) encodings.first_literal = result.key;
+  }
   const auto is_set = [](const json::value& one) { return !one.is_null() && one != 0 && one != "0"; };
   result.had_lease = is_set(member("lease")) || is_set(member("ttl"));
   result.lease_ended = member("lease_ended") == true;
@@ -105,14 +110,15 @@ std::unexpected<Failure> at_position(const std::string& what, std::size_t number
   return refuse(failure.exit, what + " " + std::to_string(number) + ": " + failure.text);
 }
 
-Outcome<void> read_document(const json::value& document, std::size_t line, const ImportVisitor& visit) {
+Outcome<void> read_document(const json::value& document, std::size_t line, const ImportVisitor& visit,
+                            ValueEncodings& encodings) {
   const json::object* object = document.if_object();
   const bool of_etcd = object != nullptr && object->contains("header") && !object->contains("key") &&
                        !object->contains("key_b64");
   if (of_etcd && object->size() == 1) return {};  // etcdctl has found no keys
   const json::value* list = of_etcd ? object->if_contains("kvs") : &document;
   if (list == nullptr || !list->is_array()) {
-    auto one = read_object(document, false);
+    auto one = read_object(document, false, encodings);
     return one ? visit(std::move(*one), line) : at_position("line", line, one.error());
   }
   const auto has_value = [](const json::value& item) {
@@ -122,7 +128,7 @@ Outcome<void> read_document(const json::value& document, std::size_t line, const
     return at_position("line", line, {kExitData, "no key has a value; run etcdctl get without --keys-only"});
   std::size_t number = 0;
   for (const json::value& item : list->get_array()) {
-    auto one = read_object(item, of_etcd);
+    auto one = read_object(item, of_etcd, encodings);
     ++number;
     if (!one) return at_position("element", number, one.error());
     TRY(visit(std::move(*one), number));
@@ -132,10 +138,11 @@ Outcome<void> read_document(const json::value& document, std::size_t line, const
 
 }  // namespace
 
-Outcome<void> read_import(std::istream& in, const ImportVisitor& visit) {
+Outcome<ValueEncodings> read_import(std::istream& in, const ImportVisitor& visit) {
   using enum LineReader::Next;
   LineReader reader(in, kInputLineBytesMax);
   json::stream_parser parser;
+  ValueEncodings encodings;
   std::size_t bytes = 0;  // of the document that is being read
   bool is_cut = false;    // the previous text was only a part of its line
   std::string text;
@@ -161,14 +168,14 @@ Outcome<void> read_import(std::istream& in, const ImportVisitor& visit) {
     if (!error && !is_document) parser.finish(error);
     if (error) return invalid("not JSON: " + error.message());
     if (!parser.done()) continue;
-    TRY(read_document(parser.release(), reader.number(), visit));
+    TRY(read_document(parser.release(), reader.number(), visit, encodings));
     parser.reset();
     bytes = 0;
   }
   if (bytes > 0)
     return at_position("line", reader.number() - 1,
                        {kExitData, "not JSON: the input ends inside a document"});
-  return {};
+  return encodings;
 }
 
 }  // namespace tools::kvctl

@@ -23,12 +23,20 @@ struct ImportLine {
   bool operator==(const ImportLine&) const = default;
 };
 
+/// How the members "value" of an input were read. If both ways occur, an edit has probably removed what marks
+/// some as base64.
+struct ValueEncodings {
+  std::uint64_t decoded = 0;
+  std::uint64_t literal = 0;
+  std::string first_literal;  ///< its key
+};
+
 /// Gets a key and the number of its line, or in a document its position.
 using ImportVisitor = std::function<Outcome<void>(ImportLine, std::size_t)>;
 
 /// Reads JSON Lines, arrays of the same objects, and the output of `etcdctl get -w json`. The objects of
 /// etcdctl and Consul, which have base64 in "key" or "value", are recognized by their other members. Ignores
 /// revisions and the like. The text of a failure says where the input is wrong.
-Outcome<void> read_import(std::istream& in, const ImportVisitor& visit);
+Outcome<ValueEncodings> read_import(std::istream& in, const ImportVisitor& visit);
 
 }  // namespace tools::kvctl

@@ -151,6 +151,7 @@ class Mirror {
       TRY_ASSIGN(const auto page,
                  Retries(context_, "make-mirror").persist([&] { return pages.next(until); }, until));
       for (const auto& kv : page.kvs()) {
+        if (kv.lease() != 0 && !has_warned_) progress.erase();
         warn_of_lease(kv);
         TRY(writer_.put(kv));
       }

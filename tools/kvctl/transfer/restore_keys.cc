@@ -81,6 +81,7 @@ class KeySelection {
       if (argument.is_exact ? key != argument.literal : !key.starts_with(argument.literal)) continue;
       if (kind_ == Kind::kPatterns && !matches_pattern(argument.text, key)) continue;
       any = argument.has_matched = true;
+      if (argument.has_in_directory(key)) argument.is_directory = true;
     }
     return any;
   }
@@ -94,6 +95,29 @@ class KeySelection {
     return texts;
   }
 
+  /// Remembers a key that the restore changes, if it is in none of the directories that the prefixes name.
+  void note_change(const std::string& key) {
+    const auto is_meant = [&key](const Argument& one) {
+      return key == one.literal || one.has_in_directory(key);
+    };
+    if (kind_ != Kind::kPrefixes || std::ranges::any_of(arguments_, is_meant)) return;
+    for (Argument& argument : arguments_) {
+      if (key.starts_with(argument.literal) && argument.neighbours++ == 0) argument.first_neighbour = key;
+    }
+  }
+
+  /// Warns of prefixes such as app that have changed keys beside the directory app/, which is all that `ls
+  /// app` shows. `now` is the copy that has matched the current keys.
+  void warn_of_neighbours(std::ostream& err, const KeySelection& now) const {
+    for (std::size_t i = 0; i < arguments_.size(); ++i) {
+      const Argument& one = arguments_[i];
+      if (one.neighbours == 0 || !(one.is_directory || now.arguments_[i].is_directory)) continue;
+      err << "warning: the prefix " << quote(one.text) << " also restores keys outside of "
+          << quote(one.text + '/') << ": " << one.neighbours << " (the first: " << quote(one.first_neighbour)
+          << ")\n";
+    }
+  }
+
   [[nodiscard]] std::size_t size() const { return arguments_.size(); }
 
  private:
@@ -102,6 +126,14 @@ class KeySelection {
     std::string literal;    // the beginning of all keys that it matches
     bool is_exact = false;  // it matches only `literal`
     bool has_matched = false;
+    bool is_directory = false;
+    std::uint64_t neighbours = 0;  // see note_change()
+    std::string first_neighbour;
+
+    [[nodiscard]] bool has_in_directory(std::string_view key) const {
+      return key.starts_with(literal) &&
+             (literal.empty() || literal.ends_with('/') || key.substr(literal.size()).starts_with('/'));
+    }
   };
 
   Kind kind_;
@@ -244,17 +276,16 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
   KeyRestorer restorer(context.client, dry_run, lost);
   std::uint64_t kept = 0;
   {
-    Progress progress(context.progress(), "restoring", "keys");
+    Progress progress(dry_run ? nullptr : context.progress(), "restoring", "keys");
     const auto restore = [&](const MaybeKey& before, const MaybeKey& after) -> Outcome<void> {
       if (!before && !deletes_new) {
         ++kept;
         return {};
       }
-      if (dry_run) {
-        TRY_ASSIGN(const bool is_left_out, restorer.leaves_out(before.value_or(KeyState())));
-        if (!is_left_out && context.settings.format == Format::kSimple)
-          print_change(context.io.out, {}, after, before);  // from the present to the past
-      }
+      TRY_ASSIGN(const bool is_left_out, restorer.leaves_out(before.value_or(KeyState())));
+      if (!is_left_out) then.note_change(before ? before->key : after->key);
+      if (dry_run && !is_left_out && context.settings.format == Format::kSimple)
+        print_change(context.io.out, {}, after, before);  // from the present to the past
       progress.update(restorer.counts().total(), 0);
       return restorer.add(before, after);
     };
@@ -269,6 +300,7 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
     for (const std::string& argument : unmatched)
       *notices << "no key matched " << quote(argument) << " then\n";
   }
+  then.warn_of_neighbours(context.io.err, now);
   const RestoreCounts& counts = restorer.counts();
   if (counts.other_lease > 0) {
     context.io.err << "warning: keys whose TTL changes, because they had another lease or none then: "

@@ -18,6 +18,7 @@
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/member/cluster_config.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/text.h"
 #include "libraft/cluster/founding_file.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/overlay_env.h"
@@ -46,12 +47,13 @@ struct RepairPlan {
   bool end_is_known = false;  // otherwise, more may be lost
   raft::Membership members;
   std::string name;  // of this member; may be empty
+  std::vector<std::string> peer_urls;
 
   [[nodiscard]] bool is_only_voter() const { return members.voters.size() == 1 && members.outgoing.empty(); }
 };
 
-/// Opens the database as a member would, but changes no file. Sets `base`, `members` and `name` of the
-/// result.
+/// Opens the database as a member would, but changes no file. Sets `base`, `members`, `name` and `peer_urls`
+/// of the result.
 Outcome<RepairPlan> read_database(const std::string& data_dir, const kv::Identity& identity,
                                   raft::Index log_base) {
   const std::string states = kv::DataDirectory(data_dir).states();
@@ -72,7 +74,9 @@ Outcome<RepairPlan> read_database(const std::string& data_dir, const kv::Identit
   }
   RepairPlan plan{.base = (*machine)->applied(), .members = (*machine)->configuration().members};
   for (const kv::MemberInfo& member : (*machine)->members()) {
-    if (member.id.value() == identity.member) plan.name = member.name;
+    if (member.id.value() != identity.member) continue;
+    plan.name = member.name;
+    plan.peer_urls = member.peer_urls;
   }
   return plan;
 }
@@ -160,12 +164,13 @@ void print_plan(const RepairPlan& plan) {
 /// known.
 Outcome<void> check_only_voter(const RepairPlan& plan, const kv::Identity& identity) {
   if (plan.is_only_voter()) return {};
-  return refuse(
-      kExitData,
-      "the other members have everything that was committed, so replace this one instead of repairing it: "
-      "kvctl member replace " +
-          id_text(identity.member) + " " + (plan.name.empty() ? "NAME" : shell_word(plan.name)) +
-          "; if all others are lost, create a new cluster from its database: kvsnap restore");
+  return refuse(kExitData,
+                "the other members have everything that was committed (if all of them are lost, use kvsnap "
+                "restore), so replace this one instead of repairing it: "
+                "kvctl member replace " +
+                    id_text(identity.member) + " " + (plan.name.empty() ? "NAME" : shell_word(plan.name)) +
+                    " --peer-urls " +
+                    (plan.peer_urls.empty() ? "URLS" : shell_word(raft::joined(plan.peer_urls, ","))));
 }
 
 /// Copies the entries that are kept. `from` is the old log.

@@ -56,6 +56,8 @@ void report_contradictions(const Settings& settings, const Settings& of_file, Ch
 
 /// Returns the text of --help, for kvd itself or for one of its commands.
 std::string help_text(std::string_view command = {});
+/// Returns what --help shows at a terminal, where the whole text would scroll away.
+std::string short_help_text();
 /// Rewrites `help COMMAND`, -h and `version`, which the other programs have too, as --help and --version.
 void use_options_for_help(std::vector<std::string>& words);
 

@@ -14,6 +14,20 @@ namespace {
 
 constexpr std::size_t kColumn = 36;  // where the descriptions begin
 
+constexpr std::string_view kServerUsage =
+    "Usage: kvd [OPTIONS]\n"
+    "       kvd join --peer URLS --token TOKEN [OPTIONS]   join a running cluster\n"
+    "       kvd move [OPTIONS]                             migrate a member from etcd\n"
+    "       kvd recover --data-dir DIR [OPTIONS]           recover from a lost quorum\n"
+    "       kvd config check [OPTIONS]                     check the options and exit\n\n"
+    "kvd is a distributed, linearizable key-value store with the etcd v3 API.\n"
+    "Defaults are in brackets. Options can also be set in the environment (--data-dir\n"
+    "as KVD_DATA_DIR or ETCD_DATA_DIR) and in a configuration file.\n";
+
+constexpr auto kCheckOptions = std::to_array<OptionSpec>({
+    {.name = "show", .help = "also print the effective settings, each with its source"},
+});
+
 constexpr auto kMoveOptions = std::to_array<OptionSpec>({
     text_option("pid", "PID", "take the settings of this process of etcd"),
     text_option("manifest", "FILE", "take the settings of this static pod"),
@@ -39,9 +53,9 @@ constexpr auto kServerCommands = std::to_array<CommandSpec>({
      .details = "Creates a new cluster from the data of this member, which must be stopped. Read\n"
                 "LOSS OF QUORUM in kvd(8) first."},
     {.name = "config check",
-     .arguments = "[OPTIONS]",
      .summary = "Check the settings, and exit",
      .details = "Checks the options, the environment, the configuration file and the certificates.",
+     .options = kCheckOptions,
      .examples = "kvd config check --config-file /etc/kvd/kvd.conf"},
 });
 
@@ -84,16 +98,9 @@ void use_options_for_help(std::vector<std::string>& words) {
 std::string help_text(std::string_view command) {
   if (command == "move") return move_help_text();
   const auto* const spec = std::ranges::find(kServerCommands, command, &CommandSpec::name);
-  if (spec != kServerCommands.end()) return command_help("kvd", *spec, "Run \"kvd --help\" for the options.");
-  std::string text =
-      "Usage: kvd [OPTIONS]\n"
-      "       kvd join --peer URLS --token TOKEN [OPTIONS]   join a running cluster\n"
-      "       kvd move [OPTIONS]                             migrate a member from etcd\n"
-      "       kvd recover --data-dir DIR [OPTIONS]           recover from a lost quorum\n"
-      "       kvd config check [OPTIONS]                     check the options and exit\n\n"
-      "kvd is a distributed, linearizable key-value store with the etcd v3 API.\n"
-      "Defaults are in brackets. Options can also be set in the environment (--data-dir\n"
-      "as KVD_DATA_DIR or ETCD_DATA_DIR) and in a configuration file.\n";
+  if (spec != kServerCommands.end())
+    return command_help("kvd", *spec, "Run \"kvd help\" for the options of the server.");
+  std::string text(kServerUsage);
   std::string_view group;
   for (const OptionSpec& option : option_tables().common()) {
     if (option.group.empty()) continue;
@@ -105,6 +112,18 @@ std::string help_text(std::string_view command) {
          "\nExample\n"
          "  kvd --name node1 --data-dir /var/lib/kvd\n\n"
          "See kvd(8) for details, for kvd completion, and for further options of etcd.\n";
+}
+
+std::string short_help_text() {
+  std::string text =
+      std::string(kServerUsage) +
+      "\nWithout options, kvd runs alone and serves clients on this machine.\n\nCommon options\n";
+  for (const std::string_view name :
+       {"config-file", "name", "data-dir", "listen-client-urls", "advertise-client-urls", "listen-peer-urls",
+        "initial-advertise-peer-urls", "initial-cluster", "quota-backend-bytes", "auto-compaction-retention",
+        "cert-file", "key-file", "trusted-ca-file", "log-level"})
+    text += line_of(*option_tables().find(name));
+  return text + "\nRun \"kvd help\" for all options, and see kvd(8) for details.\n";
 }
 
 }  // namespace tools::kvd

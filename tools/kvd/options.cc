@@ -5,6 +5,7 @@
 #include <functional>
 #include <utility>
 
+#include "libraft/base/escape.h"
 #include "libraft/base/text.h"
 #include "libraft/base/units.h"
 
@@ -25,6 +26,7 @@ struct Option : OptionSpec {
   std::string choices_text;
   decltype(Syntax::plain) plain = plain_value;
   std::function<void(SettingsReader&, Config&)> set_field;  ///< null: read together with other options
+  std::function<std::string(const Config&)> get_field;  ///< null: the value in effect is the one that was set
 };
 
 /// `help` is one line. If the default is empty, `help` contains it in brackets.
@@ -95,6 +97,9 @@ Option supported(std::string_view name, ValueKind kind, std::invocable<Config&> 
   if (!rest.default_value.empty()) option.default_text = rest.default_value;
   option.set_field = [field, spec = OptionSpec(option)](SettingsReader& reader, Config& config) {
     read_field(reader, spec, std::invoke(field, config));
+  };
+  option.get_field = [field, kind](const Config& config) {
+    return field_text(std::invoke(field, config), kind);
   };
   return option;
 }
@@ -445,6 +450,28 @@ void set_fields(SettingsReader& reader, Config& config) {
   for (const Option& option : kOptions) {
     if (option.set_field) option.set_field(reader, config);
   }
+}
+
+std::string effective_settings(const Settings& given, const Config& config) {
+  constexpr std::size_t kSourceColumn = 52;
+  std::vector<std::string> warnings;  // check_settings() has reported them
+  const ParsedOptions options(with_plain_values(given, warnings), option_tables());
+  std::string text;
+  for (const Option& option : kOptions) {
+    if (option.help.empty() || option.only_on_command_line) continue;
+    const std::string value = option.get_field ? option.get_field(config) : options.text(option.name);
+    const std::string& origin = options.origin(option.name);
+    std::string source = origin.starts_with("--") ? "command line" : origin.substr(0, origin.rfind(": "));
+    if (source.empty()) {
+      const bool is_derived =
+          option.get_field && value != option.default_text && value != option.get_field(kDefaults);
+      source.append(is_derived ? "from other settings" : "default");
+    }
+    std::string line = std::string(option.name).append(" = ").append(raft::printable(value));
+    line.resize(std::max(line.size(), kSourceColumn), ' ');
+    text.append(line).append("  # ").append(raft::printable(source)).append("\n");
+  }
+  return text;
 }
 
 }  // namespace tools::kvd

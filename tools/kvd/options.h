@@ -19,4 +19,8 @@ Settings with_plain_values(Settings settings, std::vector<std::string>& warnings
 /// Sets the fields that the table names, in its order.
 void set_fields(SettingsReader& reader, Config& config);
 
+/// Returns a line `name = value  # source` for each supported option. `config` is the result of
+/// check_settings() for `given`.
+std::string effective_settings(const Settings& given, const Config& config);
+
 }  // namespace tools::kvd

@@ -1,6 +1,7 @@
 # Tests of kvctl as people and scripts use it. They start it very often, so they run in the optimised build.
 kvd_python_test(browse SCRIPT browse_test.py LABELS tools)
 kvd_python_test(conventions SCRIPT conventions_test.py LABELS tools)
+kvd_python_test(screen SCRIPT screen_test.py LABELS tools)
 kvd_python_test(ids SCRIPT ids_test.py LABELS tools)
 kvd_python_test(alike_members SCRIPT alike_members_test.py LABELS tools)
 kvd_python_test(contexts SCRIPT contexts_test.py LABELS tools)

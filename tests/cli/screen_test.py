@@ -75,7 +75,8 @@ class Screens(AtTerminal):
             "kvctl put cfg/a 1; kvctl cas cfg/b old 2; kvctl del cfg/c; kvctl tree; kvctl export cfg/; kvctl export cfg/ >keys;"
             "kvctl import keys --dry-run; kvctl import keys; kvctl restore-keys cfg/ --rev {0} --dry-run;"
             "kvctl restore-keys cfg/ --rev {0}; kvctl lock l --ttl 600 -- echo held; kvctl rollout run r -- sh -c 'echo x && false';"
-            "kvctl snapshot save snap; kvsnap backup {data} --to backups --timeout 1m; kvsnap restore snap --data-dir restored"
+            "kvctl snapshot save snap; kvsnap backup {data} --to backups --timeout 1m; kvsnap restore snap --data-dir restored;"
+            "head -c -3 snap >cut && kvsnap salvage cut salvaged"
         ).format(revision, **places).split(";")
         reports = [f"{tool} {line}".format(**places) for tool, text in REPORTS.items() for line in text.split(";")]
         for line in actions + reports:
@@ -88,11 +89,21 @@ class Screens(AtTerminal):
         self.assertEqual(len(re.findall(r"(?m)^n1 ", self.screen("kvctl top --count 2 --interval 100ms"))), 1)
 
     def test_help_is_short_and_names_the_command_for_the_rest(self):
-        for tool in ("kvctl",):
+        for tool in ("kvctl", "kvd"):
             screen = self.screen(f"{tool} --help")
             self.assert_fits(screen)
             self.assertLessEqual(len(screen.splitlines()), TWO_SCREENS)
             self.assertEqual(self.screen(re.search('Run "(.*?)"', screen)[1]).split(), self.shell(f"{tool} --help").split())
+
+    def test_config_check_confirms_and_shows_the_sources(self):
+        (self.directory / "kvd.conf").write_text("name = overridden\nquota-backend-bytes = 1MiB\n")
+        check = "ETCD_NAME=a kvd config check --config-file kvd.conf --log-level warn"
+        self.assertRegex(self.screen(check), "valid; --show")
+        self.assertEqual(self.shell("kvd config check 2>&1"), "")
+        screen = self.screen(check + " --show")
+        for line in ("name = a # ETCD_NAME", "quota-backend-bytes = 1048576 # kvd.conf line 2", "log-level = warn # command line",
+                     "data-dir = a.etcd # from other settings", "election-timeout = 1000 # default"):
+            self.assertIn(line, re.sub(" +", " ", screen).splitlines())
 
     def test_reports_have_colours_and_results_only_on_request(self):
         self.put("left/a", "right/b")

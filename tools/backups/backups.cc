@@ -50,8 +50,16 @@ class StateInput final : public Input {
         .env = env_.get(), .path = directory, .cluster_id = first.cluster_id, .log_base = first.last.index};
     TRY_ASSIGN(machine_, outcome_in(snapshot, kv::KvStateMachine::open(options)));
     Progress progress("applying the archive", "entries");
-    const Observer observer{.warning = print_warning,
-                            .notice = [](const std::string& text) { std::cerr << text << '\n'; },
+    const Observer observer{.warning =
+                                [&](const std::string& text) {
+                                  progress.erase();
+                                  print_warning(text);
+                                },
+                            .notice =
+                                [&](const std::string& text) {
+                                  progress.erase();
+                                  std::cerr << text << '\n';
+                                },
                             .progress = [&](std::uint64_t entries) { progress.update(entries, 0); }};
     TRY_ASSIGN(source_, open_target_state(*machine_, first.cluster_id, target, observer));
     return {};

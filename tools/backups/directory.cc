@@ -154,7 +154,7 @@ raft::Result<void> open_machine(DirectoryInput& state) {
   state.log_fault = std::move(complete.error());
   state.warning = "only the entries up to " + std::to_string(state.machine->applied().index.value()) +
                   " are included, because the log cannot be used: " + state.log_fault->text() +
-                  "; later changes of keys, users, roles and authentication are missing";
+                  "; if there were later changes of keys, users, roles and authentication, they are missing";
   if (state.log_fault->code == raft::ErrorCode::kCorruption && !state.foreign_log)
     state.warning += "; kvwal repair may save them";
   if (state.log_fault->code == raft::ErrorCode::kNotFound || state.foreign_log)

@@ -38,6 +38,7 @@
 #include "tools/kvd/log.h"
 #include "tools/kvd/move.h"
 #include "tools/kvd/notify.h"
+#include "tools/kvd/options.h"
 #include "tools/kvd/settings.h"
 #include "tools/kvd/signals.h"
 
@@ -375,6 +376,17 @@ int report_check(const CheckedConfig& checked, bool moves = false) {
   return start_error ? print_error(*start_error) : kExitOk;
 }
 
+/// `kvd config check`. Without --show, scripts get only the exit code and the warnings.
+int check_command(const Settings& settings, const CheckedConfig& checked, bool shows) {
+  if (shows && (std::fputs(effective_settings(settings, checked.config).c_str(), stdout) < 0 ||
+                std::fflush(stdout) != 0))
+    return print_error("cannot write to standard output", kExitIo);
+  const int code = report_check(checked);
+  if (code == kExitOk && !shows && ::isatty(STDERR_FILENO) == 1)
+    std::fputs("kvd: the settings are valid; --show lists them with their sources\n", stderr);
+  return code;
+}
+
 /// Free memory goes back to the kernel after a second instead of a few milliseconds. LevelDB frees a write
 /// buffer as a whole and fills the next one at once, which would otherwise cause a fault for each page.
 void tune_allocator() {
@@ -393,6 +405,7 @@ void tune_allocator() {
 int main_with(std::vector<std::string> arguments) {
   if (const auto text = completion_text(arguments))
     return std::fputs(text->c_str(), stdout) < 0 ? kExitIo : kExitOk;
+  const bool wants_all_help = terminal_columns() == 0 || (!arguments.empty() && arguments[0] == "help");
   use_options_for_help(arguments);
   const bool check_only = arguments.size() >= 2 && arguments[0] == "config" && arguments[1] == "check";
   const bool join = !arguments.empty() && arguments[0] == "join";
@@ -400,6 +413,7 @@ int main_with(std::vector<std::string> arguments) {
   if (check_only) arguments.erase(arguments.begin(), arguments.begin() + 2);
   const bool moves = !check_only && !arguments.empty() && arguments[0] == "move";
   if (join || recover || moves) arguments.erase(arguments.begin());
+  const bool shows = check_only && std::erase(arguments, "--show") > 0;
   const bool moves_back = moves && std::erase(arguments, "--back") > 0;
   const Outcome<Manifest> manifest = moves ? use_settings_of_etcd(arguments) : Manifest();
   if (!manifest) return print_error(manifest.error());
@@ -412,8 +426,8 @@ int main_with(std::vector<std::string> arguments) {
                                 : moves    ? "move"
                                 : recover  ? "recover"
                                            : "";
-    return std::fputs(fit_help(help_text(command), terminal_columns()).c_str(), stdout) < 0 ? kExitIo
-                                                                                            : kExitOk;
+    const std::string page = wants_all_help || *command != '\0' ? help_text(command) : short_help_text();
+    return std::fputs(fit_help(page, terminal_columns()).c_str(), stdout) < 0 ? kExitIo : kExitOk;
   }
   if (is_switched_on(settings, "version")) return print_version(), kExitOk;
   if (const auto missing = join ? missing_for_join(settings) : std::nullopt)
@@ -422,7 +436,7 @@ int main_with(std::vector<std::string> arguments) {
   if (!check_only && !moves && !recover) copy_errors_to_log_files(checked.config);
   for (const std::string& error : checked.errors) print_error(error, kExitConfig);
   if (!checked.errors.empty()) return kExitConfig;
-  if (check_only) return report_check(checked);
+  if (check_only) return check_command(settings, checked, shows);
   if (moves_back && !manifest->path.empty())
     return print_error("--back cannot be used with --image", kExitUsage);
   if (moves_back) return run_as_tool([&] { return move_back_command(checked.config); });

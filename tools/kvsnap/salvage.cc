@@ -159,6 +159,7 @@ Outcome<void> salvage_file(const std::string& path, SalvageOutput& output, std::
   });
   TRY(written);
   if (!state) return refuse(state.error());
+  progress.erase();
   report << path << ": " << found.blocks << " blocks are intact";
   if (found.damaged_places > 0) {
     report << ", and " << format_bytes(found.damaged_bytes) << " in " << found.damaged_places

@@ -58,17 +58,14 @@ class SnapshotSender : private SnapshotCall {
       return;
     }
     const auto opened = open();
+    auto status = opened ? rpc::Status{} : status_of_failed_read(opened.error());
     // The state may be newer than the one with which the token was checked.
     if (context.access().auth_enabled()) {
       const auto known = identify_caller(context, *call);
-      if (!known || !*known) {
-        finish(known ? known->error() : status_of(ServerError::kUnknownToken));
-        return;
-      }
+      if (!known || !*known) status = known ? known->error() : status_of(ServerError::kUnknownToken);
     }
-    const auto status = opened ? rpc::Status{} : status_of_failed_read(opened.error());
     if (context.audit() != nullptr) context.audit()->record_snapshot(*call, caller, status);
-    if (!opened) finish(status);
+    if (!status.ok()) finish(status);
   }
 
   /// Whether nothing more is to be sent.

@@ -21,7 +21,6 @@ DEFAULTS = {
     "CANCELS": 0,  # the operator can remove D while it is a learner
     "COPIES": 0,  # an old copy of a member can start: 1 after its removal, 2 at any time
     "NAMED": 1,  # the name of a member is committed: 1 just before it gets a vote, 0 never
-    "OUTGOING_SHOWS_RUN": 0,  # the outgoing voters of a joint configuration count as having run, as in raft::Node
     "RECOVERY": 1,  # check the property `recovers`, which doubles the states
 }
 
@@ -52,6 +51,7 @@ PROTOCOL = {
     "three-terms": holds("replacement", WRITES=1, TERMS=3, RECOVERY=0),
     "two-disks": holds("replacement", WRITES=1, FAULTS=2, VOLUMES=1),
     "spare": holds("replacement", SPARE=1, SPARE_FOR=AS_FOURTH | FOR_A | FOR_C),
+    "spare-unnamed": holds("replacement", NAMED=0, SPARE=1, SPARE_FOR=FOR_C, FAILING=C, RECOVERY=0),
     "spare-cancelled": holds("replacement", SPARE=1, SPARE_FOR=FOR_C, CANCELS=1, FAILING=C, RECOVERY=0),
     "spare-two-disks": holds("replacement", SPARE=1, FAULTS=2, VOLUMES=1, TERMS=1),
     "spare-two-disks-election": holds("replacement", SPARE=1, SPARE_FOR=FOR_C, FAILING=C | D, FAULTS=2, PENDING=1, RECOVERY=0),
@@ -67,6 +67,7 @@ RULES = {
     "LISTED_STAY": ("bootstrap-by-majority", "one_cluster"),
     "LIST_IS_DURABLE": ("bootstrap-by-majority", "one_cluster"),
     "VOTE_SHOWS_RUN": ("one-disk-unnamed", "no_loss"),
+    "OUTGOING_SHOWS_RUN": ("spare-unnamed", "no_loss"),
     "NAME_SHOWS_RUN": ("spare", "one_vote"),
     "LIST_IS_CURRENT": ("spare", "one_vote"),
     "JOINT_CONSENSUS": ("spare", "no_loss"),
@@ -81,10 +82,8 @@ RULES = {
 
 # Counterexamples with all rules in place. man/guides/membership.md warns of each.
 LIMITS = {
-    "unnamed-outgoing": fails("replacement", "no_loss", NAMED=0, SPARE=1, SPARE_FOR=FOR_C, FAILING=C),
-    "unnamed-cancelled": fails("replacement", "no_loss", NAMED=0, SPARE=1, SPARE_FOR=FOR_C, FAILING=C, CANCELS=1,
-                               OUTGOING_SHOWS_RUN=1, is_large=True),
-    "unnamed-incoming": fails("replacement", "no_loss", NAMED=0, SPARE=1, SPARE_FOR=FOR_C, FAILING=D, OUTGOING_SHOWS_RUN=1),
+    "unnamed-cancelled": fails("replacement", "no_loss", NAMED=0, SPARE=1, SPARE_FOR=FOR_C, FAILING=C, CANCELS=1, is_large=True),
+    "unnamed-incoming": fails("replacement", "no_loss", NAMED=0, SPARE=1, SPARE_FOR=FOR_C, FAILING=D),
     "unnamed-volume": fails("replacement", "one_vote", SPARE=1, SPARE_FOR=FOR_C, FAILING=D, FAULTS=2, VOLUMES=1, PENDING=1),
     "old-copy": fails("replacement", "no_loss", WRITES=1, COPIES=2),
     "old-copy-after-removal": fails("replacement", "no_loss", COPIES=1, SPARE=1, SPARE_FOR=FOR_C),

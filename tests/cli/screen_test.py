@@ -11,6 +11,7 @@ import unittest
 from cli_test import CONFLICT, DATA, NO, NO_PERMISSION, OK, USAGE
 from conventions_test import REPORTS, Base
 
+import testenv
 from api import Api
 from cluster import Cluster
 from ports import free_port
@@ -66,6 +67,13 @@ class AtTerminal(Base):
 
 
 class Screens(AtTerminal):
+    def test_the_first_example_of_the_readme_has_its_output(self):
+        example = re.search(r"```console\n(.*?)```", (testenv.ROOT / "README.md").read_text(), re.DOTALL)[1]
+        steps = re.findall(r"^\$ (kvctl .*)\n((?:[^$.].*\n)+)", example, re.MULTILINE)
+        self.assertEqual(len(steps), example.count("$ kvctl"))
+        for command, output in steps:
+            self.assertIn(output.replace("default", self.server.name), self.screen(command, (OK, CONFLICT)))
+
     def test_commands_leave_their_result_and_no_progress(self):
         self.screen("kvctl snapshot save empty")
         revision = self.put("cfg/a", "cfg/b", "cfg/c")

@@ -66,7 +66,7 @@ class AtTerminal(Base):
         return screen[screen.index(start):].splitlines()[0]
 
 
-class Screens(AtTerminal):
+class NewServer(AtTerminal):
     def test_the_first_example_of_the_readme_has_its_output(self):
         example = re.search(r"```console\n(.*?)```", (testenv.ROOT / "README.md").read_text(), re.DOTALL)[1]
         steps = re.findall(r"^\$ (kvctl .*)\n((?:[^$.].*\n)+)", example, re.MULTILINE)
@@ -74,6 +74,8 @@ class Screens(AtTerminal):
         for command, output in steps:
             self.assertIn(output.replace("default", self.server.name), self.screen(command, (OK, CONFLICT)))
 
+
+class Screens(AtTerminal):
     def test_commands_leave_their_result_and_no_progress(self):
         self.screen("kvctl snapshot save empty")
         revision = self.put("cfg/a", "cfg/b", "cfg/c")

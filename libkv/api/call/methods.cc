@@ -287,8 +287,12 @@ std::optional<rpc::Status> intercept(CallContext context, const rpc::ServerCall&
                                      bool is_stream) {
   if (!context.state().has_state())
     return status_of(RequestFailure{ServerError::kNoLeader, Stage::kQueued, std::string(kWaitsForState)});
-  if (learners == LearnerPolicy::kRefuse && context.state().is_learner())
-    return status_of(errors::kNotSupportedForLearner);
+  if (learners == LearnerPolicy::kRefuse && context.state().is_learner()) {
+    rpc::Status refusal = status_of(errors::kNotSupportedForLearner);
+    // Clients of a member that has just been repaired must try again, and not give up their watches.
+    if (!context.stays_learner()) refusal.code = rpc::Code::kUnavailable;
+    return refusal;
+  }
   const rpc::Metadata& metadata = call.metadata();
   const auto version = rpc::find(metadata, "client-api-version");
   if (version && !raft::is_utf8(*version)) return status_of(errors::kInvalidClientVersion);

@@ -1,6 +1,7 @@
 // Which parts of a member each service of the API uses. A service that uses another one does not compile.
 #pragma once
 
+#include <algorithm>
 #include <type_traits>
 
 #include "libkv/api/context.h"
@@ -28,6 +29,13 @@ class ServiceContext {
   [[nodiscard]] RequestLog* requests() const { return whole_->requests; }
   [[nodiscard]] ServerState& state() const { return whole_->server; }
   [[nodiscard]] ServerAccess& access() const { return whole_->server; }
+  /// Whether this member is a learner until an operator promotes it.
+  [[nodiscard]] bool stays_learner() const {
+    return std::ranges::any_of(whole_->server.members(),
+                               [self = state().origin().member](const MemberInfo& one) {
+                                 return one.id == self && one.learner && !one.promote_when_caught_up;
+                               });
+  }
 
   [[nodiscard]] ServerReads& reads() const { return part<ServerReads>(); }
   [[nodiscard]] ServerWrites& writes() const { return part<ServerWrites>(); }

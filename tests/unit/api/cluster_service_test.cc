@@ -130,6 +130,12 @@ TEST_F(ClusterServiceTest, LearnersRefuseChangesOfMembersAndLeadership) {
             "etcdserver: rpc not supported for learner");
 }
 
+TEST_F(ClusterServiceTest, ALearnerThatIsAboutToBePromotedLetsClientsTryAgain) {
+  member_.learner = member_.awaits_promotion = true;
+  for (const char* method : {"/etcdserverpb.KV/Put", "/etcdserverpb.Watch/Watch"})
+    EXPECT_EQ(raw(method, "").status.code, rpc::Code::kUnavailable) << method;
+}
+
 TEST_F(ClusterServiceTest, MoveLeaderSendsNoHeader) {
   etcdserverpb::MoveLeaderRequest request;
   request.set_targetid(9);

@@ -146,7 +146,15 @@ class FakeMember final : public KvServer, public kv::testing::FakeMemberContext 
     return status;
   }
   std::optional<RaiseVersionOp> unconfirmed_upgrade() const override { return upgrade; }
-  std::vector<MemberInfo> members() const override { return machine_->members(); }
+  std::vector<MemberInfo> members() const override {
+    std::vector<MemberInfo> all = machine_->members();
+    for (MemberInfo& member : all) {
+      if (!learner || member.id != origin().member) continue;
+      member.learner = true;
+      member.promote_when_caught_up = awaits_promotion;
+    }
+    return all;
+  }
   std::vector<Alarm> alarms() const override { return machine_->alarms(); }
   void await_compaction(CompactionDone done) override {
     ++compactions_awaited;
@@ -166,6 +174,7 @@ class FakeMember final : public KvServer, public kv::testing::FakeMemberContext 
   std::atomic<bool> leader = true;
   std::atomic<std::uint64_t> entry_time = 0;  ///< the time of the next writes
   bool learner = false;
+  bool awaits_promotion = false;
   std::atomic<bool> auth_enabling_not_applied = false;
   std::uint32_t command_version = kSupportedVersion;
   std::optional<RaiseVersionOp> upgrade;

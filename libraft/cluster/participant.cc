@@ -190,7 +190,8 @@ std::string Participant::respond_to_member_list_request(std::string_view bytes) 
                               {.identity = {.cluster = list_.cluster, .member = list_.self.value()},
                                .files = has_failed_ ? Soundness() : soundness(),
                                .configuration = replica_->configuration().members,
-                               .members = replica_->members()});
+                               .members = replica_->members(),
+                               .may_replace = config_.replace_lost_members});
   }
   std::string listed = encode_member_list(config_.codec, list_.cluster, replica_->members());
   const auto request = decode_founding_request(bytes);

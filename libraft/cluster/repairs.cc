@@ -115,6 +115,7 @@ std::string encode_peer_report(const MemberCodec& codec, const PeerReport& repor
   ByteWriter writer(bytes);
   writer.u64(report.identity.member);
   writer.u8(report.files.has_sound_log ? 1 : 0);
+  writer.u8(report.may_replace ? 1 : 0);
   writer.u64(report.files.sound_state.value_or(Index()).value());
   writer.bytes(encode_membership(report.configuration));
   return bytes + encode_member_list(codec, report.identity.cluster, report.members);
@@ -126,6 +127,7 @@ std::optional<PeerReport> decode_peer_report(const MemberCodec& codec, std::stri
   PeerReport report;
   report.identity.member = reader.u64();
   report.files.has_sound_log = reader.u8() == 1;
+  report.may_replace = reader.u8() == 1;
   if (const Index applied(reader.u64()); applied != Index()) report.files.sound_state = applied;
   auto configuration = decode_membership(reader.bytes());
   auto list = decode_member_list(codec, reader.rest());

@@ -10,6 +10,10 @@
 namespace raft {
 namespace {
 
+constexpr const char* kAdviceWithoutPeers =
+    "; before any other remedy, start the others, with release 0.4 or later, and then this member if it has "
+    "exited";
+
 std::unexpected<Error> no_repair(ErrorCode code, std::string why) {
   return fail(code, "this member does not repair itself", std::move(why));
 }
@@ -50,7 +54,9 @@ Result<RepairRecord> plan_for(const RepairFacts& facts, const Identity& owner, c
     });
   };
   if (!quorum_of(source.configuration, has_sound_log))
-    return no_repair(ErrorCode::kUnavailable, "too few members with sound data respond for a majority");
+    return no_repair(
+        ErrorCode::kUnavailable,
+        std::string("too few members with sound data respond for a majority") + kAdviceWithoutPeers);
   RepairRecord record{.number = facts.last.number + 1,
                       .time = facts.now,
                       .is_under_way = true,
@@ -86,8 +92,10 @@ Result<RepairRecord> plan_repair(const RepairFacts& facts) {
         ErrorCode::kLimit,
         "its disk has damaged data again within a day of the last repair, and has to be replaced");
   }
-  if (facts.damage.part == DamagedPart::kLog && !facts.may_replace)
-    return no_repair(ErrorCode::kInvalidArgument, "the replacement of lost members is disabled");
+  if (facts.damage.part == DamagedPart::kLog &&
+      !(facts.may_replace && std::ranges::all_of(facts.reports, &PeerReport::may_replace)))
+    return no_repair(ErrorCode::kInvalidArgument,
+                     "the replacement of lost members is disabled here or on another member");
   bool has_source = false;
   for (const Identity& owner : facts.owners) {
     const PeerReport* const source = best_report(facts, owner);
@@ -97,8 +105,9 @@ Result<RepairRecord> plan_repair(const RepairFacts& facts) {
     if (self != nullptr && facts.is_own(*self)) return plan_for(facts, owner, *source);
   }
   return no_repair(ErrorCode::kUnavailable,
-                   has_source ? "the cluster has no member with its ID at its address"
-                              : "no other member with sound data responds; they need release 0.4 or later");
+                   has_source
+                       ? "the cluster has no member with its ID at its address"
+                       : std::string("no other member with sound data responds") + kAdviceWithoutPeers);
 }
 
 }  // namespace raft

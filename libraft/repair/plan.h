@@ -42,6 +42,7 @@ struct PeerReport {
   Soundness files;
   Membership configuration;
   std::vector<MemberInfo> members;
+  bool may_replace = true;  ///< as the leader, it would replace a member that has lost its disk
 
   bool operator==(const PeerReport&) const = default;
 };

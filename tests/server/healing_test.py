@@ -258,6 +258,18 @@ class Refusals(unittest.TestCase):
             start(down, victim)
             await_repair(victim, kvctl)
 
+    def test_a_member_keeps_its_damaged_log_if_the_others_would_not_replace_it(self):
+        with prepared_cluster(3, FLAGS) as (cluster, kvctl):
+            victim, *others = cluster.servers
+            for server in others:
+                server.flags += ("--replace-lost-members=false",)
+            serve(*cluster.servers)
+            fill(cluster, kvctl)
+            damage(victim, "CURRENT of the log")
+            victim.wait_for_log("the replacement of lost members is disabled")
+            self.assertTrue(has_values(victim))
+            self.assertNotIn("event=repair-started", victim.log())
+
     def test_a_part_that_is_absent_or_foreign_is_no_damage(self):
         with filled_cluster() as (cluster, _):
             victim, other, _ = cluster.servers

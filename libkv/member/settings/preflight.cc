@@ -101,7 +101,8 @@ std::optional<StartObstacle> check_own(const fs::path& path, int mode, const std
   if (has_access(path, mode) || errno != EACCES) return std::nullopt;
   return obstacle(ObstacleKind::kNoPermission, raft::ErrorCode::kIo, path,
                   "Permission denied for user " + std::to_string(::geteuid()) +
-                      "; make this user the owner of everything in --" + option + ", with chown -R");
+                      "; make this user the owner of everything in --" + option +
+                      ", with chown -R, and give it access with chmod -R u+rwX");
 }
 
 /// Leaves out lost+found, and what was set aside: those directories have a dot in their names.

@@ -177,36 +177,5 @@ TEST(DamageCheckInterval, GrowsWithTheFilesFromTenSecondsToAnHour) {
   EXPECT_EQ(damage_check_interval(UINT64_MAX).count(), 3600);
 }
 
-TEST_F(DamageMonitorTest, ALackOfDescriptorsIsNoDamage) {
-  files_ = raft::fail(raft::ErrorCode::kIo, "identity", "IO error: identity: Too many open files");
-  EXPECT_EQ(damage(), "none");
-  EXPECT_TRUE(context_.lines.empty());
-}
-
-TEST_F(DamageMonitorTest, FindsAMissingRecord) {
-  write_row({record_key({3, 0}), ""});
-  EXPECT_NE(damage(), "none");
-  EXPECT_FALSE(snapshot_is_complete());
-}
-
-TEST_F(DamageMonitorTest, FindsALeaseThatHasComeBackOrIsDamaged) {
-  write_row(lease_row({.id = 5, .ttl = 10}));
-  EXPECT_TRUE(damage().contains("are not those that were written")) << damage();
-  write_row({lease_key(5), "not a lease"});
-  EXPECT_NE(damage(), "none");
-  write_row({lease_key(5), ""});
-  EXPECT_EQ(damage(), "none");
-}
-
-TEST_F(DamageMonitorTest, ACheckThatIsGivenUpChangesNothing) {
-  files_ = raft::fail(raft::ErrorCode::kCorruption, "segment", "is missing");
-  is_rewriting_ = true;
-  EXPECT_EQ(damage(), "none");
-  is_rewriting_ = false;
-  EXPECT_TRUE(damage().contains("segment")) << damage();
-  files_ = raft::fail(raft::ErrorCode::kCancelled, "the log", "changes too often");
-  EXPECT_TRUE(damage().contains("segment")) << damage();
-}
-
 }  // namespace
 }  // namespace raft

@@ -115,7 +115,7 @@ NodeParticipant::~NodeParticipant() {
 
 std::shared_ptr<Driver> NodeParticipant::make_driver() {
   struct Vacant final : Driver {
-    Vacant() : Driver() {}
+    Vacant() {}  // make_shared() cannot call the private constructor itself
   };
   return std::make_shared<Vacant>();
 }

@@ -10,12 +10,16 @@
 namespace raft {
 namespace {
 
-constexpr const char* kAdviceWithoutPeers =
-    "; before any other remedy, start the others, with release 0.4 or later, and then this member if it has "
-    "exited";
-
 std::unexpected<Error> no_repair(ErrorCode code, std::string why) {
   return fail(code, "this member does not repair itself", std::move(why));
+}
+
+std::unexpected<Error> lack_of_peers(const char* why) {
+  auto refusal = no_repair(ErrorCode::kUnavailable, why);
+  refusal.error().what +=
+      "; before any other remedy, start the others, with release 0.4 or later, and then this member if it "
+      "has exited";
+  return refusal;
 }
 
 /// A repair of the state may find that the log is damaged too, and one of the log may be interrupted before
@@ -54,9 +58,7 @@ Result<RepairRecord> plan_for(const RepairFacts& facts, const Identity& owner, c
     });
   };
   if (!quorum_of(source.configuration, has_sound_log))
-    return no_repair(
-        ErrorCode::kUnavailable,
-        std::string("too few members with sound data respond for a majority") + kAdviceWithoutPeers);
+    return lack_of_peers("too few members with sound data respond for a majority");
   RepairRecord record{.number = facts.last.number + 1,
                       .time = facts.now,
                       .is_under_way = true,
@@ -104,10 +106,8 @@ Result<RepairRecord> plan_repair(const RepairFacts& facts) {
     const MemberInfo* const self = find_member(source->members, NodeId(owner.member));
     if (self != nullptr && facts.is_own(*self)) return plan_for(facts, owner, *source);
   }
-  return no_repair(ErrorCode::kUnavailable,
-                   has_source
-                       ? "the cluster has no member with its ID at its address"
-                       : std::string("no other member with sound data responds") + kAdviceWithoutPeers);
+  if (!has_source) return lack_of_peers("no other member with sound data responds");
+  return no_repair(ErrorCode::kUnavailable, "the cluster has no member with its ID at its address");
 }
 
 }  // namespace raft

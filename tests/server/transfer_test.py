@@ -47,14 +47,13 @@ class Transfer(unittest.TestCase):
         self.other, self.behind = (server for server in self.cluster.servers if server is not self.leader)
         wait_until(lambda: self.leader.metric("kvd_command_version") >= 8, "the command version is raised")
         self.behind.terminate()
-        self.values = {b"k%d" % n: os.urandom(100_000) for n in range(35)}
+        # A merge would replace the tables. Only generations of up to half a write buffer are merged, which is at most 5.5 MB.
+        self.values = {b"k%d" % n: os.urandom(100_000) for n in range(64)}
         with Api(self.leader.endpoint) as api:
             for key, value in self.values.items():
                 api.put(key, value, SECONDS)
             api.maintenance.Defragment(pb.DefragmentRequest(), timeout=SECONDS)  # seals the generation
             api.put(b"last", b"", SECONDS)
-        # Each member merges small generations in its own time, which replaces their tables.
-        wait_until(lambda: len(list(self.leader.states_dir.glob("*/generation-*"))) == 2, "only one generation is sealed")
 
     def check_catches_up(self):
         wait_until(lambda: contents(self.behind) == self.values, "the member has all data", 90)

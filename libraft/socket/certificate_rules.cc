@@ -70,7 +70,7 @@ std::string_view svid_fault(const X509* certificate) {
   const std::uint32_t usage = (flags & EXFLAG_KUSAGE) != 0 ? X509_get_key_usage(cached) : 0;
   if ((flags & EXFLAG_CA) != 0 || (usage & (KU_KEY_CERT_SIGN | KU_CRL_SIGN)) != 0)
     return "it is a signing certificate";
-  return is_workload_id(uris.front()) ? "" : "its SPIFFE ID is malformed";
+  return {};
 }
 
 bool is_sent_by_peer(const X509_STORE_CTX* verification, const X509* certificate) {
@@ -133,7 +133,11 @@ struct CertificateRules {
   [[nodiscard]] bool has_allowed_uri(const X509* certificate) const {
     std::vector<std::string> own = alternative_names(certificate, GEN_URI);
     if (!svid_fault(certificate).empty()) std::erase_if(own, is_spiffe_uri);
-    return std::ranges::find_first_of(uris, own, matches_uri) != uris.end();
+    // An ID that is listed in full cannot be mistaken for another one, whatever its form.
+    const auto allows = [](const std::string& entry, const std::string& uri) {
+      return matches_uri(entry, uri) && (entry == uri || !is_spiffe_uri(uri) || is_workload_id(uri));
+    };
+    return std::ranges::find_first_of(uris, own, allows) != uris.end();
   }
   [[nodiscard]] bool has_allowed_name(const X509* certificate) const {
     if (common_names.empty() && hosts.empty() && uris.empty()) return true;

@@ -56,11 +56,11 @@ class WorkloadIdentities(unittest.TestCase):
             server.kill()
         self.assertEqual("".join(server.sanitizer_reports() for server in self.files), "")
 
-    def start(self, *names: str) -> list:
+    def start(self, *names: str, flags: tuple = FLAGS) -> list:
         for name in names:
             first = self.authority.issue_for_uris(name, f"spiffe://test/kvd/{name}")
             files = ManagedFiles(self.directory / f"{name}-files", first, in_place=name != "b")
-            self.files[Server("kvd", name, self.directory / name, free_port(), free_port(), flags=FLAGS, tls=files.paths,
+            self.files[Server("kvd", name, self.directory / name, free_port(), free_port(), flags=flags, tls=files.paths,
                               tls_port=free_port())] = files
         for server in self.files:
             server.initial_cluster = ",".join(f"{one.name}=https://127.0.0.1:{one.peer_port}" for one in self.files)
@@ -107,6 +107,12 @@ class WorkloadIdentities(unittest.TestCase):
                           authority.issue("usage", f"URI:{uri}", "-addext", "keyUsage=digitalSignature,keyCertSign")):
                 self.assertIsNone(presented(port, files), files.certificate)
         server.wait_for_log("is not a valid SVID: it is a signing certificate")
+
+    def test_an_unusual_id_is_only_admitted_if_it_is_listed_in_full(self):
+        listed = ("spiffe://test", "spiffe://test:1/a", "spiffe://test/kvd/a%20b")
+        (server,) = self.start("a", flags=(f"--peer-cert-allowed-uri={MEMBERS},{','.join(listed)}",))
+        for uri in (*listed, "spiffe://test/kvd/a%2fb"):
+            self.assertEqual(bool(presented(server.peer_port, self.authority.issue_for_uris("unusual", uri))), uri in listed, uri)
 
     def test_files_are_loaded_while_nobody_connects(self):
         (server,) = self.start("a")

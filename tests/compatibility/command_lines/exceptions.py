@@ -106,6 +106,7 @@ def differs_only_in(pattern):
 
 OF_RELEASES = [
     Known("on a machine with saved contexts", says="is empty, so it is not clear which cluster|name of the context is empty"),
+    Known("credentials of one source for the cluster of another", says="is set, but the connection settings come from the context"),
     Known("`--discovery-srv` on the command line", r" (-d|--discovery-srv)[= ]", "dns lookup errors"),
     Known("`kvctl restore-keys \"\"`", "restore-keys", "all keys"),
     Known("under the name etcdctl, `put`", "etcdctl .*put", "standard input is empty"),

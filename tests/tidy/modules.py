@@ -42,7 +42,8 @@ MODULES = {
     "libkv/member": ("kv_member", ["kv_backup", "kv_client", "kv_directory", "kv_gateway", "kv_move", "raft_cluster"]),
     "tools/common": ("tools_common", ["raft_base", "kv_client", "kv_json", "kv_version"]),
     "tools/backups": ("tools_backups", ["kv_backup", "kv_etcd", "kv_member", "kv_salvage", "tools_common"]),
-    "tools/backups/service": ("tools_backup_service", ["tools_backups"]),
+    "tools/backups/service": ("tools_backup_service", ["tools_backup_steps"]),
+    "tools/backups/service/steps": ("tools_backup_steps", ["tools_backups"]),
 }
 # Further targets in the folders of modules, for code that goes into another shared library.
 PARTS = {"raft_socket_plain", "kv_rpc_tls_loader"}
@@ -70,7 +71,7 @@ EXTERNAL_LIBRARIES = {
     "crypt.h": "PkgConfig::CRYPT",
     "yaml-cpp/": "PkgConfig::YAML",
 }
-PURE = ("libraft/core/", "libraft/founding/", "libraft/membership/", "libraft/repair/", "libkv/mvcc/", "libkv/watch/", "libkv/lease/", "libkv/session/", "libkv/auth/", "libkv/machine/", "libraft/node/replica.")
+PURE = ("libraft/core/", "libraft/founding/", "libraft/membership/", "libraft/repair/", "libkv/mvcc/", "libkv/watch/", "libkv/lease/", "libkv/session/", "libkv/auth/", "libkv/machine/", "libraft/node/replica.", "tools/backups/service/steps/")
 IMPURE_INCLUDES = {
     "atomic", "barrier", "condition_variable", "ctime", "filesystem", "fstream", "future", "iostream", "latch",
     "mutex", "random", "semaphore", "shared_mutex", "stop_token", "thread", "time.h", "unistd.h", "pthread.h",
@@ -93,7 +94,7 @@ def module_of(path: str) -> str | None:
 def link_lists() -> dict:
     """Returns what each target links, according to its CMakeLists.txt."""
     lists = {}
-    for cmake in [*ROOT.glob("lib*/**/CMakeLists.txt"), *ROOT.glob("tools/*/CMakeLists.txt")]:
+    for cmake in [*ROOT.glob("lib*/**/CMakeLists.txt"), *ROOT.glob("tools/**/CMakeLists.txt")]:
         source = re.sub(r"#[^\n]*", "", cmake.read_text(encoding="utf-8"))
         for name, body in LINKS.findall(source):
             words = body.split()

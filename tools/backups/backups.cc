@@ -18,6 +18,7 @@
 #include "libkv/machine/states/state_directory.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/disk/disk_env.h"
+#include "tools/backups/inspection.h"
 #include "tools/backups/notes.h"
 #include "tools/backups/summary.h"
 #include "tools/common/cluster/id.h"
@@ -148,12 +149,19 @@ Outcome<Mark> add_piece(Backups& backups, const Piece& piece, const Mark& end, P
   return last;
 }
 
-/// Returns the time of the last entry of a backup, if the archive has it.
-std::optional<std::uint64_t> archived_time(const BackupDirectory& directory, const Backup& backup) {
-  const auto archive = Archive::open(directory.archive_of(history_of(backup)), backup.cluster);
-  const auto entry = archive ? archive->mark_at(raft::Index(backup.index)) : std::nullopt;
-  return entry ? std::optional(entry->time) : std::nullopt;
-}
+class DirectoryInspector final : public BackupInspector {
+ public:
+  explicit DirectoryInspector(Backups& backups) : backups_(backups) {}
+
+  Outcome<void> inspect(Backup& backup) override { return inspect_backup(*backups_.directory, backup); }
+  std::optional<std::uint64_t> archived_time(const Backup& backup) override {
+    return tools::archived_time(*backups_.directory, backup);
+  }
+  void note_damage(const std::string& subject) override { backups_.note_damage(subject); }
+
+ private:
+  Backups& backups_;
+};
 
 Outcome<std::string> fetch(Backups& backups, const Backup& backup, PrivateKey& key, const std::string& work) {
   std::string file = backups.remote ? work + "/" + backup_name(backup.time) : backup.path;
@@ -332,6 +340,12 @@ Outcome<std::unique_ptr<Input>> open_target(Input& snapshot, Target target, cons
   return state;
 }
 
+std::optional<std::uint64_t> archived_time(const BackupDirectory& directory, const Backup& backup) {
+  const auto archive = Archive::open(directory.archive_of(history_of(backup)), backup.cluster);
+  const auto entry = archive ? archive->mark_at(raft::Index(backup.index)) : std::nullopt;
+  return entry ? std::optional(entry->time) : std::nullopt;
+}
+
 Outcome<void> inspect_backup(const BackupDirectory& directory, Backup& backup) {
   TRY_ASSIGN(const SnapshotSummary found, verify_path(backup.path));
   backup.changed = found.newest_time;
@@ -389,15 +403,7 @@ Outcome<Backups> Backups::open(const std::string& location) {
     return backups;
   }
   TRY_ASSIGN(catalog, backups.remote.emplace(location).list());
-  const auto confirmed = noted_confirmation(backups.notes);
-  if (confirmed && newest_backup(catalog, history_of(*confirmed)) != nullptr)
-    catalog.confirmations.push_back(*confirmed);
-  // A damaged file without a replacement stays, so that a restore does not take an older state for the
-  // newest.
-  Catalog intact = catalog;
-  const Catalog damaged = take_files(intact, std::bind_front(&DamageNotes::has, DamageNotes(backups.notes)));
-  const std::vector<std::string> replaced = replaced_files(damaged, intact);
-  take_files(catalog, [&](const std::string& name) { return std::ranges::count(replaced, name) != 0; });
+  apply_notes(catalog, backups.notes);
   return backups;
 }
 
@@ -406,7 +412,7 @@ void Backups::note_damage(const std::string& subject) {
   DamageNotes::add(notes, subject);
 }
 
-Outcome<void> Backups::leave_out_damaged(std::optional<std::uint64_t> cutoff) {
+Outcome<void> Backups::leave_out_damaged() {
   if (const std::size_t cold = leave_out_cold(catalog); cold > 0)
     catalog.damage.push_back(std::to_string(cold) +
                              " files do not count, because they are in cold storage such as Glacier");
@@ -418,28 +424,8 @@ Outcome<void> Backups::leave_out_damaged(std::optional<std::uint64_t> cutoff) {
     return refuse(kExitData,
                   remote->place() + ": has damaged files that are not replaced yet, such as " + name);
   }
-  for (Outcome<void> all;;) {
-    const std::vector<std::string> expired = expired_files(catalog, cutoff.value_or(0));
-    Catalog kept = catalog;
-    std::erase_if(kept.backups,
-                  [&](const Backup& one) { return std::ranges::count(expired, one.path) != 0; });
-    std::set<std::string> needed;
-    for (Period period : periods_of(kept)) {
-      if (cutoff) period.first = 0;
-      needed.insert({first_backup(kept, period)->path, newest_backup(kept, history_of(period))->path});
-    }
-    const auto next = std::ranges::find_if(catalog.backups, [&](const Backup& one) {
-      // If its name is earlier than its last entry, its content shows whether a clock was wrong.
-      return !one.changed && (needed.contains(one.path) ||
-                              (!cutoff && archived_time(*directory, one) > one.time + kClockSlack));
-    });
-    if (next == catalog.backups.end()) return all;
-    if (const Outcome<void> intact = inspect_backup(*directory, *next); !intact) {
-      if (all) all = intact;
-      if (intact.error().exit == kExitData) note_damage(next->path);
-      catalog.backups.erase(next);
-    }
-  }
+  DirectoryInspector inspector(*this);
+  return inspect_needed_backups(catalog, inspector);
 }
 
 }  // namespace tools

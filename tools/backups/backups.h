@@ -58,6 +58,9 @@ Outcome<std::unique_ptr<Input>> read_from_backups(const std::string& location, c
 /// The same for the state of a snapshot at an earlier time.
 Outcome<std::unique_ptr<Input>> read_at_time(Input& snapshot, std::uint64_t time);
 
+/// Returns the time of the last entry of a backup, if the archive has it.
+std::optional<std::uint64_t> archived_time(const kv::backup::BackupDirectory& directory,
+                                           const kv::backup::Backup& backup);
 /// Reads all of a backup in `directory`, and sets `changed`. Fails with kExitData if it is damaged.
 Outcome<void> inspect_backup(const kv::backup::BackupDirectory& directory, kv::backup::Backup& backup);
 
@@ -69,12 +72,9 @@ struct Backups {
   /// Tells the service and the other commands that a file is damaged.
   void note_damage(const std::string& subject);
 
-  /// Inspects the newest backup of each history, and the first one of each period. With a `cutoff`, the
-  /// latter is only the one that replaces the expired backups. Leaves damaged ones out of the catalog, and
-  /// returns the first failure. Without a `cutoff`, also inspects those that are named earlier than their
-  /// last entry. Backups on a remote are not read, but its files in cold storage and those with noted damage
-  /// are left out.
-  Outcome<void> leave_out_damaged(std::optional<std::uint64_t> cutoff = {});
+  /// See inspect_needed_backups(). Backups on a remote are not read, but its files in cold storage and those
+  /// with noted damage are left out.
+  Outcome<void> leave_out_damaged();
 
   std::optional<Remote> remote;
   std::optional<kv::backup::BackupDirectory> directory;

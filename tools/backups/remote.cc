@@ -180,13 +180,8 @@ Outcome<void> PrivateKey::unpack(const std::string& file, const std::string& to)
 }
 
 Remote::Remote(std::string_view place)
-    : place_(place.substr(place.starts_with(kRemotePrefix) ? kRemotePrefix.size() : 0)) {
-  draw_new_writer();
-}
-
-void Remote::draw_new_writer() {
-  writer_ = std::random_device()();
-}
+    : place_(place.substr(place.starts_with(kRemotePrefix) ? kRemotePrefix.size() : 0)),
+      writer_(std::random_device()()) {}
 
 Outcome<std::string> Remote::rclone(const std::vector<std::string>& arguments,
                                     const std::vector<std::string>& names) const {

@@ -58,9 +58,6 @@ class Remote {
   [[nodiscard]] Outcome<kv::backup::Catalog> list() const;
   /// Whether all these files exist now, and are complete.
   [[nodiscard]] Outcome<bool> has_all(const std::vector<std::string>& names) const;
-  /// From now on, a file that is uploaded again gets a new name, because a stored file never changes. Not
-  /// during an upload.
-  void draw_new_writer();
   /// Receives the name and the file that is about to be stored under it.
   using BeforeSending = std::function<Outcome<void>(const std::string& name, const std::string& file)>;
   /// Uploads a file, and returns its name. It is first encrypted to `scratch`.
@@ -80,7 +77,7 @@ class Remote {
                                             const std::vector<std::string>& names = {}) const;
 
   std::string place_;
-  std::uint64_t writer_ = 0;  // on SFTP, the uploads of two members to one name would be mixed
+  std::uint64_t writer_;  // on SFTP, the uploads of two members to one name would be mixed
 };
 
 }  // namespace tools

@@ -16,10 +16,11 @@
 #include "tools/backups/backups.h"
 #include "tools/backups/service/configuration.h"
 #include "tools/backups/service/saving.h"
+#include "tools/backups/service/steps/uploader.h"
+#include "tools/backups/service/system/system_host.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
-#include "tools/kvsnap/steps.h"
 
 namespace tools::kvsnap {
 
@@ -69,7 +70,7 @@ Outcome<UploadJob> read_upload_job(const ParsedOptions& parsed) {
   UploadJob job{.interval = parsed.milliseconds("interval")};
   if (parsed.arguments().empty()) {
     TRY_ASSIGN(const BackupSettings settings, valid_machine_settings());
-    job = upload_job(settings);
+    job = upload_job(settings, days_to_keep(settings));
     job.remote_id = 0;
   } else {
     job.directory = parsed.arguments().front();
@@ -217,9 +218,9 @@ Outcome<void> upload(const ParsedOptions& parsed) {
   }
   TRY(begin_writing_to(job.directory));
   const Supervision supervision = supervision_by_hand(job.directory, job.remote_id != 0);
-  if (parsed.is_on("follow")) return keep_uploading(job, supervision);
+  if (parsed.is_on("follow")) return keep_uploading(system_host(), job, supervision);
   TRY(supervision.may_run());
-  TRY_ASSIGN(const std::uint64_t files, upload_once(job));
+  TRY_ASSIGN(const std::uint64_t files, upload_once(system_host(), job));
   std::cout << job.remote << ": " << files << " new files\n";
   return {};
 }

@@ -23,11 +23,13 @@
 #include "libraft/base/wall_clock.h"
 #include "tools/backups/confirmation.h"
 #include "tools/backups/input.h"
-#include "tools/backups/service/archiver.h"
+#include "tools/backups/service/configuration.h"
 #include "tools/backups/service/file_lock.h"
+#include "tools/backups/service/steps/archiver.h"
+#include "tools/backups/service/steps/schedule.h"
+#include "tools/backups/service/system/system_host.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
-#include "tools/kvsnap/steps.h"
 
 namespace tools::kvsnap {
 
@@ -112,7 +114,7 @@ class Service {
     for (;; idle()) {
       if (member_.identity()) act_as_service(settings_);
       Outcome<void> ready = lock();
-      if (ready) ready = announce_archive(settings_);
+      if (ready) ready = announce_archive(system_host(), settings_);
       if (ready || runs_once_ || ready.error().exit == kExitTemporary) return ready;
       // A member whose disk is full or read-only needs its backups all the more.
       if (member_.identity()) return {};
@@ -130,10 +132,12 @@ class Service {
     export_environment(settings_);
     auto earlier = read_service_record(member_.home());
     if (earlier && runs_once_) earlier->steps.clear();
-    recorder_.emplace(settings_, earlier);
+    recorder_.emplace(system_host(), settings_, days_to_record(settings_), earlier);
     std::cerr << "backing up " + settings_.data_dir + " to " + settings_.backup_dir +
                      (settings_.remote.empty() ? "" : " and " + settings_.remote) + "\n";
-    start_steps(settings_, *recorder_);
+    steps_ = start_steps(system_host(), settings_, *recorder_, [this](const std::string& history) {
+      return test_backups(settings_.backup_dir, history, "");
+    });
   }
 
   /// A file counts when it was read twice with the same result, because an editor may be writing it.
@@ -176,7 +180,7 @@ class Service {
   void end_if_decided() const {
     if (const auto failure = recorder_->first_failure()) end_service(refuse(*failure));
     const std::uint64_t now = raft::wall_clock_now();
-    const Report report = judge(read_report_input(settings_), now);
+    const Report report = judge(read_report_input(system_host(), settings_), now);
     for (const StepReport& one : report.steps) {
       if (one.state == StepState::kHung)
         end_service(refuse(kExitTimeout, std::string(step_name(one.step)) + ": has not finished in time"));
@@ -190,16 +194,10 @@ class Service {
   }
 
   void restart_if_hung() {
-    const ServiceRecord record = recorder_->record();
-    for (const auto& [step, one] : record.steps) {
-      if (one.deadline == 0 ||
-          record.written <= one.deadline + static_cast<std::uint64_t>(settings_.step_timeout.count()))
-        continue;
-      recorder_->finish(step,
-                        refuse(kExitTimeout, "was cancelled; if it needs more time, raise STEP_TIMEOUT"), 0);
-      static_cast<void>(tell_member());
-      restarter_.restart(std::string(step_name(step)) + ": hangs");
-    }
+    const std::optional<Step> hung = recorder_->cancel_hung();
+    if (!hung) return;
+    static_cast<void>(tell_member());
+    restarter_.restart(std::string(step_name(*hung)) + ": hangs");
   }
 
   void warn_if_new(const std::string& text) {
@@ -217,6 +215,7 @@ class Service {
   BackupSettings last_read_;
   FileLock lock_;
   std::optional<StepRecorder> recorder_;
+  std::vector<std::unique_ptr<Runner::Job>> steps_;
   std::string last_warning_;
 };
 

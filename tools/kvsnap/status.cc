@@ -13,7 +13,11 @@
 #include "tools/backups/input.h"
 #include "tools/backups/notes.h"
 #include "tools/backups/service/configuration.h"
-#include "tools/backups/service/upload_progress.h"
+#include "tools/backups/service/steps/read_back.h"
+#include "tools/backups/service/steps/schedule.h"
+#include "tools/backups/service/steps/upload_progress.h"
+#include "tools/backups/service/steps/uploader.h"
+#include "tools/backups/service/system/system_host.h"
 #include "tools/backups/summary.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/format.h"
@@ -21,7 +25,6 @@
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvsnap/commands.h"
-#include "tools/kvsnap/steps.h"
 
 namespace tools::kvsnap {
 
@@ -61,7 +64,7 @@ Outcome<Question> read_question(const ParsedOptions& parsed) {
   } else {
     question.location = parsed.arguments().front();
     settings = settings_of_directory(question.location);
-    question.has_service = settings && read_report_input(*settings).service;
+    question.has_service = settings && read_report_input(system_host(), *settings).service;
     if (settings && !settings->asks_for_backups() && !question.has_service) settings.reset();
   }
   if (question.has_service) question.loss_max = settings->max_loss;
@@ -105,7 +108,7 @@ Risk assess(const Backups& backups, const History& history, const std::optional<
   risk.loss_max = catalog.pieces.empty() ? milliseconds(kLossWithoutArchive) : milliseconds(kLossWithArchive);
   if (question.loss_max) risk.loss_max = *question.loss_max;
   if (backups.remote) return risk;
-  const auto uploaded = uploaded_until(*backups.directory, history, question.settings);
+  const auto uploaded = uploaded_until(system_host(), backups.directory->root(), history, question.settings);
   risk.has_remote = uploaded.has_value();
   if (period && uploaded > 0U && catalog.is_past(*uploaded)) {
     // Without an archiver, the time of the upload stands still although nothing is missing.
@@ -113,7 +116,7 @@ Risk assess(const Backups& backups, const History& history, const std::optional<
   }
   // Single commands are started one after the other, so a new REMOTE has this long to get its uploader.
   if (question.settings && !question.has_service) {
-    const std::string work = upload_directory(*backups.directory, question.settings->remote);
+    const std::string work = upload_directory(backups.directory->root(), question.settings->remote);
     const std::uint64_t configured = file_state(settings_path()).written;
     risk.awaits_uploader = file_state(work) == FileState() && configured <= now &&
                            since(configured) < std::min<milliseconds>(risk.loss_max, kLossWithArchive);
@@ -226,7 +229,7 @@ Outcome<Backups> open_for_status(const Question& question, Outcome<void>& result
 }
 
 void add_report(const Question& question, Assessment& found) {
-  const ReportInput input = read_report_input(*question.settings);
+  const ReportInput input = read_report_input(system_host(), *question.settings);
   const std::uint64_t now = raft::wall_clock_now();
   Report report = judge(input, now);
   report.max_loss = found.risk.loss_max;
@@ -385,7 +388,7 @@ Outcome<void> test_restore(const ParsedOptions& parsed) {
   if (!restored && restored.error().exit == kExitData && question.has_service)
     DamageNotes::add(location, restored.error().text);
   if (!restored) return restored;
-  if (tests_remote && identity.empty()) remote = read_back(*question.settings);
+  if (tests_remote && identity.empty()) remote = read_back(system_host(), *question.settings);
   return remote ? found.files : remote;
 }
 

@@ -8,9 +8,10 @@
 #include "libraft/base/checksum.h"
 #include "tools/backups/input.h"
 #include "tools/backups/place.h"
-#include "tools/backups/service/archiver.h"
 #include "tools/backups/service/configuration.h"
 #include "tools/backups/service/destination.h"
+#include "tools/backups/service/steps/archiver.h"
+#include "tools/backups/service/system/system_host.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/kvwal/commands.h"
 #include "tools/kvwal/source.h"
@@ -42,9 +43,9 @@ Outcome<void> archive(const ParsedOptions& parsed) {
   TRY(begin_writing_to(to, job.data_dir));
   if (is_work_of_service) {
     job.id = kv::backup::archive_id(*settings);
-    if (const auto told = announce_archive(*settings); !told) print_warning(told.error().text);
+    if (const auto told = announce_archive(system_host(), *settings); !told) print_warning(told.error().text);
   }
-  return archive_log(job, supervision);
+  return archive_log(system_host(), job, supervision);
 }
 
 }  // namespace tools::kvwal

@@ -2,16 +2,13 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 
-#include "libkv/backup/settings.h"
+#include "tools/backups/service/steps/host.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools {
-
-using BackupSettings = kv::backup::Settings;
 
 /// Prints the warnings. Fails with kExitConfig, and names all errors.
 Outcome<void> check_settings(const BackupSettings& settings);
@@ -39,15 +36,6 @@ Outcome<void> check_backup_dir(const BackupSettings& settings);
 /// that root leaves no files that the service cannot use. `data_dir` is the source, or empty.
 Outcome<void> begin_writing_to(const std::string& directory, const std::string& data_dir = "");
 
-/// Connects a step that runs for ever with whoever has started it.
-struct Supervision {
-  /// Returns the settings that name the remote; nothing if every remote counts.
-  std::function<std::optional<BackupSettings>()> settings;
-  /// Called before each round. The step ends with its failure.
-  std::function<Outcome<void>()> may_run;
-  /// Called after each round, with a failure after which the step goes on.
-  std::function<void(const Outcome<void>&)> finished_round;
-};
 /// For a command with --follow. If it does the work of the service, it ends as soon as that runs.
 Supervision supervision_by_hand(const std::string& directory, bool is_work_of_service);
 

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/backups/service/steps/host.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools {
@@ -13,8 +14,6 @@ namespace tools {
 /// Returns an absolute path without symbolic links. It need not exist.
 std::string resolved_path(const std::string& path);
 
-/// The device and the inode; zeros if there is no such file.
-using FileId = std::pair<std::uint64_t, std::uint64_t>;
 FileId file_id(const std::string& path);
 
 /// Returns the mount point of the file system that has `path`, or on which it would be created.

@@ -2,7 +2,6 @@
 
 #include <unistd.h>
 
-#include <cerrno>
 #include <memory>
 #include <system_error>
 #include <thread>
@@ -10,11 +9,11 @@
 
 #include "libkv/backup/backup_directory.h"
 #include "libraft/base/durable_file.h"
-#include "libraft/base/system_error.h"
 #include "libraft/base/wall_clock.h"
-#include "tools/backups/backups.h"
 #include "tools/backups/confirmation.h"
 #include "tools/backups/input.h"
+#include "tools/backups/service/steps/pruning.h"
+#include "tools/backups/service/system/system_host.h"
 #include "tools/backups/summary.h"
 #include "tools/common/files/atomic_file.h"
 #include "tools/common/files/scratch_directory.h"
@@ -90,10 +89,6 @@ Outcome<void> write_backup(const SaveJob& job, kv::Confirmation& confirmed, std:
 
 }  // namespace
 
-bool names_lack_of_room(const std::string& error) {
-  return error.contains(raft::kNoSpaceText) || error.contains(raft::kNoQuotaText);
-}
-
 Outcome<void> save_backup(const SaveJob& job, std::ostream& out) {
   kv::Confirmation confirmed;
   Outcome<void> saved = write_backup(job, confirmed, out);
@@ -107,22 +102,10 @@ Outcome<void> save_backup(const SaveJob& job, std::ostream& out) {
 
 Outcome<std::size_t> prune_directory(const std::string& directory, std::uint64_t keep_days,
                                      std::optional<std::uint64_t> cluster, std::ostream& out) {
-  TRY_ASSIGN(Backups backups, Backups::open(directory));
-  if (backups.remote) return refuse_usage("kvsnap upload --keep-days deletes the expired files of a remote");
-  remove_abandoned_scratch(directory);
-  for (const Unfinished& one : backups.catalog.unfinished) remove_abandoned(Leftover::kFile, one.path);
-  const auto own_files = [&] { return cluster ? part_of(backups.catalog, *cluster) : backups.catalog; };
-  const std::uint64_t cutoff = expiry_cutoff(own_files(), keep_days);
-  Outcome<void> intact = backups.leave_out_damaged(cutoff);
-  const std::vector<std::string> expired = expired_files(own_files(), cutoff);
-  for (const std::string& path : expired) {
-    if (::unlink(path.c_str()) != 0 && errno != ENOENT) return refuse_errno(kExitIo, path);
-    out << path + ": deleted\n";
-  }
-  if (!intact && intact.error().exit == kExitData)
-    intact.error().text += "; to end this error, move the file out of " + directory;
-  if (!intact) return refuse(intact.error());
-  return expired.size();
+  if (is_remote(directory))
+    return refuse_usage("kvsnap upload --keep-days deletes the expired files of a remote");
+  return prune_folder(*system_host().folder(directory), keep_days, cluster,
+                      [&out](const std::string& line) { out << line + "\n"; });
 }
 
 }  // namespace tools

@@ -20,14 +20,10 @@ struct SaveJob {
   std::chrono::milliseconds timeout = std::chrono::seconds(10);  ///< for the member's confirmation
 };
 
-/// Whether an error message says that a disk is full, or a quota is exceeded.
-bool names_lack_of_room(const std::string& error);
-
 /// Saves and verifies the state of a member that confirms that it is current. Names the files on `out`.
 Outcome<void> save_backup(const SaveJob& job, std::ostream& out);
 
-/// Without a cluster, the files of all are pruned. Returns how many were deleted, and names them on `out`.
-/// Fails with kExitData, after pruning, if a backup that is needed is damaged.
+/// See prune_folder().
 Outcome<std::size_t> prune_directory(const std::string& directory, std::uint64_t keep_days,
                                      std::optional<std::uint64_t> cluster, std::ostream& out);
 

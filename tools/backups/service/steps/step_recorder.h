@@ -9,7 +9,7 @@
 #include <string>
 
 #include "libkv/backup/service_record.h"
-#include "tools/backups/service/configuration.h"
+#include "tools/backups/service/steps/host.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools {
@@ -20,13 +20,17 @@ class StepRecorder {
   using Step = kv::backup::Step;
 
   /// Keeps what the `earlier` record says about the same destinations, so a restart hides no failure.
-  StepRecorder(const BackupSettings& settings, const std::optional<kv::backup::ServiceRecord>& earlier);
+  StepRecorder(BackupHost& host, const BackupSettings& settings, std::uint64_t keep_days,
+               const std::optional<kv::backup::ServiceRecord>& earlier);
 
   /// The step counts as hung unless it ends, or this is called again, within `limit`.
   void begin(Step step, std::chrono::milliseconds limit);
   /// Ends an attempt that had nothing to do.
   void skip(Step step);
   void finish(Step step, const Outcome<void>& result, std::uint64_t time);
+  /// Returns a step that has hung for STEP_TIMEOUT, and records that it was cancelled. The service must then
+  /// start again.
+  std::optional<Step> cancel_hung();
   void set_mount(const std::string& mount);
   void set_remote_mount(const std::string& mount);
 
@@ -35,10 +39,12 @@ class StepRecorder {
   [[nodiscard]] std::optional<Failure> first_failure() const;
 
  private:
+  BackupHost& host_;
+  const std::chrono::milliseconds step_timeout_;
   std::map<Step, std::chrono::milliseconds> overdue_after_;
   mutable std::mutex mutex_;  // guards the following fields
   kv::backup::ServiceRecord record_;
-  std::map<Step, std::chrono::steady_clock::time_point> next_warning_;
+  std::map<Step, Runner::Instant> next_warning_;
   std::optional<Failure> first_failure_;
 };
 

@@ -3,16 +3,12 @@
 #pragma once
 
 #include <atomic>
-#include <chrono>
 #include <cstdint>
-#include <future>
 #include <map>
 #include <string>
 #include <utility>
 
-#include "libkv/backup/archive.h"
-#include "tools/backups/notes.h"
-#include "tools/common/cli/outcome.h"
+#include "tools/backups/service/steps/host.h"
 
 namespace tools {
 
@@ -23,12 +19,12 @@ struct ArchivePlaces {
 };
 
 /// Saves a backup, unless there is one from which the archive continues to entry `last`.
-Outcome<void> ensure_base_backup(const ArchivePlaces& places, std::uint64_t last);
+Outcome<void> ensure_base_backup(BackupHost& host, const ArchivePlaces& places, std::uint64_t last);
 
 /// Does that in the background, so that the archiver goes on. Thread: one.
 class BaseBackups {
  public:
-  explicit BaseBackups(ArchivePlaces places) : places_(std::move(places)) {}
+  BaseBackups(BackupHost& host, ArchivePlaces places) : host_(host), places_(std::move(places)) {}
 
   /// `last` is the newest archived entry, and `gaps` the number of gaps so far. Returns whether the newest
   /// entries are known to be restorable.
@@ -39,16 +35,17 @@ class BaseBackups {
   /// Whether a file was deleted, overwritten or found to be damaged since the last call.
   bool has_lost_files();
 
+  BackupHost& host_;
   const ArchivePlaces places_;
-  std::chrono::steady_clock::time_point began_;  // the last check
-  std::chrono::steady_clock::time_point next_check_;
+  Runner::Instant began_;  // the last check
+  Runner::Instant next_check_;
   std::size_t gaps_ = 0;  // when the last check began
   std::map<std::string, kv::backup::FileState> files_;
   DamageNotes damage_;
   bool doubts_backup_ = false;  // so the next check reads all of it
   Outcome<void> last_attempt_;
   std::atomic<bool> has_base_ = false;
-  std::future<Outcome<void>> running_;  // last, because its thread uses the other fields
+  Background<Outcome<void>> running_{host_};
 };
 
 }  // namespace tools

@@ -1,10 +1,5 @@
-#include "tools/backups/service/step_recorder.h"
+#include "tools/backups/service/steps/step_recorder.h"
 
-#include <iostream>
-
-#include "libkv/backup/report.h"
-#include "libraft/base/wall_clock.h"
-#include "tools/backups/input.h"
 #include "tools/common/output/text.h"
 
 namespace tools {
@@ -21,13 +16,16 @@ std::uint64_t time_after(std::uint64_t time, std::chrono::milliseconds duration)
 
 }  // namespace
 
-StepRecorder::StepRecorder(const BackupSettings& settings, const std::optional<ServiceRecord>& earlier)
-    : overdue_after_{{Step::kSave, settings.backup_interval + settings.step_timeout},
+StepRecorder::StepRecorder(BackupHost& host, const BackupSettings& settings, std::uint64_t keep_days,
+                           const std::optional<ServiceRecord>& earlier)
+    : host_(host),
+      step_timeout_(settings.step_timeout),
+      overdue_after_{{Step::kSave, settings.backup_interval + settings.step_timeout},
                      {Step::kTest, settings.test_interval + settings.step_timeout}},
       record_{.archive = archive_id(settings),
               .remote = remote_id(settings),
               .max_loss = static_cast<std::uint64_t>(settings.max_loss.count()),
-              .keep_days = days_to_record(settings)} {
+              .keep_days = keep_days} {
   if (earlier && earlier->remote == record_.remote) record_.remote_mount = earlier->remote_mount;
   if (earlier && earlier->archive == record_.archive) {
     record_.mount = earlier->mount;
@@ -40,13 +38,13 @@ StepRecorder::StepRecorder(const BackupSettings& settings, const std::optional<S
   for (const auto& [step, duration] : overdue_after_) {
     StepRecord& one = record_.steps[step];
     if (one.succeeded != 0) one.due = time_after(one.succeeded, duration);
-    if (one.due == 0) one.due = time_after(raft::wall_clock_now(), settings.step_timeout);
+    if (one.due == 0) one.due = time_after(host_.wall_time(), settings.step_timeout);
   }
 }
 
 void StepRecorder::begin(Step step, std::chrono::milliseconds limit) {
   const std::lock_guard lock(mutex_);
-  record_.steps[step].deadline = time_after(raft::wall_clock_now(), limit);
+  record_.steps[step].deadline = time_after(host_.wall_time(), limit);
 }
 
 void StepRecorder::skip(Step step) {
@@ -59,7 +57,7 @@ void StepRecorder::finish(Step step, const Outcome<void>& result, std::uint64_t 
   const std::lock_guard lock(mutex_);
   StepRecord& one = record_.steps[step];
   if (result) {
-    if (next_warning_.erase(step) != 0) std::cerr << name + ": works again\n";
+    if (next_warning_.erase(step) != 0) host_.inform(name + ": works again");
     one = {.succeeded = time,
            .due = overdue_after_.contains(step) ? time_after(time, overdue_after_.at(step)) : 0};
     return;
@@ -67,10 +65,20 @@ void StepRecorder::finish(Step step, const Outcome<void>& result, std::uint64_t 
   one.deadline = 0;
   one.error = result.error().text.empty() ? "has failed" : result.error().text;
   if (!first_failure_) first_failure_ = Failure{result.error().exit, name + ": " + one.error};
-  if (const auto now = std::chrono::steady_clock::now(); now >= next_warning_[step]) {
+  if (const auto now = host_.now(); now >= next_warning_[step]) {
     next_warning_[step] = now + kRepeatWarningAfter;
-    print_warning(name + ": " + printable_text(one.error));
+    host_.warn(name + ": " + printable_text(one.error));
   }
+}
+
+std::optional<Step> StepRecorder::cancel_hung() {
+  const ServiceRecord now = record();
+  for (const auto& [step, one] : now.steps) {
+    if (one.deadline == 0 || now.written <= time_after(one.deadline, step_timeout_)) continue;
+    finish(step, refuse(kExitTimeout, "was cancelled; if it needs more time, raise STEP_TIMEOUT"), 0);
+    return step;
+  }
+  return std::nullopt;
 }
 
 void StepRecorder::set_mount(const std::string& mount) {
@@ -86,7 +94,7 @@ void StepRecorder::set_remote_mount(const std::string& mount) {
 ServiceRecord StepRecorder::record() const {
   const std::lock_guard lock(mutex_);
   ServiceRecord record = record_;
-  record.written = raft::wall_clock_now();
+  record.written = host_.wall_time();
   return record;
 }
 

@@ -1,4 +1,4 @@
-#include "tools/backups/service/sent_checksums.h"
+#include "tools/backups/service/system/sent_checksums.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

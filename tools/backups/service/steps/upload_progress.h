@@ -6,24 +6,20 @@
 #include <optional>
 #include <string>
 
-#include "libkv/backup/backup_directory.h"
-#include "tools/backups/notes.h"
-#include "tools/backups/service/configuration.h"
-#include "tools/common/cli/outcome.h"
+#include "tools/backups/service/steps/host.h"
 
 namespace tools {
 
-/// In a work directory: the uploader's lock, and its note.
-inline constexpr const char* kUploadLockFile = "/lock";
+/// In a work directory: the uploader's note.
 inline constexpr const char* kUploadNoteFile = "/complete";
 
 /// `remote_id` is that of the settings, or 0 for a remote that is not configured.
-Outcome<void> note_uploaded(const std::string& work, const kv::backup::History& history, std::uint64_t until,
-                            std::uint64_t remote_id);
+Outcome<void> note_uploaded(BackupHost& host, const std::string& work, const kv::backup::History& history,
+                            std::uint64_t until, std::uint64_t remote_id);
 
 /// Returns up to when the configured remote has all writes of a history: 0 if that is not proven, nothing if
 /// there is no remote. Without settings, the slowest running uploader counts, or else the one that ran last.
-std::optional<std::uint64_t> uploaded_until(const kv::backup::BackupDirectory& directory,
+std::optional<std::uint64_t> uploaded_until(BackupHost& host, const std::string& root,
                                             const kv::backup::History& history,
                                             const std::optional<BackupSettings>& settings);
 

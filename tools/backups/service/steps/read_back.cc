@@ -1,25 +1,15 @@
-// The test of a remote without the private key.
+#include "tools/backups/service/steps/read_back.h"
+
 #include <algorithm>
-#include <chrono>
-#include <fstream>
-#include <iostream>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "libkv/backup/remote_plan.h"
-#include "libkv/directory/backup_notes.h"
-#include "tools/backups/backups.h"
-#include "tools/backups/notes.h"
-#include "tools/backups/service/destination.h"
-#include "tools/backups/service/sent_checksums.h"
-#include "tools/backups/summary.h"
-#include "tools/common/files/scratch_directory.h"
+#include "tools/backups/service/steps/uploader.h"
 #include "tools/common/output/text.h"
-#include "tools/kvsnap/steps.h"
 
-namespace tools::kvsnap {
+namespace tools {
 
 using namespace kv::backup;
 
@@ -41,41 +31,29 @@ struct RemoteFile {
   std::string name;
 };
 
-bool has_header_of_age(const std::string& path) {
-  constexpr std::string_view kHeader = "age-encryption.org/";
-  std::string found(kHeader.size(), '\0');
-  std::ifstream(path, std::ios::binary).read(found.data(), std::ssize(found));
-  return found == kHeader;
-}
-
 /// Compares files on a remote with what was sent, and notes the damaged ones. Thread: one.
 class RemoteChecker {
  public:
-  explicit RemoteChecker(const BackupSettings& settings) : settings_(settings) {}
+  RemoteChecker(BackupHost& host, RemoteCopy& remote, std::string work, Runner::Instant deadline)
+      : host_(host), remote_(remote), work_(std::move(work)), deadline_(deadline) {}
 
   /// Skips files that are gone, unless they are required: they may have been merged or pruned meanwhile.
   Outcome<void> check(const std::vector<RemoteFile>& files, const std::string& required = "") {
-    ScratchDirectory scratch;
-    TRY(scratch.create_in(settings_.backup_dir, "test"));
+    using enum RemoteCopy::Verdict;
     std::vector<std::string> names(files.size());
     std::ranges::transform(files, names.begin(), &RemoteFile::name);
-    TRY(remote_.download(names, scratch.path()));
-    for (const RemoteFile& file : files) {
-      const std::string path = scratch.path() + "/" + file.name;
-      if (file_id(path) == FileId()) {
-        if (file.name == required)
-          return refuse(kExitData, remote_.place() + ": " + required + " is listed, but cannot be read");
-        continue;
-      }
-      bytes_ += file_state(path).bytes;
-      if (is_intact(file, path)) {
-        // Without a checksum, a test with the key knows better.
-        if (sent_.knows(file.name)) DamageNotes::remove(work_, file.name);
-        continue;
-      }
-      DamageNotes::add(work_, file.name);
-      print_warning(remote_.place() + ": " + file.name + " is damaged");
-      damaged_.push_back(file.name);
+    TRY_ASSIGN(const auto checked, remote_.check(names));
+    for (std::size_t i = 0; i < names.size(); ++i) {
+      const auto [verdict, bytes] = checked[i];
+      if (verdict == kGone && names[i] == required)
+        return refuse(kExitData, remote_.place() + ": " + required + " is listed, but cannot be read");
+      bytes_ += bytes;
+      // Without a checksum, a test with the key knows better.
+      if (verdict == kIntact) DamageNotes::remove(work_, names[i], host_.notes());
+      if (verdict != kDamaged) continue;
+      DamageNotes::add(work_, names[i], host_.notes());
+      host_.warn(remote_.place() + ": " + names[i] + " is damaged");
+      damaged_.push_back(names[i]);
     }
     return {};
   }
@@ -83,7 +61,7 @@ class RemoteChecker {
   /// Continues where the last test has stopped.
   Outcome<void> check_next_share(std::vector<RemoteFile> files, std::uint64_t cluster) {
     std::ranges::sort(files, {}, &RemoteFile::index);
-    if (const auto note = kv::read_note(work_ + kTestedNote, 2); note && (*note)[0] == cluster)
+    if (const auto note = host_.notes().read(work_ + kTestedNote, 2); note && (*note)[0] == cluster)
       std::ranges::rotate(files, std::ranges::upper_bound(files, (*note)[1], {}, &RemoteFile::index));
     const std::uint64_t enough_bytes = bytes_ + kOlderBytesMin;
     std::vector<RemoteFile> batch;
@@ -94,10 +72,8 @@ class RemoteChecker {
       TRY(check(std::exchange(batch, {})));
       // The note could not tell apart files with the same last entry.
       if (done < files.size() && files[done].index == index) continue;
-      static_cast<void>(kv::write_note(work_ + kTestedNote, {cluster, index}));
-      if ((2 * done >= files.size() && bytes_ >= enough_bytes) ||
-          std::chrono::steady_clock::now() >= deadline_)
-        break;
+      static_cast<void>(host_.notes().write(work_ + kTestedNote, {cluster, index}));
+      if ((2 * done >= files.size() && bytes_ >= enough_bytes) || host_.now() >= deadline_) break;
     }
     return {};
   }
@@ -105,18 +81,10 @@ class RemoteChecker {
   [[nodiscard]] const std::vector<std::string>& damaged() const { return damaged_; }
 
  private:
-  [[nodiscard]] bool is_intact(const RemoteFile& file, const std::string& path) const {
-    if (sent_.knows(file.name)) return sent_.matches(file.name, path);
-    if (file.name.ends_with(kEncryptedSuffix)) return has_header_of_age(path);
-    return !file.is_backup || verify_path(path).has_value();
-  }
-
-  const BackupSettings& settings_;
-  const Remote remote_{settings_.remote};
-  const std::string work_ = upload_directory(BackupDirectory(settings_.backup_dir), settings_.remote);
-  const SentChecksums sent_{work_};
-  const std::chrono::steady_clock::time_point deadline_ =
-      std::chrono::steady_clock::now() + settings_.step_timeout / kOlderTimeDivisor;
+  BackupHost& host_;
+  RemoteCopy& remote_;
+  const std::string work_;
+  const Runner::Instant deadline_;
   std::uint64_t bytes_ = 0;
   std::vector<std::string> damaged_;
 };
@@ -132,35 +100,39 @@ std::vector<RemoteFile> remote_files(const Catalog& catalog) {
 
 }  // namespace
 
-Outcome<void> read_back(const BackupSettings& settings, bool skips_noted) {
-  const std::string place = Remote(settings.remote).place();
-  TRY_ASSIGN(const Recipients recipients, Recipients::read(upload_job(settings).recipients));
-  TRY_ASSIGN(const Backups backups, Backups::open(std::string(kRemotePrefix) + place));
-  const std::uint64_t cluster = newest_history(BackupDirectory(settings.backup_dir).read_backups()).cluster;
-  const History history = newest_history(part_of(backups.catalog, cluster, std::nullopt, recipients.id()));
-  Catalog older = part_of(backups.catalog, cluster, history.branch, recipients.id());
+Outcome<void> read_back(BackupHost& host, const BackupSettings& settings, bool skips_noted) {
+  const auto folder = host.folder(settings.backup_dir);
+  const auto remote = host.remote(settings.remote, folder->root());
+  const std::string place = remote->place();
+  const std::string work = upload_directory(folder->root(), settings.remote);
+  TRY_ASSIGN(const Recipients recipients, host.read_keys(upload_job(settings).recipients));
+  TRY_ASSIGN(Catalog catalog, remote->list());
+  apply_notes(catalog, work, host.notes());
+  const std::uint64_t cluster = newest_history(folder->read_backups()).cluster;
+  const History history = newest_history(part_of(catalog, cluster, std::nullopt, recipients.id()));
+  Catalog older = part_of(catalog, cluster, history.branch, recipients.id());
   const Backup* const backup = newest_backup(older, history);
   if (backup == nullptr)
     return refuse(kExitNoInput, place + ": has no backup of cluster " + id_text(cluster) + " for ENCRYPT_TO");
-  if (const auto chosen = check_chosen(backups.catalog, history); !chosen)
+  if (const auto chosen = check_chosen(catalog, history); !chosen)
     return refuse(kExitData, place + ": " + chosen.error().text());
   const std::vector<RemoteFile> newest = remote_files(
       {.backups = {*backup}, .pieces = choose_pieces(older.pieces, backup->index, std::nullopt)});
-  const DamageNotes noted(upload_directory(BackupDirectory(settings.backup_dir), settings.remote));
+  const DamageNotes noted(work, host.notes());
   take_files(older, [&](const std::string& name) {
     return std::ranges::count(newest, name, &RemoteFile::name) != 0 || (skips_noted && noted.has(name));
   });
   leave_out_cold(older);
-  RemoteChecker checker(settings);
+  RemoteChecker checker(host, *remote, work, host.now() + settings.step_timeout / kOlderTimeDivisor);
   TRY(checker.check(newest, newest.front().name));
   TRY(checker.check_next_share(remote_files(older), cluster));
   if (!checker.damaged().empty())
     return refuse(kExitData, place + ": has damaged files, such as " + checker.damaged().front() +
                                  "; the service sends them again");
-  std::cout << place + ": OK, the newest backup was read back with its log" +
-                   (recipients.encrypts() ? "; to test the key as well, run: kvsnap test --identity FILE\n"
-                                          : "\n");
+  host.print_result(
+      place + ": OK, the newest backup was read back with its log" +
+      (recipients.encrypts() ? "; to test the key as well, run: kvsnap test --identity FILE" : ""));
   return {};
 }
 
-}  // namespace tools::kvsnap
+}  // namespace tools

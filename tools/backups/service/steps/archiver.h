@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "tools/backups/service/configuration.h"
+#include "tools/backups/service/steps/host.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools {
@@ -19,10 +19,10 @@ struct ArchiveJob {
 
 /// If the job follows the log, this only returns with a failure, for example when another cluster has taken
 /// the place of this one.
-Outcome<void> archive_log(const ArchiveJob& job, const Supervision& supervision);
+Outcome<void> archive_log(BackupHost& host, const ArchiveJob& job, const Supervision& supervision);
 
 /// Tells the member that nothing is proven yet for the configured archive, and removes the reports for other
 /// ones. An archiver that is still running writes its report again.
-Outcome<void> announce_archive(const BackupSettings& settings);
+Outcome<void> announce_archive(BackupHost& host, const BackupSettings& settings);
 
 }  // namespace tools

@@ -1,0 +1,101 @@
+#include "tools/backups/service/steps/remote_tidier.h"
+
+#include <algorithm>
+#include <chrono>
+#include <iterator>
+#include <utility>
+
+#include "libkv/backup/remote_plan.h"
+
+namespace tools {
+
+using namespace kv::backup;
+
+namespace {
+
+/// The pieces of so many intervals become one.
+constexpr int kRoundsPerMerge = 60;
+constexpr std::chrono::hours kDeleteAgainAfter{1};
+
+}  // namespace
+
+void RemoteTidier::start(const Sender& sender, const RemoteView& view, const MarkerPlan& markers) {
+  // A file only replaces others when a listing has shown it.
+  task_.start([this, sender, markers, listed = view.listed(sender.own.cluster),
+               damaged = part_of(view.damaged(), sender.own.cluster)] {
+    if (const auto marked = sender.send(markers); !marked)
+      host_.warn_rarely("marker", marked.error().text + "; it is tried again");
+    delete_obsolete(sender, listed, damaged, markers.obsolete);
+    return merge(sender);
+  });
+}
+
+void RemoteTidier::start_deleting_damaged(const Sender& sender, const RemoteView& view) {
+  const Catalog damaged{.pieces = part_of(view.damaged(), sender.own.cluster).pieces};
+  Catalog files = part_of(view.stored(), sender.own.cluster);
+  std::vector<std::string> names = replaced_files(damaged, files);
+  append_files(files, damaged);
+  task_.start([this, remote = sender.remote, all = std::move(files), replaced = std::move(names)] {
+    delete_replaced(*remote, all, replaced);
+    return false;
+  });
+}
+
+void RemoteTidier::delete_obsolete(const Sender& sender, Catalog listed, const Catalog& damaged,
+                                   std::vector<std::string> markers) {
+  // Damaged files without a replacement expire like incomplete ones.
+  for (const Backup& one : damaged.backups) listed.unfinished.push_back({one.cluster, one.time, one.path});
+  for (const Piece& one : damaged.pieces) listed.unfinished.push_back({one.cluster, one.written, one.path});
+  std::vector<std::string> names =
+      merged_files(part_of(listed, sender.own.cluster, sender.branch, sender.recipients.id()));
+  if (job_.keep_days)
+    std::ranges::copy(expired_files(listed, expiry_cutoff(listed, *job_.keep_days)),
+                      std::back_inserter(names));
+  std::ranges::move(markers, std::back_inserter(names));
+  for (const std::string& name : replaced_files(damaged, listed)) {
+    if (std::ranges::count(names, name) == 0) names.push_back(name);
+  }
+  append_files(listed, damaged);
+  delete_replaced(*sender.remote, listed, names);
+}
+
+void RemoteTidier::delete_replaced(RemoteCopy& remote, const Catalog& listed,
+                                   const std::vector<std::string>& names) {
+  if (names.empty() || (deletion_refused_ && host_.now() <= *deletion_refused_ + kDeleteAgainAfter)) return;
+  // The listing is no proof that they are still there. A remote has no transactions, so a loss during the
+  // deletion can only be repaired.
+  const std::vector<std::string> replacements = replacements_of(listed, names);
+  const auto are_replaced = [&] {
+    const Outcome<bool> found = remote.has_all(replacements);
+    if (!found) host_.warn_rarely("check", found.error().text + "; it is tried again");
+    if (found && !*found) has_lost_files_ = true;
+    return found.value_or(false);
+  };
+  if (!are_replaced()) return;
+  // One request shows whether the key may delete.
+  auto deleted = remote.remove({names.front()});
+  if (deleted && are_replaced() && names.size() > 1) {
+    deleted = remote.remove({names.begin() + 1, names.end()});
+    are_replaced();
+  }
+  deletion_refused_ = deleted ? std::nullopt : std::optional(host_.now());
+  if (!deleted) {
+    host_.warn_rarely("delete", std::to_string(names.size()) +
+                                    " files are no longer needed, but cannot be deleted: " +
+                                    deleted.error().text + "; uploads are not affected");
+  }
+}
+
+bool RemoteTidier::merge(const Sender& sender) {
+  const auto span = static_cast<std::uint64_t>((kRoundsPerMerge * job_.interval).count());
+  bool has_merged = false;
+  for (const IndexSet::Range& range : ranges_to_merge(sender.local, sender.stored, span)) {
+    const auto merged = sender.send(range, Sender::Form::kWhole);
+    if (!merged) host_.warn_rarely("merge", merged.error().text + "; it is tried again");
+    if (!merged) break;
+    has_merged = has_merged || !merged->pieces.empty();
+  }
+  return has_merged;
+}
+
+}  // namespace tools

@@ -1,0 +1,473 @@
+#include "tools/backups/service/steps/uploader.h"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "libkv/backup/remote_plan.h"
+#include "tools/backups/service/steps/remote_tidier.h"
+#include "tools/backups/service/steps/upload_progress.h"
+#include "tools/common/output/text.h"
+
+namespace tools {
+
+using namespace kv::backup;
+
+namespace {
+
+using namespace std::chrono_literals;
+
+/// In units of --interval: how often the remote is listed.
+constexpr int kRoundsPerListing = 8;
+/// A long listing is repeated less often, because it has many requests.
+constexpr int kPausePerListingTime = 5;
+constexpr auto kListingPauseMax = 3min;
+/// Progress is only noted while the last listing is younger than this.
+constexpr auto kListingLifetime = 5min;
+/// The first listing shows whether the cluster has gone back, so uploads wait for it, but only this long.
+constexpr auto kFirstListingWait = 5s;
+/// Another member may be this many rounds ahead. After that, its entries may be of another branch.
+constexpr int kRoundsBehindMax = 2;
+/// In the work directory: the cluster, its branch in the directory, and that on the remote.
+constexpr const char* kBranchNote = "/branch";
+/// The cluster, the branch, the key and the last entry of the newest piece that was sent.
+constexpr const char* kSentNote = "/sent";
+
+/// The caller only uploads the newest entries. Three tasks list the remote, upload backups and older
+/// entries, and merge and delete files, so that none of this delays the rest. Thread: one.
+class Uploader {
+ public:
+  using Instant = Runner::Instant;
+
+  Uploader(BackupHost& host, const UploadJob& job);
+
+  /// Makes the remote complete, and checks that in a new listing. Returns the number of new files.
+  Outcome<std::uint64_t> run_once();
+  /// Uploads the newest entries, and keeps the tasks busy until the next round. Their failures are
+  /// printed.
+  Outcome<void> run_round();
+  /// When the remote will be an interval behind.
+  [[nodiscard]] Instant next_round() const { return next_round_; }
+
+ private:
+  /// Reads the directory and the keys, and chooses the branches.
+  Outcome<void> look();
+  [[nodiscard]] Sender sender_for(std::uint64_t cluster) const;
+  [[nodiscard]] std::uint64_t cutoff_for(std::uint64_t cluster) const;
+  void take_listing(Catalog listing);
+  void set_damaged_aside();
+  /// Sends the last entry again with a later time, if a restore would misjudge the silence of the cluster.
+  Outcome<void> confirm_if_needed();
+  /// Fails if a restore would refuse the remote, or choose another history.
+  [[nodiscard]] Outcome<void> check_choice() const;
+  [[nodiscard]] Outcome<void> check_damage_is_replaced() const;
+  void add_sent(const Catalog& files);
+  Outcome<void> send_newest(const std::function<void()>& after_piece = [] {});
+  /// Returns false if the remote lacks no backup and no older entry.
+  bool start_older();
+  Outcome<void> finish_older();
+  [[nodiscard]] bool can_tidy() const { return listed_ && tidier_.is_idle(); }
+  void delete_damaged_if_resent();
+  void start_tidying();
+  void keep_listing();
+  void note_progress();
+
+  BackupHost& host_;
+  const UploadJob& job_;
+  const std::unique_ptr<BackupFolder> folder_ = host_.folder(job_.directory);
+  const std::string work_ = upload_directory(folder_->root(), job_.remote);
+  std::shared_ptr<RemoteCopy> remote_ = host_.remote(job_.remote, folder_->root());
+  Recipients recipients_;
+  Catalog local_;
+  std::uint64_t cluster_ = 0;                  // of the newest history in the directory
+  std::map<History, std::uint64_t> branches_;  // on the remote, for the histories in the directory
+  int rounds_behind_ = 0;                      // for which the remote has had later entries
+  RemoteView view_;
+  DamageNotes damage_;
+  std::set<std::string> damaged_;  // backups that are not uploaded
+  std::string sending_;            // the backup that is being uploaded
+  std::uint64_t files_ = 0;
+  std::optional<Instant> listed_;  // when the last successful listing began
+  std::optional<Instant> listing_began_;
+  Instant next_listing_;
+  Instant next_round_;
+  Instant resumed_until_;  // an earlier process has sent files, so backups wait for a listing
+  Outcome<void> last_listing_;
+  bool needs_tidying_ = false;
+  bool has_resent_ = false;  // entries of a damaged piece, which is still to be deleted
+  Background<Outcome<Catalog>> listing_{host_};
+  Background<Outcome<Catalog>> older_{host_};
+  RemoteTidier tidier_{host_, job_};
+};
+
+Uploader::Uploader(BackupHost& host, const UploadJob& job) : host_(host), job_(job) {
+  if (const auto note = host_.notes().read(work_ + kBranchNote, 3))
+    branches_[{(*note)[0], (*note)[1]}] = (*note)[2];
+  // Until the first listing shows what is there, new entries must not wait for all since the last backup.
+  if (const auto note = host_.notes().read(work_ + kSentNote, 4)) {
+    resumed_until_ = host_.now() + kListingLifetime;
+    view_.assume({.cluster = (*note)[0],
+                  .branch = (*note)[1],
+                  .first = 1,
+                  .last = {.index = (*note)[3]},
+                  .key = (*note)[2]});
+  }
+}
+
+Outcome<std::uint64_t> Uploader::run_once() {
+  // The second listing shows whether the files have arrived, and what the merged ones replace.
+  for (int round = 1; round <= 3; ++round) {
+    const std::uint64_t before = files_;
+    listing_began_ = host_.now();
+    view_.begin_listing();
+    TRY_ASSIGN(Catalog listing, remote_->list());
+    take_listing(std::move(listing));
+    if (round == 1) TRY(look());
+    TRY(send_newest());
+    while (start_older()) TRY(finish_older());
+    if (round == 1) TRY(confirm_if_needed());
+    if (files_ > before && round == 3) break;
+    if (files_ > before) continue;
+    note_progress();
+    start_tidying();
+    const bool has_merged = tidier_.finish();
+    if (!tidier_.take_loss() && (!has_merged || round == 3)) {
+      for (const Outcome<void>& checked : {check_choice(), check_damage_is_replaced()}) {
+        if (!checked) host_.warn(checked.error().text);
+      }
+      return files_;
+    }
+  }
+  return refuse(kExitUnavailable, remote_->place() + ": does not list the files that were uploaded");
+}
+
+Outcome<void> Uploader::run_round() {
+  keep_listing();
+  next_round_ = host_.now() + job_.interval;
+  TRY(look());
+  Outcome<void> sent = send_newest([this] { note_progress(); });  // under load, a round has several
+  if (sent && needs_tidying_) sent = confirm_if_needed();         // after each listing
+  note_progress();
+  delete_damaged_if_resent();
+  if (needs_tidying_ && can_tidy()) start_tidying();
+  while ((older_.is_started() || start_older()) && older_.ends_by(next_round_)) {
+    TRY(finish_older());
+    delete_damaged_if_resent();
+    note_progress();
+    if (host_.now() >= next_round_) break;
+  }
+  TRY(sent);
+  TRY(last_listing_);
+  TRY(check_choice());
+  return older_.is_started() ? Outcome<void>() : check_damage_is_replaced();
+}
+
+void Uploader::keep_listing() {
+  if (!listing_.is_started() && (tidier_.take_loss() || host_.now() >= next_listing_)) {
+    const bool waits = !listing_began_;
+    listing_began_ = host_.now();
+    view_.begin_listing();
+    listing_.start([remote = remote_] { return remote->list(); });
+    if (waits) static_cast<void>(listing_.ends_by(host_.now() + kFirstListingWait));
+  }
+  if (!listing_.has_ended()) return;
+  Outcome<Catalog> listing = listing_.take();
+  last_listing_ = listing ? Outcome<void>() : refuse(listing.error());
+  if (!listing) return;
+  const Runner::Duration took = host_.now() - *listing_began_;
+  next_listing_ = *listing_began_ +
+                  std::min<Runner::Duration>(std::max<Runner::Duration>(kRoundsPerListing * job_.interval,
+                                                                        kPausePerListingTime * took),
+                                             kListingPauseMax);
+  const bool is_first = !listed_;
+  const Sender before = sender_for(cluster_);
+  take_listing(std::move(*listing));
+  if (is_first) return;
+  const Sender after = sender_for(cluster_);
+  const Missing now = missing_files(after.local, after.stored, cutoff_for(cluster_));
+  const Missing known = missing_files(after.local, before.stored, cutoff_for(cluster_));
+  if (now.backups.size() > known.backups.size() || (now.newest && now.newest != known.newest) ||
+      (now.older && now.older != known.older))
+    host_.warn_rarely("lost",
+                      remote_->place() + ": files have disappeared or are incomplete; they are sent again");
+}
+
+void Uploader::take_listing(Catalog listing) {
+  view_.take_listing(std::move(listing));
+  listed_ = listing_began_;
+  needs_tidying_ = true;
+  set_damaged_aside();
+  damage_.keep_only(paths_of(view_.damaged()));
+}
+
+void Uploader::set_damaged_aside() {
+  const DamageNotes earlier = std::exchange(damage_, DamageNotes(work_, host_.notes()));
+  // A stored file never changes, so its replacement needs another name.
+  if (damage_.has_more_than(earlier)) remote_ = host_.remote(job_.remote, folder_->root());
+  view_.set_aside(damage_);
+}
+
+Outcome<void> Uploader::confirm_if_needed() {
+  const Sender sender = sender_for(cluster_);
+  const auto confirmed = sender.confirmed();
+  if (!confirmed || IndexSet(sender.local.pieces).reach(confirmed->index - 1) < confirmed->index ||
+      !needs_confirmation(view_.stored(), history_of(*confirmed), *confirmed))
+    return {};
+  TRY_ASSIGN(const Catalog sent, sender.send(IndexSet::Range(confirmed->index, confirmed->index)));
+  add_sent(sent);
+  host_.warn(remote_->place() + ": has later files that cluster " + id_text(cluster_) +
+             " has not uploaded, so a restore may need --history; see: kvsnap status " +
+             shell_word(remote_->place()));
+  return {};
+}
+
+Outcome<void> Uploader::check_choice() const {
+  const auto own = std::ranges::find(branches_, cluster_, [](const auto& one) { return one.first.cluster; });
+  if (own == branches_.end()) return {};
+  const auto chosen = check_chosen(view_.stored(), {cluster_, own->second});
+  return chosen ? Outcome<void>() : refuse(kExitData, remote_->place() + ": " + chosen.error().text());
+}
+
+Outcome<void> Uploader::check_damage_is_replaced() const {
+  const Catalog damaged = part_of(view_.damaged(), cluster_);
+  const std::vector<std::string> replaced = replaced_files(damaged, view_.stored());
+  for (const std::string& name : paths_of(damaged)) {
+    if (std::ranges::count(replaced, name) != 0) continue;
+    return refuse(kExitData, remote_->place() + ": " + name + " is damaged, and " + folder_->root() +
+                                 " cannot replace it; to end this error, delete it on the remote");
+  }
+  return {};
+}
+
+Outcome<void> Uploader::look() {
+  TRY_ASSIGN(recipients_, host_.read_keys(job_.recipients));
+  TRY_ASSIGN(local_, folder_->read());
+  view_.set_time(local_.now);
+  set_damaged_aside();
+  cluster_ = newest_history(local_).cluster;
+  std::set<std::uint64_t> clusters;
+  for (const Backup& one : local_.backups) clusters.insert(one.cluster);
+  for (const Piece& one : local_.pieces) clusters.insert(one.cluster);
+  std::map<History, std::uint64_t> chosen;
+  for (const std::uint64_t cluster : clusters) {
+    const History own = folder_->current(cluster);
+    const Catalog local = part_of(local_, cluster, own.branch);
+    if (local.backups.empty() && local.pieces.empty()) continue;
+    std::optional<std::uint64_t> current;
+    std::uint64_t lowest = own.branch;
+    for (const auto& [history, branch] : branches_) {
+      if (history == own) current = branch;
+      if (history.cluster == cluster && history < own) lowest = std::max(lowest, branch + 1);
+    }
+    const auto archive = host_.archive(folder_->archive(), cluster);
+    const auto mark_at = [&](std::uint64_t index) { return archive->mark_at(index); };
+    const BranchChoice choice = choose_branch(local, mark_at, part_of(view_.others(), cluster), current);
+    // What has begun a new history in the directory does not continue the old one on the remote.
+    chosen[own] = std::max(choice.branch, lowest);
+    if (current && chosen[own] != *current) {
+      host_.warn(remote_->place() + ": has another history of cluster " + id_text(cluster) +
+                 ", which was put back to an older copy of its data; this one is uploaded as " +
+                 history_name({}, {cluster, chosen[own]}));
+    }
+    if (cluster != cluster_) continue;
+    rounds_behind_ = choice.is_ahead ? std::min(rounds_behind_, kRoundsBehindMax) + 1 : 0;
+    const std::vector<std::uint64_t> note = {cluster, own.branch, chosen[own]};
+    if (host_.notes().read(work_ + kBranchNote, 3) != note)
+      TRY(host_.notes().write(work_ + kBranchNote, note));
+  }
+  for (const auto& [own, branch] : chosen) {
+    std::erase_if(branches_, [&own](const auto& one) { return one.first.cluster == own.cluster; });
+    branches_[own] = branch;
+  }
+  return {};
+}
+
+Sender Uploader::sender_for(std::uint64_t cluster) const {
+  const auto found = std::ranges::find(branches_, cluster, [](const auto& one) { return one.first.cluster; });
+  const auto [own, branch] = found == branches_.end() ? std::pair(History{cluster}, std::uint64_t{1})
+                                                      : std::pair(found->first, found->second);
+  Catalog local = part_of(local_, cluster, own.branch);
+  std::erase_if(local.backups, [this](const Backup& one) { return damaged_.contains(one.path); });
+  return {.host = host_,
+          .remote = remote_,
+          .recipients = recipients_,
+          .folder = *folder_,
+          .work = work_,
+          .own = own,
+          .branch = branch,
+          .local = std::move(local),
+          .stored = part_of(view_.stored(), cluster, branch, recipients_.id())};
+}
+
+std::uint64_t Uploader::cutoff_for(std::uint64_t cluster) const {
+  // Until the remote is listed, only what the newest state needs is sent.
+  if (!listed_) return local_.now;
+  if (!job_.keep_days) return 0;
+  return expiry_cutoff(part_of(view_.stored(), cluster), *job_.keep_days);
+}
+
+void Uploader::add_sent(const Catalog& files) {
+  has_resent_ |= view_.add_sent(files);
+  ++files_;
+}
+
+Outcome<void> Uploader::send_newest(const std::function<void()>& after_piece) {
+  for (;;) {
+    const Sender sender = sender_for(cluster_);
+    const auto range = missing_files(sender.local, sender.stored, 0).newest;
+    if (!range) return {};
+    TRY_ASSIGN(const Catalog sent, sender.send(*range));
+    add_sent(sent);
+    const Piece& piece = sent.pieces.front();
+    TRY(host_.notes().write(work_ + kSentNote, {piece.cluster, piece.branch, piece.key, piece.last.index}));
+    after_piece();
+  }
+}
+
+bool Uploader::start_older() {
+  if (!listed_ && listing_.is_started() && host_.now() < resumed_until_) return false;
+  std::vector<std::uint64_t> clusters = {cluster_};
+  for (const auto& [own, branch] : branches_) {
+    if (own.cluster != cluster_ && listed_) clusters.push_back(own.cluster);
+  }
+  for (const std::uint64_t cluster : clusters) {
+    Sender sender = sender_for(cluster);
+    Missing missing = missing_files(sender.local, sender.stored, cutoff_for(cluster));
+    if (cluster != cluster_ && missing.newest) missing.older = missing.newest;
+    if (missing.backups.empty() && !missing.older) continue;
+    sending_ = missing.backups.empty() ? "" : missing.backups.front().path;
+    older_.start([from = std::move(sender), next = std::move(missing)] {
+      return next.backups.empty() ? from.send(*next.older) : from.send(next.backups.front());
+    });
+    return true;
+  }
+  return false;
+}
+
+Outcome<void> Uploader::finish_older() {
+  const Outcome<Catalog> sent = older_.take();
+  if (!sent && sent.error().exit == kExitData) damaged_.insert(sending_);
+  if (!sent) return refuse(sent.error());
+  add_sent(*sent);
+  // The next listing lets an end marker follow, and damaged files go.
+  if (!sent->backups.empty()) next_listing_ = std::min(next_listing_, host_.now() + job_.interval);
+  return {};
+}
+
+void Uploader::delete_damaged_if_resent() {
+  if (can_tidy() && std::exchange(has_resent_, false))
+    tidier_.start_deleting_damaged(sender_for(cluster_), view_);
+}
+
+void Uploader::start_tidying() {
+  needs_tidying_ = false;
+  const Sender sender = sender_for(cluster_);
+  MarkerPlan markers = plan_markers(view_.stored(), {cluster_, sender.branch}, recipients_.id());
+  for (EndMarker end : succeeded_histories(local_)) {
+    const auto branch = branches_.find(history_of(end));
+    if (branch == branches_.end()) continue;
+    end.branch = branch->second;
+    if (lacks_end_marker(view_.stored(), end)) markers.ends.push_back(end);
+  }
+  tidier_.start(sender, view_, markers);
+}
+
+/// For the archiver and kvsnap status. An idle cluster is complete on the remote without an upload.
+void Uploader::note_progress() {
+  if (!listed_ || !last_listing_ || host_.now() > *listed_ + kListingLifetime ||
+      rounds_behind_ > kRoundsBehindMax)
+    return;
+  Sender sender = sender_for(cluster_);
+  if (folder_->current(cluster_) != sender.own) return;
+  if (leave_out_cold(sender.stored) > 0)
+    host_.warn_hourly(remote_->place() + ": has files in cold storage such as Glacier, which do not count");
+  Outcome<void> noted;
+  if (const auto confirmed = sender.confirmed()) {
+    sender.stored.confirmations.push_back(*confirmed);
+    if (job_.remote_id != 0) noted = note_confirmed(work_, *confirmed, host_.notes());
+  }
+  const std::uint64_t until =
+      check_choice() ? newest_period(sender.stored, {cluster_, sender.branch}).value_or(Period()).until : 0;
+  if (noted) noted = note_uploaded(host_, work_, sender.own, until, job_.remote_id);
+  if (!noted) host_.warn_rarely("note", noted.error().text);
+  // The archive lags behind the cluster, and that time is at risk too.
+  const std::uint64_t now = host_.wall_time();
+  const std::chrono::milliseconds age(now - std::min(now, until));
+  if (age < kRoundsPerListing * job_.interval)  // otherwise the archiver is not running
+    next_round_ = std::min(next_round_, host_.now() + job_.interval - age);
+}
+
+/// A line that is missing from the settings must not turn encryption off, but a remote that has never been
+/// encrypted goes on.
+Outcome<void> check_unencrypted_is_meant(BackupHost& host, const UploadJob& job) {
+  TRY_ASSIGN(const Catalog listing, host.remote(job.remote, host.folder(job.directory)->root())->list());
+  const auto is_encrypted = [](const auto& file) { return file.path.ends_with(kEncryptedSuffix); };
+  if (!listing.backups.empty() && std::ranges::none_of(listing.backups, is_encrypted) &&
+      std::ranges::none_of(listing.pieces, is_encrypted))
+    return {};
+  return refuse(kExitConfig,
+                settings_path() +
+                    ": ENCRYPT_TO is not set, so nothing is uploaded; set it to a public key, or to "
+                    "none for a copy that is not encrypted");
+}
+
+Outcome<void> prepare_upload(BackupHost& host, const UploadJob& job, UploadTurn& turn) {
+  turn.remove_leftovers();
+  if (job.may_lack_key) return check_unencrypted_is_meant(host, job);
+  TRY_ASSIGN(const Recipients recipients, host.read_keys(job.recipients));
+  return host.try_keys(recipients);
+}
+
+}  // namespace
+
+UploadJob upload_job(const BackupSettings& settings, std::optional<std::uint64_t> keep_days) {
+  return {.directory = settings.backup_dir,
+          .remote = settings.remote,
+          .recipients = settings.encrypt_to == kSettingOff ? "" : settings.encrypt_to,
+          .keep_days = keep_days,
+          .interval = settings.upload_interval,
+          .remote_id = remote_id(settings),
+          .may_lack_key = settings.encrypt_to.empty()};
+}
+
+Outcome<std::uint64_t> upload_once(BackupHost& host, const UploadJob& job) {
+  const std::string work = upload_directory(host.folder(job.directory)->root(), job.remote);
+  const auto turn = host.upload_turn(work);
+  TRY_ASSIGN(const bool is_alone, turn->take());
+  if (!is_alone) return refuse(kExitTemporary, work + ": another process is uploading to this remote");
+  TRY(prepare_upload(host, job, *turn));
+  return Uploader(host, job).run_once();
+}
+
+Outcome<void> keep_uploading(BackupHost& host, const UploadJob& job, const Supervision& supervision) {
+  TRY(supervision.may_run());
+  const std::string work = upload_directory(host.folder(job.directory)->root(), job.remote);
+  const auto turn = host.upload_turn(work);
+  std::unique_ptr<Uploader> uploader;
+  for (;;) {
+    auto next = host.now() + job.interval / 2;
+    const Outcome<bool> has_turn = turn->take();
+    Outcome<void> round = has_turn ? Outcome<void>() : refuse(has_turn.error());
+    if (has_turn.value_or(false)) {
+      // Also a remote that is not configured counts as incomplete from now on, even if this process fails.
+      if (host.notes().state(work + kUploadNoteFile) == FileState())
+        round = note_uploaded(host, work, {}, 0, 0);
+      if (!uploader) {
+        TRY(prepare_upload(host, job, *turn));
+        uploader = std::make_unique<Uploader>(host, job);
+      }
+      if (round) round = uploader->run_round();
+      next = std::max(next, uploader->next_round());
+    }
+    if (!uploader && !round) return round;
+    supervision.finished_round(round);
+    host.sleep_until(next);
+    TRY(supervision.may_run());
+  }
+}
+
+}  // namespace tools

@@ -1,0 +1,29 @@
+// Carries out the plan for a remote (libkv/backup/remote_plan.h).
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "tools/backups/service/steps/host.h"
+
+namespace tools {
+
+struct UploadJob {
+  std::string directory;
+  std::string remote;
+  std::string recipients;  ///< as Recipients::read() takes them
+  std::optional<std::uint64_t> keep_days;
+  std::chrono::milliseconds interval{0};
+  std::uint64_t remote_id = 0;  ///< of the settings; 0: the remote is not configured
+  bool may_lack_key = false;    ///< the settings neither name a key nor turn encryption off
+};
+UploadJob upload_job(const BackupSettings& settings, std::optional<std::uint64_t> keep_days = {});
+
+/// Makes the remote complete. Returns the number of new files.
+Outcome<std::uint64_t> upload_once(BackupHost& host, const UploadJob& job);
+/// Only returns with a failure: at the start, or from `supervision`.
+Outcome<void> keep_uploading(BackupHost& host, const UploadJob& job, const Supervision& supervision);
+
+}  // namespace tools

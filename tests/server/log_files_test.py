@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The files of --log-outputs. SIGHUP makes the server log a line."""
 
+import gzip
 import json
 import os
 import signal
@@ -71,6 +72,18 @@ class LogFiles(unittest.TestCase):
         self.start(f"--log-outputs={self.file}", "--enable-log-rotation", '--log-rotation-config-json={"maxsize":1,"maxbackups":2}')
         self.log_to(self.file)
         self.assertEqual({path.name: path.read_text()[-1] for path in self.directory.glob("log.*")}, {"log.1": "a", "log.2": "b"})
+
+    def test_a_rotation_compresses_the_file_and_deletes_aged_ones(self):
+        full = os.urandom(2**19).hex()
+        for name, text in (("log", full), ("log.1.gz", "b"), ("log.2", "c"), ("log.3", "aged"), ("log.5.gz", "aged")):
+            (self.directory / name).write_text(text)
+            if text == "aged":
+                os.utime(self.directory / name, (0, self.file.stat().st_mtime - 3 * 86400))
+        self.start(f"--log-outputs={self.file}", "--enable-log-rotation", '--log-rotation-config-json={"maxsize":1,"maxage":2,"compress":true}')
+        self.log_to(self.file)
+        old = {path.name: path.read_bytes() for path in self.directory.glob("log.*")}
+        self.assertEqual(gzip.decompress(old.pop("log.1.gz")).decode(), full)
+        self.assertEqual(old, {"log.2.gz": b"b", "log.3": b"c"})
 
     def test_a_rotation_that_fails_keeps_the_old_files(self):
         for name, text in (("log", "a" * 2**20), ("log.1", "b"), ("log.2", "c")):

@@ -2,7 +2,7 @@
 kvd_module(kvd_lib
   SOURCES config.cc config_file.cc foreign_variables.cc help.cc join.cc log.cc log_file.cc notify.cc options.cc
     preflight.cc settings.cc signals.cc systemd.cc values.cc
-  LINKS tools_common kv_member spdlog::spdlog Boost::json PkgConfig::YAML)
+  LINKS tools_common kv_member spdlog::spdlog Boost::json PkgConfig::YAML ZLIB::ZLIB)
 
 kvd_tool(kvd SOURCES main.cc move.cc LINKS kvd_lib)
 kvd_use_mimalloc(kvd)

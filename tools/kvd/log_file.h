@@ -14,6 +14,8 @@ struct LogRotation {
   static constexpr std::int64_t kBackupsMax = 100;
   std::int64_t megabytes = 100;  ///< the size at which a file is rotated
   std::int64_t backups = kBackupsMax;
+  std::optional<std::int64_t> days;  ///< the age at which an old file is deleted
+  bool compresses = false;
 };
 
 /// Parses --log-rotation-config-json. Returns nothing unless it is empty or a JSON object.

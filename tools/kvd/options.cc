@@ -312,7 +312,7 @@ const auto kOptions = std::to_array<Option>({
            "console (key=value) or json"),
     supported("log-outputs", kText, &Config::log_outputs, "files that get a copy of the log"),
     supported("enable-log-rotation", kSwitch, "false", "rotate these files by size"),
-    supported("log-rotation-config-json", kText, "", "maxsize in MiB and maxbackups, as a JSON object"),
+    supported("log-rotation-config-json", kText, "", "JSON: maxsize (MiB), maxbackups, maxage, compress"),
     choice("audit-log", &Config::audit_log,
            {{"off", std::nullopt}, {"admin", AuditScope::kAdministration}, {"keys", AuditScope::kKeys}},
            "log changes of users and members, or also of keys", {.kind = kChoice}),

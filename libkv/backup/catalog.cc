@@ -155,9 +155,9 @@ bool may_be_idle(const Catalog& catalog, const History& silent, const History& o
     return history_of(one) == silent && last_sign <= one.time;
   };
   const auto outlives_it = [&](const History& one) {
-    return (one == other || succeeds(catalog, one, silent)) && has_outlived(catalog, one, silent);
+    return succeeds(catalog, one, silent) && has_outlived(catalog, one, silent);
   };
-  return std::ranges::none_of(catalog.end_markers, ends_it) &&
+  return std::ranges::none_of(catalog.end_markers, ends_it) && !has_outlived(catalog, other, silent) &&
          std::ranges::none_of(histories_with_backups(catalog), outlives_it);
 }
 
@@ -214,6 +214,12 @@ std::vector<Backup> backups_for_revision(const Catalog& catalog, std::int64_t re
   return found;
 }
 
+/// If the name of a backup and its last change disagree, either clock may be wrong, so the later time counts.
+std::uint64_t time_for_expiry(const Catalog& catalog, const Backup& backup) {
+  const std::uint64_t changed = backup.changed.value_or(0);
+  return catalog.is_past(changed) ? std::max(backup.time, changed) : backup.time;
+}
+
 /// Of the backups of one history and key, in order, returns the number of those that are not needed. Neither
 /// a time in the future nor one that goes back makes a backup replace those before it.
 std::size_t count_expired(const Catalog& catalog, const std::vector<const Backup*>& backups,
@@ -221,7 +227,7 @@ std::size_t count_expired(const Catalog& catalog, const std::vector<const Backup
   std::size_t base = 0;
   std::uint64_t latest = 0;
   for (std::size_t i = 0; i < backups.size(); ++i) {
-    const std::uint64_t time = std::max(backups[i]->time, time_of_state(catalog, *backups[i]));
+    const std::uint64_t time = time_for_expiry(catalog, *backups[i]);
     if (!catalog.is_past(time) || time < latest) continue;
     if (time > cutoff) break;
     base = i;
@@ -244,7 +250,7 @@ std::set<const Backup*> needed_backups(const Catalog& catalog, std::uint64_t cut
     std::ranges::sort(backups, [](const Backup* one, const Backup* other) { return is_newer(*other, *one); });
     const auto expired = static_cast<std::ptrdiff_t>(count_expired(catalog, backups, cutoff));
     backups.erase(backups.begin(), backups.begin() + expired);
-    if (std::max(backups.front()->time, time_of_state(catalog, *backups.front())) <= cutoff)
+    if (time_for_expiry(catalog, *backups.front()) <= cutoff)
       newest_base[copy.first] = std::max(newest_base[copy.first], backups.front()->index);
   }
   std::set<const Backup*> needed;
@@ -457,9 +463,13 @@ std::vector<Period> misdated_periods(const Catalog& catalog) {
 }
 
 std::optional<Period> newest_period(const Catalog& catalog, const History& history) {
+  // This is called for each pair of histories, so it must not compute the periods of all.
+  const bool is_alone =
+      std::ranges::count(catalog.backups, history, history_of<Backup>) == std::ssize(catalog.backups);
   std::optional<Period> newest;
-  for (const Period& period : periods_of(catalog)) {
-    if (history_of(period) == history && (!newest || period.last > newest->last)) newest = period;
+  for (const Period& period :
+       is_alone ? periods_of(catalog) : periods_of(part_of(catalog, history.cluster, history.branch))) {
+    if (!newest || period.last > newest->last) newest = period;
   }
   return newest;
 }

@@ -151,16 +151,19 @@ Agreement compare_logs(const Catalog& local, const MarkAt& mark_at, const Catalo
   const Mark own = last_mark(local.pieces);
   const IndexSet archived(local.pieces);
   std::optional<Mark> common;
-  bool is_ahead = false;
   for (const Piece& piece : remote.pieces) {
     const std::uint64_t index = piece.last.index;
     if (index > own.index && contradicts(own, piece.last)) return Agreement::kDifferent;
-    is_ahead = is_ahead || index > own.index;
     if ((!common || index > common->index) && archived.reach(index - 1) >= index) common = piece.last;
   }
   const std::optional<Mark> same = common ? mark_at(common->index) : std::nullopt;
   if (same && contradicts(*same, *common)) return Agreement::kDifferent;
-  return is_ahead ? Agreement::kAhead : same ? Agreement::kSame : Agreement::kUnknown;
+  const std::uint64_t end = last_mark(remote.pieces).index;
+  if (end <= own.index) return same ? Agreement::kSame : Agreement::kUnknown;
+  // After a gap, only a backup has the newest state until the next write.
+  const bool is_saved =
+      std::ranges::any_of(local.backups, [end](const Backup& one) { return one.index >= end; });
+  return is_saved ? Agreement::kUnknown : Agreement::kAhead;
 }
 
 bool shows_clock_fault(const Piece& piece) {

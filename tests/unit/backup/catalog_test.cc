@@ -47,6 +47,22 @@ std::string chosen_for(const Catalog& catalog, const WantedState& wanted) {
   return text;
 }
 
+TEST(Catalog, ABackupThatAWrongClockHasNamedTooEarlyReplacesNothingYet) {
+  Catalog catalog{.backups = {backup_at(100), backup_at(500)}};
+  catalog.backups.back().time = 200'000;
+  EXPECT_TRUE(expired_files(catalog, 300'000).empty());
+  EXPECT_EQ(expired_files(catalog, 500'000), std::vector<std::string>{"backup 100"});
+}
+
+TEST(Catalog, TheRemoteIsNotAheadOfABackupThatFollowsAGap) {
+  Catalog local{.backups = {backup_at(10)}, .pieces = {piece_of(1, 15)}};
+  const Catalog remote{.pieces = {piece_of(1, 20)}};
+  const auto unknown = [](std::uint64_t) { return std::optional<Mark>(); };
+  EXPECT_TRUE(choose_branch(local, unknown, remote, 1).is_ahead);
+  local.backups.push_back(backup_at(20));
+  EXPECT_FALSE(choose_branch(local, unknown, remote, 1).is_ahead);
+}
+
 TEST(Catalog, AGapEndsAPeriodAndAConfirmationExtendsIt) {
   const std::vector<Period> periods = periods_of(with_a_gap());
   ASSERT_EQ(periods.size(), 2U);

@@ -205,6 +205,20 @@ class Judge(BackupTest):
         eventually(lambda: not piece.exists(), self.report)
         self.assertEqual(self.restored_elsewhere(), {"owner": "later"})
 
+    def test_writes_after_damage_to_the_open_segment_can_be_restored(self):
+        self.serve()
+        self.put(self.server, "hidden")
+        self.wait_until_well()
+        with open(max(self.backups.glob("log/*.kvlog")), "r+b") as segment:
+            segment.seek(44)  # the head of the first run, without which no later one is found
+            segment.write(b"junk")
+        eventually(lambda: len(list(self.backups.rglob("*.snap"))) > 1, self.report)
+        self.put(self.server, "later")
+        eventually(lambda: self.restored_elsewhere(code=None) == {"owner": "later"}, lambda: self.said)
+        self.assertEqual(self.restored(self.backups), {"owner": "later"})
+        self.run_tool("kvsnap", "info", self.backups, code=os.EX_NOINPUT)
+        self.assertIn("kvsnap status", self.said)
+
     def test_setup_without_systemd_tells_the_truth_about_the_service(self):
         self.run_tool("kvsnap", "setup")
         self.assertIn("service: stopped", self.run_tool("kvsnap", "status", code=NO))

@@ -85,6 +85,9 @@ void print_json(const SnapshotSummary& found, bool is_unconfirmed) {
 Outcome<void> info(const ParsedOptions& parsed) {
   const Format format = format_of(parsed);
   TRY(require_format("kvsnap info", format, {kSimple, kJson, kJsonl}));
+  if (const std::string& place = parsed.arguments().front(); reads_backups(place))
+    return refuse(kExitNoInput, place + ": holds backups, and is no single snapshot; run: kvsnap status " +
+                                    shell_word(place));
   TRY_ASSIGN(const auto input, open_input(parsed.arguments().front(), parsed));
   TRY_ASSIGN(const SnapshotSummary found, read_summary(*input));
   if (format == kSimple) {

@@ -67,9 +67,10 @@ class Archiver {
     for (;; host_.sleep_for(kArchiveInterval)) {
       TRY(supervision_.may_run());
       TRY(copier_.copy());
-      has_base_ = backups.poll(copier_.last(), copier_.gaps().size());
-      round_ = backups.last_attempt();
-      TRY(record_confirmations());
+      round_ = {};
+      TRY(record_confirmations());  // may find a gap
+      has_base_ = backups.poll(*link_.archive, copier_.last(), copier_.skips());
+      if (round_) round_ = backups.last_attempt();
       TRY(link_.check());
       report();
       supervision_.finished_round(round_);

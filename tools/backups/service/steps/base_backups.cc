@@ -50,7 +50,7 @@ Outcome<void> ensure_base_backup(BackupHost& host, const ArchivePlaces& places, 
   return has_base_backup(host, places, last, false) ? Outcome<void>() : save_base_backup(host, places);
 }
 
-bool BaseBackups::poll(std::uint64_t last, std::size_t gaps) {
+bool BaseBackups::poll(ClusterArchive& archive, std::uint64_t last, std::size_t gaps) {
   const auto now = host_.now();
   if (running_.has_ended()) {
     last_attempt_ = running_.take();
@@ -61,7 +61,10 @@ bool BaseBackups::poll(std::uint64_t last, std::size_t gaps) {
     if (!last_attempt_ && last_attempt_.error().exit == kExitUnavailable) next_check_ = now;
   }
   if (gaps != gaps_) has_base_ = false;
-  if (!running_.is_started() && (has_lost_files() || gaps != gaps_ || now >= next_check_)) {
+  if (running_.is_started()) return has_base_;
+  if (const bool has_lost = has_lost_files(); has_lost || gaps != gaps_ || now >= next_check_) {
+    // Damage in the open segment can hide all that is appended to it, also after the next backup.
+    if (has_lost || has_base_) archive.end_segment();
     gaps_ = gaps;
     began_ = now;
     running_.start([this, last]() -> Outcome<void> {

@@ -26,9 +26,9 @@ class BaseBackups {
  public:
   BaseBackups(BackupHost& host, ArchivePlaces places) : host_(host), places_(std::move(places)) {}
 
-  /// `last` is the newest archived entry, and `gaps` the number of gaps so far. Returns whether the newest
-  /// entries are known to be restorable.
-  bool poll(std::uint64_t last, std::size_t gaps);
+  /// `last` is the newest entry in `archive`, and `gaps` the number of gaps so far. Returns whether the
+  /// newest entries are known to be restorable.
+  bool poll(ClusterArchive& archive, std::uint64_t last, std::size_t gaps);
   [[nodiscard]] const Outcome<void>& last_attempt() const { return last_attempt_; }
 
  private:

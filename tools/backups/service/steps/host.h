@@ -101,6 +101,8 @@ class ClusterArchive {
                                     const std::string& work) = 0;
   /// The entries are durable when this returns. `member` must be the same in all calls.
   virtual Outcome<void> append(std::uint64_t member, std::span<const raft::Entry> run) = 0;
+  /// The next entries begin a new file.
+  virtual void end_segment() = 0;
 
   /// `number` tells apart the notes: it is a member, or the time of a confirmation that is kept.
   virtual std::optional<kv::Confirmation> confirmation(std::uint64_t number) = 0;
@@ -108,7 +110,8 @@ class ClusterArchive {
   virtual Outcome<void> write_clock_fault(const kv::backup::ClockFault& fault) = 0;
 };
 
-/// A directory of backups; see kv::backup::BackupDirectory. Thread: any, but one for read().
+/// A directory of backups; see kv::backup::BackupDirectory. Thread: any, but one for read() and
+/// forget_segments().
 class BackupFolder : public BackupInspector {
  public:
   virtual std::string root() = 0;
@@ -124,6 +127,8 @@ class BackupFolder : public BackupInspector {
 
   virtual kv::backup::Catalog read_backups() = 0;
   virtual Outcome<kv::backup::Catalog> read() = 0;
+  /// Makes the next read() verify all segments again.
+  virtual void forget_segments() = 0;
   /// Like read(), but reads unchanged segments too, and notes damage.
   virtual Outcome<kv::backup::Catalog> examine() = 0;
   /// Deletes the temporary files of processes that have ended.

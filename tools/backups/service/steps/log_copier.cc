@@ -102,6 +102,7 @@ void LogCopier::skip_to(std::uint64_t index) {
   flush();
   if (written_) written_ = keep_confirmation_before(index);
   const std::uint64_t reached = archived_.reach(last_);
+  if (reached < index) ++skips_;
   if (reached < index && (count_ > 0 || archived_.last() > 0)) {
     gaps_.emplace_back(reached + 1, index);
     link_.host.warn(describe_gaps({gaps_.back()}));

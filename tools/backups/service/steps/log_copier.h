@@ -53,6 +53,8 @@ class LogCopier {
   /// The last entry that the archive had at the start.
   [[nodiscard]] std::uint64_t first_end() const { return end_.index; }
   [[nodiscard]] std::uint64_t count() const { return count_; }
+  /// How often the log has lacked entries. Before the first archived one, that leaves no gap.
+  [[nodiscard]] std::size_t skips() const { return skips_; }
   [[nodiscard]] const std::vector<kv::backup::IndexSet::Range>& gaps() const { return gaps_; }
 
  private:
@@ -77,6 +79,7 @@ class LogCopier {
   std::vector<raft::Entry> run_;  // follows last_
   std::size_t run_bytes_ = 0;
   std::uint64_t count_ = 0;
+  std::size_t skips_ = 0;
   std::vector<kv::backup::IndexSet::Range> gaps_;
   Outcome<void> written_;  // the first failure, which the visitor of the log cannot return
 };

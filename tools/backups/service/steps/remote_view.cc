@@ -23,26 +23,26 @@ std::vector<std::string> paths_of(const Catalog& files) {
 }
 
 void RemoteView::take_listing(Catalog listing) {
+  const std::vector<std::string> paths = paths_of(listing);
+  const std::set<std::string> listed(paths.begin(), paths.end());
   others_ = listing;
-  std::set<std::string> still_there;
-  const auto is_own = [&](const auto& file) {
-    return sent_.contains(file.path) && (still_there.insert(file.path), true);
-  };
-  std::erase_if(others_.backups, is_own);
-  std::erase_if(others_.pieces, is_own);
-  sent_ = std::move(still_there);
+  take_files(others_, [this](const std::string& name) { return sent_.contains(name); });
+  take_files(recent_, [&](const std::string& name) { return listed.contains(name); });
+  std::erase_if(sent_, [&](const std::string& name) { return !listed.contains(name); });
+  for (std::string& name : paths_of(recent_)) sent_.insert(std::move(name));
   stored_ = std::move(listing);
-  const auto is_listed = [this](const auto& file) { return !sent_.insert(file.path).second; };
-  std::erase_if(recent_.backups, is_listed);
-  std::erase_if(recent_.pieces, is_listed);
   append_files(stored_, recent_);
   damaged_ = {};
 }
 
 bool RemoteView::add_sent(const Catalog& files) {
+  // A listing may have shown them already. A piece that is there twice would replace itself.
+  const std::vector<std::string> names = paths_of(files);
+  for (Catalog* const known : {&stored_, &recent_})
+    take_files(*known, [&](const std::string& name) { return std::ranges::count(names, name) != 0; });
   append_files(stored_, files);
   append_files(recent_, files);
-  for (std::string& path : paths_of(files)) sent_.insert(std::move(path));
+  sent_.insert(names.begin(), names.end());
   const auto overlap = [](const Piece& one, const Piece& other) {
     return history_of(one) == history_of(other) && one.first <= other.last.index &&
            other.first <= one.last.index;

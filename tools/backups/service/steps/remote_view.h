@@ -25,6 +25,11 @@ class RemoteView {
   bool add_sent(const kv::backup::Catalog& files);
   /// Damaged files no longer count as stored, so they are sent again.
   void set_aside(const DamageNotes& damage);
+  /// What was sent so far counts as the files of others.
+  void forget_sender() {
+    others_ = stored_;
+    sent_.clear();
+  }
   void set_time(std::uint64_t now) { stored_.now = now; }
 
   [[nodiscard]] const kv::backup::Catalog& stored() const { return stored_; }

@@ -12,7 +12,9 @@ using namespace kv::backup;
 
 Outcome<Catalog> Sender::send(Backup backup) const {
   // A damaged backup would let the intact ones on the remote expire.
-  TRY(folder.inspect(backup));
+  const Outcome<void> intact = folder.inspect(backup);
+  if (!intact && intact.error().exit == kExitData) folder.note_damage(backup.path);
+  if (!intact) return refuse(intact.error());
   backup.branch = branch;
   backup.key = recipients.id();
   TRY_ASSIGN(backup.path, remote->send_backup(backup.path, remote_stem(backup), recipients));

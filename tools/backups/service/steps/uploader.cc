@@ -32,6 +32,8 @@ constexpr auto kListingLifetime = 5min;
 constexpr auto kFirstListingWait = 5s;
 /// Another member may be this many rounds ahead. After that, its entries may be of another branch.
 constexpr int kRoundsBehindMax = 2;
+/// Between two readings of all segments.
+constexpr auto kExaminationPause = 5min;
 /// In the work directory: the cluster, its branch in the directory, and that on the remote.
 constexpr const char* kBranchNote = "/branch";
 /// The cluster, the branch, the key and the last entry of the newest piece that was sent.
@@ -54,6 +56,8 @@ class Uploader {
   [[nodiscard]] Instant next_round() const { return next_round_; }
 
  private:
+  /// Another note than the last one means another directory, whose histories have other numbers.
+  void follow_branch_note();
   /// Reads the directory and the keys, and chooses the branches.
   Outcome<void> look();
   [[nodiscard]] Sender sender_for(std::uint64_t cluster) const;
@@ -65,6 +69,8 @@ class Uploader {
   /// Fails if a restore would refuse the remote, or choose another history.
   [[nodiscard]] Outcome<void> check_choice() const;
   [[nodiscard]] Outcome<void> check_damage_is_replaced() const;
+  /// Returns its argument. A segment can be damaged after it was read, without a change of its size or time.
+  Outcome<Catalog> look_into_failure(Outcome<Catalog> sent);
   void add_sent(const Catalog& files);
   Outcome<void> send_newest(const std::function<void()>& after_piece = [] {});
   /// Returns false if the remote lacks no backup and no older entry.
@@ -86,6 +92,7 @@ class Uploader {
   std::uint64_t cluster_ = 0;                  // of the newest history in the directory
   std::map<History, std::uint64_t> branches_;  // on the remote, for the histories in the directory
   int rounds_behind_ = 0;                      // for which the remote has had later entries
+  std::optional<NoteFiles::Numbers> branch_note_;
   RemoteView view_;
   DamageNotes damage_;
   std::set<std::string> damaged_;  // backups that are not uploaded
@@ -95,6 +102,7 @@ class Uploader {
   std::optional<Instant> listing_began_;
   Instant next_listing_;
   Instant next_round_;
+  Instant next_examination_;
   Instant resumed_until_;  // an earlier process has sent files, so backups wait for a listing
   Outcome<void> last_listing_;
   bool needs_tidying_ = false;
@@ -105,8 +113,6 @@ class Uploader {
 };
 
 Uploader::Uploader(BackupHost& host, const UploadJob& job) : host_(host), job_(job) {
-  if (const auto note = host_.notes().read(work_ + kBranchNote, 3))
-    branches_[{(*note)[0], (*note)[1]}] = (*note)[2];
   // Until the first listing shows what is there, new entries must not wait for all since the last backup.
   if (const auto note = host_.notes().read(work_ + kSentNote, 4)) {
     resumed_until_ = host_.now() + kListingLifetime;
@@ -243,11 +249,21 @@ Outcome<void> Uploader::check_damage_is_replaced() const {
   return {};
 }
 
+void Uploader::follow_branch_note() {
+  const auto note = host_.notes().read(work_ + kBranchNote, 3);
+  if (std::exchange(branch_note_, note) == note) return;
+  branches_.clear();
+  if (note) branches_[{(*note)[0], (*note)[1]}] = (*note)[2];
+  if (listed_) view_.forget_sender();
+}
+
 Outcome<void> Uploader::look() {
   TRY_ASSIGN(recipients_, host_.read_keys(job_.recipients));
   TRY_ASSIGN(local_, folder_->read());
+  for (const std::string& damage : local_.damage) folder_->note_damage(damage);
   view_.set_time(local_.now);
   set_damaged_aside();
+  follow_branch_note();
   cluster_ = newest_history(local_).cluster;
   std::set<std::uint64_t> clusters;
   for (const Backup& one : local_.backups) clusters.insert(one.cluster);
@@ -276,8 +292,8 @@ Outcome<void> Uploader::look() {
     if (cluster != cluster_) continue;
     rounds_behind_ = choice.is_ahead ? std::min(rounds_behind_, kRoundsBehindMax) + 1 : 0;
     const std::vector<std::uint64_t> note = {cluster, own.branch, chosen[own]};
-    if (host_.notes().read(work_ + kBranchNote, 3) != note)
-      TRY(host_.notes().write(work_ + kBranchNote, note));
+    if (branch_note_ != note) TRY(host_.notes().write(work_ + kBranchNote, note));
+    branch_note_ = note;
   }
   for (const auto& [own, branch] : chosen) {
     std::erase_if(branches_, [&own](const auto& one) { return one.first.cluster == own.cluster; });
@@ -310,6 +326,14 @@ std::uint64_t Uploader::cutoff_for(std::uint64_t cluster) const {
   return expiry_cutoff(part_of(view_.stored(), cluster), *job_.keep_days);
 }
 
+Outcome<Catalog> Uploader::look_into_failure(Outcome<Catalog> sent) {
+  if (!sent && sent.error().exit == kExitData && host_.now() >= next_examination_) {
+    folder_->forget_segments();
+    next_examination_ = host_.now() + kExaminationPause;
+  }
+  return sent;
+}
+
 void Uploader::add_sent(const Catalog& files) {
   has_resent_ |= view_.add_sent(files);
   ++files_;
@@ -320,7 +344,7 @@ Outcome<void> Uploader::send_newest(const std::function<void()>& after_piece) {
     const Sender sender = sender_for(cluster_);
     const auto range = missing_files(sender.local, sender.stored, 0).newest;
     if (!range) return {};
-    TRY_ASSIGN(const Catalog sent, sender.send(*range));
+    TRY_ASSIGN(const Catalog sent, look_into_failure(sender.send(*range)));
     add_sent(sent);
     const Piece& piece = sent.pieces.front();
     TRY(host_.notes().write(work_ + kSentNote, {piece.cluster, piece.branch, piece.key, piece.last.index}));
@@ -349,7 +373,7 @@ bool Uploader::start_older() {
 }
 
 Outcome<void> Uploader::finish_older() {
-  const Outcome<Catalog> sent = older_.take();
+  const Outcome<Catalog> sent = look_into_failure(older_.take());
   if (!sent && sent.error().exit == kExitData) damaged_.insert(sending_);
   if (!sent) return refuse(sent.error());
   add_sent(*sent);

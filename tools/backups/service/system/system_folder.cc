@@ -86,6 +86,7 @@ class SystemArchive final : public ClusterArchive {
     if (!writer_) writer_.emplace(path_, cluster_, member);
     return outcome_of(writer_->write(run));
   }
+  void end_segment() override { writer_.reset(); }
 
   std::optional<kv::Confirmation> confirmation(std::uint64_t number) override {
     return kv::read_confirmation(confirmation_path(path_, cluster_, number));
@@ -136,7 +137,8 @@ class SystemFolder final : public BackupFolder {
   }
 
   Catalog read_backups() override { return directory_.read_backups(); }
-  Outcome<Catalog> read() override { return outcome_of(directory_.read()); }
+  Outcome<Catalog> read() override { return outcome_of(reader_.read()); }
+  void forget_segments() override { reader_ = directory_; }
   Outcome<Catalog> examine() override {
     TRY_ASSIGN(Backups backups, Backups::open(path_));
     return std::move(backups.catalog);
@@ -152,7 +154,8 @@ class SystemFolder final : public BackupFolder {
 
  private:
   const std::string path_;
-  BackupDirectory directory_{path_};
+  const BackupDirectory directory_{path_};
+  BackupDirectory reader_ = directory_;  // remembers the segments that it has verified
 };
 
 }  // namespace

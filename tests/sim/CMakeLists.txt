@@ -1,8 +1,9 @@
-# The cluster simulator (README.md). Each folder but `nodes` adds its sources to this library.
+# The cluster simulator (README.md). Each folder but `backups` and `nodes` adds its sources to this library.
 add_library(sim_lib STATIC)
 target_link_libraries(sim_lib PUBLIC kvd_flags kv_member test_support
   PRIVATE kvd_warnings INTERFACE single_thread)
 target_precompile_headers(sim_lib REUSE_FROM kvd_headers)
+add_subdirectory(backups)
 add_subdirectory(check)
 add_subdirectory(cluster)
 add_subdirectory(nodes)

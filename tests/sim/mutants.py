@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Shows that the simulator finds bugs (tests/sim/README.md#mutants): builds a copy of the sources in build/mutants, which
-contains all bugs of mutants.txt. Then enables one after the other, and runs seeds until one fails, or the scenario that
+contains the chosen bugs of mutants.txt. Then enables one after the other, and runs seeds until one fails, or the scenario that
 mutants.txt names."""
 
 import argparse
@@ -84,18 +84,22 @@ def write(path: Path, content: bytes) -> None:
         path.write_bytes(content)
 
 
-def build() -> None:
+def program_of(scenario: str) -> str:
+    return "sim_backups_test" if scenario.startswith("Backups.") else "sim_scenarios_test" if scenario else "sim"
+
+
+def build(names: list) -> None:
     files = subprocess.run(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"],
                            cwd=ROOT, capture_output=True, text=True, check=True).stdout.split("\0")
-    changes = read_table()[1]
+    _, changes, scenarios = read_table()
     write(COPY / "mutant.h", HEADER.encode())
     for file in filter(lambda name: (ROOT / name).is_file(), files):
         content = (ROOT / file).read_bytes()
-        here = [change for change in changes if change[1] == file]
+        here = [change for change in changes if change[1] == file and change[0] in names]
         write(COPY / file, mutate(content.decode(), here).encode() if here else content)
         shutil.copymode(ROOT / file, COPY / file)
-    subprocess.run([str(COPY / "tools/dev"), "build", "release", "sim", "sim_scenarios_test"], stdout=sys.stderr,
-                   check=True)
+    programs = {program_of(scenarios.get(name, "")) for name in names}
+    subprocess.run([str(COPY / "tools/dev"), "build", "release", *programs], stdout=sys.stderr, check=True)
 
 
 def run(program: str, mutant: str, *options: str) -> str:
@@ -106,7 +110,7 @@ def run(program: str, mutant: str, *options: str) -> str:
 def find_failure(mutant: str, scenario: str, arguments: argparse.Namespace) -> str:
     """Returns the seed or the scenario that fails with this mutant; empty if there is none."""
     if scenario:
-        output = run("sim_scenarios_test", mutant, f"--gtest_filter={scenario}")
+        output = run(program_of(scenario), mutant, f"--gtest_filter={scenario}", "--gtest_throw_on_failure")
         return "scenario" if "[ RUN " in output and "[  PASSED  ] 1 test" not in output else ""
     last = COPY / "last-seeds" / mutant
     attempts = [("--from", last.read_text(), "--seeds", "1")] if last.is_file() else []
@@ -131,7 +135,7 @@ def main() -> int:
         parser.error(f"{TABLE} does not contain {', '.join(unknown)}")
     if errors := check():
         sys.exit("\n".join(errors))
-    build()
+    build(arguments.names or list(bugs))
     missed = 0
     for name in arguments.names or bugs:
         failure = find_failure(name, scenarios.get(name, ""), arguments)

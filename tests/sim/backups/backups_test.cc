@@ -1,0 +1,383 @@
+// Weeks or months in the life of a backup service (../README.md#backups).
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <list>
+
+#include "tests/sim/backups/service.h"
+#include "tools/backups/service/steps/archiver.h"
+#include "tools/backups/service/steps/pruning.h"
+#include "tools/backups/service/steps/read_back.h"
+#include "tools/backups/service/steps/uploader.h"
+
+namespace sim::backups {
+namespace {
+
+using namespace kv::backup;
+using namespace tools;
+
+/// Without faults, the service must have caught up after this.
+constexpr Time kRecoveryLimit = 15 * kMinute;
+
+class Life {
+ public:
+  struct Accident {
+    const char* name;
+    std::function<void(Life&, Service&)> apply;
+  };
+  static const std::vector<Accident>& accidents();
+
+  explicit Life(unsigned seed) : world(seed) {
+    settings_.keep_days = 1 + world.below(6);
+    settings_.test_interval = std::chrono::days(1 + world.below(3));
+    Cluster& cluster = add_cluster(0);
+    for (std::uint64_t count = world.one_in(3) ? 2 + world.below(2) : 1; count > 0; --count)
+      add_machine(cluster);
+    members_ = services_.size();
+    // With few kinds of accidents in a seed, each has time to show its consequences.
+    for (const Accident& one : accidents()) {
+      if (world.one_in(3)) possible_.push_back(&one);
+    }
+    recover();
+  }
+
+  /// Some hours pass, and then a few minutes are simulated in full.
+  void run_episode() {
+    if (services_.size() > members_ && !world.one_in(4)) services_.pop_back();
+    world.just_lost.clear();
+    is_busy_ = !world.one_in(3);
+    world.scheduler.skip(kHour + world.below(36 * kHour));
+    run_steps(world.now() + 10 * kSecond);  // lets the steps end the rounds that the skip has interrupted
+    for (std::uint64_t count = possible_.empty() ? 0 : world.below(4); count > 0; --count) {
+      run_for(world.below(8 * kSecond));
+      // So an accident comes between any two actions, however close they are.
+      for (std::uint64_t steps = world.below(30); steps > 0; --steps) step(world.now() + 100);
+      if (!world.failure.empty()) return;
+      const Accident& accident = *possible_[world.below(possible_.size())];
+      Service& victim = *std::next(services_.begin(), static_cast<int>(world.below(members_)));
+      world.event(victim.machine.name, accident.name, "(ACCIDENT)");
+      accident.apply(*this, victim);
+    }
+    run_for(world.below(world.one_in(30) ? 8 * kMinute : world.one_in(3) ? 90 * kSecond : 10 * kSecond));
+    recover();
+  }
+
+  /// Applies an accident to the first member of an idle cluster.
+  void suffer(std::string_view name) {
+    is_busy_ = false;
+    std::ranges::find(accidents(), name, &Accident::name)->apply(*this, services_.front());
+    run_for(kMinute);
+    recover();
+  }
+
+  /// Only damage that cannot be repaired may keep a step failing.
+  void check_steps_work() {
+    if (world.counts["local damage"] + world.counts["remote damage"] > 0) return;
+    world.scheduler.skip(2 * kHour);
+    run_for(20 * kSecond);
+    for (const Service& one : services_) {
+      if (std::ranges::any_of(report_of(world, one.machine).steps, &StepReport::is_problem))
+        world.fail(one.machine.name + " keeps failing: " + problems_of(one.machine));
+    }
+  }
+
+  World world;
+
+ private:
+  Cluster& add_cluster(std::int64_t revision) {
+    world.clusters.push_back({.id = world.clusters.size() + 1, .first_revision = revision});
+    world.write(world.clusters.back());
+    return world.clusters.back();
+  }
+  Cluster& add_restored_cluster() { return add_cluster(*increase_by_clock(0, world.now())); }
+
+  void add_machine(Cluster& cluster) {
+    const std::uint64_t id = world.machines.size() + 1;
+    world.machines.push_back({.name = std::to_string(id).insert(0, 1, 'm'),
+                              .settings = settings_,
+                              .member = {.cluster = &cluster, .id = id}});
+    services_.emplace_back(Process{world, world.machines.back()}).start();
+  }
+
+  template <class Visit>
+  void for_members(const Visit& visit) {
+    std::for_each_n(services_.begin(), members_, visit);
+  }
+
+  /// The report and the files are compared whenever one of them may have changed.
+  bool step(Time limit) {
+    const std::uint64_t before = world.changes;
+    const bool has_run = world.failure.empty() && world.scheduler.step(limit);
+    const RemoteFaults& faults = world.remote_faults;
+    if (faults.hangs || faults.delay > 0 || faults.listed_after > 0) world.slow_until = world.now();
+    for (Service& one : services_) {
+      if (world.changes != before || one.machine.member.reported == world.now()) one.check();
+    }
+    return has_run;
+  }
+
+  void run_steps(Time end) {
+    while (step(end)) {
+    }
+  }
+
+  void run_for(Time duration) {
+    for (const Time end = world.now() + duration; world.now() < end && world.failure.empty();) {
+      if (is_busy_ && world.one_in(8)) world.write(*services_.front().machine.member.cluster);
+      if (services_.size() > members_ && world.one_in(20))
+        world.write(*services_.back().machine.member.cluster);
+      for (Service& one : services_) one.tick();
+      run_steps(world.now() + kSecond);
+    }
+  }
+
+  /// Ends all faults. The service must then become complete, unless it names a file that is in its way.
+  void recover() {
+    world.event("all", "faults end");
+    world.remote_faults = {};
+    for (Service& one : services_) {
+      if (std::exchange(one.machine.faults, {}).clock_error != 0) world.surprise();
+      Cluster& cluster = *one.machine.member.cluster;
+      if (std::exchange(cluster.leader_ahead, 0) != 0) elect(cluster);
+      one.start();
+    }
+    const Time began = world.now();
+    for (const Service& one : services_) {
+      while (world.failure.empty() && !one.is_complete_until(std::max(began, world.excused_until(true)))) {
+        run_for(kSecond);
+        if (world.now() > began + 2 * kMinute) remove_copies_in(problems_of(one.machine));
+        if (world.now() > began + kRecoveryLimit)
+          world.fail(one.machine.name + " does not recover: " + problems_of(one.machine));
+      }
+    }
+  }
+
+  [[nodiscard]] std::string problems_of(const Machine& machine) const {
+    const Report report = report_of(world, machine);
+    std::string text =
+        report.is_current(*report.archive, world.now()) ? "the remote is behind" : "the archive is behind";
+    for (const StepReport& one : report.steps) {
+      if (one.is_problem()) text.append("; ").append(step_name(one.step)).append(": ").append(one.error);
+    }
+    return text;
+  }
+
+  void remove_copies_in(const std::string& message) {
+    std::erase_if(world.remote, [&](const auto& one) {
+      return !one.second.listed.unreadable.empty() && message.contains(one.first);
+    });
+  }
+
+  void elect(Cluster& cluster) {
+    ++cluster.term;
+    world.write(cluster);
+  }
+
+  /// Returns the end if the file is no backup and no piece.
+  Files::iterator pick(Files& files) {
+    if (files.empty()) return files.end();
+    const auto one = std::next(files.begin(), static_cast<int>(world.below(files.size())));
+    if (one->second.writes.empty()) return files.end();
+    world.event("all", "the file is", one->first);
+    world.note_loss(one->first, one->second);
+    return one;
+  }
+  void lose_one_of(Files& files) {
+    if (const auto one = pick(files); one != files.end()) files.erase(one);
+    world.surprise();
+  }
+  void damage_one_of(Files& files) {
+    const auto one = pick(files);
+    if (one == files.end() || one->second.damaged_until != 0) return;
+    // A damaged head of a run also hides the entries that are appended later.
+    one->second.damaged_until = world.one_in(2) ? kNever / 2 : one->second.writes.back()->mark.index;
+  }
+  void lose_all(Files& files) {
+    for (const auto& [path, file] : std::exchange(files, {})) world.note_loss(path, file);
+    world.surprise();
+  }
+
+  void replace_folder(Machine& machine) {
+    lose_all(machine.folder.files);
+    machine.folder = {.inode = world.random()};
+  }
+
+  /// As when a snapshot from the leader replaces the log.
+  void skip_entries(Member& member) {
+    for (int i = 0; i < 3; ++i) world.write(*member.cluster);
+    member.base = member.commit = member.cluster->log.size();
+  }
+
+  /// Retention is only safe against one wrong clock (kvsnap(1)).
+  void set_clock(Machine& machine, Time error) {
+    if (std::exchange(had_wrong_clock_, true)) return;
+    machine.faults.clock_error = error;
+    world.surprise();
+  }
+
+  void restore_cluster() {
+    Cluster& cluster = add_restored_cluster();
+    for_members([&](Service& one) {
+      one.machine.member = {.cluster = &cluster, .id = one.machine.member.id};
+      if (world.one_in(3)) replace_folder(one.machine);
+    });
+    world.surprise();
+  }
+
+  /// All members get older copies of their data directories. Only archived entries can prove that
+  /// (libkv/backup/FORMAT.md), so the destinations get one before, and keep it until the service has seen it.
+  void put_cluster_back(Cluster& cluster) {
+    recover();
+    world.write(cluster);
+    run_for(kSecond);
+    recover();
+    cluster.log.resize(1 + world.below(cluster.log.size()));
+    for_members([&](Service& one) {
+      Member& member = one.machine.member;
+      member = {.cluster = &cluster,
+                .id = member.id,
+                .base = member.base < cluster.log.size() ? member.base : 0,
+                .commit = cluster.log.size()};
+    });
+    elect(cluster);
+    world.surprise();
+    for_members([&](Service& one) {
+      if (world.one_in(3)) one.kill();
+    });
+    recover();
+  }
+
+  void rehearse() {
+    if (services_.size() == members_) add_machine(add_restored_cluster());
+    world.surprise();
+  }
+
+  void change_key() {
+    settings_.encrypt_to += 'x';
+    for (Service& one : services_) {
+      one.kill();
+      one.machine.settings = settings_;
+      one.start();
+    }
+  }
+
+  /// The file keeps its name, which is not one of a remote.
+  void copy_to_remote(Machine& machine) {
+    const auto one = pick(machine.folder.files);
+    if (one == machine.folder.files.end() || !one->first.starts_with(kBackupDir)) return;
+    world.store(one->first.substr(std::string_view(kBackupDir).size() + 1), 1, {});
+    world.surprise();
+  }
+
+  /// The single commands take the place of the service.
+  void work_by_hand(Service& service) {
+    service.kill();
+    service.run_command([this](BackupHost& host) -> Outcome<void> {
+      TRY(archive_log(host, {.data_dir = kDataDir, .archive = kArchiveDir},
+                      {.may_run = [] { return Outcome<void>(); }}));
+      TRY(upload_once(host, upload_job(settings_, settings_.keep_days)));
+      return {};
+    });
+  }
+
+  void maintain_by_hand(Service& service) {
+    service.run_command([this](BackupHost& host) -> Outcome<void> {
+      TRY(host.member(kDataDir)->save_to(kBackupDir));
+      TRY(prune_folder(*host.folder(kBackupDir), settings_.keep_days, std::nullopt,
+                       [](const std::string&) {}));
+      return read_back(host, settings_);
+    });
+  }
+
+  BackupSettings settings_{
+      .data_dir = kDataDir, .backup_dir = kBackupDir, .remote = "s3:bucket", .encrypt_to = "age1key"};
+  std::list<Service> services_;  // the members, and then at most one rehearsal
+  std::size_t members_ = 0;
+  std::vector<const Accident*> possible_;
+  bool is_busy_ = true;
+  bool had_wrong_clock_ = false;
+};
+
+const std::vector<Life::Accident>& Life::accidents() {
+  static const std::vector<Accident> all = {
+      {"crash",
+       [](Life&, Service& one) {
+         one.kill();
+         one.start();
+       }},
+      {"stop", [](Life&, Service& one) { one.kill(); }},
+      {"cut off", [](Life&, Service& one) { one.machine.faults.is_cut_off = true; }},
+      {"disk full", [](Life&, Service& one) { one.machine.faults.is_disk_full = true; }},
+      {"unmounted", [](Life&, Service& one) { one.machine.faults.is_unmounted = true; }},
+      {"gap", [](Life& life, Service& one) { life.skip_entries(one.machine.member); }},
+      {"local loss", [](Life& life, Service& one) { life.lose_one_of(one.machine.folder.files); }},
+      {"local damage", [](Life& life, Service& one) { life.damage_one_of(one.machine.folder.files); }},
+      {"new disk", [](Life& life, Service& one) { life.replace_folder(one.machine); }},
+      {"remote slow",
+       [](Life& life, Service&) { life.world.remote_faults.delay = life.world.below(20 * kSecond); }},
+      {"remote hangs", [](Life& life, Service&) { life.world.remote_faults.hangs = true; }},
+      {"remote fails",
+       [](Life& life, Service&) {
+         life.world.remote_faults.failing_percent = life.world.one_in(2) ? 100 : 20;
+       }},
+      {"remote lists late",
+       [](Life& life, Service&) { life.world.remote_faults.listed_after = life.world.below(kMinute); }},
+      {"remote keeps all", [](Life& life, Service&) { life.world.remote_faults.refuses_deletion = true; }},
+      {"remote loss", [](Life& life, Service&) { life.lose_one_of(life.world.remote); }},
+      {"remote damage", [](Life& life, Service&) { life.damage_one_of(life.world.remote); }},
+      {"remote emptied", [](Life& life, Service&) { life.lose_all(life.world.remote); }},
+      {"clock ahead",
+       [](Life& life, Service& one) {
+         life.set_clock(one.machine, kHour + life.world.below(life.world.one_in(2) ? kDay : 400 * kDay));
+       }},
+      {"clock behind",
+       [](Life& life, Service& one) { life.set_clock(one.machine, -(kHour + life.world.below(10 * kDay))); }},
+      {"leader ahead",
+       [](Life& life, Service& one) {
+         one.machine.member.cluster->leader_ahead = kHour + life.world.below(kDay);
+       }},
+      {"restore", [](Life& life, Service&) { life.restore_cluster(); }},
+      {"put back", [](Life& life, Service& one) { life.put_cluster_back(*one.machine.member.cluster); }},
+      {"rehearsal", [](Life& life, Service&) { life.rehearse(); }},
+      {"new key", [](Life& life, Service&) { life.change_key(); }},
+      {"copy to remote", [](Life& life, Service& one) { life.copy_to_remote(one.machine); }},
+      {"work by hand", &Life::work_by_hand},
+      {"maintenance by hand", &Life::maintain_by_hand},
+  };
+  return all;
+}
+
+unsigned number_from(const char* variable, unsigned otherwise) {
+  const char* const text = std::getenv(variable);
+  return text == nullptr ? otherwise : static_cast<unsigned>(std::stoul(text));
+}
+
+TEST(Backups, WhatTheReportPromisesCanBeRestored) {
+  constexpr unsigned kUsualSeeds = 200;
+  const unsigned first = number_from("KVD_SIM_FROM", 1);
+  const unsigned seeds = number_from("KVD_SIM_SEEDS", kUsualSeeds);
+  std::map<std::string, int> counts;
+  for (unsigned seed = first; seed < first + seeds; ++seed) {
+    Life life(seed);
+    for (int left = seed % 50 == 0 ? 90 : 9; left > 0 && life.world.failure.empty(); --left)
+      life.run_episode();
+    life.check_steps_work();
+    EXPECT_TRUE(life.world.failure.empty()) << "seed " << seed << ": " << life.world.failure;
+    for (const auto& [kind, count] : life.world.counts) counts[kind] += count;
+  }
+  if (seeds < kUsualSeeds) return;
+  for (const Life::Accident& one : Life::accidents()) EXPECT_GT(counts[one.name], 0) << one.name;
+  for (const char* kind :
+       {"promises", "prunes", "deletes", "notes damage", "sets aside", "cancels a step", "command succeeds"})
+    EXPECT_GT(counts[kind], 0) << kind;
+}
+
+TEST(Backups, EntriesThatAnEmptyArchiveHasMissedNeedANewBackup) {
+  Life life(1);
+  for (const char* accident : {"gap", "new disk", "gap"}) life.suffer(accident);
+  EXPECT_EQ(life.world.failure, "");
+}
+
+}  // namespace
+}  // namespace sim::backups

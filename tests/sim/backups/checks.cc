@@ -1,0 +1,173 @@
+#include "tests/sim/backups/checks.h"
+
+#include <algorithm>
+#include <set>
+
+#include "libraft/base/timestamp.h"
+
+namespace sim::backups {
+
+using namespace kv::backup;
+
+namespace {
+
+/// The service only doubts a clock that has jumped by more than this.
+constexpr Time kUnnoticedJump = 2 * kDay;
+/// Each test reads half of the files, and one may have begun before the damage.
+constexpr int kSurvivedTestsMax = 3;
+
+/// Does not use the planner of the product.
+std::set<const Write*> states_in(const std::vector<const File*>& files, bool counts_damage) {
+  std::set<std::pair<History, const Write*>> reached;
+  std::vector<std::pair<History, const Write*>> entries;
+  for (const File* file : files) {
+    for (const Write* write : file->writes) {
+      if (counts_damage && write->mark.index <= file->damaged_until) continue;
+      if (file->is_backup()) reached.emplace(file->history(), write);
+      if (file->is_piece()) entries.emplace_back(file->history(), write);
+    }
+  }
+  std::ranges::sort(entries, {}, [](const auto& one) { return one.second->mark.index; });
+  for (const auto& [history, write] : entries) {
+    if (reached.contains({history, write->parent})) reached.emplace(history, write);
+  }
+  std::set<const Write*> states;
+  for (const auto& [history, write] : reached) states.insert(write);
+  return states;
+}
+
+std::vector<const File*> all_of(const Files& files) {
+  std::vector<const File*> all;
+  for (const auto& [path, file] : files) all.push_back(&file);
+  return all;
+}
+
+}  // namespace
+
+Report report_of(const World& world, const Machine& machine) {
+  return judge(
+      {.settings = machine.settings, .service = machine.member.service, .archivers = machine.member.reports},
+      world.clock(machine));
+}
+
+const Write* restore(const Catalog& catalog, const Files& files, const WantedState& wanted,
+                     const Machine* witness) {
+  const auto is_readable = [&](const File& file, std::uint64_t index) {
+    return index > file.damaged_until || (witness != nullptr && !file.noticed_by.contains(witness));
+  };
+  for (const Backup& backup : choose_backups(catalog, wanted).value_or(std::vector<Backup>())) {
+    if (!is_readable(files.at(backup.path), backup.index)) continue;
+    const Write* state = files.at(backup.path).writes.back();
+    std::vector<Piece> pieces = part_of(catalog, backup.cluster, backup.branch).pieces;
+    // As in a real restore, another piece is tried if one is damaged or does not continue the state.
+    for (bool has_skipped = true; std::exchange(has_skipped, false);) {
+      for (const Piece& piece : choose_pieces(pieces, state->mark.index, std::nullopt)) {
+        const File& file = files.at(piece.path);
+        has_skipped =
+            !is_readable(file, piece.first) || std::ranges::count(file.writes, state, &Write::parent) == 0;
+        if (has_skipped) {
+          std::erase_if(pieces, [&](const Piece& one) { return one.path == piece.path; });
+          break;
+        }
+        state = file.writes.back();
+      }
+    }
+    return state;
+  }
+  return nullptr;
+}
+
+void PromiseCheck::run() {
+  const Report report = report_of(world_, machine_);
+  const Time now = world_.clock(machine_);
+  // A step that fails is an alarm too, until its last promise has aged.
+  if (world_.now() <= world_.surprised + 2 * kMinute &&
+      std::ranges::any_of(report.steps, &StepReport::is_problem))
+    return;
+  if (report.is_current(report.archive.value_or(0), now)) check(false, *report.archive, archive_);
+  if (report.is_current(report.remote.value_or(0), now)) check(true, *report.remote, remote_);
+}
+
+void PromiseCheck::check(bool is_remote, Time until, Proof& proof) {
+  if (world_.now() <= world_.excused_until(is_remote)) return;
+  const std::uint64_t promised = machine_.member.cluster->index_at(until - machine_.faults.clock_error);
+  if (proof.changes == world_.changes && proof.index >= promised) return;
+  proof = {.changes = world_.changes, .index = restorable_index(is_remote)};
+  ++world_.counts["promises"];
+  if (proof.index >= promised) return;
+  world_.fail(machine_.name + " calls the " + (is_remote ? "remote" : "directory") + " complete until " +
+              raft::format_timestamp(until) + ", which is entry " + std::to_string(promised) +
+              ", but a restore reaches " + std::to_string(proof.index));
+}
+
+std::uint64_t PromiseCheck::restorable_index(bool is_remote) const {
+  const Cluster& cluster = *machine_.member.cluster;
+  const Catalog catalog = is_remote ? list_remote(world_, world_.clock(machine_))
+                                    : read_folder(world_, machine_, [](const std::string&, const File& file) {
+                                        return !file.noticed_by.empty();
+                                      });
+  const auto index_of = [&](const WantedState& wanted) -> std::uint64_t {
+    const Write* const state =
+        restore(catalog, is_remote ? world_.remote : machine_.folder.files, wanted, &machine_);
+    return std::ranges::count(cluster.log, state) == 0 ? 0 : state->mark.index;
+  };
+  if (choose_backups(catalog, {})) return index_of({});
+  // The operator names the history when the restore does not choose one.
+  std::set<std::uint64_t> branches;
+  for (const Backup& one : catalog.backups) {
+    const File& file = (is_remote ? world_.remote : machine_.folder.files).at(one.path);
+    if (std::ranges::count(cluster.log, file.writes.back()) != 0) branches.insert(one.branch);
+  }
+  std::uint64_t best = 0;
+  for (const std::uint64_t branch : branches)
+    best = std::max(best, index_of({.cluster = cluster.id, .branch = branch}));
+  return best;
+}
+
+void delete_checked(World& world, const Machine& machine, Files& files, const std::vector<std::string>& paths,
+                    Time checked) {
+  // A file that has just been sent again may be later than the listing on which the deletion is based.
+  std::vector<const File*> known = all_of(files);
+  std::erase_if(known, [&](const File* one) {
+    return one->created > world.surprised && world.surprised + kHour > world.now();
+  });
+  const std::set<const Write*> before = states_in(known, true);
+  const bool is_remote = &files == &world.remote;
+  for (const std::string& path : paths) {
+    // Another member may rely on it at this moment.
+    if (files.contains(path) && files.at(path).damaged_until != 0) world.note_loss(path, files.at(path));
+    if (files.erase(path) != 0) world.event(machine.name, is_remote ? "deletes" : "prunes", path);
+  }
+  ++world.changes;
+  // The service cannot know of a loss during the deletion, and does not read the remote before it.
+  std::vector<const File*> left = all_of(files);
+  std::ranges::copy_if(all_of(world.just_lost), std::back_inserter(left), [&](const File* one) {
+    return one->lost >= checked && (one->created != 0) == is_remote;
+  });
+  const std::set<const Write*> after = states_in(left, !is_remote);
+  const Time cutoff = std::clamp(world.clock(machine), world.now(), world.now() + kUnnoticedJump) -
+                      machine.settings.keep_days * kDay;
+  for (const Write& write : world.writes) {
+    if (write.superseded <= cutoff || !before.contains(&write) || after.contains(&write)) continue;
+    world.fail(machine.name + " has deleted the state at entry " + std::to_string(write.mark.index) + " of " +
+               raft::format_timestamp(write.acknowledged) +
+               (is_remote ? " on the remote" : " in the directory"));
+  }
+}
+
+void count_passed_test(World& world, const Machine& machine) {
+  for (auto& [name, file] : world.remote) {
+    if (file.damaged_until == 0 || !file.noticed_by.empty() || !machine.folder.checksums.contains(name))
+      continue;
+    // The test reads the history and the key of the newest uploads.
+    const auto sent =
+        machine.folder.notes.find(tools::upload_directory(kBackupDir, machine.settings.remote) + "/sent");
+    if (sent == machine.folder.notes.end()) continue;
+    const std::vector<std::uint64_t>& newest = sent->second.numbers;
+    const Catalog own = part_of(file.listed, machine.member.cluster->id, newest[1], newest[2]);
+    if (own.backups.size() + own.pieces.size() > 0 && ++file.tests_survived[&machine] > kSurvivedTestsMax)
+      world.fail(machine.name + " has not found in its tests that this is damaged: " + name);
+  }
+}
+
+}  // namespace sim::backups

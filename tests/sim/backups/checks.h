@@ -1,0 +1,49 @@
+// Compares what the backup service says and deletes with what really can be restored.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "tests/sim/backups/world.h"
+
+namespace sim::backups {
+
+/// The report as the member's metrics have it.
+kv::backup::Report report_of(const World& world, const Machine& machine);
+
+/// Returns the state that a restore gives from these files, or null. With a `witness`, only the damage counts
+/// that this machine has noted.
+const Write* restore(const Catalog& catalog, const Files& files, const kv::backup::WantedState& wanted,
+                     const Machine* witness);
+
+/// A destination that the report calls current must restore all writes up to the time in the report.
+class PromiseCheck {
+ public:
+  PromiseCheck(World& world, const Machine& machine) : world_(world), machine_(machine) {}
+
+  void run();
+
+ private:
+  struct Proof {
+    std::uint64_t changes = 0;  // of the world, when it was made
+    std::uint64_t index = 0;
+  };
+  void check(bool is_remote, Time until, Proof& proof);
+  [[nodiscard]] std::uint64_t restorable_index(bool is_remote) const;
+
+  World& world_;
+  const Machine& machine_;
+  Proof archive_;
+  Proof remote_;
+};
+
+/// Deletes files for the service of `machine`. No state of the kept days may be lost by that.
+/// It has last looked at the others at the time `checked`.
+void delete_checked(World& world, const Machine& machine, Files& files, const std::vector<std::string>& paths,
+                    Time checked);
+
+/// Called when a test of the remote has succeeded. Damage must not escape many of them.
+void count_passed_test(World& world, const Machine& machine);
+
+}  // namespace sim::backups

@@ -1,0 +1,115 @@
+// The simulated data directory. Its log follows the cluster with a delay.
+#include <algorithm>
+
+#include "libkv/backup/remote_plan.h"
+#include "tests/sim/backups/host.h"
+
+namespace sim::backups {
+
+using namespace kv::backup;
+using namespace tools;
+
+namespace {
+
+class SimLog final : public SourceLog {
+ public:
+  explicit SimLog(const Member& member) : member_(member), first_base_(member.base), read_(member.base) {}
+
+  [[nodiscard]] std::uint64_t first_base() const override { return first_base_; }
+  Outcome<std::uint64_t> read_base() override { return member_.base; }
+  Outcome<void> poll(const std::function<void(const raft::Entry&)>& visit) override {
+    for (read_ = std::max(read_, member_.base); read_ < member_.commit;)
+      visit(member_.cluster->log[read_++]->entry);
+    return {};
+  }
+
+ private:
+  const Member& member_;
+  const std::uint64_t first_base_;
+  std::uint64_t read_;
+};
+
+class SimMember final : public SourceMember, Process {
+ public:
+  explicit SimMember(const Process& process) : Process(process) {}
+
+  Outcome<raft::Identity> identity() override { return raft::Identity{member_.cluster->id, member_.id}; }
+  std::string home() override { return kDataDir; }
+  Outcome<std::unique_ptr<SourceLog>> open_log(const std::string&) override {
+    return std::make_unique<SimLog>(member_);
+  }
+  std::vector<ClockFault> clock_faults() override { return {}; }
+
+  /// Does at one moment what save_backup() does.
+  Outcome<void> save_to(const std::string& directory) override {
+    pause(2 * kSecond);
+    TRY(begin_write());
+    if (has_left_history()) TRY(make_folder(*this)->set_aside(machine.folder.current(member_.cluster->id)));
+    TRY_ASSIGN(const kv::Confirmation confirmed, answer());
+    const std::string path = directory + "/" + backup_name(confirmed.time);
+    if (machine.folder.files.contains(path)) return refuse(kExitCantCreate, path + ": already exists");
+    member_.commit = confirmed.index;
+    const Backup backup{
+        .cluster = confirmed.cluster,
+        .branch = machine.folder.current(confirmed.cluster).branch,
+        .index = confirmed.index,
+        .revision = member_.cluster->first_revision + static_cast<std::int64_t>(confirmed.index),
+        .time = confirmed.time / kSecond * kSecond,
+        .path = path};
+    File& file = machine.folder.files[path];
+    file.listed.backups.push_back(backup);
+    file.writes.push_back(member_.cluster->log.back());
+    file.state = {.bytes = 1, .written = clock()};
+    ++world.changes;
+    world.event(machine.name, "saves", path + " at entry " + std::to_string(backup.index));
+    return {};
+  }
+
+  Outcome<void> ask_for_confirmation() override {
+    world.scheduler.end_if_killed();
+    member_.is_asked = true;
+    return {};
+  }
+  std::optional<kv::Confirmation> last_confirmation() override { return member_.answer; }
+  Outcome<kv::Confirmation> confirm(std::chrono::milliseconds, std::chrono::milliseconds) override {
+    pause(100);
+    return answer();
+  }
+
+  Outcome<void> write_report(std::uint64_t archive, const kv::ArchiverReport& report) override {
+    world.scheduler.end_if_killed();
+    if (report.cluster == member_.cluster->id) member_.reports[archive] = report;
+    member_.reported = world.now();
+    return {};
+  }
+  kv::ArchiverReports reports(std::uint64_t) override { return member_.reports; }
+  std::optional<ServiceRecord> service_record() override { return member_.service; }
+
+ private:
+  [[nodiscard]] Outcome<kv::Confirmation> answer() const {
+    if (machine.faults.is_cut_off) return refuse(kExitUnavailable, "the member is cut off");
+    return kv::Confirmation{member_.cluster->id, member_.cluster->log.size(), clock()};
+  }
+
+  [[nodiscard]] bool has_left_history() const {
+    const History history = machine.folder.current(member_.cluster->id);
+    const Catalog own = part_of(read_folder(world, machine), history.cluster, history.branch);
+    const std::vector<Write*>& log = member_.cluster->log;
+    if (!own.backups.empty() && newest_backup(own, history)->index > log.size()) return true;
+    const Mark last = last_mark(own.pieces);
+    const std::uint64_t common = std::min<std::uint64_t>(last.index, log.size());
+    return common > member_.base &&
+           contradicts(log[common - 1]->mark,
+                       make_archive(*this, history.cluster)->mark_at(common).value_or(last));
+  }
+
+  Member& member_ = machine.member;
+};
+
+}  // namespace
+
+std::unique_ptr<SourceMember> make_member(const Process& process) {
+  return std::make_unique<SimMember>(process);
+}
+
+}  // namespace sim::backups

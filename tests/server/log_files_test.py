@@ -79,7 +79,8 @@ class LogFiles(unittest.TestCase):
             (self.directory / name).write_text(text)
             if text == "aged":
                 os.utime(self.directory / name, (0, self.file.stat().st_mtime - 3 * 86400))
-        self.start(f"--log-outputs={self.file}", "--enable-log-rotation", '--log-rotation-config-json={"maxsize":1,"maxage":2,"compress":true}')
+        self.start(f"--log-outputs={self.file}", "--enable-log-rotation",
+                   '--log-rotation-config-json={"maxsize":1,"maxage":2,"compress":true}')
         self.log_to(self.file)
         old = {path.name: path.read_bytes() for path in self.directory.glob("log.*")}
         self.assertEqual(gzip.decompress(old.pop("log.1.gz")).decode(), full)

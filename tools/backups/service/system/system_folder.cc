@@ -8,6 +8,7 @@
 
 #include "libraft/base/durable_file.h"
 #include "tools/backups/backups.h"
+#include "tools/backups/service/destination.h"
 #include "tools/backups/service/system/system_host.h"
 #include "tools/common/files/scratch_directory.h"
 

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "libkv/backup/remote_plan.h"
+#include "tools/backups/service/destination.h"
 #include "tools/backups/service/file_lock.h"
 #include "tools/backups/service/system/sent_checksums.h"
 #include "tools/backups/service/system/system_host.h"

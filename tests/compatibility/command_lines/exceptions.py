@@ -106,8 +106,10 @@ def differs_only_in(pattern):
 
 OF_RELEASES = [
     Known("on a machine with saved contexts", says="is empty, so it is not clear which cluster|name of the context is empty"),
-    Known("credentials of one source for the cluster of another", says="is set, but the connection settings come from the context"),
-    Known("`--discovery-srv` on the command line", r" (-d|--discovery-srv)[= ]", "dns lookup errors"),
+    Known("credentials of one source for the cluster of another",
+          says="the connection settings come from the context|set for other endpoints, and therefore not used"),
+    Known("credentials of one source for the cluster of another", r"(?=.*_PASSWORD=)(?=.*_ENDPOINTS=).*--endpoints", "is not used for a"),
+    Known("`--discovery-srv` on the command line", r" (-d|--discovery-srv[= ])", "dns lookup errors"),
     Known("`kvctl restore-keys \"\"`", "restore-keys", "all keys"),
     Known("under the name etcdctl, `put`", "etcdctl .*put", "standard input is empty"),
     Known("looks like a misspelt", "kvd-backup.service", "unknown setting; write KEEP_DAYS"),

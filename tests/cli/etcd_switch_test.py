@@ -19,7 +19,7 @@ CODES = {
     "etcdctl put a": (USAGE, 128), "etcdctl put a 1 --lease x": (USAGE, 128), "etcdctl put a 1 --lease 7": (NO, 1),
     "etcdctl lease revoke 7": (NO, 1), "etcdctl lease keep-alive 7": (NO, 0), "etcdctl lease keep-alive 7 --once": (NO, 2),
     "etcdctl comp x": (USAGE, 1), "etcdctl lock l false": (1, 1), "etcdctl lock l -- sh -c x": (127, 127),
-    "etcdctl lock l no-such-program": (127, 1), "etcdctl get a --endpoints unix://none --dial-timeout 100ms": (69, 1),
+    "etcdctl lock l /no-such-program": (127, 1), "etcdctl get a --endpoints unix://none --dial-timeout 100ms": (69, 1),
     "etcdctl snapshot save f --endpoints unix://none --dial-timeout 100ms": (69, 5), "etcdctl get a --dial-timeout 0": (NO, 0),
     "etcdutl snapshot status": (USAGE, 128), "etcdutl snapshot status missing": (66, 1),
     "etcd --nonsense": (USAGE, 2), "etcd --election-timeout 1": (78, 1),

@@ -285,7 +285,9 @@ Outcome<Assessment> examine(const Question& question) {
   if (result && catalog.backups.empty())
     result = refuse(kExitNoInput, location + ": contains no backup" + kServiceAdvice);
   if (result && !found.risk.is_acceptable()) {
-    result = refuse(kExitNo, location + ": is not current: more is at risk than --max-loss, " +
+    const bool is_own_loss = !found.risk.loss || found.risk.loss > found.risk.loss_max;
+    result = refuse(kExitNo, location + (is_own_loss ? ":" : ": its remote copy") +
+                                 " is not current: more is at risk than --max-loss, " +
                                  format_duration(found.risk.loss_max) +
                                  (backups.remote && !member ? kIdleAdvice : kServiceAdvice));
   }

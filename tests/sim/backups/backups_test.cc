@@ -63,11 +63,18 @@ class Life {
     recover();
   }
 
-  /// Applies an accident to the first member of an idle cluster.
+  // For scenarios. They concern the first member.
+  void stop_writing() { is_busy_ = false; }
   void suffer(std::string_view name) {
-    is_busy_ = false;
     std::ranges::find(accidents(), name, &Accident::name)->apply(*this, services_.front());
-    run_for(kMinute);
+    settle();
+  }
+  void test_by_hand() {
+    services_.front().run_command([this](BackupHost& host) { return read_back(host, settings_); });
+    settle();
+  }
+  void settle() {
+    run_for(3 * kMinute);
     recover();
   }
 
@@ -375,8 +382,32 @@ TEST(Backups, WhatTheReportPromisesCanBeRestored) {
 
 TEST(Backups, EntriesThatAnEmptyArchiveHasMissedNeedANewBackup) {
   Life life(1);
+  life.stop_writing();
   for (const char* accident : {"gap", "new disk", "gap"}) life.suffer(accident);
   EXPECT_EQ(life.world.failure, "");
+}
+
+TEST(Backups, ANewDiskDoesNotLeadBackToAnAbandonedBranch) {
+  for (unsigned seed = 1; seed <= 10; ++seed) {
+    Life life(seed);
+    life.stop_writing();  // merged pieces would reveal the branch
+    for (const char* accident : {"put back", "new disk"}) life.suffer(accident);
+    const Catalog remote = list_remote(life.world, life.world.now());
+    const Backup& newest = *std::ranges::max_element(remote.backups, {}, &Backup::time);
+    EXPECT_EQ(newest.branch, life.world.counts["sets aside"] > 0 ? 2U : 1U) << "seed " << seed;
+    EXPECT_EQ(life.world.failure, "") << "seed " << seed;
+  }
+}
+
+TEST(Backups, DamageToTheNewestStateOnTheRemoteIsRepaired) {
+  for (unsigned seed = 1; seed <= 10; ++seed) {
+    Life life(seed);
+    life.settle();
+    for (auto& [name, file] : life.world.remote) file.damaged_until = file.is_backup() ? kNever / 2 : 0;
+    life.test_by_hand();
+    EXPECT_GT(life.world.counts["notes damage"], 0) << "seed " << seed;
+    EXPECT_EQ(life.world.failure, "") << "seed " << seed;
+  }
 }
 
 }  // namespace

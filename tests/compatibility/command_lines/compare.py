@@ -8,6 +8,7 @@ errors must be those of etcd's programs too; without it, what they accept must b
 
 import argparse
 import collections
+import dataclasses
 import re
 import sys
 import tempfile
@@ -80,6 +81,9 @@ class Shard:
         was_error = expected["exit"] != 0 and "Error:" in expected["errors"]
         if aspects and trial.later and (was_error or has_succeeded(invocation, actual, answers=(0, expected["exit"]))):
             later = actual if trial.later == trial.new else self.observe(trial.later, invocation, seconds)
+            if later["exit"] != actual["exit"] and "" in invocation.variables.values():  # it refused empty variables, which are ignored now
+                filled = {name: value for name, value in invocation.variables.items() if value}
+                later = self.observe(trial.later, dataclasses.replace(invocation, variables=filled), seconds)
             if not trial.comparison.aspects_that_differ(invocation, later, actual):
                 return "as the later release", findings * trial.is_strict
         return "same", findings

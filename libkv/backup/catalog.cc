@@ -214,12 +214,6 @@ std::vector<Backup> backups_for_revision(const Catalog& catalog, std::int64_t re
   return found;
 }
 
-/// If the name of a backup and its last change disagree, either clock may be wrong, so the later time counts.
-std::uint64_t time_for_expiry(const Catalog& catalog, const Backup& backup) {
-  const std::uint64_t changed = backup.changed.value_or(0);
-  return catalog.is_past(changed) ? std::max(backup.time, changed) : backup.time;
-}
-
 /// Of the backups of one history and key, in order, returns the number of those that are not needed. Neither
 /// a time in the future nor one that goes back makes a backup replace those before it.
 std::size_t count_expired(const Catalog& catalog, const std::vector<const Backup*>& backups,
@@ -227,7 +221,7 @@ std::size_t count_expired(const Catalog& catalog, const std::vector<const Backup
   std::size_t base = 0;
   std::uint64_t latest = 0;
   for (std::size_t i = 0; i < backups.size(); ++i) {
-    const std::uint64_t time = time_for_expiry(catalog, *backups[i]);
+    const std::uint64_t time = std::max(backups[i]->time, time_of_state(catalog, *backups[i]));
     if (!catalog.is_past(time) || time < latest) continue;
     if (time > cutoff) break;
     base = i;
@@ -250,7 +244,7 @@ std::set<const Backup*> needed_backups(const Catalog& catalog, std::uint64_t cut
     std::ranges::sort(backups, [](const Backup* one, const Backup* other) { return is_newer(*other, *one); });
     const auto expired = static_cast<std::ptrdiff_t>(count_expired(catalog, backups, cutoff));
     backups.erase(backups.begin(), backups.begin() + expired);
-    if (time_for_expiry(catalog, *backups.front()) <= cutoff)
+    if (std::max(backups.front()->time, time_of_state(catalog, *backups.front())) <= cutoff)
       newest_base[copy.first] = std::max(newest_base[copy.first], backups.front()->index);
   }
   std::set<const Backup*> needed;

@@ -220,6 +220,7 @@ class Life {
   void set_clock(Machine& machine, Time error) {
     if (std::exchange(had_wrong_clock_, true)) return;
     machine.faults.clock_error = error;
+    world.had_slow_clock = world.clock(machine) < world.now();
     world.surprise();
   }
 

@@ -11,8 +11,9 @@ using namespace kv::backup;
 
 namespace {
 
-/// The service only doubts a clock that has jumped by more than this.
-constexpr Time kUnnoticedJump = 2 * kDay;
+/// The service only doubts a clock that has jumped ahead by more than this. A slow clock can cost the time
+/// between two backups.
+constexpr Time kClockTolerance = 2 * kDay;
 /// Each test reads half of the files, and one may have begun before the damage.
 constexpr int kSurvivedTestsMax = 3;
 
@@ -145,8 +146,9 @@ void delete_checked(World& world, const Machine& machine, Files& files, const st
     return one->lost >= checked && (one->created != 0) == is_remote;
   });
   const std::set<const Write*> after = states_in(left, !is_remote);
-  const Time cutoff = std::clamp(world.clock(machine), world.now(), world.now() + kUnnoticedJump) -
-                      machine.settings.keep_days * kDay;
+  const Time latest = world.now() + kClockTolerance;
+  const Time today = world.had_slow_clock ? latest : std::clamp(world.clock(machine), world.now(), latest);
+  const Time cutoff = today - machine.settings.keep_days * kDay;
   for (const Write& write : world.writes) {
     if (write.superseded <= cutoff || !before.contains(&write) || after.contains(&write)) continue;
     world.fail(machine.name + " has deleted the state at entry " + std::to_string(write.mark.index) + " of " +

@@ -152,6 +152,7 @@ struct World {
   Files remote;
   RemoteFaults remote_faults;
   Files just_lost;  ///< by accident, in this episode
+  bool had_slow_clock = false;
   Time surprised = 0;
   Time slow_until = 0;        ///< when the remote was last slow
   std::uint64_t changes = 0;  ///< of any backup or piece

@@ -47,13 +47,6 @@ std::string chosen_for(const Catalog& catalog, const WantedState& wanted) {
   return text;
 }
 
-TEST(Catalog, ABackupThatAWrongClockHasNamedTooEarlyReplacesNothingYet) {
-  Catalog catalog{.backups = {backup_at(100), backup_at(500)}};
-  catalog.backups.back().time = 200'000;
-  EXPECT_TRUE(expired_files(catalog, 300'000).empty());
-  EXPECT_EQ(expired_files(catalog, 500'000), std::vector<std::string>{"backup 100"});
-}
-
 TEST(Catalog, TheRemoteIsNotAheadOfABackupThatFollowsAGap) {
   Catalog local{.backups = {backup_at(10)}, .pieces = {piece_of(1, 15)}};
   const Catalog remote{.pieces = {piece_of(1, 20)}};

@@ -35,7 +35,7 @@ class SourceLog {
 
   /// The entry before the first one, when the log was opened.
   [[nodiscard]] virtual std::uint64_t first_base() const = 0;
-  /// The same for now. Reads the whole log.
+  /// The entry before the first one at this moment. Reads the whole log.
   virtual Outcome<std::uint64_t> read_base() = 0;
   /// Like raft::LogFollower::poll().
   virtual Outcome<void> poll(const std::function<void(const raft::Entry&)>& visit) = 0;

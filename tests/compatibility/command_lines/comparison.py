@@ -120,6 +120,8 @@ class Comparison:
             return bool(text)  # it has drawn IDs in binary
         if invocation.program == "kvsnap" and RUNNING_MEMBER.search(str(invocation)):
             text = re.sub(r'(entry |ndex": ?)\d+', r"\g<1>1", text)  # each of its starts adds entries
+        if invocation.terminal and (invocation.program, invocation.command) == ("kvsnap", "test"):
+            text = re.sub(r"\n +", " ", text)  # it begins with the report of `status`, which is wrapped since 0.3.0
         if MEASURING.search(f"{invocation.program} {invocation.command}"):
             text = re.sub(r"\b(?=\d*[a-f])[0-9a-f]{7,8}\b(-dirty)?|unknown", "1", text)  # commits and checksums
             text = MEASUREMENT.sub("1", text)

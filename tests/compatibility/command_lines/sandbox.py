@@ -236,6 +236,7 @@ def serve():
     """As the first process of its namespace, this one takes all others with it when its input ends."""
     requests, responses = sys.stdin.buffer, os.fdopen(os.dup(1), "wb")
     os.dup2(2, 1)
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job ignores it, which the invocations would inherit
     build, shared, judge = pickle.load(requests)
     inside = Inside(Build(**build), shared, judge)
     while requests.peek(1):

@@ -498,6 +498,23 @@ TEST(Backups, AFileThatWasListedDuringItsUploadDoesNotExpireAsUnfinished) {
   EXPECT_EQ(view.listed(1).unfinished.size(), 1U) << "it was truncated later";
 }
 
+TEST(Backups, AnOldBackupDoesNotExpireWhileItIsUploaded) {
+  for (unsigned seed = 11; seed <= 20; ++seed) {
+    Life life(seed, /*has_one_member=*/true);
+    World& world = life.world;
+    for (int left = 4; left > 0; --left) {
+      world.scheduler.skip(44 * kHour);
+      life.settle();
+    }
+    world.remote.erase(
+        std::ranges::find_if(world.remote, [](const auto& one) { return one.second.is_backup(); }));
+    world.surprise();
+    world.remote_faults.backups_hang = true;
+    life.settle();
+    EXPECT_EQ(world.failure, "") << "seed " << seed;
+  }
+}
+
 TEST(Backups, TheTestMissesTheNewestPieceAlsoAfterAnEarlierOneWasSentAgain) {
   Life life(1, /*has_one_member=*/true);
   life.stop_writing();

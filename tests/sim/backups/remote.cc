@@ -64,6 +64,10 @@ class SimRemote final : public RemoteCopy, Process {
   Outcome<void> remove(const std::vector<std::string>& names) override {
     TRY(travel());
     if (world.remote_faults.refuses_deletion) return refuse(kExitUnavailable, "access denied");
+    for (const std::string& name : names) {
+      if (machine.sending.contains(name) && !is_complete(name))
+        world.fail(machine.name + " deletes " + name + " while it uploads it");
+    }
     delete_checked(world, machine, world.remote, names, checked_);
     return travel();
   }
@@ -85,7 +89,11 @@ class SimRemote final : public RemoteCopy, Process {
     std::string name = stored_name(stem, bytes, true, writer_);
     TRY(begin_write());
     machine.folder.checksums.insert(name);
+    const std::shared_ptr<void> is_sending(
+        nullptr, [this, entry = machine.sending.insert(name)](void*) { machine.sending.erase(entry); });
     if (!is_complete(name) && !content.empty() && world.one_in(2)) world.store(name, 0, {});
+    while (world.remote_faults.backups_hang && bytes == kStoredBackupBytes && world.remote.contains(name))
+      pause(10 * kSecond);
     TRY(travel());
     if (!is_complete(name)) world.store(name, bytes, std::move(content));
     world.event(machine.name, "uploads", name);

@@ -111,7 +111,8 @@ struct Machine {
   Member member;
   Folder folder;
   Faults faults;
-  const void* uploader = nullptr;  ///< that has the turn
+  const void* uploader = nullptr;      ///< that has the turn
+  std::multiset<std::string> sending;  ///< the names of the uploads that are under way
 };
 
 struct RemoteFaults {
@@ -120,6 +121,7 @@ struct RemoteFaults {
   unsigned failing_percent = 0;
   bool hangs = false;
   bool listing_hangs = false;
+  bool backups_hang = false;  ///< in the middle of their uploads
   bool refuses_deletion = false;
 };
 

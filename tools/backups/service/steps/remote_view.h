@@ -31,6 +31,8 @@ class RemoteView {
     sent_.clear();
   }
   void set_time(std::uint64_t now) { stored_.now = now; }
+  /// Until the next listing.
+  void forget_unfinished() { stored_.unfinished.clear(); }
 
   [[nodiscard]] const kv::backup::Catalog& stored() const { return stored_; }
   /// The stored files of a cluster that a listing has shown.

@@ -389,6 +389,7 @@ void Uploader::delete_damaged_if_resent() {
 
 void Uploader::start_tidying() {
   needs_tidying_ = false;
+  if (older_.is_started()) view_.forget_unfinished();  // one of them may be that upload
   const Sender sender = sender_for(cluster_);
   MarkerPlan markers = plan_markers(view_.stored(), {cluster_, sender.branch}, recipients_.id());
   for (EndMarker end : succeeded_histories(local_)) {

@@ -66,7 +66,10 @@ void add_backup_file(Catalog& catalog, const std::filesystem::path& file) {
     if (!unknown || ::access((file.parent_path() / file.stem()).c_str(), F_OK) == 0) return;
     catalog.unreadable.push_back(
         {.time = unknown->time != 0 ? unknown->time : file_state(path).written, .path = path});
-    catalog.damage.push_back(path + ": has a name that this version does not understand");
+    const bool is_uploaded = parse_listing("0 log/" + name).damage.empty();
+    catalog.damage.push_back(path + (is_uploaded
+                                         ? ": was uploaded, and is only of use with an uploaded backup"
+                                         : ": has a name that this version does not understand"));
     return;
   }
   const auto header = read_backup_header(path);

@@ -14,7 +14,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
-from backups import DATA, LIMIT, NO, USAGE, BackupTest, end, start
+from backups import DATA, LIMIT, NO, NO_INPUT, USAGE, BackupTest, end, start
 from waiting import wait_until
 
 TEMPORARY = 75
@@ -124,6 +124,17 @@ class Judge(BackupTest):
         self.assertIn("can only be restored up to entry", self.said)
         self.run_tool("kvsnap", "upload")
         self.run_tool("kvsnap", "test", "--max-loss=1h")
+
+    def test_a_remote_without_a_backup_is_not_taken_for_a_typo_or_a_later_release(self):
+        self.run_tool("kvsnap", "backup")
+        self.archive_keys(self.server, "later")
+        self.run_tool("kvsnap", "upload")
+        for backup in filter(Path.is_file, self.storage.iterdir()):
+            backup.unlink()
+        for source in (self.remote, self.storage):
+            self.restored(source, code=NO_INPUT)
+            self.assertIn("no backup", self.said)
+            self.assertNotRegex(self.said, "spelling|does not understand")
 
     def test_the_report_promises_what_a_restore_accepts(self):
         self.serve()

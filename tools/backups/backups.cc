@@ -263,7 +263,7 @@ Outcome<std::string> prepare(Backups& backups, Target& target, const std::string
   }
   for (const std::string& damage : backups.catalog.damage) print_warning(damage);
   TRY_ASSIGN(const WantedState wanted, wanted_state(target, history));
-  if (backups.remote && backups.catalog.backups.empty())
+  if (backups.remote && backups.catalog.backups.empty() && backups.catalog.pieces.empty())
     return refuse(kExitNoInput,
                   backups.remote->place() + ": does not exist, or contains no backup; check the spelling");
   TRY_ASSIGN(std::vector<Backup> candidates, choose_backups(backups.catalog, wanted));

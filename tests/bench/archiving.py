@@ -6,6 +6,7 @@ uploads, and its remote is a local folder.
 """
 
 import argparse
+import copy
 import os
 import re
 import statistics
@@ -24,7 +25,7 @@ import testenv  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
-RATE, RISK = "updates per second", "seconds at risk"
+RATE, RISK, CPU = "updates per second", "seconds at risk", "us of CPU time"
 
 
 @contextmanager
@@ -56,9 +57,18 @@ def uploaded_until(cluster: Cluster) -> float:
 def usage(cluster: Cluster, pid: int) -> dict[str, float]:
     """Returns what the service has used so far. The CPU time includes rclone and age."""
     ticks = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:15]
-    return {"us of CPU time": 1e6 * sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK"),
+    return {CPU: 1e6 * sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK"),
             "bytes on the remote": int(subprocess.run(["du", "-sb", cluster.directory / "remote"], capture_output=True,
                                                       check=False).stdout.split()[0])}  # files may be renamed meanwhile
+
+
+def start_tested(cluster: Cluster, program: str, stack: ExitStack) -> int:
+    """Starts the service, and returns its process ID once it has uploaded and tested its first backup."""
+    (cluster.directory / "remote").mkdir()
+    pid = stack.enter_context(backup_service(cluster, program, REMOTE=cluster.directory / "remote"))
+    tested = 'kvd_backup_step_success_timestamp_seconds{step="test"}'
+    wait_until(lambda: uploaded_until(cluster) and metric(cluster, tested), "the first backup and its test", seconds=600)
+    return pid
 
 
 def measure(program: str, options: argparse.Namespace) -> dict[str, float]:
@@ -68,10 +78,7 @@ def measure(program: str, options: argparse.Namespace) -> dict[str, float]:
     with objects.cluster_of("kvd", 3, options) as cluster, ExitStack() as stack, ThreadPoolExecutor() as pool:
         objects.run(cluster, "create", **load)
         if has_service:
-            (cluster.directory / "remote").mkdir()
-            pid = stack.enter_context(backup_service(cluster, program, REMOTE=cluster.directory / "remote"))
-            tested = 'kvd_backup_step_success_timestamp_seconds{step="test"}'
-            wait_until(lambda: uploaded_until(cluster) and metric(cluster, tested), "the first backup and its test", seconds=600)
+            pid = start_tested(cluster, program, stack)
             before = usage(cluster, pid)
         updates = pool.submit(lambda: objects.run(cluster, "update", duration=f"{options.seconds}s", **load) | {"end": time.time()})
         worst = until = 0.0
@@ -90,6 +97,22 @@ def measure(program: str, options: argparse.Namespace) -> dict[str, float]:
         return figures
 
 
+def side_by_side(programs: list[str], options: argparse.Namespace) -> dict[str, float]:
+    """Runs each program at another member during the same load. Returns its CPU time for one update."""
+    load = {"objects": options.objects, "size": options.size}
+    with objects.cluster_of("kvd", 3, options) as cluster, ExitStack() as stack:
+        objects.run(cluster, "create", **load)
+        services = {}
+        for program, server in zip(programs, cluster.servers, strict=False):
+            machine = copy.copy(cluster)
+            machine.directory, machine.servers = server.directory, [server]
+            services[program] = machine, start_tested(machine, program, stack)
+        before = {program: usage(*service)[CPU] for program, service in services.items()}
+        count, end = objects.run(cluster, "update", duration=f"{options.seconds}s", **load)["updates"], time.time()
+        wait_until(lambda: all(uploaded_until(machine) >= end for machine, _ in services.values()), "the last upload", seconds=600)
+        return {program: (usage(*service)[CPU] - before[program]) / count for program, service in services.items()}
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=3, help="runs with and without the service (default: 3 of each)")
@@ -97,8 +120,15 @@ def main() -> None:
     parser.add_argument("--objects", type=int, default=objects.OBJECTS, help="their number (default: %(default)s)")
     parser.add_argument("--size", type=int, default=4096, help="the bytes of an object (default: 4096)")
     parser.add_argument("--beside", metavar="KVSNAP", help="another build of kvsnap, which takes turns too")
+    parser.add_argument("--together", action="store_true", help="with --beside: run both at once, which shows smaller differences")
     options = parser.parse_args()
     own = testenv.binary("kvsnap")
+    if options.beside and options.together:
+        orders = ([own, options.beside], [options.beside, own])
+        for number in range(options.rounds):
+            used = side_by_side(orders[number % 2], options)
+            print(f"{used[own]:.1f} instead of {used[options.beside]:.1f} {CPU} per update", flush=True)
+        return
     programs = [own, *([options.beside] if options.beside else []), ""]
     runs: dict[str, list[dict[str, float]]] = {program: [] for program in programs}
     for number in range(options.rounds):

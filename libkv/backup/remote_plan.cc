@@ -172,6 +172,7 @@ bool shows_clock_fault(const Piece& piece) {
 
 /// Whether the name of a piece proves as much as that of a part of it.
 bool replaces(const Piece& whole, const Piece& part) {
+  if (part.last.hash != 0 && contradicts(part.last, whole.last)) return false;  // it is of another branch
   return (shows_clock_fault(whole) || !shows_clock_fault(part)) &&
          (whole.last.index > part.last.index || whole.time >= part.time);
 }

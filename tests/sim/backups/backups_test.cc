@@ -85,6 +85,13 @@ class Life {
     std::erase_if(added, [began](const auto& one) { return one.second.created < began; });
     return added;
   }
+  /// Puts the cluster back by one entry. The new leader writes another one with that index.
+  void replace_last_entry() {
+    Cluster& cluster = *services_.front().machine.member.cluster;
+    cluster.log.back()->superseded = world.now();
+    cluster.log.pop_back();
+    put_cluster_back(cluster, cluster.log.size());
+  }
   void damage_and_note(const std::string& name) {
     world.remote.at(name).damaged_until = kNever / 2;
     DamageNotes::add(upload_directory(kBackupDir, settings_.remote), name,
@@ -546,6 +553,36 @@ TEST(Backups, TheTestDoesNotTakeAnAbandonedBranchForTheLostOne) {
   life.world.surprise();
   EXPECT_FALSE(life.passes_check_of_listing());
   EXPECT_EQ(life.world.failure, "");
+}
+
+TEST(Backups, TheRemoteShowsThatAClusterWasPutBackIfTheDirectoryCannot) {
+  for (unsigned seed = 1; seed <= 5; ++seed) {
+    Life life(seed, /*has_one_member=*/true);
+    life.stop_writing();
+    life.write_and_upload();
+    life.replace_last_entry();
+    std::erase_if(life.world.machines.front().folder.files,
+                  [](const auto& one) { return one.second.is_piece(); });
+    life.settle();
+    EXPECT_EQ(life.world.failure, "") << "seed " << seed;
+  }
+}
+
+TEST(Backups, ALogThatBeginsWhereTheArchiveEndsMayBeOfAnotherBranch) {
+  for (const bool is_put_back : {false, true}) {
+    Life life(1, /*has_one_member=*/true);
+    life.stop_writing();
+    life.write_and_upload();
+    life.apply("stop");
+    if (is_put_back) life.replace_last_entry();
+    Member& member = life.world.machines.front().member;
+    member.base = member.commit;
+    life.world.write(*member.cluster);
+    life.settle();
+    life.settle();
+    EXPECT_EQ(life.world.counts["sets aside"], is_put_back ? 1 : 0);
+    EXPECT_EQ(life.world.failure, "");
+  }
 }
 
 TEST(Backups, ARestoreEndsTheOldHistoryOnlyIfItKeepsTheDirectory) {

@@ -16,6 +16,7 @@ class SimLog final : public SourceLog {
   explicit SimLog(const Member& member) : member_(member), first_base_(member.base), read_(member.base) {}
 
   [[nodiscard]] std::uint64_t first_base() const override { return first_base_; }
+  [[nodiscard]] raft::Term term_of_first_base() const override { return term_; }
   Outcome<std::uint64_t> read_base() override { return member_.base; }
   Outcome<void> poll(const std::function<void(const raft::Entry&)>& visit) override {
     for (read_ = std::max(read_, member_.base); read_ < member_.commit;)
@@ -26,6 +27,8 @@ class SimLog final : public SourceLog {
  private:
   const Member& member_;
   const std::uint64_t first_base_;
+  const raft::Term term_ =
+      first_base_ == 0 ? raft::Term() : member_.cluster->log[first_base_ - 1]->entry.term;
   std::uint64_t read_;
 };
 

@@ -426,6 +426,16 @@ TEST(RemoteNames, TwoWritersOfOnePieceHaveTheirOwnFilesOfWhichOneIsKept) {
   EXPECT_EQ(merged_files(listed), std::vector{stem + ".7.80"});
 }
 
+// An uploader continues the old branch until it notices that its cluster was put back.
+TEST(RemoteNames, PiecesWithOtherEntriesAtTheSameIndexesAreBothKept) {
+  const auto listed = [](const std::string& hash) {
+    return parse_listing("80 log/c1-11-12-13000-1-7f-a1-b2-12000.kvlog.7.80\n80 log/c1-11-12-14000-1-7f-a1-" +
+                         hash + "-12000.kvlog.8.80");
+  };
+  EXPECT_EQ(merged_files(listed("b2")).size(), 1U);
+  EXPECT_EQ(merged_files(listed("b3")).size(), 0U);
+}
+
 TEST(RemoteNames, ANameHasTheBranchTheKeyAndTheLinks) {
   const std::string name = "log/c1-11-12-13000-2-7f-a1-b2-12000.kvlog";
   const Catalog listed =

@@ -45,6 +45,7 @@ Outcome<void> LogCopier::open() {
   if (link_.folder->is_half_set_aside(link_.history)) return link_.begin_next_history();
   TRY_ASSIGN(ClusterArchive::Survey survey, link_.archive->survey(log_.first_base()));
   if (!survey.segments.empty()) find_first_missing(std::move(survey));
+  if (contradicts_base()) return link_.begin_next_history();
   return keep_confirmation_before(log_.first_base());
 }
 
@@ -125,6 +126,13 @@ Outcome<void> LogCopier::write_run() {
   last_ = run_.back().index.value();
   after_run_();
   return {};
+}
+
+/// If the log begins where the archive ends, they have no entry in common, and only a term can be compared.
+bool LogCopier::contradicts_base() const {
+  const raft::Term term = log_.term_of_first_base();
+  return end_.index != 0 && end_.index == log_.first_base() &&
+         link_.archive->term_at(end_.index).value_or(term) != term;
 }
 
 /// Logs that have one entry in common also have all before it.

@@ -64,6 +64,7 @@ class LogCopier {
   void skip_to(std::uint64_t index);
   void flush();
   Outcome<void> write_run();
+  [[nodiscard]] bool contradicts_base() const;
   Outcome<void> compare_with_archive();
   Outcome<void> keep_confirmation_before(std::uint64_t index);
 

@@ -279,6 +279,10 @@ Outcome<void> Uploader::look() {
     }
     const auto archive = host_.archive(folder_->archive(), cluster);
     const auto mark_at = [&](std::uint64_t index) { return archive->mark_at(index); };
+    // The directory may have lost the entries that were sent, and have got others in their place.
+    const Mark sent = last_mark(part_of(view_.stored(), cluster, current.value_or(0)).pieces);
+    if (listed_ && sent.hash != 0 && contradicts(mark_at(sent.index).value_or(last_mark(local.pieces)), sent))
+      view_.forget_sender();
     const BranchChoice choice = choose_branch(local, mark_at, part_of(view_.others(), cluster), current);
     // What has begun a new history in the directory does not continue the old one on the remote.
     chosen[own] = std::max(choice.branch, lowest);

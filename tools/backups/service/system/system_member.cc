@@ -31,9 +31,10 @@ Outcome<void> check_commit_index(const std::string& wal, const raft::InspectedLo
 
 class SystemLog final : public SourceLog {
  public:
-  SystemLog(std::string path, raft::Index base) : path_(std::move(path)), base_(base) {}
+  SystemLog(std::string path, raft::EntryId base) : path_(std::move(path)), base_(base) {}
 
-  [[nodiscard]] std::uint64_t first_base() const override { return base_.value(); }
+  [[nodiscard]] std::uint64_t first_base() const override { return base_.index.value(); }
+  [[nodiscard]] raft::Term term_of_first_base() const override { return base_.term; }
   Outcome<std::uint64_t> read_base() override {
     TRY_ASSIGN(const raft::InspectedLog inspected, raft::inspect_log(*env_, path_, {}));
     return inspected.log.state.base.index.value();
@@ -44,9 +45,9 @@ class SystemLog final : public SourceLog {
 
  private:
   const std::string path_;
-  const raft::Index base_;
+  const raft::EntryId base_;
   const std::unique_ptr<leveldb::Env> env_ = raft::make_posix_env({});
-  raft::LogFollower follower_{*env_, path_, base_};
+  raft::LogFollower follower_{*env_, path_, base_.index};
 };
 
 class SystemMember final : public SourceMember {
@@ -64,7 +65,7 @@ class SystemMember final : public SourceMember {
       return refuse(kExitData, kv::explain(*fault, survey).fault.text());
     TRY_ASSIGN(const raft::InspectedLog log, raft::inspect_log(*raft::make_posix_env({}), wal, {}));
     TRY(check_commit_index(wal, log));
-    return std::make_unique<SystemLog>(wal, log.log.state.base.index);
+    return std::make_unique<SystemLog>(wal, log.log.state.base);
   }
   std::vector<ClockFault> clock_faults() override {
     return list_archive(home()).value_or(ArchiveFiles()).clock_faults;

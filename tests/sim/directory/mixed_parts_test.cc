@@ -118,7 +118,7 @@ TEST(MixedParts, AMemberHasAHistoryThatExistedOrRefusesAndLosesNothing) {
   const std::uint64_t seeds = wanted != nullptr ? std::stoull(wanted) : 40;
   constexpr std::uint64_t kRounds = 12;
   std::uint64_t refusals = 0;
-  constexpr std::uint64_t kFirstSeed = 381;  // so that the default includes 405, which finds `fork-ignored`
+  constexpr std::uint64_t kFirstSeed = 661;  // so that the default includes 684, which finds `fork-ignored`
   for (std::uint64_t seed = kFirstSeed; seed < kFirstSeed + seeds; ++seed) {
     MixedParts member(seed);
     for (std::uint64_t round = 0; round < kRounds; ++round) {

@@ -314,6 +314,40 @@ class Backups(BackupTest):
         self.assertEqual(set(self.restored(self.backups, "--at", abandoned)), {"common", "abandoned"})
         self.restored(manual, "--archive", self.backups / "log", code=DATA)
 
+    def test_a_log_that_begins_where_the_archive_ends_is_compared_by_its_term(self):
+        def archive() -> int:
+            return int(self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups / "log").split()[-1])
+
+        def empty_log() -> None:
+            """The repair of an outdated log leaves one that begins after the last applied entry."""
+            shutil.rmtree(server.log_dir)
+            shutil.copytree(copy / "member/wal", server.log_dir)
+            self.run_tool("kvwal", "repair", server.data_dir, "--yes")
+
+        server = self.one_member()
+        server.terminate()
+        copy = shutil.copytree(server.data_dir, self.unused_path())
+        start([server])
+        put(server, *["abandoned"] * 20)
+        server.terminate()
+        last = archive()
+        empty_log()
+        self.assertEqual(archive(), last)
+        self.assertEqual(list(self.backups.glob("log/history-*")), [])
+        shutil.rmtree(server.data_dir)
+        shutil.copytree(copy, server.data_dir)
+        start([server])
+        server.terminate()
+        start([server])
+        with Api(server.endpoint) as api:
+            while api.status().raftIndex < last:
+                api.put(b"new", b"v")
+            self.assertEqual(api.status().raftIndex, last)
+        server.terminate()
+        empty_log()
+        archive()
+        self.assertEqual(len(list(self.backups.glob("log/history-*"))), 1)
+
     def test_members_fill_each_others_damage_and_only_a_current_one_makes_backups(self):
         a, b, c = servers = self.members("abc")
         start(servers)

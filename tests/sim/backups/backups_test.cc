@@ -576,7 +576,7 @@ TEST(Backups, ALogThatBeginsWhereTheArchiveEndsMayBeOfAnotherBranch) {
     life.apply("stop");
     if (is_put_back) life.replace_last_entry();
     Member& member = life.world.machines.front().member;
-    member.base = member.commit;
+    member.base = member.commit = member.cluster->log.size();
     life.world.write(*member.cluster);
     life.settle();
     life.settle();

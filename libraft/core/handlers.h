@@ -47,6 +47,8 @@ std::uint32_t quiet_ticks(const Leader& leader, const SharedState& shared);
 void on_propose(Leader& leader, SharedState& shared, std::vector<SharedBytes> payloads);
 /// `from`: the follower that sent the request; empty for this member's own clients.
 void on_read(Leader& leader, SharedState& shared, std::uint64_t id, std::optional<NodeId> from);
+/// `peer` has responded to the newest read round for the first time.
+void on_round_confirmed(Leader& leader, const SharedState& shared, NodeId peer);
 void on_peer_disconnected(Leader& leader, SharedState& shared, NodeId peer);
 void on_snapshot_ended(Leader& leader, const SnapshotEnded& ended);
 /// Called at the end of each step: commits entries, answers confirmed reads, and sends messages to the peers.

@@ -28,7 +28,6 @@ void queue_early_reads(Leader& leader, SharedState& shared) {
     leader.reads.push_back(read);
   }
   leader.early_reads.clear();
-  leader.round_due = true;
 }
 
 void answer_confirmed_reads(Leader& leader, SharedState& shared) {
@@ -57,15 +56,40 @@ void answer_confirmed_reads(Leader& leader, SharedState& shared) {
   leader.reads.erase(leader.reads.begin(), read);
 }
 
+bool fastest_are_quorum(const Leader& leader, const SharedState& shared) {
+  return leader.fastest && quorum_of(shared.membership(), [&](NodeId id) {
+           return id == shared.self || is_in(*leader.fastest, id);
+         });
+}
+
+/// Whether a read waits for a round in which not all voters were asked.
+bool awaits_fastest(const Leader& leader, const SharedState& shared) {
+  return !leader.reads.empty() && fastest_are_quorum(leader, shared);
+}
+
+enum class Ask { kAllVoters, kFastest };
+
 /// Starts a read round: the voters' responses confirm that this member is still the leader.
-void begin_read_round(Leader& leader, SharedState& shared) {
+void begin_read_round(Leader& leader, SharedState& shared, Ask ask = Ask::kAllVoters) {
   ++leader.round;
+  if (ask == Ask::kAllVoters) leader.fastest.emplace();
   auto& rounds = leader.lease.rounds;
   if (shared.options.lease_reads && (rounds.empty() || rounds.back().second != leader.lease.tick))
     rounds.emplace_back(leader.round, leader.lease.tick);
   for (auto& [peer, progress] : leader.peers) {
-    if (shared.membership().is_voter(peer)) send_heartbeat(progress, shared, peer, leader.round);
+    const bool is_asked =
+        ask == Ask::kFastest ? is_in(*leader.fastest, peer) : shared.membership().is_voter(peer);
+    if (is_asked) send_heartbeat(progress, shared, peer, leader.round);
   }
+}
+
+/// Reads that follow one another cost half of the messages. If one of the fastest peers fails, the next read
+/// or the next tick asks all voters.
+void begin_due_round(Leader& leader, SharedState& shared) {
+  if (std::exchange(leader.round_due, false)) return begin_read_round(leader, shared);
+  if (leader.reads.empty() || leader.reads.back().round <= leader.round) return;
+  const bool needs_all = leader.reads.size() > 1 || !fastest_are_quorum(leader, shared);
+  begin_read_round(leader, shared, needs_all ? Ask::kAllVoters : Ask::kFastest);
 }
 
 /// Whether the leader may answer reads without a read round. Each voter in the confirming quorum has heard
@@ -108,6 +132,8 @@ RoleChange on_tick(Leader& leader, SharedState& shared) {
       return make_follower(shared, std::nullopt);
   }
   tick_transfer(leader, shared);
+  if (awaits_fastest(leader, shared)) leader.round_due = true;
+  leader.fastest.reset();
   auto& rounds = leader.lease.rounds;
   while (!rounds.empty() && leader.lease.tick - rounds.front().second >= shared.options.election_ticks)
     rounds.pop_front();
@@ -126,7 +152,7 @@ RoleChange on_tick(Leader& leader, SharedState& shared) {
 
 std::uint32_t quiet_ticks(const Leader& leader, const SharedState& shared) {
   const bool may_hand_over = leader.transfer || leader.preferred_leader || is_slow(shared.delay_ms(), shared);
-  if (may_hand_over || leader.eager_ticks > 0) return 0;
+  if (may_hand_over || leader.eager_ticks > 0 || awaits_fastest(leader, shared)) return 0;
   // While its entries are read from the disk, the next step tells such a peer the commit index.
   for (const auto& [id, peer] : leader.peers) {
     if (peer.reading_log && peer.idle() && peer.commit_sent < std::min(shared.commit, peer.match())) return 0;
@@ -159,7 +185,11 @@ void on_read(Leader& leader, SharedState& shared, std::uint64_t id, std::optiona
     return;
   }
   leader.reads.push_back(read);
-  leader.round_due = true;
+}
+
+void on_round_confirmed(Leader& leader, const SharedState& shared, NodeId peer) {
+  if (leader.fastest && shared.membership().is_voter(peer) && !fastest_are_quorum(leader, shared))
+    leader.fastest->push_back(peer);
 }
 
 void on_peer_disconnected(Leader& leader, SharedState& shared, NodeId peer) {
@@ -183,7 +213,7 @@ RoleChange flush(Leader& leader, SharedState& shared) {
   }
   advance_membership(leader, shared);
   queue_early_reads(leader, shared);
-  if (std::exchange(leader.round_due, false)) begin_read_round(leader, shared);
+  begin_due_round(leader, shared);
   answer_confirmed_reads(leader, shared);
   for (auto& [peer, progress] : leader.peers) replicate(progress, shared, peer, leader.round);
   send_timeout_now_if_caught_up(leader, shared);

@@ -115,6 +115,7 @@ void on_reply(Leader& leader, SharedState& shared, NodeId from, const AppendRepl
   progress.heard_at = shared.tick;
   if (reply.success) progress.delay_ms = reply.delay_ms;
   if (reply.round <= leader.round) {
+    if (reply.round == leader.round && progress.round < reply.round) on_round_confirmed(leader, shared, from);
     progress.round = std::max(progress.round, reply.round);
     if (reply.promise_ms >= shared.to_ms(shared.options.election_ticks))
       progress.promised_round = std::max(progress.promised_round, reply.round);

@@ -74,7 +74,7 @@ struct Leader {
   std::uint32_t heartbeat_ticks = 0;     ///< since the last heartbeat
   std::uint32_t quorum_ticks = 0;        ///< since the last quorum check
   std::uint64_t round = 0;               ///< the newest read round that was sent to the peers
-  bool round_due = false;                ///< reads arrived in this step: start a round at the end of the step
+  bool round_due = false;                ///< ask all voters in a new round at the end of the step
   std::vector<PendingRead> reads;        ///< in ascending order of their rounds
   std::vector<PendingRead> early_reads;  ///< reads that wait for the first commit of this term
   std::optional<Transfer> transfer;
@@ -88,6 +88,9 @@ struct Leader {
   /// For this time a heartbeat is sent at every tick, because a connection was closed: the followers should
   /// learn that this leader is alive before they elect another one.
   std::uint32_t eager_ticks = 0;
+  /// The first peers to confirm the last round that all voters were asked in, up to a quorum. Until the next
+  /// tick, only they are asked for a single read. Not set before the first such round of a tick.
+  std::optional<std::vector<NodeId>> fastest;
 };
 
 using Role = std::variant<Follower, Candidate, Leader>;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "libraft/base/check.h"
+#include "libraft/base/delayed_wakeups.h"
 #include "libraft/base/thread.h"
 
 namespace kv {
@@ -150,7 +151,7 @@ void WatchService::release_compacted_history(Clock::time_point now) {
 
 void WatchService::add_changes(AppliedChanges batch) {
   const std::size_t bytes = bytes_of(batch.collected);
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   if (stopped_) return;
   if (inbox_bytes_ + bytes > kWatchInboxBytesMax) batch.collected = {};
   if (batch.collected.how != Collect::kNothing) {
@@ -164,7 +165,9 @@ void WatchService::add_changes(AppliedChanges batch) {
   } else {
     inbox_.emplace_back(std::move(batch));
   }
-  if (watching_) changed_.notify_one();
+  if (!watching_) return;
+  lock.unlock();  // or the thread would wake up only to wait for the lock
+  changed_.notify_one();
 }
 
 void WatchService::end_streams() {
@@ -235,6 +238,7 @@ void WatchService::process(std::deque<Message> messages) {
 
 void WatchService::handle(Message& message) {
   if (auto* const batch = std::get_if<AppliedChanges>(&message)) {
+    const raft::DelayedWakeups wakeups;  // the threads of the clients get the events for all of them at once
     hub_.applied(std::move(*batch));
   } else {
     std::get<Task>(message)(hub_);

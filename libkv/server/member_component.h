@@ -30,9 +30,10 @@ class MemberComponent {
   /// A message from another member has arrived, of a kind for which the component was registered. The body
   /// has not been checked. Called on the transport's threads, possibly by several at a time.
   virtual void on_message(raft::NodeId /*from*/, const ComponentMessage& /*message*/) {}
-  /// The term, role, leader or commit index has changed. Called on the raft thread.
+  /// The term, role, leader or commit index has changed. Called by the thread that steps
+  /// the replica (raft::DriverParts::shares_steps).
   virtual void on_status_changed(const raft::CoreStatus& /*status*/) {}
-  /// Called regularly on the raft thread, once the member has started.
+  /// Called regularly by the same thread, once the member has started.
   virtual void on_tick(Clock::time_point /*now*/) {}
   /// No more entries will be applied. The component fails all waiting and future requests, because the member
   /// has stopped. May be called repeatedly, on any thread.

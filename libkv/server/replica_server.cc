@@ -363,7 +363,8 @@ raft::Result<void> Member::start() {
       .has_threads = parts_.runner == nullptr,
       .retained = options_.retained,
       .log_room = options_.log_room,
-      .state_sources = parts_.state_sources};
+      .state_sources = parts_.state_sources,
+      .shares_steps = true};
   ASSIGN_OR_RETURN(driver_, raft::Driver::start(options_.replica, parts, std::move(events), log_));
   requests_.set_driver(*driver_);
   started_driver_.store(driver_.get(), std::memory_order_release);

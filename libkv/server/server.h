@@ -162,7 +162,8 @@ struct Origin {
 };
 
 // The interfaces of a member, one for each subject. All are thread-safe. Callbacks run on the apply thread or
-// the raft thread. They must not block, and usually post the work to the thread of the client's connection.
+// on the thread that steps the replica. They must not block, and usually post the work to the thread of the
+// client's connection.
 
 /// The role of this member, and whether it may serve requests.
 class ServerState {

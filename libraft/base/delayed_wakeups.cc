@@ -24,6 +24,11 @@ DelayedWakeups::~DelayedWakeups() {
   state.queues.clear();
 }
 
+void DelayedWakeups::lend_thread() {
+  // That work may add queues.
+  for (std::size_t i = 0, count = state.queues.size(); i < count; ++i) state.queues[i]->stand_in();
+}
+
 bool DelayedWakeups::includes(WakeableQueue& queue) {
   if (state.depth == 0) return false;
   const bool is_known =

@@ -17,6 +17,9 @@ class Waiter {
   virtual void wait(std::chrono::nanoseconds limit) = 0;
   /// Ends a call of wait(), or the next one. Thread: any.
   virtual void wake() = 0;
+  /// Lets wait() return at `when` at the latest, instead of at the time of the last call. Does not end the
+  /// wait before that. Returns false if this is not supported. Thread: any, but one at a time.
+  virtual bool wake_at(std::chrono::steady_clock::time_point /*when*/) { return false; }
 };
 
 /// Only sleeps.

@@ -1,5 +1,6 @@
 kvd_module(raft_net
   SOURCES
+    alarm.cc
     asio_transport.cc
     codec.cc
     counters.cc

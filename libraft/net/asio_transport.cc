@@ -15,6 +15,7 @@
 #include "libraft/base/check.h"
 #include "libraft/base/thread.h"
 #include "libraft/core/describe.h"
+#include "libraft/net/alarm.h"
 #include "libraft/net/codec.h"
 #include "libraft/net/net_context.h"
 #include "libraft/net/peer.h"
@@ -86,6 +87,7 @@ class AsioTransport::Impl {
   asio::io_context io{1};              // tells Asio that a single thread runs it, which saves locking
   asio::executor_work_guard<asio::io_context::executor_type> work{io.get_executor()};
   PeerListener listener;  // after start(), used only by the I/O thread, except bound_ports()
+  std::unique_ptr<Alarm> alarm;
 
   mutable std::mutex mutex;  // guards peers, random
   std::map<NodeId, PeerConnections> peers;
@@ -130,6 +132,11 @@ void AsioTransport::wait(std::chrono::nanoseconds limit) {
 
 void AsioTransport::wake() {
   if (!impl_->context.is_io_thread()) asio::post(impl_->io, [] {});
+}
+
+bool AsioTransport::wake_at(std::chrono::steady_clock::time_point when) {
+  impl_->alarm->set(when);
+  return true;
 }
 
 void AsioTransport::stop() {
@@ -273,6 +280,7 @@ Result<std::unique_ptr<AsioTransport>> AsioTransport::create(AsioTransportOption
   }
   auto impl = std::make_unique<Impl>(options, std::move(client_context), std::move(server_context));
   RETURN_IF_ERROR(open_event_loop(impl->io));
+  ASSIGN_OR_RETURN(impl->alarm, Alarm::open(impl->io));
   RETURN_IF_ERROR(impl->listener.open(options.listen_urls));
   auto transport = std::make_unique<AsioTransport>(std::move(impl));
   for (const auto& [id, urls] : options.peer_urls) RETURN_IF_ERROR(transport->set_peer_urls(id, urls));

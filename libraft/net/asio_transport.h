@@ -1,4 +1,4 @@
-// The transport for production: TCP or TLS connections between members. One thread does all I/O.
+// The transport for production: TCP or TLS connections between members. One thread waits for all I/O.
 #pragma once
 
 #include <cstdint>
@@ -59,14 +59,14 @@ class RAFT_EXPORT AsioTransport final : public PeerTransport {
   void wait(std::chrono::nanoseconds limit) override;
   /// Has no effect on the I/O thread, which checks for input before it waits.
   void wake() override;
+  bool wake_at(std::chrono::steady_clock::time_point when) override;
   /// Closes all connections and ends the I/O thread. After start_without_thread(), the caller's thread must
   /// have returned from its last wait(). Afterwards, `receive` and the log are not called any more. May be
   /// called repeatedly.
   void stop() override;
 
-  /// On the I/O thread, encodes the messages and passes them to the kernel. Other threads queue them for the
-  /// I/O thread: they only add up the sizes of the payloads, take two locks for a short time, and wake the
-  /// I/O thread if the queue was idle.
+  /// Encodes the messages and passes them to the kernel. If the connection is busy, or another thread is
+  /// sending, they are queued for the I/O thread.
   void send(NodeId to, std::vector<Message> messages) override;
   [[nodiscard]] bool connected(NodeId peer) const override;
   [[nodiscard]] std::chrono::milliseconds round_trip(NodeId peer) const override;

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <functional>
 #include <map>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -53,7 +54,7 @@ class DeduplicatedLog {
 };
 
 /// Outlives all connections. Constant after the transport has started, except `event_log` (I/O thread only),
-/// `stats` and `io_thread` (any thread).
+/// `stats`, `io_thread` and `sending` (any thread).
 struct NetContext : AsioTransportOptions {
   std::optional<TlsContext> client_tls;  ///< for connections to https URLs
   std::uint64_t process = 0;             ///< see Hello
@@ -65,6 +66,8 @@ struct NetContext : AsioTransportOptions {
   DeduplicatedLog event_log{log};
   TransportStats stats;
   std::atomic<std::thread::id> io_thread;  ///< the thread that does the I/O
+  /// Guards all Senders and their connections. Only the I/O thread waits for it.
+  std::recursive_mutex sending = {};
   /// For each connected peer whose ID another process has used: the number of that process, and
   /// PeerCounters::pongs when it was first refused. I/O thread only.
   std::map<NodeId, std::pair<std::uint64_t, std::uint64_t>> refused_processes = {};

@@ -55,10 +55,10 @@ void OutgoingConnection::close_with_error(const std::string& reason) {
 
 void OutgoingConnection::start_timer(Clock::duration after) {
   timer_.expires_after(after);
-  timer_.async_wait([self = shared_from_this()](const error_code& error) {
-    const bool set_anew = self->timer_.expiry() > Clock::now();
-    if (!error && !set_anew) self->on_timer();
-  });
+  timer_.async_wait(guarded([](OutgoingConnection& self, const error_code& error) {
+    const bool set_anew = self.timer_.expiry() > Clock::now();
+    if (!error && !set_anew) self.on_timer();
+  }));
 }
 
 void OutgoingConnection::on_timer() {
@@ -117,9 +117,9 @@ void OutgoingConnection::connect_next(const std::string& why) {
   error_code ignored;
   stream_.socket().close(ignored);
   stream_.socket().async_connect(
-      address(), [self = shared_from_this(), tried = addresses_tried_](const error_code& error) {
-        self->on_connected(tried, error);
-      });
+      address(), guarded([tried = addresses_tried_](OutgoingConnection& self, const error_code& error) {
+        self.on_connected(tried, error);
+      }));
 }
 
 void OutgoingConnection::on_connected(std::size_t tried, const error_code& error) {
@@ -129,8 +129,7 @@ void OutgoingConnection::on_connected(std::size_t tried, const error_code& error
   start_timer(connect_deadline_ - Clock::now());
   set_tcp_options(stream_.socket(), context_.tcp_timeouts());
   if (target_.url.has_tls()) stream_.use_tls(*context_.client_tls, target_.url.host);
-  stream_.async_handshake(
-      [self = shared_from_this()](const error_code& why) { self->on_tls_handshake(why); });
+  stream_.async_handshake(guarded(&OutgoingConnection::on_tls_handshake));
 }
 
 void OutgoingConnection::on_tls_handshake(const error_code& error) {
@@ -150,7 +149,7 @@ void OutgoingConnection::on_tls_handshake(const error_code& error) {
 bool OutgoingConnection::write(std::string& frame) {
   RAFT_CHECK(may_write());
   pings_to_skip_ = 0;
-  error_code reported_later;  // by on_written()
+  error_code reported_later;  // by on_writable()
   const std::size_t now = stream_.write_some(frame, reported_later);
   stats_->bytes_sent += now;
   if (now == frame.size()) return true;
@@ -161,15 +160,15 @@ bool OutgoingConnection::write(std::string& frame) {
 }
 
 void OutgoingConnection::write_more() {
-  stream_.async_write_some(
-      std::string_view(output_).substr(output_written_),
-      [self = shared_from_this()](const error_code& error, std::size_t n) { self->on_written(error, n); });
+  stream_.async_wait_writable(guarded(&OutgoingConnection::on_writable));
 }
 
-void OutgoingConnection::on_written(const error_code& error, std::size_t count) {
+void OutgoingConnection::on_writable(error_code error) {
   if (closed_) return;
+  const std::string_view rest = std::string_view(output_).substr(output_written_);
+  const std::size_t count = error ? 0 : stream_.write_some(rest, error);
   if (error) return close_with_error("write failed: " + error.message());
-  stalled_ = {};
+  if (count > 0) stalled_ = {};
   stats_->bytes_sent += count;
   output_written_ += count;
   if (output_written_ < output_.size()) return write_more();
@@ -181,14 +180,12 @@ void OutgoingConnection::on_written(const error_code& error, std::size_t count) 
 }
 
 void OutgoingConnection::read() {
-  stream_.async_read_some(reader_.prepare(),
-                          [self = shared_from_this()](const error_code& error, std::size_t count) {
-                            self->on_read(error, count);
-                          });
+  stream_.async_wait_readable(guarded(&OutgoingConnection::on_readable));
 }
 
-void OutgoingConnection::on_read(const error_code& error, std::size_t count) {
+void OutgoingConnection::on_readable(error_code error) {
   if (closed_) return;
+  const std::size_t count = error ? 0 : stream_.read_some(reader_.prepare(), error);
   if (closed_by_peer(error)) return close_with_error("connection closed by the peer");
   if (error) return close_with_error("read failed: " + error.message());
   reader_.commit(count);

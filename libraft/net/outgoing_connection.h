@@ -70,7 +70,7 @@ class Liveness {
 
 /// Connects, and performs the handshakes of TLS and of the peer protocol. Afterwards, sends frames and
 /// detects when the peer closes the connection or no longer responds. Owned by its Sender and by its own
-/// pending operations. Used only on the I/O thread.
+/// pending operations. All methods require NetContext::sending, which its handlers lock.
 class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnection> {
  public:
   struct Target {
@@ -94,7 +94,7 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
 
   void start();
   /// Sends a frame. Returns true if the whole frame was passed to the socket; `frame` is then unchanged.
-  /// Otherwise the rest is sent later and on_written is called; `frame` is swapped with an old buffer.
+  /// Otherwise the rest is sent later and Events::written is called; `frame` is swapped with an old buffer.
   /// Requires may_write().
   [[nodiscard]] bool write(std::string& frame);
   [[nodiscard]] bool may_write() const { return established_ && !is_writing(); }
@@ -112,6 +112,14 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
  private:
   using error_code = boost::system::error_code;
 
+  /// Returns a handler for Asio that keeps this object alive, and calls `method` with the lock held.
+  template <class Method>
+  auto guarded(Method method) {
+    return [self = shared_from_this(), method](const error_code& error) {
+      const std::lock_guard lock(self->context_.sending);
+      std::invoke(method, *self, error);
+    };
+  }
   [[nodiscard]] bool is_writing() const { return !output_.empty(); }
   void start_timer(std::chrono::steady_clock::duration after);
   void on_timer();
@@ -122,9 +130,9 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   void on_connected(std::size_t tried, const error_code& error);
   void on_tls_handshake(const error_code& error);
   void write_more();
-  void on_written(const error_code& error, std::size_t count);
+  void on_writable(error_code error);
   void read();
-  void on_read(const error_code& error, std::size_t count);
+  void on_readable(error_code error);
   void on_frame(const Frame& frame);
   void on_hello(std::string_view body);
   void on_refusal(std::string_view body);

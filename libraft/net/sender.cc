@@ -15,7 +15,7 @@ namespace {
 /// message.
 constexpr std::size_t kFrameBytesKept = 4U << 20U;
 
-/// After this number of frames, the I/O thread serves its other connections first.
+/// After this number of frames, the rest waits until the I/O thread has served its other connections.
 constexpr int kFramesBeforeYield = 8;
 
 }  // namespace
@@ -90,8 +90,15 @@ void Sender::send(std::vector<Message>&& messages) {
   const SendQueue::PushResult pushed = queue_.push(std::move(messages));
   if (pushed.dropped > 0) stats_->messages_dropped += pushed.dropped;
   if (!pushed.must_wake) return;
-  if (context_.is_io_thread()) return flush();
-  boost::asio::post(io_, [self = shared_from_this()] { self->flush(); });
+  const std::unique_lock lock(context_.sending, std::try_to_lock);
+  lock ? flush() : flush_later();
+}
+
+void Sender::flush_later() {
+  boost::asio::post(io_, [self = shared_from_this()] {
+    const std::lock_guard lock(self->context_.sending);
+    self->flush();
+  });
 }
 
 void Sender::connect(OutgoingConnection::Target target, std::function<void()> established,
@@ -105,11 +112,13 @@ void Sender::connect(OutgoingConnection::Target target, std::function<void()> es
     frame_written();
     flush();
   };
+  const std::lock_guard lock(context_.sending);
   connection_ = std::make_shared<OutgoingConnection>(io_, context_, std::move(target), std::move(events));
   connection_->start();
 }
 
 void Sender::close() {
+  const std::lock_guard lock(context_.sending);
   if (connection_) connection_->close();
   connection_.reset();
   // Messages that were taken from the queue but not written are lost as well. A frame that was being written
@@ -136,7 +145,7 @@ void Sender::flush() {
     if (!nothing && !connection_->write(frame_)) return;
     frame_written();
   }
-  boost::asio::post(io_, [self = shared_from_this()] { self->flush(); });
+  flush_later();
 }
 
 void Sender::fill_frame() {

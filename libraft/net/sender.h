@@ -15,10 +15,10 @@
 
 namespace raft {
 
-/// The messages that wait for one peer. Threads that send add them, and the I/O thread takes them.
+/// The messages that wait for one peer.
 /// Limited by the number and the encoded size of the messages, which count until they are written. While the
 /// queue is closed, it is empty and drops all messages. Any thread may call push; all other methods are for
-/// the I/O thread.
+/// one reader at a time.
 class SendQueue {
  public:
   SendQueue(std::size_t bytes_max, std::size_t messages_max)
@@ -26,13 +26,13 @@ class SendQueue {
 
   struct PushResult {
     std::size_t dropped = 0;  ///< number of dropped messages: the last ones, or all
-    bool must_wake = false;   ///< the I/O thread is idle and must be woken to call take()
+    bool must_wake = false;   ///< the reader is idle, so the caller must see to it that take() is called
   };
   /// Adds `messages` in order. If one does not fit, it is dropped together with all that follow, because the
   /// receiver would reject them after a gap anyway.
   PushResult push(std::vector<Message>&& messages);
 
-  /// Moves all queued messages to `batch`, which must be empty. If there are none, the I/O thread becomes
+  /// Moves all queued messages to `batch`, which must be empty. If there are none, the reader becomes
   /// idle, and the next push reports that it must be woken.
   void take(std::vector<Message>& batch);
   /// Must be called when messages that were taken have been written. `bytes` is their encoded size.
@@ -52,16 +52,17 @@ class SendQueue {
   std::size_t bytes_ = 0;     // encoded size of the messages that are queued or taken, but not written
   std::size_t messages_ = 0;  // number of these messages
   bool open_ = false;
-  bool reader_active_ = false;  // the I/O thread was woken, and has not found the queue empty since
+  bool reader_active_ = false;  // the reader was woken, and has not found the queue empty since
 };
 
-/// Owned by its Peer and by its own pending operations. Used only on the I/O thread, except send().
+/// Owned by its Peer and by its own pending operations. Used only on the I/O thread, except send(). All that
+/// this uses besides the queue is guarded by NetContext::sending.
 class Sender : public std::enable_shared_from_this<Sender> {
  public:
   Sender(boost::asio::io_context& io, NetContext& context, std::shared_ptr<PeerCounters> stats);
 
-  /// May be called by any thread. The I/O thread sends the messages at once; others wake it only if it is not
-  /// working on the queue already.
+  /// May be called by any thread. It sends the messages itself, unless earlier ones are still being sent, or
+  /// it would have to wait for the lock.
   void send(std::vector<Message>&& messages);
 
   /// See OutgoingConnection::Events.
@@ -76,6 +77,7 @@ class Sender : public std::enable_shared_from_this<Sender> {
 
  private:
   void flush();
+  void flush_later();
   void fill_frame();
   void frame_written();
 

@@ -47,6 +47,9 @@ using Clock = std::chrono::steady_clock;
 constexpr std::uint32_t kTicksAtOnceMax = 3;
 /// Interval at which the state machine is asked again for background work that was blocked.
 constexpr std::chrono::milliseconds kBlockedWorkInterval{50};
+/// While entries arrive, background work pauses for so many times as long as its last slice took. Otherwise a
+/// compaction, which all members begin at once, would take all CPU time that the writes need for bursts.
+constexpr int kBackgroundRest = 2;
 
 /// Time without writes after which the log stores the commit index of the last ones. Those who read the log
 /// of a running member, such as kvwal archive, then know that they are committed.
@@ -264,6 +267,22 @@ void Driver::Impl::run_raft() {
   for (ReplicaInput input; inbox->take(input, wait_limit());) step(input);
 }
 
+/// Under load, the raft thread is better: it collects the input of all threads in one batch, and they go on.
+bool Driver::Impl::meets_no_queue(const ReplicaInput& input) const {
+  if (input.persisted) return log_jobs.size() == 0;
+  return input.proposals.size() + input.read_tickets.size() == 1 && replica.is_idle();
+}
+
+StandIn Driver::Impl::stand_in() {
+  if (!parts.shares_steps || !parts.has_threads) return {};
+  return {.is_allowed = [this](const ReplicaInput& input) { return meets_no_queue(input); },
+          .step =
+              [this](ReplicaInput& input) {
+                step(input);
+                return wait_limit();
+              }};
+}
+
 void Driver::Impl::begin_steps() {
   next_tick = parts.now() + options.tick;
   events.membership_changed(replica.membership());
@@ -475,18 +494,26 @@ void Driver::Impl::write() {
 void Driver::Impl::report_writes() {
   if (taken_writes.empty() || failed.load(std::memory_order_relaxed)) return;
   synced_batches.fetch_add(1, std::memory_order_relaxed);
+  const DelayedWakeups wakeups;
   inbox->add([&](ReplicaInput& input) { input.persisted = taken_writes.back().sequence; });
+  DelayedWakeups::lend_thread();
 }
 
 void Driver::Impl::run_apply() {
   std::vector<ApplyItem> items;
   BackgroundWork background = BackgroundWork::kMore;
+  Clock::time_point rested;  // after the last slice of background work
   const auto wait_for_items = [&] {
     if (background == BackgroundWork::kNone) return apply_items.pop_all(items);
-    const auto pause = background == BackgroundWork::kBlocked ? kBlockedWorkInterval : Clock::duration();
-    return apply_items.pop_all_until(items, Clock::now() + pause);
+    if (background == BackgroundWork::kBlocked)
+      return apply_items.pop_all_until(items, Clock::now() + kBlockedWorkInterval);
+    return apply_items.pop_all_until(items, items.empty() ? Clock::time_point() : rested);
   };
-  while (wait_for_items()) background = apply(items);
+  while (wait_for_items()) {
+    const Clock::time_point began = Clock::now();
+    background = apply(items);
+    if (const auto now = Clock::now(); items.empty()) rested = now + (kBackgroundRest * (now - began));
+  }
 }
 
 BackgroundWork Driver::Impl::apply(std::vector<ApplyItem>& items) {

@@ -1,7 +1,7 @@
 // Runs a replica with threads, a disk, a network and a clock. These are its threads, by the names that
 // `top -H` shows:
-//   raft       steps the replica (replica.h); only this thread uses the core. Also does the network I/O,
-//              see DriverParts::waiter
+//   raft       steps the replica (replica.h), see DriverParts::shares_steps. Also does the network I/O, see
+//              DriverParts::waiter
 //   log        makes writes durable, and reads entries that are no longer in memory
 //   apply      runs the state machine (applier.h)
 //   snapshots  reads and stores snapshots (snapshot_worker.h)
@@ -78,6 +78,10 @@ struct DriverParts {
   /// after damage. The member votes, but does not lead, until the leader or one of these has sent it a
   /// snapshot.
   std::vector<NodeId> state_sources = {};
+  /// While the raft thread sleeps, the thread that brings input steps the replica itself, unless the input
+  /// would meet a queue. That is the log thread, or an I/O thread of libkv. Where a callback says "Thread:
+  /// raft", it then means one thread at a time, which may run beside the handlers of the transport.
+  bool shares_steps = false;
 };
 
 /// Thread: all methods may be called from any thread.

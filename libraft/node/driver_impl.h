@@ -34,6 +34,8 @@ struct Driver::Impl {
   BackgroundWork apply(std::vector<ApplyItem>& items);
   void run_jobs(std::vector<SnapshotJob>& jobs);
 
+  [[nodiscard]] bool meets_no_queue(const ReplicaInput& input) const;
+  [[nodiscard]] StandIn stand_in();
   void begin_steps();
   void write();
   void store_commit();
@@ -52,11 +54,12 @@ struct Driver::Impl {
   const DriverEvents events;
   const LogSink log;
 
-  Replica replica;                     // raft thread only
-  BootClock::time_point next_tick;     // raft thread only
-  std::uint32_t unreported_ticks = 0;  // since DriverEvents::ticked; raft thread only
-  std::uint32_t quiet_ticks = 0;       // from next_tick on, that need no step; raft thread only
-  bool has_new_status = false;         // since the last tick; raft thread only
+  // Only for the thread that steps (inbox.h).
+  Replica replica;
+  BootClock::time_point next_tick;
+  std::uint32_t unreported_ticks = 0;  // since DriverEvents::ticked
+  std::uint32_t quiet_ticks = 0;       // from next_tick on, that need no step
+  bool has_new_status = false;         // since the last tick
 
   // Log thread only.
   std::vector<LogJob> taken_jobs;
@@ -67,7 +70,7 @@ struct Driver::Impl {
   std::atomic<bool> failed = false;  // after a fatal error, the threads discard their input
   SleepingWaiter sleeping_waiter;
   const std::shared_ptr<Inbox> inbox = std::make_shared<Inbox>(
-      options.inbox_items_max, parts.waiter != nullptr ? *parts.waiter : sleeping_waiter);
+      options.inbox_items_max, parts.waiter != nullptr ? *parts.waiter : sleeping_waiter, stand_in());
   BatchQueue<LogJob> log_jobs{kQueuedItemsMax};
   BatchQueue<ApplyItem> apply_items{kQueuedItemsMax};
   BatchQueue<SnapshotJob> snapshot_jobs{kQueuedItemsMax};

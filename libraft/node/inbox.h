@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <functional>
 #include <mutex>
 
 #include "libraft/base/delayed_wakeups.h"
@@ -12,11 +13,23 @@
 
 namespace raft {
 
+/// How another thread steps the replica in the place of the sleeping raft thread. No other step runs during
+/// either call.
+struct StandIn {
+  std::function<bool(const ReplicaInput&)> is_allowed;  ///< called with the lock of the inbox held
+  /// Returns how long the raft thread may wait from now on.
+  std::function<std::chrono::nanoseconds(ReplicaInput&)> step;
+};
+
+/// Also decides which thread steps the replica: the raft thread from the return of take() to its next call,
+/// and in between one that calls stand_in().
+///
 /// Thread: take() is called by the raft thread, all other methods by any thread.
 class Inbox final : public WakeableQueue {
  public:
   /// `waiter` is not owned.
-  Inbox(std::size_t items_max, Waiter& waiter) : items_max_(items_max), waiter_(waiter) {}
+  Inbox(std::size_t items_max, Waiter& waiter, StandIn stand_in = {})
+      : items_max_(items_max), waiter_(waiter), stand_in_(std::move(stand_in)) {}
 
   /// Returns false if the inbox is full; the client then gets the error "too many requests".
   [[nodiscard]] bool propose(SharedBytes payload) {
@@ -39,12 +52,26 @@ class Inbox final : public WakeableQueue {
   }
   void close();
   void wake() override;
+  void stand_in() override;
+  /// Whether there is input for which `condition` holds.
+  template <class Condition>
+  bool holds(Condition condition) {
+    const std::lock_guard lock(mutex_);
+    return has_input_ && condition(input_);
+  }
 
   /// Waits for input, but not longer than `limit`, and moves all of it to `input`. Returns false after
   /// close().
   bool take(ReplicaInput& input, std::chrono::nanoseconds limit);
 
  private:
+  using Clock = std::chrono::steady_clock;
+
+  // These two require the lock.
+  ReplicaInput begin_step();
+  /// Returns whether the waiter knows the new deadline.
+  bool end_step(std::chrono::nanoseconds limit);
+
   /// `list` is a part of input_.
   template <class Request>
   bool add_request(std::vector<Request>& list, Request request) {
@@ -58,12 +85,16 @@ class Inbox final : public WakeableQueue {
 
   const std::size_t items_max_;
   Waiter& waiter_;
+  const StandIn stand_in_;
   std::mutex mutex_;  // guards everything below
   ReplicaInput input_;
   std::size_t messages_ = 0;
   bool has_input_ = false;
   bool is_woken_ = false;  // the raft thread was woken for the input
   bool closed_ = false;
+  bool is_stepping_ = true;     // some thread is; the raft thread has the first turn
+  Clock::time_point deadline_;  // for the next step
+  Clock::time_point alarm_;     // the last time that Waiter::wake_at() has accepted
 };
 
 }  // namespace raft

@@ -90,6 +90,10 @@ std::uint32_t Replica::quiet_ticks() const {
   return is_waiting ? 0 : core_.quiet_ticks();
 }
 
+bool Replica::is_idle() const {
+  return reads_.empty() && core_.shared().commit == core_.log().last().index;
+}
+
 DiskDelays Replica::disk_delays() const {
   const SharedState& shared = core_.shared();
   return {.log = std::chrono::milliseconds(shared.to_ms(shared.log_delay.ticks())),

@@ -93,6 +93,8 @@ class Replica {
   /// The number of coming ticks that cause no work, unless there is other input. They need no step of their
   /// own.
   [[nodiscard]] std::uint32_t quiet_ticks() const;
+  /// Whether no read waits here, and the whole log is committed.
+  [[nodiscard]] bool is_idle() const;
 
   [[nodiscard]] CoreStatus status() const { return core_.status(); }
   [[nodiscard]] const Core& core() const { return core_; }

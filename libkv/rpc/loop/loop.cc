@@ -74,7 +74,11 @@ Loop::Turn::Turn(Loop& loop) : loop_(loop) {
 }
 
 Loop::Turn::~Turn() {
-  if (loop_.depth_ == 1) loop_.end_turn();
+  if (loop_.depth_ == 1) {
+    loop_.end_turn();
+    raft::DelayedWakeups::lend_thread();
+    loop_.end_turn();  // that work may have answered calls
+  }
   --loop_.depth_;
 }
 

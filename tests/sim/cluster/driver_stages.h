@@ -26,6 +26,11 @@ class DriverStages {
   void step() {
     if (ReplicaInput input; impl_->inbox->take(input, {})) impl_->step(input);
   }
+  /// Whether the thread that has just added input would call step() itself.
+  [[nodiscard]] bool meets_no_queue() const {
+    return impl_->parts.shares_steps &&
+           impl_->inbox->holds([this](const ReplicaInput& input) { return impl_->meets_no_queue(input); });
+  }
 
   // The log thread, which calls these in turn.
   /// Takes all waiting reads and writes. Returns false if there are none; read_and_write() then stores the

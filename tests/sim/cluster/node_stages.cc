@@ -27,7 +27,7 @@ constexpr Micros kStall = 2 * kSecond;
 
 void Node::schedule_step() {
   if (std::exchange(due_.step, true)) return;
-  schedule(random_.below(kStepDelayMax), [this] {
+  schedule(driver_ && driver_->meets_no_queue() ? 0 : random_.below(kStepDelayMax), [this] {
     due_.step = false;
     step();
   });

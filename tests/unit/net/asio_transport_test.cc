@@ -61,6 +61,31 @@ TEST(AsioTransport, AThreadThatWaitsDoesTheIo) {
   transport->stop();
 }
 
+TEST(AsioTransport, AnotherThreadSendsWhileNoneDoesTheIo) {
+  Member other(2);
+  other.start();
+  const auto transport = std::move(*AsioTransport::create(member_options(1)));
+  ASSERT_TRUE(transport->start_without_thread([](NodeId, const std::vector<Message>&) {}));
+  ASSERT_TRUE(transport->set_peer({other.id(), {{"127.0.0.1", other.port()}}}));
+  const auto deadline = std::chrono::steady_clock::now() + raft::testing::kWaitLimit;
+  while (!transport->connected(other.id()) && std::chrono::steady_clock::now() < deadline)
+    transport->wait(std::chrono::milliseconds(1));
+  std::jthread([&] { transport->send(other.id(), numbered_messages(1, 3)); }).join();
+  EXPECT_TRUE(other.wait_received(NodeId(1), 3));
+}
+
+TEST(AsioTransport, AWaitEndsAtTheLastTimeThatWasSet) {
+  const auto transport = std::move(*AsioTransport::create(member_options(1)));
+  for (int round = 0; round < 2; ++round) {
+    const auto when = std::chrono::steady_clock::now() + std::chrono::milliseconds(20);
+    ASSERT_TRUE(transport->wake_at(when + std::chrono::hours(1)));
+    const std::jthread setter([&] { transport->wake_at(when); });
+    transport->wait(raft::testing::kWaitLimit);
+    EXPECT_GE(std::chrono::steady_clock::now(), when);
+    EXPECT_LT(std::chrono::steady_clock::now(), when + (raft::testing::kWaitLimit / 2));
+  }
+}
+
 TEST(AsioTransport, CarriesEveryKindOfMessage) {
   ConnectedPair pair;
   std::vector<Message> sent = messages_without_snapshots();

@@ -13,6 +13,7 @@
 #include <thread>
 
 #include "libraft/base/bytes.h"
+#include "libraft/base/delayed_wakeups.h"
 #include "libraft/base/waiter.h"
 #include "tests/support/local_network.h"
 #include "tests/support/memory_log.h"
@@ -44,6 +45,7 @@ class Recorder final : public StateMachine {
   [[nodiscard]] Result<BackgroundWork> background_work() override {
     std::lock_guard lock(mutex_);
     background_calls_.push_back(std::chrono::steady_clock::now());
+    if (during_background_) during_background_();
     moved_.notify_all();
     return background_;
   }
@@ -89,6 +91,7 @@ class Recorder final : public StateMachine {
   int installs_ = 0;
   BackgroundWork background_ = BackgroundWork::kNone;  // what background_work() returns
   std::vector<std::chrono::steady_clock::time_point> background_calls_;
+  std::function<void()> during_background_;
 };
 
 /// The position and the configuration of the state, followed by its commands.
@@ -192,13 +195,20 @@ class Node {
     log.reopen();
     transport_ = network_.transport(id_);
     DriverEvents events;
-    events.reads_ready = [this](std::span<const std::uint64_t> tickets) { machine.read_ready(tickets); };
+    events.reads_ready = [this](std::span<const std::uint64_t> tickets) {
+      last_reader = std::this_thread::get_id();
+      machine.read_ready(tickets);
+    };
     events.status_changed = [](const CoreStatus&) {};
     events.membership_changed = [](const Membership&) {};
     events.failed = [this](const Error&) { machine.stopped(); };
-    driver = *Driver::start(
-        options_, {.log = &log, .machine = &machine, .transport = transport_.get(), .now = testing_clock},
-        events, [](LogLevel, std::string_view) {});
+    driver = *Driver::start(options_,
+                            {.log = &log,
+                             .machine = &machine,
+                             .transport = transport_.get(),
+                             .now = testing_clock,
+                             .shares_steps = shares_steps},
+                            events, [](LogLevel, std::string_view) {});
     network_.attach(id_, [this](NodeId from, std::vector<Message> messages) {
       driver->receive(from, std::move(messages));
     });
@@ -219,6 +229,8 @@ class Node {
   testing::MemoryLog log;
   Recorder machine;
   std::unique_ptr<Driver> driver;
+  bool shares_steps = false;
+  std::atomic<std::thread::id> last_reader;  ///< the thread that has reported the last reads
 
  private:
   testing::LocalNetwork& network_;
@@ -312,6 +324,83 @@ TEST_F(DriverTest, BlockedBackgroundWorkIsTriedAgainAfterAPause) {
   }));
   const std::vector<std::chrono::steady_clock::time_point> calls = machine.background_calls_;
   EXPECT_GE(calls[before + 3] - calls[before], std::chrono::milliseconds(100)) << "the thread must not spin";
+}
+
+TEST_F(DriverTest, BackgroundWorkRestsAfterASliceDuringWhichAnEntryHasArrived) {
+  constexpr std::chrono::milliseconds kSlice{20};
+  start(1);
+  Node& node = leader();
+  ASSERT_TRUE(node.driver->propose(bytes("a")));
+  ASSERT_TRUE(applied_everywhere("a"));
+  std::vector<std::chrono::steady_clock::time_point> slices;
+  {
+    const std::lock_guard lock(node.machine.mutex_);
+    node.machine.background_ = BackgroundWork::kMore;
+    node.machine.during_background_ = [&] {
+      slices.push_back(std::chrono::steady_clock::now());
+      if (slices.size() > 4) node.machine.background_ = BackgroundWork::kNone;
+      if (slices.size() > 4) return;
+      node.machine.mutex_.unlock();  // the raft thread needs it
+      const Index before = node.driver->status().commit;
+      EXPECT_TRUE(node.driver->propose(bytes("b")));
+      EXPECT_TRUE(node.wait_until([&] { return node.driver->status().commit > before; }));
+      // A later step shows that the entry has been passed on.
+      const std::uint64_t steps = node.driver->progress_counters().raft_steps;
+      EXPECT_TRUE(node.wait_until([&] { return node.driver->progress_counters().raft_steps > steps; }));
+      std::this_thread::sleep_for(kSlice);
+      node.machine.mutex_.lock();
+    };
+  }
+  ASSERT_TRUE(node.driver->propose(bytes("c")));
+  ASSERT_TRUE(node.machine.wait([&](const Recorder&) { return slices.size() > 4; }));
+  node.stop();
+  EXPECT_GE(slices[4] - slices[0], 4 * 3 * kSlice);
+}
+
+TEST_F(DriverTest, OnlyADriverThatSharesItsStepsServesAReadOnTheThreadThatBringsIt) {
+  nodes_.push_back(std::make_unique<Node>(network_, 1, 1));
+  Node& node = *nodes_[0];
+  std::uint64_t ticket = 0;
+  const auto is_served_here = [&] {
+    {
+      const DelayedWakeups wakeups;
+      EXPECT_TRUE(node.driver->read(++ticket));
+      DelayedWakeups::lend_thread();
+    }
+    EXPECT_TRUE(node.machine.wait([&](Recorder& machine) { return machine.reads_.contains(ticket); }));
+    return node.last_reader == std::this_thread::get_id();
+  };
+  node.start();
+  for (int i = 0; i < 100; ++i) EXPECT_FALSE(is_served_here());
+  node.stop();
+  node.shares_steps = true;
+  node.start();
+  bool was_served_here = false;
+  EXPECT_TRUE(node.wait_until([&] { return was_served_here = was_served_here || is_served_here(); }));
+}
+
+TEST_F(DriverTest, MembersThatShareTheirStepsApplyTheWritesOfSeveralThreads) {
+  constexpr std::size_t kWrites = 10;
+  for (std::size_t id = 1; id <= 3; ++id) {
+    nodes_.push_back(std::make_unique<Node>(network_, id, 3));
+    nodes_.back()->shares_steps = true;
+    nodes_.back()->start();
+  }
+  leader();
+  std::vector<std::jthread> writers;
+  for (const auto& node : nodes_) {
+    writers.emplace_back([this, &node] {
+      for (std::size_t i = 0; i < kWrites; ++i) {
+        const std::string command = std::to_string(node->id().value()) + "/" + std::to_string(i);
+        {
+          const DelayedWakeups wakeups;
+          EXPECT_TRUE(node->driver->propose(bytes(command)));
+          DelayedWakeups::lend_thread();
+        }
+        EXPECT_TRUE(applied_everywhere(command));
+      }
+    });
+  }
 }
 
 TEST_F(DriverTest, ItsThreadsHaveNames) {

@@ -347,7 +347,8 @@ TEST_F(DriverTest, BackgroundWorkRestsAfterASliceDuringWhichAnEntryHasArrived) {
       // A later step shows that the entry has been passed on.
       const std::uint64_t steps = node.driver->progress_counters().raft_steps;
       EXPECT_TRUE(node.wait_until([&] { return node.driver->progress_counters().raft_steps > steps; }));
-      std::this_thread::sleep_for(kSlice);
+      EXPECT_TRUE(
+          node.wait_until([&] { return std::chrono::steady_clock::now() >= slices.back() + kSlice; }));
       node.machine.mutex_.lock();
     };
   }

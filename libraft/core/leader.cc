@@ -62,7 +62,7 @@ bool fastest_are_quorum(const Leader& leader, const SharedState& shared) {
          });
 }
 
-/// Whether a read waits for a round in which not all voters were asked.
+/// Whether a read waits although the last round of all voters is confirmed, so only the fastest were asked.
 bool awaits_fastest(const Leader& leader, const SharedState& shared) {
   return !leader.reads.empty() && fastest_are_quorum(leader, shared);
 }

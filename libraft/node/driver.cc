@@ -47,8 +47,9 @@ using Clock = std::chrono::steady_clock;
 constexpr std::uint32_t kTicksAtOnceMax = 3;
 /// Interval at which the state machine is asked again for background work that was blocked.
 constexpr std::chrono::milliseconds kBlockedWorkInterval{50};
-/// While entries arrive, background work pauses for so many times as long as its last slice took. Otherwise a
-/// compaction, which all members begin at once, would take all CPU time that the writes need for bursts.
+/// While entries arrive, background work pauses for so many times as long as its last slice took, up to
+/// kBlockedWorkInterval. Otherwise a compaction, which all members begin at once, would take all CPU time
+/// that the writes need for bursts.
 constexpr int kBackgroundRest = 2;
 
 /// Time without writes after which the log stores the commit index of the last ones. Those who read the log
@@ -512,7 +513,8 @@ void Driver::Impl::run_apply() {
   while (wait_for_items()) {
     const Clock::time_point began = Clock::now();
     background = apply(items);
-    if (const auto now = Clock::now(); items.empty()) rested = now + (kBackgroundRest * (now - began));
+    if (const auto now = Clock::now(); items.empty())
+      rested = now + std::min<Clock::duration>(kBackgroundRest * (now - began), kBlockedWorkInterval);
   }
 }
 

@@ -6,8 +6,9 @@
 namespace raft {
 namespace {
 
-/// The limit of a wait that is certain to be ended in another way.
-constexpr std::chrono::seconds kLongWait{1};
+/// Added to a wait that the alarm or a stand-in will end. It exceeds the usual heartbeat interval, to which a
+/// stand-in may postpone the alarm.
+constexpr std::chrono::milliseconds kWaitMargin{200};
 
 }  // namespace
 
@@ -57,9 +58,12 @@ bool Inbox::take(ReplicaInput& input, std::chrono::nanoseconds limit) {
     // Call the waiter even if there is input already. Under load there always is, and the waiter's network
     // I/O would never be done.
     std::chrono::nanoseconds left(0);
-    if (!is_due()) left = is_stepping_ || deadline_ == alarm_ ? kLongWait : deadline_ - Clock::now();
+    if (!is_due()) {
+      left = std::max<std::chrono::nanoseconds>(left, deadline_ - Clock::now());
+      if (is_stepping_ || deadline_ == alarm_) left += kWaitMargin;
+    }
     lock.unlock();
-    waiter_.wait(std::max(left, std::chrono::nanoseconds(0)));
+    waiter_.wait(left);
     lock.lock();
   } while (!is_due());
   input = begin_step();

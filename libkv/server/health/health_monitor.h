@@ -93,13 +93,13 @@ class ConditionTracker {
 struct HealthMonitorOptions {
   std::chrono::milliseconds election_timeout{};
   std::chrono::milliseconds request_timeout{};
-  /// These are called on the raft thread.
+  /// These are called by the thread that steps the replica.
   std::function<raft::DiskDelays()> disk_delays;
   std::function<raft::TransportCounters()> peer_counters;  ///< may be null
   std::function<bool()> disks_are_full = nullptr;          ///< see SpaceMonitor; may be null
 };
 
-/// Works on the raft thread, which writes to no disk. Thread-safe.
+/// Works in the steps of the replica, which wait for no disk. Thread-safe.
 class HealthMonitor final : public MemberComponent {
  public:
   /// Does not own `context`.
@@ -124,7 +124,7 @@ class HealthMonitor final : public MemberComponent {
   MemberContext& context_;
   std::atomic<clockid_t> apply_clock_ = CLOCK_MONOTONIC;  // until the thread is known, it seems to work
   std::atomic<std::uint64_t> count_ = 0;
-  Clock::time_point next_update_;  // only for the raft thread
+  Clock::time_point next_update_;  // only for on_tick()
   mutable std::mutex mutex_;       // guards the following members
   ConditionTracker tracker_;
   std::optional<Clock::time_point> updated_;

@@ -393,11 +393,16 @@ TEST_F(DriverTest, MembersThatShareTheirStepsApplyTheWritesOfSeveralThreads) {
     writers.emplace_back([this, &node] {
       for (std::size_t i = 0; i < kWrites; ++i) {
         const std::string command = std::to_string(node->id().value()) + "/" + std::to_string(i);
-        {
-          const DelayedWakeups wakeups;
-          EXPECT_TRUE(node->driver->propose(bytes(command)));
-          DelayedWakeups::lend_thread();
-        }
+        std::optional<Term> proposed_in;  // a change of the leader may lose it
+        EXPECT_TRUE(node->wait_until([&] {
+          if (const Term term = node->driver->status().term; std::exchange(proposed_in, term) != term) {
+            const DelayedWakeups wakeups;
+            EXPECT_TRUE(node->driver->propose(bytes(command)));
+            DelayedWakeups::lend_thread();
+          }
+          const std::lock_guard lock(node->machine.mutex_);
+          return std::ranges::count(node->machine.commands_, command) > 0;
+        }));
         EXPECT_TRUE(applied_everywhere(command));
       }
     });

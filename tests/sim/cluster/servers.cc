@@ -284,10 +284,15 @@ bool Servers::may_lose(const Machine& machine) {
              raft::is_in(member.membership().voters, member.self()) ||
              member.membership().is_learner(member.self());
     };
+    // A voter has none if its disk was put back to a copy from before its first snapshot.
+    const auto has_initial_state = [&](const Node& member) {
+      return cluster_.raft().was_voter(member.self()) && member.running() &&
+             !member.membership().voters.empty();
+    };
     const auto can_be_recovered = [&](Machine& one) {
       const Node* const member = one.server->member();
       return &one != &machine && member != nullptr && is_on(one) && has_data(one) && stays(*member) &&
-             (member->last_applied() != nullptr || cluster_.raft().was_voter(member->self()));
+             (member->last_applied() != nullptr || has_initial_state(*member));
     };
     // Without any of the servers that its settings name, a server cannot know of the cluster.
     return std::ranges::any_of(machines_, can_be_recovered) &&

@@ -91,6 +91,18 @@ TEST(LogTail, ReadsWhatLevelDbWrote) {
   EXPECT_EQ(begins, (std::vector<std::uint64_t>{0, log.ends[0], log.ends[1], log.ends[2]}));
 }
 
+TEST(LogTail, AWriteThatLacksOneBitOfItsBlockIsTornOnlyIfTheNextBlockIsMissing) {
+  const TestLog log = make_log({random_bytes(100, 1), std::string(2 * kLogBlockBytes, '\x01') + '\xa5'});
+  for (const std::uint64_t block_end : {kLogBlockBytes, 2 * kLogBlockBytes}) {
+    const LogTail cut = read(log.file.substr(0, block_end - 1) + std::string(100, '\0'));
+    EXPECT_TRUE(cut.torn) << block_end;
+    EXPECT_EQ(cut.valid_bytes, log.ends[0]);
+    std::string flipped = log.file;
+    flipped[block_end - 1] = '\0';
+    EXPECT_TRUE(read(flipped).damaged_at && !read(flipped).torn) << block_end;
+  }
+}
+
 TEST(LogTail, ZerosAfterTheLastRecordAreIgnored) {
   const TestLog log = small_log();
   const LogTail tail = read(log.file + std::string(100'000, '\0'));

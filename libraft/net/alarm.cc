@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <boost/system/system_error.hpp>
 #include <cerrno>
 
 #include "libraft/base/check.h"
@@ -15,11 +16,11 @@ Result<std::unique_ptr<Alarm>> Alarm::open(boost::asio::io_context& io) {
   auto alarm = std::make_unique<Alarm>(io);
   alarm->descriptor_ = ::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
   if (alarm->descriptor_ < 0) return fail(ErrorCode::kUnavailable, "event loop", describe_errno(errno));
-  boost::system::error_code error;
-  alarm->timer_.assign(alarm->descriptor_, error);
-  if (error) {
+  try {
+    alarm->timer_.assign(alarm->descriptor_);
+  } catch (const boost::system::system_error& error) {
     ::close(alarm->descriptor_);
-    return fail(ErrorCode::kUnavailable, "event loop", error.message());
+    return fail(ErrorCode::kUnavailable, "event loop", error.code().message());
   }
   alarm->await_expiry();
   return alarm;

@@ -16,7 +16,7 @@
 #include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
 #include "libraft/base/wall_clock.h"
-#include "libraft/disk/disk_env.h"
+#include "libraft/disk/member_env.h"
 #include "libraft/log/follower.h"
 
 namespace kv::backup {
@@ -88,7 +88,7 @@ void add_backup_file(Catalog& catalog, const std::filesystem::path& file) {
 
 raft::Result<std::optional<raft::Entry>> committed_entry_up_to(const std::string& data_dir,
                                                                std::uint64_t index) {
-  const auto env = raft::make_posix_env({});
+  const auto env = raft::make_checking_env();
   std::optional<raft::Entry> found;
   raft::LogFollower log(*env, DataDirectory::find(data_dir).log(), raft::Index());
   if (index == 0) return found;

@@ -10,6 +10,7 @@
 
 #include "libkv/backup/archive.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/system_error.h"
 
 namespace kv::backup {
 namespace {
@@ -19,8 +20,7 @@ constexpr std::uint64_t kSegmentBytes = 64U << 20U;
 constexpr std::uint64_t kSegmentRuns = 4096;
 
 raft::Result<void> errno_error(const std::string& path) {
-  const auto code = errno == ENOSPC || errno == EDQUOT ? raft::ErrorCode::kNoSpace : raft::ErrorCode::kIo;
-  return raft::fail(code, path, std::strerror(errno));
+  return raft::fail(raft::system_error(path, errno));
 }
 
 struct stat status_of(int fd) {

@@ -71,7 +71,8 @@ struct Client::Attempt {
   bool sent = false;
   bool uncertain = false;  // the request may have been applied
   ErrorClass error_class{};
-  std::string description;  // what happened, as text for the user
+  std::string description;                  // what happened, as text for the user
+  raft::Cause cause = raft::Cause::kOther;  // of a failure to connect
 };
 /// The state of one call and its attempts.
 struct Client::CallState {
@@ -88,6 +89,7 @@ struct Client::CallState {
   int refreshes = 0;     // number of new tokens requested
   std::string token;     // empty: none
   ErrorClass last{ErrorCode::kUnreachable};
+  raft::Cause cause = raft::Cause::kOther;  // what this process has lacked in the last round
   OpenAttempts open;
   std::map<std::size_t, milliseconds> timeouts;  // of the last attempt at each endpoint
 };
@@ -130,7 +132,8 @@ Result<std::string> Client::call_serialized(std::string_view path, Idempotency i
   if (outcome || idempotency == Idempotency::kIdempotent || outcome.error().code != ErrorCode::kTimeout)
     return outcome;
   // A timeout means here that the write was not sent: otherwise the error would be kOutcomeUnknown.
-  return fail(ErrorCode::kTemporary, "the request was not applied: " + outcome.error().text);
+  return fail(ErrorCode::kTemporary, "the request was not applied: " + outcome.error().text,
+              outcome.error().cause);
 }
 
 /// Returns the token, or an empty string if authentication is not enabled.
@@ -208,7 +211,7 @@ Result<std::string> Client::retry_until_deadline(CallState& state) {
                                  ? state.until.deadline
                                  : std::min(state.until.deadline, state.began + settings_.dial_timeout);
     if ((state.open.empty() && hooks_.now() + pause >= limit) ||
-        (!state.reached && raft::is_final_shortage(join(state.descriptions))))
+        (!state.reached && raft::is_final_shortage(state.cause)))
       return std::unexpected(describe(state));
     wait(state, pause);
     pause = std::min(pause * 2, kPauseMax);
@@ -237,6 +240,7 @@ std::optional<Result<std::string>> Client::try_endpoints(CallState& state, std::
     }
     if (outcome.status.ok()) return std::move(outcome.response);
     state.reached = state.reached || outcome.sent;
+    state.cause = i == 0 ? outcome.cause : std::max(state.cause, outcome.cause);
     // An attempt to connect that the deadline has cut short says less than the one before it.
     if (outcome.sent || !is_over(state) || !state.descriptions.contains(index))
       state.descriptions[index] = outcome.description;
@@ -304,7 +308,8 @@ Client::Attempt Client::attempt(CallState& state, std::size_t index, std::size_t
             .error_class = is_permanent ? ErrorClass{ErrorCode::kNoPermission}
                                         : ErrorClass{ErrorCode::kUnreachable, Retry::kAnywhere},
             .description = endpoint.text + ": could not connect: " + without_address(error.what, endpoint) +
-                           std::string(advice(tls, error.what)) + advice(settings_, error.what)};
+                           std::string(advice(tls, error.what)) + advice(settings_, error.what),
+            .cause = error.cause};
   }
   if (!state.open.has_result()) send_to(**channel, state, index);
   return await_attempt(state, index, endpoints_left);
@@ -386,12 +391,14 @@ Error Client::describe(const CallState& state) const {
   if (limit.count() <= 0) return {ErrorCode::kTimeout, "the deadline has passed"};
   switch (state.last.code) {
     case ErrorCode::kUnreachable:
-      return {ErrorCode::kUnreachable, "no endpoint could be reached: " + descriptions};
+      return {ErrorCode::kUnreachable, "no endpoint could be reached: " + descriptions, state.cause};
     case ErrorCode::kTimeout:
-      return {ErrorCode::kTimeout, "timed out after " + waited + ": " + descriptions};
+      return {ErrorCode::kTimeout, "timed out after " + waited + ": " + descriptions, state.cause};
     default:
-      return {state.last.code, "gave up after " + waited + " (the request was not applied): " + descriptions +
-                                   advice(settings_, descriptions)};
+      return {state.last.code,
+              "gave up after " + waited + " (the request was not applied): " + descriptions +
+                  advice(settings_, descriptions),
+              state.cause};
   }
 }
 

@@ -1,9 +1,13 @@
 // The results of the client: a value, or an error. The client reports no error as an exception.
 #pragma once
 
+#include <cstddef>
 #include <expected>
 #include <string>
+#include <tuple>
 #include <utility>
+
+#include "libraft/base/error.h"
 
 namespace kv::client {
 
@@ -30,10 +34,25 @@ enum class ErrorCode {
 struct Error {
   ErrorCode code = ErrorCode::kInternal;
   std::string text;  ///< one line: the message of the server, or what happened at each endpoint
+  raft::Cause cause = raft::Cause::kOther;  ///< what this process has lacked, if anything
 
   /// Whether the same call may succeed later, and can safely be repeated.
   [[nodiscard]] bool is_temporary() const {
     return code == ErrorCode::kUnreachable || code == ErrorCode::kTemporary || code == ErrorCode::kTimeout;
+  }
+
+  // Released programs unpack an error by its first two fields.
+  template <std::size_t I>
+  auto& get() & {
+    return std::get<I>(std::tie(code, text));
+  }
+  template <std::size_t I>
+  [[nodiscard]] const auto& get() const& {
+    return std::get<I>(std::tie(code, text));
+  }
+  template <std::size_t I>
+  auto&& get() && {
+    return std::move(get<I>());
   }
 };
 
@@ -47,4 +66,14 @@ inline std::unexpected<Error> fail(ErrorCode code, std::string text) {
   return std::unexpected(Error{code, std::move(text)});
 }
 
+inline std::unexpected<Error> fail(ErrorCode code, std::string text, raft::Cause cause) {
+  return std::unexpected(Error{code, std::move(text), cause});
+}
+
 }  // namespace kv::client
+
+template <>
+struct std::tuple_size<kv::client::Error> : std::integral_constant<std::size_t, 2> {};
+template <std::size_t I>
+struct std::tuple_element<I, kv::client::Error>
+    : std::tuple_element<I, std::tuple<kv::client::ErrorCode, std::string>> {};

@@ -166,9 +166,10 @@ bool is_refused_token(std::string_view message, std::string_view token) {
          (token.empty() && message.ends_with("etcdserver: user name is empty"));
 }
 
-bool await_restart(const Settings& settings, SteadyTime began, std::string_view faults, const Until& until) {
+bool await_restart(const Settings& settings, SteadyTime began, std::string_view faults, raft::Cause cause,
+                   const Until& until) {
   const bool is_late = settings.timeout.count() != 0 && SteadyTime::clock::now() >= began + settings.timeout;
-  if (is_late || !settings.waits_for_servers || is_tls_mismatch(faults) || raft::is_final_shortage(faults))
+  if (is_late || !settings.waits_for_servers || is_tls_mismatch(faults) || raft::is_final_shortage(cause))
     return false;
   pause_for(std::chrono::milliseconds(200), until);
   return true;

@@ -51,7 +51,7 @@ KV_EXPORT bool is_refused_token(std::string_view message, std::string_view token
 
 /// Whether waiting for the cluster can help.
 inline bool is_outage(const Error& error) {
-  return error.is_temporary() && !raft::is_final_shortage(error.text);
+  return error.is_temporary() && !raft::is_final_shortage(error.cause);
 }
 
 inline constexpr const char* kOtherCluster =
@@ -72,9 +72,9 @@ inline void pause_for(SteadyTime::duration time, const Until& until) {
 }
 
 /// For connections that Client does not make. Call it when no endpoint could be reached since `began`, with
-/// the reasons in `faults`. Returns whether to try again (see Settings::waits_for_servers), and then pauses
-/// first.
+/// the reasons in `faults` and `cause`. Returns whether to try again (see Settings::waits_for_servers), and
+/// then pauses first.
 KV_EXPORT bool await_restart(const Settings& settings, SteadyTime began, std::string_view faults,
-                             const Until& until = {});
+                             raft::Cause cause, const Until& until = {});
 
 }  // namespace kv::client

@@ -47,7 +47,9 @@ Result<void> Lease::grant(std::chrono::seconds ttl, const Until& until) {
   }
   valid_until_ = sent + ttl_;
   auto thread = raft::start_thread("kv-lease", [this, sent] { keep_alive(sent); });
-  if (!thread) return fail(ErrorCode::kTemporary, thread.error().text());  // the unused lease expires
+  if (!thread)
+    return fail(ErrorCode::kTemporary, thread.error().text(),
+                thread.error().cause);  // the unused lease expires
   keep_alive_thread_ = std::move(*thread);
   return {};
 }
@@ -98,7 +100,7 @@ void Lease::keep_alive(BootClock::time_point renewed) {
     const Until until{SteadyTime::clock::now() + left, lost()};
     auto response = renewer.renew(id_, std::max(kRenewMin, std::min(left, ttl_ / 3)), until);
     is_hopeless = !response && (response.error().code == ErrorCode::kNoPermission ||
-                                raft::is_final_shortage(response.error().text));
+                                raft::is_final_shortage(response.error().cause));
     if (!response) {
       last_error = response.error().text;
       next = BootClock::now() + kRenewPause;

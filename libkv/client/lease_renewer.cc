@@ -26,7 +26,8 @@ Result<LeaseKeepAliveResponse> send_renewal(StreamConnection& connection, std::i
                std::chrono::ceil<std::chrono::milliseconds>(until.deadline - SteadyTime::clock::now()));
   const auto channel = connection.connect(timeout);
   if (!channel)
-    return fail(ErrorCode::kUnreachable, endpoint + ": could not connect: " + channel.error().what);
+    return fail(ErrorCode::kUnreachable, endpoint + ": could not connect: " + channel.error().what,
+                channel.error().cause);
   etcdserverpb::LeaseKeepAliveRequest request;
   request.set_id(lease);
   RETURN_IF_ERROR(connection.open(etcdserverpb::Lease::LeaseKeepAlive, request.SerializeAsString(),

@@ -82,7 +82,7 @@ Result<RangeResponse> Lock::acquire(const Until& until) {
   if (entry && !watch_thread_.joinable()) {
     auto thread = raft::start_thread(
         "kv-lock", [this, revision = entry->header().revision()] { watch_entry(revision); });
-    if (!thread) return fail(ErrorCode::kTemporary, thread.error().text());
+    if (!thread) return fail(ErrorCode::kTemporary, thread.error().text(), thread.error().cause);
     watch_thread_ = std::move(*thread);
   }
   return entry;

@@ -15,11 +15,13 @@ SnapshotDownload::~SnapshotDownload() = default;
 
 Result<void> SnapshotDownload::open(const Until& until) {
   std::string errors;
+  raft::Cause cause = raft::Cause::kOther;
   const SteadyTime began = SteadyTime::clock::now();
   for (std::size_t i = 0; !settings_.endpoints.empty() && (i == 0 || !until.is_over()); ++i) {
     if (i > 0 && i % settings_.endpoints.size() == 0) {
-      if (!await_restart(settings_, began, errors, until)) break;
+      if (!await_restart(settings_, began, errors, cause, until)) break;
       errors.clear();
+      cause = raft::Cause::kOther;
     }
     const auto connected = connection_->connect();
     if (connected) {
@@ -29,9 +31,10 @@ Result<void> SnapshotDownload::open(const Until& until) {
       return {};
     }
     errors += (errors.empty() ? "" : "; ") + connection_->endpoint().text + ": " + connected.error().what;
+    cause = std::max(cause, connected.error().cause);
     connection_->next_endpoint();
   }
-  return fail(ErrorCode::kUnreachable, "no endpoint could be reached: " + errors);
+  return fail(ErrorCode::kUnreachable, "no endpoint could be reached: " + errors, cause);
 }
 
 Result<std::optional<etcdserverpb::SnapshotResponse>> SnapshotDownload::next(const Until& until) {

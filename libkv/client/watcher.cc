@@ -81,8 +81,7 @@ Result<bool> Watcher::open(const Until& until) {
     if (created) return true;
     not_before_ = Clock::now() + pause;
     if (until.is_over()) return false;
-    const auto is_shortage = [](const auto& one) { return raft::is_final_shortage(one.second); };
-    if (!was_created_ && std::ranges::any_of(errors_, is_shortage)) return std::unexpected(make_failure());
+    if (!was_created_ && raft::is_final_shortage(cause_)) return std::unexpected(make_failure());
     const auto is_hopeless = [](const auto& one) { return is_tls_mismatch(one.second); };
     const bool waits =
         reached_ || (settings_.waits_for_servers && !std::ranges::all_of(errors_, is_hopeless));
@@ -93,6 +92,7 @@ Result<bool> Watcher::open(const Until& until) {
 }
 
 Result<bool> Watcher::try_endpoints(const Until& until) {
+  cause_ = raft::Cause::kOther;
   for (std::size_t i = 0; i < settings_.endpoints.size() && (i == 0 || !until.is_over()); ++i) {
     ASSIGN_OR_RETURN(const bool requested, connection_->is_open() ? true : request_creation(until));
     if (!requested) {
@@ -110,6 +110,7 @@ Result<bool> Watcher::request_creation(const Until& until) {
   const auto channel = connection_->connect();
   if (!channel) {
     errors_[endpoint] = "could not connect: " + channel.error().what;
+    cause_ = std::max(cause_, channel.error().cause);
     if (channel.error().code == raft::ErrorCode::kUnavailable) return false;
     return fail(ErrorCode::kNoPermission, channel.error().text());
   }
@@ -258,9 +259,9 @@ Error Watcher::make_failure() const {
   for (const auto& [endpoint, error] : errors_)
     text.append(text.empty() ? "" : "; ").append(endpoint).append(": ").append(error);
   if (!reached_ && last_code_ == ErrorCode::kUnreachable) {
-    return {ErrorCode::kUnreachable, "no endpoint could be reached: " + text};
+    return {ErrorCode::kUnreachable, "no endpoint could be reached: " + text, cause_};
   }
-  return {last_code_, "the watch failed: " + text};
+  return {last_code_, "the watch failed: " + text, cause_};
 }
 
 void Watcher::print_notice(const std::string& text) {

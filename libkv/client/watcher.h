@@ -95,6 +95,7 @@ class KV_EXPORT Watcher {
   bool reached_ = false;                       // a connection has been established
   SteadyTime not_before_;                      // earliest time at which to open the next stream
   std::map<std::string, std::string> errors_;  // the last error of each endpoint
+  raft::Cause cause_ = raft::Cause::kOther;    // what this process has lacked in the last round
   ErrorCode last_code_ = ErrorCode::kUnreachable;
   int tokens_refused_ = 0;  // number of refused tokens in a row
   const std::unique_ptr<StreamConnection> connection_;

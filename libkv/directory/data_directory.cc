@@ -10,7 +10,6 @@
 #include "libkv/directory/layout.h"
 #include "libkv/directory/link_tree.h"
 #include "libkv/directory/member_files.h"
-#include "libraft/base/descriptors.h"
 #include "libraft/directory/file_system.h"
 #include "libraft/disk/database.h"
 #include "libraft/membership/identity.h"
@@ -95,8 +94,8 @@ DataDirectory DataDirectory::find(const std::string& root) {
   if (plain.member() == root && !plain.has_log() && real.ends_with("/member"))
     return find(std::filesystem::path(real).parent_path());
   const auto log = plain.recorded_log();
-  if (!log) return root;
-  const DataDirectory recorded(root, *log);
+  if (!log || !*log) return root;  // the survey of the result reports a record that cannot be read
+  const DataDirectory recorded(root, **log);
   const auto owner = recorded.identity();
   if (!owner) return recorded.has_log() ? recorded : plain;
   // It may be damaged, or its disk may not be mounted.
@@ -104,8 +103,9 @@ DataDirectory DataDirectory::find(const std::string& root) {
   return recorded.check_log(*owner) || is_own_rest ? recorded : plain;
 }
 
-std::optional<std::string> DataDirectory::recorded_log() const {
-  const std::string place = read(home() + kLogPlace).value_or("");
+raft::Result<std::optional<std::string>> DataDirectory::recorded_log() const {
+  ASSIGN_OR_RETURN(const auto text, files().read(home() + kLogPlace));
+  const std::string place = text.value_or("");
   const std::string own = files().real_path(root_) + "\n";
   if (!place.starts_with(own)) return std::nullopt;
   return place.substr(own.size(), place.size() - own.size() - 1);
@@ -115,8 +115,8 @@ raft::Result<void> DataDirectory::record_log(const Identity& identity) const {
   RETURN_IF_ERROR(MemberFiles(*this).record_log(identity));
   const bool inside = files().real_path(log()) == files().real_path(DataDirectory(root_, "", disk_).log());
   const std::string place = inside ? "" : files().real_path(root_) + "\n" + files().real_path(log()) + "\n";
-  return read(home() + kLogPlace).value_or("") == place ? raft::Result<void>()
-                                                        : write(home() + kLogPlace, place);
+  ASSIGN_OR_RETURN(const auto text, files().read(home() + kLogPlace));
+  return text.value_or("") == place ? raft::Result<void>() : write(home() + kLogPlace, place);
 }
 
 raft::Result<void> DataDirectory::record_log_place(const std::string& root, const std::string& log) const {
@@ -178,7 +178,8 @@ raft::Result<void> DataDirectory::check_unchanged(const Identity& identity) cons
 
 DataDirectory::State DataDirectory::state() const {
   if (exists(identity_file())) return exists(states()) ? State::kInUse : State::kClaimed;
-  const bool has_etcd_log = sees(member_log_) && !layout::etcd_log_files(files(), member_log_).empty();
+  const auto segments = sees(member_log_) ? layout::etcd_log_files(files(), member_log_) : raft::Paths();
+  const bool has_etcd_log = !segments || !segments->empty();  // what cannot be listed is not empty
   const bool of_etcd = has_etcd_database() || (has_etcd_log && !has_placeholder() && !is_moving());
   return of_etcd ? State::kOfEtcd : State::kEmpty;
 }
@@ -225,8 +226,7 @@ raft::Result<Identity> DataDirectory::identity() const {
   if (is_read && **text == layout::kGuard && path != identity_file())
     return identity();  // it has just been migrated
   if (is_read) return raft::decode_identity(path, **text);
-  if (!text && raft::names_lack_of_descriptors(text.error().what))
-    return fail(ErrorCode::kUnavailable, path, text.error().what);
+  if (!text) return fail(text.error());
   if (has_placeholder() && !exists(states())) {
     return fail(ErrorCode::kNotFound, member(),
                 "has only placeholders; kvd 0.2 and older keep the data beside this folder");
@@ -249,13 +249,14 @@ raft::Result<void> DataDirectory::set_aside_if_ordered() const {
     RETURN_IF_ERROR(remove(member() + layout::kDatabase));
     for (const char* part : {"/wal", "/snap"}) files().remove_if_empty(member() + part);
   }
-  for (const std::string& own : MemberFiles(*this).own_logs())
-    RETURN_IF_ERROR(set_log_aside(files(), own, pending->aside));
+  ASSIGN_OR_RETURN(const std::vector<std::string> logs, MemberFiles(*this).own_logs());
+  for (const std::string& own : logs) RETURN_IF_ERROR(set_log_aside(files(), own, pending->aside));
   return MemberFiles(*this).set_aside({states()}, pending->aside);
 }
 
 raft::Result<std::shared_ptr<void>> DataDirectory::lock_log() const {
-  if (auto lock = files().lock(log() + "/LOCK")) return lock;
+  if (auto lock = files().lock(log() + "/LOCK"); lock || lock.error().cause != raft::Cause::kOther)
+    return lock;
   return fail(ErrorCode::kUnavailable, log(),
               "is in use by a running kvd, or cannot be written; stop it first");
 }

@@ -114,7 +114,8 @@ class KV_EXPORT DataDirectory {
   /// Keeps members from opening the log as long as the result exists. Errors: kUnavailable.
   raft::Result<std::shared_ptr<void>> lock_log() const;
 
-  /// Returns one of the small files, or nothing if it does not exist. One that cannot be read seems empty.
+  /// Returns one of the small files, or nothing if it does not exist. One that cannot be read seems empty, so
+  /// this is only for released programs; use files().read().
   [[nodiscard]] std::optional<std::string> read(const std::string& path) const;
   /// Replaces one of them atomically.
   raft::Result<void> write(const std::string& path, std::string_view text) const;
@@ -126,7 +127,7 @@ class KV_EXPORT DataDirectory {
 
   /// Where the log was at the last start, if that is outside, and the directory was not copied or moved
   /// since.
-  [[nodiscard]] std::optional<std::string> recorded_log() const;
+  raft::Result<std::optional<std::string>> recorded_log() const;
 
   [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;
   /// False if it cannot be looked up.

@@ -22,11 +22,12 @@ constexpr std::string_view kKeptPrefix = "member.of-etcd-";
 constexpr const char* kEtcdProxy = "/proxy";
 
 /// Returns the number and the path of the newest directory with a kept database; 0 if there is none.
-std::pair<int, std::string> newest_kept(const DataDirectory& directory) {
+raft::Result<std::pair<int, std::string>> newest_kept(const DataDirectory& directory) {
   const raft::FileSystem& files = directory.files();
   std::pair<int, std::string> newest;
   for (const std::string& parent : {directory.root(), directory.member()}) {
-    for (const fs::path& path : files.list(parent).value_or(raft::Paths())) {
+    ASSIGN_OR_RETURN(const raft::Paths paths, files.list_if_exists(parent));
+    for (const fs::path& path : paths) {
       const std::string name = path.filename();
       if (!name.starts_with(kKeptPrefix)) continue;
       int number = 0;
@@ -36,6 +37,15 @@ std::pair<int, std::string> newest_kept(const DataDirectory& directory) {
     }
   }
   return newest;
+}
+
+/// Returns the directory in which the next database of etcd is kept.
+raft::Result<std::string> next_kept(const DataDirectory& directory) {
+  ASSIGN_OR_RETURN(const auto newest, newest_kept(directory));
+  const raft::FileSystem& files = directory.files();
+  const bool is_inside = files.is_elsewhere(directory.member()) || !files.is_writable(directory.root());
+  return (is_inside ? directory.member() : directory.root()) + "/" + std::string(kKeptPrefix) +
+         std::to_string(newest.first + 1);
 }
 
 raft::Result<void> move_into(raft::FileSystem& files, const fs::path& file, const fs::path& directory) {
@@ -58,8 +68,8 @@ raft::Result<void> move_other_files(raft::FileSystem& files, const std::string& 
         files.kind(file).value_or(raft::FileSystem::Kind::kOther) == raft::FileSystem::Kind::kFile)
       RETURN_IF_ERROR(move_into(files, file, to + "/snap"));
   }
-  for (const fs::path& file : layout::etcd_log_files(files, wal))
-    RETURN_IF_ERROR(move_into(files, file, to + "/wal"));
+  ASSIGN_OR_RETURN(const raft::Paths segments, layout::etcd_log_files(files, wal));
+  for (const fs::path& file : segments) RETURN_IF_ERROR(move_into(files, file, to + "/wal"));
   return {};
 }
 
@@ -97,9 +107,8 @@ bool DataDirectory::has_log_among_etcd_data() const {
 }
 
 std::pair<std::string, std::string> DataDirectory::etcd_data_renaming() const {
-  const std::string parent = files().is_elsewhere(member()) || !files().is_writable(root_) ? member() : root_;
   return {member() + layout::kDatabase,
-          parent + "/" + std::string(kKeptPrefix) + std::to_string(newest_kept(*this).first + 1)};
+          next_kept(*this).value_or(root_ + "/" + std::string(kKeptPrefix) + "N")};
 }
 
 raft::Result<void> DataDirectory::create_placeholders(const std::string& member, bool with_log) const {
@@ -117,15 +126,18 @@ raft::Result<std::string> DataDirectory::lock_out_etcd() const {
   const std::string folder = member();
   std::string kept;
   if (has_etcd_database()) {
-    kept = etcd_data_renaming().second;
+    ASSIGN_OR_RETURN(kept, next_kept(*this));
     RETURN_IF_ERROR(hold_off_etcd(files(), root_));
     RETURN_IF_ERROR(layout::create_private(files(), kept));
     RETURN_IF_ERROR(move_into(files(), folder + layout::kDatabase, kept + "/snap"));
   }
   if (!is_flat()) RETURN_IF_ERROR(layout::occupy_database(*this));
   const bool is_interrupted = is_moving() || is_placeholder(root_ + kEtcdProxy);
-  if (const auto [number, path] = newest_kept(*this); number > 0 && (!kept.empty() || is_interrupted))
-    RETURN_IF_ERROR(move_other_files(files(), folder + "/snap", folder + "/wal", path));
+  if (!kept.empty() || is_interrupted) {
+    ASSIGN_OR_RETURN(const auto newest, newest_kept(*this));
+    if (newest.first > 0)
+      RETURN_IF_ERROR(move_other_files(files(), folder + "/snap", folder + "/wal", newest.second));
+  }
   if (is_flat()) {
     RETURN_IF_ERROR(create_placeholders(folder, !has_log_among_etcd_data()));
   } else {
@@ -145,8 +157,9 @@ raft::Result<void> DataDirectory::let_etcd_in(const std::string& kept) const {
     const std::string snap = exists(kept + "/db") ? kept : kept + "/snap";
     const bool is_interrupted =
         is_placeholder(root_ + kEtcdProxy) || !files().is_writable(root_) || is_moving();
-    if (!is_interrupted && !layout::etcd_log_files(files(), kept + "/wal").empty() &&
-        !layout::etcd_log_files(files(), folder + "/wal").empty()) {
+    ASSIGN_OR_RETURN(const raft::Paths kept_log, layout::etcd_log_files(files(), kept + "/wal"));
+    ASSIGN_OR_RETURN(const raft::Paths other_log, layout::etcd_log_files(files(), folder + "/wal"));
+    if (!is_interrupted && !kept_log.empty() && !other_log.empty()) {
       return raft::fail(raft::ErrorCode::kMismatch, folder + "/wal",
                         "has files of another etcd log; move them away first");
     }

@@ -29,8 +29,8 @@ bool is_migration_link(const raft::FileSystem& files, const std::string& path) {
   return files.link_target(path).starts_with("member/");
 }
 
-std::vector<fs::path> etcd_log_files(const raft::FileSystem& files, const std::string& directory) {
-  raft::Paths paths = files.list(directory).value_or(raft::Paths());
+raft::Result<raft::Paths> etcd_log_files(const raft::FileSystem& files, const std::string& directory) {
+  ASSIGN_OR_RETURN(raft::Paths paths, files.list_if_exists(directory));
   std::erase_if(paths, [&files](const fs::path& path) {
     if (path.extension() == ".wal") return files.size(path) == kPlaceholder.size();
     return path.extension() != ".broken" && path.filename() != "0.tmp" && path.filename() != "1.tmp";
@@ -68,7 +68,8 @@ raft::Result<void> create_private(raft::FileSystem& files, const std::string& pa
                       "is a link to a directory that does not exist; check that its disk is mounted");
   }
   if (const auto created = files.create_directory(path, owner); !created)
-    return raft::fail(created.error().code, path, "cannot be created: " + created.error().what);
+    return raft::fail(created.error().code, path, "cannot be created: " + created.error().what,
+                      created.error().cause);
   files.make_private(path);
   return {};
 }

@@ -40,8 +40,7 @@ bool has_fixed_text(const raft::FileSystem& files, const std::string& path, std:
 bool is_guard(const raft::FileSystem& files, const std::string& path);
 bool is_migration_link(const raft::FileSystem& files, const std::string& path);
 /// Returns the segments of an etcd log and their temporary files, but no placeholder.
-std::vector<std::filesystem::path> etcd_log_files(const raft::FileSystem& files,
-                                                  const std::string& directory);
+raft::Result<raft::Paths> etcd_log_files(const raft::FileSystem& files, const std::string& directory);
 
 /// Puts the home in the place of etcd's database, which must not be there, and returns its path.
 raft::Result<std::string> occupy_database(const DataDirectory& directory);

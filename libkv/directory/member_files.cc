@@ -78,7 +78,7 @@ raft::Result<Survey> MemberFiles::survey(const std::optional<Identity>& owner) c
   found.parts.has_rest_of_log = found.damage_of_log.has_value();
   if (!files().has_links()) return found;  // no operator moves the files in the Env of a program
   RETURN_IF_ERROR(survey_log_places(found));
-  survey_misplaced_files(found);
+  RETURN_IF_ERROR(survey_misplaced_files(found));
   return found;
 }
 
@@ -89,61 +89,73 @@ raft::Result<void> MemberFiles::survey_log_places(Survey& survey) const {
     survey.last_separate_log = text.substr(line, text.size() - line - 1);
   const std::string last = survey.last_separate_log.value_or(survey.usual_log);
   // The releases before fead8ac recorded neither the owner nor the place.
-  const bool is_known = survey.last_separate_log || !directory_.is_flat() || owner_of(last);
+  bool is_known = survey.last_separate_log || !directory_.is_flat();
+  if (!is_known) {
+    ASSIGN_OR_RETURN(const auto owner, owner_of(last));
+    is_known = owner.has_value();
+  }
   survey.parts.log_was_elsewhere = is_known && files().real_path(last) != files().real_path(survey.log);
-  const auto recorded = directory_.recorded_log();
+  ASSIGN_OR_RETURN(const auto recorded, directory_.recorded_log());
   if (survey.parts.log_was_elsewhere && (recorded || !survey.last_separate_log))
     survey.own_log_elsewhere = last;
-  if (const std::string own = recorded.value_or(survey.usual_log); owner_of(own))
-    survey.copy_of_identity = owner_file(own);
+  // These are only hints in a refusal, so a place that cannot be read is left out.
+  const std::string own = recorded.value_or(survey.usual_log);
+  if (const auto owner = owner_of(own); owner && *owner) survey.copy_of_identity = owner_file(own);
   survey.has_log_elsewhere = survey.own_log_elsewhere && raft::database_exists(files().env(), last);
   if (survey.parts.has_log || survey.parts.has_rest_of_log) return {};
-  for (const auto& path : files().list(survey.log).value_or(raft::Paths())) {
-    // Logs that were set aside have a dot in their names.
-    if (!path.has_extension() && owner_of(path) == survey.parts.identity.value) survey.nested_log = path;
+  ASSIGN_OR_RETURN(const raft::Paths paths, files().list_if_exists(survey.log));
+  for (const auto& path : paths) {
+    if (path.has_extension()) continue;  // logs that were set aside have a dot in their names
+    if (const auto owner = owner_of(path); owner && *owner == survey.parts.identity.value)
+      survey.nested_log = path;
   }
   return {};
 }
 
-void MemberFiles::survey_misplaced_files(Survey& survey) const {
+raft::Result<void> MemberFiles::survey_misplaced_files(Survey& survey) const {
   using enum DataDirectory::State;
   const bool is_flat = directory_.is_flat();
   const DataDirectory::State state = directory_.state();
   survey.is_of_etcd = state == kOfEtcd;
   survey.has_etcd_database = directory_.has_etcd_database();
   survey.is_mixed = has("last-start") && files().exists(survey.home + layout::kRestored);
-  for (const auto& path : is_flat ? raft::Paths() : files().list(survey.home).value_or(raft::Paths())) {
+  ASSIGN_OR_RETURN(const raft::Paths in_home, is_flat ? raft::Paths() : files().list_if_exists(survey.home));
+  for (const auto& path : in_home) {
     if (is_named_like_backup(path)) survey.copied_backup = path;
   }
-  if (survey.parts.identity.content != raft::Content::kMissing) return;
+  if (survey.parts.identity.content != raft::Content::kMissing) return {};
   survey.unfinished_restore = find_unfinished_restore(files(), survey.root);
   survey.has_only_placeholders = directory_.has_only_placeholders(survey.member);
   survey.has_ignored_identity = files().exists(survey.root + "/identity.ignored");
   survey.is_too_deep = !is_flat && files().exists(survey.member + "/member" + layout::kDatabase);
-  if (!survey.has_separate_log || state != kEmpty) return;
+  if (!survey.has_separate_log || state != kEmpty) return {};
   const DataDirectory::State of_log = DataDirectory(survey.log, "", directory_.disk_).state();
   survey.is_swapped = of_log == kInUse;
   // A member that was replaced keeps its folder, and begins again beside the log that it had in etcd.
-  survey.has_only_log_of_etcd = !is_flat && !survey.parts.has_log && !files().exists(survey.member) &&
-                                (of_log == kOfEtcd || !layout::etcd_log_files(files(), survey.log).empty());
+  if (is_flat || survey.parts.has_log || files().exists(survey.member)) return {};
+  ASSIGN_OR_RETURN(const raft::Paths of_etcd, layout::etcd_log_files(files(), survey.log));
+  survey.has_only_log_of_etcd = of_log == kOfEtcd || !of_etcd.empty();
+  return {};
 }
 
-std::optional<Identity> MemberFiles::owner_of(const std::string& log) const {
-  const auto owner = read_identity_at(owner_file(log));
-  return owner && owner->is_valid() ? std::optional(owner->value) : std::nullopt;
+raft::Result<std::optional<Identity>> MemberFiles::owner_of(const std::string& log) const {
+  ASSIGN_OR_RETURN(const auto owner, read_identity_at(owner_file(log)));
+  return owner.is_valid() ? std::optional(owner.value) : std::nullopt;
 }
 
-std::vector<std::string> MemberFiles::own_logs() const {
-  const auto self = identity();
-  const auto owner = owner_of(log());
+raft::Result<std::vector<std::string>> MemberFiles::own_logs() const {
+  ASSIGN_OR_RETURN(const auto self, read_identity_at(directory_.identity_file()));
+  ASSIGN_OR_RETURN(const auto owner, owner_of(log()));
   std::vector<std::string> logs;
-  if (!self || !owner || owner->member == self->member) logs.push_back(log());
-  if (!self || !files().has_links()) return logs;
-  for (const std::string& other : {with_usual_log().log(), directory_.recorded_log().value_or(log())}) {
+  if (!self.is_valid() || !owner || owner->member == self.value.member) logs.push_back(log());
+  if (!self.is_valid() || !files().has_links()) return logs;
+  ASSIGN_OR_RETURN(const auto recorded, directory_.recorded_log());
+  for (const std::string& other : {with_usual_log().log(), recorded.value_or(log())}) {
     const auto is_listed = [&](const std::string& one) {
       return files().real_path(one) == files().real_path(other);
     };
-    if (owner_of(other) == *self && std::ranges::none_of(logs, is_listed)) logs.push_back(other);
+    ASSIGN_OR_RETURN(const auto of_other, owner_of(other));
+    if (of_other == self.value && std::ranges::none_of(logs, is_listed)) logs.push_back(other);
   }
   return logs;
 }
@@ -160,10 +172,10 @@ raft::Result<void> MemberFiles::end_restore(const Identity& owner, std::uint64_t
   return record_start(id, last);
 }
 
-bool MemberFiles::was_recovered_from(std::uint64_t cluster) const {
+raft::Result<bool> MemberFiles::was_recovered_from(std::uint64_t cluster) const {
   // Older releases did not renew the owner in a recovery, and a start empties its record.
   if (directory_.is_flat() && files().exists(directory_.last_recovery_file())) return true;
-  const auto pending = pending_procedure().value_or(std::nullopt);
+  ASSIGN_OR_RETURN(const auto pending, pending_procedure());
   return pending && pending->kind == raft::Procedure::Kind::kRecovery && pending->owner.cluster == cluster;
 }
 

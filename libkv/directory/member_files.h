@@ -42,7 +42,7 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   raft::Result<Survey> survey(const std::optional<Identity>& owner = std::nullopt) const;
   /// The logs that must go when the member does: the configured one unless it is that of another member, and
   /// those with which it has run before.
-  [[nodiscard]] std::vector<std::string> own_logs() const;
+  raft::Result<std::vector<std::string>> own_logs() const;
 
   /// A restore calls these before and after it writes the log and the database. `id` is a random number, and
   /// `last` the end of the log.
@@ -53,11 +53,11 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   [[nodiscard]] std::string explain_owner(const Identity& found, const Identity& owner) const override;
   [[nodiscard]] std::string permanent_part() const override { return state(); }
   [[nodiscard]] std::span<const char* const> order_files() const override { return raft::Procedure::kNames; }
-  [[nodiscard]] bool was_recovered_from(std::uint64_t cluster) const override;
-  [[nodiscard]] std::optional<Identity> owner_of(const std::string& log) const;
+  raft::Result<bool> was_recovered_from(std::uint64_t cluster) const override;
+  raft::Result<std::optional<Identity>> owner_of(const std::string& log) const;
   [[nodiscard]] DataDirectory with_usual_log() const;
   raft::Result<void> survey_log_places(Survey& survey) const;
-  void survey_misplaced_files(Survey& survey) const;
+  raft::Result<void> survey_misplaced_files(Survey& survey) const;
 
   const DataDirectory directory_;
 };

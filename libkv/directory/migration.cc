@@ -63,7 +63,11 @@ raft::Result<void> copy_small_files(const DataDirectory& from, const std::string
   ASSIGN_OR_RETURN(const raft::Paths small, small_files_in(files, from.home()));
   for (const fs::path& file : small) {
     auto copied = link_tree(files, file, to / file.filename());
-    if (!copied && (!matches(file, kNotes) || files.read(file).value_or(std::nullopt))) return copied;
+    if (copied) continue;
+    // A note of the backup tools may belong to another user, or have gone meanwhile.
+    const auto text = files.read(file);
+    if (!matches(file, kNotes) || copied.error().cause != raft::Cause::kOther || (text && *text))
+      return copied;
   }
   RETURN_IF_ERROR(files.remove_all(to + "/identity.new"));
   RETURN_IF_ERROR(link_tree(files, from.identity_file(), to + "/identity.new"));
@@ -82,7 +86,7 @@ raft::Result<void> clear_target(raft::FileSystem& files, const std::string& path
   if (!files.exists(path)) return {};
   if (!files.inode(path) || !files.inode(source) || is_same(files, path, source))
     return raft::fail(raft::ErrorCode::kIo, path, "cannot be told apart from " + source);
-  const raft::Paths of_etcd = layout::etcd_log_files(files, path);
+  ASSIGN_OR_RETURN(const raft::Paths of_etcd, layout::etcd_log_files(files, path));
   ASSIGN_OR_RETURN(const raft::Paths entries, files.list(path));
   for (const fs::path& entry : entries) {
     const bool is_copy = matches(entry, kChangingNames) || files.exists(source / entry.filename());
@@ -175,8 +179,8 @@ raft::Result<void> remove_flat_data(const DataDirectory& directory) {
     RETURN_IF_ERROR(remove_small_files(files, root));
   }
   const std::string segment = directory.member() + layout::kFirstEtcdSegment;
-  if (layout::etcd_log_files(files, directory.member() + "/wal").empty())
-    RETURN_IF_ERROR(files.remove_all(segment));
+  ASSIGN_OR_RETURN(const raft::Paths of_etcd, layout::etcd_log_files(files, directory.member() + "/wal"));
+  if (of_etcd.empty()) RETURN_IF_ERROR(files.remove_all(segment));
   RETURN_IF_ERROR(directory.record_log(identity));
   return files.remove_all(directory.member() + layout::kMigrating);
 }
@@ -190,7 +194,8 @@ raft::Result<void> migrate(const DataDirectory& directory, bool may_copy, const 
 
 raft::Result<void> migrate_and_tidy(const DataDirectory& directory, const raft::LogSink& log) {
   raft::FileSystem& files = directory.files();
-  if (directory.read(directory.member() + layout::kMigrating)) RETURN_IF_ERROR(migrate(directory, true, log));
+  if (directory.files().has_file(directory.member() + layout::kMigrating))
+    RETURN_IF_ERROR(migrate(directory, true, log));
   if (directory.is_flat()) {
     const std::string member = directory.member();
     if (files.exists(member + "/snap") && !files.is_elsewhere(member)) return {};

@@ -165,7 +165,8 @@ etcd::Field request_in(std::string_view data) {
 }  // namespace
 
 bool has_etcd_log(const std::string& directory) {
-  return segments_after(directory, 0).has_value();
+  const auto segments = segments_after(directory, 0);
+  return segments || segments.error().cause != raft::Cause::kOther;  // reading it then reports the cause
 }
 
 raft::Result<EtcdLog> read_etcd_log(const std::string& directory, std::uint64_t requests_after,

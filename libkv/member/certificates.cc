@@ -92,11 +92,14 @@ raft::Result<void> create_own_certificates(const Config& config, sys_seconds now
   const auto years = std::chrono::years(config.self_signed_cert_validity);
   const auto create = [&](const raft::TlsOptions& tls, const std::vector<Url>& urls) -> raft::Result<void> {
     const auto existing = raft::validity_of(tls.cert_file, raft::CertificateUse::kIdentity);
+    if (!existing && existing.error().cause != raft::Cause::kOther) return raft::fail(existing.error());
     const bool is_current = existing && !expiry_warning({.file = {}, .validity = *existing}, now);
     raft::TlsOptions pair;
     pair.cert_file = tls.cert_file;
     pair.key_file = tls.key_file;
-    if (is_current && raft::TlsContext::for_client(pair, nullptr, nullptr, {})) return {};
+    const auto loaded = raft::TlsContext::for_client(pair, nullptr, nullptr, {});
+    if (!loaded && loaded.error().cause != raft::Cause::kOther) return raft::fail(loaded.error());
+    if (is_current && loaded) return {};
     return create_certificate(tls, urls, std::chrono::duration_cast<std::chrono::days>(years));
   };
   if (config.creates_client_certificate) {

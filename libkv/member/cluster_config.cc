@@ -12,6 +12,7 @@
 #include "libraft/base/escape.h"
 #include "libraft/base/url_spelling.h"
 #include "libraft/cluster/peer_schemes.h"
+#include "libraft/directory/file_system.h"
 
 namespace kv::member {
 namespace {
@@ -92,7 +93,7 @@ raft::ClusterConfig make_cluster_config(const Config& config) {
                               .joins = config.joins,
                               .join_token = config.join_token,
                               .join_peers = config.join_peers,
-                              .has_lost_data = directory.read(former_peers_file(directory)).has_value(),
+                              .has_lost_data = directory.files().has_file(former_peers_file(directory)),
                               .replace_lost_members = config.replace_lost_members,
                               .is_own = is_own,
                               .codec = member_codec(),

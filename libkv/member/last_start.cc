@@ -8,6 +8,7 @@
 #include "libraft/base/url_spelling.h"
 #include "libraft/cluster/founding_file.h"
 #include "libraft/directory/checked_text.h"
+#include "libraft/directory/file_system.h"
 
 namespace kv::member {
 namespace {
@@ -139,7 +140,7 @@ raft::Result<void> check_join_token(const Config& config, const Identity& identi
   const bool replaces = founding && founding->state.self.member.value() == token->member;
   // A recovery changes the ID of the cluster, and keeps that of the member.
   const bool cluster_fits =
-      token->cluster == identity.cluster || directory.read(directory.last_recovery_file());
+      token->cluster == identity.cluster || directory.files().has_file(directory.last_recovery_file());
   if (cluster_fits && (token->member == identity.member || replaces)) return {};
   return fail(ErrorCode::kMismatch, config.data_dir,
               "belongs to member " + raft::format_hex(identity.member) + " of cluster " +

@@ -30,7 +30,6 @@
 #include "libkv/server/server.h"
 #include "libkv/server/space/disk_monitor.h"
 #include "libkv/version/version.h"
-#include "libraft/base/descriptors.h"
 #include "libraft/base/detached.h"
 #include "libraft/base/thread.h"
 #include "libraft/core/describe.h"
@@ -130,10 +129,11 @@ class RunningNode final : public Member {
   void wait(milliseconds limit, int descriptor) override;
   /// Sleeps between the ticks, unlike run_until(), which has to look at its condition.
   raft::Result<void> run_until_stopped(const std::stop_token& stop);
-  [[nodiscard]] std::vector<std::string> directories() const { return {config_.data_dir, config_.wal_dir}; }
   raft::Result<void> run_until_ready(const std::stop_token& stop) {
-    const raft::NoDescriptorWait starting(directories());
-    return run_until([&] { return ready() || stop.stop_requested(); });
+    participant_->descriptor_wait()->suspend();  // for embed(), this is part of the start
+    auto ran = run_until([&] { return ready() || stop.stop_requested(); });
+    participant_->descriptor_wait()->resume();
+    return ran;
   }
   raft::Result<int> open_socket() { return client_servers_->open_socket(); }
   /// Whether a run has ended because of must_restart().
@@ -195,6 +195,7 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
                                           [this] { return peer_metrics(participant_->transport()); }));
   rearm_force_option(config_, log_);
   serve_clients_if_due();
+  participant_->descriptor_wait()->resume();
   return {};
 }
 
@@ -402,7 +403,7 @@ void RunningNode::save_index() {
 }
 
 void RunningNode::stop(milliseconds limit) {
-  const raft::NoDescriptorWait stopping(directories());
+  if (participant_) participant_->descriptor_wait()->suspend();
   const bool is_orderly = participant_ && participant_->failure() == nullptr && limit.count() > 0;
   // Transfer leadership while the peers can still be informed, then close the connections of clients.
   if (is_orderly) participant_->server().resign_leadership(limit / 2);
@@ -431,11 +432,9 @@ raft::Result<void> complete_and_check(Config& config, const raft::LogSink& log) 
 raft::Result<std::unique_ptr<Member>> start_once(Config config, const raft::LogSink& log,
                                                  const StartProgress& progress, const std::stop_token& stop,
                                                  raft::OpenAttempt& attempt) {
-  const raft::NoDescriptorWait no_wait;
-  RETURN_IF_ERROR(no_wait.checked(prepare_start(config, log, progress)));
-  const raft::NoDescriptorWait starting({config.data_dir, config.wal_dir});
+  RETURN_IF_ERROR(prepare_start(config, log, progress));
   auto node = std::make_unique<RunningNode>(std::move(config), log);
-  RETURN_IF_ERROR(no_wait.checked(node->start(progress, stop, attempt)));
+  RETURN_IF_ERROR(node->start(progress, stop, attempt));
   return node;
 }
 
@@ -525,8 +524,7 @@ class BackgroundMember {
 
 raft::Result<std::unique_ptr<Member>> Member::start(Config config, raft::LogSink log, StartProgress progress,
                                                     const std::stop_token& stop) {
-  const raft::NoDescriptorWait no_wait;
-  RETURN_IF_ERROR(no_wait.checked(complete_and_check(config, log)));
+  RETURN_IF_ERROR(complete_and_check(config, log));
   if (!log) log = [](raft::LogLevel, std::string_view) {};
   auto member = start_checked(config, log, std::move(progress), stop);
   if (!member) return raft::fail(with_space_advice(std::move(member.error())));

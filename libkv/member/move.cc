@@ -10,7 +10,8 @@
 #include "libraft/base/durable_file.h"
 #include "libraft/cluster/first_start.h"
 #include "libraft/core/describe.h"
-#include "libraft/disk/held_directories.h"
+#include "libraft/directory/file_system.h"
+#include "libraft/disk/member_env.h"
 
 namespace kv::member {
 namespace {
@@ -101,7 +102,7 @@ raft::Result<move::Converted> convert_member(const Config& config, const MoveFil
   }
   RETURN_IF_ERROR(directory.write(directory.move_file(), move::describe_conversion(files, etcd, *converted)));
   // The data of an earlier move, after which the cluster went back to etcd.
-  if (directory.read(directory.identity_file())) RETURN_IF_ERROR(directory.order_set_aside());
+  if (directory.files().has_file(directory.identity_file())) RETURN_IF_ERROR(directory.order_set_aside());
   RETURN_IF_ERROR(directory.set_aside_if_ordered());
   founding.imported = {.cluster = etcd.cluster, .last = etcd.last, .converted = converted->applied.index};
   RETURN_IF_ERROR(write_founding_file(MemberFiles(directory), founding));
@@ -142,7 +143,8 @@ raft::Result<DataCheck> order_move(const Config& config) {
   ASSIGN_OR_RETURN(const auto lock, move::lock_move(config.data_dir));
   const MoveFiles files(config.directory());
   if (!files.directory.has_etcd_database()) {
-    if (!move::describe_conversion(files.directory))
+    ASSIGN_OR_RETURN(const auto conversion, move::describe_conversion(files.directory));
+    if (!conversion)
       return raft::fail(raft::ErrorCode::kNotFound, config.data_dir,
                         "contains no data of etcd; check --data-dir");
     RETURN_IF_ERROR(files.directory.lock_out_etcd());
@@ -181,7 +183,7 @@ raft::Result<void> finish_move(const Config& config, const raft::LogSink& log, c
     ASSIGN_OR_RETURN(waiting, move::lock_waiting(directory));
   }
   ASSIGN_OR_RETURN(FoundingFile founding, read_founding_of_move(directory));
-  if (!directory.read(directory.identity_file())) {
+  if (!directory.files().has_file(directory.identity_file())) {
     RETURN_IF_ERROR(check_not_forced(config, founding.members.size()));
     ASSIGN_OR_RETURN(const Config of_etcd, founding_config(config, founding));
     const raft::ClusterConfig cluster = make_cluster_config(of_etcd);

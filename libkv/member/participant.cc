@@ -116,8 +116,8 @@ raft::Result<void> Participant::on_identified() {
 }
 
 raft::Result<void> Participant::open_storage(bool is_new) {
-  ASSIGN_OR_RETURN(storage_,
-                   Storage::open(config_, list(), adjust_, log(), progress_.step, formats_, &repair_steps()));
+  ASSIGN_OR_RETURN(storage_, Storage::open(config_, list(), adjust_, log(), progress_.step, formats_,
+                                           &repair_steps(), descriptor_wait()));
   return update_last_start(is_new);
 }
 

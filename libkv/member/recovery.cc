@@ -277,7 +277,7 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
   const std::string applied = work_directory(directory) + "/applied";
   RETURN_IF_ERROR(link_tree(directory.files(), unfinished_copy(directory), applied));
 
-  const auto env = directory.files().member_env({directory.states(), directory.log()});
+  const auto env = directory.files().member_env({directory.states(), directory.log()}, nullptr);
   ASSIGN_OR_RETURN(kv::CompleteState state,
                    with_repair_advice(apply_log(options, *env, {applied, "", options.disk}, old), directory));
   if (is_only_member(*state.machine, raft::NodeId(old.member))) {
@@ -359,8 +359,11 @@ raft::Result<void> recover_if_forced(const Config& config, const raft::LogSink& 
                                      const RecoveryProgress& progress,
                                      const std::function<raft::Result<void>()>& check_ports) {
   const DataDirectory directory = config.directory();
+  if (!config.force_new_cluster || directory.is_first_start()) return {};
   const auto identity = directory.identity();
-  if (!config.force_new_cluster || !identity || directory.is_first_start()) return {};
+  if (!identity)
+    return identity.error().code == raft::ErrorCode::kIo ? raft::fail(identity.error())
+                                                         : raft::Result<void>();
   const auto no_effect = [&log](const std::string& reason) {
     log_event(log, raft::LogLevel::kWarning, "configuration-warning",
               {{"msg", "--force-new-cluster has no effect, as " + reason}});
@@ -416,13 +419,14 @@ raft::Result<bool> finish_recovery(const std::string& data_dir, const std::strin
                                    const RecoveryProgress& progress, leveldb::Env* disk) {
   const DataDirectory directory(data_dir, wal_dir, disk);
   return carry_out_order(directory, progress,
-                         *directory.files().member_env({directory.states(), directory.log()}));
+                         *directory.files().member_env({directory.states(), directory.log()}, nullptr));
 }
 
 raft::Result<bool> was_recovered(const DataDirectory& directory) {
   ASSIGN_OR_RETURN(const auto text, directory.files().read(directory.last_recovery_file()));
   const auto last = raft::decode_procedure(text.value_or(""));
   const auto identity = directory.identity();
+  if (!identity && identity.error().code == raft::ErrorCode::kIo) return raft::fail(identity.error());
   return last && identity && *identity == last->new_owner();
 }
 

@@ -12,7 +12,7 @@
 #include "libkv/member/settings/rules.h"
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/database.h"
-#include "libraft/disk/disk_env.h"
+#include "libraft/disk/member_env.h"
 #include "libraft/membership/reconfiguration.h"
 
 namespace kv::member {
@@ -23,7 +23,7 @@ constexpr std::chrono::seconds kRepairAttemptInterval{3};
 /// Returns the peer URLs in what is readable of the database. The settings of the first member of a cluster
 /// that has grown name no other one.
 std::vector<std::string> stored_peer_urls(const Config& config) {
-  const auto own = config.environment.disk == nullptr ? raft::make_posix_env({}) : nullptr;
+  const auto own = config.environment.disk == nullptr ? raft::make_checking_env() : nullptr;
   leveldb::Env& env = own ? *own : *config.environment.disk;
   const std::string states = config.directory().states();
   std::vector<std::string> urls;

@@ -60,7 +60,9 @@ raft::Result<void> add_former_peers(Config& config) {
   for (const std::string_view url : raft::split_list(*peers)) {
     if (!url.empty()) config.join_peers.emplace_back(url);
   }
-  if (directory.identity()) return {};
+  const auto identity = directory.identity();
+  if (identity) return {};
+  if (identity.error().code == raft::ErrorCode::kIo) return raft::fail(identity.error());
   config.joins = true;
   const auto& own = config.initial_advertise_peer_urls;
   config.initial_cluster.try_emplace(config.name, texts(own.empty() ? config.listen_peer_urls : own));

@@ -12,8 +12,8 @@
 #include "libkv/member/advice.h"
 #include "libkv/member/recovery.h"
 #include "libraft/cluster/participant.h"
-#include "libraft/disk/disk_env.h"
 #include "libraft/disk/fail_stop_env.h"
+#include "libraft/disk/member_env.h"
 #include "libraft/disk/tables.h"
 #include "libraft/log/recover.h"
 #include "libraft/repair/check.h"
@@ -74,7 +74,8 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
                                                      const Adjustments& adjust, const raft::LogSink& log,
                                                      const std::function<void(const std::string&)>& step,
                                                      const std::optional<Formats>& formats,
-                                                     raft::Repairs* repairs) {
+                                                     raft::Repairs* repairs,
+                                                     std::shared_ptr<const raft::DescriptorWait> wait) {
   raft::Repairs none;
   raft::Repairs& repair = repairs != nullptr ? *repairs : none;
   const DataDirectory directory = config.directory();
@@ -84,7 +85,8 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
     RETURN_IF_ERROR(use_flat_layout(directory));
   auto storage = std::make_unique<Storage>();
   Storage& self = *storage;
-  self.env_ = directory.files().member_env({directory.log(), directory.states(), directory.top()});
+  self.env_ =
+      directory.files().member_env({directory.log(), directory.states(), directory.top()}, std::move(wait));
   const raft::EntryId first = list.is_initial_member ? kBootstrapEntry : raft::EntryId();
   const auto from_version = [&self](std::uint32_t version) {
     return [&self, version] { return self.machine_ && self.machine_->command_version() >= version; };
@@ -129,7 +131,7 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
 raft::Result<void> verify_files(const DataDirectory& directory, const std::vector<std::string>& state,
                                 raft::Index applied) {
   // Not the Env of the member, in which every error is final.
-  const auto env = raft::make_posix_env({});
+  const auto env = raft::make_checking_env();
   return raft::verify_changing_files(directory.log(),
                                      [&] { return verify_files_once(*env, directory, state, applied); });
 }

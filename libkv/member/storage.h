@@ -13,6 +13,7 @@
 #include "libkv/member/config.h"
 #include "libkv/member/node_options.h"
 #include "libraft/cluster/repairs.h"
+#include "libraft/disk/descriptor_wait.h"
 #include "libraft/log/log_store.h"
 
 namespace kv::member {
@@ -20,13 +21,12 @@ namespace kv::member {
 class Storage {
  public:
   /// Claims the data directory for the member in `list`, checks that all parts are there and belong to it,
-  /// and opens both databases. `step` receives the progress. `repairs` may be null.
+  /// and opens both databases. `step` receives the progress. `repairs` and `wait` may be null.
   /// Errors: kMismatch, kCorruption (a part is missing or damaged), and those of the disk.
-  static raft::Result<std::unique_ptr<Storage>> open(const Config& config, const MemberList& list,
-                                                     const Adjustments& adjust, const raft::LogSink& log,
-                                                     const std::function<void(const std::string&)>& step,
-                                                     const std::optional<Formats>& formats = {},
-                                                     raft::Repairs* repairs = nullptr);
+  static raft::Result<std::unique_ptr<Storage>> open(
+      const Config& config, const MemberList& list, const Adjustments& adjust, const raft::LogSink& log,
+      const std::function<void(const std::string&)>& step, const std::optional<Formats>& formats = {},
+      raft::Repairs* repairs = nullptr, std::shared_ptr<const raft::DescriptorWait> wait = nullptr);
 
   [[nodiscard]] raft::LogStore& log() const { return *log_; }
   [[nodiscard]] KvStateMachine& machine() const { return *machine_; }

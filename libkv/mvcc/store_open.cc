@@ -83,7 +83,8 @@ raft::Result<std::unique_ptr<Store>> Store::open_in(std::unique_ptr<Database> da
     // that case, report the file.
     const raft::Error error = core->database->explain(metadata.error());
     const bool has_path = error.where.starts_with(options.path);
-    return raft::fail(error.code, has_path ? error.where : options.path + ": " + error.where, error.what);
+    return raft::fail(error.code, has_path ? error.where : options.path + ": " + error.where, error.what,
+                      error.cause);
   }
   return open_recovered(std::move(core), std::move(*metadata));
 }

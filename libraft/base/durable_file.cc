@@ -8,7 +8,6 @@
 #include <cstdio>
 #include <utility>
 
-#include "libraft/base/descriptors.h"
 #include "libraft/base/system_error.h"
 
 namespace raft {
@@ -32,7 +31,6 @@ Result<void> sync_path(const std::string& path) {
 }
 
 Result<void> write_durably(const std::string& path, std::string_view text, Owner owner) {
-  RETURN_IF_ERROR(NoDescriptorWait::check());
   const std::string temporary = path + ".new";
   ::unlink(temporary.c_str());  // an earlier one may have another owner or mode
   const int fd = create_file_at(AT_FDCWD, temporary, O_WRONLY | O_CLOEXEC, S_IRUSR | S_IWUSR, owner);
@@ -44,7 +42,6 @@ Result<void> write_durably(const std::string& path, std::string_view text, Owner
 }
 
 Result<void> rename_durably(const std::string& from, const std::string& to) {
-  RETURN_IF_ERROR(NoDescriptorWait::check());
   if (::rename(from.c_str(), to.c_str()) != 0) return fail(system_error(to, errno));
   return sync_parent(to);
 }

@@ -1,8 +1,12 @@
 // Errors with a code for programs and a description for people.
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
+#include <tuple>
+#include <utility>
 
 #include "libraft/export.h"
 
@@ -27,16 +31,47 @@ enum class ErrorCode {
 /// Returns the name of the code as it is written to the log, for example "invalid-argument".
 RAFT_EXPORT std::string_view name(ErrorCode code);
 
+/// What was lacking, if that is the reason of a failure. Nothing is damaged then, and no setting is wrong. It
+/// is determined where the failure happens, and an error that reports another one keeps it.
+enum class Cause : std::uint8_t {
+  kOther,
+  kNoDescriptor,  ///< this process or the system has no free file descriptor
+  kNoThread,      ///< the system has refused a new thread
+  kNoRoom,        ///< work that can wait was not begun, because the disk has too little space for it
+};
+
 /// An error with its context: `where` is a file, an address or an option, `what` describes the failure.
 struct RAFT_EXPORT Error {
   ErrorCode code;
   std::string where;
   std::string what;
+  Cause cause = Cause::kOther;
 
   /// Returns "where: what" on one line.
   [[nodiscard]] std::string text() const;
 
-  bool operator==(const Error&) const = default;
+  // Released programs compare and unpack an error by its first three fields.
+  bool operator==(const Error& other) const {
+    return code == other.code && where == other.where && what == other.what;
+  }
+  template <std::size_t I>
+  auto& get() & {
+    return std::get<I>(std::tie(code, where, what));
+  }
+  template <std::size_t I>
+  [[nodiscard]] const auto& get() const& {
+    return std::get<I>(std::tie(code, where, what));
+  }
+  template <std::size_t I>
+  auto&& get() && {
+    return std::move(get<I>());
+  }
 };
 
 }  // namespace raft
+
+template <>
+struct std::tuple_size<raft::Error> : std::integral_constant<std::size_t, 3> {};
+template <std::size_t I>
+struct std::tuple_element<I, raft::Error>
+    : std::tuple_element<I, std::tuple<raft::ErrorCode, std::string, std::string>> {};

@@ -20,6 +20,11 @@ inline std::unexpected<Error> fail(ErrorCode code, std::string where, std::strin
   return std::unexpected<Error>(Error{code, std::move(where), std::move(what)});
 }
 
+/// The same with a cause, such as that of the error which this one reports.
+inline std::unexpected<Error> fail(ErrorCode code, std::string where, std::string what, Cause cause) {
+  return std::unexpected<Error>(Error{code, std::move(where), std::move(what), cause});
+}
+
 /// Returns the error of a called function: `return fail(std::move(result.error()));`
 inline std::unexpected<Error> fail(Error error) {
   return std::unexpected<Error>(std::move(error));

@@ -7,6 +7,11 @@
 
 namespace raft {
 
+Cause cause_of(const std::error_code& error) {
+  const std::error_condition condition = error.default_error_condition();
+  return condition.category() == std::generic_category() ? cause_of(condition.value()) : Cause::kOther;
+}
+
 std::string describe_errno(int error) {
   switch (error) {
     case EMFILE:
@@ -23,10 +28,15 @@ std::string describe_errno(int error) {
 }
 
 Error system_error(const std::string& path, int error) {
-  if (is_lack_of_descriptors(error)) note_lack_of_descriptors();
+  if (cause_of(error) == Cause::kNoDescriptor) note_lack_of_descriptors();
   return {.code = error == ENOSPC || error == EDQUOT ? ErrorCode::kNoSpace : ErrorCode::kIo,
           .where = path,
-          .what = describe_errno(error)};
+          .what = describe_errno(error),
+          .cause = cause_of(error)};
+}
+
+Error socket_error(const std::string& where, const std::error_code& error, const std::string& prefix) {
+  return {ErrorCode::kUnavailable, where, prefix + error.message(), cause_of(error)};
 }
 
 }  // namespace raft

@@ -13,7 +13,7 @@ Result<std::jthread> start_thread(const std::string& name,
     body(stop);
   });
 } catch (const std::system_error&) {
-  return fail(ErrorCode::kUnavailable, "thread " + name, std::string(kNoThread));
+  return fail(ErrorCode::kUnavailable, "thread " + name, std::string(kNoThread), Cause::kNoThread);
 }
 
 }  // namespace raft

@@ -18,7 +18,7 @@ inline constexpr std::string_view kNoThread =
     "cannot create a thread; raise the limit with ulimit -u, or with TasksMax= in a unit of systemd";
 
 /// Runs `body` on a new thread, of whose name the system keeps 15 characters. Fails with kUnavailable and
-/// kNoThread.
+/// Cause::kNoThread.
 RAFT_EXPORT Result<std::jthread> start_thread(const std::string& name,
                                               std::function<void(const std::stop_token&)> body);
 

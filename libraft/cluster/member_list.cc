@@ -92,14 +92,16 @@ class JoinAnswers {
     if (config_.join_token && !errors_.empty()) return fail(errors_.begin()->second);
     if (cluster_) return fail(unknown_member_error(config_, *cluster_));
     std::string texts;
+    Cause cause = Cause::kOther;
     for (const auto& [url, error] : errors_) {
       if (error.code != ErrorCode::kUnavailable) return fail(error);
       texts += (texts.empty() ? "" : "; ") + error.text();
+      cause = std::max(cause, error.cause);
     }
     const std::string source =
         config_.join_token ? config_.wording.join_peers : config_.wording.initial_cluster;
     return fail(ErrorCode::kUnavailable, "no member listed in " + source + " responded",
-                texts.empty() ? "it lists only this member" : texts);
+                texts.empty() ? "it lists only this member" : texts, cause);
   }
 
  private:

@@ -24,6 +24,7 @@
 #include "libraft/cluster/peers.h"
 #include "libraft/cluster/repairs.h"
 #include "libraft/directory/member_directory.h"
+#include "libraft/disk/descriptor_wait.h"
 #include "libraft/export.h"
 #include "libraft/founding/founding.h"
 
@@ -65,6 +66,9 @@ class RAFT_EXPORT Participant {
   [[nodiscard]] PeerTransport& transport() const { return *transport_; }
 
   [[nodiscard]] const Repairs& repairs() const { return repairs_; }
+
+  /// Of the databases. The owner resumes it after the start, and suspends it before a stop.
+  [[nodiscard]] const std::shared_ptr<DescriptorWait>& descriptor_wait() const { return descriptor_wait_; }
 
   /// `wake` is called by any thread when maintain() has new work. Only before the start.
   void set_wake(std::function<void()> wake) { wake_ = std::move(wake); }
@@ -154,6 +158,7 @@ class RAFT_EXPORT Participant {
 
   const LogSink log_;
   const FirstStart::Progress waiting_;
+  const std::shared_ptr<DescriptorWait> descriptor_wait_ = std::make_shared<DescriptorWait>();
   std::function<void()> wake_ = [] {};
   ClusterConfig config_;
   MemberList list_;

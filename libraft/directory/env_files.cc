@@ -4,17 +4,11 @@
 
 #include <filesystem>
 
-#include "libraft/base/descriptors.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/fail_stop_env.h"
 
 namespace raft {
 namespace {
-
-Result<void> checked_status(const leveldb::Status& status, const std::string& path) {
-  if (is_lack_of_descriptors(status)) note_lack_of_descriptors();
-  return to_result(status, path);
-}
 
 Result<void> beyond_env(const std::string& path) {
   return fail(ErrorCode::kInvalidArgument, path, "a leveldb::Env has only files and directories");
@@ -22,13 +16,14 @@ Result<void> beyond_env(const std::string& path) {
 
 }  // namespace
 
-std::unique_ptr<FailStopEnv> EnvFiles::member_env(std::vector<std::string> /*directories*/) const {
+std::unique_ptr<FailStopEnv> EnvFiles::member_env(std::vector<std::string> /*directories*/,
+                                                  std::shared_ptr<const DescriptorWait> /*wait*/) const {
   return std::make_unique<FailStopEnv>(&disk_);
 }
 
 Result<std::shared_ptr<void>> EnvFiles::lock(const std::string& file) {
   leveldb::FileLock* taken = nullptr;
-  RETURN_IF_ERROR(checked_status(disk_.LockFile(file, &taken), file));
+  RETURN_IF_ERROR(to_result(disk_.LockFile(file, &taken), file));
   return std::shared_ptr<void>(taken, [disk = &disk_](leveldb::FileLock* held) { disk->UnlockFile(held); });
 }
 
@@ -46,7 +41,7 @@ bool EnvFiles::has_file(const std::string& path) const {
 
 Result<Paths> EnvFiles::list(const std::string& directory) const {
   std::vector<std::string> names;
-  RETURN_IF_ERROR(checked_status(disk_.GetChildren(directory, &names), directory));
+  RETURN_IF_ERROR(to_result(disk_.GetChildren(directory, &names), directory));
   const std::string prefix = directory + "/";  // a disk in memory compares paths as text
   Paths paths;
   for (const std::string& name : names) {
@@ -57,7 +52,7 @@ Result<Paths> EnvFiles::list(const std::string& directory) const {
 
 Result<std::string> EnvFiles::read_whole(const std::string& path) const {
   std::string text;
-  RETURN_IF_ERROR(checked_status(leveldb::ReadFileToString(&disk_, path, &text), path));
+  RETURN_IF_ERROR(to_result(leveldb::ReadFileToString(&disk_, path, &text), path));
   return text;
 }
 
@@ -85,7 +80,6 @@ Result<void> EnvFiles::rename(const std::string& from, const std::string& to) {
 
 Result<void> EnvFiles::remove(const std::string& path) {
   if (!has_file(path)) return {};
-  RETURN_IF_ERROR(NoDescriptorWait::check());
   RETURN_IF_ERROR(to_result(disk_.RemoveFile(path), path));
   return sync_above(path);
 }

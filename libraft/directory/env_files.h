@@ -17,7 +17,8 @@ class RAFT_EXPORT EnvFiles : public FileSystem {
 
   [[nodiscard]] bool has_links() const override { return false; }
   [[nodiscard]] leveldb::Env& env() const override { return disk_; }
-  [[nodiscard]] std::unique_ptr<FailStopEnv> member_env(std::vector<std::string> directories) const override;
+  [[nodiscard]] std::unique_ptr<FailStopEnv> member_env(
+      std::vector<std::string> directories, std::shared_ptr<const DescriptorWait> wait) const override;
   Result<std::shared_ptr<void>> lock(const std::string& file) override;
   [[nodiscard]] std::shared_ptr<void> hold(const std::string& /*directory*/) override { return nullptr; }
 

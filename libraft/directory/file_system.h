@@ -21,6 +21,7 @@ class Env;
 
 namespace raft {
 
+class DescriptorWait;
 class FailStopEnv;
 
 /// Changes are durable on return, unless a function says otherwise. What root creates belongs to the owner of
@@ -45,9 +46,9 @@ class RAFT_EXPORT FileSystem {
   [[nodiscard]] virtual bool has_links() const = 0;
   /// For looking at databases.
   [[nodiscard]] virtual leveldb::Env& env() const = 0;
-  /// For the databases of a member, which are in `directories`.
+  /// For the databases of a member, which are in `directories`. `wait` may be null.
   [[nodiscard]] virtual std::unique_ptr<FailStopEnv> member_env(
-      std::vector<std::string> directories) const = 0;
+      std::vector<std::string> directories, std::shared_ptr<const DescriptorWait> wait) const = 0;
   /// Takes the lock that a database takes, for as long as the result exists.
   virtual Result<std::shared_ptr<void>> lock(const std::string& file) = 0;
   /// While the newest result exists, write(), rename() and remove() stay in this directory, even if its path

@@ -11,11 +11,11 @@
 #include <mutex>
 #include <system_error>
 
-#include "libraft/base/descriptors.h"
 #include "libraft/base/system_error.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/file_lock.h"
 #include "libraft/disk/held_directories.h"
+#include "libraft/disk/member_env.h"
 
 namespace raft {
 namespace {
@@ -53,20 +53,18 @@ Result<void> create_filled(const FilePlace& place, const Fill& fill) {
   });
 }
 
-/// A thread that has lacked a descriptor during a start replaces and removes nothing (descriptors.h).
 class MachineFiles final : public FileSystem {
  public:
   [[nodiscard]] bool has_links() const override { return true; }
   [[nodiscard]] leveldb::Env& env() const override { return *leveldb::Env::Default(); }
-  [[nodiscard]] std::unique_ptr<FailStopEnv> member_env(std::vector<std::string> directories) const override {
-    return make_member_env(std::move(directories));
+  [[nodiscard]] std::unique_ptr<FailStopEnv> member_env(
+      std::vector<std::string> directories, std::shared_ptr<const DescriptorWait> wait) const override {
+    return make_member_env(std::move(directories), std::move(wait));
   }
 
   Result<std::shared_ptr<void>> lock(const std::string& file) override {
     std::unique_ptr<leveldb::FileLock> taken;
-    const leveldb::Status status = lock_file(FilePlace(file), taken);
-    if (is_lack_of_descriptors(status)) note_lack_of_descriptors();
-    RETURN_IF_ERROR(to_result(status, file));
+    RETURN_IF_ERROR(to_result(lock_file(FilePlace(file), taken), file));
     return std::shared_ptr<void>(std::move(taken));
   }
 
@@ -118,7 +116,7 @@ class MachineFiles final : public FileSystem {
   Result<Paths> list(const std::string& directory) const override { return list_directory(directory); }
 
   Result<void> write(const std::string& path, std::string_view text) override {
-    ASSIGN_OR_RETURN(const auto held, begin_change());
+    const auto held = held_directories();
     const FilePlace temporary = held->find(path + ".new");
     ::unlinkat(temporary.directory, temporary.name.c_str(),
                0);  // an earlier one may have another owner or mode
@@ -133,7 +131,7 @@ class MachineFiles final : public FileSystem {
   void make_private(const std::string& directory) override { ::chmod(directory.c_str(), S_IRWXU); }
 
   Result<void> rename(const std::string& from, const std::string& to) override {
-    ASSIGN_OR_RETURN(const auto held, begin_change());
+    const auto held = held_directories();
     const FilePlace source = held->find(from);
     const FilePlace target = held->find(to);
     RETURN_IF_ERROR(checked_call(
@@ -142,7 +140,7 @@ class MachineFiles final : public FileSystem {
   }
 
   Result<void> remove(const std::string& path) override {
-    ASSIGN_OR_RETURN(const auto held, begin_change());
+    const auto held = held_directories();
     const FilePlace place = held->find(path);
     if (struct stat found{}; ::fstatat(place.directory, place.name.c_str(), &found, 0) != 0) return {};
     RETURN_IF_ERROR(checked_call(::unlinkat(place.directory, place.name.c_str(), 0), path));
@@ -151,7 +149,6 @@ class MachineFiles final : public FileSystem {
 
   Result<void> remove_all(const std::string& path) override {
     if (!exists(path) && link_target(path).empty()) return {};
-    RETURN_IF_ERROR(begin_change());
     std::error_code error;
     std::filesystem::remove_all(path, error);
     return error ? fail(system_error(path, error.value())) : sync_place(FilePlace(path).parent());
@@ -197,8 +194,7 @@ class MachineFiles final : public FileSystem {
     });
   }
 
-  Result<std::shared_ptr<HeldDirectories>> begin_change() {
-    RETURN_IF_ERROR(NoDescriptorWait::check());
+  std::shared_ptr<HeldDirectories> held_directories() {
     const std::lock_guard guard(mutex_);
     auto held = held_.lock();
     return held ? held : std::make_shared<HeldDirectories>(std::vector<std::string>());

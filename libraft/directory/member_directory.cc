@@ -40,7 +40,8 @@ Result<StoredRecord<Lineage>> MemberDirectory::read_lineage_at(const std::string
 
 Result<void> MemberDirectory::read_owner(MemberParts& parts) const {
   ASSIGN_OR_RETURN(parts.owner, read_identity_at(owner_file(log())));
-  parts.is_recovered = has_other_owner(parts) && was_recovered_from(parts.owner.value.cluster);
+  if (!has_other_owner(parts)) return {};
+  ASSIGN_OR_RETURN(parts.is_recovered, was_recovered_from(parts.owner.value.cluster));
   return {};
 }
 
@@ -143,7 +144,7 @@ Result<std::optional<Procedure>> MemberDirectory::pending_procedure() const {
     ASSIGN_OR_RETURN(const auto text, read(name));
     if (!text) continue;
     auto order = decode_order(name, *text);
-    if (!order) return fail(order.error().code, path(name), order.error().what);
+    if (!order) return fail(order.error().code, path(name), order.error().what, order.error().cause);
     ASSIGN_OR_RETURN(const auto owner, read_identity_at(path(kIdentityFile)));
     if (!owner.is_valid() || order->concerns(owner.value)) return std::move(*order);
   }

@@ -104,7 +104,7 @@ class RAFT_EXPORT MemberDirectory {
   /// releases.
   [[nodiscard]] virtual std::span<const char* const> order_files() const = 0;
   /// Whether the member may have taken its log along from that cluster to its present one.
-  [[nodiscard]] virtual bool was_recovered_from(std::uint64_t /*cluster*/) const { return false; }
+  virtual Result<bool> was_recovered_from(std::uint64_t /*cluster*/) const { return false; }
 
   Result<void> compare(const Identity& found, const Identity& owner) const;
   [[nodiscard]] Paths order_paths() const;

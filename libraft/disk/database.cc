@@ -12,6 +12,7 @@
 
 #include "libraft/base/bytes.h"
 #include "libraft/base/system_error.h"
+#include "libraft/base/thread.h"
 #include "libraft/disk/crc32c.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/log_format.h"
@@ -87,8 +88,9 @@ leveldb::ReadOptions scan_options() {
   return options;
 }
 
-bool is_lack_of_descriptors(const leveldb::Status& status) {
-  return has_cause(status, kNoDescriptorText);
+Cause cause_of(const leveldb::Status& status) {
+  if (has_cause(status, kNoDescriptorText)) return Cause::kNoDescriptor;
+  return has_cause(status, kNoThread) ? Cause::kNoThread : Cause::kOther;
 }
 
 Error database_error(const leveldb::Status& status, const std::string& where) {
@@ -96,7 +98,7 @@ Error database_error(const leveldb::Status& status, const std::string& where) {
   if (status.IsCorruption()) code = ErrorCode::kCorruption;
   if (status.IsNotFound()) code = ErrorCode::kNotFound;
   if (has_cause(status, kNoSpaceText) || has_cause(status, kNoQuotaText)) code = ErrorCode::kNoSpace;
-  return {code, where, status.ToString()};
+  return {code, where, status.ToString(), cause_of(status)};
 }
 
 Result<void> to_result(const leveldb::Status& status, const std::string& where) {

@@ -32,8 +32,7 @@ RAFT_EXPORT leveldb::ReadOptions scan_options();
 /// Converts a status to a Result. `where` is the path of the database or file.
 RAFT_EXPORT Result<void> to_result(const leveldb::Status& status, const std::string& where);
 RAFT_EXPORT Error database_error(const leveldb::Status& status, const std::string& where);
-/// Whether a call has failed because there was no free file descriptor.
-RAFT_EXPORT bool is_lack_of_descriptors(const leveldb::Status& status);
+RAFT_EXPORT Cause cause_of(const leveldb::Status& status);
 
 inline std::string_view as_view(const leveldb::Slice& slice) {
   return {slice.data(), slice.size()};

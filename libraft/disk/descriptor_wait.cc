@@ -14,18 +14,14 @@ constexpr std::chrono::milliseconds kDescriptorPollInterval{10};
 
 }  // namespace
 
-leveldb::Status with_descriptor(const std::string& path, const std::function<leveldb::Status()>& open) {
-  if (const auto usable = NoDescriptorWait::check(); !usable)
-    return leveldb::Status::IOError(path, usable.error().what);
-  const auto began = std::chrono::steady_clock::now();
-  for (;;) {
+leveldb::Status DescriptorWait::repeat(const DescriptorWait* wait,
+                                       const std::function<leveldb::Status()>& open) {
+  const auto limit = std::chrono::steady_clock::now() + descriptor_wait();
+  for (;; std::this_thread::sleep_for(kDescriptorPollInterval)) {
     leveldb::Status status = open();
-    if (!is_lack_of_descriptors(status)) return status;
-    if (std::chrono::steady_clock::now() >= began + descriptor_wait(path)) {
-      note_lack_of_descriptors();
+    if (cause_of(status) != Cause::kNoDescriptor || wait == nullptr || wait->suspensions_ > 0 ||
+        std::chrono::steady_clock::now() >= limit)
       return status;
-    }
-    std::this_thread::sleep_for(kDescriptorPollInterval);
   }
 }
 

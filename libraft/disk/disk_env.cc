@@ -18,6 +18,7 @@
 #include "libraft/disk/files.h"
 #include "libraft/disk/gradual_release.h"
 #include "libraft/disk/held_directories.h"
+#include "libraft/disk/member_env.h"
 
 namespace raft {
 namespace {
@@ -27,29 +28,33 @@ using leveldb::Status;
 /// Uses LevelDB's default Env for what does not concern files.
 class PosixEnv final : public leveldb::EnvWrapper {
  public:
-  PosixEnv(const DiskOptions& options, std::vector<std::string> directories)
-      : leveldb::EnvWrapper(leveldb::Env::Default()), options_(options), held_(std::move(directories)) {}
+  PosixEnv(const DiskOptions& options, std::vector<std::string> directories,
+           std::shared_ptr<const DescriptorWait> wait)
+      : leveldb::EnvWrapper(leveldb::Env::Default()),
+        options_(options),
+        wait_(std::move(wait)),
+        held_(std::move(directories)) {}
 
   Status NewSequentialFile(const std::string& path, leveldb::SequentialFile** file) override {
-    return open_sequential(held_.find(path), file);
+    return open_sequential(place_of(path), file);
   }
   Status NewRandomAccessFile(const std::string& path, leveldb::RandomAccessFile** file) override {
-    return open_random(held_.find(path), file);
+    return open_random(place_of(path), file);
   }
   Status NewWritableFile(const std::string& path, leveldb::WritableFile** file) override {
-    return open_writable(held_.find(path), options_, file);
+    return open_writable(place_of(path), options_, file);
   }
   /// A file that cannot be looked up counts as there, so that the attempt to read it reports the cause.
   bool FileExists(const std::string& path) override {
-    const FilePlace place = held_.find(path);
+    const FilePlace place = place_of(path);
     return status_of(place) || (errno != ENOENT && errno != ENOTDIR);
   }
   Status GetChildren(const std::string& directory, std::vector<std::string>* names) override {
-    return read_names(held_.find(directory), *names);
+    return read_names(place_of(directory), *names);
   }
   /// For log files, returns the size of the written part without the preallocated space.
   Status GetFileSize(const std::string& path, std::uint64_t* bytes) override {
-    const FilePlace place = held_.find(path);
+    const FilePlace place = place_of(path);
     const auto found = status_of(place);
     *bytes = found ? static_cast<std::uint64_t>(found->st_size) : 0;
     if (!found) return errno_status(path, errno);
@@ -57,7 +62,7 @@ class PosixEnv final : public leveldb::EnvWrapper {
     return Status::OK();
   }
   Status RemoveFile(const std::string& path) override {
-    const FilePlace place = held_.find(path);
+    const FilePlace place = place_of(path);
     const int held = GradualRelease::hold(place);
     Status status = sync_parent_after(::unlinkat(place.directory, place.name.c_str(), 0), place);
     gradual_release_.release(held);
@@ -65,23 +70,23 @@ class PosixEnv final : public leveldb::EnvWrapper {
   }
   Status DeleteFile(const std::string& path) override { return RemoveFile(path); }
   Status RenameFile(const std::string& from, const std::string& to) override {
-    const FilePlace source = held_.find(from);
-    const FilePlace place = held_.find(to);
+    const FilePlace source = place_of(from);
+    const FilePlace place = place_of(to);
     if (::renameat(source.directory, source.name.c_str(), place.directory, place.name.c_str()) != 0)
       return errno_status(from, errno);
     return sync_parent_directory(place);
   }
   Status CreateDir(const std::string& path) override {
-    const FilePlace place = held_.find(path);
+    const FilePlace place = place_of(path);
     if (const auto found = status_of(place); found && S_ISDIR(found->st_mode)) return Status::OK();
-    const Status created = with_descriptor(path, [&] {
+    const Status created = DescriptorWait::repeat(wait_.get(), [&] {
       const bool has_failed = create_directory_at(place.directory, place.name, 0755, place.owner()) != 0;
       return has_failed ? errno_status(path, errno) : Status::OK();
     });
     return created.ok() ? sync_parent_directory(place) : created;
   }
   Status RemoveDir(const std::string& path) override {
-    const FilePlace place = held_.find(path);
+    const FilePlace place = place_of(path);
     const bool has_failed = ::unlinkat(place.directory, place.name.c_str(), AT_REMOVEDIR) != 0;
     return has_failed ? errno_status(path, errno) : Status::OK();
   }
@@ -91,7 +96,7 @@ class PosixEnv final : public leveldb::EnvWrapper {
     if (const auto started = background_.start(); !started) return Status::IOError(started.error().text());
     has_thread_ = true;
     std::unique_ptr<leveldb::FileLock> taken;
-    Status status = with_descriptor(path, [&] { return lock_file(held_.find(path), taken); });
+    Status status = DescriptorWait::repeat(wait_.get(), [&] { return lock_file(place_of(path), taken); });
     *lock = taken.release();
     return status;
   }
@@ -105,6 +110,11 @@ class PosixEnv final : public leveldb::EnvWrapper {
   }
 
  private:
+  FilePlace place_of(const std::string& path) {
+    FilePlace place = held_.find(path);
+    place.wait = wait_.get();
+    return place;
+  }
   /// Sets errno if it returns nothing.
   static std::optional<struct stat> status_of(const FilePlace& place) {
     struct stat found{};
@@ -117,6 +127,7 @@ class PosixEnv final : public leveldb::EnvWrapper {
   }
 
   const DiskOptions options_;
+  const std::shared_ptr<const DescriptorWait> wait_;  // may be null; shared with whoever suspends it
   HeldDirectories held_;
   GradualRelease gradual_release_;
   std::atomic<bool> has_thread_ = false;
@@ -127,15 +138,23 @@ class PosixEnv final : public leveldb::EnvWrapper {
 }  // namespace
 
 std::unique_ptr<leveldb::Env> make_posix_env(const DiskOptions& options) {
-  return std::make_unique<PosixEnv>(options, std::vector<std::string>());
+  auto wait = std::make_shared<DescriptorWait>();
+  wait->resume();
+  return std::make_unique<PosixEnv>(options, std::vector<std::string>(), std::move(wait));
+}
+
+std::unique_ptr<leveldb::Env> make_checking_env() {
+  return std::make_unique<PosixEnv>(DiskOptions(), std::vector<std::string>(), nullptr);
 }
 
 std::unique_ptr<FailStopEnv> make_disk_env(const DiskOptions& options) {
   return std::make_unique<FailStopEnv>(make_posix_env(options));
 }
 
-std::unique_ptr<FailStopEnv> make_member_env(std::vector<std::string> directories) {
-  return std::make_unique<FailStopEnv>(std::make_unique<PosixEnv>(DiskOptions(), std::move(directories)));
+std::unique_ptr<FailStopEnv> make_member_env(std::vector<std::string> directories,
+                                             std::shared_ptr<const DescriptorWait> wait) {
+  return std::make_unique<FailStopEnv>(
+      std::make_unique<PosixEnv>(DiskOptions(), std::move(directories), std::move(wait)));
 }
 
 }  // namespace raft

@@ -85,7 +85,7 @@ Status wrap(Status opened, File** file, const auto&... arguments) {
 /// For calls that change nothing. A member must not stop because it had no descriptor to measure or verify
 /// its files.
 Status remember_unless_shortage(FirstError& first_error, const Status& status) {
-  return is_lack_of_descriptors(status) ? status : first_error.remember(status);
+  return cause_of(status) == Cause::kNoDescriptor ? status : first_error.remember(status);
 }
 
 }  // namespace

@@ -35,7 +35,7 @@ constexpr std::uint64_t kZeroedBytes = 256U << 10U;
 constexpr std::uint64_t kSmallWriteBytesMax = 32U << 10U;
 
 Status open_descriptor(const FilePlace& place, int flags, int& fd) {
-  return with_descriptor(place.path, [&] {
+  return DescriptorWait::repeat(place.wait, [&] {
     fd = (flags & O_CREAT) != 0 ? open_or_create(place, flags, 0600)
                                 : ::openat(place.directory, place.name.c_str(), flags | O_CLOEXEC);
     return fd < 0 ? errno_status(place.path, errno) : Status::OK();
@@ -260,7 +260,7 @@ bool ReadAhead::is_active() {
 }
 
 Status errno_status(const std::string& path, int error) {
-  const std::string text = describe_errno(error);
+  const std::string text = system_error(path, error).what;
   return error == ENOENT ? Status::NotFound(path, text) : Status::IOError(path, text);
 }
 

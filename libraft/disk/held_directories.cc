@@ -24,7 +24,10 @@ FilePlace::FilePlace(std::string whole_path, int held, std::string relative)
     : path(std::move(whole_path)), directory(held), name(std::move(relative)) {}
 
 FilePlace FilePlace::parent() const {
-  return {above(path), directory, above(name)};
+  FilePlace result = *this;
+  result.path = above(path);
+  result.name = above(name);
+  return result;
 }
 
 Owner FilePlace::owner() const {

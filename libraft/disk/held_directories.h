@@ -9,10 +9,11 @@
 #include <vector>
 
 #include "libraft/base/ownership.h"
-#include "libraft/disk/fail_stop_env.h"
 #include "libraft/export.h"
 
 namespace raft {
+
+class DescriptorWait;
 
 /// A file, as openat() and its relatives need it.
 struct RAFT_EXPORT FilePlace {
@@ -26,7 +27,8 @@ struct RAFT_EXPORT FilePlace {
 
   std::string path;  ///< for messages
   int directory;
-  std::string name;  ///< relative to `directory`
+  std::string name;                      ///< relative to `directory`
+  const DescriptorWait* wait = nullptr;  ///< of the Env that opens it
 };
 
 /// Each directory is opened when it is first needed after its creation. One may contain another. Thread-safe.
@@ -50,8 +52,5 @@ class HeldDirectories {
 
   std::deque<Held> held_;  // the longest path first
 };
-
-/// Like make_disk_env(), for a member with these directories.
-RAFT_EXPORT std::unique_ptr<FailStopEnv> make_member_env(std::vector<std::string> directories);
 
 }  // namespace raft

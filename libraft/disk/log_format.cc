@@ -122,8 +122,9 @@ bool single_bit_in_zeros(std::string_view rest) {
 }
 
 /// Returns true if the fragment at `damaged` needs another one, and the data ends before its last byte. That
-/// byte may have had a single bit.
-bool ends_before_next_fragment(std::string_view file, std::uint64_t damaged) {
+/// byte may have had a single bit. If records can end with zeros, a flipped bit in the type looks the same.
+bool ends_before_next_fragment(std::string_view file, std::uint64_t damaged, RecordEnd end) {
+  if (end != RecordEnd::kNeverZero) return false;
   const FragmentHeader header = header_at(file, damaged);
   return header.plausible && !ends_record(header.type) && header.end == log_block_end(damaged) &&
          all_zero(file.substr(header.end - 1));
@@ -132,7 +133,8 @@ bool ends_before_next_fragment(std::string_view file, std::uint64_t damaged) {
 void explain_damage(std::string_view file, RecordEnd end, LogTail& tail) {
   const std::uint64_t damaged = *tail.damaged_at;
   const std::string_view rest = file.substr(damaged);
-  tail.unwritten = all_zero(rest) || single_bit_in_zeros(rest) || ends_before_next_fragment(file, damaged) ||
+  tail.unwritten = all_zero(rest) || single_bit_in_zeros(rest) ||
+                   ends_before_next_fragment(file, damaged, end) ||
                    (!has_single_bit_error(file, damaged) && partly_unwritten(file, damaged, end));
   tail.torn = tail.unwritten && !record_begins_after(file, damaged);
 }

@@ -173,7 +173,7 @@ Result<void> truncate_files(leveldb::Env& env, const std::vector<TruncatedFile>&
 Result<void> reject_missing_current(leveldb::Env& env, const std::string& directory) {
   std::vector<std::string> names;
   const leveldb::Status listed = env.GetChildren(directory, &names);
-  if (is_lack_of_descriptors(listed)) return to_result(listed, directory);
+  if (cause_of(listed) == Cause::kNoDescriptor) return to_result(listed, directory);
   if (!listed.ok()) return {};  // the directory does not exist, so there is nothing to lose
   for (const std::string& name : names) {
     if (file_number(name, "", ".log") || file_number(name, "", ".ldb") || file_number(name, "", ".sst") ||

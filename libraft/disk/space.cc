@@ -14,7 +14,6 @@
 namespace raft {
 namespace {
 
-constexpr const char* kEndOfRefusal = " needed, including the reserve";
 /// A state with more generations has one of the largest size, or will soon.
 constexpr std::size_t kMeasuredGenerationsMax = 64;
 
@@ -104,7 +103,8 @@ Result<void> check_room(const std::string& directory, std::uint64_t bytes) {
   if (!space) return {};
   const auto refuse = [&directory](const std::string& free, const std::string& needed) {
     return fail(ErrorCode::kNoSpace, directory,
-                "No space left on device: " + free + " free, " + needed + kEndOfRefusal);
+                "No space left on device: " + free + " free, " + needed + " needed, including the reserve",
+                Cause::kNoRoom);
   };
   if (const std::uint64_t needed = budget::needed_for_work(bytes); space->free < needed)
     return refuse(format_bytes(space->free), format_bytes(needed));
@@ -114,7 +114,7 @@ Result<void> check_room(const std::string& directory, std::uint64_t bytes) {
 }
 
 bool is_postponed(const Error& error) {
-  return error.code == ErrorCode::kNoSpace && error.what.ends_with(kEndOfRefusal);
+  return error.cause == Cause::kNoRoom;
 }
 
 }  // namespace raft

@@ -1,5 +1,3 @@
-#include "libraft/log/file_log.h"
-
 #include <leveldb/db.h>
 #include <leveldb/env.h>
 #include <leveldb/write_batch.h>
@@ -12,10 +10,10 @@
 #include <utility>
 
 #include "libraft/base/check.h"
-#include "libraft/base/descriptors.h"
 #include "libraft/base/prefetch.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/disk_env.h"
+#include "libraft/disk/member_env.h"
 #include "libraft/log/log_files.h"
 #include "libraft/log/log_store.h"
 #include "libraft/log/record.h"
@@ -36,19 +34,6 @@ constexpr std::size_t kDeletedEntries = 1024;
 /// The write buffer of the root database has the size of this many segments.
 constexpr std::size_t kRootBufferSegments = 4;
 
-/// The directories of all FileLog objects. A cast could not find them, because a program may compile its own
-/// LogStore without RTTI.
-struct OpenLogs {
-  std::mutex mutex;
-  std::map<const LogStore*, std::string> directories;
-};
-
-/// Never destroyed, as the destructor of another static object may close a log.
-OpenLogs& open_logs() {
-  static auto* const logs = std::make_unique<OpenLogs>().release();
-  return *logs;
-}
-
 /// Keeps other processes from opening the log, also while the root database is closed: holds its lock, and
 /// lends it to LevelDB.
 class LockedEnv final : public leveldb::EnvWrapper {
@@ -68,16 +53,15 @@ class LockedEnv final : public leveldb::EnvWrapper {
 
 class FileLog final : public LogStore {
  public:
-  FileLog(std::unique_ptr<leveldb::Env> owned_env, LogOptions options, leveldb::FileLock* lock)
-      : owned_env_(std::move(owned_env)), options_(std::move(options)), root_env_(*options_.env, lock) {
-    const std::lock_guard guard(open_logs().mutex);
-    open_logs().directories[this] = options_.path;
-  }
-  ~FileLog() override {
-    closing_.emplace(std::vector{options_.path});
-    const std::lock_guard guard(open_logs().mutex);
-    open_logs().directories.erase(this);
-  }
+  FileLog(std::unique_ptr<leveldb::Env> owned_env, std::shared_ptr<DescriptorWait> wait, LogOptions options,
+          leveldb::FileLock* lock)
+      : wait_(std::move(wait)),
+        owned_env_(std::move(owned_env)),
+        options_(std::move(options)),
+        root_env_(*options_.env, lock) {}
+  ~FileLog() override { wait_->suspend(); }
+
+  [[nodiscard]] DescriptorWait* descriptor_wait() const override { return wait_.get(); }
 
   /// Verifies the log or creates it, and prepares it for the first write.
   Result<void> start();
@@ -107,7 +91,7 @@ class FileLog final : public LogStore {
   void prepare_segment_if_due();
   Result<void> remember_error(Result<void> result);
 
-  std::optional<NoDescriptorWait> closing_;        // first, so that it outlives the databases
+  const std::shared_ptr<DescriptorWait> wait_;     // shared with owned_env_
   const std::unique_ptr<leveldb::Env> owned_env_;  // null if the caller provides the Env
   const LogOptions options_;
   LockedEnv root_env_;
@@ -410,32 +394,24 @@ Result<void> FileLog::truncate_prefix(EntryId base) {
   return {};
 }
 
-Result<std::unique_ptr<LogStore>> open_file_log(LogOptions options) {
-  std::unique_ptr<leveldb::Env> env;
-  if (options.env == nullptr) {
-    env = make_disk_env({});
-    options.env = env.get();
-  }
-  options.file_bytes = std::min<std::size_t>(options.file_bytes, Segment::kBytesMax / 2);
-  RETURN_IF_ERROR(to_result(options.env->CreateDir(options.path), options.path));
-  leveldb::FileLock* lock = nullptr;
-  RETURN_IF_ERROR(to_result(options.env->LockFile(options.path + "/LOCK", &lock), options.path));
-  auto log = std::make_unique<FileLog>(std::move(env), std::move(options), lock);
-  RETURN_IF_ERROR(log->start());
-  return log;
-}
-
 }  // namespace
 
 Result<std::unique_ptr<LogStore>> open_log_store(const LogOptions& options) {
-  const NoDescriptorWait no_wait({options.path});
-  return no_wait.checked(open_file_log(options));
-}
-
-std::string directory_of_log(const LogStore& log) {
-  const std::lock_guard guard(open_logs().mutex);
-  const auto found = open_logs().directories.find(&log);
-  return found != open_logs().directories.end() ? found->second : "";
+  LogOptions own = options;
+  const auto wait = std::make_shared<DescriptorWait>();
+  std::unique_ptr<leveldb::Env> env;
+  if (own.env == nullptr) {
+    env = make_member_env({}, wait);
+    own.env = env.get();
+  }
+  own.file_bytes = std::min<std::size_t>(own.file_bytes, Segment::kBytesMax / 2);
+  RETURN_IF_ERROR(to_result(own.env->CreateDir(own.path), own.path));
+  leveldb::FileLock* lock = nullptr;
+  RETURN_IF_ERROR(to_result(own.env->LockFile(own.path + "/LOCK", &lock), own.path));
+  auto log = std::make_unique<FileLog>(std::move(env), wait, std::move(own), lock);
+  RETURN_IF_ERROR(log->start());
+  wait->resume();
+  return log;
 }
 
 }  // namespace raft

@@ -48,6 +48,8 @@ struct LogState {
   std::uint64_t newest_time = 0;  ///< Entry::time of the last entry; 0 if the log is empty
 };
 
+class DescriptorWait;
+
 /// Stores the log entries and the hard state of one member. Threads: one writer thread calls append and
 /// truncate_prefix; read may be called by any thread.
 class LogStore {
@@ -71,6 +73,9 @@ class LogStore {
   /// result durable. If `base` is not an entry of this log, because a snapshot was received from another
   /// member, the whole log is removed.
   [[nodiscard]] virtual Result<void> truncate_prefix(EntryId base) = 0;
+
+  /// Lets a Driver that stops end the wait of a write for a file descriptor. Other logs need not override it.
+  [[nodiscard]] virtual DescriptorWait* descriptor_wait() const { return nullptr; }
 };
 
 struct LogOptions {

@@ -15,12 +15,12 @@ namespace raft {
 Result<std::unique_ptr<Alarm>> Alarm::open(boost::asio::io_context& io) {
   auto alarm = std::make_unique<Alarm>(io);
   alarm->descriptor_ = ::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
-  if (alarm->descriptor_ < 0) return fail(ErrorCode::kUnavailable, "event loop", describe_errno(errno));
+  if (alarm->descriptor_ < 0) return fail(socket_error("event loop", {errno, std::generic_category()}));
   try {
     alarm->timer_.assign(alarm->descriptor_);
   } catch (const boost::system::system_error& error) {
     ::close(alarm->descriptor_);
-    return fail(ErrorCode::kUnavailable, "event loop", error.code().message());
+    return fail(socket_error("event loop", error.code()));
   }
   alarm->await_expiry();
   return alarm;

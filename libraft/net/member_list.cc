@@ -8,6 +8,7 @@
 
 #include "libraft/base/check.h"
 #include "libraft/base/detached.h"
+#include "libraft/base/system_error.h"
 #include "libraft/net/frame.h"
 #include "libraft/net/peer_url.h"
 #include "libraft/socket/event_loop.h"
@@ -59,7 +60,7 @@ class MemberListRequest : public std::enable_shared_from_this<MemberListRequest>
     return [self = shared_from_this(), attempt, step, next](const error_code& error, std::size_t count = 0) {
       if (self->attempt_ != attempt) return;
       if (closed_by_peer(error)) return self->fail_with("connection closed by the peer");
-      if (error) return self->fail_with(step + error.message());
+      if (error) return self->fail_with(step + error.message(), ErrorCode::kUnavailable, cause_of(error));
       next(count);
     };
   }
@@ -73,7 +74,8 @@ class MemberListRequest : public std::enable_shared_from_this<MemberListRequest>
 
   void begin() {
     if (has_tls_ && !tls_) return fail_with(kNoPeerTls);
-    if (const error_code error = lookup_.get().error) return fail_with(describe_lookup_error(error));
+    if (const error_code error = lookup_.get().error)
+      return fail_with(describe_lookup_error(error), ErrorCode::kUnavailable, cause_of(error));
     addresses_ = lookup_.get().addresses;
     deadline_ = Clock::now() + timeout_;
     connect_next();
@@ -122,11 +124,12 @@ class MemberListRequest : public std::enable_shared_from_this<MemberListRequest>
   }
 
   /// Tries the next address, if there is one.
-  void fail_with(const std::string& what, ErrorCode code = ErrorCode::kUnavailable) {
+  void fail_with(const std::string& what, ErrorCode code = ErrorCode::kUnavailable,
+                 Cause cause = Cause::kOther) {
     if (attempt_) attempt_->stream.close();
     attempt_.reset();
     if (addresses_tried_ < addresses_.size()) return connect_next();
-    finish(fail(code, describe(endpoint_), what));
+    finish(fail(code, describe(endpoint_), what, cause));
   }
 
   void finish(Result<std::string> response) {

@@ -5,13 +5,12 @@
 #include <iterator>
 #include <utility>
 
-#include "libraft/base/descriptors.h"
 #include "libraft/base/log_event.h"
 #include "libraft/base/thread.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/quorum.h"
+#include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/space.h"
-#include "libraft/log/file_log.h"
 #include "libraft/node/driver_impl.h"
 
 namespace raft {
@@ -153,7 +152,8 @@ void Driver::stop() {
   const auto held = hold();
   if (!impl_) return;
   std::lock_guard lock(impl_->stop_mutex);
-  const NoDescriptorWait stopping({impl_->log_thread.joinable() ? directory_of_log(*impl_->parts.log) : ""});
+  DescriptorWait* const wait = impl_->log_thread.joinable() ? impl_->parts.log->descriptor_wait() : nullptr;
+  if (wait != nullptr) wait->suspend();
   impl_->inbox->close();
   if (impl_->raft_thread.joinable()) impl_->raft_thread.join();
   impl_->sole_voter_end = UINT64_MAX;
@@ -163,6 +163,7 @@ void Driver::stop() {
   if (impl_->apply_thread.joinable()) impl_->apply_thread.join();
   impl_->snapshot_jobs.close();
   if (impl_->snapshot_thread.joinable()) impl_->snapshot_thread.join();
+  if (wait != nullptr) wait->resume();
 }
 
 bool Driver::propose(SharedBytes payload) {

@@ -6,7 +6,6 @@
 #include <thread>
 #include <utility>
 
-#include "libraft/base/descriptors.h"
 #include "libraft/base/thread.h"
 #include "libraft/base/url_spelling.h"
 #include "libraft/directory/machine_files.h"
@@ -92,7 +91,6 @@ void Node::Impl::maintain(const std::stop_token& stop) {
 
 void Node::Impl::stop() {
   const std::lock_guard lock(stop_mutex_);
-  const NoDescriptorWait stopping({options_.directory});
   maintainer_ = {};
   if (run_) run_->stop();
 }

@@ -10,11 +10,11 @@
 #include <variant>
 
 #include "libraft/base/check.h"
-#include "libraft/base/descriptors.h"
 #include "libraft/cluster/founding_file.h"
 #include "libraft/disk/direct_reads.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/fail_stop_env.h"
+#include "libraft/disk/member_env.h"
 #include "libraft/log/log_store.h"
 #include "libraft/log/recover.h"
 #include "libraft/net/peer_url.h"
@@ -209,7 +209,7 @@ Result<void> NodeParticipant::order_repair_for(const Error& error) {
 /// Each check has an Env of its own, because every error in that of the node is final.
 void NodeParticipant::save_state_if_damaged() {
   const DirectReads from_disk;
-  const auto verified = machine_->verify_file(*make_posix_env({}));
+  const auto verified = machine_->verify_file(*make_checking_env());
   if (verified) return;
   const Error& error = verified.error();
   if (error.code != ErrorCode::kCorruption && error.code != ErrorCode::kNotFound) return;
@@ -221,9 +221,8 @@ void NodeParticipant::save_state_if_damaged() {
 }
 
 std::optional<Damage> NodeParticipant::find_damage_of_log() {
-  const NoDescriptorWait no_wait;
   const DirectReads from_disk;
-  const auto env = make_posix_env({});
+  const auto env = make_checking_env();
   const Index applied = driver_->applied();
   const auto verified = verify_changing_files(options_.directory, [&]() -> Result<void> {
     ASSIGN_OR_RETURN(const Identity identity, directory_->identity());
@@ -235,7 +234,7 @@ std::optional<Damage> NodeParticipant::find_damage_of_log() {
   if (verified || directory_->inodes() != inodes_) return std::nullopt;
   auto damage =
       find_damage(*directory_, verified.error(), {.opening = DamagedPart::kLog, .opened = std::nullopt});
-  if (!damage || !NoDescriptorWait::check()) return std::nullopt;
+  if (!damage) return std::nullopt;
   has_sound_log_ = false;  // the others must learn of it before they are asked (libraft/repair/README.md)
   return damage;
 }
@@ -272,7 +271,7 @@ void NodeParticipant::release_requests() {
 }
 
 void NodeParticipant::close(const Error& why) {
-  const NoDescriptorWait stopping({options_.directory});
+  descriptor_wait()->suspend();
   requests_.close(why);  // first, because a stopped driver looks like a full one
   driver_->stop();
   stop_transport();
@@ -295,7 +294,7 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   const Identity owner{.cluster = list().cluster, .member = self().value()};
   ASSIGN_OR_RETURN(const auto founding, read_founding_file(*directory_));
   RETURN_IF_ERROR(claim_directory(*directory_, owner));
-  env_ = directory_->files().member_env({options_.directory, directory_->log()});
+  env_ = directory_->files().member_env({options_.directory, directory_->log()}, descriptor_wait());
   repair_steps().opening_log();
   ASSIGN_OR_RETURN(log_store_,
                    open_log_store({.env = env_.get(),

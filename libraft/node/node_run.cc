@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "libraft/base/descriptors.h"
 #include "libraft/base/thread.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/effects.h"
@@ -19,10 +18,9 @@ constexpr std::chrono::milliseconds kMaintenanceInterval{100};
 
 Result<std::unique_ptr<NodeRun>> NodeRun::start(const NodeOptions& options, MemoryState& state,
                                                 const std::shared_ptr<Driver>& driver) {
-  const NoDescriptorWait no_wait;
   for (int repairs = 0;; ++repairs) {
     auto run = std::make_unique<NodeRun>(options, state, NodeEnvironment::of_this_machine(), driver);
-    const auto begun = no_wait.checked(run->begin());
+    const auto begun = run->begin();
     if (begun) return run;
     if (repairs == kRepairsOfStartMax) return fail(begun.error());
     RETURN_IF_ERROR(run->order_repair_for(begun.error()));
@@ -32,16 +30,24 @@ Result<std::unique_ptr<NodeRun>> NodeRun::start(const NodeOptions& options, Memo
 Result<void> NodeRun::begin() {
   set_wake([this] { maintenance_.wake(); });
   ASSIGN_OR_RETURN(const bool needs_others, prepare());
-  if (!needs_others) return open({});
-  const auto join = [this](const std::stop_token& stop) {
-    if (const auto opened = open(stop); !opened && !stop.stop_requested()) end(opened.error());
+  const auto open_and_run = [this](const std::stop_token& stop) {
+    Result<void> opened = open(stop);
+    if (opened) descriptor_wait()->resume();
+    return opened;
+  };
+  if (!needs_others) return open_and_run({});
+  const auto join = [this, open_and_run](const std::stop_token& stop) {
+    if (const auto opened = open_and_run(stop); !opened && !stop.stop_requested()) end(opened.error());
   };
   ASSIGN_OR_RETURN(joiner_, start_thread("raft-join", join));
   return {};
 }
 
 NodeRun::End NodeRun::maintain_until(const std::stop_token& stop) {
-  const std::stop_callback on_stop(stop, [this] { wake(); });
+  const std::stop_callback on_stop(stop, [this] {
+    descriptor_wait()->suspend();  // this thread may be saving the state
+    wake();
+  });
   Index applied;
   bool is_idle = false;
   // A failure is recorded and reported even if the program stops the node at once.
@@ -104,7 +110,6 @@ NodeRun::End NodeRun::end_for_repair() {
 }
 
 void NodeRun::stop() {
-  const NoDescriptorWait stopping({options().directory});
   joiner_ = {};
   close({ErrorCode::kCancelled, "raft", "the node was stopped"});
 }

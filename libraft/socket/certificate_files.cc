@@ -27,9 +27,9 @@ using ReadPem = Item* (*)(BIO*, Item**, pem_password_cb*, void*);
 Result<File> open(const std::string& path) {
   File file(BIO_new_file(path.c_str(), "rb"), BIO_free);
   if (!file) {
-    const std::string reason = system_error(path, errno).what;
+    const Error error = system_error(path, errno);
     ERR_clear_error();
-    return fail(ErrorCode::kInvalidArgument, path, reason);
+    return fail(ErrorCode::kInvalidArgument, path, error.what, error.cause);
   }
   return file;
 }

@@ -94,6 +94,10 @@ void renumber(StreamSocket& socket) {
   socket = std::move(renumbered);
 }
 
+std::unexpected<Error> cannot_listen(const std::string& where, const error_code& error) {
+  return fail(socket_error(where, error, "cannot listen: "));
+}
+
 }  // namespace
 
 std::string describe(const tcp::endpoint& address) {
@@ -116,7 +120,7 @@ Result<std::vector<tcp::acceptor>> listen(asio::io_context& io, Addresses addres
       continue;
     }
     if (error) {
-      return fail(ErrorCode::kUnavailable, describe(addresses[i]), "cannot listen: " + error.message());
+      return cannot_listen(describe(addresses[i]), error);
     }
     if (acceptors.empty()) {
       error_code ignored;  // cannot fail for a socket that has just been bound
@@ -131,8 +135,8 @@ Result<std::vector<tcp::acceptor>> listen(asio::io_context& io, Addresses addres
     tcp::acceptor acceptor(io);
     if (const error_code error = open(acceptor, address, true); !error) {
       acceptors.push_back(std::move(acceptor));
-    } else if (is_lack_of_descriptors(error.value())) {
-      return fail(ErrorCode::kUnavailable, describe(address), "cannot listen: " + error.message());
+    } else if (cause_of(error) == Cause::kNoDescriptor) {
+      return cannot_listen(describe(address), error);
     } else {
       log_event(log, LogLevel::kInfo, "listen-address-skipped",
                 {{"address", describe(address)}, {"reason", error.message()}});
@@ -168,16 +172,16 @@ Result<UnixListener> listen_unix(asio::io_context& io, const std::string& path) 
   if (error == asio::error::address_in_use) {
     if (!is_socket(path)) return refuse("cannot listen: the file exists and is not a socket");
     error = try_to_connect(io, address);
-    if (is_lack_of_descriptors(error.value())) return refuse("cannot listen: " + error.message());
+    if (cause_of(error) == Cause::kNoDescriptor) return cannot_listen(path, error);
     if (error != asio::error::connection_refused)
       return refuse("cannot listen: another process is listening on it");
     ::unlink(path.c_str());
     acceptor.bind(address, error);
   }
-  if (error) return refuse("cannot listen: " + error.message());
+  if (error) return cannot_listen(path, error);
   auto file = std::make_unique<UnixSocketFile>(path);
   acceptor.listen(asio::socket_base::max_listen_connections, error);
-  if (error) return refuse("cannot listen: " + error.message());
+  if (error) return cannot_listen(path, error);
   return UnixListener{std::move(acceptor), std::move(file)};
 }
 

@@ -5,6 +5,7 @@
 #include <boost/asio/io_context.hpp>
 
 #include "libraft/base/detached.h"
+#include "libraft/base/system_error.h"
 #include "libraft/socket/endpoint.h"
 
 namespace raft {
@@ -67,7 +68,8 @@ Result<Addresses> Lookups::resolve(const Endpoint& endpoint, std::chrono::steady
   const Lookup lookup = begin(endpoint);
   const bool has_ended = lookup.wait_until(limit) == std::future_status::ready;
   const boost::system::error_code error = has_ended ? lookup.get().error : boost::asio::error::timed_out;
-  if (error) return fail(ErrorCode::kUnavailable, describe(endpoint), describe_lookup_error(error));
+  if (error)
+    return fail(ErrorCode::kUnavailable, describe(endpoint), describe_lookup_error(error), cause_of(error));
   return lookup.get().addresses;
 }
 

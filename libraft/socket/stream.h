@@ -27,7 +27,7 @@ namespace raft {
 /// A TCP or Unix domain socket.
 using StreamSocket = boost::asio::generic::stream_protocol::socket;
 
-/// A stream of bytes to another process. Used on the thread of the socket's io_context. All handlers are
+/// A stream of bytes to another process. Used by one thread at a time. All handlers are
 /// called once, after close() with an error, and must keep the owner of the stream alive until then. At most
 /// one handler may wait to read, and one to write.
 ///

@@ -10,6 +10,8 @@
 #include <filesystem>
 #include <system_error>
 
+#include "libraft/base/system_error.h"
+
 namespace raft {
 namespace {
 
@@ -23,8 +25,8 @@ constexpr std::array kCaBundles{
 
 /// OpenSSL ignores a default file that it cannot open, so only errno tells why.
 Result<void> check_errno() {
-  if (errno != EMFILE && errno != ENFILE) return {};
-  return fail(ErrorCode::kUnavailable, "the system's CAs", std::generic_category().message(errno));
+  const std::error_code error(errno, std::generic_category());
+  return cause_of(error) == Cause::kOther ? Result<void>() : fail(socket_error("the system's CAs", error));
 }
 
 }  // namespace

@@ -20,8 +20,8 @@
 #include <vector>
 
 #include "libraft/base/check.h"
-#include "libraft/base/descriptors.h"
 #include "libraft/base/detached.h"
+#include "libraft/base/system_error.h"
 #include "libraft/base/text.h"
 #include "libraft/socket/certificate_rules.h"
 #include "libraft/socket/openssl_session.h"
@@ -60,8 +60,15 @@ int choose_protocol(SSL*, const unsigned char** chosen, unsigned char* chosen_si
 }
 
 Result<void> check_file(const error_code& error, const std::string& file) {
-  if (error) return fail(ErrorCode::kInvalidArgument, file, error.message());
-  return {};
+  if (!error) return {};
+  // Older versions of Asio leave an errno in OpenSSL's own format.
+  const unsigned long packed = static_cast<unsigned>(error.value());
+  const bool is_packed =
+      error.category() == boost::asio::error::get_ssl_category() && ERR_SYSTEM_ERROR(packed);
+  const std::error_code plain =
+      is_packed ? std::error_code(ERR_GET_REASON(packed), std::generic_category()) : std::error_code(error);
+  if (cause_of(plain) != Cause::kOther) return fail(socket_error(file, plain));
+  return fail(ErrorCode::kInvalidArgument, file, error.message());
 }
 
 Result<void> apply(const TlsPolicy& policy, SSL_CTX* context) {
@@ -207,8 +214,8 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
       if (loaded) {
         if (auto used = use_lists(read_lists(options_)); !used) loaded = fail(used.error());
       }
-      if (!loaded && names_lack_of_descriptors(loaded.error().what))  // OpenSSL only has a text
-        return fail(ErrorCode::kUnavailable, loaded.error().where, loaded.error().what);
+      if (!loaded && loaded.error().cause != Cause::kOther)
+        return fail(ErrorCode::kUnavailable, loaded.error().where, loaded.error().what, loaded.error().cause);
       if (!loaded && Clock::now() < deadline && has_changed_within(replacement_time)) continue;
       ASSIGN_OR_RETURN(context_, std::move(loaded));
       next_check_ = Clock::now() + kCheckInterval;

@@ -33,7 +33,8 @@ raft::Result<void> translated(const kv::client::Result<T>& result) {
   const bool passes = error.is_temporary() || error.code == kOutcomeUnknown || error.code == kLost ||
                       error.code == kLimit || is_disk_error;
   return raft::fail(passes ? raft::ErrorCode::kUnavailable : raft::ErrorCode::kInvalidArgument,
-                    "client error " + std::to_string(static_cast<int>(error.code)), error.text);
+                    "client error " + std::to_string(static_cast<int>(error.code)),
+                    is_disk_error ? "an error of the server" : error.text, error.cause);
 }
 
 Used write_and_read(Client& client, const std::string& key, std::int64_t& acknowledged) {
@@ -213,7 +214,7 @@ raft::Result<void> read_view_and_rows(const kv::KvServer& server) {
 
 /// The caller of a read is the thread that waits for a descriptor, so it gets a short limit in every mode.
 raft::Result<void> read_files(const kv::KvServer& server) {
-  const auto usual = raft::descriptor_wait("");
+  const auto usual = raft::descriptor_wait();
   raft::set_descriptor_wait(std::chrono::milliseconds(30));
   auto read = read_view_and_rows(server);
   raft::set_descriptor_wait(usual);

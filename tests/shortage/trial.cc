@@ -16,6 +16,7 @@
 
 #include "libraft/base/check.h"
 #include "libraft/base/descriptors.h"
+#include "libraft/base/system_error.h"
 #include "libraft/base/thread.h"
 #include "tests/shortage/refusals.h"
 
@@ -85,6 +86,12 @@ bool is_honest(raft::ErrorCode code) {
   return code == kUnavailable || code == kTimeout || code == kIo || code == kNoSpace;
 }
 
+/// Programs decide by the cause, so no error may lose it while it keeps the words for it.
+bool has_its_cause(const raft::Error& error) {
+  const bool names_one = error.what.contains(raft::kNoThread) || error.what.contains(raft::kNoDescriptorText);
+  return !names_one || raft::is_shortage(error.cause);
+}
+
 bool report(const char* when, const raft::Result<void>& result) {
   if (!result)
     std::cerr << when << ": " << name(result.error().code) << ": " << result.error().text() << '\n';
@@ -102,7 +109,8 @@ bool run(Trial trial, const std::string& name, Resource resource, const std::str
   std::cout << counted_calls() << ' ' << during.has_value() << std::endl;
   end_shortage();
   trial.is_short = false;
-  if (!report("during the shortage", during) && (number == 0 || !is_honest(during.error().code)))
+  if (!report("during the shortage", during) &&
+      (number == 0 || !is_honest(during.error().code) || !has_its_cause(during.error())))
     return false;
   if (!report("afterwards", scenario())) return false;
   scenario = nullptr;
@@ -127,9 +135,7 @@ raft::Result<void> await(const Trial& trial, const std::function<bool()>& condit
 
 raft::Result<void> repeatable(const Trial& trial, const Scenario& step) {
   const auto is_refused = [](const raft::Result<void>& result) {
-    return !result && is_honest(result.error().code) &&
-           (result.error().what.contains(raft::kNoThread) ||
-            raft::names_lack_of_descriptors(result.error().what));
+    return !result && is_honest(result.error().code) && raft::is_shortage(result.error().cause);
   };
   auto result = step();
   if (!trial.refuses_once || !is_refused(result)) return result;

@@ -15,6 +15,7 @@ LEFTOVER = re.compile(r"\b(?:TO" r"DO|FIX" r"ME|XX" r"X|HA" r"CK)\b|^#if 0|^<{7}
 OWNERSHIP = re.compile(r"(?<![\w.])new\s+[\w:(]|(?<![\w.=])\s*\bdelete\s+\w|\bdelete\[\]")
 RESULT = re.compile(r"std::expected<[^;{}]*,\s*(?:raft::)?Error>")
 THREAD = re.compile(r"std::(?:async|j?thread(?: \w+)?)[({](?![)}])|std::thread \w+;|\bthread_\(\[")
+UNREADABLE = re.compile(r"\b(?:list|list_if_exists|pending_procedure|etcd_log_files|files(?:\(\))?\.read)\([^;]*?\)\.value_or\(")
 SLEEP = re.compile(r"\bsleep_(?:for|until)\s*\(|\busleep\s*\(|(?<![\w.])sleep\s*\(")
 
 
@@ -88,6 +89,8 @@ def check_sources(paths: list, allowed) -> list:
             report("snapshot", path, "takes a snapshot of LevelDB, with which deleted rows come back (libraft/disk/README.md#f5)")
         if THREAD.search(code) and path.startswith(("libraft/", "libkv/")) and "/example/" not in path and path != "libraft/base/thread.cc":
             report("thread", path, "throws if it gets no thread; use start_thread(), from libraft/base/thread.h")
+        if UNREADABLE.search(code) and path.startswith(("libraft/", "libkv/")):
+            report("unreadable", path, "takes what cannot be read for empty; return the error")
         if SLEEP.search(code) and path.startswith(("tests/unit/", "tests/support/")):
             report("sleep", path, "sleeps; tests wait for conditions")
     return errors

@@ -97,7 +97,7 @@ class MemberInput final : public Input {
   Outcome<std::string> next() override {
     for (;;) {
       auto part = outcome_of(download_.next());
-      if (!part) return refuse(part.error().exit, name() + ": " + part.error().text);
+      if (!part) return refuse(part.error().exit, name() + ": " + part.error().text, part.error().cause);
       if (!*part && !is_confirmed_) print_warning(name() + kUnconfirmedText);
       if (!*part) return std::string();
       if (!(*part)->blob().empty()) return std::move(*(*part)->mutable_blob());
@@ -126,7 +126,7 @@ Outcome<std::unique_ptr<Input>> open_member(const std::string& place,
                  : settings_for_member(place, context, process_environment, read_password_from_terminal));
   kv::client::Client cluster(std::move(settings));
   const auto source = choose_snapshot_source(cluster);
-  if (!source) return refuse(source.error().exit, place + ": " + source.error().text);
+  if (!source) return refuse(source.error().exit, place + ": " + source.error().text, source.error().cause);
   return std::make_unique<MemberInput>(cluster, *source, place);
 }
 

@@ -62,7 +62,7 @@ Outcome<void> print_snapshot_status(const std::string& path, std::istream& in, s
   SnapshotVerifier verifier;
   const std::string name = path == "-" ? "standard input" : path;
   const auto mark = verify_stream(path == "-" ? in : file, verifier);
-  if (!mark) return refuse(mark.error().exit, name + ": " + mark.error().text);
+  if (!mark) return refuse(mark.error().exit, name + ": " + mark.error().text, mark.error().cause);
   kv::EtcdStatus status{.hash = static_cast<std::uint32_t>(mark->chain),
                         .revision = mark->revision,
                         .keys = mark->live_keys,

@@ -60,7 +60,7 @@ constexpr milliseconds kStopTimeout{5000};
 /// Returns the exit code for an error of a member. systemd and scripts depend on it.
 int exit_code(const raft::Error& error) {
   using enum raft::ErrorCode;
-  if (error.what.contains(raft::kNoThread) || raft::names_lack_of_descriptors(error.what)) return kExitOs;
+  if (raft::is_shortage(error.cause)) return kExitOs;
   if (error.code == kInvalidArgument || error.code == kMismatch || error.code == kLimit) return kExitConfig;
   if (error.code == kTimeout || error.code == kCancelled) return kExitTemporary;
   return failure_of(error).exit;
@@ -373,7 +373,9 @@ raft::Result<void> recover_command(const Config& config) {
 int run_as_tool(const std::function<raft::Result<void>()>& command) {
   const Outcome<void> done = run_with_descriptors([&command]() -> Outcome<void> {
     const auto result = command();
-    if (!result) return refuse(static_cast<ExitCode>(exit_code(result.error())), result.error().text());
+    if (!result)
+      return refuse(static_cast<ExitCode>(exit_code(result.error())), result.error().text(),
+                    result.error().cause);
     return {};
   });
   return done ? kExitOk : print_error(done.error());

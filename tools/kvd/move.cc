@@ -181,7 +181,7 @@ raft::Result<void> move_command(const Config& config, const Manifest& manifest) 
   if (check == kv::member::DataCheck::kTooBusy)
     std::fputs("kvd: warning: etcd is too busy; its data will only be checked when it is converted\n",
                stderr);
-  auto description = kv::move::describe_conversion(config.directory());
+  ASSIGN_OR_RETURN(auto description, kv::move::describe_conversion(config.directory()));
   if (manifest.path.empty()) {
     std::fputs(
         description
@@ -198,7 +198,7 @@ raft::Result<void> move_command(const Config& config, const Manifest& manifest) 
   std::printf("%s has the image of kvd.\n", manifest.path.c_str());
   std::fflush(stdout);
   const auto deadline = std::chrono::steady_clock::now() + kKubeletTimeout;
-  for (; !description; description = kv::move::describe_conversion(config.directory())) {
+  while (!description) {
     if (std::chrono::steady_clock::now() > deadline) {
       return raft::fail(raft::ErrorCode::kTimeout, config.data_dir,
                         "was not converted within 5 minutes; see the logs of the kubelet and of the pod, and "
@@ -206,6 +206,7 @@ raft::Result<void> move_command(const Config& config, const Manifest& manifest) 
                         "etcd's data is unchanged, so you can put its image back");
     }
     std::this_thread::sleep_for(kConversionPollInterval);
+    ASSIGN_OR_RETURN(description, kv::move::describe_conversion(config.directory()));
   }
   std::fputs(description->c_str(), stdout);
   return {};

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "libraft/base/descriptors.h"
 #include "tools/common/cluster/url.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/options.h"
@@ -58,7 +57,7 @@ std::optional<Failure> find_start_error(const Config& config, bool moves) {
 
 std::optional<Failure> explain_failed_start(const Config& config, const raft::Error& error) {
   if (auto known = find_start_error(config); known && known->text == error.text()) return known;
-  if (error.code != raft::ErrorCode::kIo || raft::has_lacked_descriptors()) return std::nullopt;
+  if (error.code != raft::ErrorCode::kIo || error.cause != raft::Cause::kOther) return std::nullopt;
   const auto found = kv::member::find_inaccessible_file(config.directory());
   if (!found) return std::nullopt;
   return Failure{exit_code_for(found->kind), error.text() + "; " + found->error.text()};

@@ -16,7 +16,6 @@
 #include "libkv/snapshot/digest.h"
 #include "libkv/snapshot/format.h"
 #include "libkv/snapshot/state_source.h"
-#include "libraft/base/descriptors.h"
 
 namespace kv::api {
 namespace {
@@ -120,8 +119,8 @@ class SnapshotSender : private SnapshotCall {
   }
 
   static rpc::Status status_of_failed_read(const raft::Error& error) {
-    if (!raft::names_lack_of_descriptors(error.what)) return {rpc::Code::kDataLoss, error.text()};
-    // Not in the words of the system, which a client would take for its own shortage.
+    if (error.cause != raft::Cause::kNoDescriptor) return {rpc::Code::kDataLoss, error.text()};
+    // Not in the words of the system, which a released client would take for its own shortage.
     return {rpc::Code::kUnavailable, "kvd: this member has no free file descriptor to read " + error.where};
   }
 

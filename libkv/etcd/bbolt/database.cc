@@ -12,6 +12,7 @@
 
 #include "libraft/base/bytes.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/system_error.h"
 
 namespace kv::bbolt {
 namespace {
@@ -144,7 +145,8 @@ raft::Result<std::unique_ptr<RandomAccessBytes>> open_file(const std::string& pa
   const int fd =
       ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);  // does not wait for a pipe's writer
   if (fd < 0) {
-    return raft::fail(errno == ENOENT ? ErrorCode::kNotFound : ErrorCode::kIo, path, std::strerror(errno));
+    return raft::fail(errno == ENOENT ? ErrorCode::kNotFound : ErrorCode::kIo, path, std::strerror(errno),
+                      raft::cause_of(errno));
   }
   struct stat found{};
   const bool is_file = ::fstat(fd, &found) == 0 && S_ISREG(found.st_mode);
@@ -164,7 +166,7 @@ raft::Result<Database> open_database(const std::string& path, Access access) {
 
 raft::Result<Database> Database::open(std::unique_ptr<RandomAccessBytes> file) {
   auto meta = newest_meta(*file);
-  if (!meta) return raft::fail(meta.error().code, file->name(), meta.error().what);
+  if (!meta) return raft::fail(meta.error().code, file->name(), meta.error().what, meta.error().cause);
   const std::uint64_t page_bytes = meta->page_bytes;
   if (page_bytes < kPageBytesMin || page_bytes > kPageBytesMax || !std::has_single_bit(page_bytes)) {
     return corrupt(file->name(), "has pages of " + std::to_string(page_bytes) + " bytes");

@@ -10,6 +10,7 @@
 #include "libkv/etcd/move/move.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/units.h"
+#include "libraft/directory/file_system.h"
 #include "libraft/disk/crc32c.h"
 
 namespace kv::move {
@@ -217,7 +218,7 @@ raft::Result<bbolt::Database> lock_restored_member(const DataDirectory& director
     return fail(ErrorCode::kMismatch, directory.root(), "contains data of etcd " + which);
   };
   const MoveFiles files(directory);
-  if (directory.read(files.record())) return mismatch("that kvd move --back has put back");
+  if (directory.files().has_file(files.record())) return mismatch("that kvd move --back has put back");
   auto database = bbolt::open_database(files.etcd_states + "/db");
   if (!database && database.error().code == ErrorCode::kUnavailable) return mismatch("that is in use");
   if (!database) return database;

@@ -95,7 +95,7 @@ raft::Result<void> check_etcd_has_not_served(const DataDirectory& directory);
 /// Describes a conversion and the way back, in several lines.
 std::string describe_conversion(const MoveFiles& files, const EtcdMember& etcd, const Converted& converted);
 /// The same for the last one that was recorded, unless etcd's files are in their place.
-KV_EXPORT std::optional<std::string> describe_conversion(const DataDirectory& directory);
+KV_EXPORT raft::Result<std::optional<std::string>> describe_conversion(const DataDirectory& directory);
 
 /// Makes the converted state that of the member, unless this was done before an interruption.
 raft::Result<void> adopt_state(const MoveFiles& files, raft::Index applied);

@@ -13,11 +13,13 @@
 #include "libkv/etcd/move/move.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/escape.h"
+#include "libraft/base/system_error.h"
 #include "libraft/base/units.h"
 #include "libraft/core/describe.h"
+#include "libraft/directory/file_system.h"
 #include "libraft/disk/budget.h"
 #include "libraft/disk/disk_env.h"
-#include "libraft/disk/held_directories.h"
+#include "libraft/disk/member_env.h"
 #include "libraft/log/log_store.h"
 
 namespace kv::move {
@@ -59,14 +61,16 @@ std::string describe_way_back(const std::string& data_dir) {
 }
 
 /// Returns the description of the last conversion.
-std::optional<std::string> read_move_record(const DataDirectory& directory) {
-  const auto text = directory.read(directory.move_file());
-  return text && !text->empty() ? text : directory.read(directory.home() + kMoveRecord);
+raft::Result<std::optional<std::string>> read_move_record(const DataDirectory& directory) {
+  ASSIGN_OR_RETURN(auto text, directory.files().read(directory.move_file()));
+  if (text && !text->empty()) return text;
+  return directory.files().read(directory.home() + kMoveRecord);
 }
 
 /// Returns the directory with etcd's files that the description names; empty if there is none.
-std::string kept_directory(const DataDirectory& directory) {
-  const std::string text = read_move_record(directory).value_or("");
+raft::Result<std::string> kept_directory(const DataDirectory& directory) {
+  ASSIGN_OR_RETURN(const auto record, read_move_record(directory));
+  const std::string text = record.value_or("");
   const std::size_t at = text.rfind(kKeptName);
   if (at == std::string::npos) return "";
   const std::string name =
@@ -96,7 +100,7 @@ raft::Result<std::shared_ptr<void>> lock_move(const std::string& root) {
   const int fd = ::open(root.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
   if (fd < 0)
     return raft::fail(errno == ENOENT ? raft::ErrorCode::kNotFound : raft::ErrorCode::kIo, root,
-                      std::strerror(errno));
+                      std::strerror(errno), raft::cause_of(errno));
   ::flock(fd, LOCK_EX);  // some network file systems cannot lock directories
   return std::shared_ptr<void>(nullptr, [fd](void*) { ::close(fd); });
 }
@@ -104,7 +108,8 @@ raft::Result<std::shared_ptr<void>> lock_move(const std::string& root) {
 raft::Result<void> remove_converted(const MoveFiles& files) {
   std::error_code error;
   std::filesystem::remove_all(files.converted(), error);
-  if (error) return raft::fail(raft::ErrorCode::kIo, files.converted(), error.message());
+  if (error)
+    return raft::fail(raft::ErrorCode::kIo, files.converted(), error.message(), raft::cause_of(error));
   if (files.directory.has_etcd_database())
     ::rmdir(files.directory.home().c_str());  // if nothing else is in it
   return {};
@@ -136,9 +141,9 @@ std::string describe_conversion(const MoveFiles& files, const EtcdMember& etcd, 
          describe_way_back(files.directory.root());
 }
 
-std::optional<std::string> describe_conversion(const DataDirectory& directory) {
+raft::Result<std::optional<std::string>> describe_conversion(const DataDirectory& directory) {
   if (directory.has_etcd_database()) return std::nullopt;
-  const auto text = read_move_record(directory);
+  ASSIGN_OR_RETURN(const auto text, read_move_record(directory));
   // Older versions have recorded a command that deletes files.
   return text && !text->empty()
              ? text->substr(0, text->find(kWayBackBegins)) + describe_way_back(directory.root())
@@ -147,7 +152,7 @@ std::optional<std::string> describe_conversion(const DataDirectory& directory) {
 
 /// An etcd that was started by mistake, and has no keys, does not count.
 raft::Result<void> check_etcd_has_not_served(const DataDirectory& directory) {
-  if (!directory.has_etcd_database() || !directory.read(directory.identity_file())) return {};
+  if (!directory.has_etcd_database() || !directory.files().has_file(directory.identity_file())) return {};
   const auto has_served = [&] {
     return raft::fail(raft::ErrorCode::kMismatch, directory.root(),
                       "etcd has run here after kvd, so the data of kvd may be outdated; to take over that of "
@@ -155,7 +160,9 @@ raft::Result<void> check_etcd_has_not_served(const DataDirectory& directory) {
                           directory.etcd_data_renaming().first + " away");
   };
   const auto database = bbolt::open_database(directory.member() + "/snap/db");
-  if (!database || read_move_record(directory)) return has_served();
+  if (!database && database.error().cause != raft::Cause::kOther) return raft::fail(database.error());
+  ASSIGN_OR_RETURN(const auto record, read_move_record(directory));
+  if (!database || record) return has_served();
   return for_each(*database, etcd::kKeyBucket,
                   [&](std::string_view, std::string_view) -> raft::Result<void> { return has_served(); });
 }
@@ -180,7 +187,7 @@ raft::Result<std::string> move_back(const std::string& data_dir) {
     ASSIGN_OR_RETURN(none_runs, directory.lock_log());
   }
   std::string done = "etcd's files are in their place already.\n";
-  const std::string kept = kept_directory(directory);
+  ASSIGN_OR_RETURN(const std::string kept, kept_directory(directory));
   if (!directory.has_etcd_database()) {
     const auto database = std::ranges::any_of(std::array{"/snap/db", "/db"}, [&](const char* file) {
       return !kept.empty() && bbolt::open_database(kept + file).has_value();

@@ -70,8 +70,11 @@ std::optional<StartObstacle> check_token_keys(const Config& config) {
     if (path.empty()) continue;
     if (auto found = check_readable("auth-token", path)) return found;
   }
-  if (const auto loaded = Jwt::load(*config.jwt); !loaded)
-    return obstacle(ObstacleKind::kWrongContent, loaded.error().code, "--auth-token", loaded.error().text());
+  if (const auto loaded = Jwt::load(*config.jwt); !loaded) {
+    const raft::Error& error = loaded.error();
+    return StartObstacle{ObstacleKind::kWrongContent,
+                         {error.code, "--auth-token", error.text(), error.cause}};
+  }
   return std::nullopt;
 }
 

@@ -187,9 +187,10 @@ void match_listed_urls(Config& config, ConfigReport& report, const LookUp& look_
   const std::vector<std::string> advertised = raft::sorted(texts(config.initial_advertise_peer_urls));
   if (listed.empty() || raft::same_urls(advertised, texts(listed))) return;
   const DataDirectory directory = config.directory();
-  const auto pending = MemberFiles(directory).pending_procedure().value_or(std::nullopt);
+  const auto pending = MemberFiles(directory).pending_procedure();
+  if (!pending) return;  // the check of the directory reports that
   const bool starts_empty =
-      !directory.is_in_use() || (pending && pending->kind != raft::Procedure::Kind::kRecovery);
+      !directory.is_in_use() || (*pending && (*pending)->kind != raft::Procedure::Kind::kRecovery);
   if (!starts_empty && is_implied) return;
   const bool is_same =
       look_up && starts_empty && are_equivalent(listed, config.initial_advertise_peer_urls, look_up);

@@ -94,7 +94,8 @@ raft::Result<void> Generations::open(Access access) {
   } else if (!row) {
     return {};
   } else if (!catalog) {
-    return raft::fail(catalog.error().code, path_, "the list of generations: " + catalog.error().what);
+    return raft::fail(catalog.error().code, path_, "the list of generations: " + catalog.error().what,
+                      catalog.error().cause);
   } else {
     RETURN_IF_ERROR(open_listed(*catalog, access));
   }
@@ -192,7 +193,8 @@ raft::Result<void> Generations::replay(Access access) {
       } else if (const auto changes = decode_journal(key, view(rows->value()))) {
         apply(*changes);
       } else if (access != Access::kSalvage) {
-        return raft::fail(changes.error().code, directory(one), changes.error().text());
+        return raft::fail(changes.error().code, directory(one), changes.error().text(),
+                          changes.error().cause);
       }
     }
     RETURN_IF_ERROR(raft::to_result(rows->status(), directory(one)));

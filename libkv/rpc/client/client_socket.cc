@@ -6,6 +6,7 @@
 #include <boost/asio/local/stream_protocol.hpp>
 
 #include "libkv/rpc/client/client_connection.h"
+#include "libraft/base/system_error.h"
 #include "libraft/socket/event_loop.h"
 #include "libraft/socket/listener.h"
 #include "libraft/socket/lookup.h"
@@ -49,12 +50,12 @@ raft::Result<raft::StreamSocket> connect_socket(boost::asio::io_context& context
   error_code error;
   socket.async_connect(address, [&error](const error_code& outcome) { error = outcome; });
   if (!await_operation(connecting, socket, limit)) error = boost::asio::error::timed_out;
-  if (error) return raft::fail(raft::ErrorCode::kUnavailable, where, error.message());
+  if (error) return raft::fail(raft::socket_error(where, error));
   raft::set_tcp_options(socket, {.unacknowledged = kUnacknowledgedMax});
   const auto handle = socket.release(error);
   raft::StreamSocket moved(context);
   if (!error) moved.assign(address.protocol(), handle, error);
-  if (error) return raft::fail(raft::ErrorCode::kUnavailable, where, error.message());
+  if (error) return raft::fail(raft::socket_error(where, error));
   return moved;
 }
 
@@ -64,7 +65,7 @@ raft::Result<raft::StreamSocket> adopt_socket(boost::asio::io_context& context, 
   socket.assign(boost::asio::local::stream_protocol(), descriptor, error);
   if (!error) return socket;
   close(descriptor);
-  return raft::fail(raft::ErrorCode::kUnavailable, "socket", error.message());
+  return raft::fail(raft::socket_error("socket", error));
 }
 
 raft::Result<void> try_addresses(
@@ -79,12 +80,14 @@ raft::Result<void> try_addresses(
   ASSIGN_OR_RETURN(const raft::Addresses addresses,
                    raft::Lookups::of_process().resolve({options.host, options.port}, limit));
   std::string reasons;
+  raft::Cause cause = raft::Cause::kOther;
   for (std::size_t i = 0; i < addresses.size(); ++i) {
     auto outcome = attempt(addresses[i], raft::next_attempt_deadline(limit, addresses.size() - i));
     if (outcome || addresses.size() == 1) return outcome;
     reasons += (i == 0 ? "" : "; ") + raft::describe(addresses[i]) + ": " + outcome.error().what;
+    cause = std::max(cause, outcome.error().cause);
   }
-  return raft::fail(raft::ErrorCode::kUnavailable, name_of(options), reasons);
+  return raft::fail(raft::ErrorCode::kUnavailable, name_of(options), reasons, cause);
 }
 
 }  // namespace kv::rpc

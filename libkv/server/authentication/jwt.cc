@@ -87,8 +87,8 @@ double seconds_of(Jwt::Clock::time_point time) {
 raft::Result<std::string> read_key_file(const std::string& path) {
   std::ifstream in(path, std::ios::binary);
   if (!in) {
-    const std::string reason = raft::system_error(path, errno).what;
-    return raft::fail(raft::ErrorCode::kInvalidArgument, path, "cannot be read: " + reason);
+    const raft::Error error = raft::system_error(path, errno);
+    return raft::fail(raft::ErrorCode::kInvalidArgument, path, "cannot be read: " + error.what, error.cause);
   }
   std::string text(kKeyFileBytesMax + 1, '\0');
   in.read(text.data(), static_cast<std::streamsize>(text.size()));

@@ -66,7 +66,7 @@ raft::Result<void> DamageMonitor::check(const std::stop_token& stop) {
     if (std::ranges::any_of(state, explains_error))
       verified = raft::fail(raft::ErrorCode::kCancelled, state.front(), "was replaced while it was verified");
   }
-  if (!verified && raft::names_lack_of_descriptors(verified.error().what))
+  if (!verified && raft::is_shortage(verified.error().cause))
     verified.error().code = raft::ErrorCode::kCancelled;
   if (verified || verified.error().code != raft::ErrorCode::kCancelled) report(verified);
   return verified;

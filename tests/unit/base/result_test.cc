@@ -22,6 +22,19 @@ Result<void> must_be_even(int number) {
   return {};
 }
 
+TEST(Error, IsUnpackedAndComparedWithoutItsCause) {
+  Error error{ErrorCode::kIo, "file", "lacking", Cause::kNoDescriptor};
+  EXPECT_EQ(error, (Error{ErrorCode::kIo, "file", "lacking"}));
+  auto& [code, where, what] = error;
+  what = "changed";
+  EXPECT_EQ(error.text(), "file: changed");
+  const auto [same_code, same_where, same_what] = error;
+  static_assert(std::is_same_v<decltype(same_where), const std::string>);
+  EXPECT_EQ(std::tie(same_code, same_where, same_what), std::tie(code, where, what));
+  auto [last_code, last_where, last_what] = half(1).error();
+  EXPECT_EQ((Error{last_code, last_where, last_what}), half(1).error());
+}
+
 TEST(Result, CarriesAValueThrough) {
   EXPECT_EQ(*quarter(8), 2);
 }

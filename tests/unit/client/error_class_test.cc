@@ -145,5 +145,21 @@ TEST(ErrorClass, AForgottenResultIsUnknownAndNotRetried) {
   }
 }
 
+TEST(ClientError, IsUnpackedWithoutItsCause) {
+  const auto [code, text] = Error{ErrorCode::kUnreachable, "lacking", raft::Cause::kNoDescriptor};
+  EXPECT_EQ(code, ErrorCode::kUnreachable);
+  EXPECT_EQ(text, "lacking");
+}
+
+TEST(ClientError, OnlyAShortageOfThisProcessIsNoOutage) {
+  const auto before = raft::descriptor_wait();
+  const Error own{ErrorCode::kUnreachable, "in any words", raft::Cause::kNoDescriptor};
+  EXPECT_TRUE(is_outage(own));
+  raft::set_descriptor_wait({});
+  EXPECT_FALSE(is_outage(own));
+  EXPECT_TRUE(is_outage({ErrorCode::kTemporary, "the server has: Too many open files"}));
+  raft::set_descriptor_wait(before);
+}
+
 }  // namespace
 }  // namespace kv::client

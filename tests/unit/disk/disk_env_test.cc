@@ -19,11 +19,12 @@
 #include <string>
 #include <thread>
 
-#include "libraft/base/descriptors.h"
+#include "libraft/base/system_error.h"
 #include "libraft/disk/budget.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/gradual_release.h"
 #include "libraft/disk/log_format.h"
+#include "libraft/disk/member_env.h"
 #include "libraft/disk/repair.h"
 #include "libraft/disk/space.h"
 #include "tests/support/descriptor_limit.h"
@@ -224,12 +225,12 @@ TEST(DiskErrors, TheCauseDoesNotDependOnTheNameOfAFile) {
     const std::string text = describe_errno(cause);
     for (const std::string& path : {"/data/" + text + "/a.log", "/data/" + text}) {
       const auto other = leveldb::Status::IOError(path, describe_errno(EIO));
-      EXPECT_FALSE(is_lack_of_descriptors(other)) << path;
+      EXPECT_EQ(database_error(other, path).cause, Cause::kOther) << path;
       EXPECT_EQ(database_error(other, path).code, ErrorCode::kIo) << path;
       EXPECT_EQ(database_error(leveldb::Status::Corruption(path, "bad block"), path).code,
                 ErrorCode::kCorruption);
       const auto same = leveldb::Status::IOError(path, text);
-      EXPECT_EQ(is_lack_of_descriptors(same), is_lack_of_descriptors(cause)) << path;
+      EXPECT_EQ(database_error(same, path).cause, cause_of(cause)) << path;
       EXPECT_EQ(database_error(same, path).code,
                 system_error(path, cause == EMFILE || cause == ENFILE ? EIO : cause).code)
           << path;
@@ -330,16 +331,39 @@ TEST(DiskEnv, WaitsForAFreeDescriptor) {
 
 TEST(DiskEnv, AReaderThatGetsNoDescriptorDoesNotStopTheWriters) {
   TemporaryDirectory directory;
-  const auto env = make_disk_env({});
-  {
-    const NoDescriptorWait no_wait;
-    note_lack_of_descriptors();  // this thread opens nothing from now on
-    EXPECT_FALSE(names_in(*env, directory.path()));
-    const auto table = open_for_reading(*env, directory.path() + "/000001.ldb");
-    EXPECT_TRUE(!table && names_lack_of_descriptors(table.error().what));
-  }
+  const auto env = make_member_env({});
+  const auto read = [&] {
+    return std::pair(names_in(*env, directory.path()),
+                     open_for_reading(*env, directory.path() + "/000001.ldb"));
+  };
+  EXPECT_TRUE(read().first);  // sanitizers need descriptors when they see a type for the first time
+  std::optional<testing::DescriptorLimit> none(0);
+  const auto [names, table] = read();
+  none.reset();
+  EXPECT_TRUE(!names && names.error().cause == Cause::kNoDescriptor);
+  EXPECT_TRUE(!table && table.error().cause == Cause::kNoDescriptor);
   EXPECT_FALSE(env->failed());
   EXPECT_NE(create(*env, directory.path() + "/a.log"), nullptr);
+}
+
+TEST(DescriptorWait, RepeatsACallOnlyBetweenTheStartAndTheStop) {
+  DescriptorWait wait;
+  const auto calls_until = [&](int last, const std::function<leveldb::Status()>& finally) {
+    int calls = 0;
+    DescriptorWait::repeat(&wait, [&] {
+      return ++calls == last ? finally() : leveldb::Status::IOError("a.log", describe_errno(EMFILE));
+    });
+    return calls;
+  };
+  EXPECT_EQ(calls_until(3, leveldb::Status::OK), 1);
+  wait.resume();
+  EXPECT_EQ(calls_until(3, leveldb::Status::OK), 3);
+  EXPECT_EQ(calls_until(2, [] { return leveldb::Status::IOError("a.log", describe_errno(EIO)); }), 2);
+  const auto stop = [&] {
+    wait.suspend();
+    return leveldb::Status::IOError("a.log", describe_errno(EMFILE));
+  };
+  EXPECT_EQ(calls_until(2, stop), 2);
 }
 
 /// libraft/disk/README.md#f7: if the file were mapped into memory, this would end the process with SIGBUS.

@@ -103,6 +103,15 @@ TEST(LogTail, AWriteThatLacksOneBitOfItsBlockIsTornOnlyIfTheNextBlockIsMissing) 
   }
 }
 
+TEST(LogTail, AFlippedTypeOfTheLastRecordOfABlockIsDamage) {
+  const std::size_t overhead = make_log({std::string(20'000, 'x')}).file.size() - 20'000;
+  std::string file = make_log({std::string(kLogBlockBytes - overhead - 1, 'x') + '\0'}).file;
+  ASSERT_EQ(file.size(), kLogBlockBytes);
+  file[kLogHeaderBytes - 1] ^= 2;  // a whole record now seems to be the middle of one
+  const LogTail tail = read_log_tail(file, RecordEnd::kAnyByte);
+  EXPECT_TRUE(tail.damaged_at && !tail.torn);
+}
+
 TEST(LogTail, ZerosAfterTheLastRecordAreIgnored) {
   const TestLog log = small_log();
   const LogTail tail = read(log.file + std::string(100'000, '\0'));

@@ -84,7 +84,7 @@ TEST_F(DamageMonitorTest, FindsARecordThatHasComeBackAndLogsTheBeginningAndTheEn
 }
 
 TEST_F(DamageMonitorTest, ALackOfDescriptorsIsNoDamage) {
-  files_ = raft::fail(raft::ErrorCode::kIo, "identity", "IO error: identity: Too many open files");
+  files_ = raft::fail(raft::ErrorCode::kIo, "identity", "in any words", raft::Cause::kNoDescriptor);
   EXPECT_EQ(damage(), "none");
   EXPECT_TRUE(context_.lines.empty());
 }

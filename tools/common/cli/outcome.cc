@@ -4,6 +4,8 @@
 #include <filesystem>
 #include <system_error>
 
+#include "libraft/base/system_error.h"
+
 namespace tools {
 namespace {
 
@@ -37,13 +39,15 @@ std::unexpected<Failure> refuse_errno(ExitCode exit, const std::string& path) {
   const int error = errno;
   return refuse(Failure{.exit = exit,
                         .text = path + ": " + std::generic_category().message(error),
-                        .is_out_of_space = error == ENOSPC || error == EDQUOT});
+                        .is_out_of_space = error == ENOSPC || error == EDQUOT,
+                        .cause = raft::cause_of(error)});
 }
 
 Failure failure_of(const raft::Error& error) {
   return {.exit = exit_for(error.code),
           .text = error.text(),
-          .is_out_of_space = error.code == raft::ErrorCode::kNoSpace};
+          .is_out_of_space = error.code == raft::ErrorCode::kNoSpace,
+          .cause = error.cause};
 }
 
 Outcome<void> check_readable(const std::string& directory) {

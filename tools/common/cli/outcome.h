@@ -53,6 +53,7 @@ struct Failure {
   std::string text;
   EtcdExit of_etcd = EtcdExit::kError;
   bool is_out_of_space = false;  ///< a local disk is full, or its quota is exceeded
+  raft::Cause cause = raft::Cause::kOther;
 
   bool operator==(const Failure& other) const { return exit == other.exit && text == other.text; }
 };
@@ -65,8 +66,9 @@ class [[nodiscard]] Outcome : public std::expected<T, Failure> {
 };
 
 /// Creates an error to return, for example: `return refuse(kExitUsage, "--limit: not a number");`
-inline std::unexpected<Failure> refuse(ExitCode exit, std::string text) {
-  return std::unexpected<Failure>(Failure{exit, std::move(text)});
+inline std::unexpected<Failure> refuse(ExitCode exit, std::string text,
+                                       raft::Cause cause = raft::Cause::kOther) {
+  return std::unexpected<Failure>(Failure{.exit = exit, .text = std::move(text), .cause = cause});
 }
 inline std::unexpected<Failure> refuse(Failure failure) {
   return std::unexpected<Failure>(std::move(failure));

@@ -22,6 +22,41 @@ std::string_view advice_for(std::string_view fault) {
   return " (use --cacert to specify the CA certificate of the server)";
 }
 
+ExitCode exit_for_client(kv::client::ErrorCode code) {
+  using enum kv::client::ErrorCode;
+  switch (code) {
+    case kOutcomeUnknown:
+      return kExitUnknown;
+    case kUnreachable:
+      return kExitUnavailable;
+    case kTemporary:
+    case kCancelled:
+      return kExitTemporary;
+    case kTimeout:
+      return kExitTimeout;
+    case kNotFound:
+      return kExitNo;
+    case kConflict:
+      return kExitConflict;
+    case kCompacted:
+    case kLimit:
+      return kExitLimit;
+    case kLost:
+      return kExitLost;
+    case kNoPermission:
+      return kExitNoPermission;
+    case kInvalidArgument:
+      return kExitUsage;
+    case kCorruption:
+      return kExitData;
+    case kProtocol:
+      return kExitProtocol;
+    case kInternal:
+      break;
+  }
+  return kExitSoftware;
+}
+
 }  // namespace
 
 void use_tls_by_default(std::vector<kv::client::Endpoint>& endpoints) {
@@ -92,38 +127,7 @@ Outcome<void> read_credentials(const ParsedOptions& parsed, std::string_view use
 }
 
 Failure failure_of(const kv::client::Error& error) {
-  using enum kv::client::ErrorCode;
-  switch (error.code) {
-    case kOutcomeUnknown:
-      return {kExitUnknown, error.text};
-    case kUnreachable:
-      return {kExitUnavailable, error.text};
-    case kTemporary:
-    case kCancelled:
-      return {kExitTemporary, error.text};
-    case kTimeout:
-      return {kExitTimeout, error.text};
-    case kNotFound:
-      return {kExitNo, error.text};
-    case kConflict:
-      return {kExitConflict, error.text};
-    case kCompacted:
-    case kLimit:
-      return {kExitLimit, error.text};
-    case kLost:
-      return {kExitLost, error.text};
-    case kNoPermission:
-      return {kExitNoPermission, error.text};
-    case kInvalidArgument:
-      return {kExitUsage, error.text};
-    case kCorruption:
-      return {kExitData, error.text};
-    case kProtocol:
-      return {kExitProtocol, error.text};
-    case kInternal:
-      break;
-  }
-  return {kExitSoftware, error.text};
+  return {.exit = exit_for_client(error.code), .text = error.text, .cause = error.cause};
 }
 
 }  // namespace tools

@@ -13,6 +13,7 @@
 #include <system_error>
 #include <utility>
 
+#include "libraft/base/system_error.h"
 #include "libraft/base/thread.h"
 
 namespace tools {
@@ -52,7 +53,7 @@ bool begin_without_waiting() {
   bool has_enough = true;
   for (int& one : opened) {
     one = ::eventfd(0, EFD_CLOEXEC);
-    if (one < 0 && (errno == EMFILE || errno == ENFILE)) has_enough = false;
+    if (one < 0 && raft::cause_of(errno) == raft::Cause::kNoDescriptor) has_enough = false;
   }
   for (const int one : opened) {
     if (one >= 0) ::close(one);
@@ -63,9 +64,9 @@ bool begin_without_waiting() {
 Failure with_true_cause(Failure failure) {
   // Scripts must still learn that a write may have been applied, or that a lock was lost.
   if (failure.exit == kExitUnknown || failure.exit == kExitLost) return failure;
-  if (failure.text.contains(raft::kNoThread)) return {kExitOs, std::string(raft::kNoThread)};
+  if (failure.cause == raft::Cause::kNoThread) return {kExitOs, std::string(raft::kNoThread)};
   const bool could_not_connect =
-      failure.exit == kExitUnavailable && raft::names_lack_of_descriptors(failure.text);
+      failure.exit == kExitUnavailable && failure.cause == raft::Cause::kNoDescriptor;
   return could_not_connect ? lack_of_descriptors() : std::move(failure);
 }
 

@@ -71,8 +71,10 @@ Outcome<void> BenchDriver::dial(std::size_t number, bool waits) {
       channels_[number] = std::move(*opened);
       return {};
     }
-    if (!waits || !await_restart(settings_, began, opened.error().what))
-      return refuse(kExitUnavailable, endpoint.text + ": could not connect: " + opened.error().what);
+    if (!waits || !await_restart(settings_, began, opened.error().what, opened.error().cause)) {
+      return refuse(kExitUnavailable, endpoint.text + ": could not connect: " + opened.error().what,
+                    opened.error().cause);
+    }
   }
 }
 

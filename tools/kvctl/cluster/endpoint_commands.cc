@@ -80,7 +80,7 @@ Outcome<ExitCode> print_status_screen(Context& context, const std::vector<std::s
   if (exit != kExitOk && exit != kExitNo) {
     if (context.options.is_set("watch") || status)
       return print_results(context, "status", heading, endpoints, results);
-    return refuse(exit, status.error().text);
+    return refuse(exit, status.error().text, status.error().cause);
   }
   if (!status) {
     context.notify("the cluster as a whole cannot be checked: " + status.error().text +

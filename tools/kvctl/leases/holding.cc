@@ -105,7 +105,8 @@ Outcome<ExitCode> run_with_lock(
       const Until until{deadline, held.signals.interrupted()};
       for (;;) {
         Acquired found = lock.acquire(until);
-        if (!found && raft::is_final_shortage(found.error().text)) return refuse(kExitOs, found.error().text);
+        if (!found && raft::is_final_shortage(found.error().cause))
+          return refuse(kExitOs, found.error().text, found.error().cause);
         is_patient = is_patient || lock.lease().id() != 0;
         const bool may_go_on = !found && is_patient && !until.is_over();
         const bool is_gone = may_go_on && (held.is_lost() || found.error().code == ErrorCode::kNotFound);

@@ -107,7 +107,7 @@ Outcome<ImportLine> read_object(const json::value& value, bool of_etcd, ValueEnc
 }
 
 std::unexpected<Failure> at_position(const std::string& what, std::size_t number, const Failure& failure) {
-  return refuse(failure.exit, what + " " + std::to_string(number) + ": " + failure.text);
+  return refuse(failure.exit, what + " " + std::to_string(number) + ": " + failure.text, failure.cause);
 }
 
 Outcome<void> read_document(const json::value& document, std::size_t line, const ImportVisitor& visit,

@@ -60,7 +60,9 @@ struct Refusal {
   std::string remedy;
 
   /// Both in one.
-  [[nodiscard]] raft::Error error() const { return {fault.code, fault.where, fault.what + "; " + remedy}; }
+  [[nodiscard]] raft::Error error() const {
+    return {fault.code, fault.where, fault.what + "; " + remedy, fault.cause};
+  }
 };
 
 struct MayStart {};

@@ -14,6 +14,8 @@
 #include <system_error>
 #include <tuple>
 
+#include "libraft/base/system_error.h"
+
 namespace kv::member {
 
 ChangeWaiter::~ChangeWaiter() {
@@ -25,7 +27,7 @@ ChangeWaiter::~ChangeWaiter() {
 raft::Result<void> ChangeWaiter::open() {
   wakeups_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   if (wakeups_ >= 0) return {};
-  return raft::fail(raft::ErrorCode::kUnavailable, "event loop", std::generic_category().message(errno));
+  return raft::fail(raft::socket_error("event loop", {errno, std::generic_category()}));
 }
 
 bool ChangeWaiter::watch(const std::vector<std::string>& directories) {

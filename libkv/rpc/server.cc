@@ -19,6 +19,7 @@
 #include "libkv/rpc/server/server_worker.h"
 #include "libraft/base/check.h"
 #include "libraft/base/source_address.h"
+#include "libraft/base/system_error.h"
 #include "libraft/socket/listener.h"
 #include "libraft/socket/refusal_log.h"
 
@@ -242,7 +243,7 @@ raft::Result<int> ServerImpl::open_socket() {
   RETURN_IF_ERROR(start_result_);
   int ends[2];
   if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
-    return raft::fail(raft::ErrorCode::kUnavailable, "socketpair", std::system_category().message(errno));
+    return raft::fail(raft::socket_error("socketpair", {errno, std::generic_category()}));
   auto socket = adopt_socket(workers_.back()->loop().context(), ends[0]);
   if (!socket) {
     close(ends[1]);

@@ -149,7 +149,7 @@ Outcome<void> salvage_file(const std::string& path, SalvageOutput& output, std::
                               },
                               .header = header});
   if (const auto surveyed = salvager.survey(); !surveyed)
-    return refuse(kExitData, path + ": " + surveyed.error().text());
+    return refuse(kExitData, path + ": " + surveyed.error().text(), surveyed.error().cause);
   TRY(output.begin(salvager.auth_doubts()));
   Outcome<void> written;
   const auto state = salvager.write([&](std::string_view bytes) -> raft::Result<void> {

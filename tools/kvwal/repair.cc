@@ -67,6 +67,7 @@ Outcome<RepairPlan> read_database(const std::string& data_dir, const kv::Identit
                                                .initial_members = std::move(initial_members)},
                                               log_base);
   if (!machine) {
+    if (machine.error().cause != raft::Cause::kOther) return refuse(machine.error());
     return refuse(failure_of(machine.error()).exit,
                   machine.error().text() +
                       "; without its database, the log cannot be repaired; replace this member with "

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "libraft/base/check.h"
+#include "libraft/base/system_error.h"
 #include "libraft/disk/database.h"
 
 namespace sim {
@@ -77,11 +78,19 @@ Status Disk::create(const std::string& place, std::string marker) {
   return status;
 }
 
+Status Disk::take_descriptor(const std::string& path) {
+  return opens_++ == refused_open_ ? Status::IOError(path, raft::describe_errno(EMFILE)) : Status::OK();
+}
+
 Status Disk::NewSequentialFile(const std::string& path, leveldb::SequentialFile** file) {
+  *file = nullptr;
+  if (Status taken = take_descriptor(path); !taken.ok()) return taken;
   return FaultEnv::NewSequentialFile(followed(path), file);
 }
 
 Status Disk::NewRandomAccessFile(const std::string& path, leveldb::RandomAccessFile** file) {
+  *file = nullptr;
+  if (Status taken = take_descriptor(path); !taken.ok()) return taken;
   return FaultEnv::NewRandomAccessFile(followed(path), file);
 }
 
@@ -94,6 +103,7 @@ Status Disk::NewWritableFile(const std::string& path, leveldb::WritableFile** fi
 
 Status Disk::GetChildren(const std::string& directory, std::vector<std::string>* names) {
   names->clear();
+  if (Status taken = take_descriptor(directory); !taken.ok()) return taken;
   const std::string place = followed(directory);
   return is_directory(place) ? FaultEnv::GetChildren(place, names) : no_such_file(directory);
 }

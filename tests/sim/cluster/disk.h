@@ -1,8 +1,10 @@
 // A simulated disk with all that a data directory uses: directories, links and mount points.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "libraft/directory/env_files.h"
@@ -18,6 +20,11 @@ class Disk final : public raft::testing::FaultEnv, public raft::EnvFiles {
 
   /// Makes the directory a file system of its own, with the files that it has.
   void mount(const std::string& directory);
+
+  /// Makes one of the next calls that open a file for reading or list a directory find no free descriptor.
+  void refuse_open(std::uint64_t opens_from_now) { refused_open_ = opens_ + opens_from_now; }
+  /// Returns whether that call has happened. If not, it is no longer refused.
+  bool end_refusal() { return std::exchange(refused_open_, UINT64_MAX) < opens_; }
 
   // leveldb::Env
   leveldb::Status NewSequentialFile(const std::string& path, leveldb::SequentialFile** file) override;
@@ -57,7 +64,10 @@ class Disk final : public raft::testing::FaultEnv, public raft::EnvFiles {
   [[nodiscard]] std::string volume_of(const std::string& place) const;
   [[nodiscard]] leveldb::Status check_movable(const std::string& from, const std::string& to) const;
   leveldb::Status create(const std::string& place, std::string marker);
+  leveldb::Status take_descriptor(const std::string& path);
 
+  std::uint64_t opens_ = 0;
+  std::uint64_t refused_open_ = UINT64_MAX;
   const std::shared_ptr<void> registration_ = stand_for(this);
 };
 

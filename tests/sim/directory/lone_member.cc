@@ -28,7 +28,9 @@ raft::Result<void> LoneMember::start() {
   kv::member::Config completed = config;
   RETURN_IF_ERROR(kv::member::prepare_start(completed, no_log, {.step = no_step, .waiting = no_step}));
   kv::complete_migration(directory(), no_log);
-  const kv::Identity identity = directory().identity().value_or(new_identity);
+  const auto stored = directory().identity();
+  if (!stored && stored.error().code == raft::ErrorCode::kIo) return raft::fail(stored.error());
+  const kv::Identity identity = stored.value_or(new_identity);
   const raft::NodeId self(identity.member);
   const kv::member::MemberList list{
       .cluster = identity.cluster,

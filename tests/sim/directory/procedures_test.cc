@@ -271,6 +271,24 @@ TEST_P(Procedures, AFailedReadLosesNothing) {
   }
 }
 
+TEST_P(Procedures, ALackOfDescriptorsLosesNothingAndIsNamedAsTheCause) {
+  const Files before = member_.disk.image();
+  bool was_refused = true;
+  const std::uint64_t stride = std::getenv("KVD_SIM_ALL_MISTAKES") != nullptr ? 1 : 7;
+  for (std::uint64_t open = member_.random.below(stride); was_refused; open += stride) {
+    SCOPED_TRACE("open " + std::to_string(open) + " fails");
+    member_.disk.restore(before);
+    member_.disk.refuse_open(open);
+    const auto done = procedure_.run(member_);
+    was_refused = member_.disk.end_refusal();
+    ASSERT_TRUE(done || (was_refused && done.error().cause == raft::Cause::kNoDescriptor))
+        << done.error().text();
+    member_.cut_power();
+    ASSERT_NO_FATAL_FAILURE(check_completion());
+    member_.cut_power();
+  }
+}
+
 INSTANTIATE_TEST_SUITE_P(All, Procedures,
                          ::testing::Combine(::testing::ValuesIn(kLayouts), ::testing::ValuesIn(kProcedures)),
                          [](const auto& test) {
@@ -316,6 +334,32 @@ TEST(FilesOfEtcd, EtcdFindsAllOfThemOrCannotStartDuringAMoveAndItsRollback) {
           ASSERT_TRUE(directory.let_etcd_in(kept));
           ASSERT_TRUE(etcd_can_start() && are_all_in(folder));
         });
+  }
+}
+
+TEST(FilesOfEtcd, NoneIsReplacedOrLeftBehindIfADirectoryCannotBeListed) {
+  bool was_refused = true;
+  for (std::uint64_t open = 0; was_refused; ++open) {
+    SCOPED_TRACE("open " + std::to_string(open) + " fails");
+    LoneMember member(1);
+    const kv::DataDirectory directory = member.directory();
+    const std::string earlier = directory.root() + "/member.of-etcd-1";
+    const Files of_etcd{{"/snap/db", "a database"}, {"/wal/0-0.wal", "a"}};
+    const Files of_earlier_move{{"/snap/db", "an earlier database"}, {"/wal/0-0.wal", "b"}};
+    for (const auto& [place, files] :
+         {std::pair(directory.member(), of_etcd), std::pair(earlier, of_earlier_move)}) {
+      for (const char* part : {"/snap", "/wal"})
+        ASSERT_TRUE(member.disk.create_directory(place + part, raft::Owner::kCaller));
+      for (const auto& [name, bytes] : files) member.disk.set_content(place + name, bytes);
+    }
+    ASSERT_TRUE(member.disk.create_directory(directory.home(), raft::Owner::kCaller));
+    ASSERT_TRUE(directory.write(directory.move_file(), ""));
+    member.disk.refuse_open(open);
+    const bool is_done = directory.lock_out_etcd().has_value();
+    was_refused = member.disk.end_refusal();
+    ASSERT_TRUE(is_done || (was_refused && directory.lock_out_etcd()));
+    ASSERT_TRUE(std::ranges::includes(member.copy_of(earlier), of_earlier_move));
+    ASSERT_TRUE(std::ranges::includes(member.copy_of(directory.root() + "/member.of-etcd-2"), of_etcd));
   }
 }
 

@@ -379,6 +379,12 @@ class Bench(KvctlTestCase):
         self.assertGreater(measured["per_second"], 0)
         self.assertEqual(measured["errors"], {})
 
+    def test_a_rate_that_is_not_reached_gets_a_warning(self):
+        done = self.run_raw([testenv.binary("kvctl"), "bench", "put", "--rate", "1000000", "--duration", "200ms", "--warm-up", "100ms",
+                             "--connections", "1", "--streams", "1"])
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn(b"--rate 1000000 was not reached", done.stderr)
+
     def test_failures_are_counted(self):
         # Every call fails, because the values exceed the maximum size of a request.
         done = self.run_raw([testenv.binary("kvctl"), "bench", "put", "--total", "20", "--val-size", "1700000",

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "libkv/backup/archive.h"
+#include "libkv/directory/member_files.h"
 #include "libraft/disk/disk_env.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/text.h"
@@ -59,7 +60,12 @@ Outcome<std::string> wal_directory(const Source& source) {
   }
   std::error_code error;
   const std::string inside = kv::DataDirectory::find(given).log();
-  if (!std::filesystem::is_directory(inside, error)) return given;
+  if (!std::filesystem::is_directory(inside, error)) {
+    // The record of a separate log may be unreadable.
+    if (const kv::DataDirectory directory(given); directory.is_in_use())
+      TRY(kv::MemberFiles(directory).survey());
+    return given;
+  }
   TRY(check_readable(inside));
   return inside;
 }

@@ -206,7 +206,7 @@ raft::Result<std::string> move_back(const std::string& data_dir) {
   }
   if (directory.is_in_use())
     done += "etcd lacks what clients have written to kvd. That stays in " + directory.home() +
-            ", where kvsnap can read it.\n";
+            ", where kvsnap can read it. Save it before another kvd move, which sets it aside.\n";
   return done + "Next, start etcd. kvd does not start here before another kvd move.\n";
 }
 

@@ -63,6 +63,15 @@ void print_json(std::ostream& out, const BenchPlan& plan, const Settings& settin
   out << json.end_object().end_object().text() << '\n';
 }
 
+/// Calls that were due during the warm-up are not counted, so an overloaded server may leave none.
+bool has_missed_rate(const BenchPlan& plan, const BenchResult& result) {
+  if (plan.rate == 0 || result.failures > 0) return false;
+  constexpr double kShareMin = 0.9;
+  const bool counts_calls = plan.operation != BenchOperation::kWatches;
+  return result.latency_ns.count() == 0 ||
+         (counts_calls && result.per_second() < kShareMin * static_cast<double>(plan.rate));
+}
+
 Outcome<ExitCode> measure(Context& context) {
   TRY_ASSIGN(const BenchPlan plan, read_bench_plan(context.options));
   if (plan.operation == BenchOperation::kKubernetes) {
@@ -79,6 +88,9 @@ Outcome<ExitCode> measure(Context& context) {
   } else {
     print_json(context.io.out, plan, context.settings, *result);
   }
+  if (has_missed_rate(plan, *result))
+    context.io.err << "Warning: --rate " << plan.rate
+                   << " was not reached; lower it, or use more --streams\n";
   return result->failures == 0 ? kExitOk : kExitNo;
 }
 

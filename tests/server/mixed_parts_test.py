@@ -330,6 +330,14 @@ class Machines(Base):
             subprocess.run(["chown", "-R", str(SERVICE), directory], check=True)
             self.assert_serves("first", *keys)
 
+    def test_an_unreadable_record_of_the_log_is_not_taken_for_a_missing_log(self):
+        self.run_and_write("key")
+        (record,) = self.data.rglob("wal-dir")
+        record.unlink()
+        record.mkdir()
+        self.tool("kvwal", "verify", self.data, code=IO)
+        self.assertIn(str(record), self.said)
+
     def test_everything_works_on_a_share_without_modes_and_hard_links(self):
         calls = "chmod,fchmod,fchmodat,link,linkat" if os.uname().machine == "x86_64" else "fchmod,fchmodat,linkat"
         self.run_under(testenv.tool("strace", "strace"), "-D", "-f", "--seccomp-bpf", "-qq", "-o/dev/null", f"--trace={calls}",

@@ -89,7 +89,7 @@ Outcome<ExitCode> measure(Context& context) {
     print_json(context.io.out, plan, context.settings, *result);
   }
   if (has_missed_rate(plan, *result))
-    context.io.err << "Warning: --rate " << plan.rate
+    context.io.err << "warning: --rate " << plan.rate
                    << " was not reached; lower it, or use more --streams\n";
   return result->failures == 0 ? kExitOk : kExitNo;
 }

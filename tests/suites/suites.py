@@ -15,7 +15,11 @@ import h2spec
 import testenv
 from expectations import FAILED, PASSED, SKIPPED, read_expected, surprises
 
-SUITES = {"h2spec": h2spec.run, "etcd-common": etcd_common.run, "etcd-alerts": etcd_alerts.run}
+SUITES = {
+    "h2spec": h2spec.run,
+    "etcd-common": etcd_common.run,
+    "etcd-alerts": etcd_alerts.run,
+}
 BUILD = testenv.ROOT / "build"
 
 

@@ -3,6 +3,13 @@
 
 readonly H2SPEC=2.2.1 ETCD_ALERTS=3.6.4
 
+# build_go_test PACKAGE [OPTION...]: provides what tests/suites/go_tests.py needs.
+build_go_test() {
+  go test -mod=mod -c -vet=off -ldflags=-w -o suite.test "${@:2}" "$1"
+  go build -o test2json cmd/test2json
+  ln -sfn "$(go list -f '{{.Dir}}' "$1")" sources
+}
+
 # provide_suite NAME: Go's caches make all but the first call fast.
 provide_suite() (
   mkdir -p "$DEPS/suites/$1"
@@ -15,9 +22,7 @@ provide_suite() (
       ;;
     etcd-common)
       go get -t "go.etcd.io/etcd/tests/v3/common@v$ETCD"
-      go test -c -vet=off -tags e2e -o common.test go.etcd.io/etcd/tests/v3/common
-      go build -o test2json cmd/test2json
-      ln -sfn "$(go list -f '{{.Dir}}' go.etcd.io/etcd/tests/v3/common)" sources
+      build_go_test go.etcd.io/etcd/tests/v3/common -tags e2e
       ;;
     etcd-alerts)
       fetch_promtool

@@ -1,7 +1,17 @@
 # shellcheck shell=bash
 # Sourced by tools/dev. Builds the test suites of other projects in build/deps/suites, and runs them (tests/suites/README.md).
 
-readonly H2SPEC=2.2.1 ETCD_ALERTS=3.6.4
+readonly H2SPEC=2.2.1 ETCD_ALERTS=3.6.4 APISERVER=0.38.0 APISERVER_GO=1.27.0
+# Optimising Kubernetes would take longer than its tests do.
+readonly UNOPTIMISED='-gcflags=k8s.io/...=-N -l -dwarf=false'
+
+# copy_module MODULE VERSION: Go allows no overlay for files in its cache, so the build uses a copy in ./module, to which ours are added.
+copy_module() {
+  go mod download "$1@$2"
+  rm -rf module
+  cp -r --no-preserve=mode "$(go env GOMODCACHE)/$1@$2" module
+  go mod edit "-require=$1@$2" "-replace=$1=./module"
+}
 
 # build_go_test PACKAGE [OPTION...]: provides what tests/suites/go_tests.py needs.
 build_go_test() {
@@ -23,6 +33,12 @@ provide_suite() (
     etcd-common)
       go get -t "go.etcd.io/etcd/tests/v3/common@v$ETCD"
       build_go_test go.etcd.io/etcd/tests/v3/common -tags e2e
+      ;;
+    kubernetes-storage)
+      export GOTOOLCHAIN=go$APISERVER_GO+auto
+      copy_module k8s.io/apiserver "v$APISERVER"
+      cp "$ROOT/tests/suites/go/storage_server.go" module/pkg/storage/etcd3/testserver/test_server.go
+      build_go_test k8s.io/apiserver/pkg/storage/etcd3 "$UNOPTIMISED"
       ;;
     etcd-alerts)
       fetch_promtool

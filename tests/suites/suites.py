@@ -11,6 +11,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 
 import etcd_alerts
 import etcd_common
+import etcd_robustness
 import h2spec
 import kubernetes_storage
 import testenv
@@ -19,6 +20,7 @@ from expectations import FAILED, PASSED, SKIPPED, read_expected, surprises
 SUITES = {
     "h2spec": h2spec.run,
     "etcd-common": etcd_common.run,
+    "etcd-robustness": etcd_robustness.run,
     "etcd-alerts": etcd_alerts.run,
     "kubernetes-storage": kubernetes_storage.run,
 }

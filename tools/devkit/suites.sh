@@ -34,6 +34,13 @@ provide_suite() (
       go get -t "go.etcd.io/etcd/tests/v3/common@v$ETCD"
       build_go_test go.etcd.io/etcd/tests/v3/common -tags e2e
       ;;
+    etcd-robustness)
+      copy_module go.etcd.io/etcd/tests/v3 "v$ETCD"
+      cp "$ROOT/tests/suites/go/robustness_test.go" module/robustness/kvd_test.go
+      cp "$ROOT/tests/suites/go/robustness_log.go" module/robustness/report/kvd.go
+      sed -i 's/report\.PersistedRequestsCluster(/kvdRequests(/' module/robustness/main_test.go
+      build_go_test go.etcd.io/etcd/tests/v3/robustness -tags e2e
+      ;;
     kubernetes-storage)
       export GOTOOLCHAIN=go$APISERVER_GO+auto
       copy_module k8s.io/apiserver "v$APISERVER"

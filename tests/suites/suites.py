@@ -11,6 +11,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 
 import etcd_alerts
 import etcd_common
+import etcd_e2e
 import etcd_robustness
 import h2spec
 import kubernetes_storage
@@ -20,6 +21,7 @@ from expectations import FAILED, PASSED, SKIPPED, read_expected, surprises
 SUITES = {
     "h2spec": h2spec.run,
     "etcd-common": etcd_common.run,
+    "etcd-e2e": etcd_e2e.run,
     "etcd-robustness": etcd_robustness.run,
     "etcd-alerts": etcd_alerts.run,
     "kubernetes-storage": kubernetes_storage.run,

@@ -34,6 +34,10 @@ provide_suite() (
       go get -t "go.etcd.io/etcd/tests/v3/common@v$ETCD"
       build_go_test go.etcd.io/etcd/tests/v3/common -tags e2e
       ;;
+    etcd-e2e)
+      copy_module go.etcd.io/etcd/tests/v3 "v$ETCD" # some tests write to their own folder
+      build_go_test go.etcd.io/etcd/tests/v3/e2e
+      ;;
     etcd-robustness)
       copy_module go.etcd.io/etcd/tests/v3 "v$ETCD"
       cp "$ROOT/tests/suites/go/robustness_test.go" module/robustness/kvd_test.go

@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Under every limit of open files or threads, a program either does its work or names the cause. It neither waits nor blames the data."""
 
+import os
+import resource
 import subprocess
 import sys
 import unittest
@@ -9,7 +11,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv  # noqa: E402
-from api import Api  # noqa: E402
+from api import Api, grpc  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from thread_limit import as_user_without_processes  # noqa: E402
 from waiting import wait_until  # noqa: E402
@@ -55,6 +57,41 @@ class FewDescriptors(unittest.TestCase):
             check("kvd", "recover", *server.command()[1:])
             with Api(server.start().wait_healthy().endpoint) as api:
                 self.assertEqual(api.range(b"key").kvs[0].value, b"value")
+
+
+class RunningMember(unittest.TestCase):
+    def setUp(self):
+        self.server = self.enterContext(Cluster("kvd", 1)).servers[0]
+        self.api = self.enterContext(Api(self.server.endpoint))
+        self.api.put(b"key", b"value")  # connects
+        self.usual = resource.prlimit(self.server.process.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(self.server.process.pid, resource.RLIMIT_NOFILE, (3, self.usual[1]))
+        # More than a write buffer and several segments of the log, so that the member needs new files.
+        self.written = 0
+        while self.written < 200 and self.is_written_soon():
+            self.written += 1
+        self.assertLess(self.written, 200, "the member has not waited for a descriptor")
+
+    def is_written_soon(self):
+        try:
+            self.api.put(b"%03d" % self.written, os.urandom(1 << 20), timeout=2)
+            return True
+        except grpc.RpcError:
+            return False
+
+    def assert_has_all(self):
+        with Api(self.server.wait_healthy().endpoint) as api:
+            self.assertGreaterEqual(api.range(b"0", range_end=b":", count_only=True).count, self.written)
+            api.put(b"key", b"later")
+
+    def test_it_waits_for_a_descriptor_and_goes_on(self):
+        resource.prlimit(self.server.process.pid, resource.RLIMIT_NOFILE, self.usual)
+        self.assert_has_all()
+
+    def test_a_stop_ends_the_wait(self):
+        self.server.terminate(15)  # the wait would last 30 s
+        self.server.start()
+        self.assert_has_all()
 
 
 @unittest.skipUnless(as_user_without_processes(), "needs root")

@@ -1,6 +1,7 @@
-"""Kills, pauses, power cuts and wrong clocks."""
+"""Kills, pauses, power cuts, a lack of descriptors and wrong clocks."""
 
 import glob
+import resource
 import time
 
 from findings import Wrong
@@ -57,6 +58,20 @@ def pause(world, numbers):
                 world.linger(numbers.uniform(0.2, 6))
         finally:
             machine.resume()
+
+
+@operation(every=40)
+def no_descriptors(world, numbers):
+    """A member can open no file and no connection, for less time than its databases wait."""
+    with world.claim(numbers) as (machine,):
+        process = machine.process.pid
+        usual = resource.prlimit(process, resource.RLIMIT_NOFILE)
+        resource.prlimit(process, resource.RLIMIT_NOFILE, (3, usual[1]))
+        try:
+            with world.trouble([machine], "has no descriptors"):
+                world.linger(numbers.uniform(0.2, 6))
+        finally:
+            resource.prlimit(process, resource.RLIMIT_NOFILE, usual)
 
 
 @operation(every=40, needs=("faketime",))

@@ -106,11 +106,6 @@ constexpr double kSettingsPerSecond = 10;
 constexpr double kPingBurst = 200;
 constexpr double kPingsPerSecond = 200;
 
-/// The answer to a bandwidth probe waits this long at most, and only while the client has been sent less than
-/// this since the last answer (keepalive.h). That is a quarter of its first window.
-constexpr std::chrono::milliseconds kProbeDelayMax{100};
-constexpr std::size_t kProbeBytes = 16 * 1024;
-
 /// Maximum number of queued SETTINGS and PING acknowledgements that the peer does not read.
 constexpr std::size_t kQueuedAcksMax = 1000;
 

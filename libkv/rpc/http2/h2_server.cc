@@ -93,7 +93,6 @@ void H2Server::output_taken(ServerStream& stream, std::size_t bytes) {
   stream.sent_bytes += bytes;
   stream.progress.add(bytes, worker_.loop().now());
   output_progress_.add(bytes, worker_.loop().now());
-  if (probe_.on_data_sent(bytes)) answer_probe();
   proceed(stream);
 }
 
@@ -215,18 +214,6 @@ void H2Server::on_ping(bool acknowledgement) {
     return;
   }
   if (!ping_guard_.allow(worker_.loop().now())) disconnect_client("too_many_pings");
-}
-
-bool H2Server::delays_probe() {
-  if (!probe_.delay()) return false;
-  worker_.loop().arm_after(probe_timer_, kProbeDelayMax);
-  return true;
-}
-
-void H2Server::answer_probe() {
-  probe_timer_.disarm();
-  session_.answer_probe();
-  flush();
 }
 
 void H2Server::on_settings() {
@@ -436,7 +423,6 @@ void H2Server::check_keepalive() {
 void H2Server::on_connection_lost() {
   if (std::exchange(lost_, true)) return;
   keepalive_timer_.disarm();
-  probe_timer_.disarm();
   final_goaway_timer_.disarm();
   *self_ = nullptr;
   hold_frames(0);

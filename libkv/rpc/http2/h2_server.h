@@ -107,7 +107,6 @@ class H2Server final : public Protocol, private H2Events {
   }
   void on_stream_error(H2Stream* stream, std::uint32_t error) override;
   void on_ping(bool acknowledgement) override;
-  bool delays_probe() override;
   void on_settings() override;
   void on_goaway(std::uint32_t error, std::string_view text) override;
   void on_response_sent() override { ping_guard_.on_response_sent(); }
@@ -137,7 +136,6 @@ class H2Server final : public Protocol, private H2Events {
   void start_slow_tasks();
   [[nodiscard]] bool holds_too_much(bool is_small) const;
   void close(ServerStream& stream);
-  void answer_probe();
   void check_keepalive();
   void final_goaway();
   void disconnect_client(std::string_view why);
@@ -165,10 +163,6 @@ class H2Server final : public Protocol, private H2Events {
   std::shared_ptr<LargeRequests::Line> line_;
   RequestHead head_;
   PingGuard ping_guard_;
-  BandwidthProbe probe_;
-  CallbackTimer probe_timer_{[this] {
-    if (probe_.take()) answer_probe();
-  }};
   RateLimiter reset_limiter_{kResetBurst, kResetsPerSecond};
   RateLimiter empty_data_limiter_{kEmptyDataBurst, kEmptyDataPerSecond};
   RateLimiter settings_limiter_{kSettingsBurst, kSettingsPerSecond};

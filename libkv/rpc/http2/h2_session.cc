@@ -3,7 +3,6 @@
 #include <nghttp2/nghttp2.h>
 
 #include <algorithm>
-#include <array>
 #include <boost/container/small_vector.hpp>
 #include <memory>
 #include <string>
@@ -23,16 +22,12 @@ constexpr std::size_t kContinuationsMax = 8;
 constexpr std::size_t kSendHeaderBytesMax = 1 << 20;  // no practical limit: the peer decides what it accepts
 constexpr std::size_t kInlineHeadersMax = 16;         // enough for all calls without metadata
 
-/// The payload of the ping with which gRPC for Go measures the bandwidth.
-constexpr std::array<std::uint8_t, 8> kProbePayload{2, 4, 16, 16, 9, 14, 7, 7};
-
 using OptionPtr = std::unique_ptr<nghttp2_option, decltype(&nghttp2_option_del)>;
 
 OptionPtr make_options() {
   nghttp2_option* made = nullptr;
   RAFT_CHECK(nghttp2_option_new(&made) == 0);
   nghttp2_option_set_no_auto_window_update(made, 1);
-  nghttp2_option_set_no_auto_ping_ack(made, 1);
   // nghttp2 otherwise keeps closed streams for its priority tree, without a limit if the number of streams is
   // unlimited.
   nghttp2_option_set_no_closed_streams(made, 1);
@@ -126,17 +121,6 @@ struct H2Callbacks {
     return 0;
   }
 
-  static int ping_received(H2Session& self, const nghttp2_ping& ping) {
-    const bool is_answer = (ping.hd.flags & NGHTTP2_FLAG_ACK) != 0;
-    const bool is_due =
-        !is_answer && !(std::ranges::equal(ping.opaque_data, kProbePayload) && self.events_.delays_probe());
-    // This fails if the peer has not read kQueuedAcksMax answers.
-    if (is_due && nghttp2_submit_ping(self.session_, NGHTTP2_FLAG_ACK, ping.opaque_data) != 0)
-      return NGHTTP2_ERR_CALLBACK_FAILURE;
-    self.events_.on_ping(is_answer);
-    return 0;
-  }
-
   static int frame_received(nghttp2_session*, const nghttp2_frame* frame, void* user) {
     H2Session& self = session_of(user);
     const std::int32_t id = frame->hd.stream_id;
@@ -155,7 +139,8 @@ struct H2Callbacks {
         if (frame->hd.length == frame->data.padlen && !ends_stream(*frame)) self.events_.on_empty_data();
         break;
       case NGHTTP2_PING:
-        return ping_received(self, frame->ping);
+        self.events_.on_ping((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0);
+        return 0;
       case NGHTTP2_SETTINGS:
         if ((frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) self.events_.on_settings();
         return 0;
@@ -435,10 +420,6 @@ void H2Session::open_window(H2Stream& stream, std::size_t bytes) {
 
 void H2Session::ping() {
   nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, nullptr);
-}
-
-void H2Session::answer_probe() {
-  nghttp2_submit_ping(session_, NGHTTP2_FLAG_ACK, kProbePayload.data());
 }
 
 void H2Session::shutdown_notice() {

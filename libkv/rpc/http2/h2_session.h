@@ -129,9 +129,6 @@ class H2Events {
   /// A stream ended with an error or a reset. Also called if no object is attached to it.
   virtual void on_stream_error(H2Stream* /*stream*/, std::uint32_t /*error*/) {}
   virtual void on_ping(bool /*acknowledgement*/) {}
-  /// Called before on_ping() for a bandwidth probe (keepalive.h). If it returns true, the session leaves the
-  /// answer to a call of answer_probe().
-  virtual bool delays_probe() { return false; }
   virtual void on_settings() = 0;
   virtual void on_goaway(std::uint32_t error, std::string_view text) = 0;
   /// A HEADERS or DATA frame was written to the output. PingGuard needs this.
@@ -188,7 +185,6 @@ class H2Session {
   void open_window(H2Stream& stream, std::size_t bytes);
 
   void ping();
-  void answer_probe();
   /// Server: announces a shutdown. The client should open no more streams; goaway() follows after a round
   /// trip.
   void shutdown_notice();

@@ -1,8 +1,7 @@
-// HTTP/2 pings: limits those of clients, and decides when to answer them and when to send our own.
+// HTTP/2 pings: limits those of clients, and decides when to send our own.
 #pragma once
 
 #include <chrono>
-#include <cstddef>
 #include <optional>
 #include <utility>
 
@@ -32,36 +31,6 @@ class PingGuard {
   Clock::time_point last_;
   RateLimiter limiter_{kPingBurst, kPingsPerSecond};
   bool follows_response_ = false;
-};
-
-/// Decides when to answer the ping with which gRPC for Go measures the bandwidth, in order to size its
-/// window. It sends one after each response, unless one is unanswered. For small responses, that doubles the
-/// messages and tells it nothing. So the answer waits until there is enough data for the window to matter.
-class BandwidthProbe {
- public:
-  /// Returns whether the answer waits. The caller must then call take() after kProbeDelayMax.
-  bool delay() {
-    if (is_waiting_) return false;
-    is_waiting_ = bytes_ < kProbeBytes;
-    if (!is_waiting_) bytes_ = 0;
-    return is_waiting_;
-  }
-
-  /// Returns whether the answer must be sent now.
-  bool on_data_sent(std::size_t bytes) {
-    bytes_ += bytes;
-    return bytes_ >= kProbeBytes && take();
-  }
-
-  /// Returns whether an answer was waiting.
-  bool take() {
-    if (is_waiting_) bytes_ = 0;
-    return std::exchange(is_waiting_, false);
-  }
-
- private:
-  std::size_t bytes_ = 0;  // since the last answer
-  bool is_waiting_ = false;
 };
 
 /// Decides when to ping a peer from which nothing is received, and when to close the connection.

@@ -103,28 +103,6 @@ TEST(FlowControl, ALargeRequestThatIsCanceledMakesRoomForTheNext) {
   EXPECT_TRUE(client.socket.read_until(second_window));
 }
 
-constexpr std::string_view kProbe = "\x02\x04\x10\x10\x09\x0e\x07\x07";
-
-TEST(FlowControl, ABandwidthProbeIsAnsweredAfterOtherPingsEvenIfNoDataFollows) {
-  const TestServer server({.io_threads = 1});
-  LazyClient client(server);
-  client.socket.send(h2_frame(kPing, 0, 0, kProbe) + h2_frame(kPing, 0, 0, "ordinary"));
-  ASSERT_TRUE(client.socket.read_until(h2_frame(kPing, 1, 0, kProbe)));
-  EXPECT_LT(client.socket.received.find("ordinary"), client.socket.received.find(kProbe));
-}
-
-TEST(FlowControl, ABandwidthProbeThatFollowsALargeResponseDoesNotWait) {
-  const TestServer server({.io_threads = 1});
-  LazyClient client(server);
-  client.start("Unary", std::string(kProbeBytes / 2, 'a'));
-  client.start("Unary", std::string(kProbeBytes / 2, 'b'));
-  ASSERT_TRUE(client.socket.read_until(std::string(kProbeBytes / 2, 'a')));
-  ASSERT_TRUE(client.socket.read_until(std::string(kProbeBytes / 2, 'b')));
-  client.socket.send(h2_frame(kPing, 0, 0, kProbe) + h2_frame(kPing, 0, 0, "ordinary"));
-  ASSERT_TRUE(client.socket.read_until("ordinary"));
-  EXPECT_LT(client.socket.received.find(kProbe), client.socket.received.find("ordinary"));
-}
-
 TEST(FlowControl, ResponsesInPiecesArriveWhole) {
   TestServer server;
   TestClient client(server.port);

@@ -215,22 +215,6 @@ TEST(Timers, ATimerThatIsArmedForThePastWaitsForTheNextTick) {
   EXPECT_GT(timers.next_wake(), start);
 }
 
-TEST(BandwidthProbe, TheAnswerWaitsOnlyWhileLittleWasSent) {
-  BandwidthProbe probe;
-  EXPECT_FALSE(probe.on_data_sent(kProbeBytes - 2));
-  EXPECT_TRUE(probe.delay());
-  EXPECT_FALSE(probe.delay()) << "only one can wait";
-  EXPECT_FALSE(probe.on_data_sent(1));
-  EXPECT_TRUE(probe.on_data_sent(1));
-  EXPECT_FALSE(probe.take());
-
-  EXPECT_FALSE(probe.on_data_sent(kProbeBytes));
-  EXPECT_FALSE(probe.delay()) << "it follows a large response";
-  EXPECT_TRUE(probe.delay());
-  EXPECT_TRUE(probe.take());
-  EXPECT_FALSE(probe.on_data_sent(kProbeBytes));
-}
-
 TEST(PingGuard, RefusesOnlyFloods) {
   auto now = PingGuard::Clock::time_point(hours(1));
   PingGuard guard(seconds(5));

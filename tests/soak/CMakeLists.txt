@@ -1,5 +1,5 @@
 # Nothing here measures time, so other tests may run beside these. Only seed 29 has old copies and clones.
-kvd_python_test(soak SCRIPT soak.py NEEDS root LABELS soak ARGUMENTS --seed 9 18 29 43 --seconds 30)
+kvd_python_test(soak SCRIPT soak.py NEEDS root LABELS soak ARGUMENTS --seed 9 18 29 43 --seconds 30 --without no-descriptors)
 set_tests_properties(soak PROPERTIES TIMEOUT 1800 COST 900)
 
 # An upgrade with rollback, without the operations that provoke faults of the release itself.

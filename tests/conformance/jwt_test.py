@@ -29,6 +29,16 @@ def call(api: AuthApi, token: str, method: str, request) -> tuple:
     return ("OK",)
 
 
+def first_answer(api: AuthApi, token: str, method: str, request) -> tuple:
+    """Also works for streams."""
+    answers = api.channel.unary_stream(f"/etcdserverpb.{method}")(request.SerializeToString(), metadata=[("token", token)], timeout=30)
+    try:
+        next(answers)
+    except grpc.RpcError as error:
+        return error.code().name, error.details()
+    return ("OK",)
+
+
 def read(api: AuthApi, token: str) -> tuple:
     return call(api, token, "Range", pb.RangeRequest(key=b"a"))
 
@@ -95,6 +105,34 @@ class Tokens(unittest.TestCase):
         api.call_auth("UserAdd", pb.AuthUserAddRequest(name="other", password="x"))
         self.assertEqual(read(api, token), OLD_REVISION)
         self.assertEqual(read(api, api.authenticate("root", "rootpw")), ("OK",))
+
+    def test_an_outdated_token_is_refused_only_where_permissions_for_keys_are_checked(self):
+        (api,) = self.start("kvd", 1, self.option("HS256"))
+        root = api.log_in("root", "rootpw")
+        api.call_auth("RoleAdd", pb.AuthRoleAddRequest(name="app"))
+        api.call_auth("RoleGrantPermission", pb.AuthRoleGrantPermissionRequest(name="app", perm={"permType": 2, "key": b"a"}))
+        for user in ("app", "gone"):
+            api.call_auth("UserAdd", pb.AuthUserAddRequest(name=user, password="pw"))
+            api.call_auth("UserGrantRole", pb.AuthUserGrantRoleRequest(user=user, role="app"))
+        app, gone = (api.authenticate(user, "pw") for user in ("app", "gone"))
+        api.as_user(app, "/etcdserverpb.Lease/LeaseGrant", pb.LeaseGrantRequest(ID=1, TTL=600))
+        self.assertEqual(call(api, app, "Put", pb.PutRequest(key=b"a", lease=1)), ("OK",))
+        api.call_auth("UserDelete", pb.AuthUserDeleteRequest(name="gone"))
+
+        def about(lease):
+            return [("Lease/LeaseKeepAlive", pb.LeaseKeepAliveRequest(ID=lease)),
+                    ("Lease/LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=lease, keys=True)),
+                    ("Lease/LeaseRevoke", pb.LeaseRevokeRequest(ID=lease))]
+
+        keyless = [("Cluster/MemberList", pb.MemberListRequest()), ("Maintenance/Status", pb.StatusRequest()),
+                   ("Maintenance/Alarm", pb.AlarmRequest()), ("Lease/LeaseTimeToLive", pb.LeaseTimeToLiveRequest(ID=1)),
+                   ("Lease/LeaseGrant", pb.LeaseGrantRequest(ID=2, TTL=600)), *about(2)]
+        with_keys = [("Lease/LeaseLeases", pb.LeaseLeasesRequest()), *about(1)]
+        keys = [("KV/Range", pb.RangeRequest(key=b"a")), ("KV/Put", pb.PutRequest(key=b"a"))]
+        for token, requests, expected in ((gone, keyless, OLD_REVISION), (app, keyless, ("OK",)), (app, with_keys + keys, OLD_REVISION),
+                                          (root, keys, OLD_REVISION), (root, keyless + with_keys, ("OK",))):
+            for method, request in requests:
+                self.assertEqual(first_answer(api, token, method, request), expected, method)
 
     def test_a_token_of_an_earlier_cluster_is_valid_only_with_the_same_key(self):
         for kind in ("etcd", "kvd"):

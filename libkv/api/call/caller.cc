@@ -19,6 +19,10 @@ std::optional<std::string_view> token_of(const rpc::Metadata& metadata) {
   return token;
 }
 
+bool is_outdated(CallContext context, const Caller& caller) {
+  return caller && caller->revision < context.access().auth()->revision();
+}
+
 CallerOrError permitted(CallContext context, const rpc::ServerCall& call, Caller caller) {
   const Access access = required_access(call.path());
   if (auto status = access_error(context, caller, access)) {
@@ -61,7 +65,7 @@ std::optional<rpc::Status> access_error(CallContext context, const Caller& calle
     case Access::kPerRequest:
       return std::nullopt;
     case Access::kUser:
-      return access_error(context, caller,
+      return access_error(context, caller_without_keys(context, caller),
                           [](const AuthTable& table, const Principal& principal) -> std::optional<KvError> {
                             if (table.find_user(principal.user) != nullptr) return std::nullopt;
                             return KvError::kUserNotFound;
@@ -73,6 +77,22 @@ std::optional<rpc::Status> access_error(CallContext context, const Caller& calle
   const auto error = context.access().auth()->check_admin(caller);
   if (!error) return std::nullopt;
   return status_of(*error);
+}
+
+Caller caller_without_keys(CallContext context, Caller caller) {
+  if (!is_outdated(context, caller)) return caller;
+  const auto table = context.access().auth();
+  if (table->find_user(caller->user) != nullptr) caller->revision = table->revision();
+  return caller;
+}
+
+Caller caller_for_lease(ReadContext context, Caller caller, std::int64_t lease) {
+  if (!is_outdated(context, caller)) return caller;
+  const bool is_root = !context.access().auth()->check_admin(caller);
+  const bool has_keys = context.reads().leases().read(
+      [lease](const LeaseTable& leases) { return leases.first_key_from(lease, {}) != nullptr; });
+  if (has_keys && !is_root) return caller;
+  return caller_without_keys(context, std::move(caller));
 }
 
 Caller with_current_auth_revision(CallContext context, Caller caller) {

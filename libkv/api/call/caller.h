@@ -62,14 +62,22 @@ std::optional<rpc::Status> access_error(CallContext context, const Caller& calle
 /// The same for a method's access rule. kPerRequest and kEveryone are always permitted here.
 std::optional<rpc::Status> access_error(CallContext context, const Caller& caller, Access access);
 
+/// Returns the caller of a request that needs no permission for keys. As in etcd, a JWT from before a change
+/// of users or roles is still valid for it, provided that its user exists.
+Caller caller_without_keys(CallContext context, Caller caller);
+
+/// The same if the user is root, or if this member knows no key of the lease. Otherwise returns `caller`.
+Caller caller_for_lease(ReadContext context, Caller caller, std::int64_t lease);
+
 /// Returns the error if `check` (libkv/machine/apply/authorize.h) denies the caller the use of the lease.
 template <class Check>
 std::optional<rpc::Status> lease_access_error(ReadContext context, const Caller& caller, std::int64_t lease,
                                               const Check& check) {
-  return access_error(context, caller, [&](const AuthTable& table, const Principal& principal) {
+  const auto check_lease = [&](const AuthTable& table, const Principal& principal) {
     return context.reads().leases().read(
         [&](const LeaseTable& leases) { return check(table, principal, lease, leases); });
-  });
+  };
+  return access_error(context, caller_for_lease(context, caller, lease), check_lease);
 }
 
 /// Returns the same user with the current auth revision. Needed by calls that last long: users and roles may

@@ -10,9 +10,11 @@
 #pragma once
 
 #include <expected>
+#include <functional>
 #include <optional>
 #include <string>
 
+#include "libkv/api/call/caller.h"
 #include "libkv/api/call/service_context.h"
 #include "libkv/session/session.h"
 
@@ -27,7 +29,8 @@ std::expected<std::optional<SessionTag>, rpc::Status> session_of(const rpc::Meta
                                                                  std::uint64_t cluster);
 
 /// Proposes a client's write with the session that the call names and with the caller's permissions. The
-/// outcome may have Outcome::unread.
-void write(WriteContext context, const rpc::CallPtr& call, Operation operation, WriteDone done);
+/// outcome may have Outcome::unread. `adapt`, if given, turns the caller into the principal of the command.
+void write(WriteContext context, const rpc::CallPtr& call, Operation operation, WriteDone done,
+           std::function<Caller(Caller)> adapt = {});
 
 }  // namespace kv::api

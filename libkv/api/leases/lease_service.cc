@@ -2,6 +2,7 @@
 #include <openssl/rand.h>
 
 #include <algorithm>
+#include <functional>
 #include <limits>
 #include <utility>
 
@@ -22,10 +23,12 @@ using rpc::CallPtr;
 
 constexpr std::int64_t kLeaseTtlMax = 9000000000;
 
-void propose_lease(LeaseContext context, const CallPtr& call, Operation operation) {
-  write(context, call, std::move(operation), on_success(call, [context, call](const Outcome& outcome) {
-          call->reply(encode({context.state().origin(), outcome.revision}, *outcome.result));
-        }));
+void propose_lease(LeaseContext context, const CallPtr& call, Operation operation,
+                   std::function<Caller(Caller)> adapt) {
+  const auto answer = [context, call](const Outcome& outcome) {
+    call->reply(encode({context.state().origin(), outcome.revision}, *outcome.result));
+  };
+  write(context, call, std::move(operation), on_success(call, answer), std::move(adapt));
 }
 
 /// Adds the lease's keys to the response. They are read linearizably from this member's state.
@@ -68,11 +71,15 @@ void serve(LeaseContext context, const CallPtr& call, etcdserverpb::LeaseGrantRe
   LeaseGrantOp op{.lease = request.id(),
                   .ttl = std::max(request.ttl(), context.lease_times().lease_ttl_min())};
   if (op.lease == 0) op.lease = new_lease_id();
-  propose_lease(context, call, op);
+  propose_lease(context, call, op,
+                [context](Caller caller) { return caller_without_keys(context, std::move(caller)); });
 }
 
 void serve(LeaseContext context, const CallPtr& call, etcdserverpb::LeaseRevokeRequest& request) {
-  propose_lease(context, call, LeaseRevokeOp{request.id()});
+  const std::int64_t lease = request.id();
+  propose_lease(context, call, LeaseRevokeOp{lease}, [context, lease](Caller caller) {
+    return caller_for_lease(context, std::move(caller), lease);
+  });
 }
 
 void serve(LeaseContext context, const CallPtr& call, const etcdserverpb::LeaseTimeToLiveRequest& request,

@@ -48,6 +48,7 @@ class Names(KvctlTestCase):
         self.assertEqual(json.loads(self.call("etcdutl snapshot -w json status b.db"))["revision"], revision)
         live = json.loads(self.call("etcdctl endpoint hashkv -w json"))[0]["HashKV"]
         self.call("etcdutl snapshot restore b.db --name one --initial-memory-map-size 1")
+        self.assertEqual([path.name for path in (self.directory / "one.etcd").iterdir()], ["member"])
         for source in ("b.db", "one.etcd"):
             self.assertEqual(json.loads(self.call(f"etcdutl hashkv {source} -w json")),
                              {"hash": live["hash"], "hashRevision": revision, "compactRevision": live["compact_revision"]})

@@ -1,10 +1,13 @@
 // kvsnap under the name etcdutl: the commands, defaults and output of etcd's tool, for existing scripts.
 #include <array>
+#include <filesystem>
 #include <iostream>
 #include <string>
+#include <system_error>
 #include <utility>
 
 #include "libkv/api/context.h"
+#include "libkv/directory/layout.h"
 #include "libkv/version/version.h"
 #include "tools/backups/input.h"
 #include "tools/backups/snapshot_status.h"
@@ -43,9 +46,15 @@ Outcome<void> etcdutl_restore(const ParsedOptions& parsed) {
   if (parsed.text("data-dir").empty() && !parsed.is_set("output-dir"))
     settings["data-dir"] = {.value = parsed.text("name") + ".etcd", .origin = "--data-dir"};
   TRY_ASSIGN(const bool follows_etcd, read_etcd_switch(process_environment));
-  return restore_with(
-      ParsedOptions(std::move(settings), {kRestoreOptions, kEtcdutlCommon}, parsed.arguments()), std::nullopt,
-      follows_etcd ? std::cerr : std::cout);
+  const ParsedOptions options(std::move(settings), {kRestoreOptions, kEtcdutlCommon}, parsed.arguments());
+  TRY(restore_with(options, std::nullopt, follows_etcd ? std::cerr : std::cout));
+  // Scripts for etcd move the folder `member` away, and expect nothing else. kvd writes the guard at its
+  // start.
+  const auto guard = std::filesystem::path(options.text("data-dir")) / "identity";
+  std::error_code ignored;
+  if (!options.text("data-dir").empty() && kv::layout::is_leftover(guard))
+    std::filesystem::remove(guard, ignored);
+  return {};
 }
 
 /// etcdutl accepts protobuf only where it prints no result.

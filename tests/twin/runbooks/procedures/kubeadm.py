@@ -73,6 +73,7 @@ def swap_member_folder(lab):
     latest, lab.written = lab.written, lab.backed_up
     node.stop()
     lab.run(f"etcdutl snapshot restore backup.db; mv {node.data}/member {node.data}/member.old; mv default.etcd/member {node.data}")
+    lab.run("rmdir default.etcd")
     node.start()
     lab.check_data([node])
     node.stop()

@@ -131,6 +131,10 @@ class Screens(AtTerminal):
             self.assertIn("found", self.screen(f"kvctl {command} {hint.removeprefix('write: ')}"))
         self.assertEqual(self.screen("kvctl get 'my dir/'", (NO,)), "")
 
+    def test_a_count_of_zero_gets_the_hint_too(self):
+        self.put("counted/a")
+        self.assertRegex(self.screen("kvctl get counted/ --count-only"), "^0\nhint: .*write: counted/ --prefix\n$")
+
     def test_a_script_gets_a_hint_only_for_a_final_slash(self):
         self.put("script/a")
         for words, has_hint in ((["script/"], True), (["script"], False), (["script/", "-q"], False)):
@@ -146,6 +150,9 @@ class Screens(AtTerminal):
         self.kvctl("del", "app/db")
         for option in ("--dry-run", "--quiet"):
             self.assertIn('"app/": 1 (the first: "app-prod/db")', self.screen(f"kvctl restore-keys app --rev {revision} {option}"))
+
+    def test_bench_warns_of_an_option_for_another_benchmark(self):
+        self.assertIn("--find-max is ignored", self.screen("kvctl bench put --total 1 --warm-up 0s --find-max"))
 
     def test_import_warns_if_it_decodes_only_some_values(self):
         first, second = {"key": "db/host", "flags": 0, "value": "ZGIx"}, {"key": "db/port", "value": "NTQzMg=="}
@@ -203,17 +210,27 @@ class Suggestions(AtTerminal):
         self.assertIn("removed", self.screen(self.suggestion("kvctl doctor", (NO,), "kvctl member remove")))
 
     def test_those_of_doctor_act_on_the_cluster_that_it_has_examined(self):
+        kept = self.put("k", "k") - 1
         with Cluster("kvd", 1, flags=("--quota-backend-bytes=1000000",)) as full:
-            there = f"--endpoints={full.servers[0].endpoint}"
-            kept = self.put("k", "k") - 1
-            self.screen(f"while head -c 200000 /dev/urandom | kvctl {there} put k - >/dev/null; do :; done")
-            self.assertIn("compacted", self.screen(self.suggestion(f"kvctl doctor {there}", (NO,), f"kvctl {there} compaction")))
-            self.kvctl("put", "k", "v", there)
+            there, file = full.servers[0].endpoint, self.directory / "other contexts"
+            file.write_text(f"[full]\nendpoints = {there}\n")
+            for kvctl, variables in ((f"kvctl --endpoints={there}", {}), (f"KVCTL_ENDPOINTS={there} kvctl", {}),
+                                     (f"KVCTL_CONFIG='{file}' KVCTL_CONTEXT=full kvctl", {"KVCTL_ENDPOINTS": None})):
+                self.screen(f"while head -c 200000 /dev/urandom | {kvctl} put k - >/dev/null; do :; done", **variables)
+                advice = self.suggestion(f"{kvctl} doctor", (NO,), "next: ", **variables).removeprefix("next: ")
+                self.assertIn(f"{kvctl} compaction", advice)
+                self.assertIn("compacted", self.screen(advice, **variables))
+                self.screen(f"{kvctl} put k v", **variables)
         self.kvctl("get", "k", f"--rev={kept}")
 
     def test_a_misspelt_option_before_the_command_is_named_instead_of_its_value(self):
         self.assertIn("--endpoints", self.screen("kvctl --endpoint 127.0.0.1:1 get k", (USAGE,)))
         self.assertNotIn("secret", self.screen("kvctl -u root:secret get k", (USAGE,)))
+
+    def test_those_of_kvd_for_an_option_and_a_command(self):
+        option = self.suggestion("kvd config check --data-dri=d", (USAGE,), "did you mean ").split()[-1].rstrip("?")
+        command = self.suggestion("kvd confg check", (USAGE,), "did you mean").split('"')[1]
+        self.assertRegex(self.screen(f"kvd {command} {option}=somewhere --show"), "data-dir.*somewhere")
 
     def test_that_of_log_does_not_lead_back_to_a_revision_with_many_changes(self):
         self.put(*[f"many/{number}" for number in range(25)])
@@ -263,6 +280,7 @@ class Logins(AtTerminal):
                              f"--cert-file={certs}/a/member.crt", f"--key-file={certs}/a/member.key", f"--trusted-ca-file={certs}/ca.crt")
             server.start().wait_healthy()
             kvctl = f"kvctl --endpoints {url} --cacert certs/ca.crt --cert certs/{{0}}/client.crt --key certs/{{0}}/client.key "
+            self.assertIn("--cert and --key", self.screen(f"kvctl --endpoints {url} --cacert certs/ca.crt get k", (os.EX_UNAVAILABLE, NO_PERMISSION)))
             for command in ("doctor", "status", "user list", "get k"):
                 self.assertRegex(self.screen(kvctl.format("client") + command, (NO, NO_PERMISSION)), "certificate certs/client/.*--user")
             self.screen("kvctl cert create --client root")

@@ -38,10 +38,10 @@ struct Context {
   Client& client;
   Io& io;
   std::size_t arguments_before_separator = 0;  ///< those before --; all, if there is none
-  /// The options on the command line that choose the cluster, each followed by a space.
-  std::string cluster_options = {};
+  /// "kvctl " with the variables and options that have chosen the cluster.
+  std::string invocation = "kvctl ";
 
-  /// Adds cluster_options to each call of kvctl in `advice`, so that it acts on the same cluster.
+  /// Uses `invocation` for each call of kvctl in `advice`, so that it acts on the same cluster.
   [[nodiscard]] std::string for_this_cluster(std::string advice) const;
   /// The stream for progress bars. Null if standard error is not a terminal, or with --quiet.
   [[nodiscard]] std::ostream* progress() const {

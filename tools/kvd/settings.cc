@@ -7,6 +7,7 @@
 
 #include "libraft/base/text.h"
 #include "tools/common/cli/etcd_switch.h"
+#include "tools/common/cli/help.h"
 #include "tools/kvd/options.h"
 
 namespace tools::kvd {
@@ -47,13 +48,22 @@ raft::Result<Settings> parse_arguments(std::span<const std::string> arguments) {
   if (!items) {
     std::string name = items.error().option.substr(0, items.error().option.find('='));
     if (!name.starts_with("--")) name.insert(0, "-");
-    return fail(ErrorCode::kInvalidArgument, name,
-                items.error().lacks_value ? "requires a value" : "is not an option of kvd; see kvd --help");
+    if (items.error().lacks_value) return fail(ErrorCode::kInvalidArgument, name, "requires a value");
+    const std::string near(nearest(std::string_view(name).substr(2), option_tables().names()));
+    return fail(
+        ErrorCode::kInvalidArgument, name,
+        "is not an option of kvd; " + (near.empty() ? "see kvd --help" : "did you mean --" + near + "?"));
   }
   Settings settings;
   for (auto& [option, name, value] : *items) {
     if (option == nullptr) {
-      return fail(ErrorCode::kInvalidArgument, value, "is not a command or an option of kvd; see kvd --help");
+      constexpr auto kCommands =
+          std::to_array<std::string_view>({"config", "join", "move", "recover", "help"});
+      std::string near(nearest(value, kCommands));
+      if (near == "config") near += " check";
+      const std::string advice =
+          near.empty() || near == value ? "see kvd --help" : "did you mean \"" + near + "\"?";
+      return fail(ErrorCode::kInvalidArgument, value, "is not a command or an option of kvd; " + advice);
     }
     settings.insert_or_assign(setting_name(*option, name), Setting{std::move(value), "--" + name});
   }

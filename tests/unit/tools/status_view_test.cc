@@ -91,6 +91,8 @@ TEST_F(StatusScreen, FollowsAnUpgrade) {
     EXPECT_EQ(upgrade(), member < 2 ? "in-progress" : "unconfirmed");
   }
   EXPECT_TRUE(shows("next: kvctl upgrade confirm"));
+  const std::string invocation = "KVCTL_ENDPOINTS=" + std::string(70, 'a') + " kvctl ";
+  EXPECT_TRUE(status_screen(status, 80, false, invocation).contains(invocation + "upgrade confirm\n"));
   stop(2);
   EXPECT_EQ(upgrade(), "in-progress");
   run(0, "kvd_command_version 8\nkvd_migration_postponed 1\n");

@@ -81,6 +81,10 @@ Outcome<ExitCode> measure(Context& context) {
   }
   TRY(require_format("kvctl bench", context.settings.format,
                      {Format::kSimple, Format::kJson, Format::kJsonl}));
+  for (const std::string_view name : {"nodes", "find-max", "compact-every"}) {
+    if (context.options.is_set(name))
+      context.io.err << "warning: --" << name << " is ignored; only the benchmark kubernetes uses it\n";
+  }
   const auto benchmark = plan.operation == BenchOperation::kWatches ? run_watch_bench : run_bench;
   TRY_ASSIGN(const auto result, benchmark(plan, context.client, context.progress()));
   if (context.settings.format == Format::kSimple) {

@@ -94,7 +94,8 @@ Outcome<ExitCode> print_status_screen(Context& context, const std::vector<std::s
     if (!results[i] && std::ranges::none_of(status->now.members, explains))
       status->failed_endpoints.push_back(endpoints[i].text);
   }
-  context.io.out << status_screen(*status, layout_columns(context.io.out), colours_reports(context.io.out))
+  context.io.out << status_screen(*status, layout_columns(context.io.out), colours_reports(context.io.out),
+                                  context.invocation)
                  << std::flush;
   return exit;
 }

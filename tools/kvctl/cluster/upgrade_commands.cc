@@ -10,6 +10,7 @@
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/diagnosis/status_view.h"
 #include "tools/kvctl/diagnosis/upgrade_state.h"
 #include "tools/kvctl/output/output.h"
 
@@ -36,14 +37,14 @@ std::string upgrade_json(const ClusterReport& cluster, const UpgradeState& state
 Outcome<ExitCode> run_upgrade_status(Context& context) {
   TRY_ASSIGN(const ClusterReport cluster, read_cluster(context.client));
   UpgradeState state = upgrade_state(cluster);
-  state.next = context.for_this_cluster(state.next);
   std::ostream& out = context.io.out;
   if (context.settings.format != Format::kSimple) {
+    state.next = context.for_this_cluster(state.next);
     out << upgrade_json(cluster, state) << '\n';
     return kExitOk;
   }
   out << wrapped("Upgrade  ", printable(state.text), layout_columns(out));
-  if (!state.next.empty()) out << wrapped("Next     ", state.next, layout_columns(out));
+  if (!state.next.empty()) out << next_step("Next     ", state.next, context.invocation, layout_columns(out));
   std::vector<std::vector<std::string>> rows;
   for (const MemberReport& member : cluster.members) {
     const std::string build = build_of(member);

@@ -68,7 +68,7 @@ Outcome<ExitCode> run_cluster_status(Context& context) {
   const bool is_text = context.settings.format == Format::kSimple;
   if (is_text && !is_for_people(out)) return print_overview(context);
   TRY_ASSIGN(const ClusterStatus status, read_status(context.client));
-  out << (is_text ? status_screen(status, layout_columns(out), colours_reports(out))
+  out << (is_text ? status_screen(status, layout_columns(out), colours_reports(out), context.invocation)
                   : status_json(status) + '\n');
   return is_well(status.now) ? kExitOk : kExitNo;
 }

@@ -173,7 +173,15 @@ std::string problem_text(const Finding& problem) {
 
 }  // namespace
 
-std::string status_screen(const ClusterStatus& status, std::size_t columns, bool has_colours) {
+std::string next_step(std::string_view label, std::string_view next, std::string_view invocation,
+                      std::size_t columns) {
+  constexpr std::string_view kProgram = "kvctl ";
+  if (!next.starts_with(kProgram)) return wrapped(label, next, columns);
+  return std::string(label).append(invocation).append(next.substr(kProgram.size())) + '\n';
+}
+
+std::string status_screen(const ClusterStatus& status, std::size_t columns, bool has_colours,
+                          std::string_view invocation) {
   const std::vector<Finding> problems = problems_of(status);
   const UpgradeState upgrade = upgrade_state(status.now);
   std::string screen;
@@ -187,7 +195,7 @@ std::string status_screen(const ClusterStatus& status, std::size_t columns, bool
   add("Storage  ", storage_answer(status.now));
   add("Backups  ", backups.text, backups.colour);
   add("Upgrade  ", upgrade.text);
-  if (!upgrade.next.empty()) add("         ", "next: " + upgrade.next);
+  if (!upgrade.next.empty()) screen += next_step("         next: ", upgrade.next, invocation, columns);
   screen += '\n' + member_table(status, columns);
   if (problems.empty()) return screen;
   screen += '\n';

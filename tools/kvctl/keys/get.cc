@@ -90,10 +90,10 @@ Outcome<ExitCode> run_get(Context& context) {
   }
   print(context.io.out, style, response);
   const bool excused = with_default || context.options.is_on("allow-missing");
-  if (!missing || excused) return kExitOk;
-  if (!has_revision_filter(request))
+  const bool is_empty = style.count_only ? response.count() == 0 : missing;
+  if (is_empty && !excused && !has_revision_filter(request))
     hint_at_similar_keys(context, {request.key(), request.range_end()}, state.revision);
-  return kExitNo;
+  return missing && !excused ? kExitNo : kExitOk;
 }
 
 }  // namespace

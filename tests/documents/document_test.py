@@ -86,7 +86,7 @@ STEPS = {
         # packages.
         "tools/dev run": Step(before=("home$ touch tools/kvsnap/main.cc", UNUSUAL_PACKAGE)),
         "sudo apt-get install": Step(before=("home$ kvctl del cfg/x",)),
-        "kvctl watch": Step(after=(WATCHED,)),
+        "kvctl watch cfg/ --prefix --once": Step(after=(WATCHED,)),
         "apt install": Step("a b c d e f"),
         "kvd config check": Step("a b c"),
         "systemctl": Step("a b c"),

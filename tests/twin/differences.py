@@ -49,7 +49,7 @@ INTENDED = (
                "A member with an empty disk always knows which members to ask.",
                Rule("clustering/discovery-.*", "discovery", "list the members in --initial-cluster")),
     Difference("`cp member/snap/db FILE` as a backup",
-               "A job cannot save a file without data and report success.",
+               "A backup job with `cp` fails, instead of saving a file without data.",
                Rule("recovery/copy-database", "copy member/snap/db", "-r not specified")),
     Difference("a start after only `member/snap` was removed",
                "The member gets a new copy from the others, and uses nothing from a suspect disk.",

@@ -280,7 +280,8 @@ class Logins(AtTerminal):
                              f"--cert-file={certs}/a/member.crt", f"--key-file={certs}/a/member.key", f"--trusted-ca-file={certs}/ca.crt")
             server.start().wait_healthy()
             kvctl = f"kvctl --endpoints {url} --cacert certs/ca.crt --cert certs/{{0}}/client.crt --key certs/{{0}}/client.key "
-            self.assertIn("--cert and --key", self.screen(f"kvctl --endpoints {url} --cacert certs/ca.crt get k", (os.EX_UNAVAILABLE, NO_PERMISSION)))
+            without = f"kvctl --endpoints {url} --cacert certs/ca.crt get k"
+            self.assertIn("--cert and --key", self.screen(without, (os.EX_UNAVAILABLE, NO_PERMISSION)))
             for command in ("doctor", "status", "user list", "get k"):
                 self.assertRegex(self.screen(kvctl.format("client") + command, (NO, NO_PERMISSION)), "certificate certs/client/.*--user")
             self.screen("kvctl cert create --client root")

@@ -18,7 +18,7 @@ from image_test import Image, children
 from kube_api import Api
 from kubelet import Kubelet, pod_path
 
-IMAGE = "registry.example/kvd:0.4.0"
+IMAGE = "registry.example/kvd:0.5.0"
 CLAIMS = "/api/v1/namespaces/default/persistentvolumeclaims"
 # `kubectl exec POD -- COMMAND` would need a kubelet.
 KUBECTL = '[[ $1 != exec ]] || exec bash "/run/exec/$2" "${{@:4}}"\nexec {program} "$@"'

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/methods.h"
 #include "libkv/api/call/service_context.h"
 #include "libraft/base/escape.h"
 
@@ -62,7 +63,10 @@ WriteDone AuditLog::record(const rpc::ServerCall& call, const std::optional<Prin
 
 void AuditLog::record_refusal(const rpc::ServerCall& call, const std::optional<Principal>& user,
                               const rpc::Status& status) {
-  write(refused_administration_, beginning(call, user, call.path()), status.message);
+  const Access access = required_access(call.path());
+  const bool keys = scope_ == AuditScope::kKeys && (access == Access::kKeys || access == Access::kLease);
+  if (!keys && access != Access::kAdmin) return;
+  write(keys ? refused_keys_ : refused_administration_, beginning(call, user, call.path()), status.message);
 }
 
 void AuditLog::record_snapshot(const rpc::ServerCall& call, const std::optional<Principal>& user,

@@ -27,7 +27,7 @@ class KV_EXPORT AuditLog {
   /// Returns `done`, or if the operation is to be recorded, a function that also does that.
   [[nodiscard]] WriteDone record(const rpc::ServerCall& call, const std::optional<Principal>& user,
                                  const Operation& operation, WriteDone done);
-  /// Records a call that was refused because the user is not an administrator.
+  /// Records a call that was refused because the user is not an administrator, or has an outdated token.
   void record_refusal(const rpc::ServerCall& call, const std::optional<Principal>& user,
                       const rpc::Status& status);
   /// Records that the download of a snapshot begins, or why it does not.

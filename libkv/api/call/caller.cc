@@ -19,80 +19,83 @@ std::optional<std::string_view> token_of(const rpc::Metadata& metadata) {
   return token;
 }
 
-bool is_outdated(CallContext context, const Caller& caller) {
-  return caller && caller->revision < context.access().auth()->revision();
+bool accepts_outdated(const AuthTable& table, const Caller& caller, Access access, const HasKeys& has_keys) {
+  if (access == Access::kLease) return !table.check_admin(caller) || !has_keys || !has_keys();
+  return access != Access::kKeys;
 }
 
-CallerOrError permitted(CallContext context, const rpc::ServerCall& call, Caller caller) {
-  const Access access = required_access(call.path());
-  if (auto status = access_error(context, caller, access)) {
-    if (access == Access::kAdmin && context.audit() != nullptr)
-      context.audit()->record_refusal(call, caller, *status);
-    return std::unexpected(to_service_error(call, std::move(*status)));
+std::optional<rpc::Status> admission_error(CallContext context, Caller& caller, Access access,
+                                           const HasKeys& has_keys) {
+  if (caller && caller->revision < context.access().auth_revision()) {
+    const auto table = context.access().auth();
+    if (table->enabled() && !accepts_outdated(*table, caller, access, has_keys))
+      return status_of(KvError::kAuthOldRevision);
+    // The token of a deleted user stays outdated, so every later check refuses it.
+    if (table->find_user(caller->user) != nullptr) caller->revision = table->revision();
   }
-  return caller;
+  return access_error(context, caller, access);
+}
+
+CallerOrError admit(CallContext context, const rpc::ServerCall& call, Caller caller, const HasKeys& has_keys) {
+  auto refusal = admission_error(context, caller, required_access(call.path()), has_keys);
+  if (!refusal) return caller;
+  if (context.audit() != nullptr) context.audit()->record_refusal(call, caller, *refusal);
+  return std::unexpected(to_service_error(call, std::move(*refusal)));
 }
 
 }  // namespace
 
-std::optional<CallerOrError> identify_caller(CallContext context, const rpc::ServerCall& call) {
-  if (required_access(call.path()) == Access::kEveryone) return CallerOrError(Caller());
+std::optional<Caller> identify_caller(CallContext context, const rpc::ServerCall& call) {
   if (const auto token = token_of(call.metadata())) {
     Caller caller = context.access().principal_of(*token);
     if (!caller) return std::nullopt;
-    return permitted(context, call, std::move(caller));
+    return std::optional<Caller>(std::in_place, std::move(caller));
   }
   const std::string_view name = call.certificate_name();
-  if (!context.options().certificate_names || name.empty()) return permitted(context, call, std::nullopt);
-  return permitted(context, call,
-                   Principal{.user = std::string(name), .revision = context.access().auth_revision()});
+  if (!context.options().certificate_names || name.empty()) return std::optional<Caller>(std::in_place);
+  return Caller(Principal{.user = std::string(name), .revision = context.access().auth_revision()});
 }
 
-void await_caller(CallContext context, const rpc::CallPtr& call, std::function<void(CallerOrError)> next) {
+std::optional<CallerOrError> admit_caller(CallContext context, const rpc::ServerCall& call,
+                                          const HasKeys& has_keys) {
+  if (required_access(call.path()) == Access::kEveryone) return CallerOrError(Caller());
+  auto caller = identify_caller(context, call);
+  if (!caller) return std::nullopt;
+  return admit(context, call, std::move(*caller), has_keys);
+}
+
+void await_caller(CallContext context, const rpc::CallPtr& call, std::function<void(CallerOrError)> next,
+                  HasKeys has_keys) {
   const std::string_view token = token_of(call->metadata()).value_or("");
   context.access().await_principal(
-      token, call->peer(), [context, call, next = std::move(next)](std::optional<Principal> principal) {
-        call->post_urgent([context, call, next, principal = std::move(principal)] {
-          if (principal) return next(permitted(context, *call, principal));
+      token, call->peer(),
+      [context, call, next = std::move(next), has_keys = std::move(has_keys)](Caller principal) {
+        call->post_urgent([context, call, next, has_keys, principal = std::move(principal)] {
+          if (principal) return next(admit(context, *call, principal, has_keys));
           next(std::unexpected(to_service_error(*call, status_of(ServerError::kUnknownToken))));
         });
       });
 }
 
+HasKeys lease_has_keys(ReadContext context, std::int64_t lease) {
+  return [context, lease] {
+    return context.reads().leases().read(
+        [lease](const LeaseTable& leases) { return leases.first_key_from(lease, {}) != nullptr; });
+  };
+}
+
 std::optional<rpc::Status> access_error(CallContext context, const Caller& caller, Access access) {
-  switch (access) {
-    case Access::kEveryone:
-    case Access::kPerRequest:
-      return std::nullopt;
-    case Access::kUser:
-      return access_error(context, caller_without_keys(context, caller),
-                          [](const AuthTable& table, const Principal& principal) -> std::optional<KvError> {
-                            if (table.find_user(principal.user) != nullptr) return std::nullopt;
-                            return KvError::kUserNotFound;
-                          });
-    case Access::kAdmin:
-      break;
+  if ((access != Access::kUser && access != Access::kAdmin) || !context.access().auth_enabled())
+    return std::nullopt;
+  const auto table = context.access().auth();
+  std::optional<KvError> error;
+  if (access == Access::kAdmin) {
+    error = table->check_admin(caller);
+  } else if (table->enabled() && (!caller || table->find_user(caller->user) == nullptr)) {
+    error = table->check_principal(caller).value_or(KvError::kUserNotFound);
   }
-  if (!context.access().auth_enabled()) return std::nullopt;
-  const auto error = context.access().auth()->check_admin(caller);
   if (!error) return std::nullopt;
   return status_of(*error);
-}
-
-Caller caller_without_keys(CallContext context, Caller caller) {
-  if (!is_outdated(context, caller)) return caller;
-  const auto table = context.access().auth();
-  if (table->find_user(caller->user) != nullptr) caller->revision = table->revision();
-  return caller;
-}
-
-Caller caller_for_lease(ReadContext context, Caller caller, std::int64_t lease) {
-  if (!is_outdated(context, caller)) return caller;
-  const bool is_root = !context.access().auth()->check_admin(caller);
-  const bool has_keys = context.reads().leases().read(
-      [lease](const LeaseTable& leases) { return leases.first_key_from(lease, {}) != nullptr; });
-  if (has_keys && !is_root) return caller;
-  return caller_without_keys(context, std::move(caller));
 }
 
 Caller with_current_auth_revision(CallContext context, Caller caller) {

@@ -22,29 +22,43 @@ using Caller = std::optional<Principal>;
 /// The user who makes a call, or the error to answer the call with.
 using CallerOrError = std::expected<Caller, rpc::Status>;
 
-/// Identifies the caller by the call's token or, without one, by the name in the client's certificate, and
-/// checks the access that the method requires. Returns nothing if this member does not know the token; it may
-/// not have applied the log entry yet that makes the token valid. Use await_caller() then. Requires that
-/// authentication is enabled.
-std::optional<CallerOrError> identify_caller(CallContext context, const rpc::ServerCall& call);
+/// For methods with Access::kLease: returns whether the lease has keys. Empty if the request uses none.
+using HasKeys = std::function<bool()>;
 
-/// Like identify_caller(), but waits until this member can verify the token. Calls `next` on the call's
-/// thread.
-void await_caller(CallContext context, const rpc::CallPtr& call, std::function<void(CallerOrError)> next);
+/// Returns the user whom the call's token names or, without a token, the client's certificate. Checks no
+/// permission. Returns nothing if this member does not know the token; it may not have applied the log entry
+/// yet that makes the token valid.
+std::optional<Caller> identify_caller(CallContext context, const rpc::ServerCall& call);
 
-/// Identifies the caller and calls `next(caller)`, or answers the call with an error. `next` may be called
+/// Identifies the caller, and admits or refuses the call by its row in the table of methods. This is the only
+/// place that accepts an outdated token; the caller then has the current auth revision. Returns nothing if
+/// this member does not know the token; use await_caller() then. Requires that authentication is enabled.
+std::optional<CallerOrError> admit_caller(CallContext context, const rpc::ServerCall& call,
+                                          const HasKeys& has_keys = {});
+
+/// Like admit_caller(), but waits until this member can verify the token. Calls `next` on the call's thread.
+void await_caller(CallContext context, const rpc::CallPtr& call, std::function<void(CallerOrError)> next,
+                  HasKeys has_keys = {});
+
+/// Admits the caller and calls `next(caller)`, or answers the call with an error. `next` may be called
 /// later, on the call's thread. While authentication is disabled, this costs one atomic load.
+///
+/// This member may not have applied the last change of users yet. So a read calls this once it is
+/// linearizable, and a write carries the caller as it is, for the state machine to check again.
 template <class Next>
-void with_caller(CallContext context, const rpc::CallPtr& call, Next next) {
+void with_caller(CallContext context, const rpc::CallPtr& call, Next next, const HasKeys& has_keys = {}) {
   if (!context.access().auth_enabled()) return next(Caller());
   auto go_on = [call, next = std::move(next)](CallerOrError known) mutable {
     if (!known) return call->finish(std::move(known.error()));
     next(std::move(*known));
   };
-  auto known = identify_caller(context, *call);
-  if (!known) return await_caller(context, call, std::move(go_on));
+  auto known = admit_caller(context, *call, has_keys);
+  if (!known) return await_caller(context, call, std::move(go_on), has_keys);
   go_on(std::move(*known));
 }
+
+/// Returns whether this member knows a key of the lease.
+HasKeys lease_has_keys(ReadContext context, std::int64_t lease);
 
 /// Returns the error for the caller if `check(table, principal)` denies the request, or nothing if it is
 /// permitted. Uses the newest table of users and roles that this member has applied.
@@ -59,29 +73,21 @@ std::optional<rpc::Status> access_error(CallContext context, const Caller& calle
   return status_of(*error);
 }
 
-/// The same for a method's access rule. kPerRequest and kEveryone are always permitted here.
+/// The same for kUser or kAdmin. All other kinds of access are permitted here.
 std::optional<rpc::Status> access_error(CallContext context, const Caller& caller, Access access);
-
-/// Returns the caller of a request that needs no permission for keys. As in etcd, a JWT from before a change
-/// of users or roles is still valid for it, provided that its user exists.
-Caller caller_without_keys(CallContext context, Caller caller);
-
-/// The same if the user is root, or if this member knows no key of the lease. Otherwise returns `caller`.
-Caller caller_for_lease(ReadContext context, Caller caller, std::int64_t lease);
 
 /// Returns the error if `check` (libkv/machine/apply/authorize.h) denies the caller the use of the lease.
 template <class Check>
 std::optional<rpc::Status> lease_access_error(ReadContext context, const Caller& caller, std::int64_t lease,
                                               const Check& check) {
-  const auto check_lease = [&](const AuthTable& table, const Principal& principal) {
+  return access_error(context, caller, [&](const AuthTable& table, const Principal& principal) {
     return context.reads().leases().read(
         [&](const LeaseTable& leases) { return check(table, principal, lease, leases); });
-  };
-  return access_error(context, caller_for_lease(context, caller, lease), check_lease);
+  });
 }
 
-/// Returns the same user with the current auth revision. Needed by calls that last long: users and roles may
-/// have changed since the caller was identified.
+/// Returns the same user with the current auth revision. Only for the later steps of a long call, which must
+/// not fail because other users have changed since its first step.
 Caller with_current_auth_revision(CallContext context, Caller caller);
 
 /// Write options for requests that members also make for themselves, such as compactions. They mark the

@@ -167,23 +167,23 @@ constexpr auto make_table() {
   using enum LearnerPolicy;
   using enum Steps;
   return std::to_array<Method>({
-      unary(etcdserverpb::KV::Range, kPerRequest, "/kv/range", kServeSerializable),
-      unary(etcdserverpb::KV::Put, kPerRequest, "/kv/put"),
-      unary(etcdserverpb::KV::DeleteRange, kPerRequest, "/kv/deleterange"),
-      unary(etcdserverpb::KV::Txn, kPerRequest, "/kv/txn"),
+      unary(etcdserverpb::KV::Range, kKeys, "/kv/range", kServeSerializable),
+      unary(etcdserverpb::KV::Put, kKeys, "/kv/put"),
+      unary(etcdserverpb::KV::DeleteRange, kKeys, "/kv/deleterange"),
+      unary(etcdserverpb::KV::Txn, kKeys, "/kv/txn"),
       unary(etcdserverpb::KV::Compact, kAdmin, "/kv/compaction"),
-      server_stream(etcdserverpb::KV::RangeStream, kPerRequest),
+      server_stream(etcdserverpb::KV::RangeStream, kKeys),
 
-      unary(etcdserverpb::Lease::LeaseGrant, kPerRequest, "/lease/grant"),
-      unary(etcdserverpb::Lease::LeaseRevoke, kPerRequest, "/lease/revoke"),
-      unary(etcdserverpb::Lease::LeaseTimeToLive, kPerRequest, "/lease/timetolive"),
-      unary(etcdserverpb::Lease::LeaseLeases, kPerRequest, "/lease/leases"),
-      stream<open_keep_alive>(etcdserverpb::Lease::LeaseKeepAlive, kPerRequest, "/lease/keepalive"),
+      unary(etcdserverpb::Lease::LeaseGrant, kLease, "/lease/grant"),
+      unary(etcdserverpb::Lease::LeaseRevoke, kLease, "/lease/revoke"),
+      unary(etcdserverpb::Lease::LeaseTimeToLive, kLease, "/lease/timetolive"),
+      unary(etcdserverpb::Lease::LeaseLeases, kLease, "/lease/leases"),
+      stream<open_keep_alive>(etcdserverpb::Lease::LeaseKeepAlive, kLease, "/lease/keepalive"),
 
       unary(kvd::Sessions::Open, kUser),
       unary(kvd::History::RevisionAt, kUser),
       unary(kvd::Load::Recent, kAdmin, {}, kServe),
-      stream<open_watch>(etcdserverpb::Watch::Watch, kPerRequest, "/watch"),
+      stream<open_watch>(etcdserverpb::Watch::Watch, kKeys, "/watch"),
 
       // Only administrators may change users and roles. The state machine checks that when it applies the
       // command, because only then the caller's current roles are certain. Users may read their own entry and
@@ -206,13 +206,13 @@ constexpr auto make_table() {
       unary(etcdserverpb::Auth::RoleGrantPermission, kPerRequest, "/auth/role/grant"),
       unary(etcdserverpb::Auth::RoleRevokePermission, kPerRequest, "/auth/role/revoke"),
 
-      server_stream(v3lockpb::Lock::Lock, kPerRequest, "/lock/lock"),
-      unary(v3lockpb::Lock::Unlock, kPerRequest, "/lock/unlock"),
-      server_stream(v3electionpb::Election::Campaign, kPerRequest, "/election/campaign"),
-      unary(v3electionpb::Election::Proclaim, kPerRequest, "/election/proclaim"),
-      unary(v3electionpb::Election::Resign, kPerRequest, "/election/resign"),
-      unary(v3electionpb::Election::Leader, kPerRequest, "/election/leader"),
-      server_stream<kDecodeAndCheck>(v3electionpb::Election::Observe, kPerRequest, "/election/observe"),
+      server_stream(v3lockpb::Lock::Lock, kKeys, "/lock/lock"),
+      unary(v3lockpb::Lock::Unlock, kKeys, "/lock/unlock"),
+      server_stream(v3electionpb::Election::Campaign, kKeys, "/election/campaign"),
+      unary(v3electionpb::Election::Proclaim, kKeys, "/election/proclaim"),
+      unary(v3electionpb::Election::Resign, kKeys, "/election/resign"),
+      unary(v3electionpb::Election::Leader, kKeys, "/election/leader"),
+      server_stream<kDecodeAndCheck>(v3electionpb::Election::Observe, kKeys, "/election/observe"),
 
       unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberAdd, kAdmin, "/cluster/member/add"),
       unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberRemove, kAdmin, "/cluster/member/remove"),

@@ -16,11 +16,15 @@ namespace kv::api {
 struct Context;
 struct SharedState;
 
-/// Which callers may use a method while authentication is enabled (ETCD_API.md#permissions).
+/// Which callers may use a method while authentication is enabled (ETCD_API.md#permissions). It also decides
+/// whether the method accepts an outdated token, which is a JWT from before the last change of users or roles.
+/// As in etcd, only calls that need a permission for keys refuse one.
 enum class Access : std::uint8_t {
   kEveryone,    ///< everyone, also without a token
-  kPerRequest,  ///< depends on the request's keys: checked by the service, or by the state machine when it
-                ///< applies the command
+  kKeys,        ///< users with a current token. The service checks their permissions for the keys, or the state
+                ///< machine does when it applies the command
+  kLease,       ///< the same, but an outdated token is enough for root, and for a lease without keys
+  kPerRequest,  ///< the service or the state machine checks the user's roles
   kUser,        ///< every authenticated user
   kAdmin,       ///< users with the role root
 };

@@ -74,7 +74,7 @@ std::optional<ReadView> permitted_view(ReadContext context, const rpc::CallPtr& 
   if (context.state().has_diverged()) return refused(status_of(ServerError::kCorrupt));
   ReadView view = context.reads().local_view();
   if (context.access().auth_enabled()) {
-    const auto known = identify_caller(context, *call);
+    const auto known = admit_caller(context, *call);
     if (!known) return refused(status_of(ServerError::kUnknownToken));
     if (!*known) return refused(known->error());
     if (auto status = read_error(context, **known, op)) return refused(std::move(*status));

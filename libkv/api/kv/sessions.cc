@@ -82,7 +82,7 @@ void serve(WriteContext context, const rpc::CallPtr& call, const kvd::OpenSessio
 }
 
 void write(WriteContext context, const rpc::CallPtr& call, Operation operation, WriteDone done,
-           std::function<Caller(Caller)> adapt) {
+           const HasKeys& has_keys) {
   WriteOptions options{.is_abandoned = [call] { return call->cancelled(); }, .accepts_unread = true};
   if (!call->metadata().empty()) {
     auto session = session_of(call->metadata(), context.state().origin().cluster_id);
@@ -91,14 +91,13 @@ void write(WriteContext context, const rpc::CallPtr& call, Operation operation, 
   }
   with_caller(context, call,
               [context, call, operation = std::move(operation), done = std::move(done),
-               options = std::move(options), adapt = std::move(adapt)](Caller caller) mutable {
-                if (adapt) caller = adapt(std::move(caller));
+               options = std::move(options)](Caller caller) mutable {
                 // Members also propose compactions themselves.
                 options.principal = std::holds_alternative<CompactOp>(operation)
                                         ? client_write_options(context, std::move(caller)).principal
                                         : std::move(caller);
                 write_for(context, *call, std::move(operation), std::move(done), options);
-              });
+              }, has_keys);
 }
 
 }  // namespace kv::api

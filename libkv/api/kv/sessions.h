@@ -10,7 +10,6 @@
 #pragma once
 
 #include <expected>
-#include <functional>
 #include <optional>
 #include <string>
 
@@ -29,8 +28,8 @@ std::expected<std::optional<SessionTag>, rpc::Status> session_of(const rpc::Meta
                                                                  std::uint64_t cluster);
 
 /// Proposes a client's write with the session that the call names and with the caller's permissions. The
-/// outcome may have Outcome::unread. `adapt`, if given, turns the caller into the principal of the command.
+/// outcome may have Outcome::unread. For `has_keys`, see with_caller().
 void write(WriteContext context, const rpc::CallPtr& call, Operation operation, WriteDone done,
-           std::function<Caller(Caller)> adapt = {});
+           const HasKeys& has_keys = {});
 
 }  // namespace kv::api

@@ -45,9 +45,10 @@ class KeepAlives final : public rpc::StreamHandler, public std::enable_shared_fr
     ++*all_waiting_;
     call_->pause_requests(is_full());
     const std::uint64_t number = first_ + waiting_.size() - 1;
-    with_caller(context_, call_, [self = shared_from_this(), lease, number](const Caller& caller) {
+    const auto renew = [self = shared_from_this(), lease, number](const Caller& caller) {
       self->keep_alive(lease, number, caller);
-    });
+    };
+    with_caller(context_, call_, renew, lease_has_keys(context_, lease));
   }
 
   void on_half_close() override {

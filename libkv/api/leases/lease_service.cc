@@ -2,7 +2,6 @@
 #include <openssl/rand.h>
 
 #include <algorithm>
-#include <functional>
 #include <limits>
 #include <utility>
 
@@ -24,19 +23,18 @@ using rpc::CallPtr;
 constexpr std::int64_t kLeaseTtlMax = 9000000000;
 
 void propose_lease(LeaseContext context, const CallPtr& call, Operation operation,
-                   std::function<Caller(Caller)> adapt) {
+                   const HasKeys& has_keys = {}) {
   const auto answer = [context, call](const Outcome& outcome) {
     call->reply(encode({context.state().origin(), outcome.revision}, *outcome.result));
   };
-  write(context, call, std::move(operation), on_success(call, answer), std::move(adapt));
+  write(context, call, std::move(operation), on_success(call, answer), has_keys);
 }
 
 /// Adds the lease's keys to the response. They are read linearizably from this member's state.
-void reply_with_keys(LeaseContext context, const CallPtr& call, const Caller& caller,
-                     etcdserverpb::LeaseTimeToLiveResponse response) {
-  context.reads().read([context, call, caller, response = std::move(response)](const auto& view) {
+void reply_with_keys(LeaseContext context, const CallPtr& call, etcdserverpb::LeaseTimeToLiveResponse response) {
+  context.reads().read([context, call, response = std::move(response)](const auto& view) {
     if (!view) return refuse(call, status_of(view.error()));
-    auto answer = [context, call, caller, response = response]() mutable {
+    const auto list_keys = [context, call, response = response](const Caller& caller) mutable {
       if (auto status = lease_access_error(context, caller, response.id(), may_list_lease)) {
         return refuse(call, std::move(*status));
       }
@@ -44,6 +42,9 @@ void reply_with_keys(LeaseContext context, const CallPtr& call, const Caller& ca
           [&](const LeaseTable& table) { return table.keys_of(response.id()); });
       for (const std::string& key : keys) response.add_keys(key);
       reply(call, response);
+    };
+    const auto answer = [context, call, list_keys, lease = response.id()] {
+      with_caller(context, call, list_keys, lease_has_keys(context, lease));
     };
     std::size_t bytes = 0;
     const bool is_small = context.reads().leases().read([&](const LeaseTable& table) {
@@ -71,15 +72,11 @@ void serve(LeaseContext context, const CallPtr& call, etcdserverpb::LeaseGrantRe
   LeaseGrantOp op{.lease = request.id(),
                   .ttl = std::max(request.ttl(), context.lease_times().lease_ttl_min())};
   if (op.lease == 0) op.lease = new_lease_id();
-  propose_lease(context, call, op,
-                [context](Caller caller) { return caller_without_keys(context, std::move(caller)); });
+  propose_lease(context, call, op);
 }
 
 void serve(LeaseContext context, const CallPtr& call, etcdserverpb::LeaseRevokeRequest& request) {
-  const std::int64_t lease = request.id();
-  propose_lease(context, call, LeaseRevokeOp{lease}, [context, lease](Caller caller) {
-    return caller_for_lease(context, std::move(caller), lease);
-  });
+  propose_lease(context, call, LeaseRevokeOp{request.id()}, lease_has_keys(context, request.id()));
 }
 
 void serve(LeaseContext context, const CallPtr& call, const etcdserverpb::LeaseTimeToLiveRequest& request,
@@ -87,7 +84,7 @@ void serve(LeaseContext context, const CallPtr& call, const etcdserverpb::LeaseT
   if (auto status = access_error(context, caller, Access::kUser)) return refuse(call, std::move(*status));
   const std::int64_t id = request.id();
   context.lease_times().time_to_live(id,
-                                     [context, call, caller, id, keys = request.keys()](const auto& answer) {
+                                     [context, call, id, keys = request.keys()](const auto& answer) {
                                        if (!answer) return refuse(call, status_of(answer.error()));
                                        auto response = response_at<etcdserverpb::LeaseTimeToLiveResponse>(
                                            context, context.reads().local_view().revision());
@@ -95,7 +92,7 @@ void serve(LeaseContext context, const CallPtr& call, const etcdserverpb::LeaseT
                                        response.set_ttl(answer->ttl);
                                        response.set_grantedttl(answer->granted);
                                        if (keys && answer->ttl >= 0)
-                                         return reply_with_keys(context, call, caller, std::move(response));
+                                         return reply_with_keys(context, call, std::move(response));
                                        reply(call, response);
                                      });
 }
@@ -114,9 +111,13 @@ void serve(LeaseContext context, const CallPtr& call, etcdserverpb::LeaseLeasesR
     }
     reply(call, response);
   };
-  if (context.reads().leases().read([](const LeaseTable& table) { return table.size(); }) <= kSmallRead.keys)
-    return with_caller(context, call, answer);
-  call->post([context, call, answer] { with_caller(context, call, answer); });
+  const auto has_keys = [context] {
+    return std::ranges::any_of(context.lease_times().lease_ids(),
+                               [&](std::int64_t id) { return lease_has_keys(context, id)(); });
+  };
+  const auto admit = [context, call, answer, has_keys] { with_caller(context, call, answer, has_keys); };
+  const auto count = context.reads().leases().read([](const LeaseTable& table) { return table.size(); });
+  count <= kSmallRead.keys ? admit() : call->post(admit);
 }
 
 }  // namespace kv::api

@@ -83,12 +83,7 @@ class ElectionObserver final : public std::enable_shared_from_this<ElectionObser
   ElectionObserver(RecipeContext context, rpc::CallPtr call, std::string name)
       : context_(context), call_(std::move(call)), name_(std::move(name)) {}
 
-  void start() {
-    with_caller(context_, call_, [self = shared_from_this()](Caller caller) {
-      self->caller_ = std::move(caller);
-      self->read_leader();
-    });
-  }
+  void start() { read_leader(); }
   void on_done() {
     stream_.reset();
     leader_watch_.reset();
@@ -100,7 +95,16 @@ class ElectionObserver final : public std::enable_shared_from_this<ElectionObser
     stream_.reset();
     context_.reads().read([self = shared_from_this()](const auto& view) {
       if (!view) return refuse(self->call_, recipe_error(status_of(view.error().error)));
-      self->call_->post_urgent([self, view = *view] { self->on_leader_read(view); });
+      self->call_->post_urgent([self, view = *view] { self->admit_once(view); });
+    });
+  }
+
+  /// Like a watch, the call outlives the token with which it began.
+  void admit_once(const ReadView& view) {
+    if (std::exchange(is_admitted_, true)) return on_leader_read(view);
+    with_caller(context_, call_, [self = shared_from_this(), view](Caller caller) {
+      self->caller_ = std::move(caller);
+      self->on_leader_read(view);
     });
   }
 
@@ -152,6 +156,7 @@ class ElectionObserver final : public std::enable_shared_from_this<ElectionObser
   LeaderWatch leader_watch_ = end_without_leader(context_, call_);
   const std::string name_;
   Caller caller_;
+  bool is_admitted_ = false;
 
   std::unique_ptr<WatchStream> stream_;
   bool has_leader_ = false;         // there is a leader, whose key is watched
@@ -188,12 +193,13 @@ void serve(RecipeContext context, const CallPtr& call, const v3electionpb::Resig
       context, call, caller, leader, Op{DeleteRangeOp{.key = leader.key(), .range_end = {}}}, std::nullopt);
 }
 
-void serve(RecipeContext context, const CallPtr& call, const v3electionpb::LeaderRequest& request,
-           const Caller& caller) {
-  context.reads().read([context, call, caller, name = request.name()](const auto& view) {
+void serve(RecipeContext context, const CallPtr& call, v3electionpb::LeaderRequest& request) {
+  const auto answer = [context, call, name = request.name()](const Caller& caller) {
+    answer_leader(context, call, caller, name, call->congested());
+  };
+  context.reads().read([context, call, answer](const auto& view) {
     if (!view) return refuse(call, recipe_error(status_of(view.error().error)));
-    call->post_urgent(
-        [context, call, caller, name] { answer_leader(context, call, caller, name, call->congested()); });
+    call->post_urgent([context, call, answer] { with_caller(context, call, answer); });
   });
 }
 

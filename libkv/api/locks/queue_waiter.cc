@@ -108,7 +108,7 @@ class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
     txn.success.push_back({range_of_oldest(request_.name)});
     txn.failure.push_back({RangeOp{.key = key, .range_end = {}}});
     txn.failure.push_back({range_of_oldest(request_.name)});
-    write(std::move(txn), [self = shared_from_this()](const Outcome& outcome) {
+    recipe_write(context_, call_, caller_, std::move(txn), [self = shared_from_this()](const Outcome& outcome) {
       self->on_joined(std::get<TxnResult>(*outcome.result), outcome.revision);
     });
   }
@@ -134,10 +134,11 @@ class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
   void update_value(bool first) {
     TxnOp txn = if_created_at(entry_.key, entry_.revision,
                               {PutOp{.key = entry_.key, .value = *request_.value, .lease = entry_.lease}});
-    write(std::move(txn), [self = shared_from_this(), first](const Outcome& outcome) {
+    const auto next = [self = shared_from_this(), first](const Outcome& outcome) {
       if (!std::get<TxnResult>(*outcome.result).succeeded) return self->fail(session_expired());
       self->call_->post_urgent([self, first] { self->wait_unless_first(first); });
-    });
+    };
+    recipe_write(context_, call_, with_current_auth_revision(context_, caller_), std::move(txn), next);
   }
 
   void wait_unless_first(bool first) {
@@ -204,12 +205,6 @@ class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
     TxnOp txn = if_created_at(entry.key, entry.revision, {DeleteRangeOp{.key = entry.key, .range_end = {}}});
     write_for(context_, *call_, std::move(txn), [](const auto&) {},
               {.principal = with_current_auth_revision(context_, caller_)});
-  }
-
-  /// The caller may have waited for a long time, so the write uses the current auth revision.
-  void write(TxnOp txn, std::function<void(const Outcome&)> next) {
-    recipe_write(context_, call_, with_current_auth_revision(context_, caller_), std::move(txn),
-                 std::move(next));
   }
 
   const RecipeContext context_;

@@ -60,7 +60,7 @@ class SnapshotSender : private SnapshotCall {
     auto status = opened ? rpc::Status{} : status_of_failed_read(opened.error());
     // The state may be newer than the one with which the token was checked.
     if (context.access().auth_enabled()) {
-      const auto known = identify_caller(context, *call);
+      const auto known = admit_caller(context, *call);
       if (!known || !*known) status = known ? known->error() : status_of(ServerError::kUnknownToken);
     }
     if (context.audit() != nullptr) context.audit()->record_snapshot(*call, caller, status);
@@ -75,7 +75,7 @@ class SnapshotSender : private SnapshotCall {
 
   void send_next() {
     // The user may have lost the permission.
-    if (auto refusal = access_error(context, with_current_auth_revision(context, caller), Access::kAdmin))
+    if (auto refusal = access_error(context, caller, Access::kAdmin))
       return finish(std::move(*refusal));
     auto bytes = etcd_ ? etcd_->read(kBlobBytes) : read_padded();
     if (!bytes) return finish(status_of_failed_read(bytes.error()));

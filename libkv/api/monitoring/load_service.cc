@@ -17,7 +17,7 @@ void track_request(CallContext context, rpc::ServerCall& call, std::size_t bytes
     if (!context.requests()->wants(end.took, bytes + end.response_bytes)) return;
     const auto caller = context.access().auth_enabled() ? identify_caller(context, ended) : std::nullopt;
     context.requests()->add({.client = std::string(ended.peer()),
-                             .user = caller && *caller && **caller ? (**caller)->user : "",
+                             .user = caller && *caller ? (*caller)->user : "",
                              .method = ended.path().substr(ended.path().rfind('/') + 1),
                              .key = std::string_view(keys).substr(0, split),
                              .range_end = std::string_view(keys).substr(split),

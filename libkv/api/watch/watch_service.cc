@@ -290,7 +290,7 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
     if (watch.start_revision < 0)
       return passed(stream_->refuse(reason_of(WatchCreated{.refused = WatchRefusal::kBadRevision})));
     if (!context_.access().auth_enabled()) return passed(stream_->create(std::move(watch)));
-    if (const auto known = identify_caller(context_, *call_)) return create_as(*known, std::move(watch));
+    if (const auto known = admit_caller(context_, *call_)) return create_as(*known, std::move(watch));
     call_->pause_requests(true);
     await_caller(context_, call_,
                  [self = shared_from_this(), watch = std::move(watch)](const CallerOrError& caller) {

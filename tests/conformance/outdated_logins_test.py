@@ -137,7 +137,7 @@ class OutdatedLogins(unittest.TestCase):
                 refusal, of_etcd = refusals[row.title, row.needs], theirs[login].get((row.title, row.needs))
                 if bool(refusal) != (row.needs is not None and expected(row, *login[:2])):
                     wrong.append(f"{login} {row.title} {row.needs}: {refusal}")
-                if of_etcd and not refusal:
+                if of_etcd and not refusal and row.needs is not None:  # AuthStatus needs no login
                     laxer.append(f"{login} {row.title} {row.needs}: etcd says {of_etcd}")
         self.assertEqual(wrong, [], "\n".join(wrong))
         self.assertEqual(laxer, [], "\n".join(laxer))
@@ -185,7 +185,9 @@ class OutdatedLogins(unittest.TestCase):
             site.prepare(site.follower)
             network.incoming[lagging].delay = 1
             site.auth("UserChangePassword", name="readwriter", password="new")
-            chosen = [row for row in rows() if uses_keys(row) and row.allowed("readwriter") and row.kind != "watch"]
+            # As in etcd, a watch and a transaction without operations use the local state, like a serializable read.
+            chosen = [row for row in rows() if uses_keys(row) and row.allowed("readwriter") and row.kind != "watch"
+                      and row.title not in ("Txn: nothing", "Txn: a compare")]
             with ThreadPoolExecutor(len(chosen)) as pool:
                 answers = [pool.submit(Caller(site.follower.channel, token), row, "readwriter") for row in chosen]
             self.assertEqual([row.title for row, one in zip(chosen, answers, strict=True) if one.result()[1] not in REFUSALS], [], flag)

@@ -36,7 +36,8 @@ std::optional<rpc::Status> admission_error(CallContext context, Caller& caller, 
   return access_error(context, caller, access);
 }
 
-CallerOrError admit(CallContext context, const rpc::ServerCall& call, Caller caller, const HasKeys& has_keys) {
+CallerOrError admit(CallContext context, const rpc::ServerCall& call, Caller caller,
+                    const HasKeys& has_keys) {
   auto refusal = admission_error(context, caller, required_access(call.path()), has_keys);
   if (!refusal) return caller;
   if (context.audit() != nullptr) context.audit()->record_refusal(call, caller, *refusal);

@@ -17,13 +17,13 @@ struct Context;
 struct SharedState;
 
 /// Which callers may use a method while authentication is enabled (ETCD_API.md#permissions). It also decides
-/// whether the method accepts an outdated token, which is a JWT from before the last change of users or roles.
-/// As in etcd, only calls that need a permission for keys refuse one.
+/// whether the method accepts an outdated token, which is a JWT from before the last change of users or
+/// roles. As in etcd, only calls that need a permission for keys refuse one.
 enum class Access : std::uint8_t {
-  kEveryone,    ///< everyone, also without a token
-  kKeys,        ///< users with a current token. The service checks their permissions for the keys, or the state
-                ///< machine does when it applies the command
-  kLease,       ///< the same, but an outdated token is enough for root, and for a lease without keys
+  kEveryone,  ///< everyone, also without a token
+  kKeys,      ///< users with a current token. The service checks their permissions for the keys, or the state
+              ///< machine does when it applies the command
+  kLease,     ///< the same, but an outdated token is enough for root, and for a lease without keys
   kPerRequest,  ///< the service or the state machine checks the user's roles
   kUser,        ///< every authenticated user
   kAdmin,       ///< users with the role root

@@ -89,15 +89,17 @@ void write(WriteContext context, const rpc::CallPtr& call, Operation operation, 
     if (!session) return refuse(call, std::move(session.error()));
     options.session = *session;
   }
-  with_caller(context, call,
-              [context, call, operation = std::move(operation), done = std::move(done),
-               options = std::move(options)](Caller caller) mutable {
-                // Members also propose compactions themselves.
-                options.principal = std::holds_alternative<CompactOp>(operation)
-                                        ? client_write_options(context, std::move(caller)).principal
-                                        : std::move(caller);
-                write_for(context, *call, std::move(operation), std::move(done), options);
-              }, has_keys);
+  with_caller(
+      context, call,
+      [context, call, operation = std::move(operation), done = std::move(done),
+       options = std::move(options)](Caller caller) mutable {
+        // Members also propose compactions themselves.
+        options.principal = std::holds_alternative<CompactOp>(operation)
+                                ? client_write_options(context, std::move(caller)).principal
+                                : std::move(caller);
+        write_for(context, *call, std::move(operation), std::move(done), options);
+      },
+      has_keys);
 }
 
 }  // namespace kv::api

@@ -31,7 +31,8 @@ void propose_lease(LeaseContext context, const CallPtr& call, Operation operatio
 }
 
 /// Adds the lease's keys to the response. They are read linearizably from this member's state.
-void reply_with_keys(LeaseContext context, const CallPtr& call, etcdserverpb::LeaseTimeToLiveResponse response) {
+void reply_with_keys(LeaseContext context, const CallPtr& call,
+                     etcdserverpb::LeaseTimeToLiveResponse response) {
   context.reads().read([context, call, response = std::move(response)](const auto& view) {
     if (!view) return refuse(call, status_of(view.error()));
     const auto list_keys = [context, call, response = response](const Caller& caller) mutable {
@@ -83,18 +84,16 @@ void serve(LeaseContext context, const CallPtr& call, const etcdserverpb::LeaseT
            const Caller& caller) {
   if (auto status = access_error(context, caller, Access::kUser)) return refuse(call, std::move(*status));
   const std::int64_t id = request.id();
-  context.lease_times().time_to_live(id,
-                                     [context, call, id, keys = request.keys()](const auto& answer) {
-                                       if (!answer) return refuse(call, status_of(answer.error()));
-                                       auto response = response_at<etcdserverpb::LeaseTimeToLiveResponse>(
-                                           context, context.reads().local_view().revision());
-                                       response.set_id(id);
-                                       response.set_ttl(answer->ttl);
-                                       response.set_grantedttl(answer->granted);
-                                       if (keys && answer->ttl >= 0)
-                                         return reply_with_keys(context, call, std::move(response));
-                                       reply(call, response);
-                                     });
+  context.lease_times().time_to_live(id, [context, call, id, keys = request.keys()](const auto& answer) {
+    if (!answer) return refuse(call, status_of(answer.error()));
+    auto response =
+        response_at<etcdserverpb::LeaseTimeToLiveResponse>(context, context.reads().local_view().revision());
+    response.set_id(id);
+    response.set_ttl(answer->ttl);
+    response.set_grantedttl(answer->granted);
+    if (keys && answer->ttl >= 0) return reply_with_keys(context, call, std::move(response));
+    reply(call, response);
+  });
 }
 
 void serve(LeaseContext context, const CallPtr& call, etcdserverpb::LeaseLeasesRequest&) {

@@ -108,9 +108,10 @@ class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
     txn.success.push_back({range_of_oldest(request_.name)});
     txn.failure.push_back({RangeOp{.key = key, .range_end = {}}});
     txn.failure.push_back({range_of_oldest(request_.name)});
-    recipe_write(context_, call_, caller_, std::move(txn), [self = shared_from_this()](const Outcome& outcome) {
-      self->on_joined(std::get<TxnResult>(*outcome.result), outcome.revision);
-    });
+    recipe_write(context_, call_, caller_, std::move(txn),
+                 [self = shared_from_this()](const Outcome& outcome) {
+                   self->on_joined(std::get<TxnResult>(*outcome.result), outcome.revision);
+                 });
   }
 
   void on_joined(const TxnResult& result, std::int64_t revision) {

@@ -29,8 +29,8 @@ RangeOp range_of_oldest(const std::string& name);
 /// A transaction that executes `step` if `key` has the create revision `revision`.
 TxnOp if_created_at(const std::string& key, std::int64_t revision, Op step);
 
-/// Returns the error if `caller` may not read the queue of `name` now. The call must have been admitted after a
-/// linearizable read.
+/// Returns the error if `caller` may not read the queue of `name` now. The call must have been admitted after
+/// a linearizable read.
 std::optional<rpc::Status> queue_access_error(RecipeContext context, const Caller& caller,
                                               const std::string& name);
 

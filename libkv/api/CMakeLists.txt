@@ -1,4 +1,4 @@
-kvd_module(kv_api
+kvd_module(kv_api HEADERS api
   SOURCES
     audit_log.cc http_pages.cc metrics.cc
     auth/auth_service.cc auth/http_access.cc

@@ -1,3 +1,3 @@
-kvd_module(kv_json
+kvd_module(kv_json HEADERS api
   SOURCES message.cc writer.cc
   LINKS raft_base kv_proto)

@@ -1,6 +1,6 @@
 find_package(ZLIB REQUIRED GLOBAL)
 
-kvd_module(kv_rpc
+kvd_module(kv_rpc HEADERS asio
   SOURCES
     metadata.cc rate_limiter.cc server.cc status.cc
     client/channel.cc client/client_connection.cc client/client_socket.cc

@@ -19,20 +19,47 @@ endfunction()
 set(KVD_HEADERS
   <algorithm> <array> <atomic> <charconv> <chrono> <condition_variable> <deque> <expected> <filesystem> <fstream>
   <functional> <future> <map> <memory> <mutex> <optional> <set> <span> <sstream> <string> <string_view> <thread>
-  <unordered_map> <utility> <variant> <vector>
+  <unordered_map> <utility> <variant> <vector>)
+set(KVD_HEADERS_asio
   <boost/asio/buffer.hpp> <boost/asio/connect.hpp> <boost/asio/error.hpp> <boost/asio/io_context.hpp>
-  <boost/asio/ip/tcp.hpp> <boost/asio/post.hpp> <boost/asio/steady_timer.hpp>
-  <boost/asio/write.hpp>)
+  <boost/asio/ip/tcp.hpp> <boost/asio/post.hpp> <boost/asio/steady_timer.hpp> <boost/asio/write.hpp>)
+set(KVD_HEADERS_api <libkv/api/proto/rpc.pb.h>)
 kvd_precompiled(kvd_headers ${KVD_HEADERS})
 
-# kvd_module(NAME SOURCES ... LINKS ... [NO_UNITY_BUILD ...]): a module, which is built as a static library. It may include
-# headers of the modules that it links; tests/tidy checks this.
+# kvd_compile(TARGET [COLD] [HEADERS asio|api]): lets a target reuse the precompiled standard headers, and those of Asio or of
+# the API's messages. COLD is for code that runs once for a start or a command, and not for each request, key or entry. A release
+# build compiles it with -O1, in two thirds of the time.
+function(kvd_compile target)
+  cmake_parse_arguments(CODE "COLD" "HEADERS" "" ${ARGN})
+  set(parts kvd_headers ${CODE_HEADERS})
+  set(options)
+  if(CODE_COLD AND CMAKE_BUILD_TYPE STREQUAL "Release")
+    list(APPEND parts cold)
+    set(options -O1)
+    set_target_properties(${target} PROPERTIES KVD_COLD ON)
+  endif()
+  list(JOIN parts _ headers)
+  if(NOT TARGET ${headers})
+    kvd_precompiled(${headers} ${KVD_HEADERS} ${KVD_HEADERS_${CODE_HEADERS}})
+    target_compile_options(${headers} PRIVATE ${options})
+    if(CODE_HEADERS STREQUAL "api")
+      target_link_libraries(${headers} PRIVATE kvd_proto_headers)
+    elseif(CODE_HEADERS STREQUAL "asio")
+      target_link_libraries(${headers} PRIVATE Boost::headers)
+    endif()
+  endif()
+  target_compile_options(${target} PRIVATE ${options})
+  target_precompile_headers(${target} REUSE_FROM ${headers})
+endfunction()
+
+# kvd_module(NAME [COLD] [HEADERS ...] SOURCES ... LINKS ... [NO_UNITY_BUILD ...]): a module, which is built as a static library.
+# It may include headers of the modules that it links; tests/tidy checks this.
 function(kvd_module name)
   cmake_parse_arguments(MODULE "" "" "SOURCES;LINKS;NO_UNITY_BUILD" ${ARGN})
   kvd_exclude_from_unity_build(${MODULE_NO_UNITY_BUILD})
   add_library(${name} STATIC ${MODULE_SOURCES})
   target_link_libraries(${name} PUBLIC kvd_flags ${MODULE_LINKS} PRIVATE kvd_warnings)
-  target_precompile_headers(${name} REUSE_FROM kvd_headers)
+  kvd_compile(${name} ${MODULE_UNPARSED_ARGUMENTS})
 endfunction()
 
 # kvd_resolve_links(MODULES OBJECTS EXTERNAL LINK...): resolves a list of links and everything that these link to. Returns the
@@ -106,6 +133,14 @@ function(kvd_shared_library)
   list(POP_FRONT LIBRARY_CLIENT_PART part)
   list(FILTER modules INCLUDE REGEX "^${name}_")
   list(REMOVE_ITEM modules ${LIBRARY_CLIENT_PART})
+  # Of an inline function that several modules have, the linker keeps the first copy, which should be the fully optimised one.
+  foreach(module ${modules})
+    get_target_property(is_cold ${module} KVD_COLD)
+    if(is_cold)
+      list(REMOVE_ITEM modules ${module})
+      list(APPEND modules ${module})
+    endif()
+  endforeach()
   list(TRANSFORM modules REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>")
   list(TRANSFORM LIBRARY_CLIENT_PART REPLACE "(.+)" "$<TARGET_OBJECTS:\\1>")
   kvd_shared_object(${part} ${LIBRARY_CLIENT_PART})
@@ -124,9 +159,9 @@ function(kvd_shared_library)
   endif()
 endfunction()
 
-# kvd_tool(NAME [STATIC_MODULES|CLIENT] SOURCES ... LINKS ...): a program in bin/. It uses the shared libraries for all that it needs
-# of libraft and libkv. With STATIC_MODULES, it links to the modules themselves. This is for tests that use functions that are
-# not exported. With CLIENT, it links only to the client parts of the libraries.
+# kvd_tool(NAME [STATIC_MODULES|CLIENT] [COLD] [HEADERS ...] SOURCES ... LINKS ...): a program in bin/. It uses the shared libraries
+# for all that it needs of libraft and libkv. With STATIC_MODULES, it links to the modules themselves. This is for tests that use
+# functions that are not exported. With CLIENT, it links only to the client parts of the libraries.
 function(kvd_tool name)
   cmake_parse_arguments(TOOL "STATIC_MODULES;CLIENT" "" "SOURCES;LINKS" ${ARGN})
   if(BUILD_SHARED_LIBS AND NOT TOOL_STATIC_MODULES)
@@ -140,7 +175,7 @@ function(kvd_tool name)
   endif()
   add_executable(${name} ${TOOL_SOURCES})
   target_link_libraries(${name} PRIVATE kvd_flags kvd_warnings ${TOOL_LINKS})
-  target_precompile_headers(${name} REUSE_FROM kvd_headers)
+  kvd_compile(${name} ${TOOL_UNPARSED_ARGUMENTS})
 endfunction()
 
 # kvd_optimise(SANITIZER TARGET...): optimises targets in the build with this sanitizer (address, thread, or "" for both), where

@@ -1,3 +1,3 @@
-kvd_module(raft_founding
+kvd_module(raft_founding COLD
   SOURCES founding.cc
   LINKS raft_base raft_core)

@@ -1,4 +1,4 @@
-kvd_module(raft_net
+kvd_module(raft_net HEADERS asio
   SOURCES
     alarm.cc
     asio_transport.cc

@@ -1,3 +1,3 @@
-kvd_module(raft_repair
+kvd_module(raft_repair COLD
   SOURCES plan.cc record.cc
   LINKS raft_directory)

@@ -7,23 +7,23 @@ target_link_libraries(System::resolv INTERFACE resolv)
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
 file(GLOB library_sources CONFIGURE_DEPENDS auth/cert*.cc bench/*.cc transfer/*.cc)
 list(REMOVE_ITEM sources ${library_sources} ${CMAKE_CURRENT_SOURCE_DIR}/main.cc)
-kvd_module(kvctl_client
+kvd_module(kvctl_client COLD HEADERS api
   SOURCES ${sources}
   NO_UNITY_BUILD cluster/discovery.cc  # resolv.h has macros such as DELETE
   LINKS tools_common raft_disk kv_client kv_rpc kv_proto System::resolv)
 # Everything except main(), so that the tests can link to it. The halves refer to each other, so one archive has both.
-kvd_module(kvctl_lib
+kvd_module(kvctl_lib HEADERS api
   SOURCES ${library_sources} $<TARGET_OBJECTS:kvctl_client>
   LINKS kvctl_client tools_backups raft_socket kv_etcd kv_snapshot Boost::json)
 
 if(NOT BUILD_SHARED_LIBS)
-  kvd_tool(kvctl SOURCES main.cc LINKS kvctl_lib)
+  kvd_tool(kvctl COLD HEADERS api SOURCES main.cc LINKS kvctl_lib)
   return()
 endif()
 kvd_resolve_links(library_modules library_objects library_links kvctl_lib)
 kvd_shared_object(kvctl-commands ${library_objects})
 target_link_libraries(kvctl-commands PRIVATE kv ${library_links})
-kvd_tool(kvctl CLIENT SOURCES main.cc LINKS kvctl_client)
+kvd_tool(kvctl CLIENT COLD HEADERS api SOURCES main.cc LINKS kvctl_client)
 # The dynamic linker searches the libraries in this order, and these two define most of the symbols that it looks up.
 target_link_options(kvctl PRIVATE
   "LINKER:--push-state,--no-as-needed,$<TARGET_FILE:protobuf::libprotobuf>$<$<CXX_COMPILER_ID:GNU>:$<COMMA>-lstdc++>,--pop-state")

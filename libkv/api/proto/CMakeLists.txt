@@ -17,10 +17,18 @@ foreach(proto ${protos})
     COMMENT "Generating ${stem}.pb.cc")
   list(APPEND generated ${out}.pb.cc)
 endforeach()
+add_custom_target(kvd_proto_sources DEPENDS ${generated})
+add_library(kvd_proto_headers INTERFACE)  # for the precompiled headers (kvd_compile)
+add_dependencies(kvd_proto_headers kvd_proto_sources)
+target_include_directories(kvd_proto_headers SYSTEM INTERFACE ${PROJECT_BINARY_DIR}/proto)
+target_link_libraries(kvd_proto_headers INTERFACE protobuf::libprotobuf)
+
 add_library(kv_proto STATIC ${generated})
+add_dependencies(kv_proto kvd_proto_sources)
 set_target_properties(kv_proto PROPERTIES UNITY_BUILD OFF)  # generated sources have local names in common
 target_include_directories(kv_proto SYSTEM PUBLIC ${PROJECT_BINARY_DIR}/proto)
 target_link_libraries(kv_proto PUBLIC kvd_flags protobuf::libprotobuf)
+kvd_compile(kv_proto HEADERS api)
 
 # protoc generates no C++ code for services. methods.pb.h has their methods, as constants. The comment behind a method
 # says whether a client may repeat it (kv::Idempotency).

@@ -5,8 +5,10 @@ add_custom_target(unit_tests)      # unit tests without threads, for AddressSani
 add_custom_target(threaded_tests)  # unit tests with the label `threads`, for ThreadSanitizer
 add_custom_target(release_tests)     # simulator and crash tests, for the release build
 
-# _FORTIFY_SOURCE requires optimisation. The options for g++ save the code for std::move and for the ends of lifetimes.
-set(KVD_UNOPTIMISED -O0 -U_FORTIFY_SOURCE "$<$<CXX_COMPILER_ID:GNU>:-ffold-simple-inlines;-fstack-reuse=none;-fno-lifetime-dse>")
+# _FORTIFY_SOURCE requires optimisation. The options for g++ save the code for std::move and for the ends of lifetimes. Without
+# a section and a line table for each function, the assembler takes half as long.
+set(KVD_UNOPTIMISED -O0 -U_FORTIFY_SOURCE "$<$<CONFIG:Release>:-g0;-fno-function-sections;-fno-data-sections;-fno-stack-protector>"
+  "$<$<CXX_COMPILER_ID:GNU>:-ffold-simple-inlines;-fstack-reuse=none;-fno-lifetime-dse>")
 kvd_precompiled(kvd_test_headers <gtest/gtest.h> ${KVD_HEADERS})
 target_link_libraries(kvd_test_headers PRIVATE GTest::gtest)
 target_compile_options(kvd_test_headers PRIVATE ${KVD_UNOPTIMISED})
@@ -94,11 +96,32 @@ function(kvd_python_test name)
     ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_TIME_SCALE=${KVD_TIME_SCALE};PYTHONFAULTHANDLER=1;${TEST_ENVIRONMENT}")
 endfunction()
 
-set(KVD_RELEASES 290e7366dc42f5d9989f43126c55bb21b50c33f2 588fb1c5dc542d193545e3f95a24a7433cf27487
-  fead8acc0eb50858d267879b6eecf24b31c35f68 4c9a7d458550d10d5192f79f177eab6126880f2f 019a5f70197c060ec7492516655e6949a991faa1)
-# The only release that `tools/dev test full` upgrades from: the newest one whose data has to be migrated.
-set(KVD_BASELINE_RELEASE 4c9a7d458550d10d5192f79f177eab6126880f2f)
+# The released builds, from the oldest. `tools/dev test full` builds only the last one.
+set(releases ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/releases/commits)
+file(STRINGS ${releases} KVD_RELEASES)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${releases})
 list(GET KVD_RELEASES -1 KVD_LAST_RELEASE)
+
+# kvd_release_test(NAME COMMIT COMMAND...): a test with the programs of a released build, which the fixture in tests/chaos builds.
+# In NAME and COMMAND, @RELEASE@ stands for the short form of COMMIT, and @PROGRAMS@ for the directory of these programs. The test
+# has the label `upgrade`; for the last release, `tools/dev test full` runs it too. Without the history, it is skipped.
+function(kvd_release_test name commit)
+  string(SUBSTRING ${commit} 0 7 RELEASE)
+  set(PROGRAMS ${CMAKE_SOURCE_DIR}/build/baseline-${RELEASE})
+  string(CONFIGURE "${name}" name @ONLY)
+  string(CONFIGURE "${ARGN}" command @ONLY)
+  set(labels upgrade)
+  if(commit STREQUAL KVD_LAST_RELEASE)
+    list(APPEND labels release)
+  endif()
+  kvd_command_test(${name} COMMAND ${KVD_ROOT}/tests/chaos/baseline.sh ${commit} ${PROGRAMS} ${command})
+  set_tests_properties(${name} PROPERTIES TIMEOUT 3000 LABELS "${labels}"
+    ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_TIME_SCALE=${KVD_TIME_SCALE};KVD_RELEASE_DIR=${PROGRAMS}")
+  if(command)
+    set_tests_properties(${name} PROPERTIES FIXTURES_REQUIRED baseline_${RELEASE})
+  endif()
+endfunction()
+set(KVD_PYTHON ${KVD_TEST_PYTHON} -B)
 
 add_subdirectory(support)
 add_subdirectory(sim)  # takes longest to compile, so it starts first

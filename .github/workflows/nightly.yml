@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        test: [sim, soak, twin, fuzz]
+        test: [sim, soak, twin, compare, fuzz]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
@@ -34,7 +34,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - if: matrix.test == 'twin'
+      - if: matrix.test == 'twin' || matrix.test == 'compare'
         uses: actions/setup-go@v5
         with:
           go-version: stable
@@ -61,6 +61,7 @@ jobs:
             sim) search "--seed SEED --trace" --from "$first" --minutes 60 --keep-going ;;
             soak) search "--seed SEED" --seed "$first" --minutes 60 --keep-going ;;
             twin) search "--seed SEED --verbose" --first "$first" --seeds 400 --jobs 1 ;;
+            compare) search "--against REFERENCE --seed SEED" --first "$first" --seeds 2000 ;;
             fuzz)
               targets=$(grep -oP '^\| `\K\w+' tests/fuzz/README.md)
               for target in $targets; do search "$target FILE_FROM_THE_ARTIFACT" "$target" 150; done

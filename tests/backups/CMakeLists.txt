@@ -15,10 +15,5 @@ kvd_python_test(backups_reading SCRIPT reading_test.py LABELS backups)
 # The tools of the releases that have uploads.
 list(SUBLIST KVD_RELEASES 2 -1 uploading_releases)
 foreach(commit ${uploading_releases})
-  string(SUBSTRING ${commit} 0 7 short)
-  set(directory ${CMAKE_SOURCE_DIR}/build/baseline-${short})
-  kvd_command_test(backups_of_${short} COMMAND ${CMAKE_SOURCE_DIR}/tests/chaos/baseline.sh ${commit} ${directory}
-    ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/released_readers_test.py)
-  set_tests_properties(backups_of_${short} PROPERTIES TIMEOUT 3000 LABELS upgrade FIXTURES_REQUIRED baseline_${short}
-    ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_RELEASE_DIR=${directory};BASELINE_PROGRAMS=kvd kvsnap kvwal")
+  kvd_release_test(backups_of_@RELEASE@ ${commit} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/released_readers_test.py)
 endforeach()

@@ -2,24 +2,25 @@
 # Builds kvd from the sources of COMMIT, as DIRECTORY/kvd, unless this file exists. Then runs COMMAND.
 # usage: baseline.sh COMMIT DIRECTORY [COMMAND...]
 # If KVD_CACHE names a directory, other clones find the program there. BASELINE_PROGRAMS names others to build instead;
-# node_program is today's tests/compatibility/node_program.cc with the libraft of COMMIT.
+# node_program and register_node are today's test programs with the libraft of COMMIT.
 set -euo pipefail
 
 DIRECTORY=$(realpath -m "$2")
 readonly COMMIT=$1 DIRECTORY
 SOURCE=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-readonly SOURCE WORK=$DIRECTORY/work NODE_PROGRAM=$SOURCE/tests/compatibility/node_program.cc
+readonly SOURCE WORK=$DIRECTORY/work
+declare -rA TEST_PROGRAMS=([node_program]=$SOURCE/tests/compatibility/node_program.cc [register_node]=$SOURCE/tests/chaos/register_node.cc)
 
 # cache_of PROGRAM: prints where KVD_CACHE keeps it, if there is a cache.
 cache_of() {
   local key=$1-$COMMIT
-  [[ $1 != node_program ]] || key+=-$(sha256sum <"$NODE_PROGRAM" | cut -c 1-16)
+  [[ -z ${TEST_PROGRAMS[$1]:-} ]] || key+=-$(sha256sum <"${TEST_PROGRAMS[$1]}" | cut -c 1-16)
   echo "${KVD_CACHE:+$KVD_CACHE/$key}"
 }
 
-[[ ! $NODE_PROGRAM -nt $DIRECTORY/node_program ]] || rm -f "$DIRECTORY/node_program"
 missing=()
 for program in ${BASELINE_PROGRAMS:-kvd}; do
+  [[ ! ${TEST_PROGRAMS[$program]:-} -nt $DIRECTORY/$program ]] || rm -f "$DIRECTORY/$program"
   cached=$(cache_of "$program")
   [[ -x $DIRECTORY/$program || ! -x $cached ]] || install -D "$cached" "$DIRECTORY/$program"
   [[ -x $DIRECTORY/$program ]] || missing+=("$program")
@@ -39,8 +40,10 @@ common_headers() {
 pkg-config --exists libsystemd || { echo "baseline.sh: older releases need the package libsystemd-dev" >&2 && exit 1; }
 rm -rf "$WORK"
 "$SOURCE/tests/support/sources_of.sh" "$COMMIT" "$WORK/source"
-[[ ${missing[*]} != *node_program* ]] ||
-  echo "kvd_tool(node_program STATIC_MODULES SOURCES \"$NODE_PROGRAM\" LINKS raft_node)" >>"$WORK/source/CMakeLists.txt"
+for program in "${missing[@]}"; do
+  [[ -z ${TEST_PROGRAMS[$program]:-} ]] ||
+    echo "kvd_tool($program STATIC_MODULES SOURCES \"${TEST_PROGRAMS[$program]}\" LINKS raft_node)" >>"$WORK/source/CMakeLists.txt"
+done
 common_headers >"$WORK/headers.h"
 hidden=()
 ! grep -qs VISIBILITY_PRESET "$WORK"/source/{CMakeLists.txt,libraft/cmake/settings.cmake} ||

@@ -2,7 +2,8 @@
 """An application on raft::Node runs as real processes under kills, cut links, lost disks and changes of members.
 
 Its history must be linearizable, and all members must serve and vote again after each fault. A seed decides the order of the
-faults, their victims and the operations, but not the timing.
+faults, their victims and the operations, but not the timing. With --from, the nodes begin with an older build, and are upgraded
+and rolled back instead.
 """
 
 import argparse
@@ -33,8 +34,10 @@ TEMPTATION_SECONDS = 2
 
 
 class Run:
-    def __init__(self, seed: int, faults: list, program: str):
+    def __init__(self, seed: int, faults: list, program: str, old_program: str = ""):
         self.seed, self.random = seed, random.Random(seed)
+        self.new_program, self.old_program = program, old_program
+        program = old_program or program
         self.faults = self.random.sample(faults, len(faults))
         self.directory = Path(tempfile.mkdtemp(prefix="raft-node-test-"))
         self.servers = [Node("node", str(number), self.directory / str(number), 0, free_port(), program=program, has_pipes=True)
@@ -170,6 +173,21 @@ class Run:
         self.await_writes()
         leaving.kill()
 
+    def install(self, program: str) -> None:
+        """Restarts one node after the other with this build. While the builds are mixed, each of them has to serve and to elect."""
+        for node in self.leader_first():
+            node.kill()
+            self.await_writes()
+            node.program = program
+            node.start()
+            self.await_voters(self.members)
+            self.kill_leader()
+            self.await_voters(self.members)
+
+    def upgrade_and_roll_back(self) -> None:
+        for program in (self.new_program, self.old_program, self.new_program):
+            self.install(program)
+
     def inflict_faults(self) -> None:
         for node in self.members:
             node.start()
@@ -217,9 +235,12 @@ def main() -> int:
     parser.add_argument("--seeds", type=int, default=1, help="how many seeds to run")
     parser.add_argument("--faults", nargs="+", choices=FAULTS, default=FAULTS, help="may name a fault several times")
     parser.add_argument("--program", help="register_node of another build")
+    parser.add_argument("--from", dest="old", type=Path, help="register_node of the build to upgrade from")
     options = parser.parse_args()
+    faults = ["upgrade_and_roll_back"] if options.old else list(options.faults)
+    program = str(Path(options.program or testenv.binary("register_node")).absolute())
     for seed in range(options.seed, options.seed + options.seeds):
-        run = Run(seed, list(options.faults), str(Path(options.program or testenv.binary("register_node")).absolute()))
+        run = Run(seed, faults, program, str(options.old.absolute()) if options.old else "")
         if findings := run.findings():
             print(*(node.log_tail(15) for node in run.members), *findings[:10], sep="\n")
             print(f"seed {seed}: {len(findings)} findings; the logs stay in {run.directory}")

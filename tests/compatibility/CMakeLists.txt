@@ -6,21 +6,21 @@ kvd_python_test(declarations SCRIPT declarations_test.py LABELS release)
 kvd_tool(node_program STATIC_MODULES SOURCES node_program.cc LINKS raft_node)
 add_dependencies(release_tests node_program)
 
-# These make a test skip itself if the history is missing. The fixtures have built the programs.
-set(with_old ${KVD_ROOT}/tests/chaos/baseline.sh ${KVD_BASELINE_RELEASE} ${CMAKE_SOURCE_DIR}/build/baseline-4c9a7d4)
-set(with_both ${with_old} ${KVD_ROOT}/tests/chaos/baseline.sh ${KVD_LAST_RELEASE} ${CMAKE_SOURCE_DIR}/build/baseline-019a5f7)
-set(python ${KVD_TEST_PYTHON} -B)
-set(needs ${KVD_ROOT}/tests/support/needs.sh)
-set(compare ${python} ${CMAKE_CURRENT_SOURCE_DIR}/command_lines/compare.py --jobs 2)
+kvd_python_test(node_directories SCRIPT node_upgrade_test.py LABELS release ARGUMENTS -k recorded_directories)
+list(GET KVD_RELEASES 3 release_0_2)
+kvd_release_test(node_upgrade_@RELEASE@ ${release_0_2} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/node_upgrade_test.py -k rolling_upgrade)
 
-kvd_command_test(node_upgrade COMMAND ${with_old} ${python} ${CMAKE_CURRENT_SOURCE_DIR}/node_upgrade_test.py)
-kvd_command_test(command_lines COMMAND ${with_both} ${needs} networks ${compare} --against 4c9a7d4 019a5f7 --seeds 150)
-kvd_command_test(command_lines_of_etcd COMMAND ${needs} twin ${compare} --against etcd --seeds 150)
+set(needs ${KVD_ROOT}/tests/support/needs.sh)
+set(compare ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/command_lines/compare.py --jobs 2)
+kvd_release_test(command_lines ${KVD_LAST_RELEASE} ${needs} networks ${compare} --against @RELEASE@ --seeds 150)
+kvd_python_test(command_lines_of_etcd SCRIPT command_lines/compare.py NEEDS twin LABELS release ARGUMENTS --jobs 2 --against etcd --seeds 150)
+set_tests_properties(command_lines_of_etcd PROPERTIES TIMEOUT 3000)
 # The comparison finds breaks of 019a5f7.
-kvd_command_test(command_lines_that_broke COMMAND ${with_both} ${needs} networks ${compare} --against 4c9a7d4 --new 019a5f7
+kvd_release_test(command_lines_that_broke ${release_0_2} ${needs} networks ${compare} --against 4c9a7d4 --new 019a5f7
   --seeds 3000 --only "HEALTHCHECK_URL.*'.$|history(=| '') |restore 2026" --must-find "unknown setting" "--history is empty")
-set_tests_properties(node_upgrade command_lines command_lines_of_etcd command_lines_that_broke PROPERTIES LABELS release
-  TIMEOUT 3000 ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_TIME_SCALE=${KVD_TIME_SCALE}")
-set_tests_properties(node_upgrade PROPERTIES FIXTURES_REQUIRED baseline_4c9a7d4)
-set_tests_properties(command_lines command_lines_that_broke PROPERTIES FIXTURES_REQUIRED "baseline_4c9a7d4;baseline_019a5f7")
+set_property(TEST command_lines_that_broke APPEND PROPERTY FIXTURES_REQUIRED baseline_019a5f7)
 kvd_python_test(command_lines_judge SCRIPT command_lines_test.py LABELS release)
+
+# A sample of `tools/dev test previous`.
+kvd_python_test(previous_tests SCRIPT previous_tests.py LABELS release ARGUMENTS ids kvd_process)
+kvd_python_test(previous_tests_judge SCRIPT previous_tests_test.py LABELS release)

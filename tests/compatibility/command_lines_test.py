@@ -37,6 +37,23 @@ class Comparisons(unittest.TestCase):
                 ("output", "at 2026-12-30T02:00:01Z", "at 2026-12-31T03:00:02.5Z"), ("errors", "", "warning: x")):
             self.assertEqual(differences(aspect, expected, actual), [], (expected, actual))
 
+    def test_only_named_measurements_are_masked(self):
+        def is_same(program, command, expected, actual):
+            return Comparison(FACTS).has_same_output(Invocation(1, program, command, command.split()), expected, actual)
+
+        status = "127.0.0.1:2379, 2222bbbb2222bbbb, 3.7.1, 3.7.0, 4.8 kB, 23 B, 100%, 2.1 GB, true, false, 2, 5, 5, , , false, 0.4.0, 2d813b5"
+        load = '{"streams":16,"calls":10,"failures":0,"latency_ms":{"p99.9":7.5}}'
+        for program, command, text, measured, stored in (
+                ("kvsnap", "info", '{"users":2,"bytes":544}', {}, {'"users":2': '"users":0', "544": "545"}),
+                ("kvsnap", "info", "auth  enabled, 2 users", {}, {"2 users": "0 users"}),
+                ("kvctl", "log", '{"time":"2026-12-30T02:00:01Z"}', {"02:00:01": "03:04:05.6"}, {"T02:00:01Z": "", "Z": ""}),
+                ("kvctl", "bench", load, {":10": ":99", "7.5": "8"}, {"16": "8", '"failures":0': '"failures":1', '"calls":10,': ""}),
+                ("kvctl", "status", status, {"4.8 kB": "980 B", "2, 5, 5": "3, 7, 7", "0.4.0, 2d813b5": "0.5.0, 1234567-dirty"},
+                 {"2379": "2380", "3.7.1": "3.6.1", "true": "false"}),
+                ("kvctl", "endpoint status", '{"dbSize":10,"dbSizeQuota":20,"revision":3}', {":10": ":11"}, {":20": ":21", ":3": ":4"})):
+            for old, new in (measured | stored).items():
+                self.assertEqual(is_same(program, command, text, text.replace(old, new)), old in measured, (text, old, new))
+
     def test_the_events_of_a_watch_may_gain_keys_between_the_lines_of_its_command(self):
         watch, comparison = Invocation(1, "kvctl", "watch", ["watch", "a", "--", "echo", "ran"]), Comparison(FACTS)
         self.assertTrue(comparison.has_same_output(watch, '{"a":1}\nran\n', '{"a":1,"b":2}\nran\n'))

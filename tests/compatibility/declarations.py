@@ -113,8 +113,13 @@ def field_order(record: dict) -> Iterator[str]:
     yield "struct Fields { " + "".join(f"decltype(Self::{one['name']}) {one['name']}; " for one in fields) + "};"
     names = [one["name"] for one in fields if not type_of(one).endswith("&")]
     yield "static_assert(" + " && ".join(f"offsetof(Self, {name}) == offsetof(Fields, {name})" for name in names) + ");"
-    if not OPTIONS.search(record["name"]):
-        yield f"void take_apart(Self& whole_result) {{ auto& [{', '.join(one['name'] for one in fields)}] = whole_result; }}"
+    if OPTIONS.search(record["name"]):
+        return
+    # A struct with get<I>() chooses how many of its fields a structured binding takes.
+    is_tuple = any(one["name"] == "get" for one in children(record, "FunctionTemplateDecl"))
+    for count in range(1 if is_tuple else len(fields), len(fields) + 1):
+        parts = ", ".join(one["name"] for one in fields[:count])
+        yield f"void take_{count}_apart(Self& whole_result) {{ auto& [{parts}] = whole_result; }}" + IF_TRUE * is_tuple
 
 
 class Recorder:

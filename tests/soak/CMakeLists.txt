@@ -2,14 +2,12 @@
 kvd_python_test(soak SCRIPT soak.py NEEDS root LABELS soak ARGUMENTS --seed 9 18 29 43 --seconds 30 --without no-descriptors)
 set_tests_properties(soak PROPERTIES TIMEOUT 1800 COST 900)
 
-# An upgrade with rollback, without the operations that provoke faults of the release itself.
-string(SUBSTRING ${KVD_BASELINE_RELEASE} 0 7 release)
-set(baseline ${CMAKE_SOURCE_DIR}/build/baseline-${release})
-kvd_command_test(soak_upgrade COMMAND ${KVD_ROOT}/tests/chaos/baseline.sh ${KVD_BASELINE_RELEASE} ${baseline}
-  ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/soak.py --from ${baseline} --seed 19 --seconds 20 --require upgrade=1
-  --only upgrade kill pause cut-link compact hashes change-user local-backup)
-set_tests_properties(soak_upgrade PROPERTIES TIMEOUT 3000 LABELS soak FIXTURES_REQUIRED baseline_${release}
-  ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_TIME_SCALE=${KVD_TIME_SCALE}")
+# An upgrade with rollback, without the operations that provoke faults of the release itself. That from 0.2.0 migrates the data.
+list(GET KVD_RELEASES 3 release_0_2)
+foreach(commit ${release_0_2} ${KVD_LAST_RELEASE})
+  kvd_release_test(soak_upgrade_@RELEASE@ ${commit} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/soak.py --from @PROGRAMS@ --seed 19
+    --seconds 20 --require upgrade=1 --only upgrade kill pause cut-link compact hashes change-user local-backup)
+endforeach()
 
 # Small enough for ThreadSanitizer.
 kvd_python_test(soak_users SCRIPT soak.py LABELS chaos ARGUMENTS --seed 19 --seconds 15 --only change-user kill

@@ -2,8 +2,9 @@
 """Runs generated invocations with this build and with a reference, on equal stores, and reports where they differ.
 
 A reference is a released build, or etcd for etcdctl and etcdutl 3.7. What succeeded with a release must have the same exit code,
-output, keys, leases and files now. Where 4c9a7d4 and 019a5f7 both succeed but disagree, the later one counts. With KVD_AS_ETCD,
-errors must be those of etcd's programs too; without it, what they accept must be accepted, and JSON must have their keys.
+output, keys, leases and files now; what failed must fail with the same exit code, or be accepted. Where 4c9a7d4 and 019a5f7
+disagree, the later one counts. With KVD_AS_ETCD, errors must be those of etcd's programs too; without it, what they accept must
+be accepted, and JSON must have their keys.
 """
 
 import argparse
@@ -19,13 +20,14 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "support"))
 
 import exceptions
+import releases
 import tables
 import testenv
 from comparison import Comparison, Finding, documents, has_succeeded
 from invocations import UNIT, Generator
 from sandbox import Build, Sandbox
 
-RELEASES = ("4c9a7d4", "019a5f7")
+RELEASES = releases.NAMES[3:]  # from 0.2.0 on
 SWITCH = {"KVD_AS_ETCD": "true"}
 # They load the cluster for a minute; tests/cli/as_etcdctl_test.py tests the one that kvctl has.
 LONG_COMMANDS_OF_ETCDCTL = ("check perf", "check datascale")
@@ -70,12 +72,23 @@ class Shard:
             self.sandboxes[build] = self.stack.enter_context(Sandbox(build, trial.shared, trial.new.programs / "kvsnap"))
         return self.sandboxes[build].call("observe", invocation, trial.stores, seconds * testenv.time_scale(), variables or {})
 
+    def after_refusal(self, invocation, seconds, expected, actual):
+        """Accepting what a release has refused breaks no program, but another exit code for the refusal does."""
+        if actual["exit"] == expected["exit"]:
+            return "refused alike", []
+        if has_succeeded(invocation, actual, answers=(0,)):
+            return "accepted now", []
+        findings = [Finding(invocation, "exit", expected, actual, self.trial.comparison)]
+        if self.trial.later and self.observe(self.trial.later, invocation, seconds)["exit"] != expected["exit"]:
+            return "refused otherwise by the later release", findings * self.trial.is_strict
+        return "refused alike", findings
+
     def against_release(self, invocation, seconds):
         trial = self.trial
         expected = self.observe(trial.reference, invocation, seconds)
-        if not has_succeeded(invocation, expected):
-            return "refused by the reference", []
         actual = self.observe(trial.new, invocation, seconds)
+        if not has_succeeded(invocation, expected):
+            return self.after_refusal(invocation, seconds, expected, actual)
         aspects = trial.comparison.aspects_that_differ(invocation, expected, actual)
         findings = [Finding(invocation, aspect, expected, actual, trial.comparison) for aspect in aspects]
         was_error = expected["exit"] != 0 and "Error:" in expected["errors"]
@@ -176,7 +189,12 @@ def main():
     parser.add_argument("--strict", action="store_true", help="also report where the later release counts")
     parser.add_argument("--must-find", nargs="+", default=[], metavar="REGEX", help="succeed only if each matches a difference")
     parser.add_argument("--jobs", type=int, default=4, metavar="N", help="invocations at the same time (default: 4)")
+    parser.add_argument("--needed-builds", action="store_true", help="print the commits whose programs this needs, and run nothing")
     options = parser.parse_args()
+    if options.needed_builds:
+        needed = {*options.against, options.new, RELEASES[1] if RELEASES[0] in options.against else None}
+        print(*(commit for commit in releases.COMMITS if commit[:7] in needed))
+        return
     new = release(options.new or str(testenv.bin_dir()))
     findings = []
     with tempfile.TemporaryDirectory(prefix="kvd-compare-") as shared:

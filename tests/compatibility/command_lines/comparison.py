@@ -7,15 +7,10 @@ import re
 from dataclasses import dataclass
 
 from invocations import Invocation
+from measurements import without_measurements
 
 # The exit codes with which a release answers: yes, no, and conflict.
 ANSWERS = (0, 1, 2)
-# Their numbers are measurements, or depend on the files of the server or on the time.
-MEASURING = re.compile(r"(?<!snapshot)(?<!auth) status|doctor|top|endpoint health|defrag|version|"
-                       r"kvsnap (info|test|setup|serve|backup)|kvwal archive")
-# Any number with its unit, except IDs, revisions and numbers of keys.
-MEASUREMENT = re.compile(r"""(?<![\w.]) (?<!revision":) (?<!revision[ ]) (?<!"keys":) (?![0-9a-f]{12}) (?!\d+[ ]keys)
-                             -? (\d+[hm])* \d+ (\.\d+)* (e[-+]?\d+)? ([ ]?([kKMG]i?)?B\b | (ns|µs|us|ms|s|m|h)\b)?""", re.VERBOSE)
 # Text for people, which may be reworded; JSON is compared all the same.
 REPORTS = re.compile(r"^(help|completion|options|doctor|top|(cluster|upgrade) status)")
 REPORTS_AT_A_TERMINAL = re.compile(r"status")
@@ -107,8 +102,12 @@ class Comparison:
             plain = base64.b64decode(found[2]).decode("latin-1")
             return f'{found[1]}"{base64.b64encode(self.masked(plain).encode("latin-1")).decode()}"'
 
+        def mask_time(found):
+            """Keeps the form. A fraction is left out if it happens to be 0."""
+            return re.sub(r"\d", "T", found[0].replace(found[3] or "\0", ""))
+
         text = re.sub(r'("(?:key|value)": ?)"((?:[A-Za-z0-9+/]{4}){4,}(?:[A-Za-z0-9+/=]{4}))"', mask_bytes, text)
-        text = re.sub(r"\d{4}-\d\d-\d\d([T ]\d\d:?\d\d(:?\d\d(\.\d+)?)?Z?)?", "TIME", text)
+        text = re.sub(r"\d{4}-\d\d-\d\d([T ]\d\d:?\d\d(:?\d\d(\.\d+)?)?Z?)?", mask_time, text)
         text = re.sub(r"(?<=revision[ \":])\d{10,}|(?<=revision\":)\d{10,}|(?<=process )\d+|(?<=kvd1\.)\S+", "1", text)
         text = re.sub(r"(?:\\x[0-9a-f]{2}){17,}", "BYTES", text)
         text = re.sub(r" *\b[0-9a-f]{12,20}\b", mask_id, text)
@@ -118,14 +117,10 @@ class Comparison:
         text = self.masked(text)
         if "protobuf" in str(invocation) and re.match("lease|lock|elect|member add|member replace", invocation.command):
             return bool(text)  # it has drawn IDs in binary
-        if invocation.program == "kvsnap" and RUNNING_MEMBER.search(str(invocation)):
-            text = re.sub(r'(entry |ndex": ?)\d+', r"\g<1>1", text)  # each of its starts adds entries
         if invocation.terminal and (invocation.program, invocation.command) == ("kvsnap", "test"):
             text = re.sub(r"\n +", " ", text)  # it begins with the report of `status`, which is wrapped since 0.3.0
-        if MEASURING.search(f"{invocation.program} {invocation.command}"):
-            text = re.sub(r"\b(?=\d*[a-f])[0-9a-f]{7,8}\b(-dirty)?|unknown", "1", text)  # commits and checksums
-            text = MEASUREMENT.sub("1", text)
-            text = re.sub(r"([-─ ])\1+", r"\1", text)
+        reads_running_member = invocation.program in ("kvsnap", "kvwal") and bool(RUNNING_MEMBER.search(str(invocation)))
+        text = without_measurements(f"{invocation.program} {invocation.command}", text, reads_running_member)
         if invocation.command in ("member add", "member replace"):
             return set(re.findall(r"[\w:/.=-]+", text)) if not documents(text) else sorted_members(documents(text))
         if invocation.command == "endpoint health":
@@ -163,7 +158,7 @@ class Comparison:
 
         if actual["exit"] != expected["exit"]:
             return ["exit"]
-        is_load = invocation.command in ("bench", "check perf")
-        checks = {"output": is_load or self.has_same_output(invocation, expected["output"], actual["output"]),
+        is_load = invocation.command in ("bench", "check perf")  # it writes as many keys as it can
+        checks = {"output": self.has_same_output(invocation, expected["output"], actual["output"]),
                   "store": is_load or same("store"), "files": keeps_files()}
         return [aspect for aspect, is_same in checks.items() if not is_same]

@@ -4,11 +4,11 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass
 
+import releases
 import testenv
 from comparison import PROMPTS, Finding, has_succeeded, with_sorted_endpoints
 from invocations import CONTEXTS
 
-RELEASE_NOTES = testenv.ROOT / "man/guides/release-notes.md"
 DIFFERENCES = testenv.ROOT / "man/guides/differences-from-etcd.md"
 ERRORS_OF_ETCD = (1, 2, 3, 4, 5, 128)
 
@@ -31,7 +31,8 @@ def rows_that_are_missing():
     def rows(path):
         return "".join(line for line in path.read_text().splitlines() if line.startswith("|"))
 
-    return [one.row for path, known in ((RELEASE_NOTES, OF_RELEASES), (DIFFERENCES, OF_ETCD)) for one in known if one.row not in rows(path)]
+    tables = ((releases.changed_results(), OF_RELEASES), (rows(DIFFERENCES), OF_ETCD))
+    return [one.row for table, known in tables for one in known if one.row not in table]
 
 
 def changes_nothing(finding):
@@ -117,6 +118,8 @@ def differs_only_in(pattern):
 
 
 OF_RELEASES = [
+    Known("the commands in `next`", "doctor|status", aspects=("output",), references=("4c9a7d4", "019a5f7"),
+          holds=differs_only_in(r'(?<="next":")(?:[^"\\]|\\.)*')),
     Known("on a machine with saved contexts", says="is empty, so it is not clear which cluster|name of the context is empty"),
     Known("credentials of one source for the cluster of another", holds=withholds_foreign_credentials),
     Known("`--discovery-srv` on the command line", r" (-d|--discovery-srv[= ])", "dns lookup errors"),

@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [.ci/run, tools/dev release]
+        command: [.ci/run, tools/dev test, tools/dev release]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
@@ -45,7 +45,7 @@ jobs:
         with:
           name: release
           path: build/dist
-      - if: failure() && matrix.command == '.ci/run'
+      - if: failure() && matrix.command != 'tools/dev release'
         uses: actions/upload-artifact@v4
         with:
           name: logs

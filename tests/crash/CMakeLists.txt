@@ -20,3 +20,10 @@ set_property(TEST state_sweep APPEND PROPERTY ENVIRONMENT GTEST_FILTER=-*Generat
 kvd_spare_time_test(generation_sweep a 2004
   ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:state_sweep> --gtest_brief=1 --gtest_filter=*Generations*)
 set_tests_properties(generation_sweep PROPERTIES LABELS crash)
+
+# `tools/dev test` tries every seventh call.
+foreach(program log_sweep state_sweep)
+  kvd_spare_time_test(${program}_quick a 2003 ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${program}> --gtest_brief=1)
+  set_property(TEST ${program}_quick APPEND PROPERTY ENVIRONMENT KVD_SWEEP_STRIDE=7)
+  set_tests_properties(${program}_quick PROPERTIES LABELS quick)
+endforeach()

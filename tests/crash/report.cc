@@ -17,7 +17,7 @@ void report(std::string_view database, const SweepResults& counts, std::uint64_t
             << counts.repeated << " like an earlier one, " << counts.nested << " after a crash in recovery, "
             << counts.failures << " errors, " << counts.log_files << " log files\n";
   EXPECT_EQ(counts.fault, "");
-  EXPECT_GE(counts.states, states_min);
+  EXPECT_GE(counts.states, states_min / sample_stride());
   EXPECT_LT(counts.repeated, counts.states * 3 / 4) << "too few states were really recovered";
   if (counts.failures == 0) {
     EXPECT_GE(counts.log_files, kLogFilesMin);

@@ -10,7 +10,7 @@
 namespace crash {
 
 /// Number of bits to flip in each large file.
-inline constexpr std::uint64_t kFlipsPerFile = 600;
+inline const std::uint64_t kFlipsPerFile = 600 / sample_stride();
 
 /// Fails the test if the sweep has found a fault or has tested fewer than `states_min` states. During a sweep
 /// of crashes, the workload must also have begun enough log files.

@@ -1,6 +1,8 @@
 #include "tests/crash/sweep.h"
 
+#include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <map>
 #include <set>
 
@@ -65,7 +67,7 @@ class Sweep {
     ProgressLog progress_log(disk);
     counts_.fault = database_.run(disk, progress_log);
     counts_.log_files = log_files(disk);
-    for (std::uint64_t step = 0; ok() && step < disk.recorded_states().size(); ++step) {
+    for (std::uint64_t step = 0; ok() && step < disk.recorded_states().size(); step += sample_stride()) {
       ++counts_.operations;
       for (const CrashKind& crash_kind : kCrashKinds) {
         const std::string place = "crash before call " + std::to_string(step) + ", " + crash_kind.name;
@@ -214,6 +216,11 @@ Progress ProgressLog::before(std::uint64_t step) const {
   return progress;
 }
 
+std::uint64_t sample_stride() {
+  const char* const given = std::getenv("KVD_SWEEP_STRIDE");
+  return given == nullptr ? 1 : std::max(1, std::atoi(given));
+}
+
 SweepResults sweep_crashes(DatabaseUnderTest& database, std::uint64_t seed, std::uint64_t nested_every) {
   Sweep sweep(database, seed);
   sweep.crashes(nested_every);
@@ -222,7 +229,7 @@ SweepResults sweep_crashes(DatabaseUnderTest& database, std::uint64_t seed, std:
 
 SweepResults sweep_failures(DatabaseUnderTest& database, std::uint64_t seed, std::uint64_t stride) {
   Sweep sweep(database, seed);
-  sweep.failures(stride);
+  sweep.failures(stride * sample_stride());
   return sweep.take();
 }
 

@@ -18,6 +18,9 @@ struct SweepResults {
   std::string fault;             ///< the first fault found, and where; ends the sweep
 };
 
+/// 1, or the variable KVD_SWEEP_STRIDE: the quick tests try only one of so many disk operations and bits.
+std::uint64_t sample_stride();
+
 /// Simulates a crash before every disk operation, with every kind of data loss. For every `nested_every`th
 /// state, also simulates crashes during the recovery.
 SweepResults sweep_crashes(DatabaseUnderTest& database, std::uint64_t seed, std::uint64_t nested_every);

@@ -16,7 +16,7 @@ platform_minimal() {
   step "minimal run" "$PLATFORMS/new_system.sh" minimal 'tests/platforms/confined.sh tools/dev run'
   [[ -d $built ]] || return 0  # skipped
   step "minimal test" "${system[@]}" 'tests/platforms/confined.sh tools/dev test'
-  ! grep ': warning:' "$LOGS/minimal-run.log" "$built/logs/release-compiler.log" || fail "conda-forge's g++ warns"
+  ! grep ': warning:' "$LOGS/minimal-run.log" "$built/logs/quick-compiler.log" || fail "conda-forge's g++ warns"
   step "minimal release" "${system[@]}" 'tests/platforms/confined.sh tools/dev release; tests/packages/run_archive.sh build/dist'
   install_packages package rpm
   step "Debian packages" "$ROOT/tools/dev" package

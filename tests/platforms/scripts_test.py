@@ -165,16 +165,17 @@ class Scripts(unittest.TestCase):
         self.assertEqual((code, said.splitlines()[-1]), (0, "2 passed, 0 failed, 1 skipped"), said)
         self.assertEqual(calls, ["ctest release", "ninja release"])
 
-    def test_continuous_integration_runs_both_commands(self):
+    def test_continuous_integration_runs_each_part_once_and_prints_its_time(self):
         code, said, calls = self.run_in_a_copy(".ci/run")
-        totals = re.findall(r"^\d+ passed.*", said, re.MULTILINE)
-        self.assertEqual((code, totals), (0, ["6 passed, 0 failed, 3 skipped", "2 passed, 0 failed, 1 skipped"]), said)
+        self.assertEqual((code, said.splitlines()[-1]), (0, "8 passed, 0 failed, 4 skipped"), said)
         builds = ("asan", "release", "release", "tsan")
         self.assertEqual(calls, [f"{program} {build}" for program in ("ctest", "ninja") for build in builds] + ["npm"])
+        steps = [f"{part} {step}" for part in ("twin", "asan", "tsan", "release") for step in ("build", "tests")]
+        self.assertEqual(re.findall(r"(?m)^(\w[a-z ]*\w) {9,}\d+ s$", said)[-10:], ["packages and programs", *steps, "in all"], said)
 
     def test_continuous_integration_reports_every_failure(self):
-        for failure, totals in (("ctest asan", "5 passed, 1 failed, 3 skipped"), ("ninja tsan", "4 passed, 1 failed, 2 skipped"),
-                                ("ctest .*quick", "1 passed, 1 failed, 1 skipped")):
+        for failure, totals in (("ctest asan", "7 passed, 1 failed, 4 skipped"), ("ninja tsan", "6 passed, 1 failed, 3 skipped"),
+                                ("ctest .*twin", "7 passed, 1 failed, 4 skipped")):
             (self.work / "FAILS").write_text(f"{failure}\n")
             code, said, calls = self.run_in_a_copy(".ci/run")
             self.assertEqual((code, said.splitlines()[-1]), (1, totals), said)

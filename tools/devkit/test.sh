@@ -119,8 +119,7 @@ check_changes() {
 # requests, with ThreadSanitizer if it has threads. The simulator, the crash tests and all measurements need an optimised build.
 # With --all, every build runs all tests that it can.
 EVERY=no
-AFTER_FULL=no
-RELEASE_LABELS='sim|crash|documents|packages|tidy|tools|differential|soak|twin|release'
+RELEASE_LABELS='sim|crash|documents|packages|tidy|tools|differential|soak|release'
 TOOLS='kvd kvctl kvsnap kvwal'
 
 # targets PART: prints what to compile for the part: only what its tests need, because compiling takes longer than testing.
@@ -132,7 +131,8 @@ targets() {
     tsan-*) echo kvd kvctl threaded_tests ;;
     release-no) echo "$TOOLS" release_tests ;;
     release-yes) echo all ;;
-    upgrade-* | kubernetes-*) echo "$TOOLS" ;;
+    upgrade-*) echo "$TOOLS" node_program register_node ;;
+    twin-* | kubernetes-*) echo "$TOOLS" ;;
   esac
 }
 
@@ -141,14 +141,11 @@ selection() {
   case $1-$EVERY in
     asan-no) echo -L 'unit|fuzz|conformance|server|backups|clients' -LE 'threads' ;;
     asan-yes) echo -L 'unit|fuzz|conformance|server|backups|clients|tools|differential' ;;
-    quick-*)
-      echo -L 'unit|crash|tools|quick'
-      [[ $AFTER_FULL == no ]] || echo -LE "$RELEASE_LABELS" -E sim_quick # its seeds are among those of sim
-      ;;
+    quick-*) echo -L 'unit|quick|tools' ;;
     tsan-*) echo -L 'threads|chaos' ;;
     release-no) echo -L "$RELEASE_LABELS" ;;
-    release-yes) echo -LE kubernetes ;;
-    upgrade-* | kubernetes-*) echo -L "$1" ;;
+    release-yes) echo -LE 'kubernetes|twin' ;;
+    twin-* | upgrade-* | kubernetes-*) echo -L "$1" ;;
   esac
 }
 
@@ -161,24 +158,19 @@ preset() {
 # that tests leave while they wait.
 declare -A BUILDS=()
 start_builds() {
-  local part build builds=() previous=
-  local -A wanted=()
+  local part build previous=
   for part; do
     build=$(preset "$part")
-    [[ -n ${wanted[$build]:-} ]] || builds+=("$build")
-    wanted[$build]+=" $(targets "$part")"
-  done
-  for build in "${builds[@]}"; do
     (
       [[ -z $previous ]] || tail --pid="$previous" --sleep-interval=0.2 -f /dev/null
-      # shellcheck disable=SC2086  # a list of words
-      configure "$build" && exec nice -n 19 "$FAST_MALLOC" ninja -C "$ROOT/build/$build" ${wanted[$build]}
-    ) >"$LOGS/$build-compiler.log" 2>&1 &
-    BUILDS[$build]=$! previous=$!
+      # shellcheck disable=SC2046  # a list of words
+      configure "$build" && exec nice -n 19 "$FAST_MALLOC" ninja -C "$ROOT/build/$build" $(targets "$part")
+    ) >"$LOGS/$part-compiler.log" 2>&1 &
+    BUILDS[$part]=$! previous=$!
   done
   trap 'kill "${BUILDS[@]}" 2>/dev/null || true' EXIT
 }
-# end_build PRESET: waits until this has ended. If it has failed, prints its messages.
+# end_build PART: waits until its build has ended. If that has failed, prints its messages.
 end_build() {
   local build=${BUILDS[$1]}
   unset "BUILDS[$1]"
@@ -229,7 +221,7 @@ provide_programs() {
   install_ruff
   [[ ! $* =~ release|kubernetes ]] || fetch_kubernetes
   [[ $* != *kubernetes* ]] || fetch_chart_tools
-  if [[ $* == *kubernetes* || ($* == *release* && -n $(command -v go)) ]]; then build_etcd >/dev/null; fi
+  if [[ $* == *kubernetes* || ($* =~ release|twin && -n $(command -v go)) ]]; then build_etcd >/dev/null; fi
 }
 
 # count_tests FAILURES LOG...: prints the totals of ctest's logs. FAILURES is the number of failures that they do not show.
@@ -239,15 +231,21 @@ count_tests() {
     END { printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped }' /dev/null "${@:2}"
 }
 
+# slowest_tests LOG...: prints the ten tests in ctest's logs that have taken longest.
+slowest_tests() {
+  echo "the longest tests, which overlap:"
+  awk '/^ *[0-9]+\/[0-9]+ Test +#[0-9]+: / { printf "  %-32s %4d s\n", $4, $(NF - 1) }' /dev/null "$@" | sort -k 2,2nr | sed -n 1,10p
+}
+
 # test_parts PART...: builds and tests. Goes on after a failure, so that one run shows all of them.
 test_parts() {
   local part build logs=() broken=() skipped= status=0
   for part; do
     build=$(preset "$part")
-    if [[ -n ${BUILDS[$build]:-} ]]; then
-      FOLLOW=$LOGS/$build-compiler.log try_step "$build build" end_build "$build" || broken+=("$build") status=1
+    if ! FOLLOW=$LOGS/$part-compiler.log try_step "$part build" end_build "$part"; then
+      broken+=("$part") status=1
+      continue
     fi
-    [[ " ${broken[*]} " != *" $build "* ]] || continue
     # shellcheck disable=SC2046  # a list of words
     try_step "$part tests" check "$build" -j "$(tests_at_once "$part")" $(selection "$part") || status=1
     logs+=("$LOGS/$part-tests.log")
@@ -255,6 +253,7 @@ test_parts() {
   done
   echo
   printf '%s\n' "${SUMMARY[@]}"
+  [[ $* == quick ]] || slowest_tests "${logs[@]}"
   [[ -z $skipped ]] || echo "skipped:$skipped"
   if [[ ${CI:-} == true && -n $(undeclared_skips <<<"$skipped") ]]; then
     echo "FAILED: with CI=true, these must not be skipped, unless tests/declared_skips has the reason:"
@@ -267,21 +266,18 @@ test_parts() {
 }
 
 # test_all [--all] [PART...]: without parts, runs quick, or with --all, full. With --all, release includes the tests of upgrade.
-# test_all --after-full: runs those tests of quick that release does not.
+# The twin test mostly waits, but no other test may run beside it. So it comes first, while the other builds are compiled.
 test_all() {
   local part parts=() default=quick
   if [[ ${1:-} == --all ]]; then
     EVERY=yes default=full
     shift
-  elif [[ $* == --after-full ]]; then
-    AFTER_FULL=yes
-    shift
   fi
   for part in "${@:-$default}"; do
     case $part in
-      full) parts+=(asan tsan release) ;;
-      quick | asan | tsan | release | upgrade | kubernetes) parts+=("$part") ;;
-      *) usage_error "test: unknown part '$part'; it may be quick, full, asan, tsan, release, upgrade, kubernetes or platforms" ;;
+      full) parts+=(twin asan tsan release) ;;
+      quick | twin | asan | tsan | release | upgrade | kubernetes) parts+=("$part") ;;
+      *) usage_error "test: unknown part '$part'; it may be quick, full, twin, asan, tsan, release, upgrade, previous, kubernetes or platforms" ;;
     esac
   done
   if [[ ${parts[*]} == quick ]]; then
@@ -294,6 +290,21 @@ test_all() {
   # KVD_CACHE and its parents would otherwise be created by a test that runs as root.
   mkdir -p "$LOGS" ${KVD_CACHE:+"$KVD_CACHE"}
   start_builds "${parts[@]}"
-  [[ ${parts[*]} == quick ]] || provide_programs "${parts[@]}"
+  if [[ ${parts[*]} != quick ]]; then
+    provide_programs "${parts[@]}"
+    SUMMARY+=("$(printf '%-34s %4d s' "packages and programs" $SECONDS)")
+  fi
   test_parts "${parts[@]}"
+}
+
+# test_previous [TEST...]: runs the Python tests of the last release against this build.
+test_previous() {
+  local program=(/usr/bin/python3 -B "$ROOT/tests/compatibility/previous_tests.py" "$@")
+  [[ " $* " != *" --help "* ]] || exec "${program[@]}"
+  install_packages build test
+  keep_sudo
+  provide_programs twin
+  build_preset release kvd kvctl kvsnap kvwal alter_state embedded_member peer_frame register_node
+  use_memory
+  exec "${program[@]}"
 }

@@ -1,5 +1,6 @@
 #include "libkv/server/watch_service.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "libraft/base/check.h"
@@ -193,9 +194,9 @@ bool WatchService::push(Message message) {
 
 void WatchService::run_sender() {
   for (;;) {
-    std::deque<Message> messages = take(
-        has_more_history_ ? Clock::time_point() : ticked_at_ + hub_.time_to_next_tick().value_or(kSleepMax));
-    process(std::move(messages));
+    const Clock::time_point tick_at = ticked_at_ + hub_.time_to_next_tick().value_or(kSleepMax);
+    process(take(has_more_history_ ? Clock::time_point()
+                                   : std::min(tick_at, progress_due_at_.value_or(tick_at))));
     const std::lock_guard lock(mutex_);
     if (stopped_) return;
   }
@@ -227,6 +228,7 @@ void WatchService::process(std::deque<Message> messages) {
   has_more_history_ = true;
   for (int slices = 0; has_more_history_ && slices < kSlicesPerTurn; ++slices)
     has_more_history_ = hub_.sync_watchers();
+  progress_due_at_ = hub_.report_progress(now);
   release_compacted_history(now);
   if (const auto op = hub_.take_read()) {
     const std::lock_guard lock(mutex_);

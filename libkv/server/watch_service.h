@@ -48,6 +48,8 @@ class WatchService final : public Watches, public MemberComponent {
   /// For the simulator, instead of start(): one turn of the thread that sends events. Returns whether the
   /// next one is due at once.
   bool send_events();
+  /// When the next turn is due for progress notifications, if they wait.
+  [[nodiscard]] std::optional<Hub::Clock::time_point> progress_due_at() const { return progress_due_at_; }
   /// Whether the other thread has work, and one turn of it.
   [[nodiscard]] bool wants_history() const;
   void read_history();
@@ -90,8 +92,9 @@ class WatchService final : public Watches, public MemberComponent {
   void process(std::deque<Message> messages);
 
   const WatchServiceCallbacks callbacks_;
-  Hub hub_;  // this and the next four members are only for the thread that sends events
+  Hub hub_;  // this and the next five members are only for the thread that sends events
   Hub::Clock::time_point ticked_at_{};
+  std::optional<Hub::Clock::time_point> progress_due_at_;
   bool has_more_history_ = false;              // there is more history to send
   std::optional<ReadView> before_compaction_;  // keeps the history that overtaken watches need
   Hub::Clock::time_point compacted_at_{};

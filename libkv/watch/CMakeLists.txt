@@ -6,5 +6,6 @@ kvd_module(kv_watch
     hub.cc
     hub_compaction.cc
     hub_events.cc
+    hub_progress.cc
     watch_index.cc
   LINKS raft_base kv_mvcc)

@@ -137,20 +137,12 @@ void Hub::cancel_compacted(Watcher& watcher) {
   sink->canceled({.watch_id = watch_id, .revision = 0, .compacted = compacted_});
 }
 
-void Hub::request_progress(StreamId id) {
-  HubStream* const stream = find(id);
-  if (stream == nullptr || stream->watchers.empty()) return;
-  for (const auto& [watch_id, watcher] : stream->watchers) {
-    if (watcher->state != WatcherState::kSynced || watcher->request.start_revision > current_) return;
-  }
-  stream->sink->progress(kNoWatchId, current_);
-}
-
 void Hub::close(StreamId id) {
   HubStream* const stream = find(id);
   if (stream == nullptr) return;
   while (!stream->watchers.empty()) remove(*stream->watchers.begin()->second);
   std::erase(full_streams_, id);
+  if (stream->progress_request) std::erase(requesting_streams_, stream);
   streams_.erase(id);
 }
 
@@ -202,20 +194,6 @@ void Hub::tick(Clock::time_point now, bool has_leader) {
   for (auto next = streams_.begin(); next != streams_.end();) {
     const HubStream& stream = (next++)->second;
     if (stream.options.needs_leader) end(stream.id, WatchEnd::kNoLeader);
-  }
-}
-
-void Hub::tick_progress(HubStream& stream, Clock::time_point now) {
-  const bool first = stream.progress_at == Clock::time_point();
-  if (!first && now < stream.progress_at) return;
-  stream.progress_at = now + stream.progress_pause;
-  if (first || !has_room(stream)) return;
-  for (const auto& [id, watcher] : stream.watchers) {
-    if (!watcher->request.progress_notify) continue;
-    const bool quiet = !std::exchange(watcher->sent_events, false);
-    if (quiet && watcher->state == WatcherState::kSynced && watcher->request.start_revision <= current_) {
-      stream.sink->progress(id, current_);
-    }
   }
 }
 

@@ -108,6 +108,10 @@ class Hub {
   [[nodiscard]] std::optional<ChangesOp> take_read();
   void complete_read(HistoryRead read);
 
+  /// Sends the progress notifications that follow a request (hub_progress.cc). To be called after all other
+  /// work. Returns when to call it again if nothing else happens; nothing if there is no need.
+  std::optional<Clock::time_point> report_progress(Clock::time_point now);
+
   void tick(Clock::time_point now, bool has_leader);
   /// Returns how long to wait until the next call of tick(); nothing if no stream needs it.
   [[nodiscard]] std::optional<Clock::duration> time_to_next_tick() const;
@@ -142,7 +146,14 @@ class Hub {
   [[nodiscard]] bool has_room(HubStream& stream);
   [[nodiscard]] std::size_t stream_bytes_max(const HubStream& stream) const;
   void unblock_drained_streams();
+
+  [[nodiscard]] bool is_up_to_date(const Watcher& watcher) const;
   void tick_progress(HubStream& stream, Clock::time_point now);
+  void send_progress(Watcher& watcher);
+  void send_progress(HubStream& stream);
+  std::size_t send_new_revision(HubStream& stream);
+  void answer_late(HubStream& stream);
+  void add_progress_credit(Clock::time_point now);
 
   void add_revision(RevisionEvents revision, bool with_previous);
   void match_synced(const RevisionEvents& revision);
@@ -175,8 +186,12 @@ class Hub {
   WatcherGroups groups_;
   std::size_t backlog_bytes_ = 0;  // before the streams, whose backlogs refer to it
   std::map<StreamId, HubStream> streams_;
-  std::vector<StreamId> full_streams_;  // streams whose queues are full
-  std::optional<ChangesOp> reading_;    // the read that is in progress
+  std::vector<StreamId> full_streams_;          // streams whose queues are full
+  std::vector<HubStream*> requesting_streams_;  // those with a ProgressRequest, in the order of their turns
+  Clock::duration progress_credit_{};
+  Clock::time_point credited_at_{};
+  std::int64_t credited_revision_ = 0;
+  std::optional<ChangesOp> reading_;  // the read that is in progress
   bool reading_replaced_ = false;  // the state has been replaced during the read, so the result is of no use
   std::optional<LargeRevision> large_;  // while it is read
   std::uint64_t large_reads_ = 0;

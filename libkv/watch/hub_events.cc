@@ -114,6 +114,7 @@ void Hub::match_synced(const RevisionEvents& revision) {
 
 void Hub::send_events(Watcher& watcher, std::int64_t revision) {
   watcher.sent_events = true;
+  watcher.told = watcher.matched.back()->revision.main;
   counts_.events += watcher.matched.size();
   watcher.stream->sink->events({.watch_id = watcher.request.watch_id,
                                 .revision = revision,

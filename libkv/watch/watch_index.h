@@ -9,6 +9,7 @@
 #include <list>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -53,6 +54,7 @@ struct Watcher {
   // it needs.
   std::int64_t next = 0;
   bool sent_events = false;  // whether events were sent since the last periodic progress notification
+  std::int64_t told = 0;     // the revision of its last event or progress notification
   std::vector<const Event*> matched;  // events that are about to be sent; empty otherwise
   std::uint64_t large_read = 0;       // the last read of a large revision that has kept its events
   std::size_t large_read_bytes = 0;   // their size
@@ -63,6 +65,15 @@ struct Watcher {
   WatcherState state = WatcherState::kSynced;
   WatcherList::iterator position;
   std::size_t slot = 0;
+};
+
+/// The last request of a stream for a progress notification, while more may follow it (hub_progress.cc).
+struct ProgressRequest {
+  bool is_answered = false;
+  std::optional<std::chrono::steady_clock::time_point> until = {};  // set once it is answered
+  std::chrono::steady_clock::time_point paused_until = {};
+  std::int64_t reported = 0;       // the stream needs no notification of this revision
+  std::int64_t awaited_watch = 0;  // until it is answered, one that is not up to date
 };
 
 struct HubStream {
@@ -76,6 +87,7 @@ struct HubStream {
   std::chrono::steady_clock::time_point
       progress_at{};  // time of the next periodic progress notification; zero: not set yet
   std::chrono::steady_clock::duration progress_pause{};
+  std::optional<ProgressRequest> progress_request = {};
 };
 
 /// Finds the watchers of a single key with a hash table, and those of a range with an interval tree.

@@ -111,8 +111,9 @@ class WatchStream {
   /// order of the requests.
   [[nodiscard]] virtual bool refuse(std::string reason) = 0;
   [[nodiscard]] virtual bool cancel(std::int64_t watch_id) = 0;
-  /// Requests a progress notification with kNoWatchId. It is sent immediately, or not at all if a watch of
-  /// the stream is not synced.
+  /// Requests a progress notification with kNoWatchId. It is sent immediately if all watches of the stream
+  /// are synced. Otherwise only those with progress_notify get one, once they are. For a short time after
+  /// that, these are also told of new revisions.
   [[nodiscard]] virtual bool request_progress() = 0;
   /// Calls `done`, on any thread, when the earlier requests no longer wait. Not if the member stops first.
   virtual void await_requests(const std::function<void()>& done) { done(); }

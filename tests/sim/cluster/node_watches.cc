@@ -1,4 +1,6 @@
 // The threads that serve the watches of a member (libkv/server/watch_service.h), in virtual time.
+#include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "libraft/base/check.h"
@@ -50,6 +52,13 @@ void Node::schedule_watches() {
 
 void Node::process_watches() {
   if (stages_.watches->send_events()) schedule_watches();
+  if (const auto due = stages_.watches->progress_due_at(); due && !std::exchange(due_.watch_progress, true)) {
+    const auto wait = std::chrono::ceil<std::chrono::microseconds>(*due - kv::Hub::Clock::now());
+    schedule(static_cast<Micros>(std::max<std::int64_t>(wait.count(), 1)), [this] {
+      due_.watch_progress = false;
+      process_watches();
+    });
+  }
   if (stages_.watches->wants_history() && !std::exchange(due_.watch_history, true)) {
     context_.coverage.hit(CoverageEvent::kWatchReadFromDisk);
     schedule(watch_random_.long_tailed(5 * kMillisecond), [this] {

@@ -133,7 +133,7 @@ std::optional<Formats> ask_for_formats(const raft::ClusterConfig& config, std::u
   const auto urls = raft::urls_to_dial(config, raft::peer_urls_in_settings(config));
   if (!urls || !query.ask(texts(*urls))) return std::nullopt;
   while (!query.is_done()) {
-    const auto response = query.next(raft::kRequestTimeout);
+    const auto response = query.next(request_timeout(config));
     if (const auto formats = response ? decode_formats(response->bytes, cluster) : std::nullopt)
       return formats;
   }

@@ -3,6 +3,8 @@
 #include <leveldb/env.h>
 
 #include <algorithm>
+#include <functional>
+#include <map>
 #include <memory>
 #include <utility>
 
@@ -30,8 +32,6 @@ namespace {
 
 using raft::ErrorCode;
 using raft::fail;
-
-constexpr std::chrono::milliseconds kProbeTimeout{1000};
 
 /// How much of the log and of the state is read at once.
 constexpr std::size_t kBatchBytes = 4U << 20U;
@@ -178,32 +178,57 @@ raft::Result<kv::MemberInfo> take_self(std::vector<kv::MemberInfo>& members, con
 bool confirms_a_read(const Config& config, const kv::MemberInfo& member) {
   const raft::ClusterConfig cluster = make_cluster_config(config);
   raft::MemberListQuery query(cluster, raft::encode_join_request(config.environment.random()));
-  const auto deadline = config.environment.now() + 3 * config.election_timeout;
-  while (config.environment.now() < deadline && query.ask(member.peer_urls, kProbeTimeout)) {
-    const auto response = query.next(kProbeTimeout);
+  // The first request only begins the read, so the time counts from its response.
+  std::optional<decltype(config.environment.now())> deadline;
+  while ((!deadline || config.environment.now() < *deadline) && query.ask(member.peer_urls)) {
+    const auto response = query.next(request_timeout(cluster));
     if (response && response->list && response->list->is_current) return true;
+    if (!deadline) deadline = config.environment.now() + 3 * config.election_timeout;
     config.environment.sleep(config.heartbeat_interval);
   }
   return false;
+}
+
+/// Asks all at once, because lost machines are silent, and each takes the whole time limit.
+std::set<raft::NodeId> find_running(const Config& config, std::uint64_t cluster_id,
+                                    const std::vector<kv::MemberInfo>& members) {
+  const raft::ClusterConfig cluster = make_cluster_config(config);
+  raft::MemberListQuery query(cluster);
+  std::map<std::string, raft::NodeId> asked;
+  for (const kv::MemberInfo& member : members) {
+    const auto urls = raft::urls_to_dial(cluster, member.peer_urls);
+    if (!urls || !query.ask(texts(*urls))) continue;
+    for (const std::string& url : texts(*urls)) asked.emplace(url, member.id);
+  }
+  std::set<raft::NodeId> running;
+  while (!query.is_done() && running.size() < members.size()) {
+    const auto response = query.next(request_timeout(cluster));
+    if (response && response->list && response->list->cluster == cluster_id && asked.contains(response->url))
+      running.insert(asked.at(response->url));
+  }
+  return running;
 }
 
 /// Members that run without a quorum are no obstacle: they cannot commit anything. Counting them is not
 /// enough, because `members` may be outdated, and they may reach members that this one cannot.
 raft::Result<void> check_quorum_lost(const RecoveryOptions& options, const Identity& identity,
                                      const std::vector<kv::MemberInfo>& members) {
-  std::vector<kv::MemberInfo> others;
+  const auto is_self = [&](const kv::MemberInfo& member) { return member.id.value() == identity.member; };
+  std::vector<kv::MemberInfo> others = members;
+  std::erase_if(others, is_self);
+  for (const kv::MemberInfo& member : others)
+    options.progress("checking whether member " + raft::describe(member.id) + " is running");
+  const std::set<raft::NodeId> found = options.find_running(identity.cluster, others);
+  std::erase_if(others, [&](const kv::MemberInfo& member) { return !found.contains(member.id); });
   std::string running;
-  std::size_t votes = 0;
-  for (const kv::MemberInfo& member : members) {
-    if (member.id.value() != identity.member) {
-      options.progress("checking whether member " + raft::describe(member.id) + " is running");
-      if (!options.is_running(identity.cluster, member)) continue;
-      others.push_back(member);
-      running += (running.empty() ? "member " : " and member ") + raft::describe(member.id) + " (" +
-                 member.name + ") is running at " + raft::comma_list(member.peer_urls);
-    }
-    if (!member.learner) ++votes;
+  for (const kv::MemberInfo& member : others) {
+    running += (running.empty() ? "member " : " and member ") + raft::describe(member.id) + " (" +
+               member.name + ") is running at " + raft::comma_list(member.peer_urls);
   }
+  const auto votes =
+      static_cast<std::size_t>(std::ranges::count_if(members, [&](const kv::MemberInfo& member) {
+        return !member.learner && (is_self(member) || found.contains(member.id));
+      }));
   const bool has_majority = votes > count_voters(members) / 2 ||
                             (options.has_quorum && std::ranges::any_of(others, options.has_quorum));
   if (others.empty() || !has_majority) return {};
@@ -343,13 +368,9 @@ void log_recovery(const Recovery& recovery, const raft::LogSink& log) {
 }  // namespace
 
 RecoveryOptions recovery_options(const Config& config, RecoveryProgress progress) {
-  const auto is_running = [&config](std::uint64_t cluster, const kv::MemberInfo& member) {
-    const auto is_of_cluster = [cluster](const MemberList& list) { return list.cluster == cluster; };
-    return raft::any_member_list(make_cluster_config(config), member.peer_urls, is_of_cluster, kProbeTimeout);
-  };
   return {.data_dir = config.data_dir,
           .wal_dir = config.directory().log(),
-          .is_running = is_running,
+          .find_running = std::bind_front(find_running, std::cref(config)),
           .progress = std::move(progress),
           .disk = config.environment.disk,
           .has_quorum = [&config](const kv::MemberInfo& member) { return confirms_a_read(config, member); }};

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -24,8 +25,9 @@ using RecoveryProgress = std::function<void(const std::string&)>;
 struct RecoveryOptions {
   std::string data_dir;
   std::string wal_dir;
-  /// Returns whether another member of this cluster is running.
-  std::function<bool(std::uint64_t cluster, const kv::MemberInfo& member)> is_running;
+  /// Returns those of the other members that are running in this cluster.
+  std::function<std::set<raft::NodeId>(std::uint64_t cluster, const std::vector<kv::MemberInfo>& others)>
+      find_running;
   RecoveryProgress progress;
   std::uint64_t now = raft::wall_clock_now();  ///< from which the new revision follows
   std::uint64_t cluster = draw_id();           ///< the ID of the new cluster

@@ -112,4 +112,10 @@ inline std::chrono::milliseconds scaled(const ClusterConfig& config, std::chrono
   return std::max(usual, usual * config.election_timeout.count() / 1000);
 }
 
+/// The time limit for a request to another server. Each one opens a connection, so it gets as long as the
+/// transport allows for that.
+inline std::chrono::milliseconds request_timeout(const ClusterConfig& config) {
+  return scaled(config, config.limits.connect_timeout);
+}
+
 }  // namespace raft

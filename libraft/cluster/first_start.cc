@@ -223,7 +223,7 @@ void FirstStart::ask(Peer& peer) {
       .replaces = cluster_ && std::ranges::all_of(peers_, &Peer::was_asked) ? replaces_ : std::nullopt};
   client_->request_url(
       peer.endpoints[++peer.requests % peer.endpoints.size()], encode_founding_request(request),
-      scaled(config_, kRequestTimeout), [this, &peer](const Result<std::string>& response) {
+      request_timeout(config_), [this, &peer](const Result<std::string>& response) {
         peer.is_pending = false;
         const auto now = config_.now();
         peer.ask_at = std::min(peer.ask_at, now + (now - started_ < kAtFirst ? kIntervalAtFirst : kInterval));

@@ -190,8 +190,7 @@ MemberList initial_member_list(const ClusterConfig& config) {
   return member_list;
 }
 
-Result<void> MemberListQuery::ask(const std::vector<std::string>& peer_urls,
-                                  std::chrono::milliseconds timeout) {
+Result<void> MemberListQuery::ask(const std::vector<std::string>& peer_urls) {
   if (!client_) {
     ASSIGN_OR_RETURN(client_, config_.member_list_client(config_.tls));
   }
@@ -199,7 +198,7 @@ Result<void> MemberListQuery::ask(const std::vector<std::string>& peer_urls,
     ASSIGN_OR_RETURN(const Url url, parse_url(text));
     if (!asked_.insert(text).second) continue;
     client_->request_url(
-        url, request_, scaled(config_, timeout), [this, text](const Result<std::string>& bytes) {
+        url, request_, request_timeout(config_), [this, text](const Result<std::string>& bytes) {
           responses_.push_back(
               {.url = text,
                .list = bytes ? decode_member_list(config_.codec, *bytes) : fail(bytes.error()),
@@ -294,12 +293,12 @@ std::vector<std::string> peer_urls_in_settings(const ClusterConfig& config) {
 }
 
 bool any_member_list(const ClusterConfig& config, const std::vector<std::string>& peer_urls,
-                     const std::function<bool(const MemberList&)>& fits, std::chrono::milliseconds timeout) {
+                     const std::function<bool(const MemberList&)>& fits) {
   MemberListQuery query(config);
   const auto urls = urls_to_dial(config, peer_urls);
-  if (!urls || !query.ask(texts(*urls), timeout)) return false;
+  if (!urls || !query.ask(texts(*urls))) return false;
   while (!query.is_done()) {
-    const auto response = query.next(timeout);
+    const auto response = query.next(request_timeout(config));
     if (response && response->list && fits(*response->list)) return true;
   }
   return false;

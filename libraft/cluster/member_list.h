@@ -21,10 +21,6 @@
 
 namespace raft {
 
-/// Maximum time to wait for the response of one address. When several members are started for the first time,
-/// some may not be running yet. It grows with the election timeout, see scaled().
-inline constexpr std::chrono::milliseconds kRequestTimeout{2000};
-
 struct MemberList {
   std::uint64_t cluster = 0;
   NodeId self;
@@ -72,9 +68,9 @@ class RAFT_EXPORT MemberListQuery {
   explicit MemberListQuery(const ClusterConfig& config, std::string request = "")
       : config_(config), request_(std::move(request)) {}
 
-  /// Asks those members that are not being asked already. Each request gets one response, at least an error.
-  Result<void> ask(const std::vector<std::string>& peer_urls,
-                   std::chrono::milliseconds timeout = kRequestTimeout);
+  /// Asks those members that are not being asked already. Each request gets one response within
+  /// request_timeout(), at least an error.
+  Result<void> ask(const std::vector<std::string>& peer_urls);
   /// Returns the next response, or nothing if none arrives within `limit`. Only after ask() has succeeded.
   std::optional<Response> next(std::chrono::milliseconds limit);
   /// Whether next() has returned all responses.
@@ -93,8 +89,7 @@ RAFT_EXPORT std::vector<std::string> peer_urls_in_settings(const ClusterConfig& 
 
 /// Whether a server at one of the `peer_urls` responds with a list that `fits`.
 RAFT_EXPORT bool any_member_list(const ClusterConfig& config, const std::vector<std::string>& peer_urls,
-                                 const std::function<bool(const MemberList&)>& fits,
-                                 std::chrono::milliseconds timeout = kRequestTimeout);
+                                 const std::function<bool(const MemberList&)>& fits);
 
 /// Returns the members of a new cluster according to the settings. The cluster has no ID yet.
 RAFT_EXPORT MemberList initial_member_list(const ClusterConfig& config);

@@ -19,8 +19,6 @@ namespace {
 
 constexpr const char* kRepairsFile = "repairs";
 
-/// How long a start waits for the other members, as when all of them are started at once.
-constexpr std::chrono::milliseconds kWaitForReports{10000};
 constexpr std::chrono::milliseconds kReportInterval{200};
 /// For how long the reports justify that a start moves the state.
 constexpr std::chrono::minutes kOrderLifetime{10};
@@ -67,7 +65,8 @@ Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairReque
   Result<RepairRecord> plan = plan_repair(facts);
   const bool waits =
       request.is_starting || (request.has_failed && !plan && plan.error().code == ErrorCode::kUnavailable);
-  const auto until = config.now() + scaled(config, waits ? kWaitForReports : kRequestTimeout);
+  // A start waits longer, because all members may have been started at once.
+  const auto until = config.now() + ((waits ? 2 : 1) * request_timeout(config));
   ask();
   for (auto asked_at = config.now(); !plan && config.now() < until && !request.stop.stop_requested();) {
     if (!waits && query.is_done()) break;

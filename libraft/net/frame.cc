@@ -85,6 +85,12 @@ void FrameReader::commit(std::size_t count) {
 Result<std::optional<Frame>> FrameReader::next() {
   const std::string_view bytes(static_cast<const char*>(buffer_.cdata().data()), buffer_.size());
   // Fail as soon as the first bytes differ from the magic number, without waiting for a complete header.
+  if (bytes.starts_with("HTTP/")) {
+    return fail(
+        ErrorCode::kCorruption, "frame",
+        "an HTTP server or proxy has answered; members do not speak HTTP to each other, so a peer URL "
+        "must lead to a peer port, and a proxy must forward plain TCP");
+  }
   if (!kMagic.starts_with(bytes.substr(0, kMagic.size()))) {
     return fail(ErrorCode::kCorruption, "frame",
                 "it does not begin with the magic number of the peer protocol");

@@ -62,7 +62,7 @@ MembershipManager::MembershipManager(const ForwardedRequestsOptions& promotions,
                   {.encode = encode_promotion_message,
                    .decode = decode_promotion_message,
                    .answer =
-                       [this](const PromotionMessage& request, const auto& reply) {
+                       [this](const PromotionMessage& request, auto /*asker*/, const auto& reply) {
                          if (!context_.is_leader()) return;
                          // A linearizable read confirms that this member is still the leader.
                          context_.read([this, learner = request.learner, reply](const auto& view) {

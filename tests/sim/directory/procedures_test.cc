@@ -64,7 +64,7 @@ raft::Result<void> resync(LoneMember& member) {
 
 raft::Result<void> recover(LoneMember& member) {
   auto options = kv::member::recovery_options(member.config, [](const std::string&) {});
-  options.is_running = [](std::uint64_t, const kv::MemberInfo&) { return false; };
+  options.find_running = [](std::uint64_t, const auto&) { return std::set<raft::NodeId>(); };
   options.cluster = kRecoveredCluster;
   options.now = 0;
   RETURN_IF_ERROR(kv::member::recover_member(options));

@@ -56,7 +56,7 @@ raft::Result<Node*> recover_newest(Cluster& cluster, const std::vector<Node*>& m
       survivors, {}, [](const Survivor& one) { return std::pair(one.last.term, one.last.index); });
   Random random(cluster.options().seed, kRecoverRandomStream);
   auto options = kv::member::recovery_options(newest.member->host().settings(), [](const std::string&) {});
-  options.is_running = [](std::uint64_t, const kv::MemberInfo&) { return false; };
+  options.find_running = [](std::uint64_t, const auto&) { return std::set<raft::NodeId>(); };
   options.now = random.percent(50) ? kRightTime : kTimeBehind;
   options.cluster = random.next() | 1U;
   options.sessions = cluster.options().sessions;

@@ -59,7 +59,7 @@ class RecoveryTest : public ::testing::Test {
   static RecoveryOptions options(const std::string& data_dir) {
     return {.data_dir = data_dir,
             .wal_dir = data_dir + "/member/wal",
-            .is_running = [](std::uint64_t, const kv::MemberInfo&) { return false; },
+            .find_running = [](std::uint64_t, const auto&) { return std::set<raft::NodeId>(); },
             .progress = [](const std::string&) {}};
   }
 
@@ -203,8 +203,10 @@ TEST_F(RecoveryTest, AnInterruptedRecoveryLeavesTheLogOfAnotherMemberAlone) {
 
 TEST_F(RecoveryTest, NothingChangesWhileAnotherMemberRuns) {
   RecoveryOptions refused = options(data_dir_);
-  refused.is_running = [](std::uint64_t cluster, const kv::MemberInfo& member) {
-    return cluster == kOld.cluster && member.id == raft::NodeId(3);
+  refused.find_running = [](std::uint64_t cluster, const std::vector<kv::MemberInfo>& others) {
+    EXPECT_EQ(cluster, kOld.cluster);
+    EXPECT_EQ(std::ranges::count(others, raft::NodeId(3), &kv::MemberInfo::id), 1);
+    return std::set{raft::NodeId(3)};
   };
   const auto recovery = recover_member(refused);
   ASSERT_FALSE(recovery);

@@ -125,6 +125,12 @@ TEST(Frame, OfAnotherProtocolIsRefused) {
   }
 }
 
+TEST(Frame, AnHttpResponseIsNamed) {
+  const auto bodies = read_all("HTTP/1.1 400 Bad request\r\n\r\n");
+  ASSERT_FALSE(bodies);
+  EXPECT_TRUE(bodies.error().what.starts_with("an HTTP server or proxy has answered")) << bodies.error().what;
+}
+
 TEST(Frame, WithWrongChecksumIsRefused) {
   std::string bytes = frame_of("body");
   bytes.back() = 'Y';

@@ -41,14 +41,15 @@ class ComponentRegistry {
   /// Decodes a peer message and passes it to its receiver. Messages without a receiver are ignored. So are
   /// those from servers that are not members, except their peer URLs: a member that was just added may still
   /// be unknown here, and must be reached so that this one learns of it.
-  void on_message(raft::NodeId from, bool is_member, std::string_view bytes, bool knows_members = true) {
+  void on_message(raft::NodeId from, bool is_member, std::string_view bytes, bool knows_members = true,
+                  raft::Term term = {}) {
     const auto message = decode_component_message(bytes);
     if (!message) return;
     // A new member that is too old to read the leader's snapshot would otherwise ask for it for ever.
     const bool is_needed = message->kind == ComponentMessageKind::kVersion && !knows_members;
     if (!is_member && !is_needed && message->kind != ComponentMessageKind::kPeerUrls) return;
     MemberComponent* const component = receivers_[static_cast<std::size_t>(message->kind)];
-    if (component != nullptr) component->on_message(from, *message);
+    if (component != nullptr) component->on_message_of_term(from, term, *message);
   }
 
  private:

@@ -30,6 +30,10 @@ class MemberComponent {
   /// A message from another member has arrived, of a kind for which the component was registered. The body
   /// has not been checked. Called on the transport's threads, possibly by several at a time.
   virtual void on_message(raft::NodeId /*from*/, const ComponentMessage& /*message*/) {}
+  /// The same with the term in which it was sent. Calls on_message(), unless it is overridden.
+  virtual void on_message_of_term(raft::NodeId from, raft::Term /*term*/, const ComponentMessage& message) {
+    on_message(from, message);
+  }
   /// The term, role, leader or commit index has changed. Called by the thread that steps
   /// the replica (raft::DriverParts::shares_steps).
   virtual void on_status_changed(const raft::CoreStatus& /*status*/) {}

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "libkv/server/component_message.h"
@@ -37,6 +38,8 @@ class MemberContext {
   /// The same as KvServer's functions, with all checks. Started.
   virtual void write(Operation operation, WriteDone done, const WriteOptions& options = {}) = 0;
   virtual void read(ReadDone done) = 0;
+  /// Like read(), for a request that `asker` has sent in `term` (raft::Driver::read_for).
+  virtual void read_for(raft::NodeId /*asker*/, raft::Term /*term*/, ReadDone done) { read(std::move(done)); }
   /// Proposes a command of the member itself. The quota is not checked, and a diverged state does not prevent
   /// it. Started.
   virtual void propose(const Operation& operation, WriteDone done) = 0;

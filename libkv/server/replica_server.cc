@@ -209,6 +209,9 @@ class Member final : public ReplicaServer,
   bool is_leader() const override { return driver_->status().role == raft::RoleName::kLeader; }
   bool connected(raft::NodeId member) const override { return parts_.transport->connected(member); }
   std::vector<raft::NodeId> caught_up_peers() const override { return driver_->caught_up_peers(); }
+  void read_for(raft::NodeId asker, raft::Term term, ReadDone done) override {
+    requests_.read_for(asker, term, std::move(done));
+  }
   void propose(const Operation& operation, WriteDone done) override {
     requests_.propose(operation, std::move(done));
   }
@@ -396,14 +399,15 @@ void Member::move_leader(raft::NodeId target, TransferDone done) {
 
 void Member::send(raft::NodeId to, const ComponentMessage& message) {
   std::vector<raft::Message> messages;
+  // The leader may rely on this term: on_status_changed() has stored it before any vote in it was sent.
   messages.emplace_back(
-      raft::PeerMessage{.term = raft::Term(term_.load(std::memory_order_relaxed)),
+      raft::PeerMessage{.term = raft::Term(term_.load()),
                         .bytes = std::make_shared<const std::string>(encode_component_message(message))});
   parts_.transport->send(to, std::move(messages));
 }
 
 void Member::on_status_changed(const raft::CoreStatus& status) {
-  term_.store(status.term.value(), std::memory_order_relaxed);
+  term_.store(status.term.value());
   components_.notify(&MemberComponent::on_status_changed, status);
   // In this order, requests wait whenever they find that the leader was just lost.
   if (!status.leader && has_leader()) election_.begin_election(MemberComponent::Clock::now());
@@ -487,7 +491,8 @@ void Member::receive(raft::NodeId from, std::vector<raft::Message> messages) {
   for (const raft::Message& message : messages) {
     const auto* peer_message = std::get_if<raft::PeerMessage>(&message);
     if (peer_message != nullptr && peer_message->bytes != nullptr)
-      components_.on_message(from, membership_.peers().is_member(from), *peer_message->bytes, has_state());
+      components_.on_message(from, membership_.peers().is_member(from), *peer_message->bytes, has_state(),
+                             peer_message->term);
   }
   std::erase_if(messages,
                 [](const raft::Message& one) { return std::holds_alternative<raft::PeerMessage>(one); });

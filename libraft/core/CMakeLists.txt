@@ -6,6 +6,7 @@ kvd_module(raft_core
     follower.cc
     leader.cc
     leader_membership.cc
+    leader_pairs.cc
     leader_replies.cc
     leader_transfer.cc
     log_view.cc

@@ -39,6 +39,7 @@ Core::Core(CoreStart start) : shared_(std::move(start)) {
 Effects Core::step(std::vector<Event> events) {
   for (Event& event : events) handle(std::move(event));
   if (auto* leader = std::get_if<Leader>(&role_)) change_role(flush(*leader, shared_));
+  if (const auto* follower = std::get_if<Follower>(&role_)) commit_announced(*follower, shared_);
   Effects effects = shared_.finish_step();
   shared_.log.trim_cache(effects.apply, shared_.options.cache_bytes_max);
   return effects;
@@ -62,7 +63,7 @@ void Core::handle(Event&& event) {
                    shared_.reject_proposals(std::move(propose.payloads));
                  },
                  [&](ReadIndex read) {
-                   if (leader != nullptr) return on_read(*leader, shared_, read.id, std::nullopt);
+                   if (leader != nullptr) return on_read(*leader, shared_, read.id);
                    if (follower != nullptr) return on_read(*follower, shared_, read.id);
                    shared_.out.reads_failed.push_back(read.id);
                  },
@@ -139,7 +140,7 @@ void Core::receive(NodeId from, Message&& message) {
             shared_.reject_proposals(std::move(forward.payloads));
           },
           [&](ReadIndexRequest& request) {
-            if (leader != nullptr) on_read(*leader, shared_, request.id, from);
+            if (leader != nullptr) on_read_request(*leader, shared_, from, request);
           },
           // Without a state, this member starts no election, and might not learn of the sender's term.
           [&](SnapshotChunk& chunk) {
@@ -153,8 +154,11 @@ void Core::receive(NodeId from, Message&& message) {
           // The index is valid whatever has happened since the request was sent, also if there is a new
           // leader.
           [&](ReadIndexReply& reply) {
-            if (follower == nullptr || check_read_index(*follower, shared_, from, reply))
+            if (reply.id == kDurableAnnouncement) {
+              if (follower != nullptr) on_announcement(*follower, shared_, from, reply);
+            } else if (follower == nullptr || check_read_index(*follower, shared_, from, reply)) {
               shared_.out.reads_ready.push_back({reply.id, reply.index});
+            }
           },
       },
       message);
@@ -224,6 +228,11 @@ void Core::change_role(RoleChange&& next) {
       shared_.false_alarms.leader_is_alive(led, led < shared_.term(), shared_.tick);
   }
   role_ = std::move(*next);
+}
+
+std::optional<Index> Core::read_index_for(NodeId asker, Term term) const {
+  const auto* leader = std::get_if<Leader>(&role_);
+  return leader == nullptr ? std::nullopt : raft::read_index_for(*leader, shared_, asker, term);
 }
 
 std::uint32_t Core::quiet_ticks() const {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "libraft/core/effects.h"
@@ -26,6 +27,10 @@ class Core {
   /// The number of coming ticks that have no effects, unless another event arrives. They may be passed late,
   /// but before any later event except Applied.
   [[nodiscard]] std::uint32_t quiet_ticks() const;
+
+  /// Returns the read index for a request that `asker` has sent in `term`, if that alone proves that this
+  /// member still led after the request began. The index may not be committed yet.
+  [[nodiscard]] std::optional<Index> read_index_for(NodeId asker, Term term) const;
 
   [[nodiscard]] CoreStatus status() const;
   /// The log, for example to get the entries to apply. Valid until the next step.

@@ -48,6 +48,7 @@ std::string body(const ReadIndexRequest& m) {
 }
 
 std::string body(const ReadIndexReply& m) {
+  if (m.id == kDurableAnnouncement) return "durable index=" + number(m.index.value());
   return "read-index-reply id=" + number(m.id) + " index=" + number(m.index.value());
 }
 

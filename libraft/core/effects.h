@@ -43,7 +43,8 @@ struct LogReadRequest {
 };
 
 /// The reads of ReadIndex `id` may be served as soon as the state machine has applied `index`. There may be
-/// more than one response for a request, and responses to requests that were repeated in the meantime.
+/// more than one response for a request, of which the lowest is enough, and responses to requests that were
+/// repeated in the meantime. The index may not be committed yet, and never be if the leader fails.
 struct ReadReady {
   std::uint64_t id = 0;
   Index index;

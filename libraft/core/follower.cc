@@ -181,8 +181,11 @@ void on_append(Follower& follower, SharedState& shared, NodeId from, AppendEntri
     follower.durable_when_silent = shared.durable;
     return;
   }
-  AppendReply reply{
-      .term = shared.term(), .success = true, .match = match, .hint = {}, .round = append.round};
+  AppendReply reply{.term = shared.term(),
+                    .success = true,
+                    .match = match,
+                    .hint = {shared.durable_max, shared.term()},
+                    .round = append.round};
   reply.promise_ms = shared.to_ms(shared.granted_lease_ticks);
   const bool is_suspended = shared.tick < shared.priorities.suspended_until;
   reply.delay_ms = std::max(shared.delay_ms(), is_suspended ? shared.delay_as_leader_ms : 0);
@@ -190,6 +193,20 @@ void on_append(Follower& follower, SharedState& shared, NodeId from, AppendEntri
   // acknowledges only entries that are durable already.
   if (heartbeat) reply.match = std::min(match, shared.durable);
   shared.send(from, reply, heartbeat ? When::kNow : When::kDurable);
+}
+
+void on_announcement(Follower& follower, const SharedState& shared, NodeId from,
+                     const ReadIndexReply& announcement) {
+  if (follower.leader != from || announcement.term != shared.term()) return;
+  follower.leader_durable = std::max(follower.leader_durable, announcement.index);
+}
+
+/// An entry of the current term can only have come from this leader, so the leader has the same one on its
+/// disk. As at the leader, an entry of an earlier term is never committed by counting (§5.4.2).
+void commit_announced(const Follower& follower, SharedState& shared) {
+  const Index on_both_disks = std::min(follower.leader_durable, shared.durable);
+  if (on_both_disks <= shared.commit) return;
+  if (shared.log.term_at(on_both_disks) == shared.term()) shared.commit_to(on_both_disks);
 }
 
 RoleChange on_timeout_now(SharedState& shared) {

@@ -21,6 +21,11 @@ void on_read(Follower& follower, SharedState& shared, std::uint64_t id);
 bool check_read_index(const Follower& follower, SharedState& shared, NodeId from,
                       const ReadIndexReply& reply);
 void on_append(Follower& follower, SharedState& shared, NodeId from, AppendEntries&& append);
+/// The leader has announced how far its log is durable.
+void on_announcement(Follower& follower, const SharedState& shared, NodeId from,
+                     const ReadIndexReply& announcement);
+/// Called at the end of each step: commits the entries that are on the disks of this member and its leader.
+void commit_announced(const Follower& follower, SharedState& shared);
 RoleChange on_timeout_now(SharedState& shared);
 /// The leader has closed its connection to this member. If its process has ended, the others notice this at
 /// the same time, and there can be a new leader long before an election timeout has passed.
@@ -45,14 +50,25 @@ Role make_leader(SharedState& shared);
 RoleChange on_tick(Leader& leader, SharedState& shared);
 std::uint32_t quiet_ticks(const Leader& leader, const SharedState& shared);
 void on_propose(Leader& leader, SharedState& shared, std::vector<SharedBytes> payloads);
-/// `from`: the follower that sent the request; empty for this member's own clients.
-void on_read(Leader& leader, SharedState& shared, std::uint64_t id, std::optional<NodeId> from);
+/// A read of this member's own clients.
+void on_read(Leader& leader, SharedState& shared, std::uint64_t id);
+void on_read_request(Leader& leader, SharedState& shared, NodeId from, const ReadIndexRequest& request);
 /// `peer` has responded to the newest read round for the first time.
 void on_round_confirmed(Leader& leader, const SharedState& shared, NodeId peer);
 void on_peer_disconnected(Leader& leader, SharedState& shared, NodeId peer);
 void on_snapshot_ended(Leader& leader, const SnapshotEnded& ended);
 /// Called at the end of each step: commits entries, answers confirmed reads, and sends messages to the peers.
 RoleChange flush(Leader& leader, SharedState& shared);
+
+// leader_pairs.cc: followers that form a quorum with the leader
+/// Tells them how far the leader's log is durable, if that lets them commit more.
+void announce_durable(Leader& leader, SharedState& shared);
+/// The highest index that any member may have committed.
+Index highest_announced(const Leader& leader, const SharedState& shared);
+/// The highest index that any member may have committed when `read` arrived, as far as is known now.
+Index index_of(const PendingRead& read, const Leader& leader);
+/// See Core::read_index_for.
+std::optional<Index> read_index_for(const Leader& leader, const SharedState& shared, NodeId asker, Term term);
 
 // leader_transfer.cc
 void on_transfer(Leader& leader, SharedState& shared, const TransferLeadership& request);

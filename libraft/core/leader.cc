@@ -24,6 +24,7 @@ void queue_early_reads(Leader& leader, SharedState& shared) {
   if (leader.early_reads.empty() || shared.commit < leader.first_of_term) return;
   for (PendingRead& read : leader.early_reads) {
     read.index = shared.commit;
+    read.announced = highest_announced(leader, shared);
     read.round = leader.round + 1;
     leader.reads.push_back(read);
   }
@@ -47,10 +48,12 @@ void answer_confirmed_reads(Leader& leader, SharedState& shared) {
   }
   auto read = leader.reads.begin();
   for (; read != leader.reads.end() && read->round <= confirmed; ++read) {
-    if (read->from) {
-      shared.send(*read->from, ReadIndexReply{shared.term(), read->id, read->index}, When::kNow);
-    } else {
-      shared.out.reads_ready.push_back({read->id, read->index});
+    const Index index = index_of(*read, leader);
+    if (index > shared.commit) break;  // until it is committed, or the other voters have responded too
+    if (!read->from) {
+      shared.out.reads_ready.push_back({read->id, index});
+    } else if (!read->is_answered || index < read->announced) {
+      shared.send(*read->from, ReadIndexReply{shared.term(), read->id, index}, When::kNow);
     }
   }
   leader.reads.erase(leader.reads.begin(), read);
@@ -88,7 +91,8 @@ void begin_read_round(Leader& leader, SharedState& shared, Ask ask = Ask::kAllVo
 void begin_due_round(Leader& leader, SharedState& shared) {
   if (std::exchange(leader.round_due, false)) return begin_read_round(leader, shared);
   if (leader.reads.empty() || leader.reads.back().round <= leader.round) return;
-  const bool needs_all = leader.reads.size() > 1 || !fastest_are_quorum(leader, shared);
+  const bool needs_all = leader.reads.size() > 1 || leader.reads.back().announced > shared.commit ||
+                         !fastest_are_quorum(leader, shared);
   begin_read_round(leader, shared, needs_all ? Ask::kAllVoters : Ask::kFastest);
 }
 
@@ -102,6 +106,26 @@ bool holds_lease(const Leader& leader, const SharedState& shared) {
   if (!shared.options.lease_reads || leaving || !leader.lease.confirmed_tick) return false;
   const std::uint64_t age = leader.lease.tick - *leader.lease.confirmed_tick;
   return age * 10 < std::uint64_t{shared.options.election_ticks} * 9;
+}
+
+void add_read(Leader& leader, SharedState& shared, PendingRead read) {
+  if (leader.reads.size() + leader.early_reads.size() >= shared.options.reads_max) {
+    if (!read.from) shared.out.reads_failed.push_back(read.id);
+    return;
+  }
+  read.index = shared.commit;
+  read.round = leader.round + 1;
+  read.announced = highest_announced(leader, shared);
+  if (shared.commit < leader.first_of_term) {
+    leader.early_reads.push_back(read);
+    return;
+  }
+  if (holds_lease(leader, shared)) {
+    read.round = 0;  // already confirmed by the lease
+    leader.reads.insert(leader.reads.begin(), read);
+    return;
+  }
+  leader.reads.push_back(read);
 }
 
 /// Returns whether a quorum has responded since the last check (thesis 6.2).
@@ -155,7 +179,7 @@ std::uint32_t quiet_ticks(const Leader& leader, const SharedState& shared) {
   if (may_hand_over || leader.eager_ticks > 0 || awaits_fastest(leader, shared)) return 0;
   // While its entries are read from the disk, the next step tells such a peer the commit index.
   for (const auto& [id, peer] : leader.peers) {
-    if (peer.reading_log && peer.idle() && peer.commit_sent < std::min(shared.commit, peer.match())) return 0;
+    if (peer.reading_log && peer.lacks_commit(shared.commit)) return 0;
   }
   return std::min(shared.options.heartbeat_ticks - leader.heartbeat_ticks - 1,
                   shared.options.election_ticks - leader.quorum_ticks - 1);
@@ -169,22 +193,17 @@ void on_propose(Leader& leader, SharedState& shared, std::vector<SharedBytes> pa
   for (SharedBytes& payload : payloads) shared.append_new(EntryType::kCommand, std::move(payload));
 }
 
-void on_read(Leader& leader, SharedState& shared, std::uint64_t id, std::optional<NodeId> from) {
-  if (leader.reads.size() + leader.early_reads.size() >= shared.options.reads_max) {
-    if (!from) shared.out.reads_failed.push_back(id);
-    return;
-  }
-  PendingRead read{.id = id, .from = from, .index = shared.commit, .round = leader.round + 1};
-  if (shared.commit < leader.first_of_term) {
-    leader.early_reads.push_back(read);
-    return;
-  }
-  if (holds_lease(leader, shared)) {
-    read.round = 0;  // already confirmed by the lease
-    leader.reads.insert(leader.reads.begin(), read);
-    return;
-  }
-  leader.reads.push_back(read);
+void on_read(Leader& leader, SharedState& shared, std::uint64_t id) {
+  add_read(leader, shared, {.id = id});
+}
+
+/// If the first answer has an index that is not committed yet, the follower may have to wait for a disk. Then
+/// a read round can find a lower one.
+void on_read_request(Leader& leader, SharedState& shared, NodeId from, const ReadIndexRequest& request) {
+  const auto index = read_index_for(leader, shared, from, request.term);
+  if (index) shared.send(from, ReadIndexReply{shared.term(), request.id, *index}, When::kNow);
+  if (!index || *index > shared.commit)
+    add_read(leader, shared, {.id = request.id, .from = from, .is_answered = index.has_value()});
 }
 
 void on_round_confirmed(Leader& leader, const SharedState& shared, NodeId peer) {
@@ -215,6 +234,7 @@ RoleChange flush(Leader& leader, SharedState& shared) {
   queue_early_reads(leader, shared);
   begin_due_round(leader, shared);
   answer_confirmed_reads(leader, shared);
+  announce_durable(leader, shared);
   for (auto& [peer, progress] : leader.peers) replicate(progress, shared, peer, leader.round);
   send_timeout_now_if_caught_up(leader, shared);
   return std::nullopt;

@@ -102,9 +102,7 @@ void replicate(Progress& progress, SharedState& shared, NodeId peer, std::uint64
     send_entries(progress, shared, peer, std::move(*entries), round);
   }
   // No message to the peer would tell it the new commit index, and its clients may be waiting for this.
-  if (progress.idle() && progress.commit_sent < std::min(shared.commit, progress.match())) {
-    send_heartbeat(progress, shared, peer, round);
-  }
+  if (progress.lacks_commit(shared.commit)) send_heartbeat(progress, shared, peer, round);
 }
 
 void on_reply(Leader& leader, SharedState& shared, NodeId from, const AppendReply& reply) {
@@ -113,7 +111,12 @@ void on_reply(Leader& leader, SharedState& shared, NodeId from, const AppendRepl
   Progress& progress = found->second;
   progress.active = true;
   progress.heard_at = shared.tick;
-  if (reply.success) progress.delay_ms = reply.delay_ms;
+  if (reply.success) {
+    progress.delay_ms = reply.delay_ms;
+    progress.commits_announced = reply.hint.term != Term();
+    if (progress.commits_announced && progress.report.round <= reply.round && reply.round <= leader.round)
+      progress.report = {.round = reply.round, .durable = reply.hint.index};
+  }
   if (reply.round <= leader.round) {
     if (reply.round == leader.round && progress.round < reply.round) on_round_confirmed(leader, shared, from);
     progress.round = std::max(progress.round, reply.round);

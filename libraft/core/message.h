@@ -55,6 +55,8 @@ struct AppendReply {
                 ///< previous.index
   /// If rejected: the newest entry of the follower that could match the leader's log, which is its last entry
   /// at or before previous.index whose term is at most previous.term. The leader continues there.
+  /// On success, if its term is not 0: the sender understands kDurableAnnouncement, and none of its entries
+  /// after this index has been durable. Releases up to 0.4 leave it empty, and so may a transport.
   EntryId hint;
   std::uint64_t round = 0;
   /// On success: for so many milliseconds the sender votes for no other member (CoreOptions::lease_reads).
@@ -81,7 +83,7 @@ struct ForwardProposals {
 
 /// Requests a read index from the leader (§8), for all reads that are waiting on the sender.
 struct ReadIndexRequest {
-  Term term;             ///< the sender's term; for information only
+  Term term;  ///< the sender's term; it never makes the receiver step down, but can confirm its leadership
   std::uint64_t id = 0;  ///< chosen by the sender, returned in the response
 
   bool operator==(const ReadIndexRequest&) const = default;
@@ -96,6 +98,11 @@ struct ReadIndexReply {
 
   bool operator==(const ReadIndexReply&) const = default;
 };
+
+/// A ReadIndexReply with this ID answers no request. The leader announces that its log is durable up to
+/// `index`, and that it forms a quorum with the receiver (libraft/README.md#one-round-trip-at-a-follower).
+/// There is no type for this, because the transports of other programs enumerate the types and their fields.
+inline constexpr std::uint64_t kDurableAnnouncement = UINT64_MAX;
 
 /// A numbered chunk of a snapshot (§7, InstallSnapshot).
 struct SnapshotChunk {
@@ -123,7 +130,7 @@ struct SnapshotAck {
 
 /// A message between the applications that run on two members. libraft only transports it; it may be lost.
 struct PeerMessage {
-  Term term;  ///< the sender's term; for information only
+  Term term;  ///< the sender's term; see Driver::read_for
   SharedBytes bytes;
 };
 

@@ -1,6 +1,7 @@
 // What a leader knows about the log of one peer, and how much it may send without an acknowledgement.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -28,6 +29,11 @@ class Progress {
   [[nodiscard]] bool awaits_snapshot() const { return awaits_snapshot_; }
   /// True if all entries that were sent are acknowledged.
   [[nodiscard]] bool idle() const { return !probing_ && inflight_.empty(); }
+  /// True if the peer is idle, and has been told nothing from which it knows that its entries up to `commit`
+  /// are committed.
+  [[nodiscard]] bool lacks_commit(Index commit) const {
+    return idle() && std::max(commit_sent, announced) < std::min(commit, match_);
+  }
   /// True if another AppendEntries message with entries may be sent now.
   [[nodiscard]] bool may_send(const CoreOptions& options) const;
 
@@ -74,6 +80,16 @@ class Progress {
   std::optional<LossProof> loss_proof;
   /// The newest commit index that was sent to this peer.
   Index commit_sent;
+  /// The newest index that was announced to it as durable (leader_pairs.cc).
+  Index announced;
+  /// Its last successful response has shown that it understands such announcements.
+  bool commits_announced = false;
+  /// When it responded to read round `round`, none of its entries after `durable` had been durable.
+  struct DurableReport {
+    std::uint64_t round = 0;
+    Index durable;
+  };
+  DurableReport report;
 
  private:
   struct InflightAppend {

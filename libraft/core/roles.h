@@ -30,6 +30,7 @@ struct Follower {
     Index commit;
   };
   std::optional<SentReads> sent_reads;
+  Index leader_durable;  ///< the highest index that this leader has announced
 };
 
 /// A candidate, or with `pre_vote` a member that only asks whether it could win an election (thesis 9.6).
@@ -44,8 +45,10 @@ struct Candidate {
 struct PendingRead {
   std::uint64_t id = 0;
   std::optional<NodeId> from;  ///< the follower that sent the request; empty for this member's own
-  Index index;
+  Index index;                 ///< the commit index when it arrived
   std::uint64_t round = 0;
+  Index announced;           ///< the highest index that a follower may have committed by then
+  bool is_answered = false;  ///< with `announced`; a second answer only helps if its index is lower
 };
 
 /// A transfer of the leadership that is in progress (thesis 3.10).

@@ -18,6 +18,7 @@ bool merge_replies(Message& earlier, const Message& later) {
   if (first->term != second->term) return false;
   first->match = std::max(first->match, second->match);
   first->round = std::max(first->round, second->round);
+  first->hint = second->hint;
   return true;
 }
 
@@ -30,6 +31,7 @@ SharedState::SharedState(CoreStart start)
       configurations(std::move(start.configurations)),
       log(std::move(start.log)),
       durable(log.last().index),
+      durable_max(durable),
       random(start.seed),
       newest_time(start.newest_time),
       hard_state_(start.hard_state) {
@@ -154,6 +156,7 @@ void SharedState::persisted(std::uint64_t sequence) {
     durable = std::max(durable, pending_writes_.front().last);
     pending_writes_.pop_front();
   }
+  durable_max = std::max(durable_max, durable);
 }
 
 Effects SharedState::finish_step() {

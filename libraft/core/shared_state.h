@@ -103,6 +103,9 @@ struct SharedState {
   LogView log;
   Index commit;
   Index durable;  ///< the last entry that is known to be durable on this member
+  /// The highest value that `durable` has had. A restart can lower the commit index, but never loses such an
+  /// entry, so this member has not committed a later one by itself.
+  Index durable_max;
   Random random;
   Effects out;  ///< of the current step
   /// For this time the member refuses to vote for others, because a leader may rely on a lease that this

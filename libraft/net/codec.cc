@@ -52,9 +52,12 @@ void layout(auto& io, MaybeConst<AppendEntries> auto& m) {
 }
 
 void layout(auto& io, MaybeConst<AppendReply> auto& m) {
-  io.flags(m.success);
+  bool has_hint = m.success && m.hint.term != Term();
+  io.flags(m.success, has_hint);
+  io.require(m.success || !has_hint, "unknown flag");
   if (m.success) {
     io.numbers(m.match, m.promise_ms, m.delay_ms, m.round);
+    if (has_hint) io.numbers(m.hint.index, m.hint.term);
   } else {
     io.numbers(m.match, m.hint.index, m.hint.term, m.round);
   }

@@ -37,6 +37,12 @@ inline std::uint32_t protocol_version_of(const Message& message) {
   return std::holds_alternative<ElectionPriority>(message) ? 2 : 1;
 }
 
+/// Removes the fields that a peer with this version of the protocol does not know.
+inline void restrict_to_version(Message& message, std::uint32_t version) {
+  auto* const reply = std::get_if<AppendReply>(&message);
+  if (reply != nullptr && reply->success && version < kDurableHintVersion) reply->hint = {};
+}
+
 /// Maximum size of a PeerMessage that is sent together with heartbeats and votes.
 inline constexpr std::size_t kSmallPeerMessageBytesMax = 4096;
 

@@ -16,10 +16,11 @@ namespace raft {
 /// version. The previous version has to be supported as long as the members of a cluster may be upgraded one
 /// at a time.
 inline constexpr std::uint32_t kPeerProtocolOldest = 1;
-inline constexpr std::uint32_t kPeerProtocolNewest = 3;
-/// The versions that introduced pings, and ConnectionKind::kEntries.
+inline constexpr std::uint32_t kPeerProtocolNewest = 4;
+/// The versions that introduced pings, ConnectionKind::kEntries, and the hint of a successful AppendReply.
 inline constexpr std::uint32_t kPingVersion = 3;
 inline constexpr std::uint32_t kEntriesConnectionVersion = 3;
+inline constexpr std::uint32_t kDurableHintVersion = 4;
 
 /// What a connection is used for. A member has at most one connection of each kind to a peer. These numbers
 /// are sent to other members and must never change.

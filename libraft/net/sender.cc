@@ -153,18 +153,18 @@ void Sender::fill_frame() {
   frame_.clear();
   begin_frame(frame_);
   const std::size_t first = batch_next_;
-  std::size_t skipped_bytes = 0;
+  frame_bytes_ = 0;  // as the queue has counted them
   while (batch_next_ < batch_.size() && frame_.size() < kFrameHeaderBytes + kFrameTargetBytes) {
-    const Message& next = batch_[batch_next_++];
+    Message& next = batch_[batch_next_++];
+    frame_bytes_ += encoded_size(next);
     if (protocol_version_of(next) <= connection_->version()) {
+      restrict_to_version(next, connection_->version());
       encode(next, frame_);
     } else {
-      skipped_bytes += encoded_size(next);
       stats_->messages_dropped += 1;
     }
   }
   frame_messages_ = batch_next_ - first;
-  frame_bytes_ = frame_.size() - kFrameHeaderBytes + skipped_bytes;
   finish_frame(frame_, FrameType::kMessages);
   if (batch_next_ == batch_.size()) {
     batch_.clear();

@@ -178,6 +178,12 @@ bool Driver::read(std::uint64_t ticket) {
   return impl_->inbox->read(ticket);
 }
 
+bool Driver::read_for(std::uint64_t ticket, NodeId asker, Term term) {
+  const auto held = hold();
+  if (!impl_) return false;
+  return impl_->inbox->read_for({ticket, asker, term});
+}
+
 bool Driver::may_read_at_once() const {
   const auto held = hold();
   if (!impl_) return false;

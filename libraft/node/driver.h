@@ -99,6 +99,11 @@ class RAFT_EXPORT Driver {
   /// Requests a linearizable read. DriverEvents::reads_ready returns the ticket as soon as the read may be
   /// served. Returns false if the inbox is full.
   [[nodiscard]] bool read(std::uint64_t ticket);
+  /// The same for a request that `asker` has forwarded to this member in a PeerMessage, whose `term` it has
+  /// read after the request began. If this member is the leader and the two are a quorum, the read needs no
+  /// further message. It is then linearizable from the time at which `asker` sent the request, and its ticket
+  /// may be returned twice.
+  [[nodiscard]] bool read_for(std::uint64_t ticket, NodeId asker, Term term);
   /// True if a read of the state machine that begins now is linearizable without read(): this member is the
   /// only voter, and has applied its whole log. It is cheap.
   [[nodiscard]] bool may_read_at_once() const;

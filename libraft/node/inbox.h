@@ -36,6 +36,7 @@ class Inbox final : public WakeableQueue {
     return add_request(input_.proposals, std::move(payload));
   }
   [[nodiscard]] bool read(std::uint64_t ticket) { return add_request(input_.read_tickets, ticket); }
+  [[nodiscard]] bool read_for(ForwardedRead read) { return add_request(input_.forwarded_reads, read); }
   /// Messages beyond the limit are dropped. Raft tolerates lost messages.
   void receive(NodeId from, std::vector<Message> messages);
   /// Lets `change` add to the input, with the lock held and without a limit, and wakes the raft thread.

@@ -2,13 +2,25 @@
 // lost.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <iterator>
+#include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
+#include "libraft/core/types.h"
+
 namespace raft {
+
+/// Reads that may be served as soon as `index` is applied.
+struct ReadyReads {
+  Index index;
+  std::vector<std::uint64_t> tickets;
+};
 
 /// Combines the reads of clients, which are identified by tickets, into one read index request per step. The
 /// response to a request serves all reads that arrived before it was sent, however late it comes.
@@ -44,14 +56,26 @@ class PendingReads {
 
   /// A request has failed, or the leader has changed: another one is due.
   void retry() { is_due_ = true; }
-  /// The request was answered: returns the tickets of the reads that it serves.
-  std::vector<std::uint64_t> complete(std::uint64_t id) {
-    std::vector<std::uint64_t> tickets;
+  /// The request was answered. Its reads stay here until this member can apply `index`: a later answer may
+  /// have a lower one, and an index that is not committed may never be reached.
+  void answered(std::uint64_t id, Index index) {
     const std::uint64_t request = id - first_id_;
-    if (request >= requests_) return tickets;
-    for (; !waiting_.empty() && waiting_.front().first_request <= request; waiting_.pop_front())
-      tickets.push_back(waiting_.front().ticket);
-    return tickets;
+    if (request >= requests_ || waiting_.empty() || request < waiting_.front().first_request) return;
+    std::uint64_t& newest = answers_[index];
+    newest = std::max(newest, request);
+    if (answers_.size() > waiting_max_) answers_.erase(std::prev(answers_.end()));
+  }
+
+  /// Removes the reads that have an answer up to `reached`, and appends them to `ready`.
+  void take_ready(Index reached, std::vector<ReadyReads>& ready) {
+    for (; !answers_.empty() && answers_.begin()->first <= reached; answers_.erase(answers_.begin())) {
+      const auto [index, request] = *answers_.begin();
+      std::vector<std::uint64_t> tickets;
+      for (; !waiting_.empty() && waiting_.front().first_request <= request; waiting_.pop_front())
+        tickets.push_back(waiting_.front().ticket);
+      if (!tickets.empty()) ready.push_back({index, std::move(tickets)});
+    }
+    if (waiting_.empty()) answers_.clear();
   }
 
  private:
@@ -66,7 +90,8 @@ class PendingReads {
   std::uint64_t requests_ = 0;  // how many were sent
   std::uint32_t ticks_ = 0;     // since the last one
   bool is_due_ = false;
-  std::deque<Read> waiting_;  // oldest first
+  std::deque<Read> waiting_;                // oldest first
+  std::map<Index, std::uint64_t> answers_;  // for each index, the newest request that was answered with it
 };
 
 }  // namespace raft

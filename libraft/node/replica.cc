@@ -180,6 +180,17 @@ std::optional<Index> Replica::match_of_late_peer(NodeId peer) const {
   return found->second.match();
 }
 
+/// An index that is not committed may never be reached, so such a read also takes the usual path.
+void Replica::answer_forwarded_reads(ReplicaInput& input, ReplicaWork& work) const {
+  for (const ForwardedRead& read : input.forwarded_reads) {
+    const auto index = core_.read_index_for(read.asker, read.term);
+    if (!index || *index > core_.shared().commit) input.read_tickets.push_back(read.ticket);
+    if (!index) continue;
+    if (work.reads.empty()) work.reads.push_back({.index = *index});  // it is the same for all
+    work.reads.back().tickets.push_back(read.ticket);
+  }
+}
+
 void Replica::add_events(ReplicaInput& input, std::vector<Event>& events) {
   events.emplace_back(WallTime{input.wall_time});
   if (input.ticks > 0 && !lacks_state()) events.emplace_back(Applied{applied_});
@@ -248,6 +259,7 @@ ReplicaWork Replica::step(ReplicaInput input) {
   std::vector<Event> events;
   events.reserve(kUsualEvents + input.slept_ticks);
   process_entries_read(input, events, work);
+  answer_forwarded_reads(input, work);
   add_events(input, events);
   Effects effects = core_.step(std::move(events));
   handle_restore_result(effects);
@@ -281,10 +293,7 @@ void Replica::handle_restore_result(const Effects& effects) {
 void Replica::handle_effects(Effects effects, ReplicaWork& work) {
   work.persist = std::move(effects.persist);
   outbox_.add(std::move(effects.sends), work.outgoing);
-  for (const ReadReady& ready : effects.reads_ready) {
-    auto tickets = reads_.complete(ready.id);
-    if (!tickets.empty()) work.reads.push_back({ready.index, std::move(tickets)});
-  }
+  for (const ReadReady& ready : effects.reads_ready) reads_.answered(ready.id, ready.index);
   if (!effects.reads_failed.empty()) reads_.retry();
   work.lost_history = effects.lost_history;
   work.lost_entries = std::move(effects.lost_entries);
@@ -292,6 +301,7 @@ void Replica::handle_effects(Effects effects, ReplicaWork& work) {
   work.log_reads = std::move(effects.log_reads);
   hold_proposals(std::move(effects.rejected_proposals));
   to_apply_ = std::max(to_apply_, effects.apply);
+  reads_.take_ready(to_apply_, work.reads);
 }
 
 /// The core checks whether the entries for a peer are still those of its log, and still needed.

@@ -28,6 +28,13 @@ struct EntriesRead {
   std::vector<Entry> entries;
 };
 
+/// A read for a request of another member (Driver::read_for).
+struct ForwardedRead {
+  std::uint64_t ticket = 0;
+  NodeId asker;
+  Term term;
+};
+
 /// Everything that has happened since the last step.
 struct ReplicaInput {
   std::uint32_t ticks = 0;
@@ -50,12 +57,7 @@ struct ReplicaInput {
   std::uint64_t log_room = UINT64_MAX;  ///< see DriverParts
   /// How many of `ticks` had passed before the other input arrived. At most Replica::quiet_ticks().
   std::uint32_t slept_ticks = 0;
-};
-
-/// Reads that may be served as soon as `index` is applied.
-struct ReadyReads {
-  Index index;
-  std::vector<std::uint64_t> tickets;
+  std::vector<ForwardedRead> forwarded_reads;
 };
 
 /// The work that a step requests. Its parts are independent of each other: the replica holds back whatever
@@ -110,6 +112,7 @@ class Replica {
 
   [[nodiscard]] bool lacks_state() const { return core_.shared().lacks_state; }
   void on_transfer_request(NodeId from, Index needed);
+  void answer_forwarded_reads(ReplicaInput& input, ReplicaWork& work) const;
   void add_events(ReplicaInput& input, std::vector<Event>& events);
   void hold_proposals(std::vector<SharedBytes> proposals);
   void handle_effects(Effects effects, ReplicaWork& work);

@@ -22,6 +22,8 @@ DEFAULTS = {
     "COPIES": 0,  # an old copy of a member can start: 1 after its removal, 2 at any time
     "NAMED": 0,  # the initial members have published their names
     "RECOVERY": 1,  # check the property `recovers`, which doubles the states
+    # pairs.pml, which also has TERMS, and FAULTS for crashes
+    "READS": 1,  # one linearizable read can begin
 }
 
 
@@ -57,6 +59,9 @@ PROTOCOL = {
     "spare-two-disks": holds("replacement", SPARE=1, FAULTS=2, VOLUMES=1, TERMS=1, NAMED=1),
     "spare-two-disks-election": holds("replacement", SPARE=1, SPARE_FOR=FOR_C, FAILING=C | D, FAULTS=2, PENDING=1, RECOVERY=0),
     "damage": holds("repair", FAULTS=3, is_large=False),
+    "pairs": holds("pairs", READS=0, is_large=False),
+    "pairs-three-terms": holds("pairs", TERMS=3, READS=0),
+    "pairs-reads": holds("pairs"),
 }
 
 # For each rule: a check of PROTOCOL, and the property that fails in it without the rule.
@@ -81,6 +86,12 @@ RULES = {
     "NEEDS_MAJORITY": ("damage", "keeps_files"),
     "DAMAGE_IS_REPORTED": ("damage", "keeps_files"),
     "ANY_MEMBER_SENDS": ("damage", "recovers"),
+    "LEADER_SYNCS": ("pairs", "no_loss"),
+    "FOLLOWER_SYNCS": ("pairs", "no_loss"),
+    "ENTRY_OF_TERM": ("pairs", "no_loss"),
+    "READS_COVER_ANNOUNCED": ("pairs-reads", "fresh_reads"),
+    "QUESTION_OF_TERM": ("pairs-reads", "fresh_reads"),
+    "REPORT_IS_DURABLE": ("pairs-reads", "fresh_reads"),
 }
 
 # Counterexamples with all rules in place. man/guides/membership.md warns of each.

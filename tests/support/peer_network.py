@@ -64,6 +64,7 @@ class PeerNetwork:
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, daemon=True)
         self._listeners = []
+        self.connect_delay = 0  # seconds until a new connection forwards anything
         self.outgoing = {server: Direction() for server in self._servers}
         self.incoming = {server: Direction() for server in self._servers}
 
@@ -119,6 +120,7 @@ class PeerNetwork:
             opener = await asyncio.to_thread(self._opener, writer.get_extra_info("peername")[1], to)
             if opener is None:
                 raise ConnectionResetError
+            await asyncio.sleep(self.connect_delay)
             far_reader, far_writer = await asyncio.open_connection("127.0.0.1", self.listen_ports[to])
         except (OSError, TypeError):  # TypeError: it has no peer any more
             writer.close()

@@ -75,8 +75,7 @@ class SnapshotSender : private SnapshotCall {
 
   void send_next() {
     // The user may have lost the permission.
-    if (auto refusal = access_error(context, caller, Access::kAdmin))
-      return finish(std::move(*refusal));
+    if (auto refusal = access_error(context, caller, Access::kAdmin)) return finish(std::move(*refusal));
     auto bytes = etcd_ ? etcd_->read(kBlobBytes) : read_padded();
     if (!bytes) return finish(status_of_failed_read(bytes.error()));
     const std::optional<std::uint64_t> left = etcd_ ? etcd_->bytes_left() : own_bytes_left_;
@@ -187,8 +186,11 @@ void serve_stream(SnapshotContext context, const rpc::CallPtr& call,
       call->hold_memory(kSenderBytes);
       streams.add({context, call, caller, format == "etcd"});
     };
-    if (!caller || !context.state().has_leader()) return post_with_memory(*call, kSenderBytes, begin);
-    // This member may have missed a change of the user. If the read fails, a backup is needed all the more.
+    const ServerStatus status = context.state().status();
+    if (!status.leader || (!caller && status.leader != status.member))
+      return post_with_memory(*call, kSenderBytes, begin);
+    // This member may have missed a change of the user, and a leader a write that a follower has
+    // acknowledged. If the read fails, a backup is needed all the more.
     context.reads().read([call, begin](const std::expected<ReadView, RequestFailure>&) {
       post_with_memory(*call, kSenderBytes, begin);
     });

@@ -33,23 +33,25 @@ LeaseService::LeaseService(const LeaseTimerOptions& timers, const ForwardedReque
       requests_(requests, context,
                 {.encode = encode_lease_message,
                  .decode = decode_lease_message,
-                 .answer = [this](const LeaseMessage& request,
-                                  Reply reply) { answer(request, std::move(reply)); }}),
+                 .answer = [this](const LeaseMessage& request, Asker asker,
+                                  Reply reply) { answer(request, asker, std::move(reply)); }}),
       election_timeout_(timers.election_timeout),
       timers_(timers) {}
 
-void LeaseService::answer(const LeaseMessage& request, Reply reply) {
+void LeaseService::answer(const LeaseMessage& request, Asker asker, Reply reply) {
   {
     const std::lock_guard lock(mutex_);
     if (!leads_) return;
     if (request.kind == LeaseRequestKind::kKeepAlive) timers_.requested(request.lease, Clock::now());
   }
-  context_.read(
-      [this, kind = request.kind, lease = request.lease, reply = std::move(reply)](const auto& view) {
-        if (!view) return;
-        if (kind == LeaseRequestKind::kKeepAlive) return renew(lease, reply);
-        if (const auto ttl = local_ttl(lease)) reply(*ttl);
-      });
+  ReadDone done = [this, kind = request.kind, lease = request.lease,
+                   reply = std::move(reply)](const auto& view) {
+    if (!view) return;
+    if (kind == LeaseRequestKind::kKeepAlive) return renew(lease, reply);
+    if (const auto ttl = local_ttl(lease)) reply(*ttl);
+  };
+  if (asker.id == context_.self()) return context_.read(std::move(done));
+  context_.read_for(asker.id, asker.term, std::move(done));
 }
 
 /// The TTL begins now, because clients count it from the response.

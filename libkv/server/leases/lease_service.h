@@ -54,8 +54,8 @@ class LeaseService final : public MemberComponent {
   // MemberComponent
   void on_status_changed(const raft::CoreStatus& status) override;
   void on_applied(AppliedBatch& batch) override;
-  void on_message(raft::NodeId from, const ComponentMessage& message) override {
-    requests_.on_message(from, message);
+  void on_message_of_term(raft::NodeId from, raft::Term term, const ComponentMessage& message) override {
+    requests_.on_message(from, message, term);
   }
   void on_tick(Clock::time_point now) override;
   void fail_requests() override;
@@ -65,13 +65,14 @@ class LeaseService final : public MemberComponent {
   [[nodiscard]] LeaseCounts counts() const;
 
  private:
+  using Asker = ForwardedRequests<LeaseMessage>::Asker;
   using Reply = ForwardedRequests<LeaseMessage>::Reply;
   struct Probe {
     Clock::time_point covers;  // leases that ended before this active time
     Clock::time_point valid_from = Clock::time_point::max();
   };
 
-  void answer(const LeaseMessage& request, Reply reply);
+  void answer(const LeaseMessage& request, Asker asker, Reply reply);
   void renew(std::int64_t lease, Reply reply);
   [[nodiscard]] std::optional<LeaseTtl> local_ttl(std::int64_t lease) const;
   void process_result(const OperationResult& result, Clock::time_point now, std::vector<Reply>& ended);

@@ -41,11 +41,17 @@ class ForwardedRequests {
   /// Not called if this member is no longer the leader. The requesting member then sends the request again.
   using Reply = std::function<void(const Answer&)>;
 
+  /// The member that has sent a request, and the term in which it did so. 0: not known.
+  struct Asker {
+    raft::NodeId id;
+    raft::Term term;
+  };
+
   struct Callbacks {
     std::string (*encode)(const Message&);
     std::optional<Message> (*decode)(const ComponentMessage&);
     /// Answers a request of any member, including this one, if this member is the leader.
-    std::function<void(const Message& request, Reply reply)> answer;
+    std::function<void(const Message& request, Asker asker, Reply reply)> answer;
   };
 
   ForwardedRequests(const ForwardedRequestsOptions& options, MemberContext& context, Callbacks callbacks)
@@ -79,8 +85,8 @@ class ForwardedRequests {
   }
 
   // See MemberComponent.
-  void on_message(raft::NodeId from, const ComponentMessage& received) {
-    if (const auto message = callbacks_.decode(received)) process(from, *message);
+  void on_message(raft::NodeId from, const ComponentMessage& received, raft::Term term = {}) {
+    if (const auto message = callbacks_.decode(received)) process({from, term}, *message);
   }
   /// If there is a new leader, the next tick sends all waiting requests to it.
   void on_status_changed(const raft::CoreStatus& status) {
@@ -135,17 +141,17 @@ class ForwardedRequests {
   static constexpr std::chrono::milliseconds kCheckInterval{100};
 
   void send(raft::NodeId to, const Message& message) {
-    if (to == context_.self()) return process(to, message);
+    if (to == context_.self()) return process({.id = to}, message);
     context_.send(to, {.kind = static_cast<ComponentMessageKind>(message.kind),
                        .is_response = message.answer.has_value(),
                        .body = callbacks_.encode(message)});
   }
 
-  void process(raft::NodeId from, const Message& message) {
+  void process(Asker from, const Message& message) {
     if (message.answer) return complete(message.ticket, *message.answer);
-    callbacks_.answer(message, [this, from, response = message](const Answer& answer) mutable {
+    callbacks_.answer(message, from, [this, from, response = message](const Answer& answer) mutable {
       response.answer = answer;
-      send(from, response);
+      send(from.id, response);
     });
   }
 

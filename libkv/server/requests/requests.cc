@@ -144,12 +144,21 @@ void Requests::on_status_changed(const raft::CoreStatus& status) {
 
 // Reads: admitted and waiting, and then answered.
 
+std::optional<std::uint64_t> Requests::add_read(ReadDone done) {
+  if (!parts_.divergence.has_diverged()) return reads_.add(std::move(done));
+  done(std::unexpected(RequestFailure{ServerError::kCorrupt, Stage::kQueued}));
+  return std::nullopt;
+}
+
 void Requests::read(ReadDone done) {
-  if (parts_.divergence.has_diverged()) {
-    return done(std::unexpected(RequestFailure{ServerError::kCorrupt, Stage::kQueued}));
-  }
-  const auto ticket = reads_.add(std::move(done));
+  const auto ticket = add_read(std::move(done));
   if (ticket && !driver_->read(*ticket)) reads_.refuse(*ticket, ServerError::kTooManyRequests);
+}
+
+void Requests::read_for(raft::NodeId asker, raft::Term term, ReadDone done) {
+  const auto ticket = add_read(std::move(done));
+  if (ticket && !driver_->read_for(*ticket, asker, term))
+    reads_.refuse(*ticket, ServerError::kTooManyRequests);
 }
 
 void Requests::reads_ready(std::span<const std::uint64_t> tickets) {

@@ -63,6 +63,8 @@ class Requests final : public MemberComponent {
   /// See KvServer.
   void write(Operation operation, WriteDone done, const WriteOptions& options);
   void read(ReadDone done);
+  /// See raft::Driver::read_for.
+  void read_for(raft::NodeId asker, raft::Term term, ReadDone done);
   /// Proposes a write that is admitted already, or that the member itself needs (MemberContext::propose).
   void propose(Operation operation, WriteDone done, const WriteOptions& options = {});
 
@@ -85,6 +87,8 @@ class Requests final : public MemberComponent {
   [[nodiscard]] std::uint64_t next_sequence() const { return writes_.next_ticket(); }
 
  private:
+  /// Returns the ticket of a new read, or nothing if it has been refused.
+  std::optional<std::uint64_t> add_read(ReadDone done);
   void write_in_session(Operation operation, WriteDone done, const WriteOptions& options);
   void refuse_for_version(std::uint32_t needed, const WriteDone& done) const;
   void propose_again(const std::vector<raft::SharedBytes>& lost);

@@ -59,6 +59,7 @@ void RaftChecks::continue_from(const Branch& branch) {
   oldest_copy_.reset();
   leaders_.clear();
   votes_.clear();
+  committed_at_request_.clear();
   configurations_.clear();
 }
 
@@ -140,6 +141,7 @@ void RaftChecks::check_step(NodeId node, const CoreState& before, const raft::Co
   }
   if (before.membership != core.membership() || before.status.role != after.role)
     voters_.insert(core.membership().voters.begin(), core.membership().voters.end());
+  check_confirmations(node, before, core);
   if (verdict_.is_forked()) return;
   if (core.membership().joint() && !before.membership.joint())
     coverage_.hit(CoverageEvent::kJointConfiguration);
@@ -227,8 +229,8 @@ void RaftChecks::check_commit(NodeId node, const CoreState& before, const raft::
   }
 }
 
-/// The entry is committed for the first time. This must be done by a leader, through an entry of its own
-/// term, and a quorum must have the entry on disk.
+/// The entry is committed for the first time. This must be done through an entry of the current term, and a
+/// quorum must have the entry on disk.
 void RaftChecks::check_new_commit(NodeId node, const CoreState& before, const raft::Core& core,
                                   EntryId entry) {
   if (entry.index > highest_committed().next()) {
@@ -237,12 +239,20 @@ void RaftChecks::check_new_commit(NodeId node, const CoreState& before, const ra
   }
   const raft::CoreStatus after = core.status();
   const bool led = before.status.role == raft::RoleName::kLeader || after.role == raft::RoleName::kLeader;
-  if (!led) fail(node, "commits " + text(entry) + " as a follower, although no leader has committed it");
-  if (core.log().term_at(after.commit) != std::optional<Term>(after.term) && led)
+  if (core.log().term_at(after.commit) != std::optional<Term>(after.term))
     fail(node, "commits up to " + std::to_string(after.commit.value()) + ", an entry of an earlier term");
-  if (!durable_on_quorum(before.membership, entry) && !durable_on_quorum(core.membership(), entry)) {
-    break_promise(node, "commits " + text(entry) + ", which is not on the disks of a quorum");
+  bool is_durable = false;
+  if (led) {
+    is_durable = durable_on_quorum(before.membership, entry) || durable_on_quorum(core.membership(), entry);
+  } else {
+    // A follower may have appended a later configuration since the leader's announcement.
+    coverage_.hit(CoverageEvent::kCommittedByFollower);
+    const raft::SharedState& shared = core.shared();
+    is_durable = durable_on_quorum(shared.lacks_state ? committed_configuration().members
+                                                      : shared.configurations.at(after.commit).members,
+                                   entry);
   }
+  if (!is_durable) break_promise(node, "commits " + text(entry) + ", which is not on the disks of a quorum");
   committed_.push_back({entry.term, std::max(before.status.term, after.term)});
 }
 
@@ -266,6 +276,46 @@ void RaftChecks::check_vote(NodeId from, NodeId to, Term term) {
   if (!kept) fail(from, "its vote in term " + std::to_string(term.value()) + " is sent before it is on disk");
 }
 
+void RaftChecks::check_read_index(NodeId from, NodeId to, const raft::ReadIndexReply& reply) {
+  const std::string index = std::to_string(reply.index.value());
+  if (reply.id == raft::kDurableAnnouncement) {
+    const LogImage& image = disks_[from].image;
+    if (image.hard_state().term == reply.term && image.last() < reply.index)
+      fail(from, "announces entry " + index + " before it is on disk");
+    return;
+  }
+  reads_of_step_[from].answered.emplace_back(to, reply.id);
+  const auto needed = committed_at_request_.find({to, reply.id});
+  if (needed != committed_at_request_.end() && reply.index < needed->second && !verdict_.is_forked()) {
+    break_promise(from, "answers a read with the index " + index + ", but " +
+                            std::to_string(needed->second.value()) + " was committed when it began");
+  }
+}
+
+void RaftChecks::record_arrival(NodeId from, NodeId to, const raft::Message& message) {
+  if (std::holds_alternative<raft::AppendReply>(message)) reads_of_step_[to].has_responses = true;
+  if (const auto* read = std::get_if<raft::ReadIndexRequest>(&message))
+    reads_of_step_[to].asked[{from, read->id}] = read->term;
+}
+
+/// Without a lease or a response to a read round, only the question itself can confirm the leader.
+void RaftChecks::check_confirmations(NodeId node, const CoreState& before, const raft::Core& core) {
+  const ReadsOfStep reads = std::exchange(reads_of_step_[node], {});
+  if (reads.has_responses || core.shared().options.lease_reads) return;
+  for (const ReadName& read : reads.answered) {
+    const auto asked = reads.asked.find(read);
+    if (asked == reads.asked.end()) continue;
+    const bool is_of_term = asked->second == before.status.term;
+    const auto confirms = [&](NodeId id) { return id == node || (id == read.first && is_of_term); };
+    const auto is_quorum = [&](const raft::Membership& members) {
+      return majority(members.voters, confirms) && majority(members.outgoing, confirms);
+    };
+    if (!is_quorum(before.membership) && !is_quorum(core.membership()))
+      fail(node, "answers a read of member " + raft::describe(read.first) + " without a quorum in its term");
+    coverage_.hit(CoverageEvent::kReadConfirmedByQuestion);
+  }
+}
+
 void RaftChecks::check_message(NodeId from, NodeId to, const raft::Message& message) {
   const LogImage& image = disks_[from].image;
   if (const auto* vote = std::get_if<raft::VoteReply>(&message)) {
@@ -276,6 +326,12 @@ void RaftChecks::check_message(NodeId from, NodeId to, const raft::Message& mess
     if (!request->pre_vote) check_vote(from, from, request->term);
     return;
   }
+  if (const auto* read = std::get_if<raft::ReadIndexRequest>(&message)) {
+    committed_at_request_[{from, read->id}] = highest_committed();
+    return;
+  }
+  if (const auto* read = std::get_if<raft::ReadIndexReply>(&message))
+    return check_read_index(from, to, *read);
   const auto* reply = std::get_if<raft::AppendReply>(&message);
   if (reply == nullptr) return;
   check_term(from, reply->term);

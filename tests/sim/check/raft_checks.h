@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "libraft/core/core.h"
@@ -69,6 +70,8 @@ class RaftChecks {
   void check_step(raft::NodeId node, const CoreState& before, const raft::Core& core);
   /// A member sends a message. Everything that the message promises must be on the member's disk.
   void check_message(raft::NodeId from, raft::NodeId to, const raft::Message& message);
+  /// A member receives a message, which its next step processes.
+  void record_arrival(raft::NodeId from, raft::NodeId to, const raft::Message& message);
 
   /// The highest index that any member has committed.
   [[nodiscard]] raft::Index highest_committed() const { return raft::Index(committed_.size() - 1); }
@@ -84,7 +87,16 @@ class RaftChecks {
     std::vector<LogImage> possible_after_crash;  // what a crash may leave on disk instead of `image`
     LogImage after_write;
   };
+  /// The reads of other members in one step of a member. Each is named by its asker and its ID.
+  using ReadName = std::pair<raft::NodeId, std::uint64_t>;
+  struct ReadsOfStep {
+    std::map<ReadName, raft::Term> asked;
+    std::vector<ReadName> answered;
+    bool has_responses = false;  // to read rounds
+  };
 
+  void check_read_index(raft::NodeId from, raft::NodeId to, const raft::ReadIndexReply& reply);
+  void check_confirmations(raft::NodeId node, const CoreState& before, const raft::Core& core);
   void check_leader(raft::NodeId node, const raft::CoreStatus& before, const raft::Core& core);
   void check_membership(raft::NodeId node, const CoreState& before, const raft::Core& core);
   void check_commit(raft::NodeId node, const CoreState& before, const raft::Core& core);
@@ -107,6 +119,8 @@ class RaftChecks {
   std::set<raft::NodeId> voters_;
   std::map<raft::Term, raft::NodeId> leaders_;
   std::map<std::pair<raft::NodeId, raft::Term>, raft::NodeId> votes_;
+  std::map<ReadName, raft::Index> committed_at_request_;
+  std::map<raft::NodeId, ReadsOfStep> reads_of_step_;
   std::vector<Committed> committed_;                        // by log index
   std::map<raft::Index, raft::Membership> configurations_;  // committed memberships, by log index
 };

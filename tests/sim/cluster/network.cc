@@ -58,6 +58,9 @@ void Network::lose_connections(raft::NodeId id) {
 void Network::send(raft::NodeId from, raft::NodeId to, std::vector<raft::Message> messages) {
   messages_sent_ += messages.size();
   if (drops_proposals_) messages = without_proposals({{from, to}, std::move(messages)}).messages;
+  if (from.value() == options_.older_server || to.value() == options_.older_server) {
+    for (raft::Message& message : messages) raft::restrict_to_version(message, raft::kDurableHintVersion - 1);
+  }
   while (!messages.empty()) {
     const raft::ConnectionKind kind = raft::connection_kind(messages.front());
     const auto is_of_kind = [kind](const raft::Message& one) { return raft::connection_kind(one) == kind; };

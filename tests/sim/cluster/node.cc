@@ -213,6 +213,7 @@ void Node::receive(raft::NodeId from, std::vector<raft::Message> messages) {
   if (!running()) return;
   when_awake([this, from, received = std::move(messages)]() mutable {
     check_sender(from);
+    for (const raft::Message& message : received) context_.raft.record_arrival(from, self_, message);
     server_->receive(from, std::move(received));
   });
 }

@@ -246,6 +246,7 @@ class Node final : private kv::ServerRunner {
     bool jobs = false;
     bool watches = false;
     bool watch_tick = false;
+    bool watch_progress = false;
     bool watch_history = false;
   };
   Due due_;

@@ -118,6 +118,10 @@ std::string_view name(CoverageEvent what) {
       return "linearizable reads at followers";
     case CoverageEvent::kReadAcrossLeaderChange:
       return "reads across a leader change";
+    case CoverageEvent::kReadConfirmedByQuestion:
+      return "reads of followers that needed no read round";
+    case CoverageEvent::kCommittedByFollower:
+      return "entries that a follower committed first";
     case CoverageEvent::kHistoryCompacted:
       return "history compactions";
     case CoverageEvent::kLogCompacted:

@@ -67,6 +67,8 @@ enum class CoverageEvent : std::uint8_t {
   kVersionConflict,
   kReadAtFollower,
   kReadAcrossLeaderChange,
+  kReadConfirmedByQuestion,
+  kCommittedByFollower,
   kHistoryCompacted,
   kLogCompacted,
   kSnapshotInstalled,

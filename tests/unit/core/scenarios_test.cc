@@ -93,14 +93,15 @@ TEST_F(Scenario, EntriesHaveTheTimeOfTheLeaderWhichNeverDecreases) {
   for (const NodeId id : {kA, kB, kC}) EXPECT_EQ(times(id), expected);
 }
 
-TEST_F(Scenario, AMessageThatOnlyAnnouncesACommitGetsNoResponse) {
+/// A follower of three needs no such message: see pairs_test.cc.
+TEST_F(FiveMemberScenario, AMessageThatOnlyAnnouncesACommitGetsNoResponse) {
   ASSERT_TRUE(cluster_.elect(kA));
   const auto deliver_to_b = [&] {
     while (cluster_.deliver(kA, kB)) continue;
     return cluster_.in_flight(kB, kA);
   };
   cluster_.propose(kA, "x");
-  for (const NodeId id : {kA, kC}) {
+  for (const NodeId id : {kA, kC, kD}) {
     while (cluster_.deliver(kA, id)) continue;
     while (cluster_.complete_write(id)) continue;
     while (cluster_.deliver(id, kA)) continue;

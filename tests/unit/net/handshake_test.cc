@@ -95,11 +95,11 @@ TEST(Handshake, VersionsMustOverlap) {
   Hello hello = kHello;
   hello.newest = 7;
   EXPECT_EQ(check_hello(hello, expected()), std::nullopt) << "it speaks 1 to 7";
-  hello.oldest = 4;
+  hello.oldest = 5;
   const auto refusal = check_hello(hello, expected());
   ASSERT_TRUE(refusal);
   EXPECT_EQ(refusal->code, RefusalCode::kVersion);
-  EXPECT_EQ(refusal->reason, "member a supports peer protocol versions 4 to 7, member b supports 1 to 3");
+  EXPECT_EQ(refusal->reason, "member a supports peer protocol versions 5 to 7, member b supports 1 to 4");
 }
 
 TEST(Handshake, MessagesThatThePeerDoesNotSupportAreNotSent) {

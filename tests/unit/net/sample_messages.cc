@@ -54,6 +54,9 @@ std::vector<Entry> entries_from(std::uint64_t first, std::uint64_t term,
 
 std::vector<Message> sample_messages() {
   std::vector<Message> all;
+  all.push_back(AppendReply{
+      .term = Term(2), .success = true, .match = Index(3), .hint = {Index(5), Term(2)}, .round = 7});
+  all.push_back(ReadIndexReply{Term(2), kDurableAnnouncement, Index(5)});
   for (const bool flag : {false, true}) {
     all.push_back(RequestVote{Term(1), flag, !flag, {Index(2), Term(3)}});
     all.push_back(VoteReply{Term(1), flag, !flag});

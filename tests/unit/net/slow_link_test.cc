@@ -54,6 +54,25 @@ AppendEntries append_of(std::size_t bytes) {
   return append;
 }
 
+TEST(SlowLink, OnlyAPeerThatKnowsItIsSentTheHintOfASuccessfulResponse) {
+  const AppendReply reply{.term = Term(2), .success = true, .match = Index(3), .hint = {Index(5), Term(2)}};
+  for (const std::uint32_t version : {kDurableHintVersion - 1, kDurableHintVersion}) {
+    Member member(1);
+    RawListener listener;
+    member.add_peer(2, listener.port());
+    member.start();
+    RawSocket main = accept_connection(listener, ConnectionKind::kMessages, version);
+    const RawSocket entries = accept_connection(listener, ConnectionKind::kEntries, version);
+    ASSERT_TRUE(member.wait_connected(kOther));
+    member.send(kOther, Message(reply));
+    const std::vector<Message> received = read_messages(main, 1);
+    ASSERT_EQ(received.size(), 1U);
+    EXPECT_EQ(std::get<AppendReply>(received[0]).match, reply.match);
+    EXPECT_EQ(std::get<AppendReply>(received[0]).hint,
+              version < kDurableHintVersion ? EntryId() : reply.hint);
+  }
+}
+
 TEST(SlowLink, SmallMessagesPassEntriesAndProposalsThatAreNotRead) {
   Member member(1);
   RawListener listener;

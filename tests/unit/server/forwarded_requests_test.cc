@@ -44,7 +44,7 @@ class ForwardedRequestsTest : public ::testing::Test {
       context_,
       {.encode = encode_promotion_message,
        .decode = decode_promotion_message,
-       .answer = [this](const PromotionMessage& /*request*/, const auto& reply) {
+       .answer = [this](const PromotionMessage& /*request*/, auto /*asker*/, const auto& reply) {
          if (is_leader_) reply(PromotionVerdict::kAllowed);
        }}};
   const std::chrono::steady_clock::time_point now_ = std::chrono::steady_clock::now();

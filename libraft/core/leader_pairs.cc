@@ -1,0 +1,76 @@
+// Where the leader and one follower are a quorum, that follower need not wait for the leader to count
+// (libraft/README.md#one-round-trip-at-a-follower).
+#include <algorithm>
+
+#include "libraft/core/handlers.h"
+
+namespace raft {
+namespace {
+
+constexpr std::uint64_t kPaceFactor = 10;
+
+/// Whether this leader and `peer` are a majority of the voters, and the peer can make use of that.
+bool is_pair(const Progress& progress, const SharedState& shared, NodeId peer) {
+  const Membership& members = shared.membership();
+  const bool is_changing = members.joint() || shared.configurations.newest().index > shared.commit;
+  const bool are_voters = is_in(members.voters, shared.self) && is_in(members.voters, peer);
+  return progress.commits_announced && !is_changing && are_voters && members.voters.size() <= 3;
+}
+
+/// Whether an announced entry will soon be committed, also if the follower that was told of it fails. A read
+/// at the leader may have to wait for that. This is not worth a round trip if a voter is far behind, or has a
+/// disk or a connection that takes many times as long.
+bool voters_keep_pace(const Leader& leader, const SharedState& shared) {
+  const std::uint64_t delay_max_ms = (kPaceFactor * shared.link_delay_ms) + shared.to_ms(1);
+  return std::ranges::all_of(leader.peers, [&](const auto& one) {
+    const auto& [id, peer] = one;
+    if (!shared.membership().is_voter(id) || !responds(peer, shared)) return true;
+    const bool is_behind = peer.probing() || peer.match() + shared.options.caught_up_entries < shared.commit;
+    return !is_behind && peer.delay_ms <= delay_max_ms;
+  });
+}
+
+}  // namespace
+
+/// With lease reads, nothing is announced, because a read at the leader could then need a round trip again.
+/// Nor to a peer that has failed, because reads could only wait until its announced entries are committed.
+void announce_durable(Leader& leader, SharedState& shared) {
+  if (shared.options.lease_reads) return;
+  const Index index =
+      voters_keep_pace(leader, shared) ? shared.durable : std::min(shared.durable, shared.commit);
+  for (auto& [id, peer] : leader.peers) {
+    if (index <= std::max(peer.announced, peer.commit_sent)) continue;
+    if (!responds(peer, shared) || !is_pair(peer, shared, id)) continue;
+    peer.announced = index;
+    shared.send(id, ReadIndexReply{shared.term(), kDurableAnnouncement, peer.announced}, When::kNow);
+  }
+}
+
+Index highest_announced(const Leader& leader, const SharedState& shared) {
+  Index highest = shared.commit;
+  for (const auto& [id, peer] : leader.peers) highest = std::max(highest, peer.announced);
+  return highest;
+}
+
+/// A peer commits nothing that is not on its own disk. So once it has responded to the round of the read, the
+/// read need not wait for that disk.
+Index index_of(const PendingRead& read, const Leader& leader) {
+  Index highest = read.index;
+  for (const auto& [id, peer] : leader.peers) {
+    const Index durable = peer.report.round >= read.round ? peer.report.durable : peer.announced;
+    highest = std::max(highest, std::min({read.announced, peer.announced, durable}));
+  }
+  return highest;
+}
+
+/// Both members were in this term after the request began, and a later leader needs the vote of one of them.
+std::optional<Index> read_index_for(const Leader& leader, const SharedState& shared, NodeId asker,
+                                    Term term) {
+  const auto peer = leader.peers.find(asker);
+  if (peer == leader.peers.end() || term != shared.term() || shared.commit < leader.first_of_term)
+    return std::nullopt;
+  if (!is_pair(peer->second, shared, asker)) return std::nullopt;
+  return highest_announced(leader, shared);
+}
+
+}  // namespace raft

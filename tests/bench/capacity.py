@@ -21,7 +21,8 @@ from neighbours import FLAGS
 from objects import peak_mib
 from single import LEASE_BYTES
 
-CASES = {"local disk": 0, "syncs of 5 ms": 0.005}  # seconds that are added to each sync
+# The seconds that are added to each sync, and whether the watcher asks for previous values, as Kubernetes does before 1.38.
+CASES = {"local disk": (0, True), "no previous values": (0, False), "syncs of 5 ms": (0.005, True)}
 PREFIX = "/registry/leases/kube-node-lease/"
 RENEWAL_SECONDS = 10
 COMPACTION_SECONDS = 60  # at most
@@ -48,10 +49,10 @@ def succeeds(command: list) -> bool:
 
 
 @contextmanager
-def watched(cluster: Cluster) -> Iterator[Callable[[], float]]:
+def watched(cluster: Cluster, with_previous: bool) -> Iterator[Callable[[], float]]:
     """Watches the leases. Yields a function that returns the seconds until the watcher has all events, or 0 if it never has."""
     marker = PREFIX + "last"
-    command = kvctl(cluster, "watch", PREFIX, "--prefix", "--prev-kv", "--rev=1")
+    command = kvctl(cluster, "watch", PREFIX, "--prefix", "--rev=1", *["--prev-kv"] * with_previous)
     with subprocess.Popen(command, stdout=subprocess.PIPE, env=testenv.environment()) as watcher, \
             subprocess.Popen(["grep", "-aqF", marker], stdin=watcher.stdout) as reader:
 
@@ -68,11 +69,11 @@ def watched(cluster: Cluster) -> Iterator[Callable[[], float]]:
             watcher.kill()
 
 
-def renew_leases(cluster: Cluster, name: str, rate: int, seconds: float) -> Iterator[Figure]:
+def renew_leases(cluster: Cluster, name: str, rate: int, seconds: float, with_previous: bool) -> Iterator[Figure]:
     """Each compaction removes the history that existed at the previous one, as the API server does."""
     nodes = rate * RENEWAL_SECONDS
     connections = 3 * math.ceil(nodes / STREAMS_MAX / 3)  # the same number at each member
-    with Api(cluster.leader().endpoint) as api, watched(cluster) as catch_up, ThreadPoolExecutor(1) as thread:
+    with Api(cluster.leader().endpoint) as api, watched(cluster, with_previous) as catch_up, ThreadPoolExecutor(1) as thread:
 
         def revision() -> int:
             return api.status(timeout=PATIENCE).header.revision
@@ -106,7 +107,8 @@ def measure(kind: str, program: str, rate: int, seconds: float, cases: Iterable[
     flags = (*FLAGS, f"--max-concurrent-streams={max(100, rate // 10)}")
     for case in cases:
         cluster = Cluster(kind, 3, flags=flags, program=program)
-        if CASES[case]:
-            delay_syncs(cluster, CASES[case])
+        sync_seconds, with_previous = CASES[case]
+        if sync_seconds:
+            delay_syncs(cluster, sync_seconds)
         with cluster:
-            yield from renew_leases(cluster, f"{rate:,}/s, {case}", rate, seconds)
+            yield from renew_leases(cluster, f"{rate:,}/s, {case}", rate, seconds, with_previous)

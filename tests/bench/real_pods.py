@@ -16,7 +16,7 @@ import statistics
 import subprocess
 import time
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from functools import cache
 from pathlib import Path
 
@@ -50,9 +50,12 @@ def running(log: Path, name: str, *flags: str) -> Iterator[subprocess.Popen]:
 
 
 class ControlPlane:
-    """An API server on loopback with its objects in `store`, and controllers: by default, those that turn Deployments into pods."""
+    """An API server on loopback with its objects in `store`, and controllers: by default, those that turn Deployments into pods.
 
-    def __init__(self, store: Server, processes: ExitStack, controllers: tuple = CONTROLLERS):
+    It also uses the `other_members` of that cluster.
+    """
+
+    def __init__(self, store: Server, processes: ExitStack, controllers: tuple = CONTROLLERS, other_members: tuple = ()):
         assert store.tls
         self._port, self._token = free_port(), secrets.token_hex()
         self._context = ssl.create_default_context(cafile=store.tls.authority)
@@ -63,8 +66,9 @@ class ControlPlane:
                                                     "certificate-authority": str(store.tls.authority)}}],
             "users": [{"name": "it", "user": {"token": self._token}}],
             "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}], "current-context": "it"}))
-        server = processes.enter_context(running(
-            log, "kube-apiserver", f"--etcd-servers=http://{store.endpoint}", f"--secure-port={self._port}", "--bind-address=127.0.0.1",
+        endpoints = ",".join(f"http://{member.endpoint}" for member in (store, *other_members))
+        server = self.process = processes.enter_context(running(
+            log, "kube-apiserver", f"--etcd-servers={endpoints}", f"--secure-port={self._port}", "--bind-address=127.0.0.1",
             "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.96.0.0/16",
             f"--tls-cert-file={store.tls.certificate}", f"--tls-private-key-file={store.tls.key}", f"--token-auth-file={tokens}",
             f"--service-account-key-file={store.tls.certificate}", f"--service-account-signing-key-file={store.tls.key}",
@@ -72,8 +76,10 @@ class ControlPlane:
         wait_until(lambda: server.poll() is not None or self._is_ready(), log.read_text, START_SECONDS)
         if server.returncode is not None:
             raise AssertionError(f"the API server has ended:\n{log.read_text()}")
-        processes.enter_context(running(log, "kube-controller-manager", f"--kubeconfig={config}", "--secure-port=0", "--leader-elect=false",
-                                        "--controllers=" + ",".join(f"{name}-controller" for name in controllers)))
+        if controllers:
+            processes.enter_context(running(
+                log, "kube-controller-manager", f"--kubeconfig={config}", "--secure-port=0", "--leader-elect=false",
+                "--controllers=" + ",".join(f"{name}-controller" for name in controllers)))
 
     def _is_ready(self) -> bool:
         time.sleep(0.3)
@@ -82,19 +88,23 @@ class ControlPlane:
         except OSError:
             return False
 
-    def call(self, method: str, path: str, body: str | None = None) -> dict:
+    def connect(self) -> http.client.HTTPSConnection:
+        return http.client.HTTPSConnection("127.0.0.1", self._port, timeout=60, context=self._context)
+
+    def send(self, connection: http.client.HTTPSConnection, method: str, path: str, body: str | None = None) -> http.client.HTTPResponse:
         """Raises OSError if the request fails."""
         patch = "strategic-merge" if path.startswith("/api/") else "merge"  # custom resources have no strategy
         kind = f"application/{patch}-patch+json" if method == "PATCH" else "application/yaml"
-        connection = http.client.HTTPSConnection("127.0.0.1", self._port, timeout=60, context=self._context)
-        try:
-            connection.request(method, path, body, {"Content-Type": kind, "Authorization": f"Bearer {self._token}"})
-            response = connection.getresponse()
-            if response.status >= http.HTTPStatus.MULTIPLE_CHOICES:
-                raise OSError(f"{method} {path}: {response.read().decode()}")
-            return dict(json.load(response))
-        finally:
-            connection.close()
+        connection.request(method, path, body and body.encode(), {"Content-Type": kind, "Authorization": f"Bearer {self._token}"})
+        response = connection.getresponse()
+        if response.status >= http.HTTPStatus.MULTIPLE_CHOICES:
+            raise OSError(f"{method} {path}: {response.read().decode()}")
+        return response
+
+    def call(self, method: str, path: str, body: str | None = None) -> dict:
+        """The same on a connection of its own."""
+        with closing(self.connect()) as connection:
+            return dict(json.load(self.send(connection, method, path, body)))
 
     def serves(self, version: str) -> bool:
         """The API of a custom resource appears a moment after its definition."""

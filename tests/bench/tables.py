@@ -11,8 +11,10 @@ from fnmatch import fnmatchcase
 from functools import cache, partial
 from typing import Callable, Iterator
 
+import apiserver
 import capacity
 import commands
+import distance
 import failover
 import fairness
 import floods
@@ -181,6 +183,14 @@ def single_requests(kind: str, settings: Settings) -> Iterator[Figure]:
     return single.measure(kind, settings.etcd if kind == "etcd" else "", settings.seconds, filter(settings.wants, single.CASES))
 
 
+def through_apiserver(kind: str, settings: Settings) -> Iterator[Figure]:
+    return apiserver.measure(kind, settings.etcd if kind == "etcd" else "", settings.seconds, filter(settings.wants, apiserver.CASES))
+
+
+def members_apart(kind: str, settings: Settings) -> Iterator[Figure]:
+    return distance.measure(kind, settings.etcd if kind == "etcd" else "", settings.seconds, filter(settings.wants, distance.CASES))
+
+
 def lease_capacity(kind: str, settings: Settings) -> Iterator[Figure]:
     return capacity.measure(kind, settings.etcd if kind == "etcd" else "", settings.rate, settings.seconds,
                             filter(settings.wants, capacity.CASES))
@@ -333,6 +343,8 @@ TABLES = {
     "commands": Table("kvctl and etcdctl as whole processes, with the endpoints of three members", single_commands, commands.TARGETS),
     "kubernetes": Table("The storage layer of the API server of Kubernetes, three members, 1,000-byte objects", kubernetes,
                         faster(2, *(f"{name}, {shape}" for name in ("create", "update", "get") for shape in ("1 x 1", "8 x 16")))),
+    "apiserver": Table("The clients of a real API server, which uses three members", through_apiserver, apiserver.TARGETS),
+    "distance": Table("One request at a time, when three members are apart and each client is close to its member", members_apart),
     "idle": Table("Three members with little or no load, in percent of one CPU core", idle,
                   {"CPU of three idle members": 2, "CPU at 50 puts a second": 2.5}),
     "large": Table("A store with many keys", large,

@@ -210,6 +210,19 @@ class OutdatedLogins(unittest.TestCase):
         self.assertIn(b"successor", next(observer))
         observer.cancel()
 
+    def test_a_call_that_waits_fails_if_its_user_has_lost_the_permission_meanwhile(self):
+        site = self.site(Cluster("kvd", 3, ("--bcrypt-cost=4", self.jwt)))
+        caller = Caller(site.follower.channel, site.leader.authenticate("readwriter", "readwriterpw"))
+        site.prepare(site.follower)
+        request = wire.bytes_field(1, b"r/held") + wire.int_field(2, RECIPE_LEASE) + wire.bytes_field(3, b"successor")
+        campaign = site.follower.channel.unary_unary(policy.ELECTION + "Campaign").future(request, **caller.options())
+        wait_until(lambda: b"successor" in site.as_root(policy.KV + "Range", pb.RangeRequest(key=b"r/held/", range_end=b"r/held0"))[1],
+                   "the candidate is in the queue")
+        site.as_root(policy.AUTH + "UserDelete", pb.AuthUserDeleteRequest(name="readwriter"))
+        site.leader.log_in("root", "rootpw")
+        site.as_root(policy.KV + "DeleteRange", pb.DeleteRangeRequest(key=b"r/held/1"))
+        self.assertIn(campaign.exception().details(), ("etcdserver: revision of auth store is old", "etcdserver: permission denied"))
+
 
 if __name__ == "__main__":
     os.environ.setdefault("KVD_TEST_TOOLS", str(testenv.ROOT / "build" / "deps" / "etcd" / "bin"))

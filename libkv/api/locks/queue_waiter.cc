@@ -184,11 +184,13 @@ class QueueWaiter : public std::enable_shared_from_this<QueueWaiter> {
   }
 
   /// Our lease may have expired without this member having applied it yet. A linearizable read makes sure
-  /// that our key still exists.
+  /// that our key still exists, and that the user has not lost the permission during the wait.
   void confirm_own_key() {
     context_.reads().read([self = shared_from_this()](const auto& view) {
       if (!view) return self->fail(status_of(view.error().error));
       self->call_->post_urgent([self, view = *view] {
+        if (auto refusal = queue_access_error(self->context_, self->caller_, self->request_.name))
+          return self->fail(std::move(*refusal));
         if (self->check_own_key(view)) self->acquire(view.revision());
       });
     });

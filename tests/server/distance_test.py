@@ -19,7 +19,7 @@ from peer_network import PeerNetwork
 
 class Distance(unittest.TestCase):
     def test_the_leader_serves_what_a_follower_has_acknowledged_before_it_heard_of_that(self):
-        cluster = Cluster("kvd", 3, ("--election-timeout=5000", "--bcrypt-cost=4"))
+        cluster = Cluster("kvd", 3, ("--heartbeat-interval=1000", "--election-timeout=5000", "--bcrypt-cost=4"))
         with PeerNetwork(cluster) as network, cluster:
             leader, follower = cluster.leader(), cluster.follower()
             at_leader, at_follower = (self.enterContext(Api(server.endpoint)) for server in (leader, follower))
@@ -57,7 +57,13 @@ class Distance(unittest.TestCase):
             at_follower.auth.AuthEnable(pb.AuthEnableRequest())
             at_leader.auth.Authenticate(pb.AuthenticateRequest(name="root", password="pw"))
             token = at_follower.auth.Authenticate(pb.AuthenticateRequest(name="root", password="pw")).token
-            at_leader.kv.Put(pb.PutRequest(key=b"key"), metadata=[("token", token)])
+            as_root = {"metadata": [("token", token)]}
+            at_leader.kv.Put(pb.PutRequest(key=b"key"), **as_root)
+            at_follower.auth.RoleAdd(pb.AuthRoleAddRequest(name="unrelated"), **as_root)
+            at_leader.kv.Put(pb.PutRequest(key=b"key", value=b"last"), **as_root)
+            at_follower.auth.AuthDisable(pb.AuthDisableRequest(), **as_root)
+            self.assertEqual(at_leader.kv.Range(pb.RangeRequest(key=b"key", serializable=True)).kvs[0].value, b"last")
+            self.assertIs(cluster.leader(), leader)
 
     def test_a_cluster_is_bootstrapped_although_each_new_connection_takes_seconds(self):
         cluster = Cluster("kvd", 3)

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "libkv/machine/apply/unread_results.h"
+#include "libkv/machine/command_table.h"
 #include "libkv/machine/tables/alarm_table.h"
 
 namespace kv {
@@ -37,7 +38,19 @@ void Requests::write(Operation operation, WriteDone done, const WriteOptions& op
   if (needed > kBaseVersion && needed > parts_.machine.command_version()) {
     return refuse_for_version(needed, done);
   }
+  if (info_of(operation).access == CommandAccess::kAdmin) done = once_leader_knows(std::move(done));
   propose(std::move(operation), std::move(done), options);
+}
+
+/// A follower can commit before the leader does, and members check permissions with their own state. So it
+/// answers a change of users or roles only after a read, whose request follows its acknowledgement. The
+/// change stands even if the read fails.
+WriteDone Requests::once_leader_knows(WriteDone done) {
+  if (driver_->status().role == raft::RoleName::kLeader) return done;
+  return [this, done = std::move(done)](std::expected<Outcome, RequestFailure> outcome) {
+    if (!outcome || !outcome->result) return done(std::move(outcome));
+    read([done, outcome = std::move(outcome)](const auto&) { done(outcome); });
+  };
 }
 
 /// A write that exceeds the quota is not rejected here: an earlier attempt may have been applied, and then

@@ -89,6 +89,7 @@ class Requests final : public MemberComponent {
  private:
   /// Returns the ticket of a new read, or nothing if it has been refused.
   std::optional<std::uint64_t> add_read(ReadDone done);
+  WriteDone once_leader_knows(WriteDone done);
   void write_in_session(Operation operation, WriteDone done, const WriteOptions& options);
   void refuse_for_version(std::uint32_t needed, const WriteDone& done) const;
   void propose_again(const std::vector<raft::SharedBytes>& lost);

@@ -62,9 +62,10 @@ def configure(work):
     (source / "build").symlink_to(testenv.ROOT / "build")
     subprocess.run(["cmake", "-S", source, "-B", build, "-G", "Ninja", "-DKVD_TESTS=ON", f"-DCMAKE_PREFIX_PATH={testenv.UNPACKED}"],
                    check=True, stdout=subprocess.DEVNULL)
-    (build / "bin").mkdir(exist_ok=True)
-    (build / "bin").rmdir()
-    (build / "bin").symlink_to(testenv.bin_dir())
+    for folder in (build / "bin", build / "lib"):
+        folder.mkdir(exist_ok=True)
+        folder.rmdir()
+        folder.symlink_to(testenv.bin_dir().parent / folder.name)
     return build
 
 

@@ -1,10 +1,10 @@
 #!/usr/bin/python3
 """Runs generated invocations with this build and with a reference, on equal stores, and reports where they differ.
 
-A reference is a released build, or etcd for etcdctl and etcdutl 3.7. What succeeded with a release must have the same exit code,
-output, keys, leases and files now; what failed must fail with the same exit code, or be accepted. Where 4c9a7d4 and 019a5f7
-disagree, the later one counts. With KVD_AS_ETCD, errors must be those of etcd's programs too; without it, what they accept must
-be accepted, and JSON must have their keys.
+A reference is a released build, or etcd for etcdctl and etcdutl 3.7. What a release answered with 0, 1 or 2 must have the same
+exit code, output, keys, leases and files now; other failures must keep their exit code, or be accepted. Where 0.2.0 (4c9a7d4) and
+0.3.0 (019a5f7) disagree, 0.3.0 counts. With KVD_AS_ETCD, errors must be those of etcd's programs too; without it, what they accept
+must be accepted, and JSON must have their keys.
 """
 
 import argparse

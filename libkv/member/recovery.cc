@@ -22,6 +22,7 @@
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
 #include "libraft/cluster/founding_file.h"
+#include "libraft/cluster/peer_schemes.h"
 #include "libraft/core/describe.h"
 #include "libraft/disk/fail_stop_env.h"
 #include "libraft/log/log_store.h"

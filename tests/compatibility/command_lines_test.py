@@ -41,7 +41,8 @@ class Comparisons(unittest.TestCase):
         def is_same(program, command, expected, actual):
             return Comparison(FACTS).has_same_output(Invocation(1, program, command, command.split()), expected, actual)
 
-        status = "127.0.0.1:2379, 2222bbbb2222bbbb, 3.7.1, 3.7.0, 4.8 kB, 23 B, 100%, 2.1 GB, true, false, 2, 5, 5, , , false, 0.4.0, 2d813b5"
+        status = ("127.0.0.1:2379, 2222bbbb2222bbbb, 3.7.1, 3.7.0, 4.8 kB, 23 B, 100%, 2.1 GB, true, false, 2, 5, 5, , , false, "
+                  "0.4.0, 2d813b5")
         load = '{"streams":16,"calls":10,"failures":0,"latency_ms":{"p99.9":7.5}}'
         for program, command, text, measured, stored in (
                 ("kvsnap", "info", '{"users":2,"bytes":544}', {}, {'"users":2': '"users":0', "544": "545"}),

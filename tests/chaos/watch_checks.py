@@ -88,6 +88,7 @@ def _ordered_unique_and_atomic(stream: Stream) -> list:
 def _bookmarkable(stream: Stream, changes: list) -> list:
     """A progress notification at revision R follows all events up to R, and no event up to R follows it."""
     faults, seen, bookmark = [], set(), 0
+    uncovered = sorted((c for c in changes if c.revision >= stream.start), key=lambda c: -c.revision)
     for answer in stream.answers:
         for event in changes_in(answer):
             if event.revision <= bookmark:
@@ -97,8 +98,11 @@ def _bookmarkable(stream: Stream, changes: list) -> list:
             continue
         if answer.revision < bookmark:
             faults.append(f"progress goes back from {bookmark} to {answer.revision}")
-        missing = [c for c in changes if stream.start <= c.revision <= answer.revision
-                   and c.revision > bookmark and (c.revision, c.key) not in seen]
+        missing = []
+        while uncovered and uncovered[-1].revision <= answer.revision:
+            change = uncovered.pop()
+            if (change.revision, change.key) not in seen:
+                missing.append(change)
         if missing:
             faults.append(f"progress at {answer.revision}, but {missing[0]} was not delivered")
         bookmark = max(bookmark, answer.revision)

@@ -65,10 +65,15 @@ def watcher(world, numbers):
     span = numbers.choice((below(b"hot/"), only(numbers.choice(HOT_KEYS)), (b"hot/", b"m")))
     start = max(2, world.acknowledged - numbers.randrange(300), numbers.choice((0, world.compacted)))
     record, ends = Stream(machine.name, start, span=span), time.monotonic() + numbers.uniform(1, 8)
+    follows = numbers.random() < 0.5  # as Kubernetes does: it asks every 100 ms, also while it catches up
+    asked_at = 0.0
     with WatchStream(machine.api.plain, token_of(machine) + numbers.choice(((), NEEDS_LEADER))) as stream, suppress(Ended):
         world.record.streams.append(record)
-        stream.create(*span, start=start, prev_kv=True)
+        stream.create(*span, start=start, prev_kv=True, progress_notify=follows)
         while time.monotonic() < ends and not world.is_over.is_set():
+            if follows and time.monotonic() > asked_at + 0.1:
+                asked_at = time.monotonic()
+                stream.ask_progress()
             try:
                 response = stream.next(0.2)
             except queue.Empty:

@@ -23,7 +23,8 @@ def before(label, value=NUMBER):
 
 
 RELEASE = [rf"""((?:kvd |version:? |"Kvd":{{"version":"|"KvdVersion" : "|(?:true|false){CELL}))0\.\d+\.\d+\b""",
-           rf"""(?i)((?:SHA: |commit" ?: ?"|\b1 \(?|\b1{CELL})){COMMIT}"""]
+           rf"""(?i)((?:SHA: |commit" ?: ?"|\b1 \(?|\b1{CELL})){COMMIT}""",
+           after(r"etcd(?:ctl|utl)? [vV]ersion: 3\.7\.", r"\d+")]
 # Each start of a member adds a term and some entries.
 POSITIONS = [keys("raft_?term", "raftIndex", "raftAppliedIndex"),
              after(rf"(?:true|false){CELL}", rf"\d+{CELL}\d+{CELL}\d+"), after(r"\bterm ")]

@@ -111,7 +111,9 @@ LastStart make_last_start(const std::optional<LastStart>& last, const Config& co
     if (std::ranges::find(replaces, urls) == replaces.end()) replaces.push_back(urls);
   }
   std::erase(replaces, configured);
-  if (replaces.size() > kReplacedMax) replaces.erase(replaces.begin(), replaces.end() - kReplacedMax);
+  // The oldest go first, except for those that the cluster still has.
+  while (replaces.size() > kReplacedMax)
+    replaces.erase(replaces.begin() + (replaces.front() == raft::sorted(known) ? 1 : 0));
   start.peer_urls.urls = configured;
   return start;
 }

@@ -52,6 +52,8 @@ TEST(LastStart, RepeatedChangesReplaceAllEarlierUrls) {
   EXPECT_EQ(start.peer_urls.replaces, (UrlLists{{"http://new:1"}, {"http://newer:1"}})) << "and back again";
   for (int port = 1; port < 100; ++port) {
     start = make_last_start(start, options("a", "http://x:" + std::to_string(port)), {"http://old:1"});
+    EXPECT_EQ(std::ranges::count(start.peer_urls.replaces, std::vector<std::string>{"http://old:1"}), 1)
+        << "the cluster still has these";
   }
   EXPECT_EQ(start.peer_urls.replaces.size(), 8U);
 }

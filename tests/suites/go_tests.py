@@ -62,16 +62,12 @@ class GoTests:
             return {name: result for results in found for name, result in results.items()}
 
 
-def provide_as_etcd(folder: Path) -> None:
-    """etcd's tests pass no variable of kvd on to a server, so a script sets them."""
-    program, script = shlex.quote(testenv.binary("kvd")), folder / "etcd"
-    script.write_text(f'#!/bin/bash\nKVD_AS_ETCD=true KVD_CONVERT_RESTORED=true exec -a etcd {program} "$@"\n', encoding="utf-8")
-    script.chmod(0o755)
-
-
 def etcd_tests(programs: Path, logs: Path, minutes_max: int = 15, **variables: str) -> GoTests:
     """etcd's tests start kvd under the name etcd, and use it through etcd's own tools."""
-    provide_as_etcd(logs)
+    # They pass no variable of kvd on to a server, so a script sets them.
+    program = shlex.quote(testenv.binary("kvd"))
+    (logs / "etcd").write_text(f'#!/bin/bash\nKVD_AS_ETCD=true KVD_CONVERT_RESTORED=true exec -a etcd {program} "$@"\n', encoding="utf-8")
+    (logs / "etcd").chmod(0o755)
     for name in ("etcdctl", "etcdutl"):
         (logs / name).symlink_to(testenv.tool(name, "etcd-client"))
     return GoTests(programs, logs, variables, [f"-bin-dir={logs}"], minutes_max)

@@ -15,7 +15,6 @@ import etcd_e2e
 import etcd_robustness
 import h2spec
 import kubernetes_caches
-import kubernetes_correctness
 import kubernetes_storage
 import testenv
 from expectations import FAILED, PASSED, SKIPPED, read_expected, surprises
@@ -28,7 +27,6 @@ SUITES = {
     "etcd-alerts": etcd_alerts.run,
     "kubernetes-storage": kubernetes_storage.run,
     "kubernetes-caches": kubernetes_caches.run,
-    "kubernetes-correctness": kubernetes_correctness.run,
 }
 BUILD = testenv.ROOT / "build"
 

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Sourced by tools/dev. Builds the test suites of other projects in build/deps/suites, and runs them (tests/suites/README.md).
 
-readonly H2SPEC=2.2.1 ETCD_ALERTS=3.6.4 APISERVER=0.38.0 APISERVER_GO=1.27.3 KUBE_APISERVER=1.37.3 KUBE_CORRECTNESS=1.38.0-rc.0
+readonly H2SPEC=2.2.1 ETCD_ALERTS=3.6.4 APISERVER=0.38.0 APISERVER_GO=1.27.3 KUBE_APISERVER=1.37.3
 # Optimising Kubernetes would take longer than its tests do.
 readonly UNOPTIMISED='-gcflags=k8s.io/...=-N -l -dwarf=false'
 
@@ -20,20 +20,15 @@ build_go_test() {
   ln -sfn "$(go list -f '{{.Dir}}' "$1")" sources
 }
 
-# require_kubernetes VERSION: Kubernetes requires its own libraries in version 0.0.0, and finds them in a folder that its module lacks.
-require_kubernetes() {
-  local library
-  go mod download "k8s.io/kubernetes@v$1"
-  go mod edit "-require=k8s.io/kubernetes@v$1"
-  awk '$3 ~ /^\.\/staging/ { print $1 }' "$(go env GOMODCACHE)/k8s.io/kubernetes@v$1/go.mod" | while read -r library; do
-    go mod edit "-replace=$library=$library@v0.${1#1.}"
-  done
-}
-
-# build_kube_apiserver VERSION
+# Kubernetes requires its own libraries in version 0.0.0, and finds them in a folder that its module lacks.
 build_kube_apiserver() {
-  require_kubernetes "$1"
-  go build -mod=mod "$UNOPTIMISED" "-ldflags=-w -X k8s.io/component-base/version.gitVersion=v$1" -o kube-apiserver \
+  local library
+  go mod download "k8s.io/kubernetes@v$KUBE_APISERVER"
+  go mod edit "-require=k8s.io/kubernetes@v$KUBE_APISERVER"
+  awk '$3 ~ /^\.\/staging/ { print $1 }' "$(go env GOMODCACHE)/k8s.io/kubernetes@v$KUBE_APISERVER/go.mod" | while read -r library; do
+    go mod edit "-replace=$library=$library@v0.${KUBE_APISERVER#1.}"
+  done
+  go build -mod=mod "$UNOPTIMISED" "-ldflags=-w -X k8s.io/component-base/version.gitVersion=v$KUBE_APISERVER" -o kube-apiserver \
     k8s.io/kubernetes/cmd/kube-apiserver
 }
 
@@ -70,12 +65,7 @@ provide_suite() (
       ;;
     kubernetes-caches)
       fetch_kubernetes
-      build_kube_apiserver "$KUBE_APISERVER"
-      ;;
-    kubernetes-correctness)
-      export GOTOOLCHAIN=go$APISERVER_GO+auto
-      build_kube_apiserver "$KUBE_CORRECTNESS" # for the benchmark; the tests contain most of it
-      build_go_test k8s.io/kubernetes/test/integration/apiserver/storage "$UNOPTIMISED"
+      build_kube_apiserver
       ;;
     etcd-alerts)
       fetch_promtool

@@ -63,6 +63,8 @@ RoleChange flush(Leader& leader, SharedState& shared);
 // leader_pairs.cc: followers that form a quorum with the leader
 /// Tells them how far the leader's log is durable, if that lets them commit more.
 void announce_durable(Leader& leader, SharedState& shared);
+/// For how many ticks it has nothing to tell them, unless something else happens.
+std::uint32_t ticks_without_announcement(const Leader& leader, const SharedState& shared);
 /// The highest index that any member may have committed.
 Index highest_announced(const Leader& leader, const SharedState& shared);
 /// The highest index that any member may have committed when `read` arrived, as far as is known now.

@@ -181,8 +181,9 @@ std::uint32_t quiet_ticks(const Leader& leader, const SharedState& shared) {
   for (const auto& [id, peer] : leader.peers) {
     if (peer.reading_log && peer.lacks_commit(shared.commit)) return 0;
   }
-  return std::min(shared.options.heartbeat_ticks - leader.heartbeat_ticks - 1,
-                  shared.options.election_ticks - leader.quorum_ticks - 1);
+  return std::min({shared.options.heartbeat_ticks - leader.heartbeat_ticks - 1,
+                   shared.options.election_ticks - leader.quorum_ticks - 1,
+                   ticks_without_announcement(leader, shared)});
 }
 
 void on_propose(Leader& leader, SharedState& shared, std::vector<SharedBytes> payloads) {

@@ -20,14 +20,20 @@ bool is_pair(const Progress& progress, const SharedState& shared, NodeId peer) {
 /// Whether an announced entry will soon be committed, also if the follower that was told of it fails. A read
 /// at the leader may have to wait for that. This is not worth a round trip if a voter is far behind, or has a
 /// disk or a connection that takes many times as long.
+bool keeps_pace(const Progress& peer, const SharedState& shared, NodeId id) {
+  if (!shared.membership().is_voter(id) || !responds(peer, shared)) return true;
+  const bool is_behind = peer.probing() || peer.match() + shared.options.caught_up_entries < shared.commit;
+  return !is_behind && peer.delay_ms <= (kPaceFactor * shared.link_delay_ms) + shared.to_ms(1);
+}
+
 bool voters_keep_pace(const Leader& leader, const SharedState& shared) {
-  const std::uint64_t delay_max_ms = (kPaceFactor * shared.link_delay_ms) + shared.to_ms(1);
-  return std::ranges::all_of(leader.peers, [&](const auto& one) {
-    const auto& [id, peer] = one;
-    if (!shared.membership().is_voter(id) || !responds(peer, shared)) return true;
-    const bool is_behind = peer.probing() || peer.match() + shared.options.caught_up_entries < shared.commit;
-    return !is_behind && peer.delay_ms <= delay_max_ms;
-  });
+  return std::ranges::all_of(leader.peers,
+                             [&](const auto& one) { return keeps_pace(one.second, shared, one.first); });
+}
+
+bool needs_announcement(const Progress& peer, const SharedState& shared, NodeId id, Index index) {
+  return index > std::max(peer.announced, peer.commit_sent) && responds(peer, shared) &&
+         is_pair(peer, shared, id);
 }
 
 }  // namespace
@@ -39,11 +45,25 @@ void announce_durable(Leader& leader, SharedState& shared) {
   const Index index =
       voters_keep_pace(leader, shared) ? shared.durable : std::min(shared.durable, shared.commit);
   for (auto& [id, peer] : leader.peers) {
-    if (index <= std::max(peer.announced, peer.commit_sent)) continue;
-    if (!responds(peer, shared) || !is_pair(peer, shared, id)) continue;
+    if (!needs_announcement(peer, shared, id, index)) continue;
     peer.announced = index;
     shared.send(id, ReadIndexReply{shared.term(), kDurableAnnouncement, peer.announced}, When::kNow);
   }
+}
+
+/// The voters that hold an announcement back stop doing so when they have been silent for long enough.
+std::uint32_t ticks_without_announcement(const Leader& leader, const SharedState& shared) {
+  std::optional<std::uint64_t> last_heard;
+  bool is_needed = false;
+  for (const auto& [id, peer] : leader.peers) {
+    if (keeps_pace(peer, shared, id)) {
+      is_needed = is_needed || needs_announcement(peer, shared, id, shared.durable);
+    } else {
+      last_heard = std::max(last_heard, peer.heard_at);
+    }
+  }
+  if (shared.options.lease_reads || !is_needed || !last_heard) return UINT32_MAX;
+  return static_cast<std::uint32_t>(*last_heard + (shared.options.election_ticks / 2) - shared.tick);
 }
 
 Index highest_announced(const Leader& leader, const SharedState& shared) {

@@ -21,6 +21,12 @@ bool Servers::mount_any() {
 }
 
 void Servers::rotate_addresses(const std::vector<Node*>& members, bool tells_them) {
+  // Until a new member has a name, any empty server at its address gets its ID. The manual excludes this
+  // (old-first-directory in tests/model/README.md).
+  const auto is_new = [this](const Node* one) {
+    return !cluster_.raft().was_voter(one->self()) && !is_named(one->self());
+  };
+  if (members.size() > 1 && std::ranges::any_of(members, is_new)) return;
   std::vector<std::string> hosts;
   hosts.reserve(members.size());
   for (const Node* member : members) hosts.push_back(member->host().host());

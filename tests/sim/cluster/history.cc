@@ -162,6 +162,16 @@ void History::resolve(ClientOperation& operation, const KvChecks& log) {
   for (auto& [key, effect] : operation.effects) effect.returned = command->first_applied;
 }
 
+/// A transaction that writes nothing can have the same revision as one that has written in another history.
+static bool has_same_branches(const ClientOperation& operation, const kv::Outcome& outcome) {
+  if (!outcome.result || operation.effects.empty()) return true;
+  ClientOperation logged = operation;
+  add_result(logged, *outcome.result);
+  return std::ranges::equal(operation.effects, logged.effects, [](const auto& one, const auto& other) {
+    return one.second.succeeded == other.second.succeeded;
+  });
+}
+
 void History::drop_lost(const KvChecks& log, std::int64_t shared_revision) {
   known_revision_ = std::min(known_revision_, log.model().revision());
   for (auto& [number, operation] : operations_) {
@@ -174,7 +184,7 @@ void History::drop_lost(const KvChecks& log, std::int64_t shared_revision) {
     // A write that was proposed twice can be in both histories.
     const AppliedCommand* const command = log.find_command(number);
     if (command != nullptr && command->first_applied <= operation.returned &&
-        command->outcome.revision == operation.revision)
+        command->outcome.revision == operation.revision && has_same_branches(operation, command->outcome))
       continue;
     if (!operation.returned_in_fork && operation.revision < shared_revision) continue;  // must not be lost
     coverage_.hit(CoverageEvent::kAcknowledgedWriteLost);

@@ -68,7 +68,7 @@ raft::Result<Node*> recover_newest(Cluster& cluster, const std::vector<Node*>& m
 }
 
 /// Returns whether the server has become a voter.
-bool add_again(Cluster& cluster, Server& server) {
+bool add_again(Cluster& cluster, Server& server, bool was_forked) {
   kv::AddMemberOp add = addition_of(cluster.next_id());
   add.member.peer_urls = raft::texts(server.settings().listen_peer_urls);
   const auto is_added = [&] {
@@ -80,11 +80,19 @@ bool add_again(Cluster& cluster, Server& server) {
     if (Node* const leader = cluster.leader()) leader->change_members(add, [](const WriteResult&) {});
   } while (!cluster.run_until(kSecond, is_added));
   cluster.servers().start_empty(server);
-  return cluster.run_until(kAdditionMax, [&] {
+  const auto is_voter = [&] {
     const Node* const leader = cluster.leader();
     return leader != nullptr && server.member() != nullptr && !leader->membership().joint() &&
            leader->membership().is_voter(server.member()->self());
-  });
+  };
+  if (cluster.run_until(kAdditionMax, is_voter)) return true;
+  if (!was_forked || cluster.leader() == nullptr) return false;
+  // A clone may have put its address into the table. The operator does what peer-urls-ignored asks for.
+  Node& leader = *cluster.leader();
+  leader.change_members(
+      kv::UpdateMemberOp{leader.self(), raft::texts(leader.host().settings().listen_peer_urls)},
+      [](const WriteResult&) {});
+  return cluster.run_until(kAdditionMax, is_voter);
 }
 
 }  // namespace
@@ -92,6 +100,7 @@ bool add_again(Cluster& cluster, Server& server) {
 void recover_lost_majority(Cluster& cluster) {
   cluster.coverage().hit(CoverageEvent::kQuorumLost);
   const std::string before = cluster.describe_members();
+  const bool was_forked = cluster.is_forked();
   std::vector<Node*> members = cluster.running();
   std::erase_if(members, [](const Node* member) { return Servers::awaits_state(*member); });
   std::vector<Server*> others = cluster.servers().stop_all();
@@ -102,7 +111,7 @@ void recover_lost_majority(Cluster& cluster) {
   // Additions that were refused have left more servers than the cluster had members.
   others.resize(std::min<std::size_t>(others.size(), std::max(2U, cluster.options().members - 1)));
   for (Server* server : others) {
-    if (!add_again(cluster, *server))
+    if (!add_again(cluster, *server, was_forked))
       return cluster.fail("after the recovery: " + server->host() + " does not become a voter" +
                           cluster.describe_members());
   }

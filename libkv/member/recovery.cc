@@ -179,12 +179,17 @@ raft::Result<kv::MemberInfo> take_self(std::vector<kv::MemberInfo>& members, con
 bool confirms_a_read(const Config& config, const kv::MemberInfo& member) {
   const raft::ClusterConfig cluster = make_cluster_config(config);
   raft::MemberListQuery query(cluster, raft::encode_join_request(config.environment.random()));
-  // The first request only begins the read, so the time counts from its response.
-  std::optional<decltype(config.environment.now())> deadline;
-  while ((!deadline || config.environment.now() < *deadline) && query.ask(member.peer_urls)) {
-    const auto response = query.next(request_timeout(cluster));
-    if (response && response->list && response->list->is_current) return true;
-    if (!deadline) deadline = config.environment.now() + 3 * config.election_timeout;
+  const auto urls = raft::urls_to_dial(cluster, member.peer_urls);
+  if (!urls) return false;
+  // The first request that arrives only begins the read, so the time counts again from its response.
+  auto deadline = config.environment.now() + request_timeout(cluster);
+  for (bool has_begun = false; config.environment.now() < deadline && query.ask(texts(*urls));) {
+    auto response = query.next(request_timeout(cluster));
+    while (response && !response->list && !query.is_done()) response = query.next(request_timeout(cluster));
+    if (response && response->list) {
+      if (response->list->is_current) return true;
+      if (!std::exchange(has_begun, true)) deadline = config.environment.now() + 3 * config.election_timeout;
+    }
     config.environment.sleep(config.heartbeat_interval);
   }
   return false;
@@ -195,7 +200,7 @@ std::set<raft::NodeId> find_running(const Config& config, std::uint64_t cluster_
                                     const std::vector<kv::MemberInfo>& members) {
   const raft::ClusterConfig cluster = make_cluster_config(config);
   raft::MemberListQuery query(cluster);
-  std::map<std::string, raft::NodeId> asked;
+  std::multimap<std::string, raft::NodeId> asked;  // a successor has the URLs of the member that it replaces
   for (const kv::MemberInfo& member : members) {
     const auto urls = raft::urls_to_dial(cluster, member.peer_urls);
     if (!urls || !query.ask(texts(*urls))) continue;
@@ -204,8 +209,8 @@ std::set<raft::NodeId> find_running(const Config& config, std::uint64_t cluster_
   std::set<raft::NodeId> running;
   while (!query.is_done() && running.size() < members.size()) {
     const auto response = query.next(request_timeout(cluster));
-    if (response && response->list && response->list->cluster == cluster_id && asked.contains(response->url))
-      running.insert(asked.at(response->url));
+    if (!response || !response->list || response->list->cluster != cluster_id) continue;
+    for (auto [one, end] = asked.equal_range(response->url); one != end; ++one) running.insert(one->second);
   }
   return running;
 }

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/machine/command_version.h"
 #include "libkv/member/recovery.h"
 #include "libraft/core/describe.h"
 #include "libraft/log/recover.h"
@@ -68,7 +69,7 @@ raft::Result<Node*> recover_newest(Cluster& cluster, const std::vector<Node*>& m
 }
 
 /// Returns whether the server has become a voter.
-bool add_again(Cluster& cluster, Server& server, bool was_forked) {
+bool add_again(Cluster& cluster, Server& server, bool may_have_url_of_clone) {
   kv::AddMemberOp add = addition_of(cluster.next_id());
   add.member.peer_urls = raft::texts(server.settings().listen_peer_urls);
   const auto is_added = [&] {
@@ -86,8 +87,8 @@ bool add_again(Cluster& cluster, Server& server, bool was_forked) {
            leader->membership().is_voter(server.member()->self());
   };
   if (cluster.run_until(kAdditionMax, is_voter)) return true;
-  if (!was_forked || cluster.leader() == nullptr) return false;
-  // A clone may have put its address into the table. The operator does what peer-urls-ignored asks for.
+  if (!may_have_url_of_clone || cluster.leader() == nullptr) return false;
+  // The operator does what peer-urls-ignored asks for.
   Node& leader = *cluster.leader();
   leader.change_members(
       kv::UpdateMemberOp{leader.self(), raft::texts(leader.host().settings().listen_peer_urls)},
@@ -103,15 +104,19 @@ void recover_lost_majority(Cluster& cluster) {
   const bool was_forked = cluster.is_forked();
   std::vector<Node*> members = cluster.running();
   std::erase_if(members, [](const Node* member) { return Servers::awaits_state(*member); });
+  std::uint32_t version = kv::kSupportedVersion;
+  for (const Node* member : members) version = std::min(version, member->machine().command_version());
   std::vector<Server*> others = cluster.servers().stop_all();
   cluster.run_for(cluster.network().until_all_arrived() + kSecond);
   const auto first = recover_newest(cluster, members);
   if (!first) return cluster.fail("the recovery fails: " + first.error().text() + before);
+  // From this version on, a member takes its address back from a clone by itself.
+  const bool may_have_url_of_clone = was_forked && version < kv::kSwappedUrlsVersion;
   std::erase(others, &(*first)->host());
   // Additions that were refused have left more servers than the cluster had members.
   others.resize(std::min<std::size_t>(others.size(), std::max(2U, cluster.options().members - 1)));
   for (Server* server : others) {
-    if (!add_again(cluster, *server, was_forked))
+    if (!add_again(cluster, *server, may_have_url_of_clone))
       return cluster.fail("after the recovery: " + server->host() + " does not become a voter" +
                           cluster.describe_members());
   }

@@ -185,7 +185,11 @@ void Hub::unblock_drained_streams() {
 
 void Hub::tick(Clock::time_point now, bool has_leader) {
   unblock_drained_streams();
-  for (auto& [id, stream] : streams_) tick_progress(stream, now);
+  // One full stream makes ticks frequent, which is no reason to visit all others as often.
+  if (full_streams_.empty() || now - streams_visited_at_ >= usual_pause()) {
+    streams_visited_at_ = now;
+    for (auto& [id, stream] : streams_) tick_progress(stream, now);
+  }
   if (now - leader_checked_at_ < options_.election_timeout) return;
   leader_checked_at_ = now;
   leaderless_ticks_ = has_leader ? 0 : leaderless_ticks_ + 1;
@@ -200,6 +204,10 @@ void Hub::tick(Clock::time_point now, bool has_leader) {
 std::optional<Hub::Clock::duration> Hub::time_to_next_tick() const {
   if (!full_streams_.empty()) return kFullPause;
   if (streams_.empty()) return std::nullopt;
+  return usual_pause();
+}
+
+Hub::Clock::duration Hub::usual_pause() const {
   const auto shortest = std::min(options_.progress_interval, options_.election_timeout);
   return std::clamp<std::chrono::milliseconds>(shortest / 20, kPauseMin, kPauseMax);
 }

@@ -148,6 +148,7 @@ class Hub {
   void unblock_drained_streams();
 
   [[nodiscard]] bool is_up_to_date(const Watcher& watcher) const;
+  [[nodiscard]] Clock::duration usual_pause() const;  ///< between two ticks
   void tick_progress(HubStream& stream, Clock::time_point now);
   void send_progress(Watcher& watcher);
   void send_progress(HubStream& stream);
@@ -201,6 +202,7 @@ class Hub {
   std::size_t watches_with_previous_ = 0;
   int leaderless_ticks_ = 0;
   Clock::time_point leader_checked_at_{};
+  Clock::time_point streams_visited_at_{};
 };
 
 }  // namespace kv

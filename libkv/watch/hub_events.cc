@@ -244,8 +244,8 @@ void Hub::add_part(const ChangesOp& op, ChangesResult read) {
 }
 
 bool Hub::Slice::serves(const Watcher& watcher) const {
-  return watcher.state != WatcherState::kBlocked && from <= watcher.next && watcher.next <= to &&
-         (with_previous || !watcher.request.prev_kv) && (large_read == 0 || large_read == watcher.large_read);
+  return from <= watcher.next && watcher.next <= to && (with_previous || !watcher.request.prev_kv) &&
+         (large_read == 0 || large_read == watcher.large_read);
 }
 
 std::vector<Watcher*> Hub::unsynced_watchers_in(const Slice& slice) const {

@@ -159,10 +159,10 @@ class WatchIndex {
   Link root_;
 };
 
-/// Does not own the watchers. Each one is in the list of its state, and in one of the two indexes.
+/// Does not own the watchers. Each one is in the list of its state, and in one of three indexes.
 class WatcherGroups {
  public:
-  explicit WatcherGroups(std::uint64_t seed) : synced_(seed), unsynced_(seed + 1) {}
+  explicit WatcherGroups(std::uint64_t seed) : synced_(seed), unsynced_(seed + 1), blocked_(seed + 2) {}
 
   void add(Watcher& watcher, WatcherState state) {
     watcher.state = state;
@@ -179,6 +179,7 @@ class WatcherGroups {
       index_of(state).add(watcher);
     }
     watcher.state = state;
+    if (state == WatcherState::kBlocked) watcher.large_read = 0;  // it misses the next parts
   }
   void remove(Watcher& watcher) {
     index_of(watcher.state).remove(watcher);
@@ -190,16 +191,20 @@ class WatcherGroups {
     return lists_[static_cast<std::size_t>(state)];
   }
   [[nodiscard]] const WatchIndex& synced() const { return synced_; }
-  /// All watchers that are not synced.
+  /// All watchers that are neither synced nor blocked.
   [[nodiscard]] const WatchIndex& unsynced() const { return unsynced_; }
 
  private:
   WatcherList& list_of(WatcherState state) { return lists_[static_cast<std::size_t>(state)]; }
-  WatchIndex& index_of(WatcherState state) { return state == WatcherState::kSynced ? synced_ : unsynced_; }
+  WatchIndex& index_of(WatcherState state) {
+    if (state == WatcherState::kBlocked) return blocked_;
+    return state == WatcherState::kSynced ? synced_ : unsynced_;
+  }
 
   std::array<WatcherList, kWatcherStates> lists_;
   WatchIndex synced_;
   WatchIndex unsynced_;
+  WatchIndex blocked_;  // apart, so that the others catch up without visiting them for each event
 };
 
 }  // namespace kv

@@ -1,5 +1,6 @@
 #include "libkv/machine/state_machine.h"
 
+#include <algorithm>
 #include <ranges>
 #include <utility>
 
@@ -140,6 +141,10 @@ raft::Result<bool> KvStateMachine::compact_some(bool /*may_postpone*/) {
   return more;
 }
 
+std::uint64_t KvStateMachine::take_owed_steps() {
+  return state_->store->take_owed_steps();
+}
+
 raft::Result<void> KvStateMachine::delete_retired_states() {
   for (std::size_t i = 0; i < retired_.size();) {
     if (retired_[i].use_count() > 1) {
@@ -161,11 +166,16 @@ void KvStateMachine::publish_retired_bytes() {
 }
 
 raft::Result<void> KvStateMachine::sync() {
-  const OperationTimer timer(options_.observer, options_.observer.synced);
   if (fault_) return raft::fail(*fault_);
-  auto synced = state_->store->sync();
+  auto synced = sync_published();
   if (!synced) fault_ = synced.error();
   return synced;
+}
+
+raft::Result<void> KvStateMachine::sync_published() const {
+  const OperationTimer timer(options_.observer, options_.observer.synced);
+  const std::shared_ptr<StoreCore> core = state_->view->load()->core();
+  return core->database->sync();
 }
 
 raft::Result<std::optional<raft::Index>> KvStateMachine::try_sync() {
@@ -316,6 +326,16 @@ std::uint64_t KvStateMachine::bytes_written() const {
 
 std::uint64_t KvStateMachine::measure_bytes_on_disk() const {
   return state_->view->load()->core()->database->bytes_on_disk();
+}
+
+std::uint64_t KvStateMachine::measure_live_bytes() const {
+  const Database::Size size = state_->view->load()->core()->database->size();
+  return size.used - std::min(size.used, size.dead);
+}
+
+std::int64_t KvStateMachine::growth() const {
+  const auto view = state_->view->load();
+  return static_cast<std::int64_t>(view->stats().bytes_written - view->stats().bytes_deleted);
 }
 
 raft::Result<void> KvStateMachine::reclaim(const std::function<bool()>& should_continue) {

@@ -137,12 +137,19 @@ class KV_EXPORT KvStateMachine {
   /// effect.
   [[nodiscard]] raft::Result<bool> compact_some(bool may_postpone = false);
 
+  /// Returns how many calls of compact_some() keep pace with the writes since the last call. Only for its
+  /// thread.
+  [[nodiscard]] std::uint64_t take_owed_steps();
+
   /// Whether compact_some() has yet to delete a state that install() has replaced. Only for its thread.
   [[nodiscard]] bool has_retired_states() const { return !retired_.empty(); }
 
   /// Makes everything that was applied durable. Must be called before the corresponding log entries are
   /// deleted.
   [[nodiscard]] raft::Result<void> sync();
+  /// The same for what was applied before the call, while another thread goes on applying. After an error,
+  /// the caller must stop that.
+  [[nodiscard]] raft::Result<void> sync_published() const;
   /// Deprecated: calls sync(), and returns the last applied entry.
   [[nodiscard]] raft::Result<std::optional<raft::Index>> try_sync();
   /// Deprecated: has no effect.
@@ -214,6 +221,10 @@ class KV_EXPORT KvStateMachine {
   /// The size of the files on disk, in bytes, as currently reported by the file system. Files that only a
   /// reader still needs do not count.
   [[nodiscard]] std::uint64_t measure_bytes_on_disk() const;
+  /// The same without the deleted rows whose space has yet to be released.
+  [[nodiscard]] std::uint64_t measure_live_bytes() const;
+  /// About how much that has grown since the state was opened.
+  [[nodiscard]] std::int64_t growth() const;
   /// Rewrites the files to release the disk space of deleted data. Reads and writes continue meanwhile. May
   /// take long: `should_continue` is called from time to time, and the rewrite stops when it returns false.
   /// Requires an Env with a background thread. Only one call at a time.

@@ -1,5 +1,7 @@
 // Physical compaction (ETCD_API.md#compact): removes compacted versions from the index and from the disk, in
 // small steps that do not block readers.
+#include <algorithm>
+
 #include "libkv/mvcc/storage/row_batch.h"
 #include "libkv/mvcc/store.h"
 
@@ -10,19 +12,32 @@ namespace {
 constexpr std::size_t kKeysPerSlice = 1024;
 constexpr std::size_t kRecordsPerSlice = 1024;
 constexpr std::size_t kMarksPerSlice = 1024;
+/// One step is owed for so many new records, or so many of their bytes. A pass examines no more keys than
+/// the history has records, so it ends before that has grown by half, however fast clients write.
+constexpr std::uint64_t kRecordsPerOwedStep = kRecordsPerSlice / 2;
+constexpr std::uint64_t kBytesPerOwedStep = 1U << 20U;
 
 }  // namespace
 
 raft::Result<bool> Store::compact_some() {
   if (!compaction_.has_work()) return verify_some();
+  if (!compaction_.is_in_pass()) compaction_.begin_pass();
   core_->epochs.sweep();
   // Readers of an older epoch may still read the records that would be deleted.
   if (core_->epochs.oldest_compacted() < compaction_.target) return false;
   if (compaction_.to_delete.empty()) compact_index();
   RETURN_IF_ERROR(delete_records());
-  if (!compaction_.has_work()) compaction_.completed = compaction_.target;
+  if (!compaction_.is_in_pass()) compaction_.completed = compaction_.target;
   publish();
   return compaction_.has_work() || unverified_;
+}
+
+std::uint64_t Store::take_owed_steps() {
+  const std::uint64_t steps =
+      std::max(records_since_step_ / kRecordsPerOwedStep, bytes_since_step_ / kBytesPerOwedStep);
+  records_since_step_ %= kRecordsPerOwedStep;
+  bytes_since_step_ %= kBytesPerOwedStep;
+  return steps;
 }
 
 raft::Result<bool> Store::verify_some() {
@@ -62,6 +77,7 @@ raft::Result<void> Store::delete_records() {
     --metadata_.mark.records;
     ++counts_.compacted;
     metadata_.bytes_in_use -= version.size;
+    bytes_deleted_ += version.size;
     is_saved_index_stale_ |= version.deleted != 0 && version.main > saved_revision_;
     compaction_.to_delete.pop_front();
   }

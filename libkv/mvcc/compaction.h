@@ -54,22 +54,26 @@ class RowHashes {
   std::uint64_t sum_ = 0;
 };
 
-/// Physical compaction. It removes compacted versions from the index and then deletes their records, both in
-/// small steps. It starts when no epoch can read below `target` any more.
+/// Physical compaction. A pass over all keys removes compacted versions from the index and then deletes their
+/// records, both in small steps. It starts when no epoch can read below `target` any more. A later request
+/// waits for the next pass, because otherwise frequent ones would keep it from ever reaching the last keys.
 struct Compaction {
-  std::int64_t target = kNeverCompacted;
+  std::int64_t requested = kNeverCompacted;
+  std::int64_t target = kNeverCompacted;     ///< of the current pass
   std::int64_t completed = kNeverCompacted;  ///< the last target whose records were deleted
   bool scanning = false;                     ///< not all keys have been examined yet
   std::string cursor;                        ///< next key to examine
   std::deque<OldVersion>
       to_delete;  ///< removed from the index, but not yet from the disk; in ascending order for each key
 
-  void start(std::int64_t revision) {
-    target = revision;
+  void start(std::int64_t revision) { requested = revision; }
+  void begin_pass() {
+    target = requested;
     scanning = true;
     cursor.clear();
   }
-  [[nodiscard]] bool has_work() const { return scanning || !to_delete.empty(); }
+  [[nodiscard]] bool is_in_pass() const { return scanning || !to_delete.empty(); }
+  [[nodiscard]] bool has_work() const { return completed < requested; }
 };
 
 }  // namespace kv

@@ -133,6 +133,8 @@ std::uint32_t Store::append_record(const Revision& revision, const Record& recor
   metadata_.mark.chain = extend_chain(metadata_.mark.chain, sum);
   ++metadata_.mark.records;
   metadata_.bytes_in_use += size;
+  ++records_since_step_;
+  bytes_since_step_ += size;
   return size;
 }
 
@@ -179,10 +181,6 @@ raft::Result<void> Store::commit(raft::EntryId applied) {
   return {};
 }
 
-raft::Result<void> Store::sync() {
-  return core_->database->sync();
-}
-
 raft::Result<void> Store::write_batch() {
   EndMark& mark = metadata_.mark;
   mark.live_keys = core_->index.view().totals().live;
@@ -213,6 +211,7 @@ void Store::publish() {
       .compacting = compaction_.has_work(),
       .deleted = compaction_.completed,
       .bytes_written = bytes_written_,
+      .bytes_deleted = bytes_deleted_,
       .bytes_on_disk = std::max<std::uint64_t>(1, bytes_on_disk_ + bytes_unmeasured_),
       .bytes_in_use = std::min(metadata_.bytes_in_use, bytes_on_disk_ + bytes_unmeasured_),
       .writes = counts_,

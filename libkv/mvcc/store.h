@@ -121,11 +121,12 @@ class Store {
   /// Writes everything since the last commit atomically, together with `applied`, and publishes it. An error
   /// is final: nothing was published, and the store must not be used any more.
   [[nodiscard]] raft::Result<void> commit(raft::EntryId applied);
-  [[nodiscard]] raft::Result<void> sync();
   /// Performs one small step of the physical compaction, or verifies some of the records that were not read
   /// when the store was opened. Returns true if another step can follow at once, and false if everything is
   /// done, or while readers of an older view need the records.
   [[nodiscard]] raft::Result<bool> compact_some();
+  /// Returns how many such steps keep pace with the writes since the last call.
+  [[nodiscard]] std::uint64_t take_owed_steps();
   /// Saves the index for the next start. Does nothing while compacted records are being deleted.
   [[nodiscard]] raft::Result<void> save_index(leveldb::Env& env);
   /// Performs one small step of the same, if it is due: after `interval_bytes` were written, or much more
@@ -194,9 +195,12 @@ class Store {
   std::uint32_t changes_ = 0;  // of the current request
   std::uint32_t writes_ = 0;   // of the current request; deleting a range counts as one
   WriteCounts counts_;
+  std::uint64_t records_since_step_ = 0;  // see take_owed_steps()
+  std::uint64_t bytes_since_step_ = 0;
   std::uint64_t bytes_on_disk_ = 1;
   std::uint64_t bytes_unmeasured_ = 0;
   std::uint64_t bytes_written_ = 0;    // since the store was opened
+  std::uint64_t bytes_deleted_ = 0;    // likewise
   std::uint64_t bytes_unsaved_ = 0;    // that a start would read, besides the saved index
   std::int64_t saved_revision_ = 0;    // of that index
   bool is_saved_index_stale_ = false;  // a later tombstone was deleted, so a start cannot bring it up to date

@@ -9,7 +9,7 @@ kvd_module(kv_rpc HEADERS asio
     http2/h2_http_stream.cc http2/h2_server.cc
     http2/h2_session.cc http2/send_queue.cc
     loop/loop.cc loop/transport.cc
-    server/connection_room.cc server/large_requests.cc server/server_connection.cc server/server_worker.cc
+    server/connection_room.cc server/server_connection.cc server/server_worker.cc
     server/slow_tasks.cc server/stall_monitor.cc server/stall_rule.cc
   LINKS raft_base raft_socket Boost::headers PkgConfig::NGHTTP2 ZLIB::ZLIB)
 

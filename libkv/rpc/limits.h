@@ -21,8 +21,6 @@ constexpr std::int32_t kConnectionWindowBytes = 16 * 1024 * 1024;
 /// A large request gets a window of its own size while the large requests of its connection that are not
 /// answered yet have less than this. Until then it waits.
 constexpr std::size_t kLargeRequestsBytesMax = 16 * 1024 * 1024;
-/// Larger requests also take turns with those of other connections (large_requests.h).
-constexpr std::size_t kLargeRequestBytes = 32 * 1024;
 
 /// Limits for responses that are queued because the client has not read them (output_budget.h). Above the
 /// limit of a stream, its further requests wait; the lower one applies while the connection is above its own.

@@ -250,7 +250,8 @@ class Member final : public ReplicaServer,
   raft::Result<raft::BackgroundWork> background_work() override;
   raft::Configuration configuration() const override { return machine().configuration(); }
   std::optional<raft::MembershipTarget> membership_target() const override { return names_.target(); }
-  raft::Result<void> sync() override { return machine().sync(); }
+  raft::Result<void> sync() override { return machine().sync_published(); }
+  bool syncs_while_applying() const override { return true; }
   raft::Result<std::unique_ptr<raft::SnapshotSource>> open_snapshot() override {
     if (has_diverged()) return raft::fail(raft::ErrorCode::kUnavailable, "state", "has diverged");
     return machine().open_snapshot_for_member();
@@ -438,13 +439,18 @@ raft::Result<void> Member::apply(std::span<const raft::Entry> entries) {
   note_state();
   if (parts_.runner != nullptr) parts_.runner->on_applied(batch);
   components_.notify(&MemberComponent::on_applied, batch);
+  // The driver leaves time for background work only while no entry waits. This is its floor.
+  for (std::uint64_t steps = machine().take_owed_steps(); steps > 0; --steps) {
+    ASSIGN_OR_RETURN(const raft::BackgroundWork left, background_work());
+    if (left != raft::BackgroundWork::kMore) break;
+  }
   return {};
 }
 
 raft::Result<raft::BackgroundWork> Member::background_work() {
   health_.on_apply_thread();
   ASSIGN_OR_RETURN(const bool more, machine().compact_some());
-  if (!machine().compacting()) space_.all_deleted();  // records may still have to be verified
+  space_.answer_compactions();
   if (more) return raft::BackgroundWork::kMore;
   const bool is_done = !machine().has_retired_states() && !machine().compacting();
   return is_done ? raft::BackgroundWork::kNone : raft::BackgroundWork::kBlocked;

@@ -40,7 +40,7 @@ struct ReplicaServerOptions {
   /// The maximum size of an encoded command, in bytes. Larger ones are rejected with kTooLarge.
   std::size_t request_bytes_max = 1572864;
   /// The maximum number of committed entries that are not applied yet. Above it, new writes are rejected with
-  /// kTooManyRequests.
+  /// kTooManyRequests, except for compactions and others that keep the cluster working.
   std::uint64_t backlog_entries_max = 5000;
   /// etcd's option of the same name: rejects membership changes that could cost the cluster its quorum.
   bool strict_reconfig_check = true;

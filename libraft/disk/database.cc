@@ -61,6 +61,17 @@ bool has_cause(const leveldb::Status& status, std::string_view cause) {
   return end_of_path != std::string::npos && text.find(cause, end_of_path) != std::string::npos;
 }
 
+/// Returns the numbers of the log files, once there is only one, or after a few seconds. A flush that is
+/// requested during another one makes all writers wait for the end of that.
+Result<std::vector<std::uint64_t>> await_running_flush(leveldb::Env& env, const std::string& path) {
+  constexpr int kPauseMicrosMax = 500'000;
+  for (int pause = 1000;; pause += pause / 8) {
+    auto numbers = numbers_in(env, path, "", ".log");
+    if (!numbers || numbers->size() < 2 || pause > kPauseMicrosMax) return numbers;
+    env.SleepForMicroseconds(pause);
+  }
+}
+
 }  // namespace
 
 leveldb::Options database_options(leveldb::Env* env) {
@@ -206,7 +217,7 @@ Result<void> flush_database(leveldb::Env& env, const std::string& path, leveldb:
   constexpr int kAttemptsMax = 100;
   std::optional<std::uint64_t> needed;  // the newest log file that has earlier writes
   for (int attempt = 0; attempt < kAttemptsMax; ++attempt) {
-    ASSIGN_OR_RETURN(const auto numbers, numbers_in(env, path, "", ".log"));
+    ASSIGN_OR_RETURN(const auto numbers, await_running_flush(env, path));
     if (!numbers.empty() && !needed) needed = numbers.back();
     if (!numbers.empty() && numbers.front() > *needed) return {};
     leveldb::WriteBatch nothing;  // if LevelDB has stopped, a write tells why

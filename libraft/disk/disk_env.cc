@@ -74,7 +74,7 @@ class PosixEnv final : public leveldb::EnvWrapper {
     const FilePlace place = place_of(to);
     if (::renameat(source.directory, source.name.c_str(), place.directory, place.name.c_str()) != 0)
       return errno_status(from, errno);
-    return sync_parent_directory(place);
+    return is_cache(from) ? Status::OK() : sync_parent_directory(place);
   }
   Status CreateDir(const std::string& path) override {
     const FilePlace place = place_of(path);

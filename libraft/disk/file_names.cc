@@ -21,10 +21,25 @@ std::string numbered_name(std::string_view prefix, std::uint64_t number, std::st
   return name.append(kDigits - std::min(kDigits, digits.size()), '0').append(digits).append(suffix);
 }
 
-bool is_cached_log(std::string_view path) {
+namespace {
+
+bool is_in_generation(std::string_view path) {
   const std::string_view directory = path.substr(0, path.rfind('/'));
-  return path.ends_with(".log") &&
-         file_number(directory.substr(directory.rfind('/') + 1), kGenerationPrefix, "");
+  return file_number(directory.substr(directory.rfind('/') + 1), kGenerationPrefix, "").has_value();
+}
+
+}  // namespace
+
+bool is_cached_log(std::string_view path) {
+  return path.ends_with(".log") && is_in_generation(path);
+}
+
+bool names_cached_logs(std::string_view path) {
+  return path.substr(path.rfind('/') + 1).starts_with("MANIFEST-") && is_in_generation(path);
+}
+
+bool is_cache(std::string_view path) {
+  return is_cached_log(path) || path.ends_with(kNewIndexName);
 }
 
 }  // namespace raft

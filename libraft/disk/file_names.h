@@ -26,5 +26,14 @@ inline constexpr const char* kGenerationPrefix = "generation-";
 /// Whether this is a log file of such a database. It is left in the page cache
 /// (libraft/disk/README.md#cached-log-files).
 bool is_cached_log(std::string_view path);
+/// Whether this is the MANIFEST of such a database. The log file that it names must exist after a power
+/// failure, so the directory is synced with it.
+bool names_cached_logs(std::string_view path);
+
+/// The end of the path at which the saved index of a state is written. It is never synced.
+inline constexpr std::string_view kNewIndexName = "/index.new";
+/// Whether a power failure may take this file. Its directory is not synced when it is created or renamed,
+/// because requests would wait for that.
+bool is_cache(std::string_view path);
 
 }  // namespace raft

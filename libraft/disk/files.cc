@@ -46,8 +46,8 @@ Status open_descriptor(const FilePlace& place, int flags, int& fd) {
 /// may be called after one has failed; FailStopEnv ensures that.
 class PosixWritableFile final : public leveldb::WritableFile {
  public:
-  PosixWritableFile(std::string path, int fd, const DiskOptions& options)
-      : path_(std::move(path)), fd_(fd), options_(options) {
+  PosixWritableFile(FilePlace place, int fd, const DiskOptions& options)
+      : place_(std::move(place)), fd_(fd), options_(options) {
     buffer_.reserve(kBufferBytes);
     if (is_cached_)
       preallocate(1);  // so that an idle member can apply entries when others have filled the disk
@@ -81,6 +81,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
   Status Sync() override {
     Status status = write_buffer();
     if (status.ok()) status = write_zeros();
+    if (status.ok() && names_cached_logs(path_)) status = sync_parent_directory(place_);
     if (!status.ok()) return status;
     synced_ = writeback_from_ = written_;
     // Must not be retried: after a failed sync, the kernel may mark pages as clean that were never written.
@@ -168,7 +169,8 @@ class PosixWritableFile final : public leveldb::WritableFile {
     *options_.open_log_bytes += target - std::exchange(allocated_, target);
   }
 
-  const std::string path_;
+  const FilePlace place_;
+  const std::string& path_ = place_.path;
   // A log file grows for a long time and is synced often, so its space is preallocated. A table is read only
   // after it is complete and synced, so its parts are written when the buffer is full.
   const bool is_log_ = path_.ends_with(".log");
@@ -307,8 +309,8 @@ Status open_writable(const FilePlace& place, const DiskOptions& options, leveldb
   *file = nullptr;
   int fd = -1;
   if (Status status = open_descriptor(place, O_RDWR | O_CREAT | O_TRUNC, fd); !status.ok()) return status;
-  auto opened = std::make_unique<PosixWritableFile>(place.path, fd, options);
-  Status status = sync_parent_directory(place);
+  auto opened = std::make_unique<PosixWritableFile>(place, fd, options);
+  Status status = is_cache(place.path) ? Status::OK() : sync_parent_directory(place);
   if (status.ok()) *file = opened.release();
   return status;
 }

@@ -46,10 +46,11 @@ using Clock = std::chrono::steady_clock;
 constexpr std::uint32_t kTicksAtOnceMax = 3;
 /// Interval at which the state machine is asked again for background work that was blocked.
 constexpr std::chrono::milliseconds kBlockedWorkInterval{50};
-/// While entries arrive, background work pauses for so many times as long as its last slice took, up to
-/// kBlockedWorkInterval. Otherwise a compaction, which all members begin at once, would take all CPU time
-/// that the writes need for bursts.
-constexpr int kBackgroundRest = 2;
+/// While entries arrive, background work pauses for so many times as long as its last slice took, and as the
+/// entries since then, up to kBlockedWorkInterval. Otherwise a compaction, which all members begin at once,
+/// would take the CPU time that the writes need, just when they need most.
+constexpr int kRestPerSlice = 2;
+constexpr int kRestPerBatch = 6;
 
 /// Time without writes after which the log stores the commit index of the last ones. Those who read the log
 /// of a running member, such as kvwal archive, then know that they are committed.
@@ -390,7 +391,10 @@ bool Driver::Impl::dispatch(ReplicaWork& work) {
   for (auto& [to, messages] : work.outgoing) parts.transport->send(to, std::move(messages));
   for (const LogReadRequest& read : work.log_reads) queued = log_jobs.push(read) && queued;
   if (work.persist) queued = log_jobs.push(std::move(*work.persist)) && queued;
-  if (work.sync) queued = apply_items.push(SyncState{}) && queued;
+  if (work.sync) {
+    const bool is_beside = parts.machine->syncs_while_applying();
+    queued = (is_beside ? snapshot_jobs.push(SyncState{}) : apply_items.push(SyncState{})) && queued;
+  }
   for (ReadyReads& reads : work.reads) {
     if (reads.index <= applier.applied()) {
       events.reads_ready(reads.tickets);
@@ -510,18 +514,21 @@ void Driver::Impl::report_writes() {
 void Driver::Impl::run_apply() {
   std::vector<ApplyItem> items;
   BackgroundWork background = BackgroundWork::kMore;
-  Clock::time_point rested;  // after the last slice of background work
+  Clock::time_point sliced;  // the end of the last slice of background work
+  Clock::duration rest{};
   const auto wait_for_items = [&] {
     if (background == BackgroundWork::kNone) return apply_items.pop_all(items);
     if (background == BackgroundWork::kBlocked)
       return apply_items.pop_all_until(items, Clock::now() + kBlockedWorkInterval);
-    return apply_items.pop_all_until(items, items.empty() ? Clock::time_point() : rested);
+    return apply_items.pop_all_until(items, items.empty() ? Clock::time_point() : sliced + rest);
   };
   while (wait_for_items()) {
     const Clock::time_point began = Clock::now();
     background = apply(items);
-    if (const auto now = Clock::now(); items.empty())
-      rested = now + std::min<Clock::duration>(kBackgroundRest * (now - began), kBlockedWorkInterval);
+    const Clock::time_point now = Clock::now();
+    if (items.empty()) sliced = now;
+    rest = items.empty() ? kRestPerSlice * (now - began) : rest + (kRestPerBatch * (now - began));
+    rest = std::min<Clock::duration>(rest, kBlockedWorkInterval);
   }
 }
 
@@ -542,30 +549,40 @@ BackgroundWork Driver::Impl::apply(std::vector<ApplyItem>& items) {
 }
 
 void Driver::Impl::run_snapshots() {
-  for (std::vector<SnapshotJob> jobs; snapshot_jobs.pop_all(jobs);) run_jobs(jobs);
+  for (std::vector<StateJob> jobs; snapshot_jobs.pop_all(jobs);) run_jobs(jobs);
 }
 
-void Driver::Impl::run_jobs(std::vector<SnapshotJob>& jobs) {
-  for (SnapshotJob& job : jobs) {
+void Driver::Impl::run_jobs(std::vector<StateJob>& jobs) {
+  for (StateJob& job : jobs) {
     if (failed.load(std::memory_order_relaxed)) break;
-    const bool opens_sink = std::holds_alternative<OpenSink>(job);
-    auto result = snapshot_worker.run(std::move(job));
-    if (!result) continue;
-    const auto* stored = std::get_if<ChunksStored>(&*result);
-    if (opens_sink && stored != nullptr && stored->next > 0)
-      log_event(log, LogLevel::kInfo, "snapshot-continued", {{"chunks", std::to_string(stored->next)}});
-    if (const auto* failure = std::get_if<JobFailed>(&*result)) {
-      log_event(log, LogLevel::kWarning,
-                failure->sending ? "snapshot-send-failed" : "snapshot-receive-failed",
-                {{"error", failure->error.text()}});
-      // A disk error stops the whole member. Otherwise it might go unnoticed for a long time, because a
-      // member that is being sent a snapshot writes nothing else.
-      const ErrorCode code = failure->error.code;
-      if (code == ErrorCode::kIo || (code == ErrorCode::kNoSpace && !is_postponed(failure->error)))
-        fail_stop(failure->error);
-    }
-    inbox->add([&](ReplicaInput& input) { input.snapshots.push_back(std::move(*result)); });
+    auto* const for_snapshot = std::get_if<SnapshotJob>(&job);
+    for_snapshot != nullptr ? run_job(std::move(*for_snapshot)) : sync_state();
   }
+}
+
+void Driver::Impl::sync_state() {
+  const Index applied = applier.applied();  // first, because later entries may miss the sync
+  if (const auto synced = parts.machine->sync(); !synced) return fail_stop(synced.error());
+  inbox->add([&](ReplicaInput& input) { input.synced = applied; });
+}
+
+void Driver::Impl::run_job(SnapshotJob job) {
+  const bool opens_sink = std::holds_alternative<OpenSink>(job);
+  auto result = snapshot_worker.run(std::move(job));
+  if (!result) return;
+  const auto* stored = std::get_if<ChunksStored>(&*result);
+  if (opens_sink && stored != nullptr && stored->next > 0)
+    log_event(log, LogLevel::kInfo, "snapshot-continued", {{"chunks", std::to_string(stored->next)}});
+  if (const auto* failure = std::get_if<JobFailed>(&*result)) {
+    log_event(log, LogLevel::kWarning, failure->sending ? "snapshot-send-failed" : "snapshot-receive-failed",
+              {{"error", failure->error.text()}});
+    // A disk error stops the whole member. Otherwise it might go unnoticed for a long time, because a
+    // member that is being sent a snapshot writes nothing else.
+    const ErrorCode code = failure->error.code;
+    if (code == ErrorCode::kIo || (code == ErrorCode::kNoSpace && !is_postponed(failure->error)))
+      fail_stop(failure->error);
+  }
+  inbox->add([&](ReplicaInput& input) { input.snapshots.push_back(std::move(*result)); });
 }
 
 void Driver::Impl::fail_stop(const Error& error) {

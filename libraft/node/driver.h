@@ -4,7 +4,7 @@
 //              DriverParts::waiter
 //   log        makes writes durable, and reads entries that are no longer in memory
 //   apply      runs the state machine (applier.h)
-//   snapshots  reads and stores snapshots (snapshot_worker.h)
+//   snapshots  reads and stores snapshots (snapshot_worker.h); see also StateMachine::syncs_while_applying()
 // They exchange batches through queues. No lock is held during I/O.
 #pragma once
 

@@ -15,6 +15,7 @@
 namespace raft {
 
 using LogJob = std::variant<Persist, LogReadRequest>;
+using StateJob = std::variant<SnapshotJob, SyncState>;
 
 /// Maximum number of items in each of the queues to the other threads. The replica's own limits are reached
 /// long before.
@@ -32,13 +33,15 @@ struct Driver::Impl {
   void read_and_write();
   void report_writes();
   BackgroundWork apply(std::vector<ApplyItem>& items);
-  void run_jobs(std::vector<SnapshotJob>& jobs);
+  void run_jobs(std::vector<StateJob>& jobs);
 
   [[nodiscard]] bool meets_no_queue(const ReplicaInput& input) const;
   [[nodiscard]] StandIn stand_in();
   void begin_steps();
   void write();
   void store_commit();
+  void sync_state();
+  void run_job(SnapshotJob job);
   [[nodiscard]] std::chrono::nanoseconds wait_limit() const;
   [[nodiscard]] std::uint32_t ticks_to_sleep() const;
   void add_due_ticks(ReplicaInput& input, BootClock::time_point now);
@@ -73,7 +76,7 @@ struct Driver::Impl {
       options.inbox_items_max, parts.waiter != nullptr ? *parts.waiter : sleeping_waiter, stand_in());
   BatchQueue<LogJob> log_jobs{kQueuedItemsMax};
   BatchQueue<ApplyItem> apply_items{kQueuedItemsMax};
-  BatchQueue<SnapshotJob> snapshot_jobs{kQueuedItemsMax};
+  BatchQueue<StateJob> snapshot_jobs{kQueuedItemsMax};
   SnapshotWorker snapshot_worker{*parts.machine};
   Applier applier{*parts.machine, snapshot_worker, *inbox, log};
 

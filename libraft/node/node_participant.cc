@@ -323,7 +323,9 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   }
   const bool has_late_members = !machine.initial_table.list().empty();
   const auto applied = [this](CommandId id, Result<std::string> result) {
-    if (id.run == run_) requests_.complete(id.number, std::move(result));
+    if (id.run != run_) return;
+    update_proposals([&](Clock::time_point now) { proposals_.applied(id.number, now); });
+    requests_.complete(id.number, std::move(result));
   };
   ASSIGN_OR_RETURN(machine_, MemoryStateMachine::open(std::move(machine), state_, applied));
   RETURN_IF_ERROR(accept_parts(*directory_, owner, repair_steps().opened(machine_->applied()), run_));
@@ -360,9 +362,19 @@ DriverEvents NodeParticipant::events() {
               [this](std::span<const std::uint64_t> tickets) {
                 for (const std::uint64_t ticket : tickets) requests_.complete(ticket, std::string());
               },
+          // What the previous leader has lost would otherwise hold its room until it times out.
+          .status_changed =
+              [this](const CoreStatus& status) {
+                if (!status.leader) return;
+                update_proposals(
+                    [this](Clock::time_point) { proposals_.review([](const auto&) { return false; }); });
+              },
           .membership_changed = [this](const Membership& now) { membership_->peers().configured(now); },
           .ticked =
               [this](Clock::time_point now) {
+                std::vector<std::uint64_t> refused;
+                update_proposals([&](Clock::time_point) { refused = proposals_.expire(now); });
+                for (const std::uint64_t number : refused) reject(number);
                 requests_.expire(now);
                 membership_->on_tick(now);
               },
@@ -471,6 +483,25 @@ void NodeParticipant::request(Submit submit, Node::Done done) {
   if (is_holding_ || !submit(*number)) reject(*number);
 }
 
+bool NodeParticipant::enqueue(std::uint64_t number, std::string command, bool is_upkeep) {
+  const std::size_t bytes = command.size();
+  bool is_accepted = false;
+  update_proposals([&](Clock::time_point now) {
+    is_accepted = proposals_.add(number, std::move(command), bytes, is_upkeep, now);
+  });
+  return is_accepted;
+}
+
+/// Calls `change` with the lock held, and then proposes what is due.
+void NodeParticipant::update_proposals(const std::function<void(Clock::time_point)>& change) {
+  const std::lock_guard lock(proposals_mutex_);
+  const auto now = Clock::now();
+  change(now);
+  proposals_.release(now, [this](std::string& command, bool /*has_waited*/) {
+    return driver_->propose(std::make_shared<const std::string>(std::move(command)));
+  });
+}
+
 void NodeParticipant::reject(std::uint64_t number) {
   requests_.complete(number, fail(ErrorCode::kUnavailable, "raft", "too many requests wait"));
 }
@@ -489,7 +520,7 @@ void NodeParticipant::check_held_requests() {
 
 void NodeParticipant::propose_command(std::string_view command, Node::Done done) {
   const auto submit = [this](std::string_view bytes, std::uint64_t number) {
-    return driver_->propose(std::make_shared<const std::string>(encode_command({run_, number}, bytes)));
+    return enqueue(number, encode_command({run_, number}, bytes), false);
   };
   // Only a command that may have to wait is copied.
   if (is_holding_) return request(std::bind_front(submit, std::string(command)), std::move(done));
@@ -500,7 +531,7 @@ void NodeParticipant::propose_change(MemberCommand command, Node::Done done) {
   request(
       [this, command = std::move(command)](std::uint64_t number) mutable {
         command.initial = addresses_of(initial_members());
-        return driver_->propose(std::make_shared<const std::string>(encode_command({run_, number}, command)));
+        return enqueue(number, encode_command({run_, number}, command), true);
       },
       std::move(done));
 }

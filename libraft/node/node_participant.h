@@ -21,6 +21,7 @@
 #include "libraft/node/node.h"
 #include "libraft/node/node_directory.h"
 #include "libraft/node/pending_requests.h"
+#include "libraft/node/proposal_queue.h"
 
 namespace raft {
 
@@ -121,6 +122,9 @@ class NodeParticipant : public Participant, public RunningReplica {
   void on_members_changed();
   void request(Submit submit, Node::Done done);
   void release_requests();
+  /// Returns false if the command is refused.
+  bool enqueue(std::uint64_t number, std::string command, bool is_upkeep);
+  void update_proposals(const std::function<void(std::chrono::steady_clock::time_point)>& change);
   void reject(std::uint64_t number);
 
   const NodeOptions options_;
@@ -130,6 +134,8 @@ class NodeParticipant : public Participant, public RunningReplica {
   const std::shared_ptr<const NodeDirectory> directory_;  // shared with the ClusterConfig
   const std::uint64_t run_;                               // different for each start of each member
   PendingRequests requests_{options_.request_timeout};
+  std::mutex proposals_mutex_;  // guards the following member
+  ProposalQueue<std::string> proposals_{options_.request_timeout};
 
   MemberDirectory::Inodes inodes_;  // when the storage was opened
   std::atomic<bool> has_sound_log_ = true;

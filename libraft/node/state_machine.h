@@ -52,6 +52,10 @@ class StateMachine {
     return applied().index;
   }
 
+  /// If this returns true, sync() is called on another thread while entries are applied, so that no request
+  /// waits for it, and try_sync() is never called. Thread: any.
+  [[nodiscard]] virtual bool syncs_while_applying() const { return false; }
+
   /// Opens a snapshot of the current state. Thread: any.
   [[nodiscard]] virtual Result<std::unique_ptr<SnapshotSource>> open_snapshot() = 0;
 

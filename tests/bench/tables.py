@@ -50,7 +50,7 @@ class Settings:
     sizes: tuple = (1, 3)  # members of the clusters in the table "requests"
     etcd: str = ""  # path of another etcd than Debian's
     joins: int = 3  # of the tables "join", "size" and "size3"
-    rate: int = 13000  # updates per second in the table "capacity"
+    rate: int = 10000  # updates per second in the table "capacity"
     cases: tuple = ("*",)  # patterns
 
     def wants(self, case: str) -> bool:

@@ -17,5 +17,7 @@ kvd_python_test(soak_users SCRIPT soak.py LABELS chaos ARGUMENTS --seed 19 --sec
 kvd_python_test(soak_tls SCRIPT soak.py LABELS soak ARGUMENTS --peer-tls --seed 19 --seconds 10 --only change-scheme rotate-ca kill
   --require change-scheme=1 rotate-ca=1)
 
+kvd_python_test(soak_overload SCRIPT soak.py LABELS soak ARGUMENTS --seed 19 --seconds 5 --only overload compact --require overload=1)
+
 kvd_python_test(soak_checkers SCRIPT checkers_test.py LABELS soak)
 kvd_python_test(soak_schedule SCRIPT schedule_test.py LABELS soak)

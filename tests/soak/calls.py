@@ -11,10 +11,11 @@ from world import CALL_SECONDS, MAX_LAG
 DENIED = "etcdserver: permission denied"
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 # After these errors, a write has certainly not been applied.
-REFUSED = (DENIED, "etcdserver: requested lease not found", "etcdserver: mvcc: database space exceeded", *TOKEN_REFUSED)
+REFUSED = (DENIED, "etcdserver: requested lease not found", "etcdserver: mvcc: database space exceeded",
+           "etcdserver: too many requests", *TOKEN_REFUSED)
 
 
-def write(world, machine, puts=None, deletes=None, condition=None, reads=None, lease=0, api=None) -> Call:
+def write(world, machine, puts=None, deletes=None, condition=None, reads=None, lease=0, api=None, seconds: float = CALL_SECONDS) -> Call:
     """Makes a put, a deletion, or a transaction if it takes one. Raises grpc.RpcError."""
     world.catch_up(world.acknowledged - MAX_LAG)
     puts, kv = puts or {}, (api or machine.api).kv
@@ -36,16 +37,16 @@ def write(world, machine, puts=None, deletes=None, condition=None, reads=None, l
     world.written_bytes += size
     try:
         if condition or len(requests) > 1:
-            response = kv.Txn(transaction, timeout=CALL_SECONDS)
+            response = kv.Txn(transaction, timeout=seconds)
             call.succeeded = response.succeeded
             if call.succeeded:
                 call.deleted = response.responses[-1].response_delete_range.deleted
                 call.rows = rows_of(response.responses[0].response_range) if reads else None
         elif deletes:
-            response = kv.DeleteRange(requests[0].request_delete_range, timeout=CALL_SECONDS)
+            response = kv.DeleteRange(requests[0].request_delete_range, timeout=seconds)
             call.deleted = response.deleted
         else:
-            response = kv.Put(requests[0].request_put, timeout=CALL_SECONDS)
+            response = kv.Put(requests[0].request_put, timeout=seconds)
     except grpc.RpcError as error:
         call.is_refused = error.details() in REFUSED
         world.written_bytes -= size * call.is_refused

@@ -11,6 +11,7 @@
 #include "libkv/mvcc/storage/database.h"
 #include "libraft/base/bytes.h"
 #include "libraft/disk/database.h"
+#include "libraft/disk/file_names.h"
 
 namespace kv {
 namespace {
@@ -167,7 +168,7 @@ IndexWriter::IndexWriter(leveldb::Env& env, const StoreMetadata& metadata,
     : env_(env),
       view_(std::move(view)),
       path_(path_of(view_->core()->database->path())),
-      temporary_(path_ + ".new"),
+      temporary_(view_->core()->database->path() + std::string(raft::kNewIndexName)),
       next_(view_->context().index.seek({})) {
   encode_metadata(metadata, content_);
 }

@@ -36,6 +36,7 @@ class ReadView::Impl {
     bool compacting = false;                 // compacted records are still being deleted
     std::int64_t deleted = kNeverCompacted;  // the last compaction whose records were deleted
     std::uint64_t bytes_written = 0;         // since the store was opened
+    std::uint64_t bytes_deleted = 0;         // of compacted records, since then
     std::uint64_t bytes_on_disk = 1;
     std::uint64_t bytes_in_use = 0;
     WriteCounts writes;

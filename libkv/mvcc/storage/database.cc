@@ -136,8 +136,11 @@ Database::Size Database::size() const {
   if (!env_->GetChildren(path_, &files).ok()) files.clear();  // the tables in use still count
   const auto tables = raft::tables_in_use(*root_);
   Size size{.unused = generations_->replaced_bytes() + generations_->copied_bytes()};
-  for (const auto generations = generations_->list(); const Generation& one : *generations)
-    size.used += one.usage->size().bytes;
+  for (const auto generations = generations_->list(); const Generation& one : *generations) {
+    const auto rows = one.usage->size();
+    size.used += rows.bytes;
+    if (one.rows != root_) size.dead += rows.dead;
+  }
   for (const auto& [number, bytes] : tables) size.used += bytes;
   for (const std::string& file : files) {
     const auto table = raft::table_number(file);

@@ -100,6 +100,7 @@ class KV_EXPORT Database {
     /// compression.
     std::uint64_t used = 0;
     std::uint64_t unused = 0;  ///< of the tables that were replaced, or are being written
+    std::uint64_t dead = 0;    ///< the part of `used` that the dead rows of the generations have
   };
   [[nodiscard]] Size size() const;
   [[nodiscard]] std::uint64_t bytes_on_disk() const { return size().used; }

@@ -21,7 +21,7 @@
 namespace kv {
 
 /// Until begin(), the root is the only generation, and rows are deleted in it. Threads: any for reads, one
-/// for writes, and one for roll_over() and the copies.
+/// for writes, one for sync(), and one for roll_over() and the copies.
 class Generations {
  public:
   using GoOn = std::function<bool()>;
@@ -139,6 +139,8 @@ class Generations {
   /// Copies rows until they have `bytes_max`. Returns nothing if there are none.
   [[nodiscard]] raft::Result<std::optional<Generation>> copy(leveldb::Iterator& rows, std::uint64_t bytes_max,
                                                              const GoOn& go_on);
+  /// Calls roll_over() during long work, so that the writer does not have to.
+  [[nodiscard]] raft::Result<void> stay_ahead_of_writer();
   [[nodiscard]] raft::Result<void> delete_copied_from_root();
   [[nodiscard]] raft::Result<SealedFiles> sealed_files(const Generation& generation) const;
 

@@ -211,6 +211,7 @@ raft::Result<std::optional<Generation>> Generations::copy(leveldb::Iterator& row
     RowBatch batch;
     for (std::uint64_t left = bytes_max; rows.Valid() && left > 0; batch.clear()) {
       if (!go_on()) return raft::fail(raft::ErrorCode::kCancelled, path_, "was not completely rewritten");
+      RETURN_IF_ERROR(stay_ahead_of_writer());
       for (; rows.Valid() && batch.bytes() < std::min(left, kCopyBatchBytes); rows.Next())
         batch.put(view(rows.key()), view(rows.value()));
       // Others may have taken space since the plan was made.
@@ -234,6 +235,11 @@ raft::Result<std::optional<Generation>> Generations::copy(leveldb::Iterator& row
   return raft::fail(filled.error());
 }
 
+raft::Result<void> Generations::stay_ahead_of_writer() {
+  const auto rolled = roll_over(1);
+  return !rolled && raft::is_postponed(rolled.error()) ? raft::Result<void>() : rolled;
+}
+
 raft::Result<void> Generations::remove_replaced() {
   std::vector<Replaced> unread;
   bool is_root_read = false;
@@ -251,6 +257,7 @@ raft::Result<void> Generations::remove_replaced() {
     if (is_root(generation)) continue;
     RAFT_CHECK(std::ranges::count(*list(), generation.number, &Generation::number) == 0);
     RETURN_IF_ERROR(remove_database(*env_, directory(generation)));
+    RETURN_IF_ERROR(stay_ahead_of_writer());
   }
   return root_has_copied_rows_ && !is_root_read ? delete_copied_from_root() : raft::Result<void>();
 }

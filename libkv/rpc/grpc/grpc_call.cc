@@ -280,8 +280,7 @@ void GrpcCall::dispatch(std::string_view message) {
   }
   if (!hold(message.size())) return;
   // began_ is close enough to the current time, which would take longer to get.
-  if (server_->take_turn(*this, message.size()) && server_->can_run_handler(began_))
-    return method_.unary(shared_from_this(), message);
+  if (server_->can_run_handler(began_)) return method_.unary(shared_from_this(), message);
   server_->run_handler(
       *this, [this, request = std::string(message)] { method_.unary(shared_from_this(), request); });
 }
@@ -324,7 +323,6 @@ void GrpcCall::queue(std::size_t bytes, Message&& message) {
     queued_bytes_.fetch_sub(size, std::memory_order_relaxed);
     return;
   }
-  end_turn(true);
   server_->worker().count_bytes(0, bytes);
   response_bytes_ += bytes;
   method_.observer->sent();

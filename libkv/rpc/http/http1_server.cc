@@ -96,7 +96,7 @@ class Http1Server final : public Protocol, private HttpResponseWriter, private P
   ServerConnection& connection_;
   const Remote remote_;
   const std::shared_ptr<SlowTasks::Account> account_;  // shared with the exchanges
-  std::shared_ptr<LargeRequests::Line> line_;
+  std::size_t served_bytes_ = 0;                       // of the body that the handler has
   std::optional<Parser> parser_;
   std::shared_ptr<HttpExchangeImpl> exchange_;  // of the current request; shared with its handler
   std::string input_;                           // received, but not parsed yet
@@ -147,7 +147,6 @@ bool Http1Server::hold_request(std::size_t bytes) {
 }
 
 void Http1Server::run(Work&& task) {
-  end_turn();
   must_park(output_.size(), *account_) ? parked_tasks.push_back(std::move(task)) : task();
 }
 
@@ -157,7 +156,7 @@ void Http1Server::on_source_changed() {
 }
 
 void Http1Server::drop_source() {
-  end_turn();
+  served_bytes_ = 0;
   source = {};
   sent_bytes = 0;
   kept_bytes_ = 0;
@@ -184,8 +183,7 @@ Loss::Kind Http1Server::loss() const {
 /// Must be called after the input, the output or the source has changed.
 void Http1Server::count_memory() {
   const std::size_t responses = output_.size() + source.reserved_bytes();
-  const std::size_t requests =
-      input_.size() + kept_bytes_ + parser_->get().body().size() + (turn ? turn->bytes() : 0);
+  const std::size_t requests = input_.size() + kept_bytes_ + parser_->get().body().size() + served_bytes_;
   worker_.stalls().count_responses(std::exchange(response_bytes_, responses), responses);
   worker_.request_bytes += requests - std::exchange(request_bytes_, requests);
   if (responses + requests > 0 || source.is_outdated) worker_.stalls().watch(*this);
@@ -306,16 +304,12 @@ void Http1Server::dispatch() {
                                                  worker_.loop().inbox(), account_);
   request.exchange = exchange_;
   if (!handler) return exchange_->answer(plain_response(404));
-  turn = worker_.large_requests().enter(line_, request.body.size());
-  auto serve = [&handler, request = std::move(request), exchange = exchange_]() mutable {
-    handler(std::move(request), [exchange](HttpResponse response) { exchange->answer(std::move(response)); });
-  };
-  if (!turn || turn->has_begun()) return serve();
-  turn->start = std::move(serve);
+  served_bytes_ = request.body.size();
+  handler(std::move(request),
+          [exchange = exchange_](HttpResponse response) { exchange->answer(std::move(response)); });
 }
 
 void Http1Server::respond(HttpResponse response) {
-  end_turn(response.status == 200);
   const bool keep = keep_alive_ && !closing_ && !body_continues_;
   write_head(response, "Content-Length: " + std::to_string(response.body.size()) + "\r\n", keep);
   if (!head_only_) output_.push_raw(std::move(response.body));
@@ -344,7 +338,7 @@ void Http1Server::write_head(const HttpResponse& response, const std::string& fr
 }
 
 void Http1Server::begin(const HttpResponse& head) {
-  end_turn();
+  served_bytes_ = 0;
   streaming_ = true;
   if (head.status == 101) {
     is_upgraded_ = body_continues_ = true;

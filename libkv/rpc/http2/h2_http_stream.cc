@@ -78,7 +78,6 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
     } else if (!answered_) {
       if (content_length_ && request_.body.size() < *content_length_)
         return server_.reset_malformed(*this, "a body is shorter than its content-length");
-      server_.take_turn(*this, request_.body.size());
       server_.run_handler(*this, [this] { serve(); });
     }
   }
@@ -125,7 +124,6 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
   }
 
   void respond(HttpResponse response) override {
-    end_turn(response.status == 200);
     if (const auto exchange = std::exchange(exchange_, nullptr)) exchange->complete();
     if (std::exchange(answered_, true)) return;
     server_.drop_tasks(*this);
@@ -145,7 +143,6 @@ class H2HttpStream final : public ServerStream, private HttpResponseWriter {
   }
 
   void begin(const HttpResponse& head) override {
-    end_turn();
     if (std::exchange(answered_, true)) return;
     std::vector<std::string> texts;
     server_.set_kind(*this, OutputShare::Kind::kStream);

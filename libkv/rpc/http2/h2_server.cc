@@ -260,20 +260,7 @@ void H2Server::resume_input_later(ServerStream& stream) {
   flush();
 }
 
-bool H2Server::take_turn(ServerStream& stream, std::size_t bytes) {
-  stream.turn = worker_.large_requests().enter(line_, bytes);
-  return !stream.turn || stream.turn->has_begun();
-}
-
 void H2Server::run_handler(ServerStream& stream, Work&& task) {
-  if (stream.turn && !stream.turn->has_begun()) {
-    stream.turn->start = [this, &stream, task = std::move(task)]() mutable {
-      run_handler(stream, std::move(task));
-    };
-    return;
-  }
-  if (has_too_many_waiting() || budget_.is_blocked())
-    stream.end_turn();  // others must not wait for this client
   if (has_too_many_waiting()) return defer(paced_, stream, std::move(task));
   run_urgent(stream, std::move(task));
 }
@@ -290,7 +277,6 @@ bool H2Server::paces_itself(const ServerStream& stream) const {
 }
 
 void H2Server::run(ServerStream& stream, Work&& task) {
-  stream.end_turn();
   if (stream.must_park(stream.share.queued, *connection_info_->account))
     return stream.parked_tasks.push_back(std::move(task));
   if (paces_itself(stream)) return run_urgent(stream, std::move(task));
@@ -309,7 +295,6 @@ void H2Server::drop_tasks(ServerStream& stream) {
   admitted_bytes_ -= std::exchange(stream.admitted_bytes, 0);
   stream.parked_tasks.clear();
   stream.source = {};
-  stream.end_turn();
   if (stream.share.reserved > 0)
     set_share(stream, {.kind = stream.share.kind, .queued = stream.share.queued});
 }

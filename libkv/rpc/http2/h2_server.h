@@ -77,8 +77,6 @@ class H2Server final : public Protocol, private H2Events {
   [[nodiscard]] bool can_run_handler(Loop::Clock::time_point now) const {
     return !has_too_many_waiting() && can_run_urgent(now);
   }
-  /// Returns false if the handler of a request of this size must wait for its turn, in run_handler().
-  bool take_turn(ServerStream& stream, std::size_t bytes);
   void run_handler(ServerStream& stream, Work&& task);
   /// These run `task` now or later: see post_urgent(), post() and post_slow() of ServerCall.
   void run_urgent(ServerStream& stream, Work&& task);
@@ -160,7 +158,6 @@ class H2Server final : public Protocol, private H2Events {
   Loop::Clock::time_point last_deferred_turn_;  // the turn in which deferred tasks ran last
   // Shared with slow tasks. Points to null once the connection is lost.
   const std::shared_ptr<H2Server*> self_ = std::make_shared<H2Server*>(this);
-  std::shared_ptr<LargeRequests::Line> line_;
   RequestHead head_;
   PingGuard ping_guard_;
   RateLimiter reset_limiter_{kResetBurst, kResetsPerSecond};

@@ -11,7 +11,6 @@
 #include <utility>
 
 #include "libkv/rpc/limits.h"
-#include "libkv/rpc/server/large_requests.h"
 #include "libkv/rpc/server/slow_tasks.h"
 #include "libkv/rpc/server/stall_rule.h"
 
@@ -64,13 +63,7 @@ class PacedCall
     }
     return queued > bytes && !source.is_buffered ? std::list<Work>() : std::exchange(parked_tasks, {});
   }
-  /// The handler has responded, or goes on with work that no large request needs to wait for.
-  void end_turn(bool has_succeeded = false) {
-    if (turn && has_succeeded) turn->on_success();
-    turn.reset();
-  }
 
-  std::shared_ptr<LargeRequests::Turn> turn;  ///< only of a large request
   ResponseSource source;
   Progress progress;
   std::size_t sent_bytes = 0;

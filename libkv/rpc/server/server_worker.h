@@ -51,8 +51,7 @@ struct ServerShared {
   std::unique_ptr<raft::RefusalLog> refusals;  ///< thread-safe
   std::shared_ptr<ClientMemory> memory;        ///< shared with calls, which may outlive the server
   std::unique_ptr<SlowTasks> slow_tasks;
-  std::unique_ptr<raft::RefusalLog> limits;      ///< thread-safe
-  mutable LargeRequests::Totals large_requests;  ///< thread-safe
+  std::unique_ptr<raft::RefusalLog> limits;  ///< thread-safe
 
   /// Counts and logs that a call or a connection of `client` is ended because of a limit.
   void report_limit(const std::string& client, std::string_view limit) const {
@@ -81,7 +80,6 @@ class ServerWorker {
   [[nodiscard]] const ServerShared& shared() const { return shared_; }
   [[nodiscard]] const ServerOptions& options() const { return shared_.options; }
   [[nodiscard]] StallMonitor& stalls() { return stalls_; }
-  [[nodiscard]] LargeRequests& large_requests() { return large_requests_; }
   [[nodiscard]] const auto& connections() const { return connections_; }
 
   /// `counted` is destroyed with the connection.
@@ -120,7 +118,6 @@ class ServerWorker {
   std::function<void()> progress_;
   Loop loop_;
   StallMonitor stalls_;
-  LargeRequests large_requests_{loop_, shared_.large_requests};
   std::unordered_set<std::shared_ptr<ServerConnection>> connections_;  // shared with the current turn
   std::atomic<std::size_t> open_unary_ = 0;
   std::atomic<std::size_t> open_connections_ = 0;

@@ -17,8 +17,8 @@
 
 namespace kv {
 
-/// `Answer` is the result of a successful request. The number of requests is limited by the queue of the Raft
-/// driver and by the deadline. Thread-safe. Callbacks run without the lock.
+/// `Answer` is the result of a successful request. The number of requests is limited by the queues for Raft
+/// and by the deadline. Thread-safe. Callbacks run without the lock.
 template <class Answer>
 class PendingRequests {
  public:

@@ -46,9 +46,9 @@ void Requests::write(Operation operation, WriteDone done, const WriteOptions& op
 /// answers a change of users or roles only after a read, whose request follows its acknowledgement. The
 /// change stands even if the read fails.
 WriteDone Requests::once_leader_knows(WriteDone done) {
-  if (driver_->status().role == raft::RoleName::kLeader) return done;
   return [this, done = std::move(done)](std::expected<Outcome, RequestFailure> outcome) {
-    if (!outcome || !outcome->result) return done(std::move(outcome));
+    const bool leads = driver_->status().role == raft::RoleName::kLeader;
+    if (leads || !outcome || !outcome->result) return done(std::move(outcome));
     read([done, outcome = std::move(outcome)](const auto&) { done(outcome); });
   };
 }
@@ -79,39 +79,39 @@ void Requests::refuse_for_version(std::uint32_t needed, const WriteDone& done) c
 // Writes: proposed, and from then on waiting.
 
 void Requests::propose(Operation operation, WriteDone done, const WriteOptions& options) {
-  if (driver_->backlog() > options_.backlog_entries_max) {
+  const bool is_upkeep = info_of(operation).access == CommandAccess::kAdminOrMember;
+  if (!is_upkeep && driver_->backlog() > options_.backlog_entries_max) {
     return done(std::unexpected(RequestFailure{ServerError::kTooManyRequests, Stage::kQueued}));
   }
   const auto ticket = writes_.add(std::move(done));
   if (!ticket) return;
   const std::uint32_t version = command_version_.load(std::memory_order_relaxed);
-  const bool has_terms = version >= kTermVersion;  // lost writes are then proposed again
-  const std::size_t saved_bytes = compress_values(operation, version);
-  std::string command =
+  ProposedWrites::Write write{.command = {},
+                              .saved_bytes = compress_values(operation, version),
+                              .has_term = version >= kTermVersion,
+                              .is_upkeep = is_upkeep,
+                              .is_abandoned = options.is_abandoned};
+  write.command =
       encode_command(options_.replica.self, *ticket, operation, options.session, options.principal,
-                     has_terms ? std::optional<raft::Term>(0) : std::nullopt);
-  if (command.size() + saved_bytes > options_.request_bytes_max)
+                     write.has_term ? std::optional<raft::Term>(0) : std::nullopt);
+  if (write.command.size() + write.saved_bytes > options_.request_bytes_max)
     return writes_.refuse(*ticket, ServerError::kTooLarge);
-  raft::SharedBytes payload;
-  if (has_terms) {
-    const auto deadline = Clock::now() + options_.request_timeout;
-    const std::lock_guard lock(proposed_mutex_);
-    payload = proposed_.add(*ticket, std::move(command), deadline, options.is_abandoned);
-    if (payload == nullptr) return;
-  } else {
-    payload = std::make_shared<const std::string>(std::move(command));
-  }
-  if (driver_->propose(std::move(payload))) return;
-  {
-    const std::lock_guard lock(proposed_mutex_);
-    proposed_.remove(*ticket);
-  }
-  writes_.refuse(*ticket, ServerError::kTooManyRequests);
+  bool is_accepted = false;
+  update_proposed(
+      [&](Clock::time_point now) { is_accepted = proposed_.add(*ticket, std::move(write), now); });
+  if (!is_accepted) writes_.refuse(*ticket, ServerError::kTooManyRequests);
 }
 
-/// Those that do not fit into the queue of the driver time out.
-void Requests::propose_again(const std::vector<raft::SharedBytes>& lost) {
-  for (const raft::SharedBytes& payload : lost) static_cast<void>(driver_->propose(payload));
+/// Calls `change` with the lock held, and then proposes what is due. The bound of proposed_ is far below that
+/// of the driver's inbox, so this only refuses a proposal once the member stops.
+template <class Change>
+void Requests::update_proposed(Change change) {
+  std::unique_lock lock(proposed_mutex_);
+  const auto now = Clock::now();
+  change(now);
+  std::vector<raft::SharedBytes> due = proposed_.take_due(now);
+  lock.unlock();
+  for (raft::SharedBytes& payload : due) static_cast<void>(driver_->propose(std::move(payload)));
 }
 
 void Requests::update_command_version() {
@@ -129,13 +129,10 @@ void Requests::on_applied(AppliedBatch& batch) {
       answers.emplace_back(one.sequence, std::move(one.outcome));
   }
   if (batch.holds<RaiseVersionResult>()) update_command_version();
-  std::vector<raft::SharedBytes> lost;
-  {
-    const std::lock_guard lock(proposed_mutex_);
-    for (const auto& [ticket, outcome] : answers) proposed_.remove(ticket);
-    lost = proposed_.applied_entry_of(batch.entries.back().term);
-  }
-  if (!lost.empty()) propose_again(lost);
+  update_proposed([&](Clock::time_point now) {
+    for (const auto& [ticket, outcome] : answers) proposed_.applied(ticket, now);
+    proposed_.applied_entry_of(batch.entries.back().term);
+  });
   applied_writes_.fetch_add(batch.outcomes.size(), std::memory_order_relaxed);
   writes_.answer(std::move(answers));
 }
@@ -143,16 +140,12 @@ void Requests::on_applied(AppliedBatch& batch) {
 /// The snapshot may contain writes of this member, which then time out.
 void Requests::on_snapshot_installed() {
   update_command_version();
-  const std::lock_guard lock(proposed_mutex_);
-  proposed_.forget_all();
+  update_proposed([this](Clock::time_point) { proposed_.forget_proposed(); });
 }
 
 void Requests::on_status_changed(const raft::CoreStatus& status) {
-  std::unique_lock lock(proposed_mutex_);
-  proposed_.enter(status.term);
-  const auto due = proposed_.set_leader_known(status.leader.has_value());
-  lock.unlock();
-  propose_again(due);
+  update_proposed(
+      [&](Clock::time_point now) { proposed_.enter(status.term, status.leader.has_value(), now); });
 }
 
 // Reads: admitted and waiting, and then answered.
@@ -185,10 +178,9 @@ void Requests::reads_ready(std::span<const std::uint64_t> tickets) {
 // Writes and reads: answered with an error.
 
 void Requests::on_tick(Clock::time_point now) {
-  {
-    const std::lock_guard lock(proposed_mutex_);
-    proposed_.expire(now);
-  }
+  std::vector<std::uint64_t> refused;
+  update_proposed([&](Clock::time_point) { refused = proposed_.expire(now); });
+  for (const std::uint64_t ticket : refused) writes_.refuse(ticket, ServerError::kTooManyRequests);
   writes_.expire(now, [this](Clock::time_point since) {
     failed_writes_.fetch_add(1, std::memory_order_relaxed);
     return timeout_error(since);
@@ -205,10 +197,7 @@ ServerError Requests::timeout_error(Clock::time_point since) const {
 }
 
 void Requests::fail_requests() {
-  {
-    const std::lock_guard lock(proposed_mutex_);
-    proposed_.forget_all();
-  }
+  update_proposed([this](Clock::time_point now) { proposed_.enter({}, false, now); });
   writes_.fail_all(ServerError::kStopped);
   reads_.fail_all(ServerError::kStopped);
 }

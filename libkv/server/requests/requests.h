@@ -1,7 +1,8 @@
 // The way of a client's request through this member. A write has four stages, and requests.cc has them in
 // this order:
 //   admitted  write() checks the state of this member, the disk quota and the command version
-//   proposed  propose() gives it a ticket and passes it to Raft, which forwards it to the leader
+//   proposed  propose() gives it a ticket and queues it (libraft/node/proposal_queue.h). In its turn, it is
+//             passed to Raft, which forwards it to the leader
 //   waiting   in writes_, until this member has applied the log entry with this ticket (Command::sequence)
 //   answered  on_applied() returns the outcome; on_tick() and fail_requests() return errors
 // A linearizable read has the same stages: read() admits it and requests the commit index of the leader. The
@@ -54,7 +55,7 @@ class Requests final : public MemberComponent {
         writes_(options.request_timeout, options.first_sequence),
         reads_(options.request_timeout, 1) {
     update_command_version();
-    static_cast<void>(proposed_.set_leader_known(false));
+    proposed_.enter({}, false, {});
   }
 
   /// Must be called before the first request. The driver must exist until the last one is completed.
@@ -92,7 +93,8 @@ class Requests final : public MemberComponent {
   WriteDone once_leader_knows(WriteDone done);
   void write_in_session(Operation operation, WriteDone done, const WriteOptions& options);
   void refuse_for_version(std::uint32_t needed, const WriteDone& done) const;
-  void propose_again(const std::vector<raft::SharedBytes>& lost);
+  template <class Change>
+  void update_proposed(Change change);
   void update_command_version();
   [[nodiscard]] ServerError timeout_error(Clock::time_point since) const;
 
@@ -103,7 +105,7 @@ class Requests final : public MemberComponent {
   PendingRequests<ReadView> reads_;
   std::atomic<std::uint32_t> command_version_ = 0;  // of the cluster
   mutable std::mutex proposed_mutex_;               // guards the next member
-  ProposedWrites proposed_;
+  ProposedWrites proposed_{options_.request_timeout};
   std::atomic<std::uint64_t> applied_writes_ = 0;
   std::atomic<std::uint64_t> failed_writes_ = 0;
   std::atomic<std::uint64_t> failed_reads_ = 0;

@@ -51,7 +51,7 @@ SpaceMonitor::SpaceMonitor(const SpaceMonitorOptions& options, MemberContext& co
 }
 
 bool SpaceMonitor::admits(const Operation& operation) const {
-  return fits_quota(quota_.get(), bytes_on_disk(), cost_of(operation));
+  return fits_quota(quota_.get(), live_bytes(), cost_of(operation));
 }
 
 AlarmOp SpaceMonitor::own_alarm() const {
@@ -78,29 +78,50 @@ std::uint64_t SpaceMonitor::bytes_in_use() const {
   return std::clamp<std::uint64_t>(machine_.bytes_in_use(), 1, bytes_on_disk());
 }
 
+std::uint64_t SpaceMonitor::live_bytes() const {
+  return static_cast<std::uint64_t>(
+      std::max<std::int64_t>(1, live_bytes_before_.load(std::memory_order_relaxed) + machine_.growth()));
+}
+
 void SpaceMonitor::measure() {
+  const std::int64_t growth = machine_.growth();
+  live_bytes_before_.store(static_cast<std::int64_t>(machine_.measure_live_bytes()) - growth,
+                           std::memory_order_relaxed);
   const auto written = static_cast<std::int64_t>(machine_.bytes_written());
   const auto measured = static_cast<std::int64_t>(machine_.measure_bytes_on_disk());
   written_at_measurement_ = static_cast<std::uint64_t>(written);
   bytes_before_.store(measured - written, std::memory_order_relaxed);
 }
 
-/// Adds the request before it checks whether a compaction is running. Otherwise it could miss the end of the
-/// compaction.
+/// Adds the request before it checks the deleted revision. Otherwise it could miss the end of the compaction.
 void SpaceMonitor::await_compaction(CompactionDone done) {
-  if (!compactions_.push(CompactionDone(done))) return done(std::unexpected(ServerError::kStopped));
-  if (!machine_.compacting()) all_deleted();
+  std::unique_lock lock(compactions_mutex_);
+  if (has_stopped_) {
+    lock.unlock();
+    return done(std::unexpected(ServerError::kStopped));
+  }
+  compactions_.emplace_back(machine_.view().compacted_revision(), std::move(done));
+  lock.unlock();
+  answer_compactions();
 }
 
-void SpaceMonitor::answer_compactions(const std::expected<void, ServerError>& result) {
-  std::vector<CompactionDone> waiting;
-  compactions_.pop_all_until(waiting, {});
-  for (const CompactionDone& done : waiting) done(result);
+void SpaceMonitor::answer_compactions() {
+  std::unique_lock lock(compactions_mutex_);
+  while (!compactions_.empty() && compactions_.front().first <= machine_.deleted_revision()) {
+    const CompactionDone done = std::move(compactions_.front().second);
+    compactions_.pop_front();
+    lock.unlock();
+    done({});
+    lock.lock();
+  }
 }
 
 void SpaceMonitor::fail_requests() {
-  compactions_.close();
-  answer_compactions(std::unexpected(ServerError::kStopped));
+  std::unique_lock lock(compactions_mutex_);
+  has_stopped_ = true;
+  const auto waiting = std::exchange(compactions_, {});
+  lock.unlock();
+  for (const auto& [revision, done] : waiting) done(std::unexpected(ServerError::kStopped));
 }
 
 void SpaceMonitor::defragment(const DefragmentDone& done) {
@@ -165,7 +186,7 @@ void SpaceMonitor::on_message(raft::NodeId from, const ComponentMessage& message
 }
 
 void SpaceMonitor::warn_if_near_quota(Clock::time_point now) {
-  if (now < next_warning_ || !nears_quota()) return;
+  if (now < next_warning_ || !own_quota_ || !is_near_quota(*own_quota_, live_bytes())) return;
   next_warning_ = now + kWarningInterval;
   const auto megabytes = [](std::uint64_t bytes) { return std::to_string(bytes / 1'000'000) + " MB"; };
   context_.report(raft::LogLevel::kWarning, "space-low",
@@ -202,18 +223,21 @@ SpacePolicy::Advice SpaceMonitor::check_disk_space(Clock::time_point now) {
   });
   const bool is_final = quota_.update(now);
   policy_.set_quota(is_final || (!raised && of_absent.empty()) ? quota_.get() : own_quota_);
-  const SpacePolicy::Advice advice = policy_.evaluate({.now = now,
-                                                       .bytes_on_disk = bytes_on_disk(),
-                                                       .bytes_in_use = bytes_in_use(),
-                                                       .revision = view.revision(),
-                                                       .compacted = view.compacted_revision(),
-                                                       .compacting = machine_.compacting(),
-                                                       .alarm_active = raised.has_value(),
-                                                       .raised_by_quota = raised && raised->automatic,
-                                                       .absent_member_has_alarm = !of_absent.empty(),
-                                                       .unused_bytes = unused,
-                                                       .free = disk_.free(),
-                                                       .headroom = disk_.headroom()});
+  const std::uint64_t on_disk = bytes_on_disk();
+  const SpacePolicy::Advice advice =
+      policy_.evaluate({.now = now,
+                        .bytes_on_disk = on_disk,
+                        .bytes_in_use = bytes_in_use(),
+                        .revision = view.revision(),
+                        .compacted = view.compacted_revision(),
+                        .compacting = machine_.compacting(),
+                        .alarm_active = raised.has_value(),
+                        .raised_by_quota = raised && raised->automatic,
+                        .absent_member_has_alarm = !of_absent.empty(),
+                        .unused_bytes = unused,
+                        .free = disk_.free(),
+                        .headroom = disk_.headroom(),
+                        .dead_bytes = on_disk - std::min(on_disk, live_bytes())});
   if (advice.clear_for_absent) {
     for (const Alarm& one : of_absent) context_.propose(AlarmOp{.deactivate = true, .alarm = one}, ignored);
   }

@@ -4,9 +4,12 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <functional>
+#include <mutex>
 #include <optional>
 #include <thread>
+#include <utility>
 
 #include "libkv/machine/state_machine.h"
 #include "libkv/server/member_component.h"
@@ -62,8 +65,8 @@ class SpaceMonitor final : public MemberComponent {
   void defragment(const DefragmentDone& done);
   /// Whether the files are being rewritten. Readers that can wait should not keep the old ones meanwhile.
   [[nodiscard]] bool is_rewriting() const { return is_rewriting_.load(std::memory_order_relaxed); }
-  /// All compacted records have been deleted.
-  void all_deleted() { answer_compactions({}); }
+  /// Answers those who wait for compacted records that have been deleted by now.
+  void answer_compactions();
 
   // MemberComponent
   void on_applied(AppliedBatch& batch) override;
@@ -82,9 +85,10 @@ class SpaceMonitor final : public MemberComponent {
  private:
   [[nodiscard]] AlarmOp own_alarm() const;
   [[nodiscard]] bool nears_quota() const { return own_quota_ && is_near_quota(*own_quota_, bytes_on_disk()); }
+  /// What counts against the quota. Clients can do nothing about the rest, which this member is releasing.
+  [[nodiscard]] std::uint64_t live_bytes() const;
   void note_change();
   void measure();
-  void answer_compactions(const std::expected<void, ServerError>& result);
   // Called on the background thread.
   /// Long work should end when this returns false, because the thread is being stopped.
   using ShouldContinue = std::function<bool()>;
@@ -109,6 +113,7 @@ class SpaceMonitor final : public MemberComponent {
   /// The size of the files minus the bytes written since the state was opened, so that the current size can
   /// be computed without asking the file system.
   std::atomic<std::int64_t> bytes_before_ = 0;
+  std::atomic<std::int64_t> live_bytes_before_ = 0;  // likewise
   std::atomic<std::uint64_t> written_at_measurement_ = 0;
   std::atomic<bool> is_rewriting_ = false;
   IdleFlag idle_;
@@ -121,7 +126,9 @@ class SpaceMonitor final : public MemberComponent {
   bool are_files_changing_ = true;            // likewise; by more than a few small writes
   raft::Index measured_at_;                   // likewise; the applied index
   // Limited by the number of open calls.
-  raft::BatchQueue<CompactionDone> compactions_{SIZE_MAX};
+  std::mutex compactions_mutex_;                                     // guards the next two members
+  std::deque<std::pair<std::int64_t, CompactionDone>> compactions_;  // with their revisions, which ascend
+  bool has_stopped_ = false;
   raft::BatchQueue<DefragmentDone> defragmentations_{SIZE_MAX};  // null only wakes the thread
   std::jthread thread_;                                          // last, because it uses all other members
 };

@@ -67,7 +67,7 @@ SpacePolicy::Advice SpacePolicy::evaluate(const Observation& observation) {
   if (!fits_for_absent) fits_for_absent_since_.reset();
   if (fits_for_absent && !fits_for_absent_since_) fits_for_absent_since_ = observation.now;
   if (next_proposal_at_ && observation.now < *next_proposal_at_) return advice;
-  if (!observation.alarm_active && quota_ && observation.bytes_on_disk >= *quota_ &&
+  if (!observation.alarm_active && quota_ && observation.bytes_on_disk >= *quota_ + observation.dead_bytes &&
       observation.revision != raised_at_) {
     advice.raise = true;
     raised_at_ = observation.revision;

@@ -47,6 +47,7 @@ class SpacePolicy {
     std::uint64_t unused_bytes = 0;       ///< of the tables that were replaced, or are being written
     std::uint64_t free = UINT64_MAX;      ///< bytes on the disk
     std::uint64_t headroom = UINT64_MAX;  ///< see raft::budget
+    std::uint64_t dead_bytes = 0;         ///< of bytes_on_disk: deleted, but not released yet
   };
   struct Advice {
     bool raise = false;

@@ -59,7 +59,7 @@ class DriverStages {
   // The snapshot thread.
   [[nodiscard]] bool has_snapshot_jobs() const { return impl_->snapshot_jobs.size() > 0; }
   void run_snapshot_jobs() {
-    std::vector<SnapshotJob> jobs;
+    std::vector<StateJob> jobs;
     impl_->snapshot_jobs.pop_all_until(jobs, {});
     impl_->run_jobs(jobs);
   }

@@ -120,6 +120,24 @@ TEST_F(StoreWrites, CompactionDeletesRecordsAndMarksPhysically) {
   EXPECT_EQ(range(one("a")).kvs[0].version, 100);
 }
 
+TEST_F(StoreWrites, TheOwedStepsAloneKeepPaceWithWritesAndFrequentCompactions) {
+  constexpr int kWrittenKeys = 5000;
+  constexpr int kPutsPerBatch = 250;
+  std::uint64_t all_keys_once = 0;
+  for (int batch = 0; batch < 200; ++batch) {
+    request([&](Store& store) {
+      for (int i = 0; i < kPutsPerBatch; ++i)
+        store.put(std::to_string(10000 + (((batch * kPutsPerBatch) + i) % kWrittenKeys)), "value", 0);
+    });
+    if (batch + 1 == kWrittenKeys / kPutsPerBatch) all_keys_once = store_->stats().bytes_in_use;
+    // Older than the last write of most keys, so that a pass finds little to delete in the first ones.
+    if (batch >= 50) compact(store_->revision() - 25);
+    for (auto steps = store_->take_owed_steps(); steps > 0; --steps) ASSERT_TRUE(store_->compact_some());
+  }
+  EXPECT_GT(store_->stats().deleted, 100) << "passes end although later compactions arrive";
+  EXPECT_LT(store_->stats().bytes_in_use, 4 * all_keys_once);
+}
+
 TEST_F(StoreWrites, ATombstoneAtTheCompactedRevisionSurvives) {
   put("a", "1");
   remove("a");

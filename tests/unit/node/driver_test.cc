@@ -54,7 +54,9 @@ class Recorder final : public StateMachine {
     std::lock_guard lock(mutex_);
     return target_;
   }
-  [[nodiscard]] Result<void> sync() override { return {}; }
+  [[nodiscard]] Result<void> sync() override { return during_sync ? during_sync() : Result<void>(); }
+  [[nodiscard]] bool syncs_while_applying() const override { return during_sync != nullptr; }
+  std::function<Result<void>()> during_sync;  ///< must be set before the start
   [[nodiscard]] Result<std::unique_ptr<SnapshotSource>> open_snapshot() override;
   [[nodiscard]] Result<std::unique_ptr<SnapshotSink>> receive_snapshot(
       const IncomingSnapshot& snapshot) override;
@@ -287,6 +289,30 @@ TEST_F(DriverTest, ASingleMemberAppliesWhatIsProposed) {
   start(1);
   ASSERT_TRUE(nodes_[0]->driver->propose(bytes("a")));
   EXPECT_TRUE(applied_everywhere("a"));
+}
+
+TEST_F(DriverTest, EntriesAreAppliedDuringASyncAndStayInTheLogUntilTheNextOne) {
+  Node& node = *nodes_.emplace_back(std::make_unique<Node>(network_, 1, 1));
+  std::atomic<int> begun = 0;
+  std::atomic<int> may_end = 0;
+  node.machine.during_sync = [&]() -> Result<void> {
+    const int number = ++begun;
+    EXPECT_TRUE(node.wait_until([&] { return may_end >= number; }));
+    if (number == 1) return {};
+    return fail(ErrorCode::kIo, "state", "cannot be written");
+  };
+  node.start();
+  for (int i = 0; i < 60; ++i) ASSERT_TRUE(leader().driver->propose(bytes("before")));
+  EXPECT_TRUE(node.wait_until([&] { return begun == 1; }));
+  for (int i = 0; i < 100; ++i) ASSERT_TRUE(node.driver->propose(bytes(std::to_string(i))));
+  EXPECT_TRUE(applied_everywhere("99"));
+  may_end = 1;
+  EXPECT_TRUE(node.wait_until([&] { return node.log.size() < 150; }));
+  for (int i = 0; i < 20; ++i) ASSERT_TRUE(node.driver->propose(bytes("after")));
+  may_end = 2;
+  EXPECT_TRUE(node.machine.wait([](const Recorder& machine) { return machine.failed_; }));
+  node.stop();
+  EXPECT_GE(node.log.size(), 100U);
 }
 
 TEST_F(DriverTest, TheCommitIndexOfTheLastWriteIsStoredWithoutFurtherWrites) {

@@ -4,6 +4,7 @@
 
 #include <filesystem>
 #include <fstream>
+#include <future>
 #include <map>
 #include <mutex>
 #include <thread>
@@ -147,6 +148,24 @@ class NodeCluster : public ::testing::Test {
   std::map<int, std::string> logs_;
   std::map<int, Running> running_;
 };
+
+TEST_F(NodeCluster, ABurstOfLargeCommandsAtAFollowerIsAppliedWhole) {
+  const std::string command(200'000, 'x');
+  std::vector<std::promise<Result<std::string>>> results(40);
+  for (int id = 1; id <= initial_; ++id) {
+    NodeOptions patient = options_of(id);
+    patient.request_timeout = testing::kWaitLimit;
+    patient.replica.core.election_ticks = 300;
+    ASSERT_EQ(try_start(patient), std::nullopt);
+  }
+  write(1, "a");
+  const int follower = node(1).leader() == NodeId(1) ? 2 : 1;
+  write(follower, "a");
+  for (auto& result : results)
+    node(follower).propose(command,
+                           [&result](Result<std::string> given) { result.set_value(std::move(given)); });
+  for (auto& result : results) EXPECT_EQ(result.get_future().get().value_or("").size(), command.size() + 1);
+}
 
 TEST_F(NodeCluster, AnEmptyDiskDoesNotVoteAndIsReplacedUnderTheSameId) {
   start_cluster();

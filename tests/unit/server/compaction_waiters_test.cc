@@ -47,6 +47,24 @@ TEST_F(CompactionWaitersTest, WaitWhileAViewUsesTheRecordsAndFailWhenTheMemberSt
   reader.reset();
 }
 
+TEST_F(CompactionWaitersTest, DoNotWaitForALaterCompaction) {
+  start(1);
+  std::optional<ReadView> before_first = leader().server->local_view();
+  compact();
+  auto first = await();
+  ASSERT_TRUE(leader().write(PutOp{.key = "k", .value = "4"})->result);
+  // More than one step of a compaction is owed for this, so the first one has begun its pass afterwards.
+  for (int i = 0; i < 2; ++i)
+    ASSERT_TRUE(leader().write(PutOp{.key = "large", .value = std::string(1'200'000, 'v')})->result);
+  const ReadView before_second = leader().server->local_view();
+  ASSERT_TRUE(leader().write(CompactOp{.revision = 6})->result);
+  auto second = await();
+  before_first.reset();
+  ASSERT_EQ(first.wait_for(raft::testing::kWaitLimit), std::future_status::ready);
+  EXPECT_TRUE(first.get());
+  EXPECT_EQ(second.wait_for(0s), std::future_status::timeout);
+}
+
 TEST_F(CompactionWaitersTest, FailImmediatelyAfterStop) {
   start(1);
   ReplicaServer& server = *leader().server;

@@ -215,6 +215,15 @@ class Judge(BackupTest):
             self.run_tool("kvsnap", command, self.backups, code=os.EX_NOINPUT)
             self.assertIn("kvsnap status", self.said)
 
+    def test_the_trial_of_setup_leaves_the_default_retention(self):
+        self.run_tool("kvsnap", "setup")
+        newest = max(self.backups.glob("*.snap"))
+        copies = [self.backups / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(time.time() - days * 86400)) for days in (40, 20, 1)]
+        for copy in copies:
+            copy.write_bytes(newest.read_bytes())
+        self.run_tool("kvsnap", "prune")
+        self.assertEqual([copy.exists() for copy in copies], [False, True, True])
+
     def test_setup_without_systemd_tells_the_truth_about_the_service(self):
         self.run_tool("kvsnap", "setup")
         self.assertIn("service: stopped", self.run_tool("kvsnap", "status", code=NO))

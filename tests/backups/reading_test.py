@@ -126,6 +126,19 @@ class Reading(BackupTest):
         self.wrap("age", 'case "$*" in *--output=/dev/null*) ;; *) echo disk quota exceeded >&2; exit 1 ;; esac')
         self.try_key("one", IO_ERROR)
 
+    def test_keys_are_tried_in_a_way_that_newer_versions_of_age_accept(self):
+        self.wrap("age", 'case "$*" in *"--output=/dev/null -- /dev/null") echo input and output are the same >&2; exit 1 ;; esac')
+        self.upload("--encrypt-to", self.make_key(self.directory / "key"))
+        self.try_key("key", OK)
+        for path in self.storage.glob("*.snap.*"):
+            path.write_bytes(path.read_bytes()[:-8] + bytes(8))
+        self.try_key("key", os.EX_DATAERR)
+
+    def test_a_relative_folder_that_exists_is_a_destination(self):
+        (self.directory / "share" / "kvd").mkdir(parents=True)
+        self.upload(remote="share/kvd")
+        self.assertEqual(set(self.restored("rclone:share/kvd")), {"first"})
+
     def test_damage_is_not_blamed_on_the_key_of_an_older_copy(self):
         self.archive_keys(self.server, "second")
         self.upload("--encrypt-to", self.make_key(self.directory / "old"))

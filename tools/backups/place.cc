@@ -113,6 +113,7 @@ Outcome<void> check_remote(const std::string& place, const std::string& option) 
   const std::string path = place.substr(place.starts_with(kRemotePrefix) ? kRemotePrefix.size() : 0);
   if (has_remote_name(path) || path.starts_with('/') || path.starts_with("./") || path.starts_with("../"))
     return {};
+  if (std::error_code ignored; std::filesystem::is_directory(path, ignored)) return {};
   return refuse_usage(option + ": " + place + " lacks the name of a remote of rclone, as in s3:" + path +
                       "; for a local directory, write its absolute path");
 }

@@ -108,6 +108,12 @@ std::vector<std::string> split_recipients(const std::string& list) {
   return all;
 }
 
+/// Shows whether age accepts `keys`. It writes to standard output, because since version 1.2 it refuses an
+/// output that is also its input.
+Outcome<FinishedProgram> encrypt_nothing(const char* option, std::string_view keys) {
+  return run_installed({"age", "--encrypt", option, "--", "/dev/null"}, keys);
+}
+
 }  // namespace
 
 Outcome<Recipients> Recipients::read(const std::string& list) {
@@ -143,14 +149,18 @@ std::uint64_t Recipients::id() const {
 }
 
 Outcome<void> Recipients::encrypt(const std::string& file, const std::string& to) const {
-  const auto age = [this](const std::string& input, const std::string& output) {
-    return run_installed(
-        {"age", "--encrypt", "--recipients-file=/dev/stdin", "--output=" + output, "--", input}, keys_);
-  };
-  TRY_ASSIGN(const FinishedProgram done, age(file, to));
+  TRY_ASSIGN(const FinishedProgram done,
+             run_installed({"age", "--encrypt", "--recipients-file=/dev/stdin", "--output=" + to, "--", file},
+                           keys_));
   if (done.exit_code == 0) return {};
-  TRY_ASSIGN(const FinishedProgram without_files, age("/dev/null", "/dev/null"));
-  if (without_files.exit_code == 0) return refuse(kExitIo, to + ": " + done.error);
+  TRY(try_keys());
+  return refuse(kExitIo, to + ": " + done.error);
+}
+
+Outcome<void> Recipients::try_keys() const {
+  if (!encrypts()) return {};
+  TRY_ASSIGN(const FinishedProgram done, encrypt_nothing("--recipients-file=/dev/stdin", keys_));
+  if (done.exit_code == 0) return {};
   return refuse(kExitConfig, "--encrypt-to: " + done.error);
 }
 
@@ -160,20 +170,20 @@ Outcome<void> PrivateKey::unpack(const std::string& file, const std::string& to)
   if (!file.ends_with(kEncryptedSuffix)) return outcome_of(raft::rename_durably(file, to));
   if (!text_) text_ = read_private_key(path_);
   if (!*text_) return refuse(text_->error());
-  const auto age = [&](const char* action, const std::string& input, const std::string& output) {
-    return run_installed({"age", action, "--identity=/dev/stdin", "--output=" + output, "--", input},
+  const auto decrypt = [&](const std::string& output) {
+    return run_installed({"age", "--decrypt", "--identity=/dev/stdin", "--output=" + output, "--", file},
                          **text_);
   };
-  TRY_ASSIGN(const FinishedProgram done, age("--decrypt", file, to));
+  TRY_ASSIGN(const FinishedProgram done, decrypt(to));
   if (done.exit_code == 0) {
     ::unlink(file.c_str());
     return {};
   }
   // age has one exit code for all failures, so the output and the key are tried separately.
-  TRY_ASSIGN(const FinishedProgram without_output, age("--decrypt", file, "/dev/null"));
+  TRY_ASSIGN(const FinishedProgram without_output, decrypt("/dev/null"));
   ::unlink(file.c_str());
   if (without_output.exit_code == 0) return refuse(kExitIo, to + ": " + done.error);
-  TRY_ASSIGN(const FinishedProgram only_key, age("--encrypt", "/dev/null", "/dev/null"));
+  TRY_ASSIGN(const FinishedProgram only_key, encrypt_nothing("--identity=/dev/stdin", **text_));
   if (only_key.exit_code != 0 || done.error.contains("recipient"))
     return refuse(kExitNoPermission, name + ": cannot be read with " + path_ + ": " + done.error);
   return refuse(kExitData, name + ": " + without_output.error);

@@ -26,6 +26,8 @@ class Recipients {
   [[nodiscard]] std::uint64_t id() const;
   /// Fails with kExitConfig, or with kExitIo if the keys are not the reason.
   [[nodiscard]] Outcome<void> encrypt(const std::string& file, const std::string& to) const;
+  /// Fails with kExitConfig if age does not accept the keys.
+  [[nodiscard]] Outcome<void> try_keys() const;
 
  private:
   std::string keys_;  // one in each line, sorted

@@ -305,12 +305,14 @@ class Setup {
                       "kvsnap serve, run this command again, and then start it again");
   }
 
-  /// Otherwise the report would take the last heartbeat of the trial for that of a running service.
+  /// Otherwise the report would take the last heartbeat of the trial for that of a running service, and
+  /// the service would take the retention of the trial for one that somebody has chosen.
   void record_end_of_trial() const {
     const std::string home = kv::DataDirectory(settings_.data_dir).home();
     auto record = kv::backup::read_service_record(home);
     if (!record) return;
     record->written = 0;
+    record->keep_days = keep_days_;
     const std::string path = home + kv::backup::kServiceRecordFile;
     if (!kv::write_text_note(path, encode_service_record(*record)) ||
         (::geteuid() != owner_.st_uid && ::lchown(path.c_str(), owner_.st_uid, owner_.st_gid) != 0))
@@ -350,7 +352,8 @@ class Setup {
 
   const std::string path_;
   const kv::backup::Settings settings_;
-  const struct stat owner_;  // of the data directory
+  const std::uint64_t keep_days_ = days_to_record(settings_);  // before the trial changes the record
+  const struct stat owner_;                                    // of the data directory
   const std::string draft_ = resolved(path_) + kSetupSuffix;
   const std::string program_ = resolved("/proc/self/exe");
   const bool has_unit_ = has_unit_for(path_);

@@ -61,9 +61,7 @@ class SystemHost final : public BackupHost {
   NoteFiles& notes() override { return system_notes(); }
 
   Outcome<Recipients> read_keys(const std::string& list) override { return Recipients::read(list); }
-  Outcome<void> try_keys(const Recipients& recipients) override {
-    return recipients.encrypts() ? recipients.encrypt("/dev/null", "/dev/null") : Outcome<void>();
-  }
+  Outcome<void> try_keys(const Recipients& recipients) override { return recipients.try_keys(); }
 
   void inform(const std::string& text) override { std::cerr << text + "\n"; }
   void warn(const std::string& text) override { print_warning(text); }

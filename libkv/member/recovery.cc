@@ -181,15 +181,18 @@ bool confirms_a_read(const Config& config, const kv::MemberInfo& member) {
   raft::MemberListQuery query(cluster, raft::encode_join_request(config.environment.random()));
   const auto urls = raft::urls_to_dial(cluster, member.peer_urls);
   if (!urls) return false;
-  // The first request that arrives only begins the read, so the time counts again from its response.
-  auto deadline = config.environment.now() + request_timeout(cluster);
-  for (bool has_begun = false; config.environment.now() < deadline && query.ask(texts(*urls));) {
+  // The time counts from the first attempt, and again from the first list, whose request only begins the
+  // read.
+  std::optional<decltype(config.environment.now())> deadline;
+  bool has_list = false;
+  while ((!deadline || config.environment.now() < *deadline) && query.ask(texts(*urls))) {
     auto response = query.next(request_timeout(cluster));
     while (response && !response->list && !query.is_done()) response = query.next(request_timeout(cluster));
-    if (response && response->list) {
-      if (response->list->is_current) return true;
-      if (!std::exchange(has_begun, true)) deadline = config.environment.now() + 3 * config.election_timeout;
-    }
+    const bool is_list = response && response->list;
+    if (is_list && response->list->is_current) return true;
+    if (!deadline || (is_list && !has_list))
+      deadline = config.environment.now() + 3 * config.election_timeout;
+    has_list = has_list || is_list;
     config.environment.sleep(config.heartbeat_interval);
   }
   return false;

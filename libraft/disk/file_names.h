@@ -27,7 +27,7 @@ inline constexpr const char* kGenerationPrefix = "generation-";
 /// (libraft/disk/README.md#cached-log-files).
 bool is_cached_log(std::string_view path);
 /// Whether this is the MANIFEST of such a database. The log file that it names must exist after a power
-/// failure, so the directory is synced with it.
+/// failure, so the directory is synced before a record is written.
 bool names_cached_logs(std::string_view path);
 
 /// The end of the path at which the saved index of a state is written. It is never synced.

@@ -75,13 +75,13 @@ class PosixWritableFile final : public leveldb::WritableFile {
   /// payload of each fragment, but nobody can use a record before its last one.
   Status Flush() override {
     const bool record_continues = is_log_ && (fragment_type_ == kFirst || fragment_type_ == kMiddle);
-    return is_table_ || record_continues ? Status::OK() : write_buffer();
+    return is_table_ || record_continues || names_logs_ ? Status::OK() : write_buffer();
   }
 
   Status Sync() override {
-    Status status = write_buffer();
+    Status status = names_logs_ ? sync_parent_directory(place_) : Status::OK();
+    if (status.ok()) status = write_buffer();
     if (status.ok()) status = write_zeros();
-    if (status.ok() && names_cached_logs(path_)) status = sync_parent_directory(place_);
     if (!status.ok()) return status;
     synced_ = writeback_from_ = written_;
     // Must not be retried: after a failed sync, the kernel may mark pages as clean that were never written.
@@ -176,6 +176,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
   const bool is_log_ = path_.ends_with(".log");
   const bool is_table_ = path_.ends_with(".ldb");
   const bool is_cached_ = is_cached_log(path_);
+  const bool names_logs_ = names_cached_logs(path_);  // its records stay in the buffer until Sync()
   int fd_;
   const DiskOptions options_;
   std::string buffer_;

@@ -33,7 +33,7 @@ struct RAFT_EXPORT TransportLimits {
   /// Maximum size of the encoded messages that wait for one peer or are being written to it. A larger message
   /// is sent if no other is waiting. The default holds all that kvd or a Node proposes at a time, and the
   /// largest proposal besides.
-  std::size_t queue_bytes_max = (32U << 20U) + kPayloadBytesMax;
+  std::size_t queue_bytes_max = (40U << 20U) + kPayloadBytesMax;
   /// Maximum number of messages that wait for one peer or are being written to it.
   std::size_t queue_messages_max = 16384;
   /// Maximum number of accepted connections, including those in the handshake.

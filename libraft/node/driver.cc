@@ -47,10 +47,11 @@ constexpr std::uint32_t kTicksAtOnceMax = 3;
 /// Interval at which the state machine is asked again for background work that was blocked.
 constexpr std::chrono::milliseconds kBlockedWorkInterval{50};
 /// While entries arrive, background work pauses for so many times as long as its last slice took, and as the
-/// entries since then, up to kBlockedWorkInterval. Otherwise a compaction, which all members begin at once,
+/// entries since then, up to kBackgroundRestMax. Otherwise a compaction, which all members begin at once,
 /// would take the CPU time that the writes need, just when they need most.
 constexpr int kRestPerSlice = 2;
 constexpr int kRestPerBatch = 6;
+constexpr std::chrono::milliseconds kBackgroundRestMax{200};
 
 /// Time without writes after which the log stores the commit index of the last ones. Those who read the log
 /// of a running member, such as kvwal archive, then know that they are committed.
@@ -528,7 +529,7 @@ void Driver::Impl::run_apply() {
     const Clock::time_point now = Clock::now();
     if (items.empty()) sliced = now;
     rest = items.empty() ? kRestPerSlice * (now - began) : rest + (kRestPerBatch * (now - began));
-    rest = std::min<Clock::duration>(rest, kBlockedWorkInterval);
+    rest = std::min<Clock::duration>(rest, kBackgroundRestMax);
   }
 }
 

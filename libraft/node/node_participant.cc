@@ -352,6 +352,8 @@ Result<RunningReplica*> NodeParticipant::start_replica() {
                           .waiter = &transport(),
                           .has_threads = environment_.has_threads,
                           .state_sources = repairs().state_sources()};
+  update_proposals(
+      [this](Clock::time_point now) { proposals_.set_paused(true, now); });  // until a leader is known
   ASSIGN_OR_RETURN(auto started, Driver::start(replica, parts, events(), log()));
   driver_->adopt(std::move(started));
   return this;
@@ -362,12 +364,9 @@ DriverEvents NodeParticipant::events() {
               [this](std::span<const std::uint64_t> tickets) {
                 for (const std::uint64_t ticket : tickets) requests_.complete(ticket, std::string());
               },
-          // What the previous leader has lost would otherwise hold its room until it times out.
           .status_changed =
               [this](const CoreStatus& status) {
-                if (!status.leader) return;
-                update_proposals(
-                    [this](Clock::time_point) { proposals_.review([](const auto&) { return false; }); });
+                update_proposals([&](Clock::time_point now) { proposals_.set_paused(!status.leader, now); });
               },
           .membership_changed = [this](const Membership& now) { membership_->peers().configured(now); },
           .ticked =
@@ -483,11 +482,11 @@ void NodeParticipant::request(Submit submit, Node::Done done) {
   if (is_holding_ || !submit(*number)) reject(*number);
 }
 
-bool NodeParticipant::enqueue(std::uint64_t number, std::string command, bool is_upkeep) {
+bool NodeParticipant::enqueue(std::uint64_t number, std::string command, ProposalLane lane) {
   const std::size_t bytes = command.size();
   bool is_accepted = false;
   update_proposals([&](Clock::time_point now) {
-    is_accepted = proposals_.add(number, std::move(command), bytes, is_upkeep, now);
+    is_accepted = proposals_.add(number, std::move(command), bytes, lane, now);
   });
   return is_accepted;
 }
@@ -518,9 +517,10 @@ void NodeParticipant::check_held_requests() {
   while (!held_.empty() && !requests_.contains(held_.front().first)) held_.pop_front();
 }
 
+/// Commands of all sizes share a lane, so that those of one thread keep their order.
 void NodeParticipant::propose_command(std::string_view command, Node::Done done) {
   const auto submit = [this](std::string_view bytes, std::uint64_t number) {
-    return enqueue(number, encode_command({run_, number}, bytes), false);
+    return enqueue(number, encode_command({run_, number}, bytes), ProposalLane::kLarge);
   };
   // Only a command that may have to wait is copied.
   if (is_holding_) return request(std::bind_front(submit, std::string(command)), std::move(done));
@@ -531,7 +531,7 @@ void NodeParticipant::propose_change(MemberCommand command, Node::Done done) {
   request(
       [this, command = std::move(command)](std::uint64_t number) mutable {
         command.initial = addresses_of(initial_members());
-        return enqueue(number, encode_command({run_, number}, command), true);
+        return enqueue(number, encode_command({run_, number}, command), ProposalLane::kUpkeep);
       },
       std::move(done));
 }

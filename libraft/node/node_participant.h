@@ -123,7 +123,7 @@ class NodeParticipant : public Participant, public RunningReplica {
   void request(Submit submit, Node::Done done);
   void release_requests();
   /// Returns false if the command is refused.
-  bool enqueue(std::uint64_t number, std::string command, bool is_upkeep);
+  bool enqueue(std::uint64_t number, std::string command, ProposalLane lane);
   void update_proposals(const std::function<void(std::chrono::steady_clock::time_point)>& change);
   void reject(std::uint64_t number);
 

@@ -15,11 +15,16 @@
 
 namespace raft {
 
+/// Writes wait only for those of their own lane, and keep their order in it.
+enum class ProposalLane : std::uint8_t {
+  kUpkeep,  ///< writes that keep the cluster working
+  kSmall,
+  kLarge,
+};
+
 /// Raft may drop a message for which a queue has no room, and nobody repeats a forwarded proposal within its
-/// term. With this bound, these queues have room (TransportLimits).
-///
-/// Small writes, large writes, and those that keep the cluster working have a lane each, so that none waits
-/// for another kind. Within a lane, writes keep their order. Uses no clock. Not thread-safe.
+/// term. With this bound for each lane, these queues have room (TransportLimits). Uses no clock. Not
+/// thread-safe.
 template <class Write>
 class ProposalQueue {
  public:
@@ -27,19 +32,19 @@ class ProposalQueue {
 
   /// The least that a write counts, so that their number is bounded too.
   static constexpr std::size_t kWriteBytesMin = 1024;
-  static constexpr std::size_t kSmallBytesMax = 32U << 10U;
   static constexpr std::size_t kWaitingBytesMax = 512U << 20U;  ///< of each lane
 
   /// After `timeout`, the client of a write gets an error.
   explicit ProposalQueue(Time::duration timeout) : timeout_(timeout) {}
 
-  /// Adds a write for release(). Numbers must increase with the time. Returns false if the write is refused,
-  /// because it would wait for more than half of the timeout.
-  [[nodiscard]] bool add(std::uint64_t number, Write write, std::size_t bytes, bool is_upkeep, Time now) {
-    const std::size_t by_size = bytes > kSmallBytesMax ? kLarge : kSmall;
-    Lane& lane = lanes_.at(is_upkeep ? kUpkeep : by_size);
+  /// Adds a write for release(). Numbers must increase with the time. Returns false if the write is refused:
+  /// writes have been waiting for half of the timeout without a break, and this one would wait as long.
+  [[nodiscard]] bool add(std::uint64_t number, Write write, std::size_t bytes, ProposalLane its_lane,
+                         Time now) {
+    Lane& lane = lanes_.at(std::to_underlying(its_lane));
     if (is_overloaded(lane, now)) return false;
     bytes = std::max(bytes, kWriteBytesMin);
+    if (lane.waiting.empty()) lane.busy_since = now;
     lane.waiting.push_back({number, std::move(write), bytes, now, lane.waiting_bytes});
     lane.waiting_bytes += bytes;
     return true;
@@ -50,7 +55,8 @@ class ProposalQueue {
   template <class Propose>
   void release(Time now, Propose propose) {
     for (Lane& lane : lanes_) {
-      while (!is_paused_ && !lane.waiting.empty() && lane.proposed_bytes < window_.bytes(now)) {
+      while (!is_paused_ && !lane.waiting.empty() &&
+             lane.proposed_bytes < window_.bytes(lane.waiting.front().bytes, now)) {
         Waiting next = lane.pop();
         if (propose(next.write, next.arrived < now)) note_proposed(lane, std::move(next), now);
       }
@@ -59,8 +65,11 @@ class ProposalQueue {
   }
 
   /// A paused queue, as without a leader, releases nothing, and its writes may wait for the whole timeout.
+  /// What was proposed before the pause may have been lost, so it takes no room afterwards.
   void set_paused(bool is_paused, Time now) {
-    if (std::exchange(is_paused_, is_paused) && !is_paused) resumed_ = now;
+    if (!std::exchange(is_paused_, is_paused) || is_paused) return;
+    resumed_ = now;
+    for (auto& [number, one] : proposed_) one.lane->proposed_bytes -= std::exchange(one.bytes, 0);
   }
 
   void applied(std::uint64_t number, Time now) {
@@ -96,10 +105,6 @@ class ProposalQueue {
   }
 
  private:
-  static constexpr std::size_t kUpkeep = 0;
-  static constexpr std::size_t kSmall = 1;
-  static constexpr std::size_t kLarge = 2;
-
   struct Waiting {
     std::uint64_t number = 0;
     Write write;
@@ -111,6 +116,7 @@ class ProposalQueue {
     std::deque<Waiting> waiting;
     std::size_t waiting_bytes = 0;
     std::size_t proposed_bytes = 0;
+    Time busy_since;  // `waiting` has not been empty
 
     Waiting pop() {
       Waiting first = std::move(waiting.front());
@@ -129,10 +135,11 @@ class ProposalQueue {
   };
   using ProposedByNumber = std::map<std::uint64_t, Proposed>;
 
-  /// The first write shows how fast the lane moves, once it has waited for some time. So a burst is accepted.
+  /// The first write shows how fast the lane moves, once it has waited for some time.
   [[nodiscard]] bool is_overloaded(const Lane& lane, Time now) const {
     if (lane.waiting_bytes >= kWaitingBytesMax) return true;
     if (lane.waiting.empty() || is_paused_) return false;
+    if (now - std::max(lane.busy_since, resumed_) < timeout_ / 2) return false;  // it may be a burst
     const Waiting& first = lane.waiting.front();
     const double waited = std::chrono::duration<double>(now - std::max(first.arrived, resumed_)) / timeout_;
     return waited > 0.25 && waited * static_cast<double>(lane.waiting_bytes) >

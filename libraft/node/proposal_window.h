@@ -15,17 +15,18 @@ class ProposalWindow {
   using Time = std::chrono::steady_clock::time_point;
   using Seconds = std::chrono::duration<double>;
 
-  /// One large write can then be replicated while another is applied.
   static constexpr std::size_t kBytesMin = 1536U << 10U;
-  static constexpr std::size_t kBytesMax = 10U << 20U;
+  static constexpr std::size_t kBytesMax = 12U << 20U;
   /// A write that follows less than this meets no queue worth mentioning, so it shows the delay.
   static constexpr std::size_t kProbeBytes = 512U << 10U;
 
+  /// Returns the bound for a write of `next_bytes`. Even very large ones overlap with the one before them.
   /// While writes fill the window, it shrinks from time to time, until one of them has become a probe.
-  [[nodiscard]] std::size_t bytes(Time now) const {
+  [[nodiscard]] std::size_t bytes(std::size_t next_bytes, Time now) const {
     if (was_full_ && wants_probe(now)) return kProbeBytes;
     const double product = std::max(rate_, kRateMin) * delay_.count();
-    return static_cast<std::size_t>(std::clamp<double>(2 * product, kBytesMin, kBytesMax));
+    const double wanted = std::max(2 * product, 1.5 * static_cast<double>(next_bytes));
+    return static_cast<std::size_t>(std::clamp<double>(wanted, kBytesMin, kBytesMax));
   }
   [[nodiscard]] bool wants_probe(Time now) const { return now - probed_ >= 10 * interval(); }
 

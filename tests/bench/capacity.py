@@ -106,7 +106,7 @@ def renew_leases(cluster: Cluster, name: str, rate: int, seconds: float, with_pr
         yield Figure(f"{name}: peak memory of a member", peak_mib(cluster.servers), "MiB")
         for when, (memory, size) in (("the middle", sizes[len(sizes) // 2]), ("the last", sizes[-1])) if sizes else ():
             yield Figure(f"{name}: the leader's memory before {when} compaction", memory, "MiB")
-            yield Figure(f"{name}: its database then, before {when} compaction", size, "MB")
+            yield Figure(f"{name}: the leader's database before {when} compaction", size, "MB", is_context=True)
         refused = sum(count for error, count in found["errors"].items() if "too many requests" in error)
         yield Figure(f"{name}: refused updates", refused, "")
         yield Figure(f"{name}: other failed updates", found["failures"] - refused, "")

@@ -180,6 +180,8 @@ struct StateParts {
   /// If `generations` are frozen(), the original, which keeps their files.
   std::shared_ptr<const GenerationList> original = nullptr;
   const Generations* owner = nullptr;  ///< is told of damage
+  /// Called now and then during one step that skips very many dead rows.
+  std::function<void()> while_skipping = nullptr;
 };
 
 /// Presents the root database and the generations as one sequence of rows (state_iterator.cc).

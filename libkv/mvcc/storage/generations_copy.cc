@@ -167,7 +167,13 @@ raft::Result<void> Generations::replace(const CopyPlan& plan, const GoOn& go_on)
   const std::uint64_t limit =
       is_root(first) ? std::max<std::uint64_t>(room_for_rows(root_step_bytes()), 1) : live;
 
-  const auto rows = new_state_iterator({std::make_shared<const GenerationList>(sources), end});
+  const auto pause = [&] {
+    if (go_on()) static_cast<void>(stay_ahead_of_writer());  // the checkpoint below meets the same error
+  };
+  const auto rows = new_state_iterator({.generations = std::make_shared<const GenerationList>(sources),
+                                        .last_key = end,
+                                        .changes = {},
+                                        .while_skipping = pause});
   rows->SeekToFirst();  // also if nothing should be live: the sizes alone are no proof
   ASSIGN_OR_RETURN(std::optional<Generation> copied, copy(*rows, limit, go_on));
   const std::uint64_t bytes = copied ? copied->usage->size().bytes : 0;

@@ -15,7 +15,7 @@ namespace {
 class HistoryCursor {
  public:
   explicit HistoryCursor(const StateParts& parts)
-      : generations_(*parts.generations), last_key_(parts.last_key) {}
+      : generations_(*parts.generations), last_key_(parts.last_key), while_skipping_(parts.while_skipping) {}
 
   void seek(std::string_view key) {
     enter(generation_of(generations_, key), key);
@@ -30,6 +30,8 @@ class HistoryCursor {
   [[nodiscard]] leveldb::Status status() const { return status_.ok() && rows_ ? rows_->status() : status_; }
 
  private:
+  static constexpr std::uint64_t kRowsPerCall = 4096;
+
   [[nodiscard]] bool has_row() const { return rows_->Valid() && view(rows_->key()) <= last_key_; }
 
   void enter(std::size_t position, std::string_view key) {
@@ -45,6 +47,7 @@ class HistoryCursor {
       for (; has_row(); rows_->Next()) {
         const std::string_view key = view(rows_->key());
         if (!is_journal(key) && !generations_[position_].usage->is_dead(key)) return;
+        if (while_skipping_ && ++skipped_ % kRowsPerCall == 0) while_skipping_();
       }
       if (position_ + 1 == generations_.size()) return;
       enter(position_ + 1, "");
@@ -53,6 +56,8 @@ class HistoryCursor {
 
   const GenerationList& generations_;
   const std::string& last_key_;
+  const std::function<void()>& while_skipping_;
+  std::uint64_t skipped_ = 0;
   std::size_t position_ = 0;
   std::unique_ptr<leveldb::Iterator> rows_;
   leveldb::Status status_;  // of earlier generations

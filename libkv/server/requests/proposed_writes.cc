@@ -10,8 +10,10 @@ namespace kv {
 
 bool ProposedWrites::add(std::uint64_t number, Write write, Time now) {
   const std::size_t bytes = write.command.size() + write.saved_bytes;  // applying costs as much as before
-  const bool is_upkeep = write.is_upkeep;
-  return queue_.add(number, {.write = std::move(write)}, bytes, is_upkeep, now);
+  using enum raft::ProposalLane;
+  const raft::ProposalLane by_size = bytes > kSmallBytesMax ? kLarge : kSmall;
+  const raft::ProposalLane lane = write.is_upkeep ? kUpkeep : by_size;
+  return queue_.add(number, {.write = std::move(write)}, bytes, lane, now);
 }
 
 std::vector<raft::SharedBytes> ProposedWrites::take_due(Time now) {

@@ -29,11 +29,13 @@ class ProposedWrites {
  public:
   using Time = std::chrono::steady_clock::time_point;
 
+  static constexpr std::size_t kSmallBytesMax = 32U << 10U;
+
   struct Write {
     std::string command;
     std::size_t saved_bytes = 0;  ///< by compression
     bool has_term = true;         ///< it was encoded for any term; otherwise it is never proposed again
-    bool is_upkeep = false;       ///< see raft::ProposalQueue
+    bool is_upkeep = false;       ///< see raft::ProposalLane
     std::function<bool()> is_abandoned = nullptr;
   };
 

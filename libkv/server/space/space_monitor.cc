@@ -28,6 +28,10 @@ constexpr std::chrono::milliseconds kRemovalPause{200};
 /// After this time, the collection of garbage pauses for the next check of the quota.
 constexpr std::chrono::seconds kCollectionTime{1};
 
+/// See yielding_to_writes().
+constexpr std::chrono::milliseconds kSliceOfRelease{20};
+constexpr std::chrono::milliseconds kRestOfRelease{100};
+
 /// The minimum time between two warnings that there is little space left.
 constexpr std::chrono::hours kWarningInterval{1};
 constexpr std::chrono::minutes kPostponedWarningInterval{1};
@@ -190,7 +194,7 @@ void SpaceMonitor::warn_if_near_quota(Clock::time_point now) {
   next_warning_ = now + kWarningInterval;
   const auto megabytes = [](std::uint64_t bytes) { return std::to_string(bytes / 1'000'000) + " MB"; };
   context_.report(raft::LogLevel::kWarning, "space-low",
-                  {{"reason", "the database has " + megabytes(bytes_on_disk()) + " of " +
+                  {{"reason", "the database has " + megabytes(live_bytes()) + " of " +
                                   megabytes(*own_quota_) + ", its maximum"},
                    {"action", "compact the history, delete keys, or raise --quota-backend-bytes"}});
 }
@@ -252,8 +256,26 @@ SpacePolicy::Advice SpaceMonitor::check_disk_space(Clock::time_point now) {
 void SpaceMonitor::maintain(const ShouldContinue& should_continue) {
   const SpacePolicy::Advice advice = check_disk_space(Clock::now());
   if (advice.remove_replaced) static_cast<void>(machine_.remove_replaced_files());  // it is tried again
-  if (advice.reclaim) static_cast<void>(delete_and_rewrite(&KvStateMachine::reclaim, should_continue));
-  if (advice.collect) collect_garbage(should_continue);
+  const ShouldContinue paced = yielding_to_writes(should_continue);
+  if (advice.reclaim) static_cast<void>(delete_and_rewrite(&KvStateMachine::reclaim, paced));
+  if (advice.collect) collect_garbage(paced);
+}
+
+/// All members release the space of a compaction at the same moment. At full speed, that takes the CPU time
+/// and the disk bandwidth that writes need. So it rests while they arrive, until the space is needed.
+SpaceMonitor::ShouldContinue SpaceMonitor::yielding_to_writes(const ShouldContinue& should_continue) {
+  return [this, &should_continue, since = Clock::now(), written = machine_.bytes_written()]() mutable {
+    const Clock::duration worked = Clock::now() - since;
+    if (worked < kSliceOfRelease) return should_continue();
+    const std::uint64_t live = live_bytes();
+    const std::uint64_t dead_max = std::min(2 * live, raft::budget::garbage_max(disk_.headroom()));
+    const bool can_wait =
+        bytes_on_disk() < live + dead_max && !nears_quota() && defragmentations_.size() == 0;
+    if (std::exchange(written, machine_.bytes_written()) != machine_.bytes_written() && can_wait)
+      std::this_thread::sleep_for(kRestOfRelease);
+    since = Clock::now();
+    return should_continue();
+  };
 }
 
 void SpaceMonitor::collect_garbage(const ShouldContinue& should_continue) {

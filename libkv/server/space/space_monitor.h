@@ -94,6 +94,8 @@ class SpaceMonitor final : public MemberComponent {
   using ShouldContinue = std::function<bool()>;
   void run(const std::stop_token& stop);
   void maintain(const ShouldContinue& should_continue);
+  /// `should_continue` must outlive the result.
+  ShouldContinue yielding_to_writes(const ShouldContinue& should_continue);
   std::chrono::milliseconds time_to_next_round();
   SpacePolicy::Advice check_disk_space(Clock::time_point now);
   std::uint64_t measure_if_changing(Clock::time_point now);

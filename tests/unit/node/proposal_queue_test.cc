@@ -9,6 +9,7 @@ namespace raft::proposal_queue_test {
 namespace {
 
 using namespace std::chrono_literals;
+using enum ProposalLane;
 using Queue = ProposalQueue<std::uint64_t>;
 using Numbers = std::vector<std::uint64_t>;
 using Duration = Queue::Time::duration;
@@ -23,7 +24,8 @@ class Member {
 
   void write(std::size_t bytes, bool is_upkeep = false) {
     const std::uint64_t number = ++last_;
-    if (queue.add(number, number, bytes, is_upkeep, now)) {
+    const ProposalLane by_size = bytes > 10'000 ? kLarge : kSmall;
+    if (queue.add(number, number, bytes, is_upkeep ? kUpkeep : by_size, now)) {
       open[number] = {bytes, now};
     } else {
       ++refused;
@@ -94,6 +96,22 @@ TEST(ProposalQueue, ABurstIsAppliedWholeAndNeverExceedsTheBound) {
   }
 }
 
+TEST(ProposalQueue, ABurstIsNotRefusedBecauseItsFirstWritesAreSlow) {
+  Queue queue(kTimeout);
+  for (std::uint64_t number = 0; number < 300; ++number) {
+    const Queue::Time now = Queue::Time{1h} + (10ms * static_cast<int>(number));
+    EXPECT_TRUE(queue.add(number, number, kMegabyte, kLarge, now));
+    EXPECT_EQ(release(queue, now).size(), number < 2 ? 1U : 0U);
+  }
+}
+
+TEST(ProposalQueue, VeryLargeWritesOverlap) {
+  Queue queue(kTimeout);
+  for (const std::uint64_t number : {1U, 2U, 3U})
+    ASSERT_TRUE(queue.add(number, number, 10 * kMegabyte, kLarge, {}));
+  EXPECT_EQ(release(queue, {}), (Numbers{1, 2}));
+}
+
 TEST(ProposalQueue, ItKeepsALinkBusyAndSmallWritesFastWhateverItsDelay) {
   for (const Duration delay : {1ms, 10ms, 50ms, 100ms}) {
     Member member(50e6, delay);
@@ -126,7 +144,7 @@ TEST(ProposalQueue, WhatFindsNoRoomInTimeIsRefusedBeforeItWouldTimeOut) {
   Queue queue(kTimeout);
   const Queue::Time start{1h};
   for (const std::uint64_t number : {1U, 2U, 3U})
-    ASSERT_TRUE(queue.add(number, number, kMegabyte, false, start));
+    ASSERT_TRUE(queue.add(number, number, kMegabyte, kLarge, start));
   EXPECT_EQ(release(queue, start), (Numbers{1, 2}));
   EXPECT_EQ(queue.expire(start + 5s), Numbers());
   EXPECT_EQ(queue.expire(start + 6s), Numbers{3});
@@ -135,12 +153,22 @@ TEST(ProposalQueue, WhatFindsNoRoomInTimeIsRefusedBeforeItWouldTimeOut) {
 TEST(ProposalQueue, ALostWriteGivesUpItsRoomWhenItTimesOut) {
   Queue queue(kTimeout);
   const Queue::Time start{1h};
-  ASSERT_TRUE(queue.add(1, 1, 20 * kMegabyte, false, start));
+  ASSERT_TRUE(queue.add(1, 1, 20 * kMegabyte, kLarge, start));
   EXPECT_EQ(release(queue, start), Numbers{1});
-  ASSERT_TRUE(queue.add(2, 2, kMegabyte, false, start + 6s));
+  ASSERT_TRUE(queue.add(2, 2, kMegabyte, kLarge, start + 6s));
   EXPECT_EQ(release(queue, start + 6s), Numbers());
   EXPECT_EQ(queue.expire(start + kTimeout), Numbers());
   EXPECT_EQ(release(queue, start + kTimeout), Numbers{2});
+}
+
+TEST(ProposalQueue, WhatMayHaveBeenLostWithAConnectionTakesNoRoom) {
+  Queue queue(kTimeout);
+  const Queue::Time start{1h};
+  ASSERT_TRUE(queue.add(1, 1, 20 * kMegabyte, kLarge, start));
+  ASSERT_TRUE(queue.add(2, 2, kMegabyte, kLarge, start));
+  EXPECT_EQ(release(queue, start), Numbers{1});
+  for (const bool is_paused : {true, false}) queue.set_paused(is_paused, start);
+  EXPECT_EQ(release(queue, start), Numbers{2});
 }
 
 TEST(ProposalQueue, AnElectionIsNoOverload) {
@@ -148,19 +176,19 @@ TEST(ProposalQueue, AnElectionIsNoOverload) {
   const Queue::Time start{1h};
   queue.set_paused(true, start);
   for (std::uint64_t number = 1; number <= 6; ++number)
-    ASSERT_TRUE(queue.add(number, number, kMegabyte, false, start + std::chrono::seconds(number)));
+    ASSERT_TRUE(queue.add(number, number, kMegabyte, kLarge, start + std::chrono::seconds(number)));
   EXPECT_EQ(release(queue, start + 7s), Numbers());
   EXPECT_EQ(queue.expire(start + 7s), Numbers());
   queue.set_paused(false, start + 7s);
   EXPECT_EQ(release(queue, start + 7s), (Numbers{1, 2}));
-  EXPECT_TRUE(queue.add(7, 7, kMegabyte, false, start + 7s));
+  EXPECT_TRUE(queue.add(7, 7, kMegabyte, kLarge, start + 7s));
 }
 
 TEST(ProposalQueue, TheWaitingBytesAreLimited) {
   Queue queue(kTimeout);
-  EXPECT_TRUE(queue.add(1, 1, Queue::kWaitingBytesMax, false, {}));
-  EXPECT_FALSE(queue.add(2, 2, kMegabyte, false, {}));
-  EXPECT_TRUE(queue.add(3, 3, 100, false, {}));
+  EXPECT_TRUE(queue.add(1, 1, Queue::kWaitingBytesMax, kLarge, {}));
+  EXPECT_FALSE(queue.add(2, 2, kMegabyte, kLarge, {}));
+  EXPECT_TRUE(queue.add(3, 3, 100, kSmall, {}));
 }
 
 }  // namespace

@@ -118,6 +118,8 @@ void advance_membership(Leader& leader, SharedState& shared) {
 
 void update_peers(Leader& leader, SharedState& shared) {
   const std::vector<NodeId> peers = shared.membership().peers_of(shared.self);
+  // A waiting read must still cover what a peer that leaves now may have committed by itself.
+  for (PendingRead& read : leader.reads) read.index = index_of(read, leader);
   std::erase_if(leader.peers, [&](const auto& known) {
     return !std::binary_search(peers.begin(), peers.end(), known.first);
   });

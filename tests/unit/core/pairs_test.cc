@@ -86,6 +86,28 @@ TEST_F(Pairs, AReadAtTheLeaderCoversWhatAFollowerHasCommittedBeforeItsRestart) {
   EXPECT_EQ(cluster_.reads_ready.at(1), before_.next());
 }
 
+TEST_F(Pairs, AReadAtTheLeaderCoversWhatAFollowerHasCommittedBeforeItsRemoval) {
+  write_and_tell(kNear);
+  ASSERT_TRUE(cluster_.complete_write(kNear));
+  ASSERT_TRUE(has_committed(kNear));
+  cluster_.isolate(kNear, true);
+  cluster_.read(kLeader, 1);
+  cluster_.set_membership_target({.voters = {kLeader, kFar}});
+  cluster_.tick(kLeader);
+  ASSERT_TRUE(cluster_.core(kLeader).membership().joint());
+  deliver_all(kLeader, kFar);
+  for (const NodeId id : {kLeader, kFar}) {
+    while (cluster_.complete_write(id)) {
+    }
+  }
+  // One response both confirms the read and ends the joint configuration.
+  while (cluster_.in_flight(kFar, kLeader) > 1) cluster_.drop(kFar, kLeader);
+  deliver_all(kFar, kLeader);
+  ASSERT_FALSE(cluster_.core(kLeader).membership().has(kNear));
+  cluster_.settle();
+  EXPECT_GT(cluster_.reads_ready.at(1), before_);
+}
+
 TEST_F(Pairs, AReadAtTheLeaderDoesNotWaitForDisksThatLackTheEntry) {
   write_and_tell(kNear);
   cluster_.read(kLeader, 1);

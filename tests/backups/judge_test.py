@@ -217,8 +217,8 @@ class Judge(BackupTest):
 
     def test_the_trial_of_setup_leaves_the_default_retention(self):
         self.run_tool("kvsnap", "setup")
-        newest = max(self.backups.glob("*.snap"))
-        copies = [self.backups / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(time.time() - days * 86400)) for days in (40, 20, 1)]
+        newest = max(self.backups.rglob("*.snap"))
+        copies = [newest.parent / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(time.time() - days * 86400)) for days in (40, 20, 1)]
         for copy in copies:
             copy.write_bytes(newest.read_bytes())
         self.run_tool("kvsnap", "prune")

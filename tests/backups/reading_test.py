@@ -132,7 +132,7 @@ class Reading(BackupTest):
         self.try_key("key", OK)
         for path in self.storage.glob("*.snap.*"):
             path.write_bytes(path.read_bytes()[:-8] + bytes(8))
-        self.try_key("key", os.EX_DATAERR)
+        self.try_key("key", DATA)
 
     def test_a_relative_folder_that_exists_is_a_destination(self):
         (self.directory / "share" / "kvd").mkdir(parents=True)

@@ -162,13 +162,13 @@ void History::resolve(ClientOperation& operation, const KvChecks& log) {
   for (auto& [key, effect] : operation.effects) effect.returned = command->first_applied;
 }
 
-/// A transaction that writes nothing can have the same revision as one that has written in another history.
-static bool has_same_branches(const ClientOperation& operation, const kv::Outcome& outcome) {
+/// A transaction can have the same revision in two histories, and yet another result.
+static bool has_same_result(const ClientOperation& operation, const kv::Outcome& outcome) {
   if (!outcome.result || operation.effects.empty()) return true;
   ClientOperation logged = operation;
   add_result(logged, *outcome.result);
   return std::ranges::equal(operation.effects, logged.effects, [](const auto& one, const auto& other) {
-    return one.second.succeeded == other.second.succeeded;
+    return one.second.succeeded == other.second.succeeded && one.second.seen == other.second.seen;
   });
 }
 
@@ -184,7 +184,7 @@ void History::drop_lost(const KvChecks& log, std::int64_t shared_revision) {
     // A write that was proposed twice can be in both histories.
     const AppliedCommand* const command = log.find_command(number);
     if (command != nullptr && command->first_applied <= operation.returned &&
-        command->outcome.revision == operation.revision && has_same_branches(operation, command->outcome))
+        command->outcome.revision == operation.revision && has_same_result(operation, command->outcome))
       continue;
     if (!operation.returned_in_fork && operation.revision < shared_revision) continue;  // must not be lost
     coverage_.hit(CoverageEvent::kAcknowledgedWriteLost);

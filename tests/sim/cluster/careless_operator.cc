@@ -67,6 +67,25 @@ void Servers::restart_waiting() {
   }
 }
 
+bool Servers::restart_stranded() {
+  bool has_restarted = false;
+  for (Machine& machine : machines_) {
+    const Node* const member = machine.server->member();
+    if (!is_on(machine) || !machine.joins() || member == nullptr || member->running()) continue;
+    const kv::member::Config& config = machine.server->config();
+    const auto is_known = [&](const Machine& other) {
+      const std::string url = raft::texts(other.server->settings().listen_peer_urls).front();
+      return &other != &machine && is_on(other) &&
+             (std::ranges::count(config.join_peers, url) > 0 ||
+              config.initial_cluster.contains(other.server->settings().name));
+    };
+    if (std::ranges::any_of(machines_, is_known)) continue;
+    restart(machine);
+    has_restarted = true;
+  }
+  return has_restarted;
+}
+
 void Servers::tidy_up() {
   Node* const leader = cluster_.leader();
   if (leader == nullptr || leader->machine().applied().index < leader->status().last.index) return;

@@ -26,7 +26,10 @@ class Recovery {
     await_last_writes();
     // The log may contain requests to change the members.
     if (!commits_log()) return fail("the leader does not commit its log");
-    if (!cluster_.run_until(kCatchUp, [this] { return is_membership_settled(); }))
+    const auto settles = [this] {
+      return cluster_.run_until(kCatchUp, [this] { return is_membership_settled(); });
+    };
+    if (!settles() && !(cluster_.servers().restart_stranded() && settles()))
       return fail("the changes of members do not complete");
     stop_removed_members();
     if (!commits_log()) return fail("the leader does not commit its log after the changes of members");

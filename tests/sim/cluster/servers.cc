@@ -203,9 +203,13 @@ void Servers::on_failed(Machine& machine, const raft::Error& error) {
   }
 }
 
+/// A recovery can use neither a member that was removed, nor one that has joined but applied nothing yet.
 bool Servers::has_last_data(const Machine& machine) const {
-  return std::ranges::none_of(
-      machines_, [&](const Machine& one) { return &one != &machine && one.server->member() != nullptr; });
+  return std::ranges::none_of(machines_, [&](const Machine& one) {
+    const Node* const member = one.server->member();
+    return &one != &machine && member != nullptr && is_on(one) &&
+           (!one.joins() || member->last_applied() != nullptr);
+  });
 }
 
 void Servers::restart_without(Machine& machine, std::string_view part_of_path) {

@@ -75,7 +75,8 @@ bool Servers::restart_stranded() {
     const kv::member::Config& config = machine.server->config();
     const auto is_known = [&](const Machine& other) {
       const std::string url = raft::texts(other.server->settings().listen_peer_urls).front();
-      return &other != &machine && is_on(other) &&
+      const Node* const there = other.server->member();
+      return there != nullptr && there->running() &&
              (std::ranges::count(config.join_peers, url) > 0 ||
               config.initial_cluster.contains(other.server->settings().name));
     };

@@ -78,7 +78,7 @@ class Servers {
   void stop_clones();
   /// Restarts the servers that run no member yet, so that their settings have the present addresses.
   void restart_waiting();
-  /// The same only for those whose settings name no server that is still on. Returns whether there are any.
+  /// The same only for those whose settings name no running member. Returns whether there are any.
   bool restart_stranded();
   /// Does what the messages of the servers ask for: gives those that wait the addresses of all others, and
   /// switches off those without a place. Removes members that no server will run again, and empties the disks

@@ -16,7 +16,8 @@ const LoggedEntry* LogTree::append(const LoggedEntry* previous, const raft::Entr
                                    const kv::Outcome* outcome) {
   const auto [found, is_new] = entries_.try_emplace({previous, fingerprint(entry)});
   LoggedEntry& logged = found->second;
-  if (is_new) logged = {.entry = entry, .outcome = {}, .first_applied = now, .previous = previous};
+  if (is_new) logged = {.entry = entry, .outcome = {}, .previous = previous};
+  logged.first_applied = std::min(logged.first_applied, now);
   if (outcome != nullptr && !logged.outcome) logged.outcome = {outcome->revision, outcome->result};
   return &logged;
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <limits>
 #include <map>
 #include <optional>
 #include <span>
@@ -17,11 +18,14 @@ namespace sim {
 /// A hash of everything in the entry but its index.
 std::uint64_t fingerprint(const raft::Entry& entry);
 
+inline constexpr Micros kNeverApplied = std::numeric_limits<Micros>::max();
+
 /// An entry in one history.
 struct LoggedEntry {
   raft::Entry entry;
   std::optional<kv::Outcome> outcome;  ///< of a command that a member has applied
-  Micros first_applied = 0;
+  /// Clones do not count, because no client sees their states.
+  Micros first_applied = kNeverApplied;
   const LoggedEntry* previous = nullptr;
 };
 

@@ -11,7 +11,7 @@ Clone::Clone(const Server& original, raft::NodeId address, std::function<void(kv
       server_(address,
               {original.context().options, original.context().queue, original.context().network,
                original.context().trace, original.context().coverage, verdict_, raft_, kv_,
-               original.context().tree},
+               original.context().tree, true},
               {.configure = std::move(configure),
                .identified = [](std::uint64_t, raft::NodeId) {},
                .started = [] {},

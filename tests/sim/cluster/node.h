@@ -37,6 +37,7 @@ struct SimContext {
   RaftChecks& raft;
   KvChecks& kv;
   LogTree& tree;
+  bool is_of_clone = false;
 };
 
 using WriteResult = std::expected<kv::Outcome, kv::RequestFailure>;

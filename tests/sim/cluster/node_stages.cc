@@ -199,8 +199,8 @@ void Node::on_applied(const kv::AppliedBatch& batch) {
                                  batch.entries);
   context_.kv.check_applied(self_, batch.entries, batch.outcomes);
   if (context_.options.faults.is_careless)
-    last_applied_ =
-        context_.tree.record(last_applied_, batch.entries, batch.outcomes, *machine_, context_.queue.now());
+    last_applied_ = context_.tree.record(last_applied_, batch.entries, batch.outcomes, *machine_,
+                                         context_.is_of_clone ? kNeverApplied : context_.queue.now());
   if (std::exchange(applied_version_, machine_->command_version()) < kv::kRemovedUrlsVersion)
     context_.kv.record_removals_by_old_commands(machine_->removed_members());
   check_state_hashes();

@@ -22,8 +22,10 @@ bool Servers::mount_any() {
 
 void Servers::rotate_addresses(const std::vector<Node*>& members, bool tells_them) {
   // Until a new member has a name, any empty server at its address gets its ID. The manual excludes this
-  // (old-first-directory in tests/model/README.md).
+  // (old-first-directory in tests/model/README.md). Forgotten writes can take the name away again.
   const auto is_new = [this](const Node* one) {
+    if (cluster_.is_forked() || cluster_.raft().has_forgotten_promises())
+      return !raft::is_in(founders_, machine_of(one->host()).number);
     return !cluster_.raft().was_voter(one->self()) && !is_named(one->self());
   };
   if (members.size() > 1 && std::ranges::any_of(members, is_new)) return;

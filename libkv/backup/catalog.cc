@@ -540,9 +540,13 @@ raft::Result<std::vector<Backup>> choose_backups(const Catalog& catalog, const W
                               : wanted.revision ? backups_for_revision(part, *wanted.revision)
                                                 : backups_for_newest(part, newest);
   if (found.empty()) {
+    const bool has_wrong_clock = std::ranges::any_of(misdated_periods(part), [&](const Period& one) {
+      return !one.lacks_times && one.from <= *wanted.time && *wanted.time <= one.until;
+    });
     return raft::fail(raft::ErrorCode::kLimit, "",
-                      "the state at " + raft::format_timestamp(*wanted.time) +
-                          " is not known; without --at, the newest one is restored" +
+                      "the state at " + raft::format_timestamp(*wanted.time) + " is not known" +
+                          (has_wrong_clock ? ", because a clock was wrong, so use --rev" : "") +
+                          "; without --at, the newest one is restored" +
                           (catalog.is_remote ? ", which is that state if the cluster was idle; " : "; ") +
                           describe_periods(catalog));
   }

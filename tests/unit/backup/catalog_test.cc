@@ -225,6 +225,17 @@ TEST(Catalog, ATimeInTheFutureEndsNoPeriodAndIsNamed) {
   EXPECT_EQ(std::pair(misdated[0].from, misdated[0].until), std::pair(60'000UL, 500'000UL));
 }
 
+TEST(Catalog, ATimeThatAWrongClockHasTakenAwayIsRefusedWithThatReason) {
+  Catalog catalog{.backups = {backup_at(10)}, .pieces = {piece_of(1, 15), piece_of(16, 30)}, .now = 40'000};
+  EXPECT_EQ(chosen_for(catalog, {.time = 25'000}), "10 ");
+  EXPECT_FALSE(choose_backups(catalog, {.time = 35'000}).error().what.contains("clock"));
+  // A leader whose clock is two hours ahead continues the last piece.
+  catalog.pieces.back() = piece_of(16, 7240);
+  const auto refused = choose_backups(catalog, {.time = 25'000});
+  ASSERT_FALSE(refused);
+  EXPECT_TRUE(refused.error().what.contains("a clock was wrong, so use --rev")) << refused.error().what;
+}
+
 TEST(Catalog, StatesWithoutTimesAreNamed) {
   const auto named = [](const Catalog& catalog) {
     std::vector<std::pair<std::uint64_t, std::uint64_t>> spans;

@@ -29,10 +29,6 @@ constexpr std::size_t kReadBytesMin = 64U << 10U;
 constexpr std::size_t kReadBytesMax = 1U << 20U;
 /// A larger buffer was needed for a large batch, and is not kept.
 constexpr std::size_t kKeptBytesMax = 4U << 20U;
-/// In a log without segments, each write deletes this many truncated entries more than it adds.
-constexpr std::size_t kDeletedEntries = 1024;
-/// The write buffer of the root database has the size of this many segments.
-constexpr std::size_t kRootBufferSegments = 4;
 
 /// Keeps other processes from opening the log, also while the root database is closed: holds its lock, and
 /// lends it to LevelDB.
@@ -78,7 +74,7 @@ class FileLog final : public LogStore {
   Result<LoadedLog> load();
   void initialise();
   Result<void> open_root();
-  Result<void> start_root(bool is_new);
+  Result<void> close_root_to_older_releases();
   Result<void> start_segment(std::uint64_t last_written);
   Result<void> remove_unlisted_segments();
   Result<void> mark_root(bool clear);
@@ -102,7 +98,7 @@ class FileLog final : public LogStore {
   // Used by the writer thread only. The buffers are reused, so that a batch needs no allocation once they
   // have grown.
   StateRecord state_;
-  std::unique_ptr<Segment> segment_;  // null as long as the root database is written
+  std::unique_ptr<Segment> segment_;
   std::optional<SegmentWorker> worker_;
   std::optional<leveldb::WriteBatch> batch_{std::in_place};
   std::string record_;
@@ -128,17 +124,14 @@ Result<void> FileLog::start() {
   files_->use_root(nullptr);
   loaded.root.reset();
   if (is_new) initialise();
-  if (loaded.has_segments || (is_new && (!options_.may_use_segments || options_.may_use_segments()))) {
-    if (loaded.last_written == kRootSegment || !loaded.root_is_marked) RETURN_IF_ERROR(open_root());
-    RETURN_IF_ERROR(start_segment(loaded.last_written));
-    const bool needs_root = files_->numbers().front() == kRootSegment;
-    const bool clears_root = !needs_root && loaded.root_has_records;
-    if (root_ == nullptr && (needs_root || clears_root)) RETURN_IF_ERROR(open_root());
-    if (clears_root || !loaded.root_is_marked) RETURN_IF_ERROR(mark_root(clears_root));
-    if (!needs_root) root_.reset();
-  } else {
-    RETURN_IF_ERROR(start_root(is_new));
-  }
+  if (loaded.last_written == kRootSegment || !loaded.root_is_marked) RETURN_IF_ERROR(open_root());
+  if (!is_new && !loaded.root_is_marked) RETURN_IF_ERROR(close_root_to_older_releases());
+  RETURN_IF_ERROR(start_segment(loaded.last_written));
+  const bool needs_root = files_->numbers().front() == kRootSegment;
+  const bool clears_root = !needs_root && loaded.root_has_records;
+  if (root_ == nullptr && (needs_root || clears_root)) RETURN_IF_ERROR(open_root());
+  if (clears_root || is_new) RETURN_IF_ERROR(mark_root(clears_root));
+  if (!needs_root) root_.reset();
   files_->use_root(root_.get());
   RETURN_IF_ERROR(remove_unlisted_segments());
   worker_.emplace(*options_.env, options_.path, files_->numbers(), options_.has_segment_thread);
@@ -156,18 +149,17 @@ void FileLog::initialise() {
 /// them.
 Result<void> FileLog::open_root() {
   root_.reset();
-  leveldb::Options options = database_options(&root_env_);
-  options.write_buffer_size = kRootBufferSegments * options_.file_bytes;
-  ASSIGN_OR_RETURN(root_, open_database(options, options_.path, LogRecoveryMode::kTolerateTornTail));
+  ASSIGN_OR_RETURN(
+      root_, open_database(database_options(&root_env_), options_.path, LogRecoveryMode::kTolerateTornTail));
   return {};
 }
 
-Result<void> FileLog::start_root(bool is_new) {
-  RETURN_IF_ERROR(open_root());
-  if (!is_new) return {};
-  batch_->Put(std::string(kVersionKey), std::string(1, static_cast<char>(kLogFormat)));
-  RETURN_IF_ERROR(commit(state_));
-  return open_root();  // so that a log with an emptied file is never taken for a new one
+/// Converts a log that is a single database, whose entries stay where they are. It must be marked before a
+/// segment is written: an older release would append to it, and that segment would hide those entries.
+Result<void> FileLog::close_root_to_older_releases() {
+  RETURN_IF_ERROR(
+      write_segment_list(*options_.env, options_.path, {.numbers = files_->numbers(), .sequence = 0}));
+  return mark_root(false);
 }
 
 /// Replaces the segment that was written last by a new one with the same entries. The page cache may contain
@@ -223,36 +215,32 @@ Result<void> FileLog::mark_root(bool clear) {
 
 Result<void> FileLog::remember_error(Result<void> result) {
   if (!result) failed_ = result.error();
+  if (!result && options_.failed) options_.failed();
   return result;
 }
 
 /// Continues with the next segment if it is ready. Until then, the full one keeps growing.
 Result<void> FileLog::begin_batch() {
-  if (segment_ != nullptr && segment_->bytes() >= Segment::kBytesMax) {
+  if (segment_->bytes() >= Segment::kBytesMax) {
     worker_->prepare(state_.sequence);
     worker_->wait();
   }
   ASSIGN_OR_RETURN(std::unique_ptr<Segment> next, worker_->take());
   if (next == nullptr) return {};
-  if (segment_ == nullptr) {
-    RETURN_IF_ERROR(mark_root(false));
-  } else {
-    worker_->close(std::move(segment_));
-  }
+  worker_->close(std::move(segment_));
   segment_ = std::move(next);
   files_->begin_file(segment_->number(), segment_->content());
   return {};
 }
 
 void FileLog::prepare_segment_if_due() {
-  const bool is_due = segment_ != nullptr ? segment_->bytes() >= options_.file_bytes
-                                          : options_.may_use_segments && options_.may_use_segments();
-  if (is_due) worker_->prepare(state_.sequence);
+  if (segment_->bytes() >= options_.file_bytes) worker_->prepare(state_.sequence);
 }
 
 Result<std::vector<EntryRecord>> FileLog::read_records(Index first, Index last, std::size_t bytes) const {
   auto records = files_->read(first, last, bytes);
   if (!records) records.error().where.insert(0, options_.path + ": ");
+  if (!records && options_.failed) options_.failed();
   return records;
 }
 
@@ -297,25 +285,13 @@ Result<void> FileLog::add_entries(const std::vector<Entry>& entries, StateRecord
 
 /// Writes and syncs the batch with the new state record. That comes last, because it ends with the end mark.
 Result<void> FileLog::commit(StateRecord state) {
-  if (segment_ == nullptr) {
-    const auto [first, count] = files_->remove_oldest(state.base.index, kDeletedEntries + records_.size());
-    if (count > 0) remove_entries(first, first + (count - 1));
-    // Each state record has a new key, because the old value of an overwritten key can reappear in a
-    // compaction (libraft/disk/README.md#f5).
-    if (state_.sequence > 0) batch_->Delete(state_key(state_.sequence));
-  }
   state.sequence = state_.sequence + 1;
   record_.clear();
   encode_state(state, record_);
   batch_->Put(state_key(state.sequence), record_);
   places_.clear();
-  if (segment_ == nullptr) {
-    RETURN_IF_ERROR(write_synced(*root_, *batch_, options_.path));
-    places_.resize(records_.size());
-  } else {
-    ASSIGN_OR_RETURN(const std::uint64_t begin, segment_->write(*batch_));
-    for (const auto& [from, to] : records_) places_.push_back(record_part(begin, from, to));
-  }
+  ASSIGN_OR_RETURN(const std::uint64_t begin, segment_->write(*batch_));
+  for (const auto& [from, to] : records_) places_.push_back(record_part(begin, from, to));
   files_->add(state.last.next() - places_.size(), places_);
   state_ = state;
   if (batch_->ApproximateSize() > kKeptBytesMax) {
@@ -329,12 +305,11 @@ Result<void> FileLog::commit(StateRecord state) {
 
 Result<void> FileLog::append(const LogBatch& batch) {
   if (failed_) return fail(*failed_);
-  const bool stores_commit = batch.commit && (!options_.may_store_commit || options_.may_store_commit());
-  if (!batch.hard_state && batch.entries.empty() && !(batch.commit_alone && stores_commit)) return {};
+  if (!batch.hard_state && batch.entries.empty() && !(batch.commit_alone && batch.commit)) return {};
   const auto begin = std::chrono::steady_clock::now();
   StateRecord state = state_;
   if (batch.hard_state) state.hard_state = *batch.hard_state;
-  if (stores_commit) state.commit = batch.commit;
+  if (batch.commit) state.commit = batch.commit;
   Result<void> written = begin_batch();
   if (written) written = add_entries(batch.entries, state);
   if (written) written = commit(state);
@@ -352,6 +327,7 @@ Result<std::vector<Entry>> FileLog::read(Index first, Index last, std::size_t by
                      read_records(next, last, std::clamp(bytes_max, kReadBytesMin, kReadBytesMax)));
     for (EntryRecord& record : records) {
       if (previous_hash && record.previous_hash != *previous_hash) {
+        if (options_.failed) options_.failed();
         return fail(ErrorCode::kCorruption, options_.path + ": entry " + std::to_string(next.value()),
                     "does not follow the previous entry");
       }

@@ -53,15 +53,6 @@ std::vector<std::uint64_t> LogFiles::remove_files(Index base, bool only_oldest) 
   return removed;
 }
 
-std::pair<Index, std::size_t> LogFiles::remove_oldest(Index base, std::size_t count_max) {
-  const std::lock_guard lock(mutex_);
-  const auto run = std::ranges::find_if(runs_, [](const Run& each) { return !each.places.empty(); });
-  if (run == runs_.end() || run->first > base) return {};
-  const std::size_t count = std::min<std::size_t>({count_max, run->places.size(), base.next() - run->first});
-  run->places.erase(run->places.begin(), run->places.begin() + static_cast<std::ptrdiff_t>(count));
-  return {std::exchange(run->first, run->first + count), count};
-}
-
 std::vector<std::uint64_t> LogFiles::numbers() const {
   const std::lock_guard lock(mutex_);
   std::vector<std::uint64_t> found;

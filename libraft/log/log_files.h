@@ -44,9 +44,6 @@ class LogFiles {
   /// Removes the segments without an entry after `base`, and returns their numbers. The newest one always
   /// remains, and with `only_oldest`, so do all after the first that remains.
   std::vector<std::uint64_t> remove_files(Index base, bool only_oldest);
-  /// Removes some of the oldest entries: at most `count_max`, and none after `base`. Returns the first one
-  /// and their number.
-  std::pair<Index, std::size_t> remove_oldest(Index base, std::size_t count_max);
 
   /// The numbers of all segments, in ascending order.
   [[nodiscard]] std::vector<std::uint64_t> numbers() const;

@@ -58,7 +58,7 @@ struct StateRecord {
   std::uint64_t base_hash = 0;  ///< hash of its record; 0 if it was never an entry of this log
   Index last;                   ///< index of the last entry; shows whether entries at the end were lost
   std::uint64_t last_hash = 0;
-  std::optional<Index> commit;  ///< empty if the log may not contain it yet (LogOptions::may_store_commit)
+  std::optional<Index> commit;  ///< empty until one was stored
 
   bool operator==(const StateRecord&) const = default;
 };

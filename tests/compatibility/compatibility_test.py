@@ -31,6 +31,7 @@ class Interface(unittest.TestCase):
 
 class Of290e736(unittest.TestCase):
     commit = "290e736"
+    command_version = 3
 
     def setUp(self):
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -80,13 +81,13 @@ class Of290e736(unittest.TestCase):
     def test_the_directory_of_a_killed_member(self):
         self.assert_opens("killed")
 
-    def test_the_log_keeps_its_format_until_the_upgrade_is_confirmed(self):
+    def test_the_commands_keep_their_version_until_the_upgrade_is_confirmed(self):
         (self.directory / "stopped").rename(self.server.data_dir)
         for _ in range(2):
             self.server.start().wait_healthy()
             self.do("kvctl put new 1")
+            self.assertEqual(self.server.metric("kvd_command_version"), self.command_version)
             self.server.terminate()
-        self.assertEqual(list(self.server.data_dir.glob("wal/[Ss][Ee][Gg]*")), [])
 
     def test_a_backup(self):
         self.assert_restores("backup.kvd")
@@ -99,6 +100,7 @@ class Of290e736(unittest.TestCase):
 
 class Of588fb1c(Of290e736):
     commit = "588fb1c"
+    command_version = 5
 
     def test_an_emptied_log_is_not_taken_for_a_new_one(self):
         for path in self.directory.glob("stopped/wal/*.log"):
@@ -115,15 +117,6 @@ class Of588fb1c(Of290e736):
 class OfFead8ac(Of588fb1c):
     commit = "fead8ac"
     command_version = 6
-
-    def test_the_log_keeps_its_format_until_the_upgrade_is_confirmed(self):
-        """It has segments already. What this release could not read are the commands of a later version."""
-        (self.directory / "stopped").rename(self.server.data_dir)
-        for _ in range(2):
-            self.server.start().wait_healthy()
-            self.do("kvctl put new 1")
-            self.assertEqual(self.server.metric("kvd_command_version"), self.command_version)
-            self.server.terminate()
 
     def test_an_emptied_log_is_not_taken_for_a_new_one(self):
         for path in self.directory.glob("stopped/**/wal/segment-*/*.log"):

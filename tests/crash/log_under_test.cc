@@ -34,9 +34,9 @@ LogUnderTest::LogUnderTest(std::uint64_t seed, int steps, std::size_t payload_by
 std::string LogUnderTest::run(FaultEnv& disk, ProgressLog& progress_log) {
   LogOnDisk log(disk);
   for (std::uint64_t done = 0; done < script_.size(); ++done) {
-    log.allow_segments(done >= segments_from_);
-    const bool reopens = done == 0 || done == script_.size() / 2;
-    if (reopens && !log.open()) return check_writes_fail(log);
+    const bool reopens = done == 0 || done == segments_from_ || done == script_.size() / 2;
+    if (reopens && !(done < segments_from_ ? log.open_as_older_release() : log.open()))
+      return check_writes_fail(log);
     progress_log.record({.durable = done, .requested = done + 1});
     if (!log.run(script_[done])) return check_writes_fail(log);
   }
@@ -48,7 +48,6 @@ RecoveryResult LogUnderTest::recover(FaultEnv& disk, const Progress& progress, D
   std::string differs;
   {
     LogOnDisk log(disk);
-    log.allow_segments(progress.durable >= segments_from_);
     if (const auto opened = log.open(); !opened) return {.fault = opened.error().text(), .refused = true};
     for (std::uint64_t state = progress.durable; state <= progress.requested; ++state) {
       const std::string difference_here = difference(log.store(), models_[state]);
@@ -65,11 +64,9 @@ RecoveryResult LogUnderTest::recover(FaultEnv& disk, const Progress& progress, D
 
 std::string LogUnderTest::continue_workload(FaultEnv& disk, std::uint64_t from) const {
   LogOnDisk log(disk);
-  log.allow_segments(from >= segments_from_);
   if (const auto opened = log.open(); !opened) return "opening again: " + opened.error().text();
   const std::uint64_t end = std::min<std::uint64_t>(script_.size(), from + kContinuedSteps);
   for (std::uint64_t step = from; step < end; ++step) {
-    log.allow_segments(step >= segments_from_);
     if (const auto done = log.run(script_[step]); !done)
       return "continuing the workload: " + done.error().text();
   }

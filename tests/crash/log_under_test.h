@@ -12,7 +12,7 @@ namespace crash {
 /// State n is the log after n steps.
 class LogUnderTest final : public DatabaseUnderTest {
  public:
-  /// Before the step `segments_from`, the log is a single database.
+  /// Before the step `segments_from`, an older release writes the log as a single database.
   LogUnderTest(std::uint64_t seed, int steps, std::size_t payload_bytes_max, std::uint64_t segments_from = 0);
 
   std::string run(FaultEnv& disk, ProgressLog& progress_log) override;

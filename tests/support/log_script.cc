@@ -1,9 +1,14 @@
 #include "tests/support/log_script.h"
 
+#include <leveldb/write_batch.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "libraft/base/random.h"
+#include "libraft/disk/database.h"
+#include "libraft/log/recover.h"
+#include "libraft/log/segment.h"
 
 namespace raft::testing {
 namespace {
@@ -151,13 +156,99 @@ leveldb::Status LogOnDisk::DirectoryRemovals::RemoveDir(const std::string& path)
   return status;
 }
 
+/// Writes the rows of the section "A log without segments" in libraft/log/FORMAT.md.
+class SingleDatabaseLog {
+ public:
+  Result<void> open(leveldb::Env& env) {
+    const auto found =
+        verify_log(env, kLogPath, [this](const Entry& one) { model_.entries[one.index] = one; });
+    if (!found && found.error().code != ErrorCode::kNotFound) return fail(found.error());
+    RETURN_IF_ERROR(to_result(env.CreateDir(kLogPath), kLogPath));
+    RETURN_IF_ERROR(reopen(env));
+    if (!found || found->is_new) {
+      RETURN_IF_ERROR(run(LogBatch()));
+      return reopen(env);  // moves the first rows to a table
+    }
+    state_ = found->record;
+    model_.hard_state = found->state.hard_state;
+    model_.base = found->state.base;
+    model_.commit = found->state.commit;
+    records_ = encode_entries();
+    return {};
+  }
+
+  Result<void> run(const Step& step) {
+    if (const auto* const base = std::get_if<EntryId>(&step)) {
+      const auto kept = model_.entries.find(base->index);
+      const bool is_kept = kept != model_.entries.end() && kept->second.term == base->term;
+      state_.base_hash = is_kept ? decode_entry(base->index, records_.at(base->index))->hash : 0;
+    }
+    model_.apply(step);
+    leveldb::WriteBatch rows;
+    if (state_.sequence == 0)
+      rows.Put(std::string(kVersionKey), std::string(1, static_cast<char>(kLogFormat)));
+    if (state_.sequence > 0) rows.Delete(state_key(state_.sequence));
+    const auto before = std::exchange(records_, encode_entries());
+    for (const auto& [index, record] : before) {
+      if (!records_.contains(index)) rows.Delete(entry_key(index));
+    }
+    for (const auto& [index, record] : records_) {
+      if (!before.contains(index) || before.at(index) != record) rows.Put(entry_key(index), record);
+    }
+    ++state_.sequence;
+    state_.hard_state = model_.hard_state;
+    state_.base = model_.base;
+    state_.last = model_.last();
+    state_.commit = std::min(model_.commit, state_.last);
+    std::string record;
+    encode_state(state_, record);
+    rows.Put(state_key(state_.sequence), record);
+    return write_synced(*database_, rows, kLogPath);
+  }
+
+ private:
+  Result<void> reopen(leveldb::Env& env) {
+    database_.reset();
+    leveldb::Options options = database_options(&env);
+    options.write_buffer_size = 256U << 10U;  // so that there are several tables and log files
+    ASSIGN_OR_RETURN(database_, open_database(options, kLogPath, LogRecoveryMode::kTolerateTornTail));
+    return {};
+  }
+
+  std::map<Index, std::string> encode_entries() {
+    std::map<Index, std::string> records;
+    state_.last_hash = state_.base_hash;
+    for (const auto& [index, one] : model_.entries)
+      state_.last_hash = encode_entry(one, state_.last_hash, records[index]);
+    return records;
+  }
+
+  std::unique_ptr<leveldb::DB> database_;
+  Model model_;
+  StateRecord state_;
+  std::map<Index, std::string> records_;
+};
+
+LogOnDisk::LogOnDisk(FaultEnv& disk, std::size_t file_bytes) : disk_(disk), file_bytes_(file_bytes) {}
+
+LogOnDisk::~LogOnDisk() {
+  close();
+}
+
+Result<void> LogOnDisk::open_as_older_release() {
+  close();
+  env_ = std::make_unique<FailStopEnv>(&directories_);
+  older_ = std::make_unique<SingleDatabaseLog>();
+  auto opened = older_->open(*env_);
+  disk_.run_background();
+  if (!opened) older_.reset();
+  return opened;
+}
+
 Result<void> LogOnDisk::open() {
   close();
   env_ = std::make_unique<FailStopEnv>(&directories_);
-  auto opened = open_log_store(
-      {.env = env_.get(), .path = kLogPath, .file_bytes = file_bytes_, .may_use_segments = [this] {
-         return segments_allowed_;
-       }});
+  auto opened = open_log_store({.env = env_.get(), .path = kLogPath, .file_bytes = file_bytes_});
   if (!opened) return fail(std::move(opened.error()));
   store_ = std::move(*opened);
   return {};
@@ -166,13 +257,16 @@ Result<void> LogOnDisk::open() {
 void LogOnDisk::close() {
   disk_.run_background();
   store_.reset();
+  older_.reset();
   failed_before_ = failed();
   env_.reset();
 }
 
 Result<void> LogOnDisk::run(const Step& step) {
-  auto done = std::holds_alternative<EntryId>(step) ? store_->truncate_prefix(std::get<EntryId>(step))
-                                                    : store_->append(std::get<LogBatch>(step));
+  const auto* const base = std::get_if<EntryId>(&step);
+  auto done = older_ != nullptr ? older_->run(step)
+              : base != nullptr ? store_->truncate_prefix(*base)
+                                : store_->append(std::get<LogBatch>(step));
   disk_.run_background();
   return done;
 }

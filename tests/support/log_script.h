@@ -35,25 +35,26 @@ struct Model {
 /// Returns the first difference between the content of `store` and `model`; empty if there is none.
 std::string difference(const LogStore& store, const Model& model);
 
+class SingleDatabaseLog;
+
 /// A log on a simulated disk, behind a FailStopEnv as in production.
 class LogOnDisk {
  public:
   /// `file_bytes` is the size at which a new segment begins. It is small, so that there are many.
-  explicit LogOnDisk(FaultEnv& disk, std::size_t file_bytes = 64U << 10U)
-      : disk_(disk), file_bytes_(file_bytes) {}
-  ~LogOnDisk() { close(); }
+  explicit LogOnDisk(FaultEnv& disk, std::size_t file_bytes = 64U << 10U);
+  ~LogOnDisk();
   LogOnDisk(const LogOnDisk&) = delete;
   LogOnDisk& operator=(const LogOnDisk&) = delete;
 
   /// Opens the log, or closes it and opens it again.
   Result<void> open();
+  /// The same for a release up to 588fb1c, whose log is a single database. There is no store() then.
+  Result<void> open_as_older_release();
   void close();
   Result<void> run(const Step& step);
-  /// Until they are allowed again, the log remains a single database, if it is one.
-  void allow_segments(bool allowed) { segments_allowed_ = allowed; }
 
   [[nodiscard]] LogStore& store() { return *store_; }
-  [[nodiscard]] bool is_open() const { return store_ != nullptr; }
+  [[nodiscard]] bool is_open() const { return store_ != nullptr || older_ != nullptr; }
   /// True if the FailStopEnv has reported an error since this object was created.
   [[nodiscard]] bool failed() const { return failed_before_ || (env_ != nullptr && env_->failed()); }
   /// True if an empty directory could not be removed, which is the only error without consequences.
@@ -71,8 +72,8 @@ class LogOnDisk {
   const std::size_t file_bytes_;
   std::unique_ptr<FailStopEnv> env_;
   std::unique_ptr<LogStore> store_;
+  std::unique_ptr<SingleDatabaseLog> older_;
   bool failed_before_ = false;
-  bool segments_allowed_ = true;
 };
 
 /// Returns random appends, votes, replaced suffixes, truncations and installed snapshots, with enough data to

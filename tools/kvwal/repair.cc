@@ -42,7 +42,6 @@ struct RepairPlan {
   raft::EntryId base;   // the last entry that the database has applied
   raft::Index last;     // the last entry that is kept; base.index if there is none
   raft::Term term;
-  bool stores_commit = false;  // as the old log does
   std::vector<raft::EntryRange> lost;
   bool end_is_known = false;  // otherwise, more may be lost
   raft::Membership members;
@@ -98,7 +97,6 @@ Outcome<RepairPlan> plan_new_log(const kv::Survey& survey, const raft::Inspected
     plan.problem += "; the log of this member was last in " + *survey.own_log_elsewhere;
   plan.last = plan.base.index;
   plan.term = std::max(log.log.record.hard_state.term, plan.base.term);
-  plan.stores_commit = log.log.record.commit.has_value();
   return plan;
 }
 
@@ -118,7 +116,6 @@ Outcome<RepairPlan> make_plan(kv::Survey survey) {
   survey.parts.opened =
       log.damage ? raft::OpenedParts{.applied = plan.base} : raft::OpenedParts::of(plan.base, log.log.state);
   if (raft::find_foreign_log(survey.parts)) return plan_new_log(survey, log);
-  plan.stores_commit = record.commit.has_value();
   if (log.damage) plan.problem = log.damage->text();
   if (!log.damage && log.log.state.last < plan.base.index) {
     plan.problem = wal + ": ends with entry " + std::to_string(log.log.state.last.value()) +
@@ -177,12 +174,7 @@ Outcome<void> check_only_voter(const RepairPlan& plan, const kv::Identity& ident
 /// Copies the entries that are kept. `from` is the old log.
 Outcome<void> write_log(const std::string& from, const std::string& to, const RepairPlan& plan) {
   const auto env = raft::make_disk_env({});
-  // The member begins segments itself, if the command version of its state allows it.
-  const auto log = raft::open_log_store({.env = env.get(),
-                                         .path = to,
-                                         .first_base = plan.base,
-                                         .may_store_commit = [&] { return plan.stores_commit; },
-                                         .may_use_segments = [] { return false; }});
+  const auto log = raft::open_log_store({.env = env.get(), .path = to, .first_base = plan.base});
   if (!log) return refuse(log.error());
   // The only voter needs no vote of another member, so it does not matter for whom it has voted.
   raft::LogBatch batch{.hard_state = raft::HardState{.term = plan.term, .voted_for = std::nullopt},
@@ -211,7 +203,7 @@ Outcome<void> take_owner(const std::string& from, const std::string& to) {
   if (::geteuid() != 0 || ::stat(from.c_str(), &owner) != 0) return {};
   std::vector<std::string> paths = {to};
   std::error_code error;
-  for (const auto& file : fs::directory_iterator(to, error)) paths.push_back(file.path().string());
+  for (const auto& file : fs::recursive_directory_iterator(to, error)) paths.push_back(file.path().string());
   for (const std::string& path : paths) {
     if (::lchown(path.c_str(), owner.st_uid, owner.st_gid) != 0) return refuse_errno(kExitIo, path);
   }

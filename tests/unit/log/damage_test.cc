@@ -25,8 +25,7 @@ class LogDamage : public ::testing::Test {
  protected:
   void write(int entries, std::size_t file_bytes = 64U << 10U) {
     LogOnDisk log(disk_, file_bytes);
-    log.allow_segments(has_segments_);
-    ASSERT_TRUE(log.open());
+    ASSERT_TRUE(has_segments_ ? log.open() : log.open_as_older_release());
     for (int i = 0; i < entries; ++i) {
       const std::uint64_t next = model_.last().value() + 1;
       const Step step = LogBatch{.hard_state = HardState{Term(1 + next / 3), NodeId(1)},
@@ -346,8 +345,7 @@ TEST_P(AnyLogDamage, AReappearedEntryIsDetected) {
   change([&](leveldb::DB& database) { ASSERT_TRUE(database.Get({}, entry_key(Index(5)), &old).ok()); });
   {
     LogOnDisk log(disk_);
-    log.allow_segments(has_segments_);
-    ASSERT_TRUE(log.open());
+    ASSERT_TRUE(has_segments_ ? log.open() : log.open_as_older_release());
     ASSERT_TRUE(log.run(LogBatch{.entries = {entry(5, 9, "new 5"), entry(6, 9, "new 6")}}));
   }
   change([&](leveldb::DB& database) {

@@ -86,20 +86,18 @@ TEST_F(LogFollowerTest, ContinuesAfterEntriesThatItHasMissed) {
 TEST_F(LogFollowerTest, SurvivesRestartsAndNewFiles) {
   log_.close();
   disk_.restore({});
-  log_.allow_segments(false);
-  ASSERT_TRUE(log_.open());
+  ASSERT_TRUE(log_.open_as_older_release());
   Random random(7);
   LogFollower follower(disk_, kLogPath, Index(0));
   std::uint64_t next = 1;
   std::string expected;
   std::string found;
   for (int step = 0; step < 450; ++step) {
-    log_.allow_segments(step >= 150);
     // Large entries fill the log file, so that a new one begins. Truncations then remove the old ones.
     append(next, 1, next, random.below(20) == 0 ? 40'000 : 10);
     expected += " 1/" + std::to_string(next++);
     if (random.below(40) == 0) {
-      ASSERT_TRUE(log_.open());
+      ASSERT_TRUE(step < 150 ? log_.open_as_older_release() : log_.open());
     }
     if (random.below(5) != 0) continue;
     if (const std::string more = poll(follower); !more.empty()) found += " " + more;

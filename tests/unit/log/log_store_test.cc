@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "libraft/base/random.h"
 #include "libraft/disk/database.h"
 #include "libraft/log/record.h"
 #include "libraft/log/segment.h"
@@ -50,8 +51,7 @@ class LogStoreTest : public ::testing::Test {
     log_.close();
     disk_.restore({});
     model_ = {};
-    log_.allow_segments(false);
-    ASSERT_TRUE(log_.open());
+    ASSERT_TRUE(log_.open_as_older_release());
   }
   /// Closes the log, and returns the rows that LevelDB finds in a copy of one of its databases.
   std::map<std::string, std::string> rows_of(std::uint64_t segment) {
@@ -272,34 +272,35 @@ TEST_F(LogStoreTest, ReplacedEntriesOfAnOlderSegmentDoNotReturn) {
   expect_model_after_reopening();
 }
 
-TEST_F(LogStoreTest, UntilSegmentsAreAllowedTheLogIsTheDatabaseThatOlderVersionsOpen) {
-  for (std::uint64_t seed = 1; seed <= 5; ++seed) {
-    begin_single_database();
-    int number = 0;
-    for (const Step& step : make_script(seed, 90, 4'000)) {
-      run(step);
-      if (++number % 30 != 0) continue;
-      const auto rows = rows_of(kRootSegment);
-      EXPECT_EQ(rows.at(std::string(kVersionKey)), "\x01");
-      for (const auto& [index, expected] : model_.entries)
-        EXPECT_EQ(decode_entry(index, rows.at(entry_key(index))).value().entry.bytes(), expected.bytes());
-      EXPECT_EQ(rows.size(), model_.entries.size() + 2) << "with the version and one state record";
-      expect_model_after_reopening();
-    }
-    EXPECT_EQ(log_files(), 0U);
+TEST_F(LogStoreTest, AnInterruptedConversionHasWrittenNoSegmentUnlessOlderReleasesRefuseTheLog) {
+  begin_single_database();
+  fill(5);
+  log_.close();
+  const auto before = disk_.image();
+  Random random(1);
+  bool is_complete = false;
+  for (std::uint64_t step = 0; !is_complete; ++step) {
+    SCOPED_TRACE(step);
+    disk_.restore(before);
+    disk_.cut_power(step);
+    is_complete = log_.open().has_value();
+    log_.close();
+    disk_.power_on(random);
+    EXPECT_TRUE(log_files() == 0 || rows_of(kRootSegment).at(std::string(kVersionKey)) == "\x02");
+    expect_model_after_reopening();
+    log_.close();
   }
 }
 
 TEST_F(LogStoreTest, ASingleDatabaseIsContinuedWithSegmentsAndEmptiedWhenItIsNoLongerNeeded) {
   begin_single_database();
   for (std::uint64_t i = 1; i <= 60; ++i) append({entry(i, 1, std::string(10'000, 'x'))});
-  log_.allow_segments(true);
+  expect_model_after_reopening();
   fill(3);
   append({entry(59, 2, "replaces entries of both")});
   EXPECT_EQ(log_files(), 1U);
   EXPECT_EQ(log_.store().read(Index(58), Index(59), SIZE_MAX)->back().term, Term(2));
   EXPECT_EQ(rows_of(kRootSegment).at(std::string(kVersionKey)), "\x02") << "older versions must refuse it";
-  log_.allow_segments(false);  // as if the state had lost the command version
   expect_model_after_reopening();
   run(EntryId{Index(58), Term(1)});
   expect_model_after_reopening();
@@ -314,9 +315,9 @@ TEST_F(LogStoreTest, RandomOperationsWithRestartsLoseNothing) {
     begin_single_database();
     std::uint64_t number = 0;
     for (const Step& step : make_script(seed, 150, 4'000)) {
-      log_.allow_segments(number >= (seed - 1) * 35);
+      if (number == (seed - 1) * 35) expect_model_after_reopening();
       run(step);
-      if (++number % 25 == 0) expect_model_after_reopening();
+      if (++number % 25 == 0 && number > (seed - 1) * 35) expect_model_after_reopening();
     }
     expect_model_after_reopening();
   }

@@ -21,20 +21,26 @@ using testing::entry;
 using testing::Model;
 using testing::Step;
 
-TEST(LogStoreOnFiles, StoresTheCommitIndexOnceItMay) {
+TEST(LogStoreOnFiles, ANewLogHasTheCurrentFormatWhateverAReleasedProgramForbids) {
   testing::TemporaryDirectory directory;
-  bool may_store = false;
   const auto env = make_posix_env({});
-  const LogOptions options{.path = directory.path() + "/wal", .may_store_commit = [&] { return may_store; }};
-  const auto append = [&](std::uint64_t index) {
-    return (*open_log_store(options))->append({.entries = {entry(index, 1, "x")}, .commit = Index(index)});
-  };
-  ASSERT_TRUE(append(1));
-  EXPECT_EQ(inspect_log(*env, options.path)->log.record.commit, std::nullopt);
-  EXPECT_EQ(inspect_log(*env, options.path)->log.state.commit, Index(0));
-  may_store = true;
-  ASSERT_TRUE(append(2));
-  EXPECT_EQ(inspect_log(*env, options.path)->log.state.commit, Index(2));
+  const auto no = [] { return false; };
+  const LogOptions options{.path = directory.path() + "/wal", .may_store_commit = no, .may_use_segments = no};
+  ASSERT_TRUE((*open_log_store(options))->append({.entries = {entry(1, 1, "x")}, .commit = Index(1)}));
+  EXPECT_EQ(inspect_log(*env, options.path)->log.state.commit, Index(1));
+  EXPECT_TRUE(std::filesystem::exists(segment_path(options.path, 1)));
+}
+
+TEST(LogStoreOnFiles, ReportsAFailedReadToItsOwner) {
+  testing::TemporaryDirectory directory;
+  int failures = 0;
+  const auto log = open_log_store({.path = directory.path() + "/wal", .failed = [&] { ++failures; }});
+  ASSERT_TRUE((*log)->append({.entries = {entry(1, 1, "x")}}));
+  ASSERT_TRUE((*log)->read(Index(1), Index(1), 0));
+  EXPECT_EQ(failures, 0);
+  std::filesystem::resize_file(segment_path(directory.path() + "/wal", 1) + "/000003.log", 0);
+  EXPECT_FALSE((*log)->read(Index(1), Index(1), 0));
+  EXPECT_EQ(failures, 1);
 }
 
 TEST(LogStoreOnFiles, KeepsItsContentAndCannotBeOpenedTwice) {
@@ -95,8 +101,7 @@ TEST(LogStoreOnFiles, CanBeReadWhileSegmentsAreBegunAndRemoved) {
   const testing::TemporaryDirectory directory;
   const std::string path = directory.path() + "/wal";
   std::atomic<std::uint64_t> written = 0;
-  auto log = open_log_store(
-      {.path = path, .file_bytes = 64U << 10U, .may_use_segments = [&] { return written > kKept; }});
+  auto log = open_log_store({.path = path, .file_bytes = 64U << 10U});
   ASSERT_TRUE(log) << log.error().text();
   std::atomic<bool> finished = false;
   std::jthread writer([&] {

@@ -361,7 +361,7 @@ class PrometheusMetrics final : public Metrics {
     add_clients(page);
     add_versions(page, status, options);
     page.gauge("kvd_migration_postponed",
-               "Whether the data directory still has to be migrated after a confirmed upgrade: 1 or 0.",
+               "Whether the data directory still has the layout of release 0.2: 1 or 0.",
                migration_postponed_.load());
     add_process(page);
     const std::lock_guard lock(mutex_);

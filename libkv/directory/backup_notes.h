@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "libkv/directory/names.h"
 #include "libkv/export.h"
 #include "libraft/base/result.h"
 
@@ -30,13 +31,6 @@ struct Confirmation {
 };
 KV_EXPORT raft::Result<void> write_confirmation(const std::string& path, const Confirmation& confirmation);
 KV_EXPORT std::optional<Confirmation> read_confirmation(const std::string& path);
-
-/// A tool creates this file to ask for a confirmation. The member removes it and asks a majority.
-inline constexpr const char* kConfirmRequestFile = "/confirm";
-/// The member's last answer.
-inline constexpr const char* kConfirmationFile = "/confirmed";
-/// The beginning of the names of the archivers' reports.
-inline constexpr std::string_view kArchiverPrefix = "archiver-";
 
 /// How far an archiver has got. Times are in milliseconds since 1970, and 0 if nothing can be restored.
 struct ArchiverReport {

@@ -23,6 +23,8 @@ namespace kv {
 
 using raft::Identity;
 
+struct DirectoryLayout;
+
 /// Returns a random number other than 0, such as the ID for a new cluster.
 KV_EXPORT std::uint64_t draw_id();
 
@@ -44,8 +46,8 @@ class KV_EXPORT DataDirectory {
   [[nodiscard]] const std::string& root() const { return root_; }
   /// The folder `member`, or root() if that is such a folder under any name.
   [[nodiscard]] std::string member() const;
-  /// Returns whether the data is beside member(), as releases up to 0.2 need it. It moves into member() when
-  /// the upgrade is confirmed, so do not keep the paths below.
+  /// Returns whether the data is beside member(), as releases up to 0.2 have it. A start moves it into
+  /// member(), so do not keep the paths below.
   [[nodiscard]] bool is_flat() const;
   /// The directory with everything but the log.
   [[nodiscard]] std::string home() const;
@@ -54,15 +56,15 @@ class KV_EXPORT DataDirectory {
   [[nodiscard]] const std::string& log() const;
   [[nodiscard]] bool has_separate_log() const { return !log_.empty(); }
   [[nodiscard]] std::string states() const { return home() + "/snap"; }
-  [[nodiscard]] std::string identity_file() const { return home() + "/identity"; }
-  [[nodiscard]] std::string founding_file() const { return home() + "/founding"; }
-  [[nodiscard]] std::string last_start_file() const { return home() + "/last-start"; }
-  [[nodiscard]] std::string promise_file() const { return home() + "/lease-reads"; }
-  [[nodiscard]] std::string resync_file() const { return home() + "/resync"; }
-  [[nodiscard]] std::string recovery_file() const { return home() + "/recovery"; }
-  [[nodiscard]] std::string last_recovery_file() const { return home() + "/last-recovery"; }
-  [[nodiscard]] std::string former_cluster_file() const { return home() + "/former-cluster"; }
-  [[nodiscard]] std::string move_file() const { return home() + "/move-from-etcd"; }
+  [[nodiscard]] std::string identity_file() const;
+  [[nodiscard]] std::string founding_file() const;
+  [[nodiscard]] std::string last_start_file() const;
+  [[nodiscard]] std::string promise_file() const;
+  [[nodiscard]] std::string resync_file() const;
+  [[nodiscard]] std::string recovery_file() const;
+  [[nodiscard]] std::string last_recovery_file() const;
+  [[nodiscard]] std::string former_cluster_file() const;
+  [[nodiscard]] std::string move_file() const;
 
   [[nodiscard]] State state() const;
   [[nodiscard]] bool is_in_use() const { return state() == State::kInUse; }
@@ -119,22 +121,31 @@ class KV_EXPORT DataDirectory {
   [[nodiscard]] std::optional<std::string> read(const std::string& path) const;
   /// Replaces one of them atomically.
   raft::Result<void> write(const std::string& path, std::string_view text) const;
-  /// For the library itself; the header of this class is not installed.
+
+  // The remaining functions are for the library itself. The header of FileSystem is not installed.
+
   [[nodiscard]] raft::FileSystem& files() const;
-
- private:
-  friend class MemberFiles;
-
+  [[nodiscard]] const std::shared_ptr<raft::FileSystem>& shared_files() const { return files_; }
+  [[nodiscard]] leveldb::Env* disk() const { return disk_; }
+  /// Returns a copy that no longer looks for its paths, unless a start may still move the data.
+  [[nodiscard]] DataDirectory resolved() const;
+  /// The place of a log that is not separate.
+  [[nodiscard]] const std::string& usual_log() const { return is_flat() ? flat_log_ : member_log_; }
   /// Where the log was at the last start, if that is outside, and the directory was not copied or moved
   /// since.
   raft::Result<std::optional<std::string>> recorded_log() const;
+  [[nodiscard]] bool has_only_placeholders(const std::string& directory) const;
+  /// Removes what lock_out_etcd() has created in a flat directory.
+  raft::Result<void> remove_placeholders() const;
 
+ private:
+  [[nodiscard]] DirectoryLayout current_layout() const;
+  [[nodiscard]] std::string in_home(const char* name) const { return home() + "/" + name; }
   [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;
   /// False if it cannot be looked up.
   [[nodiscard]] bool sees(const std::string& path) const;
   [[nodiscard]] bool has_placeholder() const;
   [[nodiscard]] bool is_placeholder(const std::string& path) const;
-  [[nodiscard]] bool has_only_placeholders(const std::string& directory) const;
   [[nodiscard]] bool has_log_among_etcd_data() const;
   raft::Result<void> create_placeholders(const std::string& member, bool with_log) const;
   raft::Result<void> remove(const std::string& path) const;
@@ -146,7 +157,8 @@ class KV_EXPORT DataDirectory {
   std::string flat_log_;
   std::string member_log_;
   leveldb::Env* disk_;
-  std::shared_ptr<raft::FileSystem> files_;  // of disk_
+  std::shared_ptr<raft::FileSystem> files_;          // of disk_
+  std::shared_ptr<const DirectoryLayout> resolved_;  // may be null
 };
 
 }  // namespace kv

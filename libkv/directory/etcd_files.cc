@@ -121,6 +121,15 @@ raft::Result<void> DataDirectory::create_placeholders(const std::string& member,
   return {};
 }
 
+raft::Result<void> DataDirectory::remove_placeholders() const {
+  if (!has_placeholder()) return {};
+  if (is_placeholder(member() + layout::kFirstEtcdSegment))
+    RETURN_IF_ERROR(remove(member() + layout::kFirstEtcdSegment));
+  RETURN_IF_ERROR(remove(member() + layout::kDatabase));
+  for (const char* part : {"/wal", "/snap"}) files().remove_if_empty(member() + part);
+  return {};
+}
+
 raft::Result<std::string> DataDirectory::lock_out_etcd() const {
   if (!files().has_links()) return std::string();  // etcd does not run on the Env of a program
   const std::string folder = member();
@@ -144,8 +153,8 @@ raft::Result<std::string> DataDirectory::lock_out_etcd() const {
     // k3s and RKE2 look for it. As with etcd, its name stays free for a log that is elsewhere.
     if (!has_separate_log())
       RETURN_IF_ERROR(files().create_directory(folder + "/wal", raft::Owner::kOfDirectory));
-    if (folder != root_ && !exists(root_ + "/identity") && files().is_writable(root_))
-      RETURN_IF_ERROR(write(root_ + "/identity", layout::kGuard));
+    if (folder != root_ && !exists(layout::identity_in(root_)) && files().is_writable(root_))
+      RETURN_IF_ERROR(write(layout::identity_in(root_), layout::kGuard));
   }
   if (is_placeholder(root_ + kEtcdProxy)) RETURN_IF_ERROR(remove(root_ + kEtcdProxy));
   return kept;

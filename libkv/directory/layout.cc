@@ -1,18 +1,108 @@
 #include "libkv/directory/layout.h"
 
+#include <leveldb/env.h>
+
+#include <algorithm>
+#include <array>
 #include <cstdlib>
 
+#include "libkv/directory/survey.h"
+#include "libkv/directory/unfinished_restore.h"
 #include "libraft/directory/machine_files.h"
+#include "libraft/membership/identity.h"
 
 namespace kv::layout {
+namespace {
 
 namespace fs = std::filesystem;
+
+/// Without an identity file, one of these shows that a directory is flat.
+constexpr std::array kSignsOfFlatLayout{
+    "snap", "wal/CURRENT", raft::kFirstStartFile, raft::kSetAsideFile, kFormerPeersFile, kMoveOrderFile};
+
+bool has_flat_data(const raft::FileSystem& files, const std::string& root) {
+  if (files.env().FileExists(identity_in(root))) return !is_guard(files, identity_in(root));
+  return std::ranges::any_of(kSignsOfFlatLayout,
+                             [&](const char* name) { return files.env().FileExists(root + "/" + name); });
+}
+
+bool runs_under_k0s() {
+  return std::getenv("_K0S_MANAGED") != nullptr;
+}
+
+bool is_named_like_backup(const fs::path& path) {
+  return path.filename() == "db" || path.extension() == ".db" || path.extension() == ".snap";
+}
+
+}  // namespace
+
+std::string member_folder(const raft::FileSystem& files, const std::string& root) {
+  const auto has_home = [&](const char* home) { return files.env().FileExists(identity_in(root + home)); };
+  const bool is_folder =
+      files.env().FileExists(root + "/snap") && (has_home(kDatabase) || has_home(kSecondHome));
+  return is_folder ? root : root + "/member";
+}
+
+DirectoryLayout resolve(const raft::FileSystem& files, const std::string& root) {
+  const auto sees = [&](const std::string& path) { return files.env().FileExists(path); };
+  const std::string member = member_folder(files, root);
+  const std::string first = member + kDatabase;
+  const std::string second = member + kSecondHome;
+  if (files.has_links() && sees(identity_in(first)))
+    return {.member = member, .home = first, .is_final = !runs_under_k0s()};
+  // The Env of a program keeps the flat layout.
+  if (files.has_links() ? has_flat_data(files, root) && !sees(identity_in(second)) : !sees(first + "/."))
+    return {.member = member, .home = root, .is_flat = true};
+  const bool is_second =
+      !sees(first + "/") && (sees(second) || (sees(first) && !has_fixed_text(files, first, kPlaceholder)));
+  return {.member = member, .home = is_second ? second : first};
+}
+
+raft::Result<void> survey_misplaced_files(const DataDirectory& directory, Survey& survey) {
+  using enum DataDirectory::State;
+  const raft::FileSystem& files = directory.files();
+  const bool is_flat = directory.is_flat();
+  const bool has_identity = survey.parts.identity.content != raft::Content::kMissing;
+  const DataDirectory::State state = has_identity && survey.parts.has_state ? kInUse : directory.state();
+  survey.is_of_etcd = state == kOfEtcd;
+  survey.has_etcd_database = directory.has_etcd_database();
+  survey.is_mixed =
+      files.has_file(directory.last_start_file()) && files.exists(survey.home + "/" + kRestoredFile);
+  ASSIGN_OR_RETURN(const raft::Paths in_home, is_flat ? raft::Paths() : files.list_if_exists(survey.home));
+  for (const auto& path : in_home) {
+    if (is_named_like_backup(path)) survey.copied_backup = path;
+  }
+  if (has_identity) return {};
+  survey.unfinished_restore = find_unfinished_restore(files, survey.root);
+  survey.has_only_placeholders = directory.has_only_placeholders(survey.member);
+  survey.has_ignored_identity = files.exists(ignored_identity_in(survey.root));
+  survey.is_too_deep = !is_flat && files.exists(survey.member + "/member" + kDatabase);
+  if (!survey.has_separate_log || state != kEmpty) return {};
+  const DataDirectory::State of_log = DataDirectory(survey.log, "", directory.disk()).state();
+  survey.is_swapped = of_log == kInUse;
+  // A member that was replaced keeps its folder, and begins again beside the log that it had in etcd.
+  if (is_flat || survey.parts.has_log || files.exists(survey.member)) return {};
+  ASSIGN_OR_RETURN(const raft::Paths of_etcd, etcd_log_files(files, survey.log));
+  survey.has_only_log_of_etcd = of_log == kOfEtcd || !of_etcd.empty();
+  return {};
+}
+
+raft::Result<bool> accepts_log_anywhere(const DataDirectory& directory, const Survey& survey) {
+  if (!directory.is_flat() || survey.last_separate_log) return false;
+  ASSIGN_OR_RETURN(const auto owner, directory.files().read(survey.usual_log + "/" + raft::kOwnerFile));
+  return !owner || !raft::decode_identity(raft::kOwnerFile, *owner);
+}
+
+/// A start empties the record of the recovery, so the former cluster is not known.
+bool has_older_recovery(const DataDirectory& directory) {
+  return directory.is_flat() && directory.files().exists(directory.last_recovery_file());
+}
 
 bool is_leftover(const fs::path& path) {
   const std::string name = path.filename();
   const auto files = raft::make_machine_files();
-  return name == "identity" ? is_guard(*files, path)
-                            : name.starts_with("member.of-etcd-") || is_migration_link(*files, path);
+  return name == raft::kIdentityFile ? is_guard(*files, path)
+                                     : name.starts_with("member.of-etcd-") || is_migration_link(*files, path);
 }
 
 bool has_fixed_text(const raft::FileSystem& files, const std::string& path, std::string_view fixed) {
@@ -47,7 +137,7 @@ raft::Result<std::string> occupy_database(const DataDirectory& directory) {
   // k0s joins the cluster again unless it finds something other than a directory. A socket cannot be opened.
   const bool has_socket =
       files.kind(database).value_or(raft::FileSystem::Kind::kOther) == raft::FileSystem::Kind::kSocket;
-  const bool needs_socket = has_socket || std::getenv("_K0S_MANAGED") != nullptr;
+  const bool needs_socket = has_socket || runs_under_k0s();
   const std::string& home = needs_socket ? second : database;
   const std::string& other = needs_socket ? database : second;
   if (!files.exists(home) &&

@@ -1,4 +1,5 @@
-// The names in a data directory (FORMAT.md), and the file operations that this module's sources share.
+// Where the parts of a data directory are (FORMAT.md), and the file operations that this module's sources
+// share.
 #pragma once
 
 #include <filesystem>
@@ -7,10 +8,25 @@
 #include <vector>
 
 #include "libkv/directory/data_directory.h"
+#include "libkv/directory/names.h"
 #include "libkv/export.h"
 #include "libraft/base/ownership.h"
 #include "libraft/base/result.h"
 #include "libraft/directory/file_system.h"
+
+namespace kv {
+
+struct Survey;
+
+/// The paths that have the same names in DataDirectory.
+struct DirectoryLayout {
+  std::string member;
+  std::string home;
+  bool is_flat = false;
+  bool is_final = false;  ///< the home has a member, and no start moves it
+};
+
+}  // namespace kv
 
 namespace kv::layout {
 
@@ -22,15 +38,31 @@ inline constexpr const char* kFirstEtcdSegment = "/wal/0000000000000000-00000000
 /// Exists until the flat data has been removed. It shows that this data is a duplicate.
 inline constexpr const char* kMigrating = "/migrating";
 
-/// In the home of a restored member, until its first start.
-inline constexpr const char* kRestored = "/restored";
-
 // These texts are recognised in existing directories, so they must never change.
 inline constexpr std::string_view kPlaceholder =
     "This is a data directory of kvd. This file keeps etcd from starting here with an empty store.\n";
 inline constexpr std::string_view kGuard =
     "kvd data directory, format 2\nThe data is in member/. This file only keeps kvd 0.2 and older from "
     "starting here.\n";
+
+inline std::string identity_in(const std::string& home) {
+  return home + "/" + raft::kIdentityFile;
+}
+/// Has the identity of flat data that a folder `member` with other data has superseded.
+inline std::string ignored_identity_in(const std::string& root) {
+  return identity_in(root) + ".ignored";
+}
+
+std::string member_folder(const raft::FileSystem& files, const std::string& root);
+DirectoryLayout resolve(const raft::FileSystem& files, const std::string& root);
+
+/// Adds the facts about files of etcd, and about files in the wrong place.
+raft::Result<void> survey_misplaced_files(const DataDirectory& directory, Survey& survey);
+/// Whether a log is accepted in any place, because the releases before fead8ac recorded neither its owner nor
+/// its place.
+raft::Result<bool> accepts_log_anywhere(const DataDirectory& directory, const Survey& survey);
+/// Whether a release up to 0.2 has recovered the member. These left the former cluster in the file `owner`.
+bool has_older_recovery(const DataDirectory& directory);
 
 /// Whether an entry of a data directory is no data: the guard, a link of the migration, or etcd's kept files.
 KV_EXPORT bool is_leftover(const std::filesystem::path& path);

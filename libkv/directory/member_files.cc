@@ -5,7 +5,7 @@
 #include <filesystem>
 
 #include "libkv/directory/layout.h"
-#include "libkv/directory/unfinished_restore.h"
+#include "libkv/directory/link_tree.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/read_only.h"
 #include "libraft/disk/repair.h"
@@ -23,14 +23,27 @@ std::optional<raft::Error> damage_of_log(leveldb::Env& env, const std::string& l
   return rest.error();
 }
 
-bool is_named_like_backup(const std::filesystem::path& path) {
-  return path.filename() == "db" || path.extension() == ".db" || path.extension() == ".snap";
+/// A log on another disk may be a mount point or a link, or in a directory that the member cannot change. Its
+/// files then move to a directory in it, as they do if it is shared with a log of etcd, which stays.
+raft::Result<void> set_log_aside(raft::FileSystem& files, std::string log, const std::string& suffix) {
+  if (!files.exists(log, true)) return {};
+  log.resize(log.find_last_not_of('/') + 1);
+  ASSIGN_OR_RETURN(const raft::Paths paths, files.list(log));
+  const bool is_shared =
+      std::ranges::any_of(paths, [](const auto& path) { return path.extension() == ".wal"; });
+  if (!is_shared && !files.is_elsewhere(log) && files.rename(log, log + suffix)) return {};
+  return move_log_files(files, log, log + "/wal" + suffix);
 }
 
 }  // namespace
 
-DataDirectory MemberFiles::with_usual_log() const {
-  return {directory_.root(), "", directory_.disk_};
+raft::Result<void> MemberFiles::prepare() const {
+  RETURN_IF_ERROR(check_usable());
+  RETURN_IF_ERROR(layout::create_private(files(), directory_.root(), raft::Owner::kCaller));
+  const std::string home = directory_.home();
+  if (home.starts_with(directory_.member() + "/"))
+    RETURN_IF_ERROR(layout::create_private(files(), directory_.member()));
+  return layout::create_private(files(), home);
 }
 
 raft::Result<void> MemberFiles::begin_first_start() const {
@@ -41,7 +54,12 @@ raft::Result<void> MemberFiles::begin_first_start() const {
 
 /// An older version may have completed the start, without removing the file.
 bool MemberFiles::is_first_start() const {
-  return MemberDirectory::is_first_start() && !has("last-start");
+  return MemberDirectory::is_first_start() && !has(kLastStartFile);
+}
+
+raft::Result<void> MemberFiles::end_first_start() const {
+  RETURN_IF_ERROR(files().remove(path(kRestoredFile)));
+  return MemberDirectory::end_first_start();
 }
 
 raft::Result<raft::MemberParts> MemberFiles::parts() const {
@@ -62,15 +80,14 @@ raft::Result<void> MemberFiles::check_log(const Identity& owner,
 }
 
 raft::Result<Survey> MemberFiles::survey(const std::optional<Identity>& owner) const {
-  const DataDirectory usual = with_usual_log();
   Survey found{.pending = pending_procedure(),
                .is_moving = directory_.is_moving(),
-               .has_usual_log = usual.has_log(),
+               .has_usual_log = raft::database_exists(files().env(), directory_.usual_log()),
                .root = directory_.root(),
                .member = directory_.member(),
                .home = directory_.home(),
                .log = log(),
-               .usual_log = usual.log(),
+               .usual_log = directory_.usual_log(),
                .has_separate_log = directory_.has_separate_log()};
   ASSIGN_OR_RETURN(found.parts, read_parts(owner));
   if (!found.parts.has_log && found.parts.identity.content != raft::Content::kMissing)
@@ -78,23 +95,18 @@ raft::Result<Survey> MemberFiles::survey(const std::optional<Identity>& owner) c
   found.parts.has_rest_of_log = found.damage_of_log.has_value();
   if (!files().has_links()) return found;  // no operator moves the files in the Env of a program
   RETURN_IF_ERROR(survey_log_places(found));
-  RETURN_IF_ERROR(survey_misplaced_files(found));
+  RETURN_IF_ERROR(layout::survey_misplaced_files(directory_, found));
   return found;
 }
 
 raft::Result<void> MemberFiles::survey_log_places(Survey& survey) const {
-  ASSIGN_OR_RETURN(const auto record, read("wal-dir"));
+  ASSIGN_OR_RETURN(const auto record, read(kLogPlaceFile));
   const std::string text = record.value_or("");
   if (const std::size_t line = text.find('\n') + 1; line != 0)
     survey.last_separate_log = text.substr(line, text.size() - line - 1);
   const std::string last = survey.last_separate_log.value_or(survey.usual_log);
-  // The releases before fead8ac recorded neither the owner nor the place.
-  bool is_known = survey.last_separate_log || !directory_.is_flat();
-  if (!is_known) {
-    ASSIGN_OR_RETURN(const auto owner, owner_of(last));
-    is_known = owner.has_value();
-  }
-  survey.parts.log_was_elsewhere = is_known && files().real_path(last) != files().real_path(survey.log);
+  ASSIGN_OR_RETURN(const bool is_unknown, layout::accepts_log_anywhere(directory_, survey));
+  survey.parts.log_was_elsewhere = !is_unknown && files().real_path(last) != files().real_path(survey.log);
   ASSIGN_OR_RETURN(const auto recorded, directory_.recorded_log());
   if (survey.parts.log_was_elsewhere && (recorded || !survey.last_separate_log))
     survey.own_log_elsewhere = last;
@@ -112,30 +124,24 @@ raft::Result<void> MemberFiles::survey_log_places(Survey& survey) const {
   return {};
 }
 
-raft::Result<void> MemberFiles::survey_misplaced_files(Survey& survey) const {
-  using enum DataDirectory::State;
-  const bool is_flat = directory_.is_flat();
-  const DataDirectory::State state = directory_.state();
-  survey.is_of_etcd = state == kOfEtcd;
-  survey.has_etcd_database = directory_.has_etcd_database();
-  survey.is_mixed = has("last-start") && files().exists(survey.home + layout::kRestored);
-  ASSIGN_OR_RETURN(const raft::Paths in_home, is_flat ? raft::Paths() : files().list_if_exists(survey.home));
-  for (const auto& path : in_home) {
-    if (is_named_like_backup(path)) survey.copied_backup = path;
-  }
-  if (survey.parts.identity.content != raft::Content::kMissing) return {};
-  survey.unfinished_restore = find_unfinished_restore(files(), survey.root);
-  survey.has_only_placeholders = directory_.has_only_placeholders(survey.member);
-  survey.has_ignored_identity = files().exists(survey.root + "/identity.ignored");
-  survey.is_too_deep = !is_flat && files().exists(survey.member + "/member" + layout::kDatabase);
-  if (!survey.has_separate_log || state != kEmpty) return {};
-  const DataDirectory::State of_log = DataDirectory(survey.log, "", directory_.disk_).state();
-  survey.is_swapped = of_log == kInUse;
-  // A member that was replaced keeps its folder, and begins again beside the log that it had in etcd.
-  if (is_flat || survey.parts.has_log || files().exists(survey.member)) return {};
-  ASSIGN_OR_RETURN(const raft::Paths of_etcd, layout::etcd_log_files(files(), survey.log));
-  survey.has_only_log_of_etcd = of_log == kOfEtcd || !of_etcd.empty();
-  return {};
+raft::Result<void> MemberFiles::record_log_and_place(const Identity& owner) const {
+  RETURN_IF_ERROR(record_log(owner));
+  const std::string real = files().real_path(log());
+  const bool is_inside = real == files().real_path(directory_.usual_log());
+  const std::string place = is_inside ? "" : files().real_path(directory_.root()) + "\n" + real + "\n";
+  ASSIGN_OR_RETURN(const auto text, read(kLogPlaceFile));
+  return text.value_or("") == place ? raft::Result<void>() : write(kLogPlaceFile, place);
+}
+
+raft::Result<void> MemberFiles::set_aside_if_ordered() const {
+  ASSIGN_OR_RETURN(const auto pending, pending_procedure());
+  if (!pending || pending->kind != raft::Procedure::Kind::kSetAside) return {};
+  // Without an identity file, these would be signs of lost data.
+  RETURN_IF_ERROR(files().remove(directory_.member() + layout::kMigrating));
+  RETURN_IF_ERROR(directory_.remove_placeholders());
+  ASSIGN_OR_RETURN(const std::vector<std::string> logs, own_logs());
+  for (const std::string& own : logs) RETURN_IF_ERROR(set_log_aside(files(), own, pending->aside));
+  return set_aside({state()}, pending->aside);
 }
 
 raft::Result<std::optional<Identity>> MemberFiles::owner_of(const std::string& log) const {
@@ -150,7 +156,7 @@ raft::Result<std::vector<std::string>> MemberFiles::own_logs() const {
   if (!self.is_valid() || !owner || owner->member == self.value.member) logs.push_back(log());
   if (!self.is_valid() || !files().has_links()) return logs;
   ASSIGN_OR_RETURN(const auto recorded, directory_.recorded_log());
-  for (const std::string& other : {with_usual_log().log(), recorded.value_or(log())}) {
+  for (const std::string& other : {directory_.usual_log(), recorded.value_or(log())}) {
     const auto is_listed = [&](const std::string& one) {
       return files().real_path(one) == files().real_path(other);
     };
@@ -163,18 +169,17 @@ raft::Result<std::vector<std::string>> MemberFiles::own_logs() const {
 raft::Result<void> MemberFiles::begin_restore(const Identity& owner) const {
   RETURN_IF_ERROR(claim(owner));
   RETURN_IF_ERROR(directory_.lock_out_etcd());
-  return files().write(directory_.home() + layout::kRestored, "");
+  return write(kRestoredFile, "");
 }
 
 raft::Result<void> MemberFiles::end_restore(const Identity& owner, std::uint64_t id, raft::Index last) const {
-  RETURN_IF_ERROR(directory_.record_log(owner));
+  RETURN_IF_ERROR(record_log_and_place(owner));
   // Another restore of this backup can have the same IDs, but its log must not continue this one.
   return record_start(id, last);
 }
 
 raft::Result<bool> MemberFiles::was_recovered_from(std::uint64_t cluster) const {
-  // Older releases did not renew the owner in a recovery, and a start empties its record.
-  if (directory_.is_flat() && files().exists(directory_.last_recovery_file())) return true;
+  if (layout::has_older_recovery(directory_)) return true;
   ASSIGN_OR_RETURN(const auto pending, pending_procedure());
   return pending && pending->kind == raft::Procedure::Kind::kRecovery && pending->owner.cluster == cluster;
 }
@@ -186,6 +191,28 @@ std::string MemberFiles::explain_owner(const Identity& found, const Identity& ow
   return "belongs to " + describe(found) + ", but this is " + describe(owner) +
          "; use another --data-dir, or the --initial-cluster and --initial-cluster-token that it "
          "was created with";
+}
+
+/// Defined here, because the survey decides whether the recorded log is still that of the member.
+DataDirectory DataDirectory::find(const std::string& root) {
+  const DataDirectory plain(root);
+  // A home or `member` that is given in its place stands for the whole directory.
+  const std::string real = plain.files().real_path(root);
+  for (const std::string_view home : {layout::kDatabase, layout::kSecondHome}) {
+    if (real.ends_with(home) && plain.identity() && !plain.has_log())
+      return find(real.substr(0, real.size() - home.size()));
+  }
+  if (plain.member() == root && !plain.has_log() && real.ends_with("/member"))
+    return find(std::filesystem::path(real).parent_path());
+  const auto log = plain.recorded_log();
+  if (!log || !*log) return root;  // the survey of the result reports a record that cannot be read
+  const DataDirectory recorded(root, **log);
+  const auto owner = recorded.identity();
+  if (!owner) return recorded.has_log() ? recorded : plain;
+  // It may be damaged, or its disk may not be mounted.
+  const MemberFiles member(recorded);
+  const bool is_own_rest = !plain.has_log() && member.check_log_owner(*owner);
+  return member.check_log(*owner, std::nullopt) || is_own_rest ? recorded : plain;
 }
 
 }  // namespace kv

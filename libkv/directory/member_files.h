@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "libkv/directory/data_directory.h"
+#include "libkv/directory/names.h"
 #include "libkv/directory/survey.h"
 #include "libkv/export.h"
 #include "libraft/directory/member_directory.h"
@@ -16,22 +17,24 @@ namespace kv {
 
 class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
  public:
-  explicit MemberFiles(DataDirectory directory)
-      : MemberDirectory(directory.files_), directory_(std::move(directory)) {}
+  explicit MemberFiles(const DataDirectory& directory)
+      : MemberDirectory(directory.shared_files()), directory_(directory.resolved()) {}
 
+  [[nodiscard]] const DataDirectory& directory() const { return directory_; }
   [[nodiscard]] std::string path(const std::string& name) const override {
     return directory_.home() + "/" + name;
   }
   [[nodiscard]] std::string log() const override { return directory_.log(); }
   [[nodiscard]] std::string state() const override { return directory_.states(); }
   raft::Result<Identity> identity() const override { return directory_.identity(); }
-  raft::Result<void> prepare() const override { return directory_.prepare(); }
+  raft::Result<void> prepare() const override;
   raft::Result<void> check_usable() const override;
   raft::Result<void> check_log(const Identity& owner,
                                const std::optional<raft::OpenedParts>& opened) const override;
   raft::Result<raft::MemberParts> parts() const override;
   raft::Result<void> begin_first_start() const override;
   [[nodiscard]] bool is_first_start() const override;
+  raft::Result<void> end_first_start() const override;
   /// Hidden, because scripts take the last name in that directory for the database.
   [[nodiscard]] std::string state_lineage_file() const override {
     return state() + "/." + raft::kLineageFile;
@@ -40,9 +43,10 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   /// Changes nothing, and the member may be running. `owner` takes the place of the stored identity. Fails if
   /// a file that matters cannot be read.
   raft::Result<Survey> survey(const std::optional<Identity>& owner = std::nullopt) const;
-  /// The logs that must go when the member does: the configured one unless it is that of another member, and
-  /// those with which it has run before.
-  raft::Result<std::vector<std::string>> own_logs() const;
+  /// Records in the log whose it is, and in the directory where the log is.
+  raft::Result<void> record_log_and_place(const Identity& owner) const;
+  /// Carries out or continues order_set_aside(), if that is pending. The directory is then empty.
+  raft::Result<void> set_aside_if_ordered() const;
 
   /// A restore calls these before and after it writes the log and the database. `id` is a random number, and
   /// `last` the end of the log.
@@ -55,9 +59,10 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   [[nodiscard]] std::span<const char* const> order_files() const override { return raft::Procedure::kNames; }
   raft::Result<bool> was_recovered_from(std::uint64_t cluster) const override;
   raft::Result<std::optional<Identity>> owner_of(const std::string& log) const;
-  [[nodiscard]] DataDirectory with_usual_log() const;
+  /// The logs that must go when the member does: the configured one unless it is that of another member, and
+  /// those with which it has run before.
+  raft::Result<std::vector<std::string>> own_logs() const;
   raft::Result<void> survey_log_places(Survey& survey) const;
-  raft::Result<void> survey_misplaced_files(Survey& survey) const;
 
   const DataDirectory directory_;
 };

@@ -22,7 +22,7 @@ Refusal lost_data(std::string where, std::string what, std::string remedy) {
 }
 
 std::string identity_file(const Survey& survey) {
-  return survey.home + "/identity";
+  return survey.home + "/" + raft::kIdentityFile;
 }
 
 /// A restore needs an empty --wal-dir too.
@@ -110,7 +110,7 @@ Refusal unknown_log(const Survey& survey) {
                      "has no valid file named owner, and the log of this member was last in " +
                          survey.last_separate_log.value_or(survey.usual_log),
                      "check --wal-dir; only if you have moved that log here, copy " + identity_file(survey) +
-                         " to " + survey.log + "/owner" +
+                         " to " + survey.log + "/" + raft::kOwnerFile +
                          (lacks_lineage ? ", and delete " + survey.home + "/snap/.lineage" : ""));
 }
 
@@ -226,7 +226,7 @@ Refusal explain(PartFault fault, const Survey& survey) {
     case PartFault::kUnknownLog:
       return unknown_log(survey);
     case PartFault::kDamagedOwner:
-      return wrong_files(survey.log + "/owner", "is damaged: it names no cluster and member",
+      return wrong_files(survey.log + "/" + raft::kOwnerFile, "is damaged: it names no cluster and member",
                          "if this is the member's own log, delete this file, and start the member again");
     case PartFault::kOtherHistory:
       return other_history(survey);

@@ -31,7 +31,7 @@ inline constexpr std::uint32_t kSupportedVersion = 8;
 inline constexpr std::uint32_t kSessionsVersion = 2;
 /// The version from which on the entries of the Raft log have a time, which older programs cannot read.
 inline constexpr std::uint32_t kEntryTimeVersion = 5;
-/// The version from which on the Raft log has segments, which older programs cannot read.
+/// The version from which on releases up to 0.4 give the Raft log segments.
 inline constexpr std::uint32_t kSegmentsVersion = 6;
 /// The version from which on a compaction also discards the results of sessions that contain compacted
 /// values.
@@ -45,7 +45,7 @@ inline constexpr std::uint32_t kKeptValuesVersion = 7;
 inline constexpr std::uint32_t kInheritedUrlsVersion = 5;
 /// The version that is required by commands about users and roles, and by all commands that contain a user.
 inline constexpr std::uint32_t kAuthVersion = 3;
-/// The version from which on the Raft log contains the commit index, which older programs cannot read.
+/// The version from which on releases up to 0.4 store the commit index in the Raft log.
 inline constexpr std::uint32_t kCommitIndexVersion = 4;
 /// The version from which on the state contains the peer URLs of removed members, until the configuration has
 /// changed.

@@ -4,14 +4,13 @@
 
 namespace kv::member {
 
-raft::Error with_repair_advice(raft::Error error, const DataDirectory& directory) {
-  const bool is_in_log = error.where.starts_with(directory.log());
-  // As in a copy that was made while the member was running.
-  const bool lacks_file =
-      error.code == raft::ErrorCode::kNotFound && (is_in_log || error.where.starts_with(directory.states()));
-  if ((error.code != raft::ErrorCode::kCorruption && !lacks_file) || !directory.is_in_use()) return error;
+raft::Error with_repair_advice(raft::Error error, const DataDirectory& directory, raft::DamagedPart part) {
+  // A copy that was made while the member was running can lack a file.
+  const bool is_damage =
+      error.code == raft::ErrorCode::kCorruption || error.code == raft::ErrorCode::kNotFound;
+  if (!is_damage || !directory.is_in_use()) return error;
   if (const auto survey = MemberFiles(directory).survey())
-    error.what += "; " + remedy_for_damage(*survey, is_in_log);
+    error.what += "; " + remedy_for_damage(*survey, part == raft::DamagedPart::kLog);
   return error;
 }
 

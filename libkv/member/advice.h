@@ -2,16 +2,18 @@
 #pragma once
 
 #include "libkv/directory/data_directory.h"
+#include "libraft/repair/record.h"
 
 namespace kv::member {
 
-/// Adds the remedy to an error of the log or the database that shows damage. Returns others unchanged.
-raft::Error with_repair_advice(raft::Error error, const DataDirectory& directory);
+/// Adds the remedy to an error of this part that shows damage. Returns others unchanged.
+raft::Error with_repair_advice(raft::Error error, const DataDirectory& directory, raft::DamagedPart part);
 
 template <class T>
-raft::Result<T> with_repair_advice(raft::Result<T> result, const DataDirectory& directory) {
+raft::Result<T> with_repair_advice(raft::Result<T> result, const DataDirectory& directory,
+                                   raft::DamagedPart part) {
   if (result) return result;
-  return raft::fail(with_repair_advice(std::move(result.error()), directory));
+  return raft::fail(with_repair_advice(std::move(result.error()), directory, part));
 }
 
 /// The same for any error about a full disk.

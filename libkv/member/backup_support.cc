@@ -42,7 +42,7 @@ BackupSupport::Clock::time_point BackupSupport::update(KvServer& server, api::Me
                                                        Clock::time_point now) {
   if (now < next_update_) return next_update_;
   next_update_ = now + kNotesInterval;
-  const std::string home = directory_.home();  // a migration changes it
+  const std::string home = directory_.home();
   confirm_if_asked(server, home);
   const backup::ReportInput input{.settings = own_settings(),
                                   .service = backup::read_service_record(home),

@@ -7,7 +7,6 @@
 #include "libkv/machine/tables/member_table.h"
 #include "libkv/member/node_options.h"
 #include "libkv/member/peer_schemes.h"
-#include "libkv/member/resync.h"
 #include "libraft/base/bytes.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/url_spelling.h"
@@ -61,7 +60,7 @@ raft::MemberCodec member_codec() {
 }
 
 raft::ClusterConfig make_cluster_config(const Config& config) {
-  const DataDirectory directory = config.directory();
+  const auto directory = std::make_shared<MemberFiles>(config.directory());
   const std::vector<std::string> own = raft::sorted(texts(config.initial_advertise_peer_urls));
   // The member may have announced the URLs as they are set, while --initial-cluster still has earlier ones.
   // Behind a proxy, others may listen on the same URLs, so the name must fit as well.
@@ -76,7 +75,7 @@ raft::ClusterConfig make_cluster_config(const Config& config) {
                               .wall_time = config.environment.wall_time,
                               .transport = config.environment.transport,
                               .member_list_client = config.environment.member_list_client,
-                              .directory = std::make_shared<MemberFiles>(directory),
+                              .directory = directory,
                               .name = config.name,
                               .data_dir = config.data_dir,
                               .listen_peer_urls = config.listen_peer_urls,
@@ -93,7 +92,7 @@ raft::ClusterConfig make_cluster_config(const Config& config) {
                               .joins = config.joins,
                               .join_token = config.join_token,
                               .join_peers = config.join_peers,
-                              .has_lost_data = directory.files().has_file(former_peers_file(directory)),
+                              .has_lost_data = directory->has(kFormerPeersFile),
                               .replace_lost_members = config.replace_lost_members,
                               .is_own = is_own,
                               .codec = member_codec(),
@@ -109,26 +108,27 @@ raft::ClusterConfig make_cluster_config(const Config& config) {
   return cluster;
 }
 
-std::string encode_formats(const Formats& formats) {
+std::string encode_formats(std::uint32_t command_version) {
   std::string bytes(kFormatsRequest);
   raft::ByteWriter writer(bytes);
-  writer.u32(formats.command_version);
-  writer.u8(formats.is_flat ? 1 : 0);
+  writer.u32(command_version);
+  writer.u8(0);
   return bytes;
 }
 
-std::optional<Formats> decode_formats(std::string_view response, std::uint64_t cluster) {
-  Formats formats;
+std::optional<std::uint32_t> decode_formats(std::string_view response, std::uint64_t cluster) {
+  std::uint32_t version = 0;
   if (response.starts_with(kFormatsRequest)) {
     raft::ByteReader reader(response.substr(kFormatsRequest.size()));
-    formats = {.command_version = reader.u32(), .is_flat = reader.u8() == 1};
+    version = reader.u32();
+    static_cast<void>(reader.u8());
     response = reader.rest();
   }
   const auto list = raft::decode_member_list(member_codec(), response);
-  return list && list->cluster == cluster && !list->members.empty() ? std::optional(formats) : std::nullopt;
+  return list && list->cluster == cluster && !list->members.empty() ? std::optional(version) : std::nullopt;
 }
 
-std::optional<Formats> ask_for_formats(const raft::ClusterConfig& config, std::uint64_t cluster) {
+std::optional<std::uint32_t> ask_for_formats(const raft::ClusterConfig& config, std::uint64_t cluster) {
   raft::MemberListQuery query(config, std::string(kFormatsRequest));
   const auto urls = raft::urls_to_dial(config, raft::peer_urls_in_settings(config));
   if (!urls || !query.ask(texts(*urls))) return std::nullopt;

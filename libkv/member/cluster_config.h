@@ -25,17 +25,14 @@ raft::MemberCodec member_codec();
 
 raft::ClusterConfig make_cluster_config(const Config& config);
 
-/// What a new member has to know before it stores anything. The defaults stand for a release up to 0.2.
-struct Formats {
-  std::uint32_t command_version = 0;
-  bool is_flat = true;  ///< see DataDirectory
-};
+/// Asks for the command version of the cluster, which a new member has to know before it stores anything.
 inline constexpr std::string_view kFormatsRequest = "\x04";
 /// The response is this, followed by the list of members.
-std::string encode_formats(const Formats& formats);
-/// Returns nothing unless `response` is that of a member of `cluster` that has a state.
-std::optional<Formats> decode_formats(std::string_view response, std::uint64_t cluster);
-/// Returns those of the first member of `cluster` in the settings that responds.
-std::optional<Formats> ask_for_formats(const raft::ClusterConfig& config, std::uint64_t cluster);
+std::string encode_formats(std::uint32_t command_version);
+/// Returns nothing unless `response` is that of a member of `cluster` that has a state, and 0 for one of a
+/// release up to 0.2.
+std::optional<std::uint32_t> decode_formats(std::string_view response, std::uint64_t cluster);
+/// Returns the response of the first member of `cluster` in the settings that has one.
+std::optional<std::uint32_t> ask_for_formats(const raft::ClusterConfig& config, std::uint64_t cluster);
 
 }  // namespace kv::member

@@ -77,12 +77,12 @@ bool follows_listen_urls(const Config& config, const LastStart& last, const Urls
 
 raft::Result<std::optional<LastStart>> read_last_start(const DataDirectory& directory) {
   const std::string path = directory.last_start_file();
-  ASSIGN_OR_RETURN(const auto text, MemberFiles(directory).read("last-start"));
+  ASSIGN_OR_RETURN(const auto text, directory.files().read(path));
   if (!text) return std::optional<LastStart>();
   LastStart start = parse(*text);
   if (text == render(start)) return std::optional(std::move(start));
   // Without the file, the table of members tells whose the directory is. The start then writes it again.
-  const auto lines = raft::checked_lines(*text, kFormat, "last-start");
+  const auto lines = raft::checked_lines(*text, kFormat, kLastStartFile);
   if (!lines && lines.error().code == ErrorCode::kCorruption) return std::optional<LastStart>();
   return fail(ErrorCode::kMismatch, path,
               "was written by a newer version; if this is the only member, or kvctl member "

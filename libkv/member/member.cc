@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "libkv/api/metrics.h"
-#include "libkv/directory/migration.h"
+#include "libkv/legacy/conversion.h"
 #include "libkv/member/advice.h"
 #include "libkv/member/backup_support.h"
 #include "libkv/member/certificates.h"
@@ -145,7 +145,6 @@ class RunningNode final : public Member {
   void watch_directories();
   Adjustments monitors();
   void serve_clients_if_due();
-  void migrate_if_confirmed();
   void report_repairs();
   void check_certificates();
   void report_expiries(const std::vector<CertificateExpiry>& expiries);
@@ -158,8 +157,8 @@ class RunningNode final : public Member {
   std::optional<BackupSupport> backups_;              // only with the disk of the machine
   std::atomic<std::uint64_t> log_room_ = UINT64_MAX;  // see raft::DriverParts
   std::atomic<bool> could_flush_ = true;              // at the last measurement
-  SpaceGauge state_space_;
-  SpaceGauge log_space_;
+  std::optional<SpaceGauge> state_space_;             // these two exist with backups_
+  std::optional<SpaceGauge> log_space_;
   ChangeWaiter waiter_;
   std::optional<bool> sees_file_changes_;  // not set until the directories are watched
   std::chrono::steady_clock::time_point next_backup_update_ = std::chrono::steady_clock::time_point::max();
@@ -189,7 +188,7 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
     return started;
   }
   participant_ = std::move(participant);
-  migrate_if_confirmed();
+  metrics_->set_migration_postponed(legacy::awaits_conversion(participant_->directory()));
   report_repairs();
   RETURN_IF_ERROR(client_servers_->listen(participant_->server(),
                                           [this] { return peer_metrics(participant_->transport()); }));
@@ -224,21 +223,17 @@ Adjustments RunningNode::monitors() {
                   metrics_->count_snapshot(raft::describe(peer), has_succeeded);
                 };
                 if (config_.environment.disk != nullptr) return;
-                backups_.emplace(config_.directory(), options.cluster_id, log_);
+                const DataDirectory directory = config_.directory().resolved();
+                backups_.emplace(directory, options.cluster_id, log_);
+                state_space_.emplace(directory.states());
+                log_space_.emplace(directory.log());
                 options.disk_space = [this, &machine = *parts.machine] {
                   backups_->check_clock(machine.view(), config_.environment.now());
                   return measure_disk_space(machine);
                 };
                 options.log_room = [this] { return log_room_.load(std::memory_order_relaxed); };
                 options.retained = [this] { return backups_->retained(); };
-                options.verify_files = std::bind_front(verify_files, config_.directory());
               }};
-}
-
-void RunningNode::migrate_if_confirmed() {
-  if (!participant_->migrate_if_confirmed()) return;
-  sees_file_changes_.reset();
-  metrics_->set_migration_postponed(config_.directory().is_flat());
 }
 
 void RunningNode::report_repairs() {
@@ -302,9 +297,8 @@ std::optional<raft::DiskSpace> RunningNode::measure_disk_space(const KvStateMach
   std::optional<std::uint64_t> inodes;
   const auto now = config_.environment.now();
   const auto of_state =
-      state_space_.measure([this] { return config_.directory().states(); },
-                           {.reserve_bytes = raft::budget::kBaseBytes + needed_for_expiry(machine)}, now);
-  const auto of_log = log_space_.measure([this] { return config_.directory().log(); }, {}, now);
+      state_space_->measure({.reserve_bytes = raft::budget::kBaseBytes + needed_for_expiry(machine)}, now);
+  const auto of_log = log_space_->measure({}, now);
   for (const auto& space : {of_state, of_log}) {
     if (space && (!fuller || space->free + fuller->required < fuller->free + space->required)) fuller = space;
     if (space && space->free_inodes && (!inodes || *space->free_inodes < *inodes))
@@ -351,7 +345,7 @@ raft::Result<void> RunningNode::run_until_stopped(const std::stop_token& stop) {
 
 /// Tools leave notes there, and a member must stop if its files are removed.
 void RunningNode::watch_directories() {
-  const DataDirectory directory = config_.directory();
+  const DataDirectory& directory = participant_->directory();
   sees_file_changes_ =
       backups_ && waiter_.watch({directory.home(), directory.log(),
                                  std::filesystem::path(backups_->settings_path()).parent_path().string()});
@@ -359,8 +353,7 @@ void RunningNode::watch_directories() {
 
 void RunningNode::wait(milliseconds limit, int descriptor) {
   if (!sees_file_changes_) return watch_directories();  // the next tick finds what has changed before
-  const bool is_settled = *sees_file_changes_ && ready() && participant_->is_settled() &&
-                          !participant_->awaits_confirmation() && !expiries_.valid();
+  const bool is_settled = *sees_file_changes_ && ready() && participant_->is_settled() && !expiries_.valid();
   if (!is_settled) limit = std::min(limit, accepts_clients_ ? kUnsettledTickInterval : kTickInterval);
   const auto deadline = std::min({next_sample_, next_certificate_check_, next_backup_update_});
   waiter_.wait(std::min(limit, std::chrono::ceil<milliseconds>(deadline - config_.environment.now())),
@@ -374,12 +367,12 @@ raft::Result<void> RunningNode::tick() {
     // Other errors have their own remedies.
     const raft::Error* const failure = participant_->failure();
     if (failure != nullptr && failure->where != raft::LostHistory::kPlace)
-      running = with_repair_advice(std::move(running), config_.directory());
+      running = with_repair_advice(std::move(running), participant_->directory(),
+                                   participant_->storage().failed_part());
     return raft::fail(with_space_advice(std::move(running.error())));
   }
   const auto now = config_.environment.now();
   if (participant_->is_replaced()) return {};
-  migrate_if_confirmed();
   report_repairs();
   serve_clients_if_due();
   if (backups_) next_backup_update_ = backups_->update(participant_->server(), *metrics_, now);
@@ -412,9 +405,7 @@ void RunningNode::stop(milliseconds limit) {
   if (participant_) participant_->stop();
   client_servers_.reset();
   if (is_orderly && !participant_->is_replaced()) save_index();
-  if (is_orderly) migrate_if_confirmed();
   participant_.reset();
-  if (is_orderly) complete_migration(config_.directory(), log_);
 }
 
 /// `log` may be null.

@@ -102,8 +102,9 @@ raft::Result<move::Converted> convert_member(const Config& config, const MoveFil
   }
   RETURN_IF_ERROR(directory.write(directory.move_file(), move::describe_conversion(files, etcd, *converted)));
   // The data of an earlier move, after which the cluster went back to etcd.
-  if (directory.files().has_file(directory.identity_file())) RETURN_IF_ERROR(directory.order_set_aside());
-  RETURN_IF_ERROR(directory.set_aside_if_ordered());
+  if (directory.files().has_file(directory.identity_file()))
+    RETURN_IF_ERROR(MemberFiles(directory).order_set_aside());
+  RETURN_IF_ERROR(MemberFiles(directory).set_aside_if_ordered());
   founding.imported = {.cluster = etcd.cluster, .last = etcd.last, .converted = converted->applied.index};
   RETURN_IF_ERROR(write_founding_file(MemberFiles(directory), founding));
   RETURN_IF_ERROR(directory.lock_out_etcd());

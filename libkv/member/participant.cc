@@ -4,7 +4,7 @@
 #include <utility>
 #include <variant>
 
-#include "libkv/directory/migration.h"
+#include "libkv/legacy/conversion.h"
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/tables/ids.h"
 #include "libkv/member/advice.h"
@@ -32,9 +32,6 @@ constexpr std::chrono::milliseconds kPublishWaitMax{5000};
 
 constexpr std::chrono::minutes kSchemeWarningInterval{1};
 
-/// A restart must not let a member serve a diverged state.
-constexpr const char* kDivergedFile = "diverged-";
-
 /// One procedure can order another.
 constexpr int kProceduresOfStartMax = 2;
 
@@ -42,7 +39,7 @@ raft::Result<void> resume(const raft::Procedure& procedure, const Config& config
                           const StartProgress& progress) {
   using enum raft::Procedure::Kind;
   const DataDirectory directory = config.directory();
-  if (procedure.kind == kSetAside) return directory.set_aside_if_ordered();
+  if (procedure.kind == kSetAside) return MemberFiles(directory).set_aside_if_ordered();
   if (procedure.kind == kResync) return keep_diverged_state(directory, procedure.aside);
   RETURN_IF_ERROR(finish_recovery(directory.root(), directory.log(), progress.step, config.environment.disk));
   log_event(log, raft::LogLevel::kWarning, "recovery-completed", {{"data_dir", directory.root()}});
@@ -76,9 +73,9 @@ Participant::Participant(const Config& config, raft::LogSink log, StartProgress 
       publish_interval_(kPublishIntervalMin) {}
 
 raft::Result<void> Participant::start(const std::stop_token& stop) {
-  complete_migration(directory_, log());
+  legacy::convert_directory(directory_, log());
   raft::ClusterConfig cluster = make_cluster_config(config_);
-  cluster.directory = std::make_shared<MemberFiles>(directory_);  // so that hold_directory() applies to both
+  cluster.directory = std::make_shared<MemberFiles>(directory_);  // so that its hold() applies to both
   RETURN_IF_ERROR(begin_start(std::move(cluster)));
   if (!raft::FirstStart::is_due(cluster_config()) && !directory_.is_in_use())
     progress_.step("contacting the other members of the cluster");
@@ -102,23 +99,16 @@ raft::Result<MemberList> Participant::check_owner(const Identity& owner) {
 
 raft::Result<void> Participant::on_identified() {
   if (!list().is_initial_member && directory_.files().has_links() && !directory_.has_log()) {
-    formats_ = ask_for_formats(cluster_config(), list().cluster);
-    if (formats_) {
-      RETURN_IF_ERROR(check_supported(formats_->command_version, kSupportedVersion));
-    } else if (directory_.is_first_start() || !directory_.identity()) {
-      log_event(log(), raft::LogLevel::kWarning, "configuration-warning",
-                {{"msg",
-                  "no member has reported its version; a rollback of this one to 0.2 will need an empty data "
-                  "directory"}});
-    }
+    if (const auto version = ask_for_formats(cluster_config(), list().cluster))
+      RETURN_IF_ERROR(check_supported(*version, kSupportedVersion));
   }
-  was_diverged_ = cluster_config().directory->has(own_file(kDivergedFile));
+  was_diverged_ = cluster_config().directory->has(own_file(kDivergedPrefix));
   return {};
 }
 
 raft::Result<void> Participant::open_storage(bool is_new) {
-  ASSIGN_OR_RETURN(storage_, Storage::open(config_, list(), adjust_, log(), progress_.step, formats_,
-                                           &repair_steps(), descriptor_wait()));
+  ASSIGN_OR_RETURN(storage_, Storage::open(config_, list(), adjust_, log(), progress_.step, &repair_steps(),
+                                           descriptor_wait()));
   return update_last_start(is_new);
 }
 
@@ -129,7 +119,7 @@ void Participant::stop() {
 
 std::string Participant::respond(std::string_view request) const {
   if (request != kFormatsRequest) return "";
-  return encode_formats({.command_version = machine().command_version(), .is_flat = directory_.is_flat()});
+  return encode_formats(machine().command_version());
 }
 
 raft::Soundness Participant::soundness() const {
@@ -178,6 +168,8 @@ raft::Result<raft::RunningReplica*> Participant::start_replica() {
     ASSIGN_OR_RETURN(options.auth.jwt, Jwt::load(*config_.jwt));
   }
   options.peer_counters = [this] { return transport().counters(); };
+  if (config_.environment.disk == nullptr)
+    options.verify_files = std::bind_front(&Storage::verify_files, storage_.get(), MemberFiles(directory_));
   ReplicaServerParts parts{.log = &storage_->log(),
                            .machine = &machine(),
                            .transport = &transport(),
@@ -198,13 +190,15 @@ raft::Result<raft::RunningReplica*> Participant::start_replica() {
                                  },
                              .damaged =
                                  [this](const std::optional<raft::Error>& error) {
-                                   damage_.set(error);
+                                   damage_.set(error, storage_->failed_part());
                                    wake();
                                  }};
-  ASSIGN_OR_RETURN(server_, with_repair_advice(ReplicaServer::start(options, parts, log(), std::move(events)),
-                                               directory_));
+  auto started = ReplicaServer::start(options, parts, log(), std::move(events));
+  ASSIGN_OR_RETURN(server_, with_repair_advice(std::move(started), directory_, storage_->failed_part()));
   // An error is only logged, so that a full disk does not prevent the start.
-  if (const auto recorded = directory_.record_log({list().cluster, list().self.value()}); !recorded)
+  if (const auto recorded =
+          MemberFiles(directory_).record_log_and_place({list().cluster, list().self.value()});
+      !recorded)
     log_event(log(), raft::LogLevel::kError, "marker-write-failed", {{"error", recorded.error().text()}});
   serve_deadline_ = config_.environment.now() + scaled(cluster_config(), kPublishWaitMax);
   // ReplicaServer is an installed class, so only its implementation has this internal base.
@@ -217,8 +211,8 @@ raft::Result<void> Participant::tick() {
   if (const auto maintained = maintain(); !maintained) {
     const bool is_of_replica =
         failure() != nullptr && failure()->where != raft::LostHistory::kPlace && check_directory();
-    RETURN_IF_ERROR(
-        damage_.order_repair_instead_of(maintained.error(), is_of_replica, cluster_config(), *server_));
+    const auto part = is_of_replica ? std::optional(storage_->failed_part()) : std::nullopt;
+    RETURN_IF_ERROR(damage_.order_repair_instead_of(maintained.error(), part, cluster_config(), *server_));
     set_replaced();
   }
   if (!is_replaced() && damage_.order_repair(cluster_config(), *server_)) set_replaced();
@@ -256,17 +250,6 @@ void Participant::check_own_schemes(const std::vector<kv::MemberInfo>& members, 
                             " --peer-urls=" + raft::comma_list(right)}});
 }
 
-bool Participant::migrate_if_confirmed() {
-  if (!awaits_confirmation_ || machine().command_version() < kMemberFolderVersion) return false;
-  if (repairs().record().is_under_way) return false;  // its damaged files would stay behind
-  awaits_confirmation_ = false;
-  if (directory_.is_flat()) {
-    migrate_while_running(directory_, log());
-    hold_directory();
-  }
-  return true;
-}
-
 bool Participant::must_restart() {
   if (has_diverged_.exchange(false)) on_diverged();
   return is_replaced();
@@ -277,7 +260,7 @@ void Participant::on_diverged() {
       order_resync(config_, directory_, list().self, server_->members(), server_->status().applied);
   if (!ordered) {
     std::string action = "this member continues to reject requests";
-    if (const auto noted = cluster_config().directory->write(own_file(kDivergedFile), ""); !noted)
+    if (const auto noted = cluster_config().directory->write(own_file(kDivergedPrefix), ""); !noted)
       action += ", but only until it restarts: " + noted.error().text();
     return log_event(log(), raft::LogLevel::kError, "state-recovery-failed",
                      {{"error", ordered.error().text()}, {"action", action}});

@@ -39,9 +39,6 @@ class Participant final : public raft::Participant {
   // The following functions require that start() has succeeded.
 
   raft::Result<void> tick();
-  /// Gives a flat directory the current layout, once the upgrade is confirmed. Returns true at that call.
-  bool migrate_if_confirmed();
-  [[nodiscard]] bool awaits_confirmation() const { return awaits_confirmation_; }
   [[nodiscard]] bool must_restart();
   /// Whether clients may connect. Without a state, the server still rejects all their requests.
   [[nodiscard]] bool may_serve() const;
@@ -52,6 +49,7 @@ class Participant final : public raft::Participant {
   [[nodiscard]] std::string status_line() const;
   [[nodiscard]] ReplicaServer& server() const { return *server_; }
   [[nodiscard]] Storage& storage() const { return *storage_; }
+  [[nodiscard]] const DataDirectory& directory() const { return directory_; }
   using raft::Participant::check_directory;
   using raft::Participant::is_replaced;
 
@@ -80,14 +78,12 @@ class Participant final : public raft::Participant {
   const Config& config_;
   const StartProgress progress_;
   const Adjustments adjust_;
-  const DataDirectory directory_ = config_.directory();
-  std::optional<Formats> formats_;  // of the cluster, if this member is new in it
-  LastStart last_start_;            // content of the file last-start
+  const DataDirectory directory_ = config_.directory().resolved();
+  LastStart last_start_;  // content of the file last-start
   Clock::time_point next_scheme_warning_;
   Clock::time_point serve_deadline_;
   Clock::time_point next_publish_;
   std::chrono::seconds publish_interval_;
-  bool awaits_confirmation_ = directory_.files().has_links();
   bool was_diverged_ = false;  // before this start
 
   // Set by other threads.

@@ -39,7 +39,7 @@ constexpr std::size_t kBatchBytes = 4U << 20U;
 
 /// Everything that is needed only until the recovery is complete.
 std::string work_directory(const DataDirectory& directory) {
-  return directory.home() + "/recovery.partial";
+  return directory.home() + "/" + kRecoveryWorkFolder;
 }
 std::string unfinished_copy(const DataDirectory& directory) {
   return work_directory(directory) + "/copy";
@@ -62,27 +62,30 @@ raft::Result<kv::CompleteState> apply_log(const RecoveryOptions& options, leveld
                                           const DataDirectory& directory, const Identity& identity) {
   options.progress("reading the log and the database");
   ASSIGN_OR_RETURN(auto initial_members, raft::members_of_first_state(MemberFiles(directory), identity));
+  raft::DamagedPart part = raft::DamagedPart::kState;
   const auto check_parts = [&](raft::EntryId applied, const raft::LogState& log) -> raft::Result<void> {
     ASSIGN_OR_RETURN(Survey survey,
                      MemberFiles({options.data_dir, options.wal_dir, options.disk}).survey(identity));
     survey.parts.opened = raft::OpenedParts::of(applied, log);
     const auto refusal = judge_parts(survey);
+    if (refusal) part = raft::DamagedPart::kLog;
     return refusal ? fail(refusal->fault) : raft::Result<void>();
   };
-  return kv::open_complete_state({.env = &env,
-                                  .paths = {.states = directory.states(), .log = directory.log()},
-                                  .cluster_id = identity.cluster,
-                                  .self = raft::NodeId(identity.member),
-                                  .initial_members = std::move(initial_members),
-                                  .uncommitted = true,
-                                  .progress =
-                                      [&options](raft::Index applied, raft::Index last) {
-                                        options.progress("applying the log: entry " +
-                                                         std::to_string(applied.value()) + " of " +
-                                                         std::to_string(last.value()));
-                                      },
-                                  .check_parts = check_parts,
-                                  .sessions = options.sessions});
+  auto state = kv::open_complete_state({.env = &env,
+                                        .paths = {.states = directory.states(), .log = directory.log()},
+                                        .cluster_id = identity.cluster,
+                                        .self = raft::NodeId(identity.member),
+                                        .initial_members = std::move(initial_members),
+                                        .uncommitted = true,
+                                        .progress =
+                                            [&options](raft::Index applied, raft::Index last) {
+                                              options.progress("applying the log: entry " +
+                                                               std::to_string(applied.value()) + " of " +
+                                                               std::to_string(last.value()));
+                                            },
+                                        .check_parts = check_parts,
+                                        .sessions = options.sessions});
+  return with_repair_advice(std::move(state), {options.data_dir, options.wal_dir, options.disk}, part);
 }
 
 /// Writes the state to `path` as that of a new cluster with one member.
@@ -261,7 +264,7 @@ raft::Result<bool> carry_out_order(const DataDirectory& directory, const Recover
   ASSIGN_OR_RETURN(const auto order, member.pending_procedure());
   if (!order || order->kind != raft::Procedure::Kind::kRecovery) return false;
   RETURN_IF_ERROR(lock_log(directory));
-  RETURN_IF_ERROR(directory.check_log(order->new_owner()));
+  RETURN_IF_ERROR(member.check_log(order->new_owner(), std::nullopt));
   progress("replacing the old data by that of the new cluster");
   const auto work = remove_work_later(directory);
   RETURN_IF_ERROR(member.files().rename_if_exists(unfinished_copy(directory), member.path(order->aside)));
@@ -282,7 +285,7 @@ raft::Result<bool> carry_out_order(const DataDirectory& directory, const Recover
   RETURN_IF_ERROR(member.record_start(order->new_cluster, order->base.index));
   progress("replacing the identity");
   RETURN_IF_ERROR(directory.replace_identity(order->new_owner()));
-  RETURN_IF_ERROR(directory.record_log(order->new_owner()));
+  RETURN_IF_ERROR(member.record_log_and_place(order->new_owner()));
   progress("completing the recovery");
   RETURN_IF_ERROR(forget_name(directory));
   RETURN_IF_ERROR(directory.write(directory.last_recovery_file(), raft::encode_older_recovery(*order)));
@@ -302,7 +305,7 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
         "another member, or restore a backup with kvsnap restore");
   }
   ASSIGN_OR_RETURN(auto lock, lock_log(directory));
-  RETURN_IF_ERROR(directory.check_log(old));
+  RETURN_IF_ERROR(MemberFiles(directory).check_log(old, std::nullopt));
   ASSIGN_OR_RETURN(const auto last_start, read_last_start(directory));
   const auto work = remove_work_later(directory);
   RETURN_IF_ERROR(copy_old_data(options, directory));
@@ -312,8 +315,7 @@ raft::Result<std::optional<Recovery>> replace_cluster(const RecoveryOptions& opt
   RETURN_IF_ERROR(link_tree(directory.files(), unfinished_copy(directory), applied));
 
   const auto env = directory.files().member_env({directory.states(), directory.log()}, nullptr);
-  ASSIGN_OR_RETURN(kv::CompleteState state,
-                   with_repair_advice(apply_log(options, *env, {applied, "", options.disk}, old), directory));
+  ASSIGN_OR_RETURN(kv::CompleteState state, apply_log(options, *env, {applied, "", options.disk}, old));
   if (is_only_member(*state.machine, raft::NodeId(old.member))) {
     RETURN_IF_ERROR(forget_name(directory));
     return std::optional<Recovery>();
@@ -389,7 +391,7 @@ raft::Result<void> recover_if_forced(const Config& config, const raft::LogSink& 
                                      const RecoveryProgress& progress,
                                      const std::function<raft::Result<void>()>& check_ports) {
   const DataDirectory directory = config.directory();
-  if (!config.force_new_cluster || directory.is_first_start()) return {};
+  if (!config.force_new_cluster || MemberFiles(directory).is_first_start()) return {};
   const auto identity = directory.identity();
   if (!identity)
     return identity.error().code == raft::ErrorCode::kIo ? raft::fail(identity.error())
@@ -454,7 +456,8 @@ raft::Result<bool> finish_recovery(const std::string& data_dir, const std::strin
 
 raft::Result<bool> was_recovered(const DataDirectory& directory) {
   ASSIGN_OR_RETURN(const auto text, directory.files().read(directory.last_recovery_file()));
-  const auto last = raft::decode_procedure(text.value_or(""));
+  if (!text) return false;
+  const auto last = raft::decode_procedure(*text);
   const auto identity = directory.identity();
   if (!identity && identity.error().code == raft::ErrorCode::kIo) return raft::fail(identity.error());
   return last && identity && *identity == last->new_owner();

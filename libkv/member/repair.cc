@@ -71,23 +71,10 @@ raft::Result<void> order_repair_after_start(Config config, const raft::Error& er
   return raft::fail(error);
 }
 
-/// If an error of the log names no file, the next start finds out that it was the log.
-raft::DamagedPart KnownDamage::part_with(const raft::Error& error) const {
-  const std::string& log = directory_.log();
-  const bool is_in_log =
-      error.where == log || error.where.starts_with(log + "/") || error.where.starts_with(log + ":");
-  const bool is_of_log = (is_in_log && !error.where.starts_with(directory_.states())) ||
-                         error.where == directory_.identity_file();
-  return is_of_log ? raft::DamagedPart::kLog : raft::DamagedPart::kState;
-}
-
-void KnownDamage::set(const std::optional<raft::Error>& error) {
-  auto damage = error.transform([this](const raft::Error& found) {
-    return raft::Damage{.part = part_with(found), .error = found, .needed = {}};
-  });
+void KnownDamage::set(const std::optional<raft::Error>& error, raft::DamagedPart part) {
   const std::lock_guard lock(mutex_);
-  // A check ends at the first damage, so one in the state does not show that the log is sound again.
-  if (!damage || !damage_ || damage_->part <= damage->part) damage_ = std::move(damage);
+  damage_ = error.transform(
+      [part](const raft::Error& found) { return raft::Damage{.part = part, .error = found, .needed = {}}; });
 }
 
 std::optional<raft::DamagedPart> KnownDamage::part() const {
@@ -109,11 +96,11 @@ bool KnownDamage::order_repair(const raft::ClusterConfig& cluster, ReplicaServer
   return false;
 }
 
-raft::Result<void> KnownDamage::order_repair_instead_of(const raft::Error& error, bool is_of_replica,
+raft::Result<void> KnownDamage::order_repair_instead_of(const raft::Error& error,
+                                                        std::optional<raft::DamagedPart> part,
                                                         const raft::ClusterConfig& cluster,
                                                         ReplicaServer& server) {
-  const auto ordered =
-      order(error, is_of_replica ? std::optional(part_with(error)) : std::nullopt, true, cluster, server);
+  const auto ordered = order(error, part, true, cluster, server);
   if (ordered) return {};
   raft::log_refused_repair(log_, ordered.error());
   return raft::fail(error);

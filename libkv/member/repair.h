@@ -31,19 +31,18 @@ class KnownDamage {
       : config_(config), directory_(std::move(directory)), log_(std::move(log)) {}
 
   // These two are thread-safe.
-  void set(const std::optional<raft::Error>& error);
+  void set(const std::optional<raft::Error>& error, raft::DamagedPart part);
   [[nodiscard]] std::optional<raft::DamagedPart> part() const;
 
   // The following ones are for one thread. If they return true or succeed, the member must start again.
 
   /// Tries to order the repair, from time to time. Meanwhile a leader hands over to a sound member.
   bool order_repair(const raft::ClusterConfig& cluster, ReplicaServer& server);
-  /// For an error that would stop the member. Unless `is_of_replica`, only its small files can be the cause.
-  raft::Result<void> order_repair_instead_of(const raft::Error& error, bool is_of_replica,
+  /// For an error that would stop the member. Without a `part`, only its small files can be the cause.
+  raft::Result<void> order_repair_instead_of(const raft::Error& error, std::optional<raft::DamagedPart> part,
                                              const raft::ClusterConfig& cluster, ReplicaServer& server);
 
  private:
-  [[nodiscard]] raft::DamagedPart part_with(const raft::Error& error) const;
   raft::Result<void> order(const raft::Error& error, std::optional<raft::DamagedPart> suspect,
                            bool has_failed, const raft::ClusterConfig& cluster, ReplicaServer& server);
 

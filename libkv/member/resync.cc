@@ -17,7 +17,7 @@ raft::Result<void> record_former_peers(const DataDirectory& directory, raft::Nod
   for (const MemberInfo& member : members) {
     if (member.id != self) peers.insert(peers.end(), member.peer_urls.begin(), member.peer_urls.end());
   }
-  return directory.write(former_peers_file(directory), raft::comma_list(peers));
+  return MemberFiles(directory).write(kFormerPeersFile, raft::comma_list(peers));
 }
 
 raft::Result<void> order_resync(const Config& config, const DataDirectory& directory, raft::NodeId self,
@@ -47,15 +47,15 @@ raft::Result<void> order_resync(const Config& config, const DataDirectory& direc
 
 raft::Result<void> keep_diverged_state(const DataDirectory& directory, const std::string& aside) {
   const MemberFiles member(directory);
-  if (!member.has("former-peers")) RETURN_IF_ERROR(member.write("former-peers", ""));
+  if (!member.has(kFormerPeersFile)) RETURN_IF_ERROR(member.write(kFormerPeersFile, ""));
   if (!member.files().exists(member.path(aside)))
     RETURN_IF_ERROR(member.files().rename_if_exists(directory.states(), member.path(aside)));
-  return directory.order_set_aside();
+  return member.order_set_aside();
 }
 
 raft::Result<void> add_former_peers(Config& config) {
   const DataDirectory directory = config.directory();
-  ASSIGN_OR_RETURN(const auto peers, MemberFiles(directory).read("former-peers"));
+  ASSIGN_OR_RETURN(const auto peers, MemberFiles(directory).read(kFormerPeersFile));
   if (!peers) return {};
   for (const std::string_view url : raft::split_list(*peers)) {
     if (!url.empty()) config.join_peers.emplace_back(url);

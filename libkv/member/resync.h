@@ -11,12 +11,7 @@
 
 namespace kv::member {
 
-/// Has the peer URLs of the other members, separated by commas. It remains when the data is set aside.
-inline std::string former_peers_file(const DataDirectory& directory) {
-  return directory.home() + "/former-peers";
-}
-
-/// Writes that file.
+/// Stores the peer URLs of the other members in a file that remains when the data is set aside.
 raft::Result<void> record_former_peers(const DataDirectory& directory, raft::NodeId self,
                                        const std::vector<MemberInfo>& members);
 

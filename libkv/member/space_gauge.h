@@ -4,6 +4,7 @@
 #include <chrono>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "libraft/disk/budget.h"
 #include "libraft/disk/disk_env.h"
@@ -17,16 +18,16 @@ class SpaceGauge {
  public:
   static constexpr std::chrono::seconds kListingInterval{5};
 
-  /// Like raft::disk_space() for the directory that `find_path` returns.
-  template <class FindPath>
-  std::optional<raft::DiskSpace> measure(FindPath find_path, const raft::DiskOptions& options,
+  explicit SpaceGauge(std::string path) : path_(std::move(path)) {}
+
+  /// Like raft::disk_space().
+  std::optional<raft::DiskSpace> measure(const raft::DiskOptions& options,
                                          std::chrono::steady_clock::time_point now) {
     if (listed_ && now < next_listing_) {
       const auto space = raft::refresh_free_space(path_, *listed_);
       if (space && space->free >= space->required + raft::budget::kPlentyBytes) return space;
     }
     next_listing_ = now + kListingInterval;
-    path_ = find_path();
     listed_ = raft::disk_space(path_, options);
     return listed_;
   }

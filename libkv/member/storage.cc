@@ -6,11 +6,10 @@
 #include <utility>
 #include <vector>
 
-#include "libkv/directory/migration.h"
-#include "libkv/machine/command_version.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/member/advice.h"
 #include "libkv/member/recovery.h"
+#include "libraft/base/descriptors.h"
 #include "libraft/cluster/participant.h"
 #include "libraft/disk/fail_stop_env.h"
 #include "libraft/disk/member_env.h"
@@ -60,52 +59,39 @@ raft::Result<std::unique_ptr<KvStateMachine>> open_machine(KvStateMachineOptions
   return machine;
 }
 
-raft::Result<void> verify_files_once(leveldb::Env& env, const DataDirectory& directory,
-                                     const std::vector<std::string>& state, raft::Index applied) {
-  ASSIGN_OR_RETURN(const Identity identity, directory.identity());
-  RETURN_IF_ERROR(directory.check_log(identity));
-  for (const std::string& database : state) RETURN_IF_ERROR(raft::check_database_files(env, database));
-  return raft::verify_log_reaches(env, directory.log(), applied);
-}
-
 }  // namespace
 
 raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const MemberList& list,
                                                      const Adjustments& adjust, const raft::LogSink& log,
                                                      const std::function<void(const std::string&)>& step,
-                                                     const std::optional<Formats>& formats,
                                                      raft::Repairs* repairs,
                                                      std::shared_ptr<const raft::DescriptorWait> wait) {
   raft::Repairs none;
   raft::Repairs& repair = repairs != nullptr ? *repairs : none;
-  const DataDirectory directory = config.directory();
+  const MemberFiles member(config.directory());
+  const DataDirectory& directory = member.directory();
   const Identity identity{.cluster = list.cluster, .member = list.self.value()};
-  RETURN_IF_ERROR(raft::claim_directory(MemberFiles(directory), identity));
-  if (formats && formats->is_flat && formats->command_version < kMemberFolderVersion)
-    RETURN_IF_ERROR(use_flat_layout(directory));
+  RETURN_IF_ERROR(raft::claim_directory(member, identity));
   auto storage = std::make_unique<Storage>();
   Storage& self = *storage;
   self.env_ =
       directory.files().member_env({directory.log(), directory.states(), directory.top()}, std::move(wait));
   const raft::EntryId first = list.is_initial_member ? kBootstrapEntry : raft::EntryId();
-  const auto from_version = [&self](std::uint32_t version) {
-    return [&self, version] { return self.machine_ && self.machine_->command_version() >= version; };
-  };
 
   step("opening the log");
   raft::LogOptions log_options{.env = self.env_.get(),
                                .path = directory.log(),
                                .first_base = first,
-                               .may_store_commit = from_version(kCommitIndexVersion),
-                               .may_use_segments = from_version(kSegmentsVersion),
-                               .has_segment_thread = config.environment.disk == nullptr};
+                               .has_segment_thread = config.environment.disk == nullptr,
+                               .failed = [&self] { self.has_log_failed_ = true; }};
   adjust.log(log_options);
   repair.opening_log();
-  ASSIGN_OR_RETURN(self.log_, with_repair_advice(raft::open_log_store(log_options), directory));
+  ASSIGN_OR_RETURN(self.log_,
+                   with_repair_advice(raft::open_log_store(log_options), directory, raft::DamagedPart::kLog));
   RETURN_IF_ERROR(record_force_option(config, identity));
   // Later starts record the log only when it has turned out to fit the database.
-  if (directory.is_first_start()) RETURN_IF_ERROR(directory.record_log(identity));
-  RETURN_IF_ERROR(directory.end_first_start());
+  if (member.is_first_start()) RETURN_IF_ERROR(member.record_log_and_place(identity));
+  RETURN_IF_ERROR(member.end_first_start());
   lock_out_etcd(directory, log);
 
   step("opening the database");
@@ -122,18 +108,31 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
     self.received_bytes_.store(bytes, std::memory_order_relaxed);
   };
   adjust.state(state);
-  ASSIGN_OR_RETURN(self.machine_, with_repair_advice(open_machine(state, repair), directory));
+  ASSIGN_OR_RETURN(self.machine_,
+                   with_repair_advice(open_machine(state, repair), directory, raft::DamagedPart::kState));
   const raft::OpenedParts opened = repair.opened(self.machine_->applied());
-  RETURN_IF_ERROR(raft::accept_parts(MemberFiles(directory), identity, opened, config.environment.random()));
+  RETURN_IF_ERROR(raft::accept_parts(member, identity, opened, config.environment.random()));
   return storage;
 }
 
-raft::Result<void> verify_files(const DataDirectory& directory, const std::vector<std::string>& state,
-                                raft::Index applied) {
+raft::Result<void> Storage::verify_files(const MemberFiles& member, const std::vector<std::string>& state,
+                                         raft::Index applied) {
   // Not the Env of the member, in which every error is final.
   const auto env = raft::make_checking_env();
-  return raft::verify_changing_files(directory.log(),
-                                     [&] { return verify_files_once(*env, directory, state, applied); });
+  auto of_log = raft::verify_changing_files(member.log(), [&]() -> raft::Result<void> {
+    ASSIGN_OR_RETURN(const Identity identity, member.identity());
+    RETURN_IF_ERROR(member.check_log(identity, std::nullopt));
+    return raft::verify_log_reaches(*env, member.log(), applied);
+  });
+  // A check that was given up says nothing about the log.
+  if (of_log ||
+      (of_log.error().code != raft::ErrorCode::kCancelled && !raft::is_shortage(of_log.error().cause)))
+    has_log_failed_ = !of_log;
+  RETURN_IF_ERROR(std::move(of_log));
+  for (const std::string& database : state)
+    RETURN_IF_ERROR(
+        raft::verify_changing_files(database, [&] { return raft::check_database_files(*env, database); }));
+  return {};
 }
 
 }  // namespace kv::member

@@ -25,8 +25,8 @@ class Storage {
   /// Errors: kMismatch, kCorruption (a part is missing or damaged), and those of the disk.
   static raft::Result<std::unique_ptr<Storage>> open(
       const Config& config, const MemberList& list, const Adjustments& adjust, const raft::LogSink& log,
-      const std::function<void(const std::string&)>& step, const std::optional<Formats>& formats = {},
-      raft::Repairs* repairs = nullptr, std::shared_ptr<const raft::DescriptorWait> wait = nullptr);
+      const std::function<void(const std::string&)>& step, raft::Repairs* repairs = nullptr,
+      std::shared_ptr<const raft::DescriptorWait> wait = nullptr);
 
   [[nodiscard]] raft::LogStore& log() const { return *log_; }
   [[nodiscard]] KvStateMachine& machine() const { return *machine_; }
@@ -35,16 +35,23 @@ class Storage {
     return received_bytes_.load(std::memory_order_relaxed);
   }
 
+  /// Reads the files that say whose `member` is, and the whole Raft log, which must reach the entry
+  /// `applied`. Checks that the databases in `state` have all their files. The member may write meanwhile.
+  /// Thread-safe.
+  raft::Result<void> verify_files(const MemberFiles& member, const std::vector<std::string>& state,
+                                  raft::Index applied);
+  /// The part to which a failure belongs. It is the log from an error in a read, a write or a check of the
+  /// log on, until a check of it succeeds. Thread-safe.
+  [[nodiscard]] raft::DamagedPart failed_part() const {
+    return has_log_failed_ ? raft::DamagedPart::kLog : raft::DamagedPart::kState;
+  }
+
  private:
+  std::atomic<bool> has_log_failed_ = false;
   std::atomic<std::uint64_t> received_bytes_ = 0;
   std::unique_ptr<leveldb::Env> env_;
   std::unique_ptr<raft::LogStore> log_;
   std::unique_ptr<KvStateMachine> machine_;
 };
-
-/// Reads the whole Raft log, which must reach the entry `applied`, and the files that say whose `directory`
-/// is. Checks that the database in `state` has all its files. The member may write meanwhile.
-raft::Result<void> verify_files(const DataDirectory& directory, const std::vector<std::string>& state,
-                                raft::Index applied);
 
 }  // namespace kv::member

@@ -45,7 +45,7 @@ std::string describe_former_cluster(const ClusterConfig& config, std::uint64_t c
 }
 
 bool FirstStart::is_due(const ClusterConfig& config) {
-  return !config.joins && !config.directory->has("identity");
+  return !config.joins && !config.directory->has(kIdentityFile);
 }
 
 FirstStart::FirstStart(const ClusterConfig& config, LogSink log, Progress waiting,

@@ -9,8 +9,6 @@
 namespace raft {
 namespace {
 
-constexpr const char* kFoundingFile = "founding";
-
 // Each line begins with one of these words. All numbers have 16 hexadecimal digits.
 constexpr std::string_view kFoundingFormat = "kvd founding, format 1\n";
 constexpr std::string_view kOptionsWord = "options";

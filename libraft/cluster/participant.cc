@@ -5,6 +5,7 @@
 #include <iterator>
 #include <utility>
 
+#include "libraft/base/check.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/units.h"
 #include "libraft/cluster/founding_file.h"
@@ -26,11 +27,6 @@ constexpr std::size_t kJoinRequestsMax = 64;
 /// The longest election timeout for which a start waits.
 constexpr std::chrono::milliseconds kPromiseMax{50000};
 
-/// A restart must not let a snapshot overwrite the only copy of lost entries.
-constexpr const char* kLostHistoryFile = "lost-history-";
-constexpr const char* kFormerClusterFile = "former-cluster";
-constexpr const char* kPromiseFile = "lease-reads";
-
 }  // namespace
 
 Result<void> check_former_cluster(const MemberDirectory& directory) {
@@ -40,7 +36,7 @@ Result<void> check_former_cluster(const MemberDirectory& directory) {
 }
 
 Result<void> claim_directory(const MemberDirectory& directory, const Identity& identity) {
-  if (!directory.has("identity")) RETURN_IF_ERROR(directory.begin_first_start());
+  if (!directory.has(kIdentityFile)) RETURN_IF_ERROR(directory.begin_first_start());
   RETURN_IF_ERROR(directory.claim(identity));
   return directory.check_log(identity, std::nullopt);
 }
@@ -48,6 +44,8 @@ Result<void> claim_directory(const MemberDirectory& directory, const Identity& i
 Result<void> accept_parts(const MemberDirectory& directory, const Identity& identity,
                           const OpenedParts& opened, std::uint64_t random) {
   RETURN_IF_ERROR(directory.check_log(identity, opened));
+  // A member only runs with a log that continues its state.
+  RAFT_CHECK(opened.base.index <= opened.applied.index && opened.applied.index <= opened.last);
   RETURN_IF_ERROR(directory.end_procedure());  // that of another member
   return directory.record_start(random, opened.last);
 }
@@ -88,15 +86,17 @@ Result<void> Participant::finish_start(const std::stop_token& stop) {
     config_.joins = true;
     return finish_start(stop);
   }
+  // A member that has lost its data only returns with a new ID.
+  RAFT_CHECK(!list_.is_lost);
   RETURN_IF_ERROR(on_identified());
-  ASSIGN_OR_RETURN(const auto lost, config_.directory->read(own_file(kLostHistoryFile)));
-  if (lost) return fail(ErrorCode::kCorruption, config_.directory->path(own_file(kLostHistoryFile)), *lost);
+  ASSIGN_OR_RETURN(const auto lost, config_.directory->read(own_file(kLostHistoryPrefix)));
+  if (lost) return fail(ErrorCode::kCorruption, config_.directory->path(own_file(kLostHistoryPrefix)), *lost);
   // The peer port comes first. If it is in use, another process may be using the data directory as well. At
   // the first start it is open already, and answers the members that have not founded the cluster yet.
   if (!first_start_) RETURN_IF_ERROR(open_peer_port());
   RETURN_IF_ERROR(open_storage(first_start_.has_value()));
   opened_ = config_.directory->inodes();
-  hold_directory();
+  held_directory_ = config_.directory->hold();
   RETURN_IF_ERROR(keep_earlier_promise(config_));
   if (first_start_) {
     first_start_.reset();
@@ -263,7 +263,8 @@ Result<void> Participant::check_directory() const {
 Result<void> Participant::maintain() {
   if (has_failed_ && failure_.where == LostHistory::kPlace) {
     std::string text = failure_.what + "; " + config_.wording.after_lost_history;
-    if (const auto noted = config_.directory->write(own_file(kLostHistoryFile), failure_.where + " " + text);
+    if (const auto noted =
+            config_.directory->write(own_file(kLostHistoryPrefix), failure_.where + " " + text);
         !noted)
       text += ". Do not start this member before, as it may overwrite them: " + noted.error().text();
     return fail(failure_.code, failure_.where, text);

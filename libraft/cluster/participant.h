@@ -90,8 +90,6 @@ class RAFT_EXPORT Participant {
   Result<void> maintain();
   /// The part of it that tells whether the next start will find what was written.
   Result<void> check_directory() const;
-  /// Must be called again if the small files have moved. stop_transport() lets go of them.
-  void hold_directory() { held_directory_ = config_.directory->hold(); }
   /// Only after the replica has stopped.
   void stop_transport();
   /// After a start that has failed.
@@ -165,7 +163,7 @@ class RAFT_EXPORT Participant {
   Founders founders_;
   RunningReplica* replica_ = nullptr;  // set before is_running_
   MemberDirectory::Inodes opened_;
-  std::shared_ptr<void> held_directory_;
+  std::shared_ptr<void> held_directory_;  // until stop_transport()
   Repairs repairs_;
   Clock::time_point probation_end_;
   bool is_replaced_ = false;

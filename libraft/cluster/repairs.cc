@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "libraft/base/bytes.h"
+#include "libraft/base/check.h"
 #include "libraft/base/url_spelling.h"
 #include "libraft/cluster/founding_file.h"
 #include "libraft/cluster/member_list.h"
@@ -17,8 +18,6 @@
 namespace raft {
 namespace {
 
-constexpr const char* kRepairsFile = "repairs";
-
 constexpr std::chrono::milliseconds kReportInterval{200};
 /// For how long the reports justify that a start moves the state.
 constexpr std::chrono::minutes kOrderLifetime{10};
@@ -28,7 +27,7 @@ std::uint64_t seconds_now(const ClusterConfig& config) {
 }
 
 std::string folder_name(std::uint64_t number) {
-  return "before-repair-" + std::to_string(number);
+  return kRepairFolderPrefix + std::to_string(number);
 }
 
 /// A damaged record counts as none. If a repair was under way, the start then finds its damage again.
@@ -102,7 +101,7 @@ Result<void> write_order(const MemberDirectory& directory, const RepairRecord& r
   RETURN_IF_ERROR(directory.write(kRepairsFile, encode_repair_record(record)));
   if (record.part == DamagedPart::kState) return {};
   // Only what belongs to the member is set aside, and these two say what does.
-  RETURN_IF_ERROR(directory.write("identity", encode_identity(record.owner)));
+  RETURN_IF_ERROR(directory.write(kIdentityFile, encode_identity(record.owner)));
   RETURN_IF_ERROR(directory.record_log(record.owner));
   return directory.order_set_aside("." + folder_name(record.number));
 }
@@ -169,6 +168,11 @@ Result<void> order_repair(const ClusterConfig& config, const RepairRequest& requ
     RETURN_IF_ERROR(check_is_only_process(config, log));
   }
   ASSIGN_OR_RETURN(RepairRecord record, ask_for_plan(config, request, std::move(urls), facts));
+  // A repair never moves the only sound copy of the state.
+  RAFT_CHECK(std::ranges::any_of(facts.reports, [&](const PeerReport& one) {
+    return one.identity.cluster == record.owner.cluster && one.identity != record.owner &&
+           one.files.sound_state;
+  }));
   // The damaged files stay until the new ones are complete.
   const std::uint64_t bytes = directory.files().bytes_in(directory.state()) + budget::kBaseBytes;
   if (const auto room = check_room(directory.path("."), bytes); !room) {
@@ -231,6 +235,8 @@ Result<void> Repairs::opening_state(const Identity& owner, OpenedParts log) {
 /// Their folder is a data directory, which the tools can read. The state is last: its place shows that all is
 /// done.
 Result<void> Repairs::move_damaged_files() const {
+  // A member only gives up its state if its log has all that the state had applied.
+  RAFT_CHECK(!fetches_state_ || attempt_.opened.value().last >= record_.applied);
   FileSystem& files = directory_->files();
   const std::string suffix = "." + folder_name(record_.number);
   const std::string folder = directory_->path(folder_name(record_.number));
@@ -238,7 +244,7 @@ Result<void> Repairs::move_damaged_files() const {
   const std::string target = place_of_damaged_state();
   if (files.exists(target, true) || !files.exists(state)) return {};
   RETURN_IF_ERROR(files.create_directory(folder, Owner::kOfDirectory));
-  RETURN_IF_ERROR(files.write(folder + "/identity", encode_identity(record_.owner)));
+  RETURN_IF_ERROR(files.write(folder + "/" + kIdentityFile, encode_identity(record_.owner)));
   static_cast<void>(
       files.rename_if_exists(directory_->log() + suffix, folder + "/wal"));  // unless it is on another disk
   return files.rename(state, target);
@@ -266,7 +272,7 @@ std::vector<std::string> Repairs::damaged_paths() const {
   const std::string log = real.empty() ? directory_->log() : real;
   for (const std::uint64_t number : {record_.number - 1, record_.number}) {
     paths.push_back(directory_->path(folder_name(number)));
-    for (const std::string& part : {log, log + "/wal", directory_->state(), directory_->path("identity"),
+    for (const std::string& part : {log, log + "/wal", directory_->state(), directory_->path(kIdentityFile),
                                     directory_->path("state.received"), directory_->state_lineage_file()})
       paths.push_back(part + "." + folder_name(number));
   }

@@ -119,8 +119,4 @@ Result<void> EnvFiles::create_socket(const std::string& path) {
   return beyond_env(path);
 }
 
-Result<void> EnvFiles::exchange(const std::string& one, const std::string& /*other*/) {
-  return beyond_env(one);
-}
-
 }  // namespace raft

@@ -42,7 +42,6 @@ class RAFT_EXPORT EnvFiles : public FileSystem {
   Result<void> link_or_copy(const std::string& from, const std::string& to) override;
   Result<void> create_symlink(const std::string& target, const std::string& path) override;
   Result<void> create_socket(const std::string& path) override;
-  Result<void> exchange(const std::string& one, const std::string& other) override;
 
  private:
   Result<std::string> read_whole(const std::string& path) const override;

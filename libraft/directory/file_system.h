@@ -104,8 +104,6 @@ class RAFT_EXPORT FileSystem {
   virtual Result<void> link_or_copy(const std::string& from, const std::string& to) = 0;
   virtual Result<void> create_symlink(const std::string& target, const std::string& path) = 0;
   virtual Result<void> create_socket(const std::string& path) = 0;
-  /// Swaps two names atomically.
-  virtual Result<void> exchange(const std::string& one, const std::string& other) = 0;
 
  protected:
   /// Makes of(disk) return this object for as long as the result exists. A cast could not tell, because

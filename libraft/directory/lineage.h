@@ -12,6 +12,7 @@
 
 #include "libraft/base/result.h"
 #include "libraft/core/types.h"
+#include "libraft/directory/names.h"
 #include "libraft/export.h"
 
 namespace raft {
@@ -28,7 +29,6 @@ struct StartRecord {
 /// two while a start is being recorded.
 using Lineage = std::vector<StartRecord>;
 inline constexpr std::size_t kStartsMax = 256;
-inline constexpr const char* kLineageFile = "lineage";
 
 RAFT_EXPORT std::string encode_lineage(const Lineage& lineage);
 /// Errors: kCorruption, and kMismatch for a later format. The result is not empty.

@@ -181,10 +181,6 @@ class MachineFiles final : public FileSystem {
     return checked_call(::mknod(path.c_str(), S_IFSOCK | kPrivateFile, 0), path);
   }
 
-  Result<void> exchange(const std::string& one, const std::string& other) override {
-    return checked_call(::renameat2(AT_FDCWD, one.c_str(), AT_FDCWD, other.c_str(), RENAME_EXCHANGE), other);
-  }
-
  private:
   Result<std::string> read_whole(const std::string& path) const override {
     return with_file(::open(path.c_str(), O_RDONLY | O_CLOEXEC), path, [&](int fd) -> Result<std::string> {

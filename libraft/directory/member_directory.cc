@@ -5,16 +5,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "libraft/base/check.h"
 #include "libraft/disk/database.h"
 #include "libraft/membership/identity.h"
 
 namespace raft {
-namespace {
-
-constexpr const char* kIdentityFile = "identity";
-constexpr const char* kFirstStartFile = "first-start";
-
-}  // namespace
 
 Result<void> MemberDirectory::write(const std::string& name, std::string_view text) const {
   return files_->write(path(name), text);
@@ -84,8 +79,10 @@ Result<void> MemberDirectory::end_first_start() const {
 }
 
 Result<void> MemberDirectory::claim(const Identity& owner) const {
-  RETURN_IF_ERROR(prepare());
-  if (!has(kIdentityFile)) return write(kIdentityFile, encode_identity(owner));
+  if (!has(kIdentityFile)) {
+    RETURN_IF_ERROR(prepare());
+    return write(kIdentityFile, encode_identity(owner));
+  }
   const auto found = identity();
   if (found) return compare(*found, owner);
   if (found.error().code != ErrorCode::kNotFound) return fail(found.error());
@@ -105,6 +102,9 @@ Result<void> MemberDirectory::record_start(std::uint64_t id, Index last) const {
   ASSIGN_OR_RETURN(const auto of_state, read_lineage_at(state_lineage_file()));
   ASSIGN_OR_RETURN(const auto of_log, read_lineage_at(log_lineage_file()));
   const Lineage lineage = with_start(of_log.value, of_state.value, id, last);
+  // The log lists the start of the state, and each start has a number of its own.
+  RAFT_CHECK(lineage.back().id == id &&
+             (!of_log.is_valid() || lineage.back().number != of_log.value.back().number));
   if (of_state.is_valid()) {
     const bool is_complete = std::ranges::count(of_log.value, of_state.value.back()) > 0;
     const StartRecord& previous = is_complete ? of_state.value.back() : of_state.value.front();
@@ -120,15 +120,17 @@ Result<void> MemberDirectory::check_log_owner(const Identity& owner) const {
 }
 
 Result<void> MemberDirectory::check_unchanged(const Identity& owner, const Inodes& opened) const {
-  const std::string file = path(kIdentityFile);
+  const auto removed = [](const std::string& part) {
+    return fail(ErrorCode::kCorruption, part, "was removed while the member was running; put it back");
+  };
+  // A member does not stop because it cannot read its identity or the owner of its log for the moment.
+  const auto found = read_identity_at(path(kIdentityFile));
+  if (found && found->content == Content::kMissing) return removed(path(kIdentityFile));
   const std::array places{log(), permanent_part()};
-  for (const std::string& part : {file, places[0], places[1]}) {
-    if (!files_->exists(part, true))
-      return fail(ErrorCode::kCorruption, part, "was removed while the member was running; put it back");
+  for (const std::string& part : places) {
+    if (!files_->exists(part, true)) return removed(part);
   }
-  // A member does not stop because it cannot read these for the moment.
-  if (const auto found = read_identity_at(file); found && found->is_valid())
-    RETURN_IF_ERROR(compare(found->value, owner));
+  if (found && found->is_valid()) RETURN_IF_ERROR(compare(found->value, owner));
   RETURN_IF_ERROR(check_log_owner(owner));
   for (std::size_t i = 0; i < places.size(); ++i) {
     if (const auto now = files_->inode(places[i]); !opened[i] || !now || now == opened[i]) continue;

@@ -54,7 +54,7 @@ class RAFT_EXPORT MemberDirectory {
   virtual Result<void> begin_first_start() const;
   [[nodiscard]] virtual bool is_first_start() const;
   /// Must be called when the log exists, before the member votes.
-  Result<void> end_first_start() const;
+  virtual Result<void> end_first_start() const;
   /// Stores the identity. Returns kMismatch if there is another one.
   Result<void> claim(const Identity& owner) const;
   /// Records in the log whose it is.
@@ -82,7 +82,7 @@ class RAFT_EXPORT MemberDirectory {
   /// Renames `parts` and then the identity, and removes the order. It can be repeated after a crash.
   Result<void> set_aside(const std::vector<std::string>& parts, const std::string& suffix) const;
 
-  [[nodiscard]] static std::string owner_file(const std::string& log) { return log + "/owner"; }
+  [[nodiscard]] static std::string owner_file(const std::string& log) { return log + "/" + kOwnerFile; }
   [[nodiscard]] std::string log_lineage_file() const { return log() + "/" + kLineageFile; }
   [[nodiscard]] virtual std::string state_lineage_file() const = 0;
   [[nodiscard]] FileSystem& files() const { return *files_; }

@@ -88,12 +88,12 @@ Result<Procedure> decode_procedure(std::string_view text) {
 }
 
 std::string encode_order(std::string_view name, const Procedure& procedure) {
-  return name == "set-aside" ? procedure.aside : encode_procedure(procedure);
+  return name == kSetAsideFile ? procedure.aside : encode_procedure(procedure);
 }
 
 Result<Procedure> decode_order(std::string_view name, std::string_view text) {
-  if (name == "set-aside") return Procedure{.aside = std::string(text)};
-  return name == "resync" ? decode_older_resync(text) : decode_procedure(text);
+  if (name == kSetAsideFile) return Procedure{.aside = std::string(text)};
+  return name == kResyncFile ? decode_older_resync(text) : decode_procedure(text);
 }
 
 std::string encode_older_recovery(const Procedure& recovery) {

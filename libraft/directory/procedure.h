@@ -10,12 +10,10 @@
 #include "libraft/base/result.h"
 #include "libraft/core/membership.h"
 #include "libraft/core/types.h"
+#include "libraft/directory/names.h"
 #include "libraft/export.h"
 
 namespace raft {
-
-/// Older releases of kvd know this name, so they refuse the record instead of ignoring it.
-inline constexpr const char* kProcedureFile = "recovery";
 
 struct Procedure {
   enum class Kind : std::uint8_t {
@@ -24,7 +22,7 @@ struct Procedure {
     kRecovery,  ///< the member becomes a new cluster
   };
   /// For each kind. Releases up to 0.3 have a file for each; the last one is now the record.
-  static constexpr std::array kNames{"set-aside", "resync", "recovery"};
+  static constexpr std::array kNames{kSetAsideFile, kResyncFile, kProcedureFile};
 
   Kind kind = Kind::kSetAside;
   Identity owner;     ///< when it was ordered; zero if that is not known
@@ -48,8 +46,5 @@ RAFT_EXPORT Result<Procedure> decode_procedure(std::string_view text);
 /// These two are for the file with one of Procedure::kNames. That of a resync is only read.
 RAFT_EXPORT std::string encode_order(std::string_view name, const Procedure& procedure);
 RAFT_EXPORT Result<Procedure> decode_order(std::string_view name, std::string_view text);
-
-inline constexpr std::string_view kDivergedStatePrefix = "snap-diverged-";
-inline constexpr std::string_view kRecoveryCopyPrefix = "before-recovery-";
 
 }  // namespace raft

@@ -14,4 +14,4 @@ kvd_module(raft_node
     snapshot_worker.cc
     snapshot_receiver.cc
     snapshot_senders.cc
-  LINKS raft_cluster raft_core raft_log raft_net)
+  LINKS raft_cluster raft_core raft_legacy raft_log raft_net)

@@ -5,9 +5,6 @@
 namespace raft {
 namespace {
 
-constexpr const char* kIdentityName = "identity";
-constexpr const char* kOptionsName = "node-options";
-
 constexpr const char* kAdviceForLostParts =
     "; put it back or, if a majority works without this node, start it with an empty directory";
 
@@ -20,22 +17,17 @@ Result<Identity> NodeDirectory::read_identity(const std::string& name) const {
 }
 
 Result<Identity> NodeDirectory::identity() const {
-  return read_identity(kIdentityName);
+  return read_identity(kIdentityFile);
 }
 
 Result<void> NodeDirectory::update() const {
   ASSIGN_OR_RETURN(const auto pending, pending_procedure());
-  if (pending)
-    RETURN_IF_ERROR(
-        set_aside({log(), state(), path("state.received"), state_lineage_file()}, pending->aside));
-  if (files().exists(path(kIdentityName), true) || files().exists(owner_file(log()), true) || !has_log())
-    return {};
-  RETURN_IF_ERROR(write(kOptionsName, encode_identity(configured_)));
-  return write(kIdentityName, encode_identity(configured_));
+  if (!pending) return {};
+  return set_aside({log(), state(), path("state.received"), state_lineage_file()}, pending->aside);
 }
 
 Result<void> NodeDirectory::check_options() const {
-  ASSIGN_OR_RETURN(const Identity found, read_identity(kOptionsName));
+  ASSIGN_OR_RETURN(const Identity found, read_identity(kNodeOptionsFile));
   if (found == configured_) return {};
   std::string what = explain_owner(found, configured_);
   if (const auto owner = identity(); owner && *owner == found) {
@@ -43,11 +35,11 @@ Result<void> NodeDirectory::check_options() const {
         "; if they were wrong at the first start after the upgrade from 0.2, delete the files identity and "
         "log/owner";
   }
-  return fail(ErrorCode::kMismatch, path(kOptionsName), what);
+  return fail(ErrorCode::kMismatch, path(kNodeOptionsFile), what);
 }
 
 bool NodeDirectory::is_about_options(const Error& error) const {
-  if (error.where != path(kOptionsName)) return false;
+  if (error.where != path(kNodeOptionsFile)) return false;
   const auto found = read_identity_at(error.where);
   return found && found->content != Content::kOfLaterRelease &&
          !(found->is_valid() && found->value == configured_);
@@ -59,7 +51,7 @@ Result<void> NodeDirectory::prepare() const {
 }
 
 Result<void> NodeDirectory::begin_first_start() const {
-  RETURN_IF_ERROR(write(kOptionsName, encode_identity(configured_)));
+  RETURN_IF_ERROR(write(kNodeOptionsFile, encode_identity(configured_)));
   return MemberDirectory::begin_first_start();
 }
 

@@ -16,9 +16,9 @@ class NodeDirectory final : public MemberDirectory {
   NodeDirectory(std::string root, const Identity& configured, leveldb::Env* disk)
       : MemberDirectory(FileSystem::of(disk)), root_(std::move(root)), configured_(configured) {}
 
-  /// The first step of a start. Sets old data aside if that was ordered. A directory of a release up to 0.2
-  /// has no identity, and gets the configured one, which its cluster uses.
+  /// The first step of a start. Sets old data aside if that was ordered.
   Result<void> update() const;
+  [[nodiscard]] const Identity& configured() const { return configured_; }
   /// Returns kMismatch if the directory was created with other options.
   Result<void> check_options() const;
   /// Whether that check has found the record of the options to be different, damaged or missing.

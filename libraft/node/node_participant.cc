@@ -15,6 +15,7 @@
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/fail_stop_env.h"
 #include "libraft/disk/member_env.h"
+#include "libraft/legacy/older_node.h"
 #include "libraft/log/log_store.h"
 #include "libraft/log/recover.h"
 #include "libraft/net/peer_url.h"
@@ -175,6 +176,7 @@ Result<bool> NodeParticipant::prepare() {
   ClusterConfig config = make_config();
   RETURN_IF_ERROR(check_peer_port(config, log()));
   RETURN_IF_ERROR(directory_->update());
+  RETURN_IF_ERROR(legacy::convert_node(*directory_, directory_->configured(), log()));
   RETURN_IF_ERROR(directory_->prepare());
   RETURN_IF_ERROR(check_former_cluster(*directory_));
   RETURN_IF_ERROR(begin_start(std::move(config)));

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Upgrades a cluster under load from an older build, one member at a time, rolls it back, and upgrades it again.
+"""Upgrades a cluster under load from an older build, one member at a time.
 
-Then the upgrade is confirmed: the logs get segments if they had none, and the older build refuses to start. If both builds have
-the same command version, there is nothing to confirm, and the cluster is rolled back once more.
+From 0.3.0 on, there is nothing to confirm, and the cluster is rolled back, upgraded and rolled back again. The upgrade from an earlier
+release is confirmed instead, and that release refuses to start.
 
 Usage: upgrade_test.py --from KVD
 
@@ -33,7 +33,6 @@ from waiting import wait_until  # noqa: E402
 FLAGS = ("--snapshot-count=100", "--snapshot-catchup-entries=10")
 MISSED_WRITES = 300
 VERSION = "kvd_command_version"  # the metric with the version that the cluster uses (libkv/machine/command_version.h)
-SEGMENTS_VERSION = 6
 LOOKS_INTO_MEMBER_VERSION = 5  # the first release ignores that folder
 
 
@@ -104,8 +103,6 @@ def replace_all(chaos_run: ChaosRun, program: str, version: int, what: str) -> N
 
 def confirm(chaos_run: ChaosRun, old: str, version: int) -> None:
     servers = chaos_run.cluster.servers
-    if version < SEGMENTS_VERSION and any((server.log_dir / "SEGMENTS").exists() for server in servers):
-        chaos_run.faults.append("a log has segments before the upgrade is confirmed")
     command = [testenv.binary("kvctl"), "--endpoints", servers[0].endpoint, "downgrade", "cancel"]
     wait_until(lambda: subprocess.run(command, env=testenv.environment(), check=False).returncode == 0, "it is confirmed")
     wait_until(lambda: all(server.metric(VERSION) > version for server in servers), "all members use the new commands")
@@ -143,9 +140,9 @@ def run(old: str) -> None:
         try:
             version = agreed_version(cluster)
             replace_all(chaos_run, new, version, "upgrade")
-            replace_all(chaos_run, old, version, "rollback")
-            replace_all(chaos_run, new, version, "second upgrade")
             if version == new_version:
+                replace_all(chaos_run, old, version, "rollback")
+                replace_all(chaos_run, new, version, "second upgrade")
                 replace_all(chaos_run, old, version, "second rollback")
             else:
                 confirm(chaos_run, old, version)
@@ -162,7 +159,7 @@ def main() -> int:
     parser.add_argument("--from", dest="old", required=True, help="the binary of the older build")
     began = time.monotonic()
     run(str(Path(parser.parse_args().old).resolve()))
-    print(f"upgraded, rolled back and upgraded again in {time.monotonic() - began:.0f} s", flush=True)
+    print(f"passed in {time.monotonic() - began:.0f} s", flush=True)
     return 0
 
 

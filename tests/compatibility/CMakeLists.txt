@@ -10,6 +10,11 @@ kvd_python_test(node_directories SCRIPT node_upgrade_test.py LABELS release ARGU
 list(GET KVD_RELEASES 3 release_0_2)
 kvd_release_test(node_upgrade_@RELEASE@ ${release_0_2} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/node_upgrade_test.py -k rolling_upgrade)
 
+list(GET KVD_RELEASES 4 release_0_3)
+foreach(commit ${release_0_3} ${KVD_LAST_RELEASE})
+  kvd_release_test(rollback_@RELEASE@ ${commit} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/rollback_test.py)
+endforeach()
+
 set(needs ${KVD_ROOT}/tests/support/needs.sh)
 set(compare ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/command_lines/compare.py --jobs 2)
 kvd_release_test(command_lines ${KVD_LAST_RELEASE} ${needs} networks ${compare} --against @RELEASE@ --seeds 150)

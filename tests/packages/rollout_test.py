@@ -111,9 +111,10 @@ class Rollout(unittest.TestCase):
     def test_no_write_is_lost_and_all_backups_restore(self):
         self.check("old")
         self.upgrade("upgraded")
-        self.roll_out(OLD)
-        self.check("rolled-back")
-        self.upgrade("upgraded-again")
+        if not NEEDS_CONFIRMATION:
+            self.roll_out(OLD)
+            self.check("rolled-back")
+            self.upgrade("upgraded-again")
         answer = self.a.run(from_guide("kvctl upgrade confirm"))
         self.assertIn("is confirmed" if NEEDS_CONFIRMATION else "No upgrade needs a confirmation", answer)
         for machine in self.members.values() if NEEDS_CONFIRMATION else ():

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The folder `member` is the member, and the directories of older releases migrate into it.
+"""The folder `member` is the member, and a start converts the directories of older releases.
 
 The sweeps try a sample of the crash points, or all with KVD_CRASH_STEP=1. The class PowerCuts needs root and loop devices.
 """
@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import sys
 import unittest
+from contextlib import contextmanager
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
@@ -30,6 +31,15 @@ STEP = int(os.environ.get("KVD_CRASH_STEP", "17"))
 
 def shell(*words) -> None:
     subprocess.run(words, check=True)
+
+
+@contextmanager
+def conversion_prevented(data: Path):
+    """Lets a member write to a flat directory, as an older release would."""
+    obstacle = data / "member/migrating.new"
+    obstacle.mkdir()
+    yield
+    obstacle.rmdir()
 
 
 def empty(directory: Path) -> None:
@@ -80,10 +90,6 @@ class Base(unittest.TestCase):
     def unpack_release(self) -> None:
         shell("tar", "-xf", testenv.ROOT / "tests/compatibility/releases/4c9a7d4.tar.xz", "--no-same-owner", "-C", self.data,
               "--strip-components=2", "./stopped")
-
-    def confirm(self, event: str = "data-directory-migrated") -> None:
-        self.ask("downgrade", "cancel")
-        self.server.wait_for_log(f"event={event}")
 
     def assert_only_in_member(self, value: str) -> None:
         self.assertEqual({path.name for path in self.data.iterdir()} - {"lost+found"}, {"identity", "member"})
@@ -164,6 +170,19 @@ class Folder(Base):
         self.tool("kvwal", "verify", self.data)
         self.assert_serves("saved")
 
+    def test_a_restart_resolves_the_layout_once(self):
+        self.store("saved")
+        trace = self.work / "trace"
+        command = [testenv.tool("strace", "strace"), "-Df", f"-o{trace}", "--trace=%file", *self.server.command()]
+        self.server.command = lambda: command
+        serve(self.server)
+        self.server.kill()
+        wait_until(lambda: "+++ killed" in trace.read_text(), "the trace is complete")
+        # Each tick of a running member reads the file again.
+        until_open, found, _ = trace.read_text().partition('/lease-reads"')
+        self.assertTrue(found)
+        self.assertLess(until_open.count('/identity"'), 50)
+
     def test_a_restore_that_is_copied_over_it_is_refused(self):
         self.store("saved")
         self.tool("kvsnap", "restore", self.data, "--data-dir", self.work / "restored")
@@ -193,15 +212,20 @@ class Upgrade(Base):
         empty(self.member)
         self.store("new")
 
-    def test_the_folder_is_removed_or_replaced_before_the_confirmation(self):
+    def test_the_first_start_announces_the_conversion_and_copies_nothing(self):
+        self.unpack_release()
+        tables = {path.stat().st_ino for path in self.data.rglob("wal/*.ldb")}
+        self.store("converted")
+        self.assert_only_in_member("converted")
+        self.assertRegex(self.server.log_path.read_text(), r"(?s)releases before 0\.3\.0 cannot use it.*event=data-directory-migrated")
+        self.assertTrue(tables & {path.stat().st_ino for path in self.member.rglob("wal/*.ldb")})
+
+    def test_the_folder_is_removed_or_replaced_before_the_conversion(self):
         self.store("swapped in")
         saved = self.member.rename(self.work / "saved")
         self.unpack_release()
-        remove(self.member)
-        self.assertIn("beside member/", self.restore(saved, code=CANT_CREATE))
-        self.store("old")
-        self.server.wait_for_log("event=data-outside-member-folder")
         placeholders = self.member.rename(self.work / "placeholders")
+        self.assertIn("beside member/", self.restore(saved, code=CANT_CREATE))
         saved.rename(self.member)
         self.assert_serves("swapped in")
         self.server.wait_for_log("event=old-data-ignored")
@@ -209,42 +233,58 @@ class Upgrade(Base):
         placeholders.rename(self.member)
         self.assert_refused("rename identity.ignored to identity")
         (self.data / "identity.ignored").rename(self.data / "identity")
-        self.assert_serves("old")
+        remove(self.member)
+        self.store("old")
+        self.assert_only_in_member("old")
+        self.assertIn("3", self.tool("kvsnap", "get", self.member, "a"))
+
+    def test_a_migration_that_an_earlier_release_has_begun_is_completed(self):
+        """It has exchanged the database with a link."""
+        self.unpack_release()
+        (self.member / "migrating").touch()
+        (self.member / "snap/db").unlink()
+        (self.member / "snap/db").mkdir()
+        (self.data / "snap").rename(self.member / "snap/db/snap")
+        (self.data / "snap").symlink_to("member/snap/db/snap")
+        self.store("later")
+        self.assert_only_in_member("later")
+        self.assertIn("3", self.tool("kvsnap", "get", self.member, "a"))
 
     def test_an_archiver_goes_on(self):
         self.unpack_release()
-        serve(self.server)
+        with conversion_prevented(self.data):
+            serve(self.server)
         archive = self.work / "archive"
         archiver = self.enterContext(subprocess.Popen([testenv.binary("kvwal"), "archive", self.data, "--to", archive, "--follow"],
                                                       stdout=subprocess.DEVNULL, env=testenv.environment()))
         self.addCleanup(archiver.kill)
         wait_until(lambda: any(self.data.glob("archiver-*[0-9]")) and any(archive.iterdir()), "the archiver runs")
-        self.confirm()
         self.server.terminate()
         serve(self.server)
+        self.server.wait_for_log("event=data-directory-migrated")
         self.ask("put", "after-the-migration", "v")
         dump = [testenv.binary("kvwal"), "dump", archive]
         wait_until(lambda: b"after-the-migration" in subprocess.run(dump, capture_output=True, check=False).stdout, "it is archived")
 
-    def test_a_volume_gets_the_data_at_the_first_stop_at_which_it_has_room(self):
+    def test_a_volume_gets_the_data_at_the_first_start_at_which_it_has_room(self):
         mount_volume(self, self.member)
         self.unpack_release()
         shell("mount", "-o", "remount,size=8m", self.member)
         serve(self.server)
-        self.confirm("migration-postponed")
-        self.server.terminate()
-        serve(self.server)
+        self.server.wait_for_log("event=migration-postponed")
+        self.assertIn("is confirmed", self.ask("upgrade", "confirm"))
+        wait_until(lambda: "is postponed on n1" in self.ask("upgrade", "status"), "the member tells kvctl")
         self.assertTrue((self.member / "snap/db").is_file())
         self.ask("put", "k", "later")
         shell("mount", "-o", "remount,size=2g", self.member)
         self.server.terminate()
+        self.assert_serves("later")
         self.assert_only_in_member("later")
 
     def test_a_log_on_its_own_volume_stays_there(self):
         mount_volume(self, self.data / "wal")
         self.unpack_release()
         serve(self.server)
-        self.confirm()
         self.ask("put", "k", "later")
         self.server.kill()
         self.assert_serves("later")
@@ -265,10 +305,10 @@ class Upgrade(Base):
         serve(self.server)
         self.server.wait_for_log("event=marker-write-failed")
         obstacle.rmdir()
-        self.confirm()
         self.ask("put", "k", "later")
         self.server.kill()
         self.assert_serves("later")
+        self.assertEqual(self.server.home, self.member / "snap/db")
 
     def test_an_unknown_log_is_refused_before_the_confirmation(self):
         log, unknown = self.unpack_release_with_separate_log(), self.work / "unknown"
@@ -285,16 +325,14 @@ class Upgrade(Base):
         serve(self.server)
         self.assertIn("not confirmed", self.ask("upgrade", "status"))
         self.assertIn("is confirmed", self.ask("upgrade", "confirm"))
-        self.server.wait_for_log("event=migration-postponed")
-        wait_until(lambda: "is postponed on n1" in self.ask("upgrade", "status"), "the member tells kvctl")
-        self.assertIn("No upgrade", self.ask("upgrade", "confirm"))
+        wait_until(lambda: "No upgrade" in self.ask("upgrade", "confirm"), "the confirmation is applied")
         self.ask("put", "k", "later")
         self.server.terminate()
         self.assert_only_in_member("later")
         self.assertTrue(notes.exists())
         self.assertIn("later", self.tool("kvwal", "dump", self.data / "wal"), "scripts still name the old place")
 
-    def test_a_member_that_joins_before_the_confirmation_has_the_old_layout(self):
+    def test_a_member_that_joins_before_the_confirmation_has_the_current_layout(self):
         self.unpack_release()
         self.server.flags = ()
         serve(self.server)
@@ -304,8 +342,8 @@ class Upgrade(Base):
         self.other.initial_cluster, self.other.flags = f"n1={own},n2={url}", ("--initial-cluster-state=existing",)
         serve(self.other)
         wait_for_voters(self.kvctl, 2)
-        self.assertEqual(self.other.home, self.other.data_dir)
-        self.assertTrue((self.other.data_dir / "member/snap/db").is_file())
+        self.assertEqual(self.other.home, self.other.data_dir / "member/snap/db")
+        self.assertTrue((self.other.log_dir / "SEGMENTS").exists())
 
 
 class Crashes(Base):
@@ -317,7 +355,7 @@ class Crashes(Base):
         del self.server.command
 
     def crash_points(self) -> list:
-        """Returns the calls from the first to the last one of the migration, each with its number among those of its name."""
+        """Returns the calls from the first to the last one of the conversion, each with its number among those of its name."""
         self.traced_start()
         self.server.wait_healthy().kill()
         trace = self.work / "trace"
@@ -338,16 +376,11 @@ class Crashes(Base):
     def after_kill(self) -> None:
         pass
 
-    def sweep(self, is_postponed: bool) -> None:
+    def sweep(self) -> None:
         self.unpack_release()
-        (self.member / "migrating.new").mkdir()  # so that the migration cannot begin
-        serve(self.server)
-        self.confirm("migration-postponed")
-        self.ask("put", "k", "acknowledged")
-        self.server.terminate()
-        remove(self.member / "migrating.new")
-        if is_postponed:
-            (self.member / "migrating").touch()
+        with conversion_prevented(self.data):
+            self.store("acknowledged")
+        self.assertEqual(self.server.home, self.data)
         expected = self.tool("kvsnap", "dump", self.data, "-w", "jsonl")
         shell("tar", "-cSf", self.work / "before.tar", "--exclude=lost+found", "-C", self.data, ".")
 
@@ -371,14 +404,14 @@ class Crashes(Base):
                 self.assert_serves("acknowledged")
                 self.assert_only_in_member("acknowledged")
 
-    def test_while_the_databases_are_open(self):
+    def test_on_one_file_system(self):
         self.mount(self.data)
-        self.sweep(is_postponed=False)
+        self.sweep()
 
     def test_across_a_mount_point(self):
         self.mount(self.data)
         self.mount(self.member)
-        self.sweep(is_postponed=True)
+        self.sweep()
 
 
 class PowerCuts(Crashes):

@@ -19,7 +19,7 @@ import testenv
 from api import Api
 from first_start_test import CONFIG, prepared_cluster, serve
 from lost_data_test import DATA, remove
-from member_folder_test import empty, shell
+from member_folder_test import conversion_prevented, empty, shell
 from mixed_parts_test import OFTEN_NEW_FILES
 from waiting import wait_until
 
@@ -130,7 +130,8 @@ def power_cut(m):
 def flat(m):
     shell("tar", "-xf", testenv.ROOT / "tests/compatibility/releases/4c9a7d4.tar.xz", "--no-same-owner", "-C", m.data,
           "--strip-components=2", "./stopped")
-    m.write()
+    with conversion_prevented(m.data):
+        m.write()
 
 
 def etcd(m):

@@ -2,7 +2,7 @@
 kvd_python_test(soak SCRIPT soak.py NEEDS root LABELS soak ARGUMENTS --seed 9 18 29 43 --seconds 30 --without no-descriptors)
 set_tests_properties(soak PROPERTIES TIMEOUT 1800 COST 900)
 
-# An upgrade with rollback, without the operations that provoke faults of the release itself. That from 0.2.0 migrates the data.
+# An upgrade, without the operations that provoke faults of the release itself. That from 0.2.0 converts the data, and has no rollback.
 list(GET KVD_RELEASES 3 release_0_2)
 foreach(commit ${release_0_2} ${KVD_LAST_RELEASE})
   kvd_release_test(soak_upgrade_@RELEASE@ ${commit} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/soak.py --from @PROGRAMS@ --seed 19

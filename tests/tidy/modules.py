@@ -13,11 +13,12 @@ MODULES = {
     "libraft/socket": ("raft_socket", ["raft_base"]),
     "libraft/disk": ("raft_disk", ["raft_base"]),
     "libraft/directory": ("raft_directory", ["raft_disk", "raft_membership"]),
+    "libraft/legacy": ("raft_legacy", ["raft_directory"]),
     "libraft/repair": ("raft_repair", ["raft_directory"]),
     "libraft/log": ("raft_log", ["raft_base", "raft_core", "raft_disk"]),
     "libraft/net": ("raft_net", ["raft_base", "raft_core", "raft_socket"]),
     "libraft/cluster": ("raft_cluster", ["raft_directory", "raft_founding", "raft_membership", "raft_net", "raft_repair"]),
-    "libraft/node": ("raft_node", ["raft_base", "raft_cluster", "raft_core", "raft_log", "raft_net"]),
+    "libraft/node": ("raft_node", ["raft_base", "raft_cluster", "raft_core", "raft_legacy", "raft_log", "raft_net"]),
     "libkv/version": ("kv_version", []),
     "libkv/etcd/bbolt": ("kv_bbolt", ["raft_base"]),
     "libkv/mvcc": ("kv_mvcc", ["raft_base", "raft_core", "raft_disk"]),
@@ -37,9 +38,10 @@ MODULES = {
     "libkv/api": ("kv_api", ["raft_base", "kv_proto", "kv_rpc", "kv_server", "kv_machine", "kv_auth", "kv_etcd", "kv_lease", "kv_mvcc", "kv_session", "kv_snapshot", "kv_version", "kv_watch"]),
     "libkv/gateway": ("kv_gateway", ["kv_api", "kv_json"]),
     "libkv/directory": ("kv_directory", ["raft_directory", "raft_disk", "raft_membership"]),
+    "libkv/legacy": ("kv_legacy", ["kv_directory", "raft_repair"]),
     "libkv/backup": ("kv_backup", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_directory", "kv_machine", "kv_snapshot"]),
     "libkv/etcd/move": ("kv_move", ["kv_api", "kv_directory"]),
-    "libkv/member": ("kv_member", ["kv_backup", "kv_client", "kv_directory", "kv_gateway", "kv_move", "raft_cluster"]),
+    "libkv/member": ("kv_member", ["kv_backup", "kv_client", "kv_directory", "kv_gateway", "kv_legacy", "kv_move", "raft_cluster"]),
     "tools/common": ("tools_common", ["raft_base", "kv_client", "kv_json", "kv_version"]),
     "tools/backups": ("tools_backups", ["kv_backup", "kv_etcd", "kv_member", "kv_salvage", "tools_common"]),
     "tools/backups/service": ("tools_backup_service", ["tools_backup_steps"]),
@@ -50,6 +52,8 @@ PARTS = {"raft_socket_plain", "kv_rpc_tls_loader"}
 # These modules use the data types of core, but not the algorithm.
 CORE_TYPE_HEADERS = {f"libraft/core/{name}.h" for name in ("types", "message", "membership", "status", "describe")}
 CORE_TYPES_ONLY = ("libraft/founding", "libraft/log", "libraft/membership", "libraft/net")
+# Only these starts may include what converts the data of older releases.
+STARTS = {"libkv/member/member.cc", "libkv/member/participant.cc", "libraft/node/node_participant.cc"}
 # Headers with interfaces that other modules implement without linking the module, and the module that they count as.
 INTERFACE_HEADERS = {"libraft/node/snapshot.h": "libraft/core"}
 # Defines the macro that marks the exports of a library. All modules of the library may include it.
@@ -177,6 +181,12 @@ def check_tools(paths: list) -> list:
     return errors
 
 
+def check_legacy(paths: list) -> list:
+    users = [path for path in filter(is_cpp, paths) if path.startswith(("lib", "tools/")) and "/legacy/" not in path and path not in STARTS]
+    return [f"{path}: includes {included}, which only a start may"
+            for path in users for _, included in INCLUDE.findall(text(path)) if "/legacy/" in included]
+
+
 def check_purity(paths: list, allowed) -> list:
     errors = []
     for path in filter(is_cpp, paths):
@@ -192,4 +202,4 @@ def check_purity(paths: list, allowed) -> list:
 
 def check(paths: list, allowed) -> list:
     lists = link_lists()
-    return (check_links(lists) + check_includes(paths, lists) + check_tools(paths) + check_purity(paths, allowed))
+    return check_links(lists) + check_includes(paths, lists) + check_tools(paths) + check_legacy(paths) + check_purity(paths, allowed)

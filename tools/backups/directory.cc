@@ -47,7 +47,9 @@ struct DirectoryInput final : Input {
     const raft::Result<void> log = log_fault ? raft::fail(*log_fault) : verify_files(paths.log);
     // The log can be elsewhere (--wal-dir of kvd). The warning says that it was not found.
     if (!log && log.error().code != raft::ErrorCode::kNotFound) return refuse(damage_in(name(), log.error()));
-    if (const auto own = log ? directory.check_log(identity) : raft::Result<void>(); !own)
+    if (const auto own =
+            log ? kv::MemberFiles(directory).check_log(identity, std::nullopt) : raft::Result<void>();
+        !own)
       return refuse(kExitData, own.error().text());
     TRY(verify_proof());
     TRY_ASSIGN(const auto states, kv::stored_states(files, paths.states));

@@ -37,7 +37,7 @@ bool is_there(const fs::path& path) {
 }
 
 bool is_unstarted_member(const std::string& path) {
-  return is_there(kv::DataDirectory(path).home() + kv::layout::kRestored);
+  return is_there(kv::DataDirectory(path).home() + "/" + kv::kRestoredFile);
 }
 
 Outcome<void> sync_parent(const std::string& path) {

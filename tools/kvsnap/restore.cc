@@ -184,12 +184,7 @@ Outcome<kv::SnapshotHeader> write_databases(Input& input, const ParsedOptions& p
                                    .file_checksum = kv::FileChecksum::kAllowed,
                                    .rewriter = rewriter_for(parsed, cluster, old.revision)};
   TRY_ASSIGN(kv::SnapshotHeader header, write_state(input, "restoring", state));
-  // The member begins segments itself, if the command version of the state allows it.
-  const auto no_segments = [] { return false; };
-  TRY(raft::open_log_store({.env = env.get(),
-                            .path = directory.log(),
-                            .first_base = kv::kBootstrapEntry,
-                            .may_use_segments = no_segments}));
+  TRY(raft::open_log_store({.env = env.get(), .path = directory.log(), .first_base = kv::kBootstrapEntry}));
   return header;
 }
 
@@ -311,15 +306,16 @@ Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Tria
   const bool is_log_beside = log_place == LogPlace::kBeside;
   // A folder `member` that exists may be a mount point or a link, and the only place with room for the data.
   const kv::DataDirectory place(parent);
-  if (place.is_flat() && place.is_in_use()) {
+  const bool is_beside_member = place.home() == place.root();
+  if (is_beside_member && place.is_in_use()) {
     return refuse(kExitCantCreate,
                   parent +
-                      ": already exists and is not empty: until an upgrade from 0.2 is confirmed, the data "
-                      "is beside member/, not in it; move all its contents away, or choose a new directory");
+                      ": already exists and is not empty: kvd 0.2 and older keep the data "
+                      "beside member/, not in it; move all its contents away, or choose a new directory");
   }
   std::error_code unknown;
   const bool is_repeated = !place.identity() && kv::find_unfinished_restore(place.files(), parent);
-  const bool fills_member = !restores_all(parsed) && (is_repeated || !place.is_flat()) &&
+  const bool fills_member = !restores_all(parsed) && (is_repeated || !is_beside_member) &&
                             !std::filesystem::exists(parent + kv::kPartialInside, unknown) &&
                             std::filesystem::exists(std::filesystem::symlink_status(place.member(), unknown));
   NewDirectory log;

@@ -9,6 +9,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "libkv/directory/names.h"
 #include "libkv/etcd/format.h"
 #include "libkv/etcd/move/move.h"
 #include "libraft/base/durable_file.h"
@@ -25,8 +26,6 @@
 namespace kv::move {
 namespace {
 
-constexpr const char* kConvertedDirectory = "/converted-from-etcd";
-constexpr const char* kMoveRecord = "/moved-from-etcd";
 constexpr std::string_view kWayBackBegins = "To go back to etcd";
 constexpr std::string_view kKeptName = "member.of-etcd-";
 /// For the first files of the log and of the state, and what a start writes.
@@ -64,7 +63,7 @@ std::string describe_way_back(const std::string& data_dir) {
 raft::Result<std::optional<std::string>> read_move_record(const DataDirectory& directory) {
   ASSIGN_OR_RETURN(auto text, directory.files().read(directory.move_file()));
   if (text && !text->empty()) return text;
-  return directory.files().read(directory.home() + kMoveRecord);
+  return directory.files().read(directory.home() + "/" + kMoveRecordFile);
 }
 
 /// Returns the directory with etcd's files that the description names; empty if there is none.
@@ -89,11 +88,11 @@ MoveFiles::MoveFiles(const DataDirectory& data)
       etcd_log(has_etcd_log(data.log()) ? data.log() : data.member() + "/wal") {}
 
 std::string MoveFiles::converted() const {
-  return directory.home() + kConvertedDirectory;
+  return directory.home() + "/" + kConvertedFolder;
 }
 
 std::string MoveFiles::record() const {
-  return directory.home() + kMoveRecord;
+  return directory.home() + "/" + kMoveRecordFile;
 }
 
 raft::Result<std::shared_ptr<void>> lock_move(const std::string& root) {
@@ -170,11 +169,8 @@ raft::Result<void> check_etcd_has_not_served(const DataDirectory& directory) {
 raft::Result<void> adopt_state(const MoveFiles& files, raft::Index applied) {
   if (files.directory.is_in_use()) return {};
   const auto env = raft::make_member_env({files.directory.log(), files.directory.top()});
-  // The member begins segments itself, if the command version of the state allows it.
-  RETURN_IF_ERROR(raft::open_log_store({.env = env.get(),
-                                        .path = files.directory.log(),
-                                        .first_base = {applied, kConvertedTerm},
-                                        .may_use_segments = [] { return false; }}));
+  RETURN_IF_ERROR(raft::open_log_store(
+      {.env = env.get(), .path = files.directory.log(), .first_base = {applied, kConvertedTerm}}));
   return raft::rename_durably(files.converted(), files.directory.states());
 }
 
@@ -201,8 +197,8 @@ raft::Result<std::string> move_back(const std::string& data_dir) {
   RETURN_IF_ERROR(directory.let_etcd_in(kept));
   if (directory.is_moving()) {
     std::error_code ignored;
-    std::filesystem::remove_all(directory.home() + kConvertedDirectory, ignored);
-    RETURN_IF_ERROR(raft::rename_durably(directory.move_file(), directory.home() + kMoveRecord));
+    std::filesystem::remove_all(directory.home() + "/" + kConvertedFolder, ignored);
+    RETURN_IF_ERROR(raft::rename_durably(directory.move_file(), directory.home() + "/" + kMoveRecordFile));
   }
   if (directory.is_in_use())
     done += "etcd lacks what clients have written to kvd. That stays in " + directory.home() +

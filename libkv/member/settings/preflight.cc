@@ -156,12 +156,13 @@ std::optional<StartObstacle> find_obstacle(const Config& config, bool moves) {
   if (auto found = check_tls_files(config)) return found;
   if (auto found = check_token_keys(config)) return found;
   if (config.environment.disk != nullptr) return std::nullopt;
-  if (auto found = check_writable("data-dir", config.directory().top())) return found;
-  if (auto found = check_directory_options(config.directory(), moves)) return found;
-  for (const std::string& file : {config.directory().identity_file(), config.directory().founding_file()}) {
+  const DataDirectory directory = config.directory().resolved();
+  if (auto found = check_writable("data-dir", directory.top())) return found;
+  if (auto found = check_directory_options(directory, moves)) return found;
+  for (const std::string& file : {directory.identity_file(), directory.founding_file()}) {
     if (auto found = moves ? std::nullopt : check_own(file, R_OK, "data-dir")) return found;
   }
-  return check_writable("wal-dir", config.directory().log());
+  return check_writable("wal-dir", directory.log());
 }
 
 std::optional<StartObstacle> find_inaccessible_file(const DataDirectory& directory) {

@@ -185,15 +185,4 @@ raft::Result<void> Disk::create_symlink(const std::string& target, const std::st
   return raft::to_result(create(place_of(path), std::string(kLinkMarker) + target), path);
 }
 
-raft::Result<void> Disk::exchange(const std::string& one, const std::string& other) {
-  const std::string first = place_of(one);
-  const std::string second = place_of(other);
-  RETURN_IF_ERROR(raft::to_result(check_movable(first, second), other));
-  RETURN_IF_ERROR(raft::to_result(step(other), other));
-  move_names(first, "exchanged");
-  move_names(second, first);
-  move_names("exchanged", second);
-  return {};
-}
-
 }  // namespace sim

@@ -50,7 +50,6 @@ class Disk final : public raft::testing::FaultEnv, public raft::EnvFiles {
   raft::Result<void> sync(const std::string& /*directory*/) override { return {}; }
   raft::Result<void> link_or_copy(const std::string& from, const std::string& to) override;
   raft::Result<void> create_symlink(const std::string& target, const std::string& path) override;
-  raft::Result<void> exchange(const std::string& one, const std::string& other) override;
 
  private:
   /// Follows all links in the path, or all but one at its end.

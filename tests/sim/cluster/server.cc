@@ -123,11 +123,16 @@ void Server::adjust(kv::ReplicaServerOptions& options, kv::ReplicaServerParts& p
   if (member_ != nullptr) member_->attach(parts);
 }
 
+void begin_flat_directory(const kv::DataDirectory& directory) {
+  if (directory.files().create_directory(directory.root(), raft::Owner::kCaller))
+    static_cast<void>(directory.write(directory.root() + "/" + raft::kFirstStartFile, ""));
+}
+
 void Server::create_directory(const kv::member::MemberList& list) {
   clock_.activate();
-  const kv::member::Formats formats{.is_flat = (context_.options.seed + list.self.value()) % 3 == 0};
+  if ((context_.options.seed + list.self.value()) % 3 == 0) begin_flat_directory(settings_.directory());
   const auto storage =
-      kv::member::Storage::open(settings_, list, adjustments(), {}, [](const std::string&) {}, formats);
+      kv::member::Storage::open(settings_, list, adjustments(), {}, [](const std::string&) {});
   RAFT_CHECK(storage && (*storage)->machine().sync());
 }
 
@@ -252,10 +257,7 @@ void Server::tick_later() {
   context_.queue.after(kMainThreadInterval, [this, process = process_] {
     if (process != process_) return;
     if (is_paused()) return tick_later();
-    main_thread_.prepare([this] {
-      result_ = participant_->tick();
-      if (result_ && !participant_->is_replaced()) participant_->migrate_if_confirmed();
-    });
+    main_thread_.prepare([this] { result_ = participant_->tick(); });
     resume();
   });
 }

@@ -46,7 +46,7 @@ class Server {
   Server& operator=(Server&&) = delete;
 
   /// Writes a data directory for an initial member of a cluster that has no founders, as a restore does. Some
-  /// get the flat layout, and migrate it later.
+  /// get the flat layout, which their first start converts.
   void create_directory(const kv::member::MemberList& list);
   /// Starts the process if there is none.
   void start();
@@ -129,5 +129,8 @@ class Server {
   bool is_starting_ = false;   // the main thread is starting the member; otherwise it calls tick()
   raft::Result<void> result_;  // of that
 };
+
+/// Makes the next member in this empty directory store its data as release 0.2 does.
+void begin_flat_directory(const kv::DataDirectory& directory);
 
 }  // namespace sim

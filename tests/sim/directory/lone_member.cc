@@ -2,9 +2,10 @@
 
 #include <utility>
 
-#include "libkv/directory/migration.h"
+#include "libkv/legacy/conversion.h"
 #include "libkv/member/participant.h"
 #include "libraft/base/check.h"
+#include "tests/sim/cluster/server.h"
 
 namespace sim {
 namespace {
@@ -27,7 +28,8 @@ raft::Result<void> LoneMember::start() {
   const raft::LogSink no_log = [](raft::LogLevel, std::string_view) {};
   kv::member::Config completed = config;
   RETURN_IF_ERROR(kv::member::prepare_start(completed, no_log, {.step = no_step, .waiting = no_step}));
-  kv::complete_migration(directory(), no_log);
+  if (!is_older_release) kv::legacy::convert_directory(directory(), no_log);
+  if (is_older_release && !directory().identity()) begin_flat_directory(directory());
   const auto stored = directory().identity();
   if (!stored && stored.error().code == raft::ErrorCode::kIo) return raft::fail(stored.error());
   const kv::Identity identity = stored.value_or(new_identity);
@@ -38,8 +40,7 @@ raft::Result<void> LoneMember::start() {
       .members = {{.id = self, .name = "a", .peer_urls = {"http://a:1"}},
                   {.id = raft::NodeId(99), .name = "b", .peer_urls = {"http://b:1"}}},
       .is_initial_member = true};
-  const kv::member::Formats formats{.is_flat = begins_flat && !directory().has_log()};
-  auto opened = kv::member::Storage::open(completed, list, {}, no_log, no_step, formats);
+  auto opened = kv::member::Storage::open(completed, list, {}, no_log, no_step);
   Disk::run_background();
   ASSIGN_OR_RETURN(storage_, std::move(opened));
   RETURN_IF_ERROR(kv::member::write_last_start(directory(), {.name = config.name, .peer_urls = {}}));
@@ -76,6 +77,11 @@ void LoneMember::put(const std::string& key) {
                                           .payload = std::make_shared<const std::string>(command)}};
   RAFT_CHECK(storage_->log().append({.hard_state = raft::HardState{.term = term_}, .entries = entries}));
   RAFT_CHECK(storage_->machine().apply(entries));
+  Disk::run_background();
+}
+
+void LoneMember::sync_state() {
+  RAFT_CHECK(storage_->machine().sync());
   Disk::run_background();
 }
 

@@ -39,6 +39,7 @@ class LoneMember {
 
   // For a member that is running.
   void put(const std::string& key);
+  void sync_state();
   void compact_log();
   [[nodiscard]] Names keys() const;
   [[nodiscard]] bool is_alone() const { return storage_->machine().members().size() == 1; }
@@ -52,9 +53,8 @@ class LoneMember {
   raft::Random random;
   Disk disk;
   kv::member::Config config;
-  // For a start in an empty directory.
-  kv::Identity new_identity{.cluster = 1, .member = 1};
-  bool begins_flat = false;
+  kv::Identity new_identity{.cluster = 1, .member = 1};  ///< for a start in an empty directory
+  bool is_older_release = false;                         ///< it creates a flat directory, and converts none
 
  private:
   std::unique_ptr<kv::member::Storage> storage_;

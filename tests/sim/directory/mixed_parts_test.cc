@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,20 +28,28 @@ class MixedParts {
  public:
   explicit MixedParts(std::uint64_t seed) : member_(seed) {
     member_.config.wal_dir = LoneMember::kSeparateLog;
-    member_.begins_flat = seed % 4 == 0;
+    member_.is_older_release = seed % 4 == 0;
   }
 
   /// Runs the member for a while, makes a mistake, and starts it again.
   void play_round() {
+    if (random_.below(6) == 0) member_.is_older_release = false;
     if (!member_.is_running()) {
       ASSERT_TRUE(start());
     }
-    for (auto steps = random_.below(6); steps-- > 0;) random_.below(3) == 0 ? copy_parts() : write();
+    for (auto steps = random_.below(8); steps-- > 0;) random_.below(3) == 0 ? copy_parts() : write();
+    if (random_.below(2) == 0) member_.sync_state();
     member_.cut_power();
     const Parts before = parts();
-    if (copies_.empty() || random_.below(2) == 0) copy_parts();
-    const Parts& copy = copies_[random_.below(copies_.size())];
-    const std::uint64_t mistake = random_.below(8);
+    // After both parts were put back, the operator often wants the newer database after all.
+    const bool regrets = abandoned_ && random_.below(2) == 0;
+    const bool takes_latest = !copies_.empty() && random_.below(2) == 0;
+    if (copies_.empty() || (!takes_latest && random_.below(2) == 0)) copy_parts();
+    const Parts copy = regrets        ? *abandoned_
+                       : takes_latest ? copies_.back()
+                                      : copies_[random_.below(copies_.size())];
+    const std::uint64_t mistake = regrets ? 0 : random_.below(8);
+    abandoned_ = mistake == 2 || mistake == 3 ? std::optional(before) : std::nullopt;
     const bool replaces_database = mistake < 4 || mistake == 7;
     const bool replaces_log = mistake >= 2;
     const Parts source = mistake == 7 ? Parts() : copy;  // both are lost, and the member begins anew
@@ -110,6 +119,7 @@ class MixedParts {
   Part database_;  // these two have no files
   Part log_;
   std::vector<Parts> copies_;
+  std::optional<Parts> abandoned_;  // by the last mistake
   std::uint64_t names_ = 0;
 };
 
@@ -118,8 +128,7 @@ TEST(MixedParts, AMemberHasAHistoryThatExistedOrRefusesAndLosesNothing) {
   const std::uint64_t seeds = wanted != nullptr ? std::stoull(wanted) : 40;
   constexpr std::uint64_t kRounds = 12;
   std::uint64_t refusals = 0;
-  constexpr std::uint64_t kFirstSeed = 661;  // so that the default includes 684, which finds `fork-ignored`
-  for (std::uint64_t seed = kFirstSeed; seed < kFirstSeed + seeds; ++seed) {
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
     MixedParts member(seed);
     for (std::uint64_t round = 0; round < kRounds; ++round) {
       SCOPED_TRACE("seed " + std::to_string(seed) + ", round " + std::to_string(round));

@@ -10,7 +10,6 @@
 #include <tuple>
 
 #include "libkv/directory/member_files.h"
-#include "libkv/directory/migration.h"
 #include "libkv/member/recovery.h"
 #include "libkv/member/resync.h"
 #include "libraft/base/check.h"
@@ -73,9 +72,6 @@ raft::Result<void> recover(LoneMember& member) {
 
 /// For the current layout, this is only a start.
 raft::Result<void> migrate(LoneMember& member) {
-  RETURN_IF_ERROR(member.start());
-  kv::migrate_while_running(member.directory(), [](raft::LogLevel, std::string_view) {});
-  member.stop();
   return member.start();
 }
 
@@ -95,7 +91,7 @@ struct Past {
   Past(const Layout& layout, std::uint64_t seed, const std::string& prefix)
       : member(seed), keys{prefix + "1", prefix + "2"} {
     member.config.wal_dir = layout.log;
-    member.begins_flat = layout.is_flat;
+    member.is_older_release = layout.is_flat;
     RAFT_CHECK(member.start());
     member.put(keys[0]);
     member.compact_log();
@@ -106,7 +102,7 @@ struct Past {
     RAFT_CHECK(member.start() && member.directory().is_flat() == layout.is_flat);
     member.put(keys[1]);
     member.cut_power();
-    member.begins_flat = false;
+    member.is_older_release = false;
     member.new_identity.member = kSuccessor;
   }
 

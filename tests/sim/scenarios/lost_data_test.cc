@@ -42,7 +42,6 @@ TEST(LostData, AMemberWhoseStateLacksAPromotionDoesNotUndoIt) {
   for_seeds(1, lose_promotion);
 }
 
-/// Without a commit index in the log, a new leader first has to learn what is committed.
 TEST(LostData, APromotionIsNotUndoneBeforeAnUpgradeIsConfirmed) {
   for_seeds_with(
       [](SimOptions& options) {

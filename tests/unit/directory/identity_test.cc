@@ -1,3 +1,5 @@
+#include "libraft/membership/identity.h"
+
 #include <gtest/gtest.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -8,7 +10,6 @@
 #include <fstream>
 
 #include "libkv/directory/data_directory.h"
-#include "libkv/directory/migration.h"
 
 namespace kv {
 namespace {
@@ -25,7 +26,7 @@ class IdentityTest : public ::testing::Test {
   }
   ~IdentityTest() override { std::filesystem::remove_all(directory_); }
   void claim_flat() {
-    ASSERT_TRUE(DataDirectory(directory_).claim({1, 2}) && use_flat_layout(directory_));
+    std::ofstream(directory_ + "/identity") << raft::encode_identity({1, 2});
     ASSERT_TRUE(DataDirectory(directory_).is_flat());
   }
   std::string directory_;
@@ -145,6 +146,18 @@ TEST_F(IdentityTest, AnOrderOfAnOlderReleaseIsRemovedWhereItWasFound) {
   ASSERT_TRUE(directory.write(directory_ + "/set-aside", ".old") && directory.set_aside_if_ordered());
   EXPECT_TRUE(std::filesystem::exists(directory_ + "/identity.old"));
   EXPECT_FALSE(std::filesystem::exists(directory_ + "/set-aside"));
+}
+
+TEST_F(IdentityTest, OnlyAResolvedDirectoryWithAMemberInItsFinalPlaceKeepsItsPaths) {
+  const DataDirectory directory(directory_);
+  const DataDirectory of_nobody = directory.resolved();
+  ASSERT_TRUE(directory.claim({1, 2}));
+  const DataDirectory resolved = directory.resolved();
+  std::filesystem::remove_all(directory_ + "/member");
+  claim_flat();
+  EXPECT_EQ(directory.home(), directory_);
+  EXPECT_EQ(of_nobody.home(), directory_);
+  EXPECT_EQ(resolved.home(), directory_ + "/member/snap/db");
 }
 
 TEST_F(IdentityTest, AFolderOfTheUserThatIsNamedRecoveryIsNoOrder) {

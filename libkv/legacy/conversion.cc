@@ -1,4 +1,4 @@
-#include "libkv/directory/migration.h"
+#include "libkv/legacy/conversion.h"
 
 #include <fnmatch.h>
 
@@ -10,23 +10,19 @@
 
 #include "libkv/directory/layout.h"
 #include "libkv/directory/link_tree.h"
+#include "libkv/directory/member_files.h"
 #include "libraft/base/log_event.h"
 #include "libraft/directory/file_system.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/membership/identity.h"
+#include "libraft/repair/record.h"
 
-namespace kv {
+namespace kv::legacy {
 namespace {
 
 namespace fs = std::filesystem;
 
-/// What belongs to a member besides its identity, state and log. A flat directory may have the user's files
-/// too.
-constexpr std::array kSmallFiles{"diverged-*",     "first-start",     "former-cluster", "former-peers",
-                                 "founding",       "last-recovery",   "last-start",     "lease-reads",
-                                 "lost-history-*", "moved-from-etcd", "recovery",       "repairs",
-                                 "resync",         "set-aside",       "wal-dir"};
-/// So do the notes for backups. They come and go, and a tool may have written them as another user.
+/// The notes for backups come and go, and a tool may have written them as another user.
 constexpr std::array kNotes{"*.clock", "archiver-*", "confirm", "confirmed"};
 
 /// The entries that come and go in a log or among the states, and the placeholder for etcd's log.
@@ -39,11 +35,16 @@ bool matches(const fs::path& path, std::span<const char* const> patterns) {
       patterns, [&](const char* pattern) { return ::fnmatch(pattern, path.filename().c_str(), 0) == 0; });
 }
 
+/// Leaves out the identity, and the files of the user, which a flat directory may have too.
 raft::Result<raft::Paths> small_files_in(raft::FileSystem& files, const std::string& directory) {
   ASSIGN_OR_RETURN(const raft::Paths entries, files.list_if_exists(directory));
   raft::Paths paths;
   for (const fs::path& path : entries) {
-    if (!matches(path, kSmallFiles) && !matches(path, kNotes)) continue;
+    const std::string name = path.filename();
+    const auto is_prefix = [&](const char* prefix) { return name.starts_with(prefix); };
+    if (std::ranges::count(kMemberFileNames, name) == 0 &&
+        std::ranges::none_of(kMemberFilePrefixes, is_prefix) && !matches(path, kNotes))
+      continue;
     ASSIGN_OR_RETURN(const auto kind, files.kind(path));
     if (kind == raft::FileSystem::Kind::kFile) paths.push_back(path);
   }
@@ -69,10 +70,11 @@ raft::Result<void> copy_small_files(const DataDirectory& from, const std::string
     if (!matches(file, kNotes) || copied.error().cause != raft::Cause::kOther || (text && *text))
       return copied;
   }
-  RETURN_IF_ERROR(files.remove_all(to + "/identity.new"));
-  RETURN_IF_ERROR(link_tree(files, from.identity_file(), to + "/identity.new"));
+  const std::string identity = layout::identity_in(to);
+  RETURN_IF_ERROR(files.remove_all(identity + ".new"));
+  RETURN_IF_ERROR(link_tree(files, from.identity_file(), identity + ".new"));
   RETURN_IF_ERROR(files.sync(to));
-  return files.rename(to + "/identity.new", to + "/identity");
+  return files.rename(identity + ".new", identity);
 }
 
 bool is_same(raft::FileSystem& files, const std::string& one, const std::string& other) {
@@ -119,37 +121,37 @@ std::string link_text(raft::FileSystem& files, const std::string& root, const st
 
 /// Makes the state or the log available at `to`. It is available at `from` at every moment.
 raft::Result<void> bring_part(raft::FileSystem& files, const std::string& root, const std::string& from,
-                              const std::string& to, bool may_copy) {
+                              const std::string& to) {
   if (!is_same(files, from, to)) {
     RETURN_IF_ERROR(clear_target(files, to, from));
     // A part that the user has put on another disk stays there.
-    const bool stays = files.is_elsewhere(from);
-    const std::string link = stays ? link_text(files, root, from, to) : to.substr(root.size() + 1);
-    auto linked = files.create_symlink(link, to);
-    if (linked && !stays) linked = files.exchange(from, to);
-    if (!linked) {
-      if (!may_copy) return linked;
-      RETURN_IF_ERROR(clear_target(files, to, from));
+    if (!files.is_elsewhere(from) || !files.create_symlink(link_text(files, root, from, to), to))
       RETURN_IF_ERROR(copy_part(files, from, to));
-    }
   }
   RETURN_IF_ERROR(files.sync(root));
   return files.sync(fs::path(to).parent_path());
 }
 
-raft::Result<void> fill_member_folder(const DataDirectory& directory, bool may_copy) {
+raft::Result<void> fill_member_folder(const DataDirectory& directory) {
   raft::FileSystem& files = directory.files();
   const std::string& root = directory.root();
   const std::string log = directory.member() + "/wal";
   const bool moves_log = !directory.has_separate_log();
   ASSIGN_OR_RETURN(const Identity identity, directory.identity());
-  RETURN_IF_ERROR(directory.check_log(identity));
+  const MemberFiles flat(directory);
+  RETURN_IF_ERROR(flat.check_log(identity, std::nullopt));
   if (!directory.is_in_use() || directory.is_moving() || directory.has_etcd_database())
     return raft::fail(raft::ErrorCode::kMismatch, root, "has no database of kvd, or also one of etcd");
-  RETURN_IF_ERROR(directory.record_log(identity));  // the new layout relies on it
+  ASSIGN_OR_RETURN(const auto repairs, flat.read(raft::kRepairsFile));
+  if (raft::decode_repair_record(repairs.value_or("")).value_or(raft::RepairRecord()).is_under_way)
+    return raft::fail(raft::ErrorCode::kUnavailable, root,
+                      "is being repaired");              // its damaged files would stay
+  RETURN_IF_ERROR(flat.record_log_and_place(identity));  // the new layout relies on it
+  RETURN_IF_ERROR(layout::create_private(files, directory.member()));
+  RETURN_IF_ERROR(files.write(directory.member() + layout::kMigrating, ""));
   ASSIGN_OR_RETURN(const std::string home, layout::occupy_database(directory));
-  auto filled = bring_part(files, root, directory.states(), home + "/snap", may_copy);
-  if (filled && moves_log) filled = bring_part(files, root, directory.log(), log, may_copy);
+  auto filled = bring_part(files, root, directory.states(), home + "/snap");
+  if (filled && moves_log) filled = bring_part(files, root, directory.log(), log);
   if (filled) filled = copy_small_files(directory, home);
   if (filled || !directory.is_flat()) return filled;
   // Copies would become outdated, and take space.
@@ -166,13 +168,15 @@ raft::Result<void> remove_flat_data(const DataDirectory& directory) {
   const std::string& root = directory.root();
   RETURN_IF_ERROR(files.sync(directory.home()));
   ASSIGN_OR_RETURN(const Identity identity, directory.identity());
-  RETURN_IF_ERROR(directory.check_log(identity));
-  // `member` may have been copied here from a directory whose migration was interrupted.
-  ASSIGN_OR_RETURN(const auto flat, files.read(root + "/identity"));
+  const MemberFiles converted(directory);
+  RETURN_IF_ERROR(converted.check_log(identity, std::nullopt));
+  // `member` may have been copied here from a directory whose conversion was interrupted.
+  const std::string guard = layout::identity_in(root);
+  ASSIGN_OR_RETURN(const auto flat, files.read(guard));
   ASSIGN_OR_RETURN(const auto own, files.read(directory.identity_file()));
-  if (flat == own) RETURN_IF_ERROR(directory.write(root + "/identity", layout::kGuard));
+  if (flat == own) RETURN_IF_ERROR(directory.write(guard, layout::kGuard));
   // After the guard, so that a part of the flat data is never taken for the whole.
-  if (layout::is_guard(files, root + "/identity") && !files.exists(root + "/identity.ignored")) {
+  if (layout::is_guard(files, guard) && !files.exists(layout::ignored_identity_in(root))) {
     if (!files.is_elsewhere(root + "/snap")) RETURN_IF_ERROR(files.remove_all(root + "/snap"));
     if (!files.is_elsewhere(root + "/wal") && !directory.has_separate_log())
       RETURN_IF_ERROR(files.remove_all(root + "/wal"));
@@ -181,37 +185,30 @@ raft::Result<void> remove_flat_data(const DataDirectory& directory) {
   const std::string segment = directory.member() + layout::kFirstEtcdSegment;
   ASSIGN_OR_RETURN(const raft::Paths of_etcd, layout::etcd_log_files(files, directory.member() + "/wal"));
   if (of_etcd.empty()) RETURN_IF_ERROR(files.remove_all(segment));
-  RETURN_IF_ERROR(directory.record_log(identity));
+  RETURN_IF_ERROR(converted.record_log_and_place(identity));
   return files.remove_all(directory.member() + layout::kMigrating);
 }
 
-raft::Result<void> migrate(const DataDirectory& directory, bool may_copy, const raft::LogSink& log) {
-  if (directory.is_flat()) RETURN_IF_ERROR(fill_member_folder(directory, may_copy));
-  RETURN_IF_ERROR(remove_flat_data(directory));
-  log_event(log, raft::LogLevel::kInfo, "data-directory-migrated", {{"path", directory.member()}});
-  return {};
-}
-
-raft::Result<void> migrate_and_tidy(const DataDirectory& directory, const raft::LogSink& log) {
+raft::Result<void> convert_and_tidy(const DataDirectory& directory, const raft::LogSink& log) {
   raft::FileSystem& files = directory.files();
-  if (directory.files().has_file(directory.member() + layout::kMigrating))
-    RETURN_IF_ERROR(migrate(directory, true, log));
   if (directory.is_flat()) {
-    const std::string member = directory.member();
-    if (files.exists(member + "/snap") && !files.is_elsewhere(member)) return {};
-    log_event(log, raft::LogLevel::kWarning, "data-outside-member-folder",
-              {{"msg",
-                "until the upgrade is confirmed, the data is beside member/, so deleting or mounting that "
-                "folder does not affect it; use the whole data directory"},
-               {"data_dir", directory.root()}});
-    return {};
+    log_event(
+        log, raft::LogLevel::kWarning, "converting-data-directory",
+        {{"msg", "this start converts the data directory; releases before 0.3.0 cannot use it afterwards"},
+         {"data_dir", directory.root()}});
+    RETURN_IF_ERROR(fill_member_folder(directory));
   }
+  if (files.has_file(directory.member() + layout::kMigrating)) {
+    RETURN_IF_ERROR(remove_flat_data(directory));
+    log_event(log, raft::LogLevel::kInfo, "data-directory-migrated", {{"path", directory.member()}});
+  }
+  // Releases 0.3 and 0.4 have left these links for the databases that were open.
   for (const std::string& part : {directory.root() + "/snap", directory.root() + "/wal"}) {
     if (layout::is_migration_link(files, part) && part != directory.log())
       RETURN_IF_ERROR(files.remove_all(part));
   }
   // `member` was put into a flat directory. The flat data must not come back when it is removed again.
-  const std::string flat = directory.root() + "/identity";
+  const std::string flat = layout::identity_in(directory.root());
   if (layout::is_guard(files, flat)) return {};
   ASSIGN_OR_RETURN(const auto text, files.read(flat));
   if (!text) return {};
@@ -223,33 +220,16 @@ raft::Result<void> migrate_and_tidy(const DataDirectory& directory, const raft::
               "the data in member/ is used; the former data is not in the folder that it has replaced, but "
               "in snap, wal and identity.ignored beside it"},
              {"data_dir", directory.root()}});
-  RETURN_IF_ERROR(directory.write(flat + ".ignored", *text));
+  RETURN_IF_ERROR(directory.write(layout::ignored_identity_in(directory.root()), *text));
   return directory.write(flat, layout::kGuard);
-}
-
-void log_postponed(const raft::Error& error, const raft::LogSink& log) {
-  log_event(log, raft::LogLevel::kWarning, "migration-postponed",
-            {{"msg",
-              "data is still outside of member/; the next stop or start of this member copies it there; if "
-              "that data does not outlive the container, save a snapshot first"},
-             {"error", error.text()}});
 }
 
 }  // namespace
 
-void migrate_while_running(const DataDirectory& directory, const raft::LogSink& log) {
-  raft::FileSystem& files = directory.files();
-  if (!directory.is_flat()) return;
-  auto done = layout::create_private(files, directory.member());
-  if (done) done = directory.write(directory.member() + layout::kMigrating, "");
-  if (done) done = migrate(directory, false, log);
-  if (!done) log_postponed(done.error(), log);
-}
-
-void complete_migration(const DataDirectory& directory, const raft::LogSink& log) {
+void convert_directory(const DataDirectory& directory, const raft::LogSink& log) {
   raft::FileSystem& files = directory.files();
   if (!files.has_links()) return;
-  if (layout::is_guard(files, directory.root() + "/identity") && !files.exists(directory.home())) {
+  if (!files.exists(directory.home()) && layout::is_guard(files, layout::identity_in(directory.root()))) {
     log_event(
         log, raft::LogLevel::kWarning, "member-folder-empty",
         {{"msg",
@@ -259,27 +239,17 @@ void complete_migration(const DataDirectory& directory, const raft::LogSink& log
   if (!directory.identity() || !directory.has_log()) return;
   const auto lock = directory.lock_log();
   if (!lock) return;
-  if (const auto done = migrate_and_tidy(directory, log); !done) log_postponed(done.error(), log);
+  if (const auto done = convert_and_tidy(directory, log); !done) {
+    log_event(log, raft::LogLevel::kWarning, "migration-postponed",
+              {{"msg",
+                "data is still outside of member/, and the next start tries again to move it there; if "
+                "that data does not outlive the container, save a snapshot first"},
+               {"error", done.error().text()}});
+  }
 }
 
-raft::Result<void> use_flat_layout(const DataDirectory& directory) {
-  raft::FileSystem& files = directory.files();
-  const std::string& root = directory.root();
-  const std::string member = directory.member();
-  const std::string home = directory.home();
-  const std::array folders{member, member + "/snap", member + "/wal"};
-  if (directory.is_flat() || !files.is_writable(root) ||
-      std::ranges::any_of(folders, [&](const std::string& one) { return files.is_elsewhere(one); }))
-    return {};
-  // Data that was set aside or ignored must be neither deleted nor used.
-  ASSIGN_OR_RETURN(const raft::Paths entries, files.list(home));
-  ASSIGN_OR_RETURN(const raft::Paths small, small_files_in(files, home));
-  if (entries.size() != small.size() + 1 || files.exists(root + "/snap") ||
-      files.exists(root + "/wal/CURRENT"))
-    return {};
-  RETURN_IF_ERROR(copy_small_files(directory, root));
-  RETURN_IF_ERROR(files.rename(home, member + "/unused"));
-  return files.remove_all(member + "/unused");
+bool awaits_conversion(const DataDirectory& directory) {
+  return directory.files().has_links() && directory.is_flat();
 }
 
-}  // namespace kv
+}  // namespace kv::legacy

@@ -1,0 +1,40 @@
+// The names of the small files and the folders in the home of a data directory (FORMAT.md), besides those of
+// libraft/directory/names.h.
+#pragma once
+
+#include <array>
+#include <string_view>
+
+#include "libraft/directory/names.h"
+
+namespace kv {
+
+inline constexpr const char* kLastStartFile = "last-start";
+inline constexpr const char* kLastRecoveryFile = "last-recovery";
+inline constexpr const char* kFormerPeersFile = "former-peers";
+inline constexpr const char* kLogPlaceFile = "wal-dir";
+inline constexpr const char* kRestoredFile = "restored";
+inline constexpr const char* kMoveOrderFile = "move-from-etcd";
+inline constexpr const char* kMoveRecordFile = "moved-from-etcd";
+inline constexpr const char* kConvertedFolder = "converted-from-etcd";
+inline constexpr const char* kRecoveryWorkFolder = "recovery.partial";
+/// Keeps a member that restarts from serving a diverged state. Its IDs follow.
+inline constexpr const char* kDivergedPrefix = "diverged-";
+
+// The notes for backups (backup_notes.h).
+/// A tool creates this file to ask for a confirmation. The member removes it and asks a majority.
+inline constexpr const char* kConfirmRequestFile = "/confirm";
+/// The member's last answer.
+inline constexpr const char* kConfirmationFile = "/confirmed";
+/// The beginning of the names of the archivers' reports.
+inline constexpr std::string_view kArchiverPrefix = "archiver-";
+
+/// The files that stay with a member that has run, besides its identity and the notes.
+inline constexpr std::array kMemberFileNames{
+    raft::kFirstStartFile, raft::kFoundingFile, raft::kFormerClusterFile, raft::kPromiseFile,
+    raft::kRepairsFile,    raft::kSetAsideFile, raft::kResyncFile,        raft::kProcedureFile,
+    kLastStartFile,        kLastRecoveryFile,   kFormerPeersFile,         kLogPlaceFile,
+    kMoveRecordFile};
+inline constexpr std::array kMemberFilePrefixes{raft::kLostHistoryPrefix, kDivergedPrefix};
+
+}  // namespace kv

@@ -238,7 +238,7 @@ Mark mark_of(const raft::Entry& entry) {
   for (const std::uint64_t field : {entry.index.value(), entry.term.value(), entry.time}) writer.u64(field);
   writer.u8(static_cast<std::uint8_t>(entry.type));
   const std::uint64_t hash = raft::checksum(entry.bytes(), raft::checksum(head));
-  return {.index = entry.index.value(), .time = entry.time, .hash = std::max<std::uint64_t>(hash, 1)};
+  return {entry.index.value(), entry.time, std::max<std::uint64_t>(hash, 1), entry.term.value()};
 }
 
 raft::Result<ArchiveFiles> list_archive(const std::string& directory) {

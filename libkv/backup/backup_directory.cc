@@ -10,7 +10,6 @@
 #include <memory>
 #include <utility>
 
-#include "libkv/backup/remote_plan.h"
 #include "libkv/directory/data_directory.h"
 #include "libkv/snapshot/stream_reader.h"
 #include "libraft/base/durable_file.h"
@@ -84,18 +83,6 @@ void add_backup_file(Catalog& catalog, const std::filesystem::path& file) {
                              .revision = header->revision,
                              .time = *time,
                              .path = path});
-}
-
-raft::Result<std::optional<raft::Entry>> committed_entry_up_to(const std::string& data_dir,
-                                                               std::uint64_t index) {
-  const auto env = raft::make_checking_env();
-  std::optional<raft::Entry> found;
-  raft::LogFollower log(*env, DataDirectory::find(data_dir).log(), raft::Index());
-  if (index == 0) return found;
-  RETURN_IF_ERROR(log.poll([&](const raft::Entry& entry) {
-    if (entry.index.value() <= index) found = entry;
-  }));
-  return found;
 }
 
 /// Whether this is a backup, a segment or a note of the cluster.
@@ -235,25 +222,23 @@ raft::Result<Catalog> BackupDirectory::read() {
   return catalog;
 }
 
-bool contradicts(const raft::Entry& entry, const Archive& archive, const Mark& last) {
-  return entry.index.value() <= last.index &&
-         contradicts(mark_of(entry), archive.mark_at(entry.index).value_or(last));
+raft::Result<StoredLog> BackupDirectory::read_log(std::uint64_t cluster) const {
+  const auto log = Archive::open(archive(), cluster);
+  if (!log) return StoredLog();
+  ASSIGN_OR_RETURN(const auto pieces, log->pieces(log->segments().back().id.first));
+  return StoredLog{.last = last_mark(pieces),
+                   .mark_at = [log](std::uint64_t index) { return log->mark_at(raft::Index(index)); }};
 }
 
-raft::Result<bool> has_left_archive(const std::string& data_dir, const BackupDirectory& directory,
-                                    std::uint64_t cluster) {
-  const auto archive = Archive::open(directory.archive(), cluster);
-  if (!archive) return false;
-  ASSIGN_OR_RETURN(const auto pieces, archive->pieces(archive->segments().back().id.first));
-  const Mark last = last_mark(pieces);
-  ASSIGN_OR_RETURN(const auto common, committed_entry_up_to(data_dir, last.index));
-  return common && contradicts(*common, *archive, last);
-}
-
-raft::Result<bool> has_left_pieces(const std::string& data_dir, const std::vector<Piece>& pieces) {
-  const Mark last = last_mark(pieces);
-  ASSIGN_OR_RETURN(const auto common, committed_entry_up_to(data_dir, last.index));
-  return common && contradicts(mark_of(*common), last);
+raft::Result<Mark> committed_mark(const std::string& data_dir, std::uint64_t index) {
+  if (index == 0) return Mark();
+  const auto env = raft::make_checking_env();
+  std::optional<raft::Entry> found;
+  raft::LogFollower log(*env, DataDirectory::find(data_dir).log(), raft::Index());
+  RETURN_IF_ERROR(log.poll([&](const raft::Entry& entry) {
+    if (entry.index.value() <= index) found = entry;
+  }));
+  return found ? mark_of(*found) : Mark();
 }
 
 }  // namespace kv::backup

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "libkv/backup/archive.h"
-#include "libkv/backup/catalog.h"
+#include "libkv/backup/remote_plan.h"
 #include "libraft/base/result.h"
 
 namespace kv::backup {
@@ -36,6 +36,8 @@ class KV_EXPORT BackupDirectory {
   [[nodiscard]] Catalog read_backups() const;
   /// Also verifies the checksums of all segments that have changed since the last call.
   [[nodiscard]] raft::Result<Catalog> read();
+  /// Reads only the end of the current archive of a cluster.
+  [[nodiscard]] raft::Result<StoredLog> read_log(std::uint64_t cluster) const;
 
  private:
   struct Subdirectory {
@@ -49,14 +51,7 @@ class KV_EXPORT BackupDirectory {
   std::map<std::string, ScannedSegment> scanned_;  // by path
 };
 
-/// Whether a committed entry of a member cannot be in the same log as those of the archive, whose last one is
-/// `last`. Later entries show nothing.
-KV_EXPORT bool contradicts(const raft::Entry& entry, const Archive& archive, const Mark& last);
-/// Whether the member in `data_dir` was put back to an older copy of its data, and has continued differently
-/// than the archive of its cluster.
-KV_EXPORT raft::Result<bool> has_left_archive(const std::string& data_dir, const BackupDirectory& directory,
-                                              std::uint64_t cluster);
-/// The same for the pieces of a history on a remote.
-KV_EXPORT raft::Result<bool> has_left_pieces(const std::string& data_dir, const std::vector<Piece>& pieces);
+/// Returns the last committed entry up to `index` in the log of a member. Its index is 0 if there is none.
+KV_EXPORT raft::Result<Mark> committed_mark(const std::string& data_dir, std::uint64_t index);
 
 }  // namespace kv::backup

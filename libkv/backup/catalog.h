@@ -51,6 +51,7 @@ struct Mark {
   std::uint64_t index = 0;
   std::uint64_t time = 0;  ///< by the clock of the leader
   std::uint64_t hash = 0;  ///< 0: unknown; `time` may then be later than that of the entry
+  std::uint64_t term = 0;  ///< 0: unknown
 };
 
 /// Consecutive intact entries in a file. Together with those before them, they have all writes up to `time`.

@@ -140,7 +140,7 @@ Agreement compare_backups(const Catalog& local, const Catalog& remote) {
   const Backup& own = *newest_backup(local, history_of(local.backups.front()));
   const bool went_back =
       local.is_past(own.time) && std::ranges::any_of(remote.backups, [&](const Backup& one) {
-        return one.index > own.index && one.time < own.time;
+        return one.time < own.time && has_gone_back({.index = one.index}, own.index);
       });
   return went_back ? Agreement::kDifferent : Agreement::kUnknown;
 }
@@ -298,6 +298,14 @@ std::optional<Unreadable> guess_content(std::string_view name) {
 bool contradicts(const Mark& entry, const Mark& other) {
   if (entry.index == other.index && other.hash != 0) return entry.hash != other.hash;
   return entry.index <= other.index && other.time != 0 && entry.time > other.time;
+}
+
+bool has_gone_back(const StoredLog& stored, std::optional<std::uint64_t> committed, const Mark& entry) {
+  const Mark& last = stored.last;
+  if (committed && *committed < stored.index) return true;
+  if (entry.hash == 0) return entry.index == last.index && last.term != 0 && entry.term != last.term;
+  if (entry.index > last.index) return false;
+  return contradicts(entry, stored.mark_at ? stored.mark_at(entry.index).value_or(last) : last);
 }
 
 BranchChoice choose_branch(const Catalog& local, const MarkAt& mark_at, const Catalog& remote,

@@ -48,6 +48,17 @@ KV_EXPORT bool contradicts(const Mark& entry, const Mark& other);
 /// Returns the mark of an entry of `local`, or nothing if it cannot be read.
 using MarkAt = std::function<std::optional<Mark>(std::uint64_t index)>;
 
+/// What a directory or a remote has stored of a history.
+struct StoredLog {
+  std::uint64_t index = 0;  ///< an entry that was stored before the cluster was asked for its commit index
+  Mark last;                ///< the last archived entry
+  MarkAt mark_at;           ///< not set if earlier entries cannot be read
+};
+/// Whether a cluster was put back to an older copy of its data (FORMAT.md#histories). A majority has
+/// confirmed `committed`, if it is set. `entry` is any committed entry; without a hash, only its term counts.
+KV_EXPORT bool has_gone_back(const StoredLog& stored, std::optional<std::uint64_t> committed,
+                             const Mark& entry = {});
+
 struct BranchChoice {
   std::uint64_t branch = 1;
   bool is_ahead = false;  ///< it has later entries than `local`, so the choice must be made again

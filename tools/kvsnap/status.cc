@@ -206,15 +206,16 @@ Outcome<History> live_history(const Backups& backups, const std::optional<kv::Co
                         ? History{member->cluster, newest_history(part_of(catalog, member->cluster)).branch}
                         : backups.directory->current(member->cluster);
   const Catalog part = part_of(catalog, history.cluster, history.branch);
-  // A file from before the question can only be ahead of the answer if the cluster has gone back.
-  const bool is_behind = std::ranges::any_of(part.backups, [&](const Backup& one) {
+  StoredLog stored{.last = last_mark(part.pieces)};
+  if (backups.directory) {
+    TRY_ASSIGN(stored, backups.directory->read_log(history.cluster));
+  }
+  for (const Backup& one : part.backups) {
     const std::uint64_t written = backups.remote ? one.time + kClockSlack : file_state(one.path).written;
-    return one.index > member->index && written < member->time;
-  });
-  TRY_ASSIGN(const bool has_left, backups.remote
-                                      ? has_left_pieces(data_dir, part.pieces)
-                                      : has_left_archive(data_dir, *backups.directory, history.cluster));
-  if (is_behind || has_left) ++history.branch;
+    if (written < member->time) stored.index = std::max(stored.index, one.index);
+  }
+  TRY_ASSIGN(const Mark entry, committed_mark(data_dir, stored.last.index));
+  if (has_gone_back(stored, member->index, entry)) ++history.branch;
   return history;
 }
 

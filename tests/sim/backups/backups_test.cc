@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <list>
 #include <set>
+#include <utility>
 
 #include "libkv/backup/remote_plan.h"
 #include "tests/sim/backups/service.h"
@@ -65,6 +66,9 @@ class Life {
     }
     run_for(world.below(world.one_in(30) ? 8 * kMinute : world.one_in(3) ? 90 * kSecond : 10 * kSecond));
     recover();
+    const Machine& first = services_.front().machine;
+    for (const Files* files : {&first.folder.files, &std::as_const(world.remote)})
+      check_branches(world, *first.member.cluster, *files);
   }
 
   // For scenarios. They concern the first member.

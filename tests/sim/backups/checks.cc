@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "libkv/backup/remote_plan.h"
 #include "libraft/base/timestamp.h"
 
 namespace sim::backups {
@@ -154,6 +155,17 @@ void delete_checked(World& world, const Machine& machine, Files& files, const st
     world.fail(machine.name + " has deleted the state at entry " + std::to_string(write.mark.index) + " of " +
                raft::format_timestamp(write.acknowledged) +
                (is_remote ? " on the remote" : " in the directory"));
+  }
+}
+
+void check_branches(World& world, const Cluster& cluster, const Files& files) {
+  for (const auto& [path, file] : files) {
+    if (file.writes.empty() || !file.is_piece() || file.history().cluster != cluster.id) continue;
+    const Write* const last = file.writes.back();
+    const Write* const common = cluster.log[std::min<std::size_t>(last->mark.index, cluster.log.size()) - 1];
+    const StoredLog stored{.index = last->mark.index, .last = file.listed.pieces.front().last};
+    if (has_gone_back(stored, cluster.log.size(), common->mark) != (common != last))
+      world.fail("it is misjudged whether the cluster has gone back behind " + path);
   }
 }
 

@@ -43,6 +43,9 @@ class PromiseCheck {
 void delete_checked(World& world, const Machine& machine, Files& files, const std::vector<std::string>& paths,
                     Time checked);
 
+/// has_gone_back() must be true of exactly those files whose last entry the cluster has abandoned.
+void check_branches(World& world, const Cluster& cluster, const Files& files);
+
 /// Called when a test of the remote has succeeded. Damage must not escape many of them.
 void count_passed_test(World& world, const Machine& machine);
 

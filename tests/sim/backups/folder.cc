@@ -100,10 +100,6 @@ class SimArchive final : public ClusterArchive, Process {
     const Write* const write = find_archived(folder_, history(), index);
     return write == nullptr ? std::nullopt : std::optional(write->mark);
   }
-  std::optional<raft::Term> term_at(std::uint64_t index) override {
-    const Write* const write = find_archived(folder_, history(), index);
-    return write == nullptr ? std::nullopt : std::optional(write->entry.term);
-  }
   Outcome<PackedPiece> pack(const IndexSet::Range& range, const Continues& continues,
                             const std::string&) override {
     TRY(begin_write());

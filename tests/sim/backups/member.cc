@@ -15,8 +15,7 @@ class SimLog final : public SourceLog {
  public:
   explicit SimLog(const Member& member) : member_(member), first_base_(member.base), read_(member.base) {}
 
-  [[nodiscard]] std::uint64_t first_base() const override { return first_base_; }
-  [[nodiscard]] raft::Term term_of_first_base() const override { return term_; }
+  [[nodiscard]] Mark first_base() const override { return {.index = first_base_, .term = term_.value()}; }
   Outcome<std::uint64_t> read_base() override { return member_.base; }
   Outcome<void> poll(const std::function<void(const raft::Entry&)>& visit) override {
     for (read_ = std::max(read_, member_.base); read_ < member_.commit;)
@@ -98,12 +97,12 @@ class SimMember final : public SourceMember, Process {
     const History history = machine.folder.current(member_.cluster->id);
     const Catalog own = part_of(read_folder(world, machine), history.cluster, history.branch);
     const std::vector<Write*>& log = member_.cluster->log;
-    if (!own.backups.empty() && newest_backup(own, history)->index > log.size()) return true;
-    const Mark last = last_mark(own.pieces);
-    const std::uint64_t common = std::min<std::uint64_t>(last.index, log.size());
-    return common > member_.base &&
-           contradicts(log[common - 1]->mark,
-                       make_archive(*this, history.cluster)->mark_at(common).value_or(last));
+    const auto archive = make_archive(*this, history.cluster);
+    const StoredLog stored{.index = own.backups.empty() ? 0 : newest_backup(own, history)->index,
+                           .last = last_mark(own.pieces),
+                           .mark_at = [&](std::uint64_t index) { return archive->mark_at(index); }};
+    const std::uint64_t common = std::min<std::uint64_t>(stored.last.index, log.size());
+    return has_gone_back(stored, log.size(), common > member_.base ? log[common - 1]->mark : Mark());
   }
 
   Member& member_ = machine.member;

@@ -66,10 +66,10 @@ Outcome<void> write_backup(const SaveJob& job, kv::Confirmation& confirmed, std:
   const std::uint64_t read = raft::wall_clock_now();
   // The backup must not be taken for one of a history that the cluster has left.
   const History history = directory.current(confirmed.cluster);
-  const Backup* const newest = newest_backup(earlier, history);
-  // An archive that cannot be read must not prevent a backup.
-  const bool has_left = has_left_archive(data_dir, directory, confirmed.cluster).value_or(false);
-  if (has_left || (newest != nullptr && newest->index > confirmed.index) ||
+  // An archive or a log that cannot be read must not prevent a backup.
+  StoredLog stored = directory.read_log(confirmed.cluster).value_or(StoredLog());
+  if (const Backup* const newest = newest_backup(earlier, history)) stored.index = newest->index;
+  if (has_gone_back(stored, confirmed.index, committed_mark(data_dir, stored.last.index).value_or(Mark())) ||
       directory.is_half_set_aside(history))
     TRY(directory.set_aside(history, print_warning));
   TRY_ASSIGN(const SnapshotSummary found, HistoryVerifier().verify(*input, &*file));

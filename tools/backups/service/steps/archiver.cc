@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "libkv/backup/remote_plan.h"
 #include "tools/backups/service/steps/log_copier.h"
 #include "tools/backups/service/steps/upload_progress.h"
 #include "tools/common/output/text.h"
@@ -81,7 +82,7 @@ class Archiver {
  private:
   /// `confirmed` must have been asked for after the start, so it includes all that was committed by then.
   Outcome<void> check_not_behind(const kv::Confirmation& confirmed) {
-    return confirmed.index < known_ ? link_.begin_next_history() : Outcome<void>();
+    return has_gone_back({.index = known_}, confirmed.index) ? link_.begin_next_history() : Outcome<void>();
   }
 
   /// Notes in the archive up to when it is complete. Returns false if it lacks the entries.

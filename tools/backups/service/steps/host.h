@@ -33,9 +33,8 @@ class SourceLog {
  public:
   virtual ~SourceLog() = default;
 
-  /// The entry before the first one, when the log was opened.
-  [[nodiscard]] virtual std::uint64_t first_base() const = 0;
-  [[nodiscard]] virtual raft::Term term_of_first_base() const = 0;
+  /// The index and the term of the entry before the first one, when the log was opened.
+  [[nodiscard]] virtual kv::backup::Mark first_base() const = 0;
   /// The entry before the first one at this moment. Reads the whole log.
   virtual Outcome<std::uint64_t> read_base() = 0;
   /// Like raft::LogFollower::poll().
@@ -96,9 +95,8 @@ class ClusterArchive {
   virtual std::vector<std::uint64_t> clusters() = 0;
 
   virtual Outcome<Survey> survey(std::uint64_t after) = 0;
-  /// These return nothing if the entry cannot be read.
+  /// Returns nothing if the entry cannot be read.
   virtual std::optional<kv::backup::Mark> mark_at(std::uint64_t index) = 0;
-  virtual std::optional<raft::Term> term_at(std::uint64_t index) = 0;
   /// Copies the beginning of `range` to the directory `work`. Fails if its first entry cannot be read.
   virtual Outcome<PackedPiece> pack(const kv::backup::IndexSet::Range& range, const Continues& continues,
                                     const std::string& work) = 0;

@@ -43,10 +43,11 @@ Outcome<void> ClockFaultFinder::write_notes() {
 
 Outcome<void> LogCopier::open() {
   if (link_.folder->is_half_set_aside(link_.history)) return link_.begin_next_history();
-  TRY_ASSIGN(ClusterArchive::Survey survey, link_.archive->survey(log_.first_base()));
+  const Mark base = log_.first_base();
+  TRY_ASSIGN(ClusterArchive::Survey survey, link_.archive->survey(base.index));
   if (!survey.segments.empty()) find_first_missing(std::move(survey));
-  if (contradicts_base()) return link_.begin_next_history();
-  return keep_confirmation_before(log_.first_base());
+  if (has_gone_back({.last = end_}, std::nullopt, base)) return link_.begin_next_history();
+  return keep_confirmation_before(base.index);
 }
 
 Outcome<void> LogCopier::copy() {
@@ -69,7 +70,7 @@ Outcome<void> LogCopier::look_for_snapshot() {
 /// Also what other members have missed, and what is damaged, is copied if this log still has it.
 void LogCopier::find_first_missing(ClusterArchive::Survey survey) {
   const std::uint64_t begin =
-      std::max(log_.first_base(), survey.segments.front().id.first.previous().value());
+      std::max(log_.first_base().index, survey.segments.front().id.first.previous().value());
   const IndexSet intact(survey.pieces);
   end_ = last_mark(survey.pieces);
   for (const StoredSegment& segment : survey.segments) {
@@ -128,18 +129,11 @@ Outcome<void> LogCopier::write_run() {
   return {};
 }
 
-/// If the log begins where the archive ends, they have no entry in common, and only a term can be compared.
-bool LogCopier::contradicts_base() const {
-  const raft::Term term = log_.term_of_first_base();
-  return end_.index != 0 && end_.index == log_.first_base() &&
-         link_.archive->term_at(end_.index).value_or(term) != term;
-}
-
 /// Logs that have one entry in common also have all before it.
 Outcome<void> LogCopier::compare_with_archive() {
   const std::optional<raft::Entry> entry = std::exchange(uncompared_, std::nullopt);
-  if (!entry || !contradicts(mark_of(*entry), link_.archive->mark_at(entry->index.value()).value_or(end_)))
-    return {};
+  const auto mark_at = [this](std::uint64_t index) { return link_.archive->mark_at(index); };
+  if (!entry || !has_gone_back({.last = end_, .mark_at = mark_at}, std::nullopt, mark_of(*entry))) return {};
   return link_.begin_next_history();
 }
 

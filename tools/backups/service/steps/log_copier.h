@@ -64,7 +64,6 @@ class LogCopier {
   void skip_to(std::uint64_t index);
   void flush();
   Outcome<void> write_run();
-  [[nodiscard]] bool contradicts_base() const;
   Outcome<void> compare_with_archive();
   Outcome<void> keep_confirmation_before(std::uint64_t index);
 
@@ -75,7 +74,7 @@ class LogCopier {
   kv::backup::IndexSet archived_;          // at the start
   kv::backup::Mark end_;                   // of the archive, at the start
   std::optional<raft::Entry> uncompared_;  // the newest entry of the member that the archive may have
-  std::uint64_t seen_ = log_.first_base();
+  std::uint64_t seen_ = log_.first_base().index;
   std::uint64_t last_ = seen_;
   std::vector<raft::Entry> run_;  // follows last_
   std::size_t run_bytes_ = 0;

@@ -37,11 +37,12 @@ constexpr auto kExaminationPause = 5min;
 /// In the work directory: the cluster, its branch in the directory, and that on the remote.
 constexpr const char* kBranchNote = "/branch";
 
-/// Reads an entry only if the catalog lists it, because the search for another one reads all segments.
-bool contradicts_archive(const Mark& mark, const Catalog& local, const MarkAt& mark_at) {
+/// Returns the archived entry `index`, or else the last one. It only reads an entry that the catalog lists,
+/// because the search for another one reads all segments.
+Mark entry_to_compare(std::uint64_t index, const Catalog& local, const MarkAt& mark_at) {
   const Mark end = last_mark(local.pieces);
-  const bool is_inside = mark.index < end.index && IndexSet(local.pieces).reach(mark.index - 1) >= mark.index;
-  return contradicts(is_inside ? mark_at(mark.index).value_or(end) : end, mark);
+  const bool is_inside = index < end.index && IndexSet(local.pieces).reach(index - 1) >= index;
+  return is_inside ? mark_at(index).value_or(end) : end;
 }
 
 /// The caller only uploads the newest entries. Three tasks list the remote, upload backups and older
@@ -288,7 +289,9 @@ Outcome<void> Uploader::look() {
     const auto mark_at = [&](std::uint64_t index) { return archive->mark_at(index); };
     // The directory may have lost the entries that were sent, and have got others in their place.
     const Mark sent = last_mark(part_of(view_.stored(), cluster, current.value_or(0)).pieces);
-    if (listed_ && sent.hash != 0 && contradicts_archive(sent, local, mark_at)) view_.forget_sender();
+    if (listed_ && sent.hash != 0 &&
+        has_gone_back({.last = sent}, std::nullopt, entry_to_compare(sent.index, local, mark_at)))
+      view_.forget_sender();
     const BranchChoice choice = choose_branch(local, mark_at, part_of(view_.others(), cluster), current);
     // What has begun a new history in the directory does not continue the old one on the remote.
     chosen[own] = std::max(choice.branch, lowest);

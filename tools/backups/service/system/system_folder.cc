@@ -63,15 +63,6 @@ class SystemArchive final : public ClusterArchive {
     const auto archive = Archive::open(path_, cluster_);
     return archive ? archive->mark_at(raft::Index(index)) : std::nullopt;
   }
-  std::optional<raft::Term> term_at(std::uint64_t index) override {
-    std::optional<raft::Term> term;
-    const auto take = [&](const raft::Entry& entry) {
-      if (entry.index.value() == index) term = entry.term;
-      return false;
-    };
-    const auto archive = Archive::open(path_, cluster_);
-    return archive && archive->read(raft::Index(index - 1), take) ? term : std::nullopt;
-  }
   Outcome<PackedPiece> pack(const IndexSet::Range& range, const Continues& continues,
                             const std::string& work) override {
     TRY_ASSIGN(const auto archive, Archive::open(path_, cluster_));

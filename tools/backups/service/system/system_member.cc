@@ -33,8 +33,7 @@ class SystemLog final : public SourceLog {
  public:
   SystemLog(std::string path, raft::EntryId base) : path_(std::move(path)), base_(base) {}
 
-  [[nodiscard]] std::uint64_t first_base() const override { return base_.index.value(); }
-  [[nodiscard]] raft::Term term_of_first_base() const override { return base_.term; }
+  [[nodiscard]] Mark first_base() const override { return {base_.index.value(), 0, 0, base_.term.value()}; }
   Outcome<std::uint64_t> read_base() override {
     TRY_ASSIGN(const raft::InspectedLog inspected, raft::inspect_log(*env_, path_, {}));
     return inspected.log.state.base.index.value();

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "libkv/backup/catalog.h"
 #include "libraft/base/checksum.h"
 
 namespace kv::backup {
@@ -11,6 +10,9 @@ namespace {
 
 /// The service writes its record every second. A restart takes less than this.
 constexpr std::uint64_t kServiceSilenceMax = 30'000;
+/// The default of --max-loss with an archive, and with only a backup every day.
+constexpr std::chrono::milliseconds kLossWithArchive = std::chrono::minutes(1);
+constexpr std::chrono::milliseconds kLossWithoutArchive = std::chrono::hours(26);
 
 /// A time in the future proves nothing.
 std::uint64_t unless_future(std::uint64_t time, std::uint64_t now) {
@@ -91,6 +93,49 @@ Report judge(const ReportInput& input, std::uint64_t now) {
   }
   std::ranges::sort(report.steps, {}, &StepReport::step);
   return report;
+}
+
+StatusVerdict decide_status(const StatusFacts& facts, std::uint64_t now) {
+  const Catalog& catalog = facts.catalog;
+  const auto age = [](std::uint64_t time, std::uint64_t at) {
+    return std::chrono::milliseconds(at - std::min(at, time));
+  };
+  StatusVerdict verdict{.report = facts.service ? judge(*facts.service, now) : Report()};
+  Report& report = verdict.report;
+  report.max_loss = facts.max_loss.value_or(catalog.pieces.empty() ? kLossWithoutArchive : kLossWithArchive);
+  const bool is_chosen = check_chosen(catalog, facts.history).has_value();
+  if (report.archive && !is_chosen) report.archive = 0;
+
+  if (const auto period = newest_period(catalog, facts.history)) {
+    if (period->until != 0) verdict.loss = age(period->until, facts.began);
+    if (facts.committed && period->last >= *facts.committed) verdict.loss = std::chrono::milliseconds(0);
+    // Without an archiver, the time of the upload stands still although nothing is missing.
+    if (const std::uint64_t sent = facts.uploaded_until.value_or(0); sent != 0 && catalog.is_past(sent))
+      verdict.remote_loss = sent >= period->until ? verdict.loss : age(sent, facts.began);
+  }
+  // The directory may be gone, and with it the note about the remote.
+  if (!verdict.loss && facts.uploaded_until && report.remote > 0U)
+    verdict.remote_loss = age(*report.remote, now);
+
+  // Single commands are started one after the other, so a new REMOTE has some time to get its uploader.
+  const bool awaits_uploader =
+      facts.remote_added && *facts.remote_added <= facts.began &&
+      age(*facts.remote_added, facts.began) < std::min(report.max_loss, kLossWithArchive);
+  const auto is_too_much = [&](const auto& loss) { return !loss || *loss > report.max_loss; };
+  const auto is_unproven = [&](const auto& until) { return until && !report.is_current(*until, now); };
+  if (!is_chosen) {
+    verdict.problem = StatusProblem::kNotChosen;
+  } else if (catalog.backups.empty()) {
+    verdict.problem = StatusProblem::kNoBackup;
+  } else if (is_too_much(verdict.loss)) {
+    verdict.problem = StatusProblem::kBehind;
+  } else if (facts.uploaded_until && !awaits_uploader && is_too_much(verdict.remote_loss)) {
+    verdict.problem = StatusProblem::kRemoteBehind;
+  } else if (is_unproven(report.archive) || is_unproven(report.remote) ||
+             std::ranges::any_of(report.steps, &StepReport::is_problem)) {
+    verdict.problem = StatusProblem::kService;
+  }
+  return verdict;
 }
 
 }  // namespace kv::backup

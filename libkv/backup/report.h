@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "libkv/backup/catalog.h"
 #include "libkv/backup/service_record.h"
 #include "libkv/backup/settings.h"
 #include "libkv/directory/backup_notes.h"
@@ -62,5 +63,31 @@ struct ReportInput {
 /// The destinations are those that the settings ask for, or else those of the service. Without both, the
 /// slowest archiver counts.
 KV_EXPORT Report judge(const ReportInput& input, std::uint64_t now);
+
+/// What kvsnap status and test have read about a directory of backups or a remote.
+struct StatusFacts {
+  std::uint64_t began = 0;                      ///< when they began to read it
+  Catalog catalog;                              ///< without the damaged files
+  History history;                              ///< the one that the cluster is writing
+  std::optional<std::uint64_t> committed;       ///< the last entry that a member has confirmed
+  std::optional<std::uint64_t> uploaded_until;  ///< not set if there is no remote copy
+  std::optional<std::uint64_t> remote_added;    ///< when REMOTE was set, if its uploader has never run
+  std::optional<std::chrono::milliseconds> max_loss;
+  std::optional<ReportInput> service;  ///< not set if single commands make the backups
+};
+
+/// Only the first one that applies is reported. kvsnap test ignores the last one.
+enum class StatusProblem : std::uint8_t { kNone, kNotChosen, kNoBackup, kBehind, kRemoteBehind, kService };
+
+struct StatusVerdict {
+  StatusProblem problem = StatusProblem::kNone;
+  /// How much is lost together with all members, and with the directory too. Not set: everything.
+  std::optional<std::chrono::milliseconds> loss;
+  std::optional<std::chrono::milliseconds> remote_loss;
+  Report report;  ///< without a service, only max_loss is set
+};
+
+/// Decides the exit code of both commands, unless something could not be read.
+KV_EXPORT StatusVerdict decide_status(const StatusFacts& facts, std::uint64_t now);
 
 }  // namespace kv::backup

@@ -34,9 +34,6 @@ namespace {
 
 using std::chrono::milliseconds;
 
-/// The default of --max-loss with an archive, and with only a backup every day.
-constexpr std::chrono::minutes kLossWithArchive{1};
-constexpr std::chrono::hours kLossWithoutArchive{26};
 constexpr const char* kIdleAdvice =
     "; an idle cluster uploads nothing, so compare with its member: --data-dir DIR";
 constexpr const char* kServiceAdvice = "; run: systemctl status kvd-archive";
@@ -72,56 +69,100 @@ Outcome<Question> read_question(const ParsedOptions& parsed) {
   return question;
 }
 
-/// How much would be lost if all members were lost now.
-struct Risk {
-  History history;
-  std::string name;                  // of the history
-  std::optional<milliseconds> loss;  // not set: everything
-  milliseconds loss_max{0};
-  bool has_remote = false;
-  std::optional<milliseconds> remote_loss;  // if this directory is lost as well
-  bool awaits_uploader = false;
+/// Returns the history that the cluster of `member` is writing.
+Outcome<History> live_history(const Backups& backups, const kv::Confirmation& member,
+                              const std::string& data_dir) {
+  History history = backups.remote ? History{member.cluster,
+                                             newest_history(part_of(backups.catalog, member.cluster)).branch}
+                                   : backups.directory->current(member.cluster);
+  const Catalog part = part_of(backups.catalog, history.cluster, history.branch);
+  StoredLog stored{.last = last_mark(part.pieces)};
+  if (backups.directory) {
+    TRY_ASSIGN(stored, backups.directory->read_log(history.cluster));
+  }
+  for (const Backup& one : part.backups) {
+    const std::uint64_t written = backups.remote ? one.time + kClockSlack : file_state(one.path).written;
+    if (written < member.time) stored.index = std::max(stored.index, one.index);
+  }
+  TRY_ASSIGN(const Mark entry, committed_mark(data_dir, stored.last.index));
+  if (has_gone_back(stored, member.index, entry)) ++history.branch;
+  return history;
+}
 
-  [[nodiscard]] bool is_acceptable() const {
-    return loss && *loss <= loss_max &&
-           (!has_remote || awaits_uploader || (remote_loss && *remote_loss <= loss_max));
-  }
-  [[nodiscard]] std::string text() const {
-    const auto amount = [](const std::optional<milliseconds>& time) -> std::string {
-      if (!time) return "everything";
-      if (time->count() == 0) return "nothing";
-      return "at most the last " + format_duration(std::chrono::ceil<std::chrono::seconds>(*time));
-    };
-    return "at risk" + (history.cluster == 0 ? "" : " in cluster " + name) + ": " + amount(loss) +
-           (has_remote ? "; with only the remote copy: " + amount(remote_loss) : "");
-  }
+/// If the configured directory is missing, the report is still printed, so that failure goes to `read`.
+Outcome<Backups> open_for_status(const Question& question, Outcome<void>& read) {
+  if (!question.settings) return Backups::open(question.location);
+  const Outcome<void> in_place = check_backup_dir(*question.settings);
+  Outcome<Backups> opened = in_place ? Backups::open(question.location) : refuse(in_place.error());
+  if (opened || opened.error().exit == kExitNoPermission) return opened;
+  read = refuse(opened.error());
+  return Backups{.directory = BackupDirectory(question.location)};
+}
+
+/// All that status prints.
+struct Examined {
+  StatusFacts facts;
+  Outcome<void> read;  // why the member, a file or the settings could not be read
+  std::uint64_t now = 0;
+  StatusVerdict verdict;
 };
 
-Risk assess(const Backups& backups, const History& history, const std::optional<kv::Confirmation>& member,
-            std::uint64_t now, const Question& question) {
-  const Catalog& catalog = backups.catalog;
-  const auto since = [now](std::uint64_t time) { return milliseconds(now - std::min(now, time)); };
-  Risk risk{.history = history, .name = history_name(catalog, history)};
-  const auto period = newest_period(catalog, history);
-  if (period && period->until != 0) risk.loss = since(period->until);
-  if (period && member && period->last >= member->index) risk.loss = milliseconds(0);
-  risk.loss_max = catalog.pieces.empty() ? milliseconds(kLossWithoutArchive) : milliseconds(kLossWithArchive);
-  if (question.loss_max) risk.loss_max = *question.loss_max;
-  if (backups.remote) return risk;
-  const auto uploaded = uploaded_until(system_host(), backups.directory->root(), history, question.settings);
-  risk.has_remote = uploaded.has_value();
-  if (period && uploaded > 0U && catalog.is_past(*uploaded)) {
-    // Without an archiver, the time of the upload stands still although nothing is missing.
-    risk.remote_loss = *uploaded >= period->until ? risk.loss : since(*uploaded);
+Outcome<Examined> examine(const Question& question) {
+  Examined found{.facts = {.max_loss = question.loss_max}};
+  StatusFacts& facts = found.facts;
+  // The member is asked first, so that the archive has a chance to contain what it confirms.
+  std::optional<kv::Confirmation> member;
+  if (!question.data_dir.empty()) {
+    const auto confirmed = confirm(question.data_dir, question.timeout, question.timeout);
+    if (confirmed) member = *confirmed;
+    if (!confirmed) found.read = refuse(confirmed.error());
+    if (!confirmed && question.has_service && confirmed.error().exit == kExitNoPermission)
+      return refuse(confirmed.error());
   }
-  // Single commands are started one after the other, so a new REMOTE has this long to get its uploader.
-  if (question.settings && !question.has_service) {
-    const std::string work = upload_directory(backups.directory->root(), question.settings->remote);
-    const std::uint64_t configured = file_state(settings_path()).written;
-    risk.awaits_uploader = file_state(work) == FileState() && configured <= now &&
-                           since(configured) < std::min<milliseconds>(risk.loss_max, kLossWithArchive);
+  facts.began = raft::wall_clock_now();
+  TRY_ASSIGN(Backups backups, open_for_status(question, found.read));
+  if (auto intact = backups.leave_out_damaged(); !intact) found.read = std::move(intact);
+  for (const std::string& damage : backups.catalog.damage) print_warning(damage);
+  facts.history = newest_history(backups.catalog);
+  if (member) {
+    facts.committed = member->index;
+    TRY_ASSIGN(facts.history, live_history(backups, *member, question.data_dir));
   }
-  return risk;
+  facts.catalog = std::move(backups.catalog);
+  if (const auto chosen = choose_backups(facts.catalog, {});
+      !chosen && chosen.error().code == raft::ErrorCode::kInvalidArgument)
+    print_warning("several histories may still be in use, so a restore needs --history");
+  if (backups.directory) {
+    const std::string& root = backups.directory->root();
+    facts.uploaded_until = uploaded_until(system_host(), root, facts.history, question.settings);
+    if (question.settings && !question.has_service &&
+        file_state(upload_directory(root, question.settings->remote)) == FileState())
+      facts.remote_added = file_state(settings_path()).written;
+  }
+  if (auto valid = question.settings ? check_settings(*question.settings) : Outcome<void>(); !valid)
+    found.read = std::move(valid);
+  if (question.has_service) facts.service = read_report_input(system_host(), *question.settings);
+  found.now = raft::wall_clock_now();
+  found.verdict = decide_status(facts, found.now);
+  return found;
+}
+
+/// Returns the exit code and the message for all problems except those of the service.
+Outcome<void> outcome_for_files(const std::string& location, const Examined& found) {
+  TRY(found.read);
+  const Catalog& catalog = found.facts.catalog;
+  const StatusProblem problem = found.verdict.problem;
+  if (problem == StatusProblem::kNone || problem == StatusProblem::kService) return {};
+  if (problem == StatusProblem::kNotChosen)
+    return refuse(kExitData, location + ": " + check_chosen(catalog, found.facts.history).error().text());
+  if (problem == StatusProblem::kNoBackup && catalog.is_remote && catalog.pieces.empty())
+    return refuse(kExitNoInput, location + ": does not exist, or contains no backup; check the spelling");
+  if (problem == StatusProblem::kNoBackup)
+    return refuse(kExitNoInput, location + ": contains no backup" + kServiceAdvice);
+  return refuse(kExitNo, location + (problem == StatusProblem::kBehind ? ":" : ": its remote copy") +
+                             " is not current: more is at risk than --max-loss, " +
+                             format_duration(found.verdict.report.max_loss) +
+                             (catalog.is_remote && !found.facts.committed ? kIdleAdvice : kServiceAdvice));
 }
 
 struct Destination {
@@ -131,60 +172,73 @@ struct Destination {
   bool is_current = false;
 };
 
-/// All that status prints.
-struct Assessment {
-  Catalog catalog;
-  Risk risk;
-  Outcome<void> files;    // what is wrong with them, or with the member
-  bool is_chosen = true;  // by a restore of the newest state
-  std::vector<Destination> destinations;
-  std::vector<StepReport> steps;
-};
-
-void print_report_json(JsonWriter& json, const Assessment& found) {
-  const auto time = [&](std::string_view name, std::uint64_t value) {
-    if (value == 0) json.key(name).null();
-    if (value != 0) json.key(name).string(format_timestamp(value));
+std::vector<Destination> destinations_of(const Examined& found) {
+  if (!found.facts.service) return {};
+  const BackupSettings& settings = *found.facts.service->settings;
+  const Report& report = found.verdict.report;
+  // If the settings are invalid, the service goes on with the previous ones.
+  const auto running = settings.errors.empty() ? std::nullopt : found.facts.service->service;
+  std::vector<Destination> all;
+  const auto add = [&](const char* place, const std::string& location, std::optional<std::uint64_t> until) {
+    if (until) all.push_back({place, location, *until, report.is_current(*until, found.now)});
   };
+  add("archive",
+      running && running->archive != archive_id(settings) ? "the previous BACKUP_DIR" : settings.backup_dir,
+      report.archive);
+  add("remote", running && running->remote != remote_id(settings) ? "the previous REMOTE" : settings.remote,
+      report.remote);
+  return all;
+}
+
+/// The message names a failing step first, because that explains why the files are behind.
+Outcome<void> outcome_for_status(const std::string& location, const Examined& found) {
+  Outcome<void> files = outcome_for_files(location, found);
+  if (files && found.verdict.problem == StatusProblem::kNone) return {};
+  const ExitCode exit = files ? kExitNo : files.error().exit;
+  for (const StepReport& one : found.verdict.report.steps) {
+    if (!one.is_problem() || (exit != kExitNo && (exit != kExitNoInput || one.error.empty()))) continue;
+    return refuse(exit, std::string(step_name(one.step)) + ": " + std::string(state_name(one.state)) +
+                            (one.error.empty() ? kServiceAdvice : ": " + one.error));
+  }
+  for (const Destination& one : destinations_of(found)) {
+    if (files && !one.is_current)
+      return refuse(kExitNo, one.location + ": is not proven to be current" + kServiceAdvice);
+  }
+  return files;
+}
+
+void print_status_json(const Examined& found, bool is_good) {
+  const Catalog& catalog = found.facts.catalog;
+  JsonWriter json;
+  const auto seconds = [&](std::string_view name, const std::optional<milliseconds>& loss) {
+    loss ? json.key(name).real(std::chrono::duration<double>(*loss).count(), 3) : json.key(name).null();
+  };
+  const auto time = [&](std::string_view name, std::uint64_t value) {
+    value != 0 ? json.key(name).string(format_timestamp(value)) : json.key(name).null();
+  };
+  json.begin_object().key("ok").boolean(is_good).key("cluster").string(id_text(found.facts.history.cluster));
+  json.key("history").string(history_name(catalog, found.facts.history));
+  seconds("loss_seconds", found.verdict.loss);
+  if (found.facts.uploaded_until) seconds("remote_loss_seconds", found.verdict.remote_loss);
   json.key("destinations").begin_array();
-  for (const Destination& one : found.destinations) {
+  for (const Destination& one : destinations_of(found)) {
     json.begin_object().key("place").string(one.place).key("location").string(printable_text(one.location));
     time("complete_until", one.until);
     json.key("ok").boolean(one.is_current).end_object();
   }
   json.end_array().key("steps").begin_array();
-  for (const StepReport& one : found.steps) {
+  for (const StepReport& one : found.verdict.report.steps) {
     json.begin_object().key("step").string(step_name(one.step)).key("state").string(state_name(one.state));
     time("last_success", one.succeeded);
     json.key("error").string(printable_text(one.error)).end_object();
   }
-  json.end_array();
-}
-
-void print_status_json(const Assessment& found, bool is_good) {
-  const Catalog& catalog = found.catalog;
-  const Risk& risk = found.risk;
-  JsonWriter json;
-  const auto seconds = [&](std::string_view name, const std::optional<milliseconds>& time) {
-    json.key(name);
-    if (time) {
-      json.real(std::chrono::duration<double>(*time).count(), 3);
-    } else {
-      json.null();
-    }
-  };
-  json.begin_object().key("ok").boolean(is_good).key("cluster").string(id_text(risk.history.cluster));
-  json.key("history").string(risk.name);
-  seconds("loss_seconds", risk.loss);
-  if (risk.has_remote) seconds("remote_loss_seconds", risk.remote_loss);
-  print_report_json(json, found);
   const auto begin_period = [&](const Period& period) {
     json.begin_object().key("cluster").string(id_text(period.cluster));
     json.key("history").string(history_name(catalog, history_of(period)));
     json.key("from").string(format_timestamp(period.from));
     json.key("until").string(format_timestamp(period.until));
   };
-  json.key("misdated").begin_array();
+  json.end_array().key("misdated").begin_array();
   for (const Period& period : misdated_periods(catalog)) {
     begin_period(period);
     json.key("reason").string(period.lacks_times ? "no-times" : "clock").end_object();
@@ -197,125 +251,8 @@ void print_status_json(const Assessment& found, bool is_good) {
   std::cout << json.end_array().end_object().text() << '\n';
 }
 
-/// Returns the history that the cluster of `member` is writing, or without one the newest.
-Outcome<History> live_history(const Backups& backups, const std::optional<kv::Confirmation>& member,
-                              const std::string& data_dir) {
-  const Catalog& catalog = backups.catalog;
-  if (!member) return newest_history(catalog);
-  History history = backups.remote
-                        ? History{member->cluster, newest_history(part_of(catalog, member->cluster)).branch}
-                        : backups.directory->current(member->cluster);
-  const Catalog part = part_of(catalog, history.cluster, history.branch);
-  StoredLog stored{.last = last_mark(part.pieces)};
-  if (backups.directory) {
-    TRY_ASSIGN(stored, backups.directory->read_log(history.cluster));
-  }
-  for (const Backup& one : part.backups) {
-    const std::uint64_t written = backups.remote ? one.time + kClockSlack : file_state(one.path).written;
-    if (written < member->time) stored.index = std::max(stored.index, one.index);
-  }
-  TRY_ASSIGN(const Mark entry, committed_mark(data_dir, stored.last.index));
-  if (has_gone_back(stored, member->index, entry)) ++history.branch;
-  return history;
-}
-
-/// Of the configured directory, also that it is missing is part of the answer, and is stored in `result`.
-Outcome<Backups> open_for_status(const Question& question, Outcome<void>& result) {
-  if (!question.settings) return Backups::open(question.location);
-  const Outcome<void> in_place = check_backup_dir(*question.settings);
-  Outcome<Backups> opened = in_place ? Backups::open(question.location) : refuse(in_place.error());
-  if (opened || opened.error().exit == kExitNoPermission) return opened;
-  result = refuse(opened.error());
-  return Backups{.directory = BackupDirectory(question.location)};
-}
-
-void add_report(const Question& question, Assessment& found) {
-  const ReportInput input = read_report_input(system_host(), *question.settings);
-  const std::uint64_t now = raft::wall_clock_now();
-  Report report = judge(input, now);
-  report.max_loss = found.risk.loss_max;
-  if (report.archive && !found.is_chosen) report.archive = 0;
-  const auto add = [&](const char* place, const std::string& location, std::optional<std::uint64_t> until) {
-    if (until) found.destinations.push_back({place, location, *until, report.is_current(*until, now)});
-  };
-  const BackupSettings& settings = *question.settings;
-  const bool keeps_previous = input.service && !settings.errors.empty();
-  add("archive",
-      keeps_previous && input.service->archive != archive_id(settings) ? "the previous BACKUP_DIR"
-                                                                       : settings.backup_dir,
-      report.archive);
-  add("remote",
-      keeps_previous && input.service->remote != remote_id(settings) ? "the previous REMOTE"
-                                                                     : settings.remote,
-      report.remote);
-  // The directory may be gone, and with it the note about the remote.
-  if (!found.risk.loss && found.risk.has_remote && report.remote > 0U)
-    found.risk.remote_loss = milliseconds(now - std::min(now, *report.remote));
-  found.steps = std::move(report.steps);
-}
-
-Outcome<Assessment> examine(const Question& question) {
-  const std::string& location = question.location;
-  Assessment found;
-  Outcome<void>& result = found.files;
-  // The member is asked first, so that the archive has a chance to contain what it confirms.
-  std::optional<kv::Confirmation> member;
-  if (!question.data_dir.empty()) {
-    const auto confirmed = confirm(question.data_dir, question.timeout, question.timeout);
-    if (confirmed) member = *confirmed;
-    if (!confirmed) result = refuse(confirmed.error());
-    if (!confirmed && question.has_service && confirmed.error().exit == kExitNoPermission)
-      return refuse(confirmed.error());
-  }
-  const std::uint64_t now = raft::wall_clock_now();
-  TRY_ASSIGN(Backups backups, open_for_status(question, result));
-  if (auto intact = backups.leave_out_damaged(); !intact) result = std::move(intact);
-  const Catalog& catalog = backups.catalog;
-  for (const std::string& damage : catalog.damage) print_warning(damage);
-  TRY_ASSIGN(const History live, live_history(backups, member, question.data_dir));
-  found.risk = assess(backups, live, member, now, question);
-  if (const auto chosen = choose_backups(catalog, {});
-      !chosen && chosen.error().code == raft::ErrorCode::kInvalidArgument)
-    print_warning("several histories may still be in use, so a restore needs --history");
-  if (const auto chosen = check_chosen(catalog, live); !chosen) {
-    found.is_chosen = false;
-    if (result) result = refuse(kExitData, location + ": " + chosen.error().text());
-  }
-  if (result && catalog.backups.empty() && catalog.pieces.empty() && is_remote(location))
-    result = refuse(kExitNoInput, location + ": does not exist, or contains no backup; check the spelling");
-  if (result && catalog.backups.empty())
-    result = refuse(kExitNoInput, location + ": contains no backup" + kServiceAdvice);
-  if (result && !found.risk.is_acceptable()) {
-    const bool is_own_loss = !found.risk.loss || found.risk.loss > found.risk.loss_max;
-    result = refuse(kExitNo, location + (is_own_loss ? ":" : ": its remote copy") +
-                                 " is not current: more is at risk than --max-loss, " +
-                                 format_duration(found.risk.loss_max) +
-                                 (backups.remote && !member ? kIdleAdvice : kServiceAdvice));
-  }
-  if (auto valid = question.settings ? check_settings(*question.settings) : Outcome<void>(); !valid)
-    result = std::move(valid);
-  if (question.has_service) add_report(question, found);
-  found.catalog = std::move(backups.catalog);
-  return found;
-}
-
-/// A step that fails is named first, because it explains why the files are behind.
-Outcome<void> verdict_of(const Assessment& found) {
-  const ExitCode exit = found.files ? kExitNo : found.files.error().exit;
-  for (const StepReport& one : found.steps) {
-    if (!one.is_problem() || (exit != kExitNo && (exit != kExitNoInput || one.error.empty()))) continue;
-    return refuse(exit, std::string(step_name(one.step)) + ": " + std::string(state_name(one.state)) +
-                            (one.error.empty() ? kServiceAdvice : ": " + one.error));
-  }
-  for (const Destination& one : found.destinations) {
-    if (found.files && !one.is_current)
-      return refuse(kExitNo, one.location + ": is not proven to be current" + kServiceAdvice);
-  }
-  return found.files;
-}
-
-void print_status_text(const Assessment& found) {
-  const Catalog& catalog = found.catalog;
+void print_status_text(const Examined& found) {
+  const Catalog& catalog = found.facts.catalog;
   const auto print = [](std::string_view label, const std::string& text) {
     std::cout << wrapped(label, printable_text(text), layout_columns(std::cout));
   };
@@ -333,18 +270,28 @@ void print_status_text(const Assessment& found) {
     print(label_of(period), reason + ", so use --rev for states " + span_of(period));
   }
   const auto to_seconds = [](std::uint64_t time) { return format_timestamp(time - time % 1000); };
-  for (const Destination& one : found.destinations) {
+  for (const Destination& one : destinations_of(found)) {
     print("", one.location + (one.is_current ? ": " : ": AT RISK, ") +
                   (one.until == 0 ? "not proven to be complete" : "complete until " + to_seconds(one.until)));
   }
-  for (const StepReport& one : found.steps) {
+  for (const StepReport& one : found.verdict.report.steps) {
     std::string text(state_name(one.state));
     if (one.succeeded != 0 && (one.is_problem() || one.step == Step::kSave || one.step == Step::kTest))
       text += (one.step == Step::kService ? ", last seen " : ", last success ") + to_seconds(one.succeeded);
     if (!one.error.empty()) text += ": " + one.error;
     print(std::string(step_name(one.step)) + ": ", text);
   }
-  print("", found.risk.text());
+  const auto amount = [](const std::optional<milliseconds>& loss) -> std::string {
+    if (!loss) return "everything";
+    if (loss->count() == 0) return "nothing";
+    return "at most the last " + format_duration(std::chrono::ceil<std::chrono::seconds>(*loss));
+  };
+  const History& history = found.facts.history;
+  print("",
+        "at risk" + (history.cluster == 0 ? "" : " in cluster " + history_name(catalog, history)) + ": " +
+            amount(found.verdict.loss) +
+            (found.facts.uploaded_until ? "; with only the remote copy: " + amount(found.verdict.remote_loss)
+                                        : ""));
 }
 
 Outcome<void> test_key(const BackupSettings& settings, std::uint64_t cluster, const std::string& identity) {
@@ -367,8 +314,8 @@ Outcome<void> status(const ParsedOptions& parsed) {
   const Format format = format_of(parsed);
   TRY(require_format("kvsnap status", format, {kSimple, kJson, kJsonl}));
   TRY_ASSIGN(const Question question, read_question(parsed));
-  TRY_ASSIGN(const Assessment found, examine(question));
-  Outcome<void> verdict = verdict_of(found);
+  TRY_ASSIGN(const Examined found, examine(question));
+  Outcome<void> verdict = outcome_for_status(question.location, found);
   format == kSimple ? print_status_text(found) : print_status_json(found, verdict.has_value());
   return verdict;
 }
@@ -379,17 +326,17 @@ Outcome<void> test_restore(const ParsedOptions& parsed) {
   warn_of_empty(parsed, {"identity"});
   TRY_ASSIGN(const Question question, read_question(parsed));
   if (parsed.arguments().empty()) TRY(check_settings(*question.settings));
-  TRY_ASSIGN(const Assessment found, examine(question));
+  TRY_ASSIGN(const Examined found, examine(question));
   print_status_text(found);
-  if (!names_backups(question.location)) return found.files;
+  if (!names_backups(question.location)) return outcome_for_files(question.location, found);
+  const History& live = found.facts.history;
   const std::string history =
-      newest_backup(found.catalog, found.risk.history) == nullptr ? "" : found.risk.name;
+      newest_backup(found.facts.catalog, live) == nullptr ? "" : history_name(found.facts.catalog, live);
   const std::string identity = parsed.text("identity");
   const bool tests_remote = parsed.arguments().empty() && !question.settings->remote.empty();
   // The key comes first and root stays root, because the user of the service must never see it.
   Outcome<void> remote;
-  if (tests_remote && !identity.empty())
-    remote = test_remote(*question.settings, found.risk.history.cluster, identity);
+  if (tests_remote && !identity.empty()) remote = test_remote(*question.settings, live.cluster, identity);
   if (question.has_service && identity.empty()) act_as_service(*question.settings);
   const std::string& location = question.settings ? question.settings->backup_dir : question.location;
   if (!is_remote(location)) TRY(begin_writing_to(location));
@@ -397,9 +344,8 @@ Outcome<void> test_restore(const ParsedOptions& parsed) {
   if (!restored && restored.error().exit == kExitData && question.has_service)
     DamageNotes::add(location, restored.error().text);
   if (!restored) return restored;
-  if (tests_remote && identity.empty())
-    remote = test_remote(*question.settings, found.risk.history.cluster, identity);
-  return remote ? found.files : remote;
+  if (tests_remote && identity.empty()) remote = test_remote(*question.settings, live.cluster, identity);
+  return remote ? outcome_for_files(question.location, found) : remote;
 }
 
 }  // namespace tools::kvsnap

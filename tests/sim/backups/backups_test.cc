@@ -439,6 +439,22 @@ TEST(Backups, WhatTheReportPromisesCanBeRestored) {
     EXPECT_GT(counts[kind], 0) << kind;
 }
 
+TEST(Backups, StatusNamesTheDestinationThatLacksWrites) {
+  Life life(1, /*has_one_member=*/true);
+  World& world = life.world;
+  const auto problem_after_writes = [&] {
+    for (int left = 4; left > 0; --left) life.write_and_upload();
+    return status_problem(world, world.machines.front());
+  };
+  life.stop_writing();
+  EXPECT_EQ(problem_after_writes(), StatusProblem::kNone);
+  world.remote_faults.hangs = true;
+  EXPECT_EQ(problem_after_writes(), StatusProblem::kRemoteBehind);
+  life.apply("stop");
+  EXPECT_EQ(problem_after_writes(), StatusProblem::kBehind);
+  EXPECT_EQ(world.failure, "");
+}
+
 TEST(Backups, EntriesThatAnEmptyArchiveHasMissedNeedANewBackup) {
   Life life(1);
   life.stop_writing();

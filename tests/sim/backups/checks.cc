@@ -5,6 +5,9 @@
 
 #include "libkv/backup/remote_plan.h"
 #include "libraft/base/timestamp.h"
+#include "tests/sim/backups/host.h"
+#include "tools/backups/service/steps/schedule.h"
+#include "tools/backups/service/steps/upload_progress.h"
 
 namespace sim::backups {
 
@@ -52,6 +55,20 @@ Report report_of(const World& world, const Machine& machine) {
       world.clock(machine));
 }
 
+StatusProblem status_problem(World& world, Machine& machine) {
+  const auto host = make_host({world, machine});
+  const History history = machine.folder.current(machine.member.cluster->id);
+  const StatusFacts facts{
+      .began = world.clock(machine),
+      .catalog = read_folder(world, machine),
+      .history = history,
+      .committed = machine.member.cluster->log.size(),
+      .uploaded_until = tools::uploaded_until(*host, kBackupDir, history, machine.settings),
+      .max_loss = machine.settings.max_loss,
+      .service = tools::read_report_input(*host, machine.settings)};
+  return decide_status(facts, facts.began).problem;
+}
+
 const Write* restore(const Catalog& catalog, const Files& files, const WantedState& wanted,
                      const Machine* witness) {
   const auto is_readable = [&](const File& file, std::uint64_t index) {
@@ -86,8 +103,14 @@ void PromiseCheck::run() {
   if (world_.now() <= world_.surprised + 2 * kMinute &&
       std::ranges::any_of(report.steps, &StepReport::is_problem))
     return;
-  if (report.is_current(report.archive.value_or(0), now)) check(false, *report.archive, archive_);
-  if (report.is_current(report.remote.value_or(0), now)) check(true, *report.remote, remote_);
+  const bool has_archive = report.is_current(report.archive.value_or(0), now);
+  const bool has_remote = report.is_current(report.remote.value_or(0), now);
+  if (has_archive) check(false, *report.archive, archive_);
+  if (has_remote) check(true, *report.remote, remote_);
+  if ((has_archive && has_remote) || status_problem(world_, machine_) != StatusProblem::kNone) return;
+  const Time oldest = now - static_cast<Time>(machine_.settings.max_loss.count());
+  check(false, oldest, archive_);
+  check(true, oldest, remote_);
 }
 
 void PromiseCheck::check(bool is_remote, Time until, Proof& proof) {

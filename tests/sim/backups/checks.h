@@ -12,15 +12,19 @@ namespace sim::backups {
 /// The report as the member's metrics have it.
 kv::backup::Report report_of(const World& world, const Machine& machine);
 
+/// What kvsnap status finds wrong with the directory of a machine.
+kv::backup::StatusProblem status_problem(World& world, Machine& machine);
+
 /// Returns the state that a restore gives from these files, or null. With a `witness`, only the damage counts
 /// that this machine has noted.
 const Write* restore(const Catalog& catalog, const Files& files, const kv::backup::WantedState& wanted,
                      const Machine* witness);
 
-/// A destination that the report calls current must restore all writes up to the time in the report.
+/// A destination that the report calls current must restore all writes up to the time in the report. If
+/// kvsnap status succeeds, both must restore all writes that are older than MAX_LOSS.
 class PromiseCheck {
  public:
-  PromiseCheck(World& world, const Machine& machine) : world_(world), machine_(machine) {}
+  PromiseCheck(World& world, Machine& machine) : world_(world), machine_(machine) {}
 
   void run();
 
@@ -33,7 +37,7 @@ class PromiseCheck {
   [[nodiscard]] std::uint64_t restorable_index(bool is_remote) const;
 
   World& world_;
-  const Machine& machine_;
+  Machine& machine_;
   Proof archive_;
   Proof remote_;
 };

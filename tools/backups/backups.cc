@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
-#include <functional>
 #include <iostream>
 #include <set>
 #include <utility>
@@ -18,7 +17,6 @@
 #include "libkv/machine/states/state_directory.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/disk/disk_env.h"
-#include "tools/backups/inspection.h"
 #include "tools/backups/notes.h"
 #include "tools/backups/summary.h"
 #include "tools/common/cluster/id.h"
@@ -148,20 +146,6 @@ Outcome<Mark> add_piece(Backups& backups, const Piece& piece, const Mark& end, P
   TRY(raft::rename_durably(segment.path, work + "/log/" + segment_name(id)));
   return last;
 }
-
-class DirectoryInspector final : public BackupInspector {
- public:
-  explicit DirectoryInspector(Backups& backups) : backups_(backups) {}
-
-  Outcome<void> inspect(Backup& backup) override { return inspect_backup(*backups_.directory, backup); }
-  std::optional<std::uint64_t> archived_time(const Backup& backup) override {
-    return tools::archived_time(*backups_.directory, backup);
-  }
-  void note_damage(const std::string& subject) override { backups_.note_damage(subject); }
-
- private:
-  Backups& backups_;
-};
 
 Outcome<std::string> fetch(Backups& backups, const Backup& backup, PrivateKey& key, const std::string& work) {
   std::string file = backups.remote ? work + "/" + backup_name(backup.time) : backup.path;
@@ -434,22 +418,6 @@ Outcome<Backups> Backups::open(const std::string& location) {
 void Backups::note_damage(const std::string& subject) {
   found_damage.push_back(subject);
   DamageNotes::add(notes, subject);
-}
-
-Outcome<void> Backups::leave_out_damaged() {
-  if (const std::size_t cold = leave_out_cold(catalog); cold > 0)
-    catalog.damage.push_back(std::to_string(cold) +
-                             " files do not count, because they are in cold storage such as Glacier");
-  if (remote) {
-    const Catalog damaged = take_files(catalog, std::bind_front(&DamageNotes::has, DamageNotes(notes)));
-    if (damaged.backups.empty() && damaged.pieces.empty()) return {};
-    const std::string& name =
-        damaged.backups.empty() ? damaged.pieces.front().path : damaged.backups.front().path;
-    return refuse(kExitData,
-                  remote->place() + ": has damaged files that are not replaced yet, such as " + name);
-  }
-  DirectoryInspector inspector(*this);
-  return inspect_needed_backups(catalog, inspector);
 }
 
 }  // namespace tools

@@ -72,10 +72,6 @@ struct Backups {
   /// Tells the service and the other commands that a file is damaged.
   void note_damage(const std::string& subject);
 
-  /// See inspect_needed_backups(). Backups on a remote are not read, but its files in cold storage and those
-  /// with noted damage are left out.
-  Outcome<void> leave_out_damaged();
-
   std::optional<Remote> remote;
   std::optional<kv::backup::BackupDirectory> directory;
   kv::backup::Catalog catalog;

@@ -1,5 +1,6 @@
 // kvsnap status and test: what the files of backups can restore, and the report of the service.
 #include <algorithm>
+#include <functional>
 #include <iostream>
 #include <optional>
 #include <utility>
@@ -13,12 +14,13 @@
 #include "tools/backups/input.h"
 #include "tools/backups/notes.h"
 #include "tools/backups/service/configuration.h"
+#include "tools/backups/service/steps/pruning.h"
 #include "tools/backups/service/steps/read_back.h"
+#include "tools/backups/service/steps/remote_view.h"
 #include "tools/backups/service/steps/schedule.h"
 #include "tools/backups/service/steps/upload_progress.h"
 #include "tools/backups/service/steps/uploader.h"
 #include "tools/backups/service/system/system_host.h"
-#include "tools/backups/summary.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/format.h"
 #include "tools/common/output/layout.h"
@@ -99,6 +101,21 @@ Outcome<Backups> open_for_status(const Question& question, Outcome<void>& read) 
   return Backups{.directory = BackupDirectory(question.location)};
 }
 
+/// Backups on a remote are not read, so only their noted damage counts.
+Outcome<void> leave_out_damaged(Backups& backups) {
+  Catalog& catalog = backups.catalog;
+  if (backups.directory)
+    return inspect_needed_backups(catalog, *system_host().folder(backups.directory->root()));
+  if (const std::size_t cold = leave_out_cold(catalog); cold > 0)
+    catalog.damage.push_back(std::to_string(cold) +
+                             " files do not count, because they are in cold storage such as Glacier");
+  const auto damaged =
+      paths_of(take_files(catalog, std::bind_front(&DamageNotes::has, DamageNotes(backups.notes))));
+  if (damaged.empty()) return {};
+  return refuse(kExitData, backups.remote->place() +
+                               ": has damaged files that are not replaced yet, such as " + damaged[0]);
+}
+
 /// All that status prints.
 struct Examined {
   StatusFacts facts;
@@ -121,7 +138,7 @@ Outcome<Examined> examine(const Question& question) {
   }
   facts.began = raft::wall_clock_now();
   TRY_ASSIGN(Backups backups, open_for_status(question, found.read));
-  if (auto intact = backups.leave_out_damaged(); !intact) found.read = std::move(intact);
+  if (auto intact = leave_out_damaged(backups); !intact) found.read = std::move(intact);
   for (const std::string& damage : backups.catalog.damage) print_warning(damage);
   facts.history = newest_history(backups.catalog);
   if (member) {

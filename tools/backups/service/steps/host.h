@@ -16,7 +16,6 @@
 #include "libkv/backup/archive.h"
 #include "libkv/backup/report.h"
 #include "libraft/core/membership.h"
-#include "tools/backups/inspection.h"
 #include "tools/backups/notes.h"
 #include "tools/backups/remote.h"
 #include "tools/backups/service/steps/runner.h"
@@ -113,8 +112,15 @@ class ClusterArchive {
 
 /// A directory of backups; see kv::backup::BackupDirectory. Thread: any, but one for read() and
 /// forget_segments().
-class BackupFolder : public BackupInspector {
+class BackupFolder {
  public:
+  virtual ~BackupFolder() = default;
+
+  /// See inspect_backup(), archived_time() and Backups::note_damage() in tools/backups/backups.h.
+  virtual Outcome<void> inspect(kv::backup::Backup& backup) = 0;
+  virtual std::optional<std::uint64_t> archived_time(const kv::backup::Backup& backup) = 0;
+  virtual void note_damage(const std::string& subject) = 0;
+
   virtual std::string root() = 0;
   virtual std::string archive() = 0;
   /// Returns the mount point. Fails like check_in_place().

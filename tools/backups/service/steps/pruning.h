@@ -1,4 +1,4 @@
-// Deletes the expired files of a directory of backups.
+// Verifies the backups on which a directory relies, and deletes its expired files.
 #pragma once
 
 #include <cstddef>
@@ -10,6 +10,12 @@
 #include "tools/backups/service/steps/host.h"
 
 namespace tools {
+
+/// Reads the newest backup of each history, and the first one of each period. With a `cutoff`, the latter is
+/// only the one that replaces the expired backups. Without one, it also reads those that are named earlier
+/// than their last entry. Removes damaged backups from the catalog, and returns the first failure.
+Outcome<void> inspect_needed_backups(kv::backup::Catalog& catalog, BackupFolder& folder,
+                                     std::optional<std::uint64_t> cutoff = {});
 
 /// Without a cluster, the files of all are pruned. Returns how many were deleted, and passes a line about
 /// each to `print`. Fails with kExitData, after pruning, if a backup that is needed is damaged.

@@ -234,7 +234,7 @@ Outcome<void> restore_with_settings(const ParsedOptions& parsed, const OptionTab
   if (has_source && (has_target || !settings ||
                      !(is_configured_remote(*settings, parsed.arguments().front()) ||
                        settings_of_directory(parsed.arguments().front()))))
-    return restore(parsed);
+    return restore_with(parsed, std::nullopt, std::cout);
   if (!settings) return refuse(settings.error());
   TRY_ASSIGN(std::string source, has_source ? Outcome<std::string>(parsed.arguments().front())
                                             : choose_restore_source(*settings));
@@ -245,7 +245,7 @@ Outcome<void> restore_with_settings(const ParsedOptions& parsed, const OptionTab
       values[std::string(one.name)] = {parsed.text(one.name), parsed.origin(one.name)};
   }
   if (!has_target) values["data-dir"] = {settings->data_dir, "DATA_DIR"};
-  return restore(ParsedOptions(std::move(values), tables, {std::move(source)}));
+  return restore_with(ParsedOptions(std::move(values), tables, {std::move(source)}), std::nullopt, std::cout);
 }
 
 }  // namespace tools::kvsnap

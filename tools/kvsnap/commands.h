@@ -70,8 +70,6 @@ Outcome<void> hash(const ParsedOptions& parsed);
 Outcome<void> salvage(const ParsedOptions& parsed);
 /// Writes a snapshot in the format of kvd or of etcd.
 Outcome<void> convert(const ParsedOptions& parsed);
-/// Creates the data directories of one or all members of a new cluster.
-Outcome<void> restore(const ParsedOptions& parsed);
 /// Saves the state of a member that has confirmed that it is current.
 Outcome<void> backup(const ParsedOptions& parsed);
 /// Deletes expired backups and segments.
@@ -89,12 +87,12 @@ Outcome<void> serve(const ParsedOptions& parsed);
 Outcome<void> use_settings(const ParsedOptions& parsed);
 /// Gives rclone the variables of the service, unless the argument names another place than its remote.
 void use_rclone_settings(const ParsedOptions& parsed);
-/// Calls restore() with the configured backups and data directory, where none are given.
+/// Calls restore_with() with the configured backups and data directory, where none are given.
 Outcome<void> restore_with_settings(const ParsedOptions& parsed, const OptionTables& tables);
 /// Tests and writes the settings of the backup service, and enables it.
 Outcome<void> setup(const ParsedOptions& parsed);
 
-/// Like restore(), or stricter for a trial. Otherwise, `report` gets the result.
+/// Creates the data directories of a new cluster. Unless it is a trial, `report` gets the result.
 Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Trial>& trial,
                            std::ostream& report);
 /// Restores the newest state of a history to a temporary directory as a Trial, and verifies it.

@@ -273,10 +273,6 @@ Outcome<void> unwrap_member_folder(const std::string& directory) {
 
 }  // namespace
 
-Outcome<void> restore(const ParsedOptions& parsed) {
-  return restore_with(parsed, std::nullopt, std::cout);
-}
-
 Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Trial>& trial,
                            std::ostream& report) {
   const std::string& source = parsed.arguments().front();

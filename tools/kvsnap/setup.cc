@@ -29,6 +29,7 @@
 #include "tools/backups/place.h"
 #include "tools/backups/remote.h"
 #include "tools/backups/service/configuration.h"
+#include "tools/backups/service/destination.h"
 #include "tools/backups/service/file_lock.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/atomic_file.h"
@@ -274,12 +275,6 @@ class Setup {
   }
 
  private:
-  static std::string resolved(const std::string& path) {
-    std::error_code error;
-    const auto target = std::filesystem::canonical(path, error);
-    return error ? path : target.string();
-  }
-
   /// Root's environment and home may have credentials that the service lacks.
   [[nodiscard]] std::vector<std::string> trial_command() const {
     const passwd* const user = ::getpwuid(owner_.st_uid);
@@ -344,7 +339,7 @@ class Setup {
               "the test of the key"));
     }
     TRY(write_draft(draft_, text, path_, owner_.st_gid));
-    TRY(raft::rename_durably(draft_, resolved(path_)));
+    TRY(raft::rename_durably(draft_, resolved_path(path_)));
     changes.keep();
     record_end_of_trial();
     return {};
@@ -354,8 +349,8 @@ class Setup {
   const kv::backup::Settings settings_;
   const std::uint64_t keep_days_ = days_to_record(settings_);  // before the trial changes the record
   const struct stat owner_;                                    // of the data directory
-  const std::string draft_ = resolved(path_) + kSetupSuffix;
-  const std::string program_ = resolved("/proc/self/exe");
+  const std::string draft_ = resolved_path(path_) + kSetupSuffix;
+  const std::string program_ = resolved_path("/proc/self/exe");
   const bool has_unit_ = has_unit_for(path_);
 };
 

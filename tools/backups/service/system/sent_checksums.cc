@@ -63,12 +63,9 @@ SentChecksums::SentChecksums(const std::string& work) {
   }
 }
 
-bool SentChecksums::knows(const std::string& name) const {
-  return sent_.contains(raft::checksum(name));
-}
-
-bool SentChecksums::matches(const std::string& name, const std::string& file) const {
-  return knows(name) && sent_.at(raft::checksum(name)).contains(checksum_of_file(file));
+std::optional<bool> SentChecksums::matches(const std::string& name, const std::string& file) const {
+  const auto found = sent_.find(raft::checksum(name));
+  return found == sent_.end() ? std::nullopt : std::optional(found->second.contains(checksum_of_file(file)));
 }
 
 }  // namespace tools

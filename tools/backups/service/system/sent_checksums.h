@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -17,8 +18,8 @@ class SentChecksums {
   static Outcome<void> add(const std::string& work, const std::string& name, const std::string& file);
 
   explicit SentChecksums(const std::string& work);
-  [[nodiscard]] bool knows(const std::string& name) const;
-  [[nodiscard]] bool matches(const std::string& name, const std::string& file) const;
+  /// Returns nothing if no file with this name was sent from here.
+  [[nodiscard]] std::optional<bool> matches(const std::string& name, const std::string& file) const;
 
  private:
   /// By the checksum of the name. Each attempt encrypts a file differently, and any of them may have arrived.

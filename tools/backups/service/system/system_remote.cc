@@ -79,7 +79,8 @@ class SystemRemote final : public RemoteCopy {
  private:
   [[nodiscard]] Verdict verdict_on(const std::string& name, const std::string& path) const {
     if (file_id(path) == FileId()) return Verdict::kGone;
-    if (sent_->knows(name)) return sent_->matches(name, path) ? Verdict::kIntact : Verdict::kDamaged;
+    if (const auto is_same = sent_->matches(name, path))
+      return *is_same ? Verdict::kIntact : Verdict::kDamaged;
     const bool is_plausible = name.ends_with(kEncryptedSuffix)
                                   ? has_header_of_age(path)
                                   : !name.contains(".snap.") || verify_path(path);

@@ -8,6 +8,7 @@
 #include <span>
 #include <tuple>
 
+#include "libraft/base/check.h"
 #include "libraft/base/timestamp.h"
 #include "libraft/base/units.h"
 
@@ -276,6 +277,11 @@ std::set<const Backup*> needed_backups(const Catalog& catalog, std::uint64_t cut
       continue;
     needed.insert(backups.begin(), backups.end());
   }
+  std::map<History, std::uint64_t> newest_kept;  // the index
+  for (const Backup* one : needed)
+    newest_kept[history_of(*one)] = std::max(newest_kept[history_of(*one)], one->index);
+  // Retention never removes the newest state that the backups of a history have.
+  for (const Backup& one : catalog.backups) RAFT_CHECK(one.index <= newest_kept[history_of(one)]);
   return needed;
 }
 
@@ -651,6 +657,8 @@ std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cut
     is_needed[piece.path] |=
         (piece.written >= cutoff && catalog.is_past(piece.written)) ||
         piece.last.index >= std::min(oldest_kept[history_of(piece)], last[history_of(piece)]);
+    // Retention never removes the last entry of a backup that it keeps, or a later one.
+    RAFT_CHECK(is_needed[piece.path] || piece.last.index < oldest_kept[history_of(piece)]);
   }
   for (const auto& [path, is] : is_needed) {
     if (!is) files.push_back(path);

@@ -8,6 +8,7 @@
 #include <tuple>
 
 #include "libkv/backup/segment.h"
+#include "libraft/base/check.h"
 #include "libraft/base/units.h"
 
 namespace kv::backup {
@@ -192,6 +193,8 @@ std::vector<const Piece*> largest_pieces(const Catalog& stored, std::vector<std:
     if (largest.empty() || piece->last.index > largest.back()->last.index) {
       largest.push_back(piece);
     } else if (replaces(*largest.back(), *piece)) {
+      // A piece is only deleted as merged if one that stays has all its entries.
+      RAFT_CHECK(largest.back()->first <= piece->first && piece->last.index <= largest.back()->last.index);
       merged.push_back(piece->path);
     }
   }

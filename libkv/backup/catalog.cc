@@ -24,7 +24,7 @@ constexpr std::uint64_t kDayMilliseconds = 86'400'000;
 constexpr std::uint64_t kSuspiciousPause = 60 * kDayMilliseconds;
 constexpr std::uint64_t kSuspiciousPauseOfArchive = 2 * kDayMilliseconds;
 constexpr std::uint64_t kClockProbation = kDayMilliseconds / 2;
-/// A cluster that runs beside another one for so long has uploaded a backup or a confirmation meanwhile.
+/// A cluster that is still running uploads a backup or a confirmation within this time.
 constexpr std::uint64_t kIdleSilenceMax = 2 * kDayMilliseconds;
 
 bool is_newer(const Backup& one, const Backup& other) {
@@ -124,8 +124,8 @@ std::set<History> histories_with_backups(const Catalog& catalog) {
   return histories;
 }
 
-/// Whether `later` began after the last sign of `earlier`, at a revision that only a restore or a recovery
-/// gives.
+/// Whether `later` began after the last file or confirmation of `earlier`, at a revision that only a restore
+/// or a recovery gives.
 bool succeeds(const Catalog& catalog, const History& later, const History& earlier) {
   const Backup& first = oldest_backup(catalog, later);
   if (later.cluster == earlier.cluster || first.revision < kFixedIncrease) return false;
@@ -136,7 +136,7 @@ bool succeeds(const Catalog& catalog, const History& later, const History& earli
   return static_cast<std::uint64_t>(first.revision) > reached && end.until <= first.time + kBackupTimeStep;
 }
 
-/// Whether `other` has run for so long after the last sign of `silent` that this cannot be idle.
+/// Whether `other` has run for so long after the last file of `silent` that `silent` cannot just be idle.
 bool has_outlived(const Catalog& catalog, const History& other, const History& silent) {
   const std::uint64_t last_sign = newest_period(catalog, silent)->until;
   const Backup& first = oldest_backup(catalog, other);
@@ -148,7 +148,7 @@ bool has_outlived(const Catalog& catalog, const History& other, const History& s
   return newest_period(catalog, other)->until > std::max(last_sign, begin) + kIdleSilenceMax;
 }
 
-/// Whether the cluster of `silent` may only be idle, while that of `other` is a rehearsal.
+/// Whether the cluster of `silent` may only be idle, while `other` comes from a trial restore.
 bool may_be_idle(const Catalog& catalog, const History& silent, const History& other) {
   if (!catalog.is_remote || silent.cluster == other.cluster) return false;
   const std::uint64_t last_sign = newest_period(catalog, silent)->until;
@@ -579,7 +579,7 @@ raft::Result<void> check_chosen(const Catalog& catalog, const History& history) 
   if (histories.size() == 1 && catalog.unreadable.empty() && newest_history(catalog) == history) return {};
   RETURN_IF_ERROR(choose_backups(catalog, {.cluster = history.cluster, .branch = history.branch}));
   const auto chosen = choose_backups(catalog, {});
-  // A question for the history loses nothing.
+  // A restore that asks for --history loses no data.
   if (!chosen && chosen.error().code != raft::ErrorCode::kInvalidArgument) return raft::fail(chosen.error());
   if (!chosen || history_of(chosen->front()) == history) return {};
   return raft::fail(raft::ErrorCode::kMismatch, "",

@@ -113,8 +113,8 @@ struct KeyMarker {
   std::string path;
 };
 
-/// On a remote: in the directory from which a history was uploaded, a restored cluster took its place at
-/// `time`.
+/// A file on a remote which says that at `time`, a restored cluster replaced this history in the directory
+/// from which it was uploaded.
 struct EndMarker {
   std::uint64_t cluster = 0;
   std::uint64_t branch = 1;
@@ -250,7 +250,7 @@ KV_EXPORT std::vector<Backup> backups_after_gap(const Catalog& catalog, const Wa
 /// Fails if the backups of a history must not be called complete, because a restore of the newest state would
 /// take another history without asking, or would refuse an unreadable file.
 KV_EXPORT raft::Result<void> check_chosen(const Catalog& catalog, const History& history);
-/// Returns the histories that show no sign of life since a restored cluster has begun, and the time of that.
+/// Returns the histories that have stored nothing since a restored cluster began, each with that time.
 KV_EXPORT std::vector<EndMarker> succeeded_histories(const Catalog& catalog);
 /// Returns few pieces of one history with the entries after `after`, in order: up to a gap, or to an entry
 /// that is later than `time`.

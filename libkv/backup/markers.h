@@ -20,7 +20,7 @@ struct MarkerPlan {
   std::optional<Piece> fence;
   std::optional<std::uint64_t> entry;  ///< to be uploaded once more, with a short name
   std::vector<std::string> obsolete;
-  std::vector<EndMarker> ends;  ///< only the directory shows them, so plan_markers() adds none
+  std::vector<EndMarker> ends;  ///< the caller adds these, because only the directory shows them
 };
 /// Returns what an uploader of this history and key has to add to the remote, and what it can delete.
 KV_EXPORT MarkerPlan plan_markers(const Catalog& remote, const History& history, std::uint64_t key);

@@ -277,7 +277,7 @@ std::optional<Unreadable> guess_content(std::string_view name) {
   if (is_in_log) name.remove_prefix(kPieceFolder.size());
   // Another folder may be the remote of another cluster.
   if (name.contains('/') || is_being_written(name)) return std::nullopt;
-  // A segment that was copied from a directory of backups.
+  // Somebody may have copied a segment here from a directory of backups.
   if (const auto copied = parse_segment_name(name)) {
     guess.cluster = copied->cluster;
     guess.index = copied->first.value();

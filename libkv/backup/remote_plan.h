@@ -86,7 +86,7 @@ KV_EXPORT bool needs_confirmation(Catalog remote, const History& history, const 
 
 /// Moves the backups and pieces whose paths satisfy `is_taken` to the result.
 KV_EXPORT Catalog take_files(Catalog& from, const std::function<bool(const std::string&)>& is_taken);
-/// Returns the damaged files without which every state can still be restored.
+/// Returns the damaged files whose states can all be restored from the intact files.
 KV_EXPORT std::vector<std::string> replaced_files(const Catalog& damaged, const Catalog& intact);
 
 /// Returns the time for a new piece whose first entry is dated `begin`. Its entries must all be misdated, or

@@ -154,7 +154,7 @@ class AssignmentScanner {
   std::string_view rest_;
   std::size_t line_ = 1;
   bool is_strict_ = true;  // not for the variables of other programs, where a password can have any character
-  bool is_used_ = true;    // by the service, rclone or age
+  bool is_used_ = true;    // the service, rclone or age reads this variable
 };
 
 std::string with_line_feeds(std::string_view text) {
@@ -291,7 +291,7 @@ std::string_view setting_meant(const std::string& name, const Assignments& all) 
 /// passed on. One that seems meant as a vital setting is an error, because another value would apply instead.
 Parsed<void> apply_variable(Settings& settings, const std::string& name, const Assignments& all) {
   const auto& [line, value] = all.at(name);
-  // As in Environment=KEEP_DAYS=90, or in two lines that were joined. Some of those have always worked.
+  // A value can hide a setting, as in Environment=KEEP_DAYS=90. In a variable of rclone, it gets a warning.
   for (const std::string_view vital : kVitalSettings) {
     if (!value.contains(std::string(vital) + "=")) continue;
     const std::string problem = std::string(vital) + " needs its own line";

@@ -36,7 +36,7 @@ struct Settings {
   /// quote values, which may be secret.
   std::vector<std::string> errors;
   std::vector<std::string> warnings;  ///< lines that do not configure the backups
-  bool keeps_all = false;  ///< there are such lines, and no KEEP_DAYS: its default must not delete anything
+  bool keeps_all = false;  ///< nothing is deleted, because one of those lines may be meant as KEEP_DAYS
 
   [[nodiscard]] bool is_off() const { return backup_dir == kSettingOff && errors.empty(); }
   [[nodiscard]] std::string archive() const { return backup_dir + "/log"; }

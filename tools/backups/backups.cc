@@ -103,7 +103,7 @@ Outcome<WantedState> wanted_state(const Target& target, std::string_view history
   return refuse_usage("--history must be the hexadecimal ID of a cluster, as kvsnap status lists it");
 }
 
-/// Calls `read` for a file that was downloaded to `work`. One that is gone may have been merged or pruned.
+/// Calls `read` for a file that was downloaded to `work`. A missing file was pruned, and is not damaged.
 template <class Read>
 auto read_noting_damage(Backups& backups, const std::string& name, const std::string& work,
                         const Read& read) {

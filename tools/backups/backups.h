@@ -55,7 +55,7 @@ Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, c
 /// Opens the state that --at or --rev choose, for a command that only reads it. It is built in a temporary
 /// directory, which ends with the result. Input::verify_rest() fails if a damaged file had to be passed over.
 Outcome<std::unique_ptr<Input>> read_from_backups(const std::string& location, const ParsedOptions& parsed);
-/// The same for the state of a snapshot at an earlier time.
+/// Opens the state that a snapshot had at an earlier time, also in a temporary directory.
 Outcome<std::unique_ptr<Input>> read_at_time(Input& snapshot, std::uint64_t time);
 
 /// Returns the time of the last entry of a backup, if the archive has it.
@@ -75,8 +75,8 @@ struct Backups {
   std::optional<Remote> remote;
   std::optional<kv::backup::BackupDirectory> directory;
   kv::backup::Catalog catalog;
-  std::vector<std::string> found_damage;  ///< the subjects of note_damage()
-  std::string notes;                      ///< their directory; empty if there is none
+  std::vector<std::string> found_damage;  ///< what was passed to note_damage()
+  std::string notes;                      ///< the directory of the notes; empty if there is none
 };
 
 }  // namespace tools

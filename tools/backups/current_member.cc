@@ -23,7 +23,7 @@
 namespace tools {
 namespace {
 
-/// Long enough for an election. A rescue must not wait for all of a long --timeout.
+/// The time for a linearizable read. It allows an election, and does not grow with --timeout.
 constexpr std::chrono::seconds kProofTimeMax{5};
 constexpr std::chrono::seconds kRevisionTimeMax{1};
 /// The next endpoint is asked when one has not answered for so long.

@@ -20,7 +20,7 @@ struct SnapshotSourceChoice {
 /// highest revision. Fails if none can be reached, or if the login fails.
 Outcome<SnapshotSourceChoice> choose_snapshot_source(kv::client::Client& client);
 
-/// Follows the name of a snapshot in a warning.
+/// The text that follows the name of a snapshot in the warning.
 inline constexpr const char* kUnconfirmedText =
     ": may lack acknowledged writes, because its member could not confirm with a majority that it was "
     "current";

@@ -1,6 +1,5 @@
-// What the commands have learnt about a destination that its listing does not show. They keep it as notes in
-// the directory of backups (libkv/backup/FORMAT.md#a-directory-of-backups), so that it counts for all of
-// them.
+// Notes are small files in the directory of backups (libkv/backup/FORMAT.md#a-directory-of-backups). Through
+// them, the commands share facts about a destination that its listing does not show.
 #pragma once
 
 #include <cstdint>
@@ -25,10 +24,10 @@ class NoteFiles {
   /// See libkv/directory/backup_notes.h.
   virtual std::optional<Numbers> read(const std::string& path, std::size_t count) = 0;
   virtual Outcome<void> write(const std::string& path, const Numbers& numbers) = 0;
-  /// Creates an empty file, unless it exists. Like the next ones, this ignores errors.
+  /// Creates an empty file, unless it exists. This function and the following ones ignore errors.
   virtual void touch(const std::string& path) = 0;
   virtual void remove(const std::string& path) = 0;
-  /// These two also work for other files.
+  /// These two functions also work for files that are not notes.
   virtual std::vector<std::string> names_in(const std::string& directory, std::string_view prefix) = 0;
   virtual kv::backup::FileState state(const std::string& path) = 0;
 };
@@ -56,7 +55,7 @@ class DamageNotes {
 
   [[nodiscard]] bool has(const std::string& subject) const;
   [[nodiscard]] bool has_more_than(const DamageNotes& earlier) const;
-  /// When the newest one was written; 0 if there is none.
+  /// Returns when the newest note was written; 0 if there is none.
   [[nodiscard]] std::uint64_t newest_time() const;
 
  private:
@@ -65,7 +64,7 @@ class DamageNotes {
   std::set<std::string> names_;
 };
 
-/// The newest confirmation whose entries a remote has, with the branch that the history has there.
+/// Records the newest confirmation whose entries a remote has, with the branch that the history has there.
 Outcome<void> note_confirmed(const std::string& work, const kv::backup::Confirmed& confirmed,
                              NoteFiles& files);
 /// Adds to the listing of a remote what the notes in `work` say, unless that is empty.

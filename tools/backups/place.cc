@@ -23,7 +23,7 @@ bool has_remote_name(std::string_view place) {
          (place.find(',') < place.find('=') && place.find('=') < place.find('/') && place.contains(':'));
 }
 
-/// Whether rclone may know the remote `name` with these options. If that cannot be told, it may.
+/// Whether rclone may know the remote `name` with these options. It is also true if rclone fails.
 bool may_list(const std::string& name, std::vector<std::string> options) {
   options.insert(options.begin(), {"rclone", "listremotes", "--ask-password=false"});
   const auto listed = run_installed(options);
@@ -45,7 +45,7 @@ std::string_view local_folder(std::string_view place) {
   return has_remote_name(place) ? "" : place;
 }
 
-/// Somebody may also have copied backups there, so the settings decide if it has both kinds.
+/// If a directory has both uploaded files and plain backups, the settings decide which kind it is.
 bool is_directory_of_uploads(const std::string& directory) {
   const auto is_uploaded = [](const std::filesystem::path& path) {
     const auto listed = kv::backup::parse_listing("0 " + path.filename().string());

@@ -25,7 +25,7 @@ bool is_remote(const std::string& place);
 
 /// `place` may have kRemotePrefix.
 bool is_configured_remote(const kv::backup::Settings& settings, const std::string& place);
-/// The same, but a local folder may also be named by another path.
+/// Like is_configured_remote(), but also recognizes a local folder by another path.
 bool leads_to_configured_remote(const kv::backup::Settings& settings, const std::string& place);
 
 /// For places that are written to. `option` is its name in the message. Both fail with kExitUsage.

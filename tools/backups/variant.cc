@@ -33,7 +33,7 @@ Outcome<std::string> read_variant(std::unique_ptr<Input>& input, const std::stri
   }
   bool compresses = false;
   bool may_be_converted = false;
-  std::uint64_t end_mark = 0;  // it has the hash chain
+  std::uint64_t end_mark = 0;  // the checksum of the last row, which has the hash chain
   const auto row = [&](std::string_view key, std::string_view value) -> raft::Result<void> {
     if (key == kv::kCommandVersionKey)
       compresses = kv::decode_command_version(value).value_or(0) >= kv::kCompressionVersion;

@@ -48,8 +48,8 @@ Outcome<void> etcdutl_restore(const ParsedOptions& parsed) {
   TRY_ASSIGN(const bool follows_etcd, read_etcd_switch(process_environment));
   const ParsedOptions options(std::move(settings), {kRestoreOptions, kEtcdutlCommon}, parsed.arguments());
   TRY(restore_with(options, std::nullopt, follows_etcd ? std::cerr : std::cout));
-  // Scripts for etcd move the folder `member` away, and expect nothing else. kvd writes the guard at its
-  // start.
+  // Scripts for etcd move the folder `member` away, and expect nothing else. kvd writes the file
+  // `identity` again at its start.
   const auto guard = std::filesystem::path(options.text("data-dir")) / "identity";
   std::error_code ignored;
   if (!options.text("data-dir").empty() && kv::layout::is_leftover(guard))

@@ -300,8 +300,8 @@ class Setup {
                       "kvsnap serve, run this command again, and then start it again");
   }
 
-  /// Otherwise the report would take the last heartbeat of the trial for that of a running service, and
-  /// the service would take the retention of the trial for one that somebody has chosen.
+  /// Removes the heartbeat and the retention of the trial from the service's record. Otherwise the service
+  /// would seem to be running, and would take that retention for one that somebody has chosen.
   void record_end_of_trial() const {
     const std::string home = kv::DataDirectory(settings_.data_dir).home();
     auto record = kv::backup::read_service_record(home);

@@ -120,7 +120,7 @@ class Archiver {
                                                              supervision_.settings())}));
   }
 
-  /// A long log takes more than one interval.
+  /// Copying a long log takes more than one interval, so the member gets reports meanwhile.
   void report_if_due() {
     if (host_.now() < next_report_) return;
     report();
@@ -139,7 +139,7 @@ class Archiver {
   std::uint64_t known_ = 0;        // the last entry in the archive or in a backup, at the start
   std::uint64_t last_answer_ = 0;  // the time of the member's newest confirmation
   std::uint64_t answers_ = 0;
-  std::optional<kv::Confirmation> awaited_;  // whose entries are not archived yet
+  std::optional<kv::Confirmation> awaited_;  // a confirmation whose entries are not archived yet
   int stalled_reads_ = 0;
   std::uint64_t confirmed_until_ = 0;
   Outcome<void> round_;  // a failure that does not stop the copying

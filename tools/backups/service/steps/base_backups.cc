@@ -8,7 +8,7 @@ using namespace kv::backup;
 
 namespace {
 
-/// Files can also be damaged later.
+/// The check for a usable backup is repeated, because files can be damaged later.
 constexpr std::chrono::hours kBaseCheckInterval{1};
 /// A backup that keeps failing must not keep the disk busy.
 constexpr int kBasePausePerFailedTime = 3;

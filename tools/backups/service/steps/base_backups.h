@@ -21,7 +21,7 @@ struct ArchivePlaces {
 /// Saves a backup, unless there is one from which the archive continues to entry `last`.
 Outcome<void> ensure_base_backup(BackupHost& host, const ArchivePlaces& places, std::uint64_t last);
 
-/// Does that in the background, so that the archiver goes on. Thread: one.
+/// Saves such backups in the background, so that the archiver goes on. Thread: one.
 class BaseBackups {
  public:
   BaseBackups(BackupHost& host, ArchivePlaces places) : host_(host), places_(std::move(places)) {}
@@ -37,12 +37,12 @@ class BaseBackups {
 
   BackupHost& host_;
   const ArchivePlaces places_;
-  Runner::Instant began_;  // the last check
+  Runner::Instant began_;  // when the last check began
   Runner::Instant next_check_;
-  std::size_t gaps_ = 0;  // when the last check began
+  std::size_t gaps_ = 0;  // the number of gaps at that time
   std::map<std::string, kv::backup::FileState> files_;
   DamageNotes damage_;
-  bool doubts_backup_ = false;  // so the next check reads all of it
+  bool doubts_backup_ = false;  // the next check has to read the whole backup
   Outcome<void> last_attempt_;
   std::atomic<bool> has_base_ = false;
   Background<Outcome<void>> running_{host_};

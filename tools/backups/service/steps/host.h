@@ -87,7 +87,7 @@ class ClusterArchive {
 
   virtual ~ClusterArchive() = default;
 
-  /// These concern the directory, which may also have other clusters.
+  /// These four functions act on the whole directory, which may also have other clusters.
   virtual Outcome<void> create() = 0;
   virtual Outcome<void> check_access() = 0;
   virtual FileId directory_id() = 0;
@@ -173,7 +173,7 @@ class RemoteCopy {
   virtual Outcome<void> remove(const std::vector<std::string>& names) = 0;
 };
 
-/// The work directory of an uploader. Members that share a directory of backups take turns. Thread: one.
+/// The work directory of an uploader. Of the members that share it, one at a time has its lock. Thread: one.
 class UploadTurn {
  public:
   virtual ~UploadTurn() = default;
@@ -181,7 +181,7 @@ class UploadTurn {
   /// Creates and locks the directory, also again after it was deleted. False: another process has it.
   virtual Outcome<bool> take() = 0;
   virtual bool is_taken() = 0;
-  /// Deletes what earlier uploaders have left. The turn must be taken.
+  /// Deletes what earlier uploaders have left. The caller must have the lock.
   virtual void remove_leftovers() = 0;
 };
 
@@ -204,7 +204,7 @@ class BackupHost : public Runner {
   /// Each prints a line to standard error.
   virtual void inform(const std::string& text) = 0;
   virtual void warn(const std::string& text) = 0;
-  /// At most once a minute for each topic.
+  /// Prints at most one warning a minute for each topic.
   virtual void warn_rarely(const std::string& topic, const std::string& text) = 0;
   virtual void warn_hourly(const std::string& text) = 0;
   /// Prints a line to standard output.

@@ -67,14 +67,14 @@ Outcome<void> LogCopier::look_for_snapshot() {
   return written_;
 }
 
-/// Also what other members have missed, and what is damaged, is copied if this log still has it.
+/// If this member's log still has entries that the archive lacks or has in a damaged file, they are copied.
 void LogCopier::find_first_missing(ClusterArchive::Survey survey) {
   const std::uint64_t begin =
       std::max(log_.first_base().index, survey.segments.front().id.first.previous().value());
   const IndexSet intact(survey.pieces);
   end_ = last_mark(survey.pieces);
   for (const StoredSegment& segment : survey.segments) {
-    // An own segment whose first entry is lost is replaced as a whole.
+    // If the first entry of a segment of this member is lost, the whole segment is written again.
     const std::uint64_t before = segment.id.first.previous().value();
     if (segment.id.member == link_.identity.member && before >= begin && intact.reach(before) == before)
       std::erase_if(survey.pieces, [&](const Piece& piece) { return piece.path == segment.path; });
@@ -137,7 +137,7 @@ Outcome<void> LogCopier::compare_with_archive() {
   return link_.begin_next_history();
 }
 
-/// If a gap follows it, the last confirmation is the end of a period, and must not be replaced.
+/// Keeps a copy of the last confirmation if a gap follows it, because it then marks the end of a period.
 Outcome<void> LogCopier::keep_confirmation_before(std::uint64_t index) {
   const auto old = link_.archive->confirmation(link_.identity.member);
   return old && old->index < index ? link_.archive->write_confirmation(old->time, *old) : Outcome<void>();

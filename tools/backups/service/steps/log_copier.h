@@ -27,13 +27,13 @@ class ClockFaultFinder {
   ArchiveLink& link_;
   kv::backup::ClockWatch clock_{link_.identity.cluster};
   std::uint64_t newest_time_ = 0;
-  std::vector<kv::backup::ClockFault> of_member_ =
-      link_.member->clock_faults();            // that no entry has shown yet
-  std::vector<kv::backup::ClockFault> found_;  // that are not in the archive yet
-  std::uint64_t warned_ = 0;                   // when that fault was seen
+  /// The faults that the member has noted, and that no entry has shown yet.
+  std::vector<kv::backup::ClockFault> of_member_ = link_.member->clock_faults();
+  std::vector<kv::backup::ClockFault> found_;  // the faults that are not in the archive yet
+  std::uint64_t warned_ = 0;                   // when the fault of the last warning was seen
 };
 
-/// Must not be used after a failure. Thread: one.
+/// Copies entries to the archive. It must not be used after a failure. Thread: one.
 class LogCopier {
  public:
   /// `after_run` is called whenever entries have become durable.
@@ -48,7 +48,7 @@ class LogCopier {
 
   /// The entries up to here are archived or lost.
   [[nodiscard]] std::uint64_t last() const { return last_; }
-  /// The same, but only as far as the member's log is known to go.
+  /// Like last(), but not beyond the last entry that was read from the member's log.
   [[nodiscard]] std::uint64_t last_seen() const { return std::min(last_, seen_); }
   /// The last entry that the archive had at the start.
   [[nodiscard]] std::uint64_t first_end() const { return end_.index; }
@@ -71,8 +71,8 @@ class LogCopier {
   SourceLog& log_;
   const std::function<void()> after_run_;
   ClockFaultFinder clock_faults_{link_};
-  kv::backup::IndexSet archived_;          // at the start
-  kv::backup::Mark end_;                   // of the archive, at the start
+  kv::backup::IndexSet archived_;          // the entries of the archive at the start
+  kv::backup::Mark end_;                   // the last one of them
   std::optional<raft::Entry> uncompared_;  // the newest entry of the member that the archive may have
   std::uint64_t seen_ = log_.first_base().index;
   std::uint64_t last_ = seen_;

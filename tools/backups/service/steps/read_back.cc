@@ -16,12 +16,12 @@ using namespace kv::backup;
 
 namespace {
 
-/// In the work directory: the cluster, and the last entry of the older file that a test has read last.
+/// This note has the cluster, and the last entry of the older file that a test has read last.
 constexpr const char* kTestedNote = "/tested";
 /// A test reads half of the older files, or more until it has so many bytes. With the default settings, each
 /// file is then read about once before it expires.
 constexpr std::uint64_t kOlderBytesMin = 256U << 20U;
-/// It stops earlier when this part of STEP_TIMEOUT has passed.
+/// A test stops earlier when this part of STEP_TIMEOUT has passed.
 constexpr int kOlderTimeDivisor = 4;
 /// A download has at most so many pieces and one backup, which limits the space that it needs.
 constexpr std::size_t kDownloadedFilesMax = 64;
@@ -49,7 +49,7 @@ class RemoteChecker {
       if (verdict == kGone && names[i] == required)
         return refuse(kExitData, remote_.place() + ": " + required + " is listed, but cannot be read");
       bytes_ += bytes;
-      // Without a checksum, a test with the key knows better.
+      // Only a matching checksum clears a note, which a test with the private key may have written.
       if (verdict == kIntact) DamageNotes::remove(work_, names[i], host_.notes());
       if (verdict != kDamaged) continue;
       DamageNotes::add(work_, names[i], host_.notes());

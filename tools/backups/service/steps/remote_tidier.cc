@@ -62,8 +62,8 @@ void RemoteTidier::delete_obsolete(const Sender& sender, Catalog listed, const C
 void RemoteTidier::delete_replaced(RemoteCopy& remote, const Catalog& listed,
                                    const std::vector<std::string>& names) {
   if (names.empty() || (deletion_refused_ && host_.now() <= *deletion_refused_ + kDeleteAgainAfter)) return;
-  // The listing is no proof that they are still there. A remote has no transactions, so a loss during the
-  // deletion can only be repaired.
+  // The replacements may have been lost since the listing, so they are looked up again. A remote has no
+  // transactions, so a loss during the deletion can only be repaired afterwards.
   const std::vector<std::string> replacements = replacements_of(listed, names);
   const auto are_replaced = [&] {
     const Outcome<bool> found = remote.has_all(replacements);
@@ -72,7 +72,7 @@ void RemoteTidier::delete_replaced(RemoteCopy& remote, const Catalog& listed,
     return found.value_or(false);
   };
   if (!are_replaced()) return;
-  // One request shows whether the key may delete.
+  // The first request shows whether the access key may delete files.
   auto deleted = remote.remove({names.front()});
   if (deleted && are_replaced() && names.size() > 1) {
     deleted = remote.remove({names.begin() + 1, names.end()});

@@ -16,7 +16,7 @@ std::vector<std::string> paths_of(const kv::backup::Catalog& files);
 
 class RemoteView {
  public:
-  /// Takes a piece for stored until the first listing.
+  /// Assumes until the first listing that the remote has this piece.
   void assume(const kv::backup::Piece& piece) { stored_.pieces = {piece}; }
   /// The listing that begins now may lack the files that are sent from now on.
   void begin_listing() { recent_ = {}; }
@@ -31,7 +31,7 @@ class RemoteView {
     sent_.clear();
   }
   void set_time(std::uint64_t now) { stored_.now = now; }
-  /// Until the next listing.
+  /// The next listing shows the unfinished files again.
   void forget_unfinished() { stored_.unfinished.clear(); }
 
   [[nodiscard]] const kv::backup::Catalog& stored() const { return stored_; }

@@ -74,7 +74,7 @@ class StepRunner {
     return refuse(failure);
   }
 
-  /// Goes by the files, so a backup that was made by hand or by another member counts.
+  /// The files decide whether a backup is due, so one that was made by hand or by another member counts.
   Attempt save() {
     TRY(prepare_directory());
     TRY_ASSIGN(const History history, current_history());
@@ -110,8 +110,8 @@ class StepRunner {
     return std::optional(host_.wall_time());
   }
 
-  /// Also runs as soon as anybody has found new damage in the directory, so that the report shows what it
-  /// means.
+  /// A test also runs as soon as any command has found new damage in the directory, so that the report shows
+  /// whether a restore still works.
   Attempt test() {
     const StepRecord own = recorder_.record(Step::kTest);
     const DamageNotes damage(settings_.backup_dir, host_.notes());
@@ -140,7 +140,7 @@ class StepRunner {
   }
 
   [[nodiscard]] bool is_continuous() const { return step_ == Step::kArchive || step_ == Step::kUpload; }
-  /// Each test restores and downloads a backup.
+  /// A test is retried less often than the other steps, because it restores and downloads a backup.
   [[nodiscard]] std::chrono::seconds retry_pause_max() const {
     if (step_ != Step::kTest) return kStepRetryPauseMax;
     const auto pause = std::min(settings_.step_timeout, settings_.test_interval);

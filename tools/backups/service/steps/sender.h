@@ -11,7 +11,7 @@
 
 namespace tools {
 
-/// Each task has a copy, with the catalogs as they were when it began.
+/// Sends files to a remote. Each task has its own Sender, with the catalogs as they were when it began.
 struct Sender {
   BackupHost& host;
   std::shared_ptr<RemoteCopy> remote;  ///< the uploader may replace its own during a task
@@ -23,7 +23,7 @@ struct Sender {
   kv::backup::Catalog local;  ///< as remote_plan.h defines it, like the next one
   kv::backup::Catalog stored;
 
-  /// A piece can end before its range does, or must have all of it, or gets a name that fead8ac reads.
+  /// A piece can end before its range does, or must have all of it, or gets a name of the oldest format.
   enum class Form : std::uint8_t { kLimited, kWhole, kShortName };
 
   /// Both return a catalog with the new file.

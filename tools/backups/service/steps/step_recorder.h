@@ -15,7 +15,7 @@
 
 namespace tools {
 
-/// Also logs failures and recoveries. It never waits for a disk. Thread: any.
+/// Records and logs the results of the steps. It never waits for a disk. Thread: any.
 class StepRecorder {
  public:
   using Step = kv::backup::Step;
@@ -38,7 +38,7 @@ class StepRecorder {
   [[nodiscard]] kv::backup::ServiceRecord record() const;
   [[nodiscard]] kv::backup::StepRecord record(Step step) const { return record().steps[step]; }
   [[nodiscard]] std::optional<Failure> first_failure() const;
-  /// Whether that is why the last attempt of a step has failed.
+  /// Whether the last attempt of a step has failed for lack of disk space.
   [[nodiscard]] bool is_out_of_space(Step step) const;
 
  private:

@@ -10,9 +10,9 @@
 
 namespace tools {
 
-/// In a work directory: the uploader's note.
+/// The note in a work directory that says up to when its remote is complete.
 inline constexpr const char* kUploadNoteFile = "/complete";
-/// The cluster, the branch, the key and the last entry of the newest piece that was sent.
+/// The note with the cluster, the branch, the key and the last entry of the newest piece that was sent.
 inline constexpr const char* kSentNote = "/sent";
 
 /// `remote_id` is that of the settings, or 0 for a remote that is not configured.

@@ -21,7 +21,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-/// In units of --interval: how often the remote is listed.
+/// The remote is listed once in so many intervals.
 constexpr int kRoundsPerListing = 8;
 /// A long listing is repeated less often, because it has many requests.
 constexpr int kPausePerListingTime = 5;
@@ -32,9 +32,9 @@ constexpr auto kListingLifetime = 5min;
 constexpr auto kFirstListingWait = 5s;
 /// Another member may be this many rounds ahead. After that, its entries may be of another branch.
 constexpr int kRoundsBehindMax = 2;
-/// Between two readings of all segments.
+/// After a failed upload, all segments are verified again, but at most once in this time.
 constexpr auto kExaminationPause = 5min;
-/// In the work directory: the cluster, its branch in the directory, and that on the remote.
+/// This note has the cluster, its branch in the directory, and its branch on the remote.
 constexpr const char* kBranchNote = "/branch";
 
 /// Returns the archived entry `index`, or else the last one. It only reads an entry that the catalog lists,
@@ -62,7 +62,7 @@ class Uploader {
   [[nodiscard]] Instant next_round() const { return next_round_; }
 
  private:
-  /// Another note than the last one means another directory, whose histories have other numbers.
+  /// Forgets the branches if the note has changed: the directory was then replaced, and numbers them anew.
   void follow_branch_note();
   /// Reads the directory and the keys, and chooses the branches.
   Outcome<void> look();
@@ -75,7 +75,7 @@ class Uploader {
   /// Fails if a restore would refuse the remote, or choose another history.
   [[nodiscard]] Outcome<void> check_choice() const;
   [[nodiscard]] Outcome<void> check_damage_is_replaced() const;
-  /// Returns its argument. A segment can be damaged after it was read, without a change of its size or time.
+  /// Returns its argument. If that shows damage, the next round verifies the unchanged segments too.
   Outcome<Catalog> look_into_failure(Outcome<Catalog> sent);
   void add_sent(const Catalog& files);
   Outcome<void> send_newest(const std::function<void()>& after_piece = [] {});
@@ -97,7 +97,7 @@ class Uploader {
   Catalog local_;
   std::uint64_t cluster_ = 0;                  // of the newest history in the directory
   std::map<History, std::uint64_t> branches_;  // on the remote, for the histories in the directory
-  int rounds_behind_ = 0;                      // for which the remote has had later entries
+  int rounds_behind_ = 0;                      // rounds for which the remote has been ahead
   std::optional<NoteFiles::Numbers> branch_note_;
   RemoteView view_;
   DamageNotes damage_;
@@ -112,7 +112,7 @@ class Uploader {
   Instant resumed_until_;  // an earlier process has sent files, so backups wait for a listing
   Outcome<void> last_listing_;
   bool needs_tidying_ = false;
-  bool has_resent_ = false;  // entries of a damaged piece, which is still to be deleted
+  bool has_resent_ = false;  // a damaged piece was sent again, and has to be deleted
   Background<Outcome<Catalog>> listing_{host_};
   Background<Outcome<Catalog>> older_{host_};
   RemoteTidier tidier_{host_, job_};
@@ -293,7 +293,7 @@ Outcome<void> Uploader::look() {
         has_gone_back({.last = sent}, std::nullopt, entry_to_compare(sent.index, local, mark_at)))
       view_.forget_sender();
     const BranchChoice choice = choose_branch(local, mark_at, part_of(view_.others(), cluster), current);
-    // What has begun a new history in the directory does not continue the old one on the remote.
+    // If the directory has begun a new branch, the remote gets a new one too.
     chosen[own] = std::max(choice.branch, lowest);
     if (current && chosen[own] != *current) {
       host_.warn(remote_->place() + ": has another history of cluster " + id_text(cluster) +
@@ -414,7 +414,7 @@ void Uploader::start_tidying() {
   tidier_.start(sender, view_, markers);
 }
 
-/// For the archiver and kvsnap status. An idle cluster is complete on the remote without an upload.
+/// Tells the archiver and kvsnap status up to when the remote is complete, also if nothing had to be sent.
 void Uploader::note_progress() {
   if (!listed_ || !last_listing_ || host_.now() > *listed_ + kListingLifetime ||
       rounds_behind_ > kRoundsBehindMax)
@@ -491,7 +491,7 @@ Outcome<void> keep_uploading(BackupHost& host, const UploadJob& job, const Super
     const Outcome<bool> has_turn = turn->take();
     Outcome<void> round = has_turn ? Outcome<void>() : refuse(has_turn.error());
     if (has_turn.value_or(false)) {
-      // Also a remote that is not configured counts as incomplete from now on, even if this process fails.
+      // The note makes even an unconfigured remote count as incomplete, in case this process fails.
       if (host.notes().state(work + kUploadNoteFile) == FileState())
         round = note_uploaded(host, work, {}, 0, 0);
       if (!uploader) {

@@ -11,7 +11,7 @@ namespace tools {
 
 BackupHost& system_host();
 
-// Its parts.
+// The host creates its parts with these functions.
 std::unique_ptr<SourceMember> system_member(const std::string& data_dir);
 std::unique_ptr<BackupFolder> system_folder(const std::string& path);
 std::unique_ptr<ClusterArchive> system_archive(const std::string& path, std::uint64_t cluster);

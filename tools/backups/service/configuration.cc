@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <chrono>
 #include <cstdlib>
 #include <iostream>
 #include <limits>
@@ -18,16 +17,11 @@
 #include "tools/backups/remote.h"
 #include "tools/backups/service/destination.h"
 #include "tools/backups/service/file_lock.h"
+#include "tools/backups/service/system/system_host.h"
 
 namespace tools {
 
 using namespace kv::backup;
-
-namespace {
-
-constexpr std::chrono::minutes kWarnAgainAfter{1};
-
-}  // namespace
 
 Outcome<void> check_settings(const BackupSettings& settings) {
   for (const std::string& warning : settings.warnings) warn_hourly(settings_path() + ": " + warning);
@@ -111,7 +105,6 @@ Outcome<void> begin_writing_to(const std::string& directory, const std::string& 
 }
 
 Supervision supervision_by_hand(const std::string& directory, bool is_work_of_service) {
-  using Clock = std::chrono::steady_clock;
   Supervision supervision;
   supervision.settings = [directory] {
     const auto settings = settings_of_directory(directory);
@@ -125,12 +118,8 @@ Supervision supervision_by_hand(const std::string& directory, bool is_work_of_se
                     "the backup service is running, and does this itself; run: kvsnap status");
     return check_backup_dir(*settings);
   };
-  supervision.finished_round = [directory, has_failed = false,
-                                next = Clock::time_point()](const Outcome<void>& round) mutable {
-    if (!round && Clock::now() >= next) {
-      next = Clock::now() + kWarnAgainAfter;
-      print_warning(round.error().text + "; it is tried again");
-    }
+  supervision.finished_round = [directory, has_failed = false](const Outcome<void>& round) mutable {
+    if (!round) system_host().warn_rarely("round", round.error().text + "; it is tried again");
     if (std::exchange(has_failed, !round) && round) std::cerr << directory + ": works again\n";
   };
   return supervision;

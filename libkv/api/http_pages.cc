@@ -68,7 +68,13 @@ HttpResponse health_page(const std::string& fault) {
   return response;
 }
 
-void health(ProbeContext context, Metrics& metrics, const Target& target, const Answer& answer) {
+/// etcd's probes know no conditions.
+std::vector<Condition> probed_conditions(ProbeContext context, ProbeChecks probed) {
+  return probed == ProbeChecks::kAll ? context.health().conditions() : std::vector<Condition>();
+}
+
+void health(ProbeContext context, Metrics& metrics, ProbeChecks probed, const Target& target,
+            const Answer& answer) {
   const auto count_and_answer = [&metrics, answer](const std::string& fault) {
     metrics.count_health(fault.empty());
     answer(health_page(fault));
@@ -77,7 +83,7 @@ void health(ProbeContext context, Metrics& metrics, const Target& target, const 
     const std::string_view name = name_of(alarm.type);
     if (!target.has("exclude", name)) return count_and_answer("ALARM " + std::string(name));
   }
-  for (const Condition& condition : context.health().conditions()) {
+  for (const Condition& condition : probed_conditions(context, probed)) {
     if (condition.kind == Condition::Kind::kDisksFull && !target.has("exclude", "NOSPACE"))
       return count_and_answer("NOSPACE: " + condition.text());
   }
@@ -114,8 +120,8 @@ std::optional<std::string> corruption(ProbeContext context) {
 }
 
 /// Serves /livez and /readyz. `only` is the name of a single check, or empty for all checks.
-void probe(ProbeContext context, Metrics& metrics, bool ready, std::string_view only, const Target& target,
-           const Answer& answer) {
+void probe(ProbeContext context, Metrics& metrics, ProbeChecks probed, bool ready, std::string_view only,
+           const Target& target, const Answer& answer) {
   std::set<std::string> wanted{"serializable_read"};
   if (ready) wanted.insert({"data_corruption", "linearizable_read", "non_learner"});
   if (!only.empty() && !wanted.contains(std::string(only))) return answer(rpc::plain_response(404));
@@ -140,7 +146,8 @@ void probe(ProbeContext context, Metrics& metrics, bool ready, std::string_view 
     });
   }
   // etcd does not have these checks, so they are listed only when they fail.
-  for (const Condition& condition : only.empty() ? context.health().conditions() : std::vector<Condition>()) {
+  for (const Condition& condition :
+       probed_conditions(context, only.empty() ? probed : ProbeChecks::kOfEtcd)) {
     if (condition.is_fatal() && !target.has("exclude", "progress"))
       checks.emplace_back("progress", condition.text());
     if (condition.kind == Condition::Kind::kDisksFull && ready && !target.has("exclude", "disk_space"))
@@ -206,11 +213,12 @@ void answer_with_metrics(MetricsRenderer& renderer, const HttpRequest& request, 
 }  // namespace
 
 rpc::HttpHandler http_pages(const Context& context, Metrics& metrics,
-                            std::function<std::vector<PeerMetrics>()> peers, Pages pages) {
+                            std::function<std::vector<PeerMetrics>()> peers, Pages pages,
+                            ProbeChecks checks) {
   const auto renderer = std::make_shared<MetricsRenderer>([&context, &metrics, peers = std::move(peers)] {
     return metrics.page(context.server, peers(), context.options);
   });  // shared by the copies of the handler
-  return [&context, &metrics, pages, renderer](const HttpRequest& request, const Answer& answer) {
+  return [&context, &metrics, pages, checks, renderer](const HttpRequest& request, const Answer& answer) {
     const Target target(request.target);
     const std::string_view path = target.path;
     const auto live = check_in_path(path, "/livez");
@@ -230,9 +238,9 @@ rpc::HttpHandler http_pages(const Context& context, Metrics& metrics,
     if (request.method != "GET" && request.method != "HEAD" && path != "/metrics") {
       return answer({.status = 405, .body = "Method Not Allowed\n", .headers = {{"allow", "GET"}}});
     }
-    if (live) return probe(context, metrics, false, *live, target, answer);
-    if (ready) return probe(context, metrics, true, *ready, target, answer);
-    if (path == "/health") return health(context, metrics, target, answer);
+    if (live) return probe(context, metrics, checks, false, *live, target, answer);
+    if (ready) return probe(context, metrics, checks, true, *ready, target, answer);
+    if (path == "/health") return health(context, metrics, checks, target, answer);
     if (path == "/version") return answer(version_page());
     answer_with_metrics(*renderer, request, answer);
   };

@@ -15,11 +15,14 @@ namespace kv::api {
 /// --listen-metrics-urls.
 enum class Pages : std::uint8_t { kClient, kMetrics };
 
+/// Which checks /health, /livez and /readyz make: also those for hangs and full disks, or only etcd's.
+enum class ProbeChecks : std::uint8_t { kAll, kOfEtcd };
+
 /// Creates the handler of the pages. `peers` returns the transport's statistics for /metrics. `context` and
 /// `metrics` must outlive the handler.
 KV_EXPORT rpc::HttpHandler http_pages(const Context& context, Metrics& metrics,
                                       std::function<std::vector<PeerMetrics>()> peers,
-                                      Pages pages = Pages::kClient);
+                                      Pages pages = Pages::kClient, ProbeChecks checks = ProbeChecks::kAll);
 
 /// Creates the handler for a member that waits for others, or opens its data: it is alive, but not ready.
 KV_EXPORT rpc::HttpHandler pages_while_starting();

@@ -111,7 +111,8 @@ raft::Result<void> ClientServers::listen(kv::KvServer& server,
                                                                       .requests = &requests_});
   clients_ = kv::rpc::Server::create(rpc_options(config_, kClient), metrics_.observer(), log_);
   kv::api::register_services(*clients_, context);
-  auto pages = kv::api::http_pages(context, metrics_, peers, kClient);
+  const auto checks = config_.has_only_etcd_probes ? api::ProbeChecks::kOfEtcd : api::ProbeChecks::kAll;
+  auto pages = kv::api::http_pages(context, metrics_, peers, kClient, checks);
   if (config_.enable_grpc_gateway)
     pages = kv::gateway::with_gateway(*clients_, {message_bytes_max(config_)}, std::move(pages));
   http_.pages = kv::api::with_http_access({.origins = config_.cors_origins, .hosts = config_.host_whitelist},
@@ -119,7 +120,7 @@ raft::Result<void> ClientServers::listen(kv::KvServer& server,
   if (!http_.server) clients_->set_http(std::exchange(http_.pages, nullptr));
   RETURN_IF_ERROR(bind(*clients_, "listen-client-urls", config_.listen_client_urls));
   if (monitoring_.server)
-    monitoring_.pages = kv::api::http_pages(context, metrics_, std::move(peers), kMetrics);
+    monitoring_.pages = kv::api::http_pages(context, metrics_, std::move(peers), kMetrics, checks);
   monitoring_.has_pages = true;
   return {};
 }

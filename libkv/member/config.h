@@ -116,6 +116,8 @@ struct Config {
   /// Empty URLs and an empty `data_dir` get the defaults of kvd(8), such as a client port on localhost, and
   /// certificates are only created where no files are named.
   bool uses_etcd_defaults = false;
+  /// /health, /livez and /readyz leave out the checks that etcd does not have: for hangs and full disks.
+  bool has_only_etcd_probes = false;
 };
 
 }  // namespace kv::member

@@ -124,6 +124,7 @@ class RunningNode final : public Member {
   [[nodiscard]] KvServer& server() override { return participant_->server(); }
   raft::Result<void> run_until(const std::function<bool()>& done) override;
   [[nodiscard]] bool must_restart() override { return participant_->must_restart(); }
+  [[nodiscard]] bool is_removed() const override { return participant_ && participant_->is_removed(); }
   raft::Result<void> tick() override;
   void stop(milliseconds limit) override;
   void wait(milliseconds limit, int descriptor) override;
@@ -400,8 +401,7 @@ void RunningNode::stop(milliseconds limit) {
   const bool is_orderly = participant_ && participant_->failure() == nullptr && limit.count() > 0;
   // Transfer leadership while the peers can still be informed, then close the connections of clients.
   if (is_orderly) participant_->server().resign_leadership(limit / 2);
-  const bool is_removed = participant_ && participant_->is_removed();
-  if (client_servers_) client_servers_->drain(is_removed ? std::max(limit / 2, kLastResponses) : limit / 2);
+  if (client_servers_) client_servers_->drain(is_removed() ? std::max(limit / 2, kLastResponses) : limit / 2);
   if (participant_) participant_->stop();
   client_servers_.reset();
   if (is_orderly && !participant_->is_replaced()) save_index();

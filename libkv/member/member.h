@@ -59,6 +59,8 @@ class KV_EXPORT Member {
   /// Sleeps until tick() or must_restart() has work, `limit` has passed, or `descriptor` is readable, unless
   /// that is negative. May return earlier.
   virtual void wait(std::chrono::milliseconds limit, int descriptor);
+  /// Returns true if this member has learned that it was removed from the cluster. Not after stop().
+  [[nodiscard]] virtual bool is_removed() const { return false; }
 };
 
 }  // namespace kv::member

@@ -22,7 +22,8 @@ CODES = {
     "etcdctl lock l /no-such-program": (127, 1), "etcdctl get a --endpoints unix://none --dial-timeout 100ms": (69, 1),
     "etcdctl snapshot save f --endpoints unix://none --dial-timeout 100ms": (69, 5), "etcdctl get a --dial-timeout 0": (NO, 0),
     "etcdutl snapshot status": (USAGE, 128), "etcdutl snapshot status missing": (66, 1),
-    "etcd --nonsense": (USAGE, 2), "etcd --election-timeout 1": (78, 1),
+    "etcd --nonsense": (USAGE, 2), "etcd --election-timeout 1": (78, 1), "etcd --name a nonsense": (USAGE, 1),
+    "etcd --election-timeout x": (78, 2), "etcd --pre-vote=x": (78, 2), "etcd --listen-peer-urls x": (78, 2),
     # The switch leaves kvd's own names and commands alone.
     "kvctl get missing": (NO, NO), "etcdctl cas missing a b": (2, 2), "kvsnap info missing": (66, 66),
     "kvd config check --election-timeout 1": (78, 78),
@@ -154,6 +155,23 @@ class Switch(KvctlTestCase):
         self.assertIn("permission denied", self.stderr)
         self.assertEqual(self.call("etcdctl --user root get none", switch="true", stdin="right\n", server=server), "Password: \n")
         self.call("etcdctl --user root:wrong get k", switch="true", server=server, code=2)
+
+    def test_a_removed_member_exits_with_0(self):
+        with Cluster("kvd", 2, ("--strict-reconfig-check=false",), {"KVD_AS_ETCD": "true"}) as cluster:
+            kept, removed = cluster.servers
+            self.call(f"kvctl --timeout 60s wait member {removed.name} synced", server=kept)
+            self.call(f"kvctl --timeout 60s member remove {removed.name}", server=kept)
+            self.assertEqual(removed.wait_exit(60), 0)
+            self.assertIn("was removed from the cluster", removed.log())
+            self.assertEqual(removed.start().wait_exit(60), 0)
+
+    def test_a_member_that_crashes_exits_with_2(self):
+        with Cluster("kvd", 1, environment={"KVD_AS_ETCD": "true"}) as cluster:
+            server = cluster.servers[0]
+            server.process.send_signal(signal.SIGABRT)
+            self.assertEqual(server.wait_exit(), 2)
+            self.assertIn("ended by SIGABRT", server.log())
+            self.assertEqual(server.start().wait_healthy().terminate(), -signal.SIGTERM)
 
     def test_the_log_is_json_unless_another_format_is_chosen(self):
         with Cluster("kvd", 1, ("--peer-auto-tls=false", "--enable-v2"), {"KVD_AS_ETCD": "true"}) as cluster:

@@ -49,9 +49,11 @@ class Node(Machine):
         self.kubelet = Kubelet(self, self._program, self.api, None if whole else "etcd")
 
     @staticmethod
-    def _program(image: str, command: str) -> str:
+    def _program(image: str, command: str) -> list:
         """Any other image than kvd's has the real program of that name."""
-        return "kvd" if image.startswith(KVD_IMAGE) and command == "etcd" else command
+        if not image.startswith(KVD_IMAGE) or command != "etcd":
+            return [command]
+        return ["env", "KVD_AS_ETCD=true", "kvd"] if image.endswith("-etcd") else ["kvd"]
 
     def api(self) -> Api | None:
         context = self._plane.credentials()

@@ -71,12 +71,12 @@ class StaticPod:
 
 
 class Kubelet:
-    """`program` returns the program for an image and a command, and `api` the API server, once there are credentials for it.
+    """`program` returns the words that run a command of an image, and `api` the API server, once there are credentials for it.
 
     With `only`, the other static pods are not started.
     """
 
-    def __init__(self, machine: Machine, program: Callable[[str, str], str], api: Callable[[], Api | None], only: str | None = None):
+    def __init__(self, machine: Machine, program: Callable[[str, str], list], api: Callable[[], Api | None], only: str | None = None):
         self.machine, self._program, self._api, self._only = machine, program, api, only
         self.pods: dict[str, StaticPod] = {}
         self.exits: list[tuple[str, int]] = []  # of the static pods that have ended by themselves
@@ -118,7 +118,7 @@ class Kubelet:
             if volume["hostPath"]["type"] == "DirectoryOrCreate" and not path.exists():
                 path.mkdir(parents=True)
         container = pod["spec"]["containers"][0]
-        command = [self._program(container["image"], container["command"][0]), *container["command"][1:]]
+        command = [*self._program(container["image"], container["command"][0]), *container["command"][1:]]
         self.pods[name] = StaticPod(manifest, pod, self.machine.start(name, command), time.monotonic())
 
     def _sync_objects(self) -> None:

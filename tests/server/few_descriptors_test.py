@@ -102,12 +102,18 @@ class FewThreads(FewDescriptors):
         return [*as_user_without_processes(), "prlimit", f"--nproc={limit}"]
 
     def test_server(self):
+        self.raise_limit_until_it_serves(EXIT_OS)
+
+    def test_server_with_the_exit_codes_of_etcd(self):
+        self.raise_limit_until_it_serves(2, KVD_AS_ETCD="true")
+
+    def raise_limit_until_it_serves(self, code: int, **variables):
         with Cluster("kvd", 1) as cluster:
             server = cluster.servers[0]
             server.terminate()
             for limit in range(1, 100):
                 with subprocess.Popen([*self.limited(limit), *server.command()], stderr=subprocess.PIPE, text=True,
-                                      env=testenv.environment()) as process:
+                                      env=testenv.environment(**variables)) as process:
                     try:
                         wait_until(lambda: process.poll() is not None or server.is_healthy(), "kvd serves or exits", 60)
                         if process.poll() is None:
@@ -115,7 +121,7 @@ class FewThreads(FewDescriptors):
                     finally:
                         process.kill()
                     self.assertRegex(process.stderr.read(), self.CAUSE)
-                    self.assertEqual(process.returncode, EXIT_OS)
+                    self.assertEqual(process.returncode, code)
             self.fail("no limit is enough")
 
 

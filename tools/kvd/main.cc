@@ -34,6 +34,7 @@
 #include "tools/common/output/protobuf_log.h"
 #include "tools/common/process/descriptors.h"
 #include "tools/kvd/config.h"
+#include "tools/kvd/etcd_exit.h"
 #include "tools/kvd/foreign_variables.h"
 #include "tools/kvd/log.h"
 #include "tools/kvd/move.h"
@@ -96,10 +97,12 @@ int print_error(const std::string& text, int code) {
   return code;
 }
 int print_error(const Failure& start_error) {
-  return print_error(start_error.text, start_error.exit);
+  const bool aborts = follows_etcd && start_error.cause == raft::Cause::kNoThread;
+  return print_error(start_error.text, aborts ? kEtcdExitAbort : static_cast<int>(start_error.exit));
 }
 int print_error(const raft::Error& error) {
-  return print_error(error.text(), exit_code(error));
+  return print_error(
+      Failure{.exit = static_cast<ExitCode>(exit_code(error)), .text = error.text(), .cause = error.cause});
 }
 
 std::vector<std::string> environment_list() {
@@ -149,7 +152,11 @@ struct Collected {
 /// the service manager.
 Outcome<Collected> collect_settings(const std::vector<std::string>& arguments) {
   auto settings = parse_arguments(arguments);
-  if (!settings) return refuse(kExitUsage, settings.error().text());
+  if (!settings) {
+    // For etcd, a word that is no option is an invalid setting.
+    const bool is_setting = follows_etcd && !settings.error().where.starts_with('-');
+    return refuse(is_setting ? kExitConfig : kExitUsage, settings.error().text());
+  }
   add_environment(*settings, process_environment);
   TRY_ASSIGN(Settings of_file, read_config_file(*settings));
   Settings fallback = of_file;
@@ -165,6 +172,7 @@ Outcome<Collected> collect_settings(const std::vector<std::string>& arguments) {
 /// use yet, and warns of unknown environment variables.
 CheckedConfig check_settings_and_environment(const Collected& collected, bool moves = false) {
   CheckedConfig checked = check_settings(collected.settings, kv::member::look_up_host);
+  checked.parsed.has_only_etcd_probes = follows_etcd;
   report_contradictions(collected.settings, collected.of_file, checked);
   if (!moves && is_first_start(checked.config) && !must_convert_restored(checked.config)) {
     checked.errors.insert(checked.errors.end(), checked.first_start_errors.begin(),
@@ -276,9 +284,11 @@ std::optional<int> run_until_stopped(std::unique_ptr<Member> node, Process& proc
     node->wait(process.notifier.time_to_report(Clock::now()), signal_descriptor());
     const auto signal = take_signal();
     if (const auto running = node->tick(); !running) {
+      const bool is_removed = node->is_removed();
       node->stop(milliseconds(0));
       process.log.flush();
-      return print_error(running.error());
+      const int code = print_error(running.error());
+      return follows_etcd && is_removed ? 0 : code;  // for etcd, that is no failure
     }
     if (signal == SIGHUP) {
       reload(process);
@@ -457,7 +467,8 @@ int main_with(std::vector<std::string> arguments) {
   const CheckedConfig checked = check_settings_and_environment(*collected, moves);
   if (!check_only && !moves && !recover) copy_errors_to_log_files(checked.config);
   for (const std::string& error : checked.errors) print_error(error, kExitConfig);
-  if (!checked.errors.empty()) return kExitConfig;
+  if (!checked.errors.empty())
+    return follows_etcd && has_malformed_option(settings) ? kExitUsage : kExitConfig;
   if (check_only) return check_command(settings, checked, shows);
   if (moves_back && !manifest->path.empty())
     return print_error("--back cannot be used with --image", kExitUsage);
@@ -474,14 +485,13 @@ int main_with(std::vector<std::string> arguments) {
   return run(std::move(arguments), std::move(settings), checked);
 }
 
-/// etcd exits with 2 if it does not understand its command line, and with 1 for all other errors.
 int main_with_switch(const std::vector<std::string>& arguments) {
   const Outcome<bool> is_on = read_etcd_switch(process_environment);
   if (!is_on) return print_error(is_on.error());
   follows_etcd = *is_on && (arguments.empty() || arguments.front().starts_with('-'));
+  follows_etcd ? crash_as_etcd() : exit_on_lack_of_threads();
   const int code = main_with(arguments);
-  if (!follows_etcd || code == kExitOk) return code;
-  return code == kExitUsage ? 2 : 1;
+  return follows_etcd ? etcd_exit_code(code) : code;
 }
 
 }  // namespace
@@ -489,7 +499,6 @@ int main_with_switch(const std::vector<std::string>& arguments) {
 
 int main(int argc, char** argv) {
   raft::raise_open_files_limit();
-  tools::exit_on_lack_of_threads();
   tools::kvd::tune_allocator();
   // protobuf would write a line to standard error for every invalid string that a client sends.
   tools::silence_protobuf();

@@ -98,6 +98,15 @@ TEST_F(HttpPagesTest, AMemberThatRefusesWritesForFullDisksIsAliveButNeitherHealt
   EXPECT_EQ(get("/readyz?exclude=disk_space").status, 200);
 }
 
+TEST_F(HttpPagesTest, EtcdsChecksIgnoreHangsAndFullDisks) {
+  pages_ = http_pages(
+      context_, *metrics_, [] { return std::vector<PeerMetrics>(); }, Pages::kMetrics, ProbeChecks::kOfEtcd);
+  member_.present_conditions = {{.kind = Condition::Kind::kDisksFull}, {.kind = Condition::Kind::kDiskHung}};
+  for (const char* page : {"/health", "/livez", "/readyz"}) EXPECT_EQ(get(page).status, 200) << page;
+  member_.learner = true;
+  EXPECT_EQ(get("/readyz").status, 503);
+}
+
 TEST_F(HttpPagesTest, OtherMethodsThanGetAreRefused) {
   const rpc::HttpResponse response = get("/health", "POST");
   EXPECT_EQ(response.status, 405);

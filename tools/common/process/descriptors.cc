@@ -23,6 +23,7 @@ namespace {
 constexpr std::size_t kDescriptorsToBegin = 7;
 
 std::terminate_handler usual_terminate = nullptr;
+int exit_code_without_threads = kExitOs;
 
 /// The stack is not unwound, because destructors could wait for the thread that does not exist.
 void exit_if_threads_are_lacking() {
@@ -31,7 +32,7 @@ void exit_if_threads_are_lacking() {
   } catch (const std::system_error& error) {
     if (error.code() == std::errc::resource_unavailable_try_again) {
       std::fprintf(stderr, "Error: %s\n", std::string(raft::kNoThread).c_str());
-      std::_Exit(kExitOs);
+      std::_Exit(exit_code_without_threads);
     }
   } catch (...) {
     usual_terminate();
@@ -41,9 +42,12 @@ void exit_if_threads_are_lacking() {
 
 }  // namespace
 
-void exit_on_lack_of_threads() {
+void exit_on_lack_of_threads(int exit_code) {
   static std::once_flag once;
-  std::call_once(once, [] { usual_terminate = std::set_terminate(exit_if_threads_are_lacking); });
+  std::call_once(once, [exit_code] {
+    exit_code_without_threads = exit_code;
+    usual_terminate = std::set_terminate(exit_if_threads_are_lacking);
+  });
 }
 
 bool begin_without_waiting() {

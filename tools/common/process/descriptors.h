@@ -7,7 +7,8 @@
 namespace tools {
 
 /// From now on, the program exits with an error instead of aborting if it cannot create a thread of its own.
-void exit_on_lack_of_threads();
+/// The `exit_code` of the first call counts.
+void exit_on_lack_of_threads(int exit_code = kExitOs);
 /// The same, and no thread waits for a descriptor any more. Returns whether there are enough
 /// for a simple command.
 bool begin_without_waiting();

@@ -173,6 +173,14 @@ class Switch(KvctlTestCase):
             self.assertIn("ended by SIGABRT", server.log())
             self.assertEqual(server.start().wait_healthy().terminate(), -signal.SIGTERM)
 
+    def test_a_member_without_a_setting_for_compaction_says_how_much_history_it_keeps(self):
+        for options, switch, is_told in (("", "true", True), ("", None, False), ("--auto-compaction-retention=1h", "true", False),
+                                         ("--auto-compaction-mode=revision", "true", False)):
+            self.call(f"kvd config check {options}", switch=switch)
+            self.assertEqual("older than one hour" in self.stderr, is_told, (options, switch))
+        with Cluster("kvd", 1, environment={"KVD_AS_ETCD": "true"}) as cluster:
+            cluster.servers[0].wait_for_log('"warn"', "older than one hour")
+
     def test_the_log_is_json_unless_another_format_is_chosen(self):
         with Cluster("kvd", 1, ("--peer-auto-tls=false", "--enable-v2"), {"KVD_AS_ETCD": "true"}) as cluster:
             cluster.servers[0].terminate()

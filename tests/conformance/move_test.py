@@ -107,7 +107,10 @@ class OneMember(unittest.TestCase):
                 self.assertLess(int(found[1]), keys.header.revision, "the database was behind")
                 after = state(server)
                 self.assertEqual((after["keys"], after["leases"]), ([str(kv) for kv in keys.kvs], before["leases"]))
+                server.wait_for_log("configuration-warning", "older than one hour")
                 printed = move_stopped(server)
+                self.assertIn("older than one hour", printed)
+                self.assertNotIn("older than one hour", move_stopped(server, "--auto-compaction-retention=0"))
 
                 self.assertIn("running kvd", move_stopped(server, "--back", code=UNAVAILABLE))
                 server.kill()

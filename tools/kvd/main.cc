@@ -67,7 +67,9 @@ int exit_code(const raft::Error& error) {
   return failure_of(error).exit;
 }
 
-/// Set at the start if this process is a server, and the switch in etcd_switch.h is on.
+/// Set at the start if the switch in etcd_switch.h is on.
+bool has_etcd_switch = false;
+/// The same, if this process is a server.
 bool follows_etcd = false;
 
 /// Set once the settings are read, if this process is a server that has log files.
@@ -166,6 +168,15 @@ Outcome<Collected> collect_settings(const std::vector<std::string>& arguments) {
   settings->merge(fallback);
   return Collected{
       .settings = std::move(*settings), .of_file = std::move(of_file), .warnings = std::move(warnings)};
+}
+
+/// For those who come from etcd. Returns nothing if the settings say how much history to keep.
+std::optional<std::string> history_notice(const Settings& settings, const Config& config) {
+  if (settings.contains("auto-compaction-retention") ||
+      config.auto_compaction.mode != kv::AutoCompactionOptions::Mode::kPeriodic)
+    return std::nullopt;
+  return "--auto-compaction-retention is not set, so kvd compacts history that is older than one hour, "
+         "whereas etcd keeps it; set the option to 0 to keep all history, or to 1h to confirm the default";
 }
 
 /// Checks the settings. Includes errors that only matter for the first start if the data directory is not in
@@ -464,17 +475,22 @@ int main_with(std::vector<std::string> arguments) {
   if (is_switched_on(settings, "version")) return print_version(), kExitOk;
   if (const auto missing = join ? missing_for_join(settings) : std::nullopt)
     return print_error(*missing, kExitUsage);
-  const CheckedConfig checked = check_settings_and_environment(*collected, moves);
+  CheckedConfig checked = check_settings_and_environment(*collected, moves);
   if (!check_only && !moves && !recover) copy_errors_to_log_files(checked.config);
   for (const std::string& error : checked.errors) print_error(error, kExitConfig);
   if (!checked.errors.empty())
     return follows_etcd && has_malformed_option(settings) ? kExitUsage : kExitConfig;
+  const auto notice = history_notice(settings, checked.config);
+  if (notice && !moves &&
+      (has_etcd_switch || checked.config.directory().is_moving() || must_convert_restored(checked.config)))
+    checked.warnings.push_back(*notice);
   if (check_only) return check_command(settings, checked, shows);
   if (moves_back && !manifest->path.empty())
     return print_error("--back cannot be used with --image", kExitUsage);
   if (moves_back) return run_as_tool([&] { return move_back_command(checked.config); });
   if (moves) {
     const int code = report_check(checked, true);
+    if (code == kExitOk && notice) std::fprintf(stderr, "kvd: %s\n", notice->c_str());
     return code != kExitOk ? code : run_as_tool([&] { return move_command(checked.config, *manifest); });
   }
   if (recover) {
@@ -488,6 +504,7 @@ int main_with(std::vector<std::string> arguments) {
 int main_with_switch(const std::vector<std::string>& arguments) {
   const Outcome<bool> is_on = read_etcd_switch(process_environment);
   if (!is_on) return print_error(is_on.error());
+  has_etcd_switch = *is_on;
   follows_etcd = *is_on && (arguments.empty() || arguments.front().starts_with('-'));
   follows_etcd ? crash_as_etcd() : exit_on_lack_of_threads();
   const int code = main_with(arguments);

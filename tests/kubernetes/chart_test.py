@@ -157,8 +157,8 @@ class Chart(unittest.TestCase):
     def resize(self) -> None:
         add, remove = self.guide.blocks("Change the number of members")
         before, first = self.await_members(3), self.containers.pod("store-0")
-        self.type(add)
-        self.await_members(4)
+        added = re.search(r"(?m)^Member +(\w+)", self.type(add))[1]
+        self.assertEqual(int(self.await_members(4)["store-3"]), int(added, 16), "it joins with the ID that was printed")
         self.type(remove)
         self.assertEqual(self.await_members(3), before)
         self.assertIs(self.containers.pod("store-0"), first, "the other pods go on running")

@@ -1,6 +1,8 @@
 {{- $scheme := include "kvd.scheme" . }}
+{{- $old := int .Values.resizeFrom }}
+{{- $grows := and .Release.IsUpgrade (gt $old 0) (gt (int .Values.replicas) $old) }}
 {{- $url := printf "%s://$(POD).%s" $scheme (include "kvd.domain" .) -}}
-# The list is not in the template of the pods, so that changing their number does not restart them.
+# These settings are not in the template of the pods, so that changing their number does not restart them.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -8,6 +10,8 @@ metadata:
   labels: {{- include "kvd.labels" . | nindent 4 }}
 data:
   initial-cluster: {{ include "kvd.initialCluster" . | quote }}
+  # With "new", an added member would count as an initial one that has lost its data. Members that have data ignore this.
+  initial-cluster-state: {{ ternary "existing" "new" $grows }}
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -75,6 +79,7 @@ spec:
             - --advertise-client-urls={{ $url }}:2379
             - --initial-advertise-peer-urls={{ $url }}:2380
             - --initial-cluster=$(MEMBERS)
+            - --initial-cluster-state=$(STATE)
             {{- if .Values.tlsSecret }}
             {{- range list "" "peer-" }}
             - --{{ . }}cert-file=/tls/tls.crt
@@ -88,6 +93,7 @@ spec:
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: MEMBERS, valueFrom: {configMapKeyRef: {name: {{ include "kvd.name" . }}-members, key: initial-cluster}}}
+            - {name: STATE, valueFrom: {configMapKeyRef: {name: {{ include "kvd.name" . }}-members, key: initial-cluster-state}}}
             - {name: KVSNAP_CONFIG, value: /settings/$(POD)}
             # For `kubectl exec POD -- kvctl`.
             - {name: KVCTL_ENDPOINTS, value: "{{ $url }}:2379"}

@@ -1,6 +1,6 @@
 # The part of the module that needs no OpenSSL, for libraft-base.so.
 kvd_module(raft_socket_plain HEADERS asio
-  SOURCES event_loop.cc handshakes.cc listener.cc lookup.cc refusal_log.cc stream.cc
+  SOURCES event_loop.cc handshakes.cc listener.cc lookup.cc pem_mistakes.cc refusal_log.cc stream.cc
   LINKS raft_base Boost::headers)
 
 kvd_module(raft_socket HEADERS asio

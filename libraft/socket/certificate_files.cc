@@ -45,8 +45,7 @@ Result<std::vector<Owned<Item>>> read_all(const std::string& path, BIO& file, Re
   const bool at_end = ERR_GET_LIB(error) == ERR_LIB_PEM && ERR_GET_REASON(error) == PEM_R_NO_START_LINE;
   ERR_clear_error();
   if (at_end) return items;
-  const char* const reason = ERR_reason_error_string(error);
-  return fail(ErrorCode::kInvalidArgument, path, reason == nullptr ? "cannot be read" : reason);
+  return fail(ErrorCode::kInvalidArgument, path, "contains a PEM block that is damaged or incomplete");
 }
 
 /// The last second that ASN.1 can express.

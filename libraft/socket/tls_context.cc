@@ -1,15 +1,18 @@
 #include "libraft/socket/tls_context.h"
 
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509_vfy.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <boost/asio/ssl/context.hpp>
 #include <chrono>
 #include <cstdint>
 #include <cstring>
+#include <fstream>
 #include <memory>
 #include <mutex>
 #include <new>
@@ -25,6 +28,7 @@
 #include "libraft/base/text.h"
 #include "libraft/socket/certificate_rules.h"
 #include "libraft/socket/openssl_session.h"
+#include "libraft/socket/pem_mistakes.h"
 #include "libraft/socket/revocations.h"
 #include "libraft/socket/system_cas.h"
 #include "libraft/socket/tls_options.h"
@@ -59,16 +63,44 @@ int choose_protocol(SSL*, const unsigned char** chosen, unsigned char* chosen_si
   return SSL_TLSEXT_ERR_OK;
 }
 
-Result<void> check_file(const error_code& error, const std::string& file) {
+/// Returns whether `error` has this reason in this part of OpenSSL.
+bool has_reason(const error_code& error, int library, int reason) {
+  const unsigned long packed = static_cast<unsigned>(error.value());
+  return error.category() == boost::asio::error::get_ssl_category() && ERR_GET_LIB(packed) == library &&
+         ERR_GET_REASON(packed) == reason;
+}
+
+std::string describe_content(const error_code& error, const std::string& file, PemItem wanted) {
+  if (has_reason(error, ERR_LIB_SSL, SSL_R_EE_KEY_TOO_SMALL) ||
+      has_reason(error, ERR_LIB_SSL, SSL_R_CA_KEY_TOO_SMALL))
+    return "contains a certificate whose key is too small for OpenSSL; use 2048 bits or more for RSA";
+  if (has_reason(error, ERR_LIB_SSL, SSL_R_CA_MD_TOO_WEAK))
+    return "contains a certificate whose signature is too weak for OpenSSL; have it signed with SHA-256";
+  return find_pem_mistake(file, wanted)
+      .value_or("contains a PEM block that is damaged, incomplete or of an unsupported type");
+}
+
+Result<void> check_file(const error_code& error, const std::string& file, PemItem wanted) {
   if (!error) return {};
+  ERR_clear_error();
   // Older versions of Asio leave an errno in OpenSSL's own format.
   const unsigned long packed = static_cast<unsigned>(error.value());
-  const bool is_packed =
-      error.category() == boost::asio::error::get_ssl_category() && ERR_SYSTEM_ERROR(packed);
-  const std::error_code plain =
-      is_packed ? std::error_code(ERR_GET_REASON(packed), std::generic_category()) : std::error_code(error);
+  const bool is_of_openssl = error.category() == boost::asio::error::get_ssl_category();
+  if (is_of_openssl && !ERR_SYSTEM_ERROR(packed))
+    return fail(ErrorCode::kInvalidArgument, file, describe_content(error, file, wanted));
+  const std::error_code plain = is_of_openssl
+                                    ? std::error_code(ERR_GET_REASON(packed), std::generic_category())
+                                    : std::error_code(error);
   if (cause_of(plain) != Cause::kOther) return fail(socket_error(file, plain));
-  return fail(ErrorCode::kInvalidArgument, file, error.message());
+  return fail(ErrorCode::kInvalidArgument, file, plain.message());
+}
+
+/// OpenSSL asks at the terminal, or else reads standard input. A service has neither, and gets no prompt.
+int ask_for_passphrase(char* buffer, int size, int is_for_writing, void* /*argument*/) {
+  struct stat input{};
+  const bool has_input = ::fstat(STDIN_FILENO, &input) == 0 && !S_ISCHR(input.st_mode);
+  const bool can_ask = has_input || ::isatty(STDIN_FILENO) == 1 || std::ifstream("/dev/tty").is_open();
+  return can_ask ? PEM_def_callback(buffer, size, is_for_writing, nullptr) : -1;
 }
 
 Result<void> apply(const TlsPolicy& policy, SSL_CTX* context) {
@@ -95,11 +127,13 @@ Result<void> use_certificate(AsioTlsContext& context, const std::string& cert_fi
                              const std::string& key_file) {
   error_code error;
   context.use_certificate_chain_file(cert_file, error);
-  RETURN_IF_ERROR(check_file(error, cert_file));
+  RETURN_IF_ERROR(check_file(error, cert_file, PemItem::kCertificate));
+  SSL_CTX_set_default_passwd_cb(context.native_handle(), ask_for_passphrase);
   context.use_private_key_file(key_file, AsioTlsContext::pem, error);
-  RETURN_IF_ERROR(check_file(error, key_file));
+  if (!has_reason(error, ERR_LIB_X509, X509_R_KEY_VALUES_MISMATCH))
+    RETURN_IF_ERROR(check_file(error, key_file, PemItem::kPrivateKey));
   // OpenSSL has only compared them if they are of the same type.
-  if (SSL_CTX_check_private_key(context.native_handle()) == 1) return {};
+  if (!error && SSL_CTX_check_private_key(context.native_handle()) == 1) return {};
   ERR_clear_error();
   return fail(ErrorCode::kInvalidArgument, key_file, "is not the key of the certificate in " + cert_file);
 }
@@ -107,7 +141,7 @@ Result<void> use_certificate(AsioTlsContext& context, const std::string& cert_fi
 Result<void> trust(AsioTlsContext& context, const std::string& ca_file) {
   error_code error;
   context.load_verify_file(ca_file, error);
-  return check_file(error, ca_file);
+  return check_file(error, ca_file, PemItem::kCertificate);
 }
 
 /// Tells clients which authorities are trusted, so that one with several certificates can choose.
@@ -165,6 +199,16 @@ Result<AsioTlsContext> load_client(const TlsOptions& options, const char* protoc
   return context;
 }
 
+/// Returns what to say about the parts of the files that OpenSSL skips.
+std::vector<std::string> find_skipped_blocks(const TlsOptions& options) {
+  std::vector<std::string> warnings;
+  for (const std::string& file :
+       {options.cert_file, options.client_cert_file, options.trusted_ca_file, options.crl_file}) {
+    if (auto warning = find_skipped_pem_block(file)) warnings.push_back(std::move(*warning));
+  }
+  return warnings;
+}
+
 /// The cipher suites with certificates that both OpenSSL and Go support.
 constexpr const char* kKnownCiphers = "kECDHE:kRSA:!aNULL:!eNULL:!ARIA:!CAMELLIA:!AESCCM";
 
@@ -218,6 +262,7 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
         return fail(ErrorCode::kUnavailable, loaded.error().where, loaded.error().what, loaded.error().cause);
       if (!loaded && Clock::now() < deadline && has_changed_within(replacement_time)) continue;
       ASSIGN_OR_RETURN(context_, std::move(loaded));
+      if (log_) log_skipped(find_skipped_blocks(options_));
       next_check_ = Clock::now() + kCheckInterval;
       return {};
     }
@@ -293,6 +338,7 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
     std::vector<FileState> states;
     std::optional<Result<AsioTlsContext>> loaded;  // none if the files are unchanged, or still changing
     Lists lists;
+    std::vector<std::string> skipped;
   };
 
   /// The files may be on a network file system that hangs, and the caller serves other connections as well.
@@ -304,6 +350,7 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
       if (check.states == known) return check;
       check.loaded = loader(options, protocols, revoked);
       check.lists = read_lists(options);
+      check.skipped = find_skipped_blocks(options);
       // The first half of a bundle can be a valid file.
       if (current_states(files) != check.states) check.loaded.reset();
       return check;
@@ -323,6 +370,12 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
     states_ = std::move(check.states);
     last_error_.clear();
     log_event(log_, LogLevel::kInfo, "certificates-reloaded", {{"files", joined(files_, ",")}});
+    log_skipped(check.skipped);
+  }
+
+  void log_skipped(const std::vector<std::string>& warnings) const {
+    for (const std::string& warning : warnings)
+      log_event(log_, LogLevel::kWarning, "certificate-ignored", {{"msg", warning}});
   }
 
   /// A certificate and its key are replaced one after the other, so an error is only logged if it lasts.

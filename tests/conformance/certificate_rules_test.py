@@ -4,6 +4,7 @@
 With KVD_TEST_SERVER=etcd, the tests run against etcd and etcdctl.
 """
 
+import base64
 import http.client
 import os
 import shutil
@@ -11,6 +12,7 @@ import ssl
 import subprocess
 import sys
 import tempfile
+import textwrap
 import unittest
 from pathlib import Path
 
@@ -157,6 +159,45 @@ class CertificateRules(unittest.TestCase):
         server = self.server().start()
         self.assertEqual(server.wait_exit(), CONFIG if KIND == "kvd" else 1)
         self.assertRegex(server.log(), "server.key: is not the key of the certificate in|key type does not match")
+
+    def run_tool(self, program: str, *words: str) -> subprocess.CompletedProcess:
+        return subprocess.run([testenv.binary(program), *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False,
+                              start_new_session=True, cwd=self.directory, env=testenv.environment(), timeout=120 * testenv.time_scale())
+
+    @unittest.skipIf(KIND == "etcd", "it has other messages")
+    def test_the_mistake_with_a_file_is_named(self):
+        key, pem = self.path("server.key"), Path(self.path("server.pem")).read_text()
+        Authority.openssl("pkey", "-in", key, "-outform", "der", "-out", self.path("der"))
+        Authority.openssl("pkey", "-in", key, "-aes256", "-passout", "pass:secret", "-out", self.path("encrypted"))
+        Authority.openssl("pkey", "-in", key, "-pubout", "-out", self.path("public"))
+        Authority.openssl("pkcs12", "-export", "-in", self.path("server.pem"), "-inkey", key, "-passout", "pass:", "-out", self.path("p12"))
+        for name, content in {"empty": b"", "cut": pem[:200].encode(), "indented": textwrap.indent(pem, "  ").encode(),
+                              "wide": pem.encode("utf-16"), "encoded": base64.b64encode(pem.encode()), "text": b"hello"}.items():
+            (self.directory / name).write_bytes(content)
+        certificates = {"server.key": "a private key, but no certificate", "p12": "PKCS#12", "empty": "is empty", "cut": "incomplete",
+                        "indented": "line 1 is ignored", "wide": "UTF-16", "encoded": "base64", "text": "no certificate in PEM format"}
+        keys = {"server.pem": "a certificate, but no private key", "der": "DER", "encrypted": "passphrase", "public": "a public key",
+                "root.key": "is not the key of the certificate"}
+        for option, mistakes in (("cert-file", certificates), ("trusted-ca-file", certificates), ("key-file", keys)):
+            for file, words in mistakes.items():
+                done = self.run_tool("kvd", "config", "check", *self.server(f"--{option}={file}").command()[1:])
+                self.assertEqual(done.returncode, CONFIG, (option, file, done.stderr))
+                self.assertRegex(done.stderr.splitlines()[-1], f"^kvd: {file}: .*{words}")
+                self.assertNotRegex(done.stderr, "routines|Enter PEM")
+
+    @unittest.skipIf(KIND == "etcd", "it says nothing")
+    def test_an_indented_authority_is_not_trusted_and_gets_a_warning(self):
+        self.make("second", None, AUTHORITY)
+        first, second = ((self.directory / f"{name}.pem").read_text() for name in ("root", "second"))
+        bundle, warning = self.directory / "bundle", f"the PEM block at line {len(first.splitlines()) + 1} is ignored"
+        bundle.write_text(first + textwrap.indent(second, "  "))
+        server = self.server(f"--trusted-ca-file={bundle}").start().wait_healthy()
+        server.wait_for_log("event=certificate-ignored", warning)
+        self.assertEqual([self.admits(server, self.make(f"of-{name}", name)) for name in ("root", "second")], [True, False])
+        for done in (self.run_tool("kvd", "config", "check", *server.command()[1:]),
+                     self.run_tool("kvctl", f"--endpoints=https://127.0.0.1:{server.tls_port}", f"--cacert={bundle}", "--timeout=60s",
+                                   "--cert=of-root.pem", "--key=of-root.key", "put", "k", "v")):
+            self.assertEqual((done.returncode, warning in done.stderr), (0, True), done.stderr)
 
 
 if __name__ == "__main__":

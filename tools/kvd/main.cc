@@ -26,6 +26,7 @@
 #include "libraft/base/text.h"
 #include "libraft/base/thread.h"
 #include "libraft/disk/open_files.h"
+#include "libraft/socket/pem_mistakes.h"
 #include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/cli/outcome.h"
@@ -409,6 +410,10 @@ int report_check(const CheckedConfig& checked, bool moves = false) {
   for (const auto& expiry : read_expiries(checked.config)) {
     if (const auto warning = expiry_warning(expiry, now))
       warnings.push_back("--" + expiry.file.option + ": " + expiry.file.path + " " + *warning);
+  }
+  for (const auto& file : certificate_files(checked.config)) {
+    if (const auto skipped = file.use ? raft::find_skipped_pem_block(file.path) : std::nullopt)
+      warnings.push_back("--" + file.option + ": " + *skipped);
   }
   for (const std::string& warning : warnings) std::fprintf(stderr, "kvd: warning: %s\n", warning.c_str());
   const bool converts = !moves && must_convert_restored(checked.config);

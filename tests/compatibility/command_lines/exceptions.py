@@ -159,7 +159,8 @@ OF_ETCD = [
     Known("the end of the input at a prompt", "terminal$", "no password was entered", holds=changes_nothing),
     Known("a server that cannot be reached", holds=lambda finding: is_refused(finding) and "goes on" in str(finding.codes[0])
           and PROMPTS.fullmatch(finding.expected["output"]) and finding.expected["store"] == [{}, {}]
-          and re.search("could be reached|could not connect|PEM|x509|DECODER|the list is empty|invalid endpoint|authentication failed",
+          and re.search("could be reached|could not connect|PEM|private key|no certificate|is not the key|the list is empty|"
+                        "invalid endpoint|authentication failed",
                         finding.actual["errors"])),
     Known("an empty new password", "user (add|passwd)", "password is empty|no password", holds=is_refused),
     Known("the password with `--cluster`", "--cluster", aspects=("output",), holds=differs_only_in("Password: \n")),

@@ -71,7 +71,7 @@ TEST_F(CertificateSettingsTest, AKeyOfAnotherCertificateIsAStartError) {
   const auto error = find_start_error(config);
   ASSERT_TRUE(error);
   EXPECT_EQ(error->exit, kExitConfig);
-  EXPECT_EQ(error->text, key + ": key values mismatch (x509 certificate routines)");
+  EXPECT_EQ(error->text, key + ": is not the key of the certificate in " + certificate_file("server.pem"));
 }
 
 TEST_F(CertificateSettingsTest, OwnCertificatesAreCreatedOnceAndRenewedBeforeTheyExpire) {

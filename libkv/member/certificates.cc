@@ -4,6 +4,7 @@
 #include <ctime>
 #include <filesystem>
 
+#include "libkv/member/peer_schemes.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/socket/new_certificate.h"
 #include "libraft/socket/tls_context.h"
@@ -86,6 +87,16 @@ std::optional<std::string> expiry_warning(const CertificateExpiry& expiry, sys_s
   const sys_seconds until = expiry.validity.until;
   if (now < renewal_time(expiry.validity)) return std::nullopt;
   return (now >= until ? "has expired on " : "expires on ") + format_utc(until);
+}
+
+std::optional<std::string> peer_certificate_warning(const Config& config) {
+  const auto tls = peer_tls_of(config);
+  if (!tls) return std::nullopt;
+  raft::PeerTlsOptions options{
+      .tls = *tls, .listens = config.uses_peer_tls, .verify_peer_hosts = config.verify_peer_hosts};
+  for (const Url& url : config.initial_advertise_peer_urls) options.hosts.push_back(url.host);
+  std::string refusal = raft::find_refusal_by_peers(options);
+  return refusal.empty() ? std::nullopt : std::optional(std::move(refusal));
 }
 
 raft::Result<void> create_own_certificates(const Config& config, sys_seconds now) {

@@ -40,6 +40,9 @@ std::chrono::sys_seconds renewal_time(const raft::Validity& validity);
 KV_EXPORT std::optional<std::string> expiry_warning(const CertificateExpiry& expiry,
                                                     std::chrono::sys_seconds now);
 
+/// Returns why other members with the same settings would refuse this member's certificate, if they would.
+KV_EXPORT std::optional<std::string> peer_certificate_warning(const Config& config);
+
 /// Creates the certificates of --auto-tls and --peer-auto-tls if they do not exist or expire soon.
 raft::Result<void> create_own_certificates(const Config& config, std::chrono::sys_seconds now);
 

@@ -40,6 +40,7 @@ Result<AsioTransportOptions> transport_options(const ClusterConfig& config, cons
   options.limits.scale_to(config.election_timeout);
   options.tls = config.tls;
   options.verify_peer_hosts = config.verify_peer_hosts;
+  options.advertised_urls = config.own_urls;
   options.random_seed = config.random();
   options.log = std::move(log);
   return options;

@@ -39,12 +39,6 @@ Result<void> check(const AsioTransportOptions& options) {
   return {};
 }
 
-/// Members ask for certificates only if the options require them.
-Result<TlsContext> server_tls(TlsOptions options, const LogSink& log) {
-  if (!options.client_cert_auth && options.allowed_uris.empty()) options.trusted_ca_file.clear();
-  return TlsContext::for_server(std::move(options), nullptr, log);
-}
-
 /// Not from the seed in the options, which two copies of a member may have in common.
 std::uint64_t draw_process_number() {
   std::random_device device;
@@ -268,17 +262,17 @@ AsioTransport::~AsioTransport() {
 
 Result<std::unique_ptr<AsioTransport>> AsioTransport::create(AsioTransportOptions options) {
   RETURN_IF_ERROR(check(options));
-  std::optional<TlsContext> client_context;
-  std::optional<TlsContext> server_context;
-  if (options.tls) {
-    ASSIGN_OR_RETURN(client_context, TlsContext::for_client(*options.tls, nullptr, options.log));
-  }
   if (options.listen_urls.empty()) options.listen_urls = urls_at(options.listen, options.tls.has_value());
-  if (std::ranges::any_of(options.listen_urls, &Url::has_tls)) {
-    if (!options.tls) return fail(ErrorCode::kInvalidArgument, "listen_urls", kNoPeerTls);
-    ASSIGN_OR_RETURN(server_context, server_tls(*options.tls, options.log));
+  const bool listens_with_tls = std::ranges::any_of(options.listen_urls, &Url::has_tls);
+  if (listens_with_tls && !options.tls) return fail(ErrorCode::kInvalidArgument, "listen_urls", kNoPeerTls);
+  std::optional<TlsContext> tls;
+  if (options.tls) {
+    PeerTlsOptions own{
+        .tls = *options.tls, .listens = listens_with_tls, .verify_peer_hosts = options.verify_peer_hosts};
+    for (const Url& url : options.advertised_urls) own.hosts.push_back(url.host);
+    ASSIGN_OR_RETURN(tls, TlsContext::for_peers(std::move(own), options.log));
   }
-  auto impl = std::make_unique<Impl>(options, std::move(client_context), std::move(server_context));
+  auto impl = std::make_unique<Impl>(options, tls, listens_with_tls ? tls : std::nullopt);
   RETURN_IF_ERROR(open_event_loop(impl->io));
   ASSIGN_OR_RETURN(impl->alarm, Alarm::open(impl->io));
   RETURN_IF_ERROR(impl->listener.open(options.listen_urls));

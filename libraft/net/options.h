@@ -104,6 +104,8 @@ struct AsioTransportOptions {
   std::vector<Url> listen_urls = {};
   /// If there are any, they replace `peers`. See AsioTransport::set_peer_urls.
   std::map<NodeId, std::vector<Url>> peer_urls = {};
+  /// At which the others reach this member. If there are any, it checks that its certificate is valid there.
+  std::vector<Url> advertised_urls = {};
 };
 
 }  // namespace raft

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "libraft/base/text.h"
 #include "libraft/socket/revocations.h"
 #include "libraft/socket/uri_pattern.h"
 
@@ -187,10 +188,10 @@ void record_reason(X509_STORE_CTX* verification) {
     reason->append(", and is not a valid SVID: ").append(fault);
 }
 
-/// Called by OpenSSL instead of X509_verify_cert(). Every trusted certificate ends a chain, also that of an
-/// intermediate authority or of the other side itself. Purposes and host names are checked here.
-int verify(X509_STORE_CTX* verification, void* argument) {
-  const auto& rules = *static_cast<const CertificateRules*>(argument);
+/// Replaces X509_verify_cert(). Every trusted certificate ends a chain, also that of an intermediate
+/// authority or of the other side itself. Purposes and host names are checked here. `role` is that of the
+/// certificate's owner.
+int verify_chain(X509_STORE_CTX* verification, const CertificateRules& rules, TlsRole role) {
   X509_VERIFY_PARAM* const parameters = X509_STORE_CTX_get0_param(verification);
   const char* const expected = X509_VERIFY_PARAM_get0_host(parameters, 0);
   std::string host = expected == nullptr ? "" : expected;
@@ -205,8 +206,7 @@ int verify(X509_STORE_CTX* verification, void* argument) {
   int outcome = X509_verify_cert(verification);
   if (outcome > 0) {
     const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(verification);
-    int error = check_purposes(
-        chain, SSL_is_server(connection_of(verification)) == 1 ? XKU_SSL_CLIENT : XKU_SSL_SERVER);
+    int error = check_purposes(chain, role == TlsRole::kClient ? XKU_SSL_CLIENT : XKU_SSL_SERVER);
     if (!host.empty() && !is_valid_for_host(sk_X509_value(chain, 0), host))
       error = X509_V_ERR_HOSTNAME_MISMATCH;
     if (error == X509_V_OK) error = rules.check(chain);
@@ -215,8 +215,32 @@ int verify(X509_STORE_CTX* verification, void* argument) {
       outcome = 0;
     }
   }
+  return outcome;
+}
+
+/// Called by OpenSSL during a handshake.
+int verify(X509_STORE_CTX* verification, void* argument) {
+  const TlsRole role = SSL_is_server(connection_of(verification)) == 1 ? TlsRole::kClient : TlsRole::kServer;
+  const int outcome = verify_chain(verification, *static_cast<const CertificateRules*>(argument), role);
   if (outcome <= 0) record_reason(verification);
   return outcome;
+}
+
+/// `error` is a result of verify_chain().
+std::string describe_refusal(int error, TlsRole role) {
+  switch (error) {
+    case X509_V_ERR_INVALID_PURPOSE:
+      return std::string("it or its CA lacks the extended key usage ") +
+             (role == TlsRole::kClient ? "clientAuth" : "serverAuth");
+    case X509_V_ERR_APPLICATION_VERIFICATION:
+      return "it has none of the allowed names";
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+      return "no trusted CA has signed it, or an intermediate certificate is missing";
+    default:
+      return X509_verify_cert_error_string(error);
+  }
 }
 
 }  // namespace
@@ -246,6 +270,30 @@ const Revocations& revocations_of(const SSL* connection) {
 
 void record_refused_certificate(SSL* connection, std::string& reason) {
   if (SSL_set_ex_data(connection, reason_index(), &reason) != 1) throw std::bad_alloc();
+}
+
+std::string predict_refusal(SSL_CTX* own, TlsRole role, const std::vector<std::string>& hosts, SSL_CTX* judge,
+                            std::shared_ptr<const Revocations> revoked) {
+  X509* const certificate = SSL_CTX_get0_certificate(own);
+  if (certificate == nullptr) return {};
+  STACK_OF(X509)* intermediates = nullptr;
+  SSL_CTX_get0_chain_certs(own, &intermediates);
+  const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> verification(X509_STORE_CTX_new(),
+                                                                                     X509_STORE_CTX_free);
+  if (!verification ||
+      X509_STORE_CTX_init(verification.get(), SSL_CTX_get_cert_store(judge), certificate, intermediates) != 1)
+    throw std::bad_alloc();
+  X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(verification.get()),
+                                   SSL_CTX_get_security_level(judge));
+  CertificateRules rules = *static_cast<const CertificateRules*>(SSL_CTX_get_ex_data(judge, rules_index()));
+  rules.revoked = std::move(revoked);
+  const bool is_accepted = verify_chain(verification.get(), rules, role) > 0;
+  ERR_clear_error();
+  if (!is_accepted) return describe_refusal(X509_STORE_CTX_get_error(verification.get()), role);
+  const auto is_named = [&](const std::string& host) { return is_valid_for_host(certificate, host); };
+  if (hosts.empty() || rules.is_decided_by_uri(certificate) || std::ranges::any_of(hosts, is_named))
+    return {};
+  return "it is not valid for " + joined(hosts, " or ");
 }
 
 bool is_valid_for_host(const X509* certificate, const std::string& host) {

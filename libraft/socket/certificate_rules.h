@@ -2,8 +2,10 @@
 // of Go, because etcd's users have made their certificates for them.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "libraft/base/result.h"
 #include "libraft/socket/tls_options.h"
@@ -27,6 +29,15 @@ const Revocations& revocations_of(const ssl_st* connection);
 /// When a certificate of the other side is refused, `reason` is set to its subject and to what is wrong with
 /// it. `reason` must exist as long as the connection.
 void record_refused_certificate(ssl_st* connection, std::string& reason);
+
+enum class TlsRole : std::uint8_t { kServer, kClient };
+
+/// Returns why the other side would refuse the certificate that `own` presents in this role, if it had the
+/// authorities and rules of `judge` and the lists in `revoked`. Empty if it would not, or if there is no
+/// certificate. Unless `hosts` is empty, the certificate must be valid for one of them, or have an allowed
+/// URI.
+std::string predict_refusal(ssl_ctx_st* own, TlsRole role, const std::vector<std::string>& hosts,
+                            ssl_ctx_st* judge, std::shared_ptr<const Revocations> revoked);
 
 /// Returns whether a subject alternative name of the certificate is `host`, a name or an address. The common
 /// name does not count.

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <cstring>
 #include <fstream>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <new>
@@ -34,6 +35,15 @@
 #include "libraft/socket/tls_options.h"
 
 namespace raft {
+
+/// What was made of the files at one time. At least one of the two contexts exists.
+struct LoadedContexts {
+  std::optional<boost::asio::ssl::context> server;
+  std::optional<boost::asio::ssl::context> client;
+  std::string refusal;                 ///< why other members would refuse a certificate in the files
+  bool has_older_certificate = false;  ///< for this reason
+};
+
 namespace {
 
 using AsioTlsContext = boost::asio::ssl::context;
@@ -138,6 +148,18 @@ Result<void> use_certificate(AsioTlsContext& context, const std::string& cert_fi
   return fail(ErrorCode::kInvalidArgument, key_file, "is not the key of the certificate in " + cert_file);
 }
 
+/// `source` may be in use on other threads.
+Result<void> copy_certificate(AsioTlsContext& context, AsioTlsContext& source, const std::string& cert_file) {
+  SSL_CTX* const from = source.native_handle();
+  STACK_OF(X509)* intermediates = nullptr;
+  SSL_CTX_get0_chain_certs(from, &intermediates);
+  if (SSL_CTX_use_cert_and_key(context.native_handle(), SSL_CTX_get0_certificate(from),
+                               SSL_CTX_get0_privatekey(from), intermediates, 1) == 1)
+    return {};
+  ERR_clear_error();
+  return fail(ErrorCode::kInvalidArgument, cert_file, "its previous certificate cannot be kept");
+}
+
 Result<void> trust(AsioTlsContext& context, const std::string& ca_file) {
   error_code error;
   context.load_verify_file(ca_file, error);
@@ -154,15 +176,18 @@ void name_authorities(SSL_CTX* context, const std::string& ca_file) {
   if (bytes > kAuthorityNamesBytesMax) SSL_CTX_set_client_CA_list(context, nullptr);
 }
 
+/// Here and in load_client(), the certificate and its key are those of `older`, unless that is null.
 Result<AsioTlsContext> load_server(const TlsOptions& options, const char* protocols,
-                                   const std::shared_ptr<Revocations>& revoked) {
+                                   const std::shared_ptr<Revocations>& revoked,
+                                   AsioTlsContext* older = nullptr) {
   AsioTlsContext context(AsioTlsContext::tls_server);
   SSL_CTX* const native = context.native_handle();
   RETURN_IF_ERROR(apply(options.policy, native));
   if (protocols != nullptr) {
     SSL_CTX_set_alpn_select_cb(native, choose_protocol, const_cast<char*>(protocols));
   }
-  RETURN_IF_ERROR(use_certificate(context, options.cert_file, options.key_file));
+  RETURN_IF_ERROR(older != nullptr ? copy_certificate(context, *older, options.cert_file)
+                                   : use_certificate(context, options.cert_file, options.key_file));
   if (options.client_cert_auth && options.trusted_ca_file.empty()) {
     return fail(ErrorCode::kInvalidArgument, "trusted_ca_file", "client_cert_auth needs one");
   }
@@ -178,7 +203,8 @@ Result<AsioTlsContext> load_server(const TlsOptions& options, const char* protoc
 }
 
 Result<AsioTlsContext> load_client(const TlsOptions& options, const char* protocols,
-                                   const std::shared_ptr<Revocations>& revoked) {
+                                   const std::shared_ptr<Revocations>& revoked,
+                                   AsioTlsContext* older = nullptr) {
   AsioTlsContext context(AsioTlsContext::tls_client);
   SSL_CTX* const native = context.native_handle();
   RETURN_IF_ERROR(apply(options.policy, native));
@@ -188,7 +214,10 @@ Result<AsioTlsContext> load_client(const TlsOptions& options, const char* protoc
   const bool own = !options.client_cert_file.empty();
   const std::string& cert_file = own ? options.client_cert_file : options.cert_file;
   const std::string& key_file = own ? options.client_key_file : options.key_file;
-  if (!cert_file.empty()) RETURN_IF_ERROR(use_certificate(context, cert_file, key_file));
+  if (!cert_file.empty()) {
+    RETURN_IF_ERROR(older != nullptr ? copy_certificate(context, *older, cert_file)
+                                     : use_certificate(context, cert_file, key_file));
+  }
   if (options.trusted_ca_file.empty()) {
     RETURN_IF_ERROR(trust_system_cas(native));
   } else {
@@ -197,6 +226,66 @@ Result<AsioTlsContext> load_client(const TlsOptions& options, const char* protoc
   SSL_CTX_set_verify(native, options.skip_verification ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, nullptr);
   RETURN_IF_ERROR(add_certificate_rules(native, options, revoked));
   return context;
+}
+
+/// Members ask for certificates only if the options require them.
+bool asks_peers(const TlsOptions& tls) {
+  return tls.client_cert_auth || !tls.allowed_uris.empty();
+}
+
+std::string predict_refusal_by_peers(const PeerTlsOptions& options, LoadedContexts& contexts) {
+  const TlsOptions& tls = options.tls;
+  // The lists that are in force may be older than the other files.
+  const auto revoked = std::make_shared<Revocations>();
+  if (!tls.crl_file.empty()) {
+    if (auto lists = read_revocation_lists(tls.crl_file)) revoked->replace(std::move(*lists));
+  }
+  // A member that listens on all interfaces does not know under which name the others reach it.
+  const auto is_wildcard = [](const std::string& host) { return host == "0.0.0.0" || host == "::"; };
+  std::vector<std::string> hosts = options.hosts;
+  if (std::ranges::any_of(hosts, is_wildcard)) hosts.clear();
+  SSL_CTX* const client = contexts.client->native_handle();
+  if (contexts.server && !tls.skip_verification) {
+    const std::string reason =
+        predict_refusal(contexts.server->native_handle(), TlsRole::kServer, hosts, client, revoked);
+    if (!reason.empty()) return tls.cert_file + ": other members would refuse it as a server: " + reason;
+  }
+  if (!asks_peers(tls) || tls.trusted_ca_file.empty()) return {};
+  if (!options.verify_peer_hosts || !tls.allowed_uris.empty()) hosts.clear();
+  const std::string reason = predict_refusal(client, TlsRole::kClient, hosts, client, revoked);
+  if (reason.empty()) return {};
+  return (tls.client_cert_file.empty() ? tls.cert_file : tls.client_cert_file) +
+         ": other members would refuse it as a client: " + reason;
+}
+
+/// The certificates and their keys are those of `older`, unless that is null.
+Result<LoadedContexts> load_both_directions(const PeerTlsOptions& options,
+                                            const std::shared_ptr<Revocations>& revoked,
+                                            LoadedContexts* older) {
+  LoadedContexts contexts;
+  ASSIGN_OR_RETURN(contexts.client,
+                   load_client(options.tls, nullptr, revoked, older != nullptr ? &*older->client : nullptr));
+  if (options.listens) {
+    TlsOptions tls = options.tls;
+    if (!asks_peers(tls)) tls.trusted_ca_file.clear();
+    ASSIGN_OR_RETURN(contexts.server,
+                     load_server(tls, nullptr, revoked, older != nullptr ? &*older->server : nullptr));
+  }
+  contexts.refusal = predict_refusal_by_peers(options, contexts);
+  return contexts;
+}
+
+/// The certificate that is in use is judged by the new authorities too. So it is kept only as long as it is
+/// of any use, and the removal of an authority never waits for a certificate.
+Result<LoadedContexts> load_for_peers(const PeerTlsOptions& options,
+                                      const std::shared_ptr<Revocations>& revoked, LoadedContexts* in_use) {
+  auto renewed = load_both_directions(options, revoked, nullptr);
+  if (!renewed || renewed->refusal.empty() || in_use == nullptr) return renewed;
+  auto kept = load_both_directions(options, revoked, in_use);
+  if (!kept || !kept->refusal.empty()) return renewed;
+  kept->refusal = renewed->refusal;
+  kept->has_older_certificate = true;
+  return kept;
 }
 
 /// Returns what to say about the parts of the files that OpenSSL skips.
@@ -231,13 +320,13 @@ void FreeTls::operator()(ssl_st* connection) const {
 /// The files, as they were when they were last loaded.
 class TlsContext::Loaded final : public TlsSessionSource, public std::enable_shared_from_this<Loaded> {
  public:
-  using Load = Result<AsioTlsContext> (*)(const TlsOptions& options, const char* protocols,
-                                          const std::shared_ptr<Revocations>& revoked);
+  /// `in_use` is null at the first load.
+  using Load = std::function<Result<LoadedContexts>(const std::shared_ptr<Revocations>& revoked,
+                                                    LoadedContexts* in_use)>;
 
-  Loaded(Load loader, TlsOptions options, const char* protocols, LogSink log)
-      : load_(loader),
+  Loaded(Load loader, TlsOptions options, LogSink log)
+      : load_(std::move(loader)),
         options_(std::move(options)),
-        protocols_(protocols),
         log_(std::move(log)),
         files_{options_.cert_file,        options_.key_file,        options_.trusted_ca_file,
                options_.client_cert_file, options_.client_key_file, options_.crl_file} {
@@ -254,15 +343,16 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
     const auto deadline = Clock::now() + replacement_time;
     for (;; std::this_thread::sleep_for(kLoadRetryDelay)) {
       states_ = current_states(files_);  // first, so that later changes are noticed
-      auto loaded = load_(options_, protocols_, revoked_);
+      auto loaded = load_(revoked_, nullptr);
       if (loaded) {
         if (auto used = use_lists(read_lists(options_)); !used) loaded = fail(used.error());
       }
       if (!loaded && loaded.error().cause != Cause::kOther)
         return fail(ErrorCode::kUnavailable, loaded.error().where, loaded.error().what, loaded.error().cause);
       if (!loaded && Clock::now() < deadline && has_changed_within(replacement_time)) continue;
-      ASSIGN_OR_RETURN(context_, std::move(loaded));
-      if (log_) log_skipped(find_skipped_blocks(options_));
+      if (!loaded) return fail(loaded.error());
+      contexts_ = std::make_shared<LoadedContexts>(std::move(*loaded));
+      if (log_) log_warnings(find_skipped_blocks(options_));
       next_check_ = Clock::now() + kCheckInterval;
       return {};
     }
@@ -281,7 +371,8 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
     begin_check();
   }
 
-  TlsConnection begin(Clock::time_point now, std::chrono::milliseconds wait_max) {
+  /// `accepts` only matters if there are contexts for both directions.
+  TlsConnection begin(bool accepts, Clock::time_point now, std::chrono::milliseconds wait_max) {
     const std::lock_guard lock(mutex_);
     finish_check(now);
     if (now >= next_check_ && !(check_.valid() && was_awaited_)) {
@@ -291,7 +382,8 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
       check_.wait_for(wait_max);
       finish_check(now);
     }
-    return TlsConnection(SSL_new(context_->native_handle()));
+    const bool is_server = contexts_->server && (accepts || !contexts_->client);
+    return TlsConnection(SSL_new((is_server ? contexts_->server : contexts_->client)->native_handle()));
   }
 
  private:
@@ -336,7 +428,7 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
 
   struct Check {
     std::vector<FileState> states;
-    std::optional<Result<AsioTlsContext>> loaded;  // none if the files are unchanged, or still changing
+    std::optional<Result<LoadedContexts>> loaded;  // none if the files are unchanged, or still changing
     Lists lists;
     std::vector<std::string> skipped;
   };
@@ -344,17 +436,18 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
   /// The files may be on a network file system that hangs, and the caller serves other connections as well.
   void begin_check() {
     was_awaited_ = false;
-    check_ = run_detached("certificates", [loader = load_, options = options_, protocols = protocols_,
-                                           files = files_, known = states_, revoked = revoked_] {
-      Check check{.states = current_states(files)};
-      if (check.states == known) return check;
-      check.loaded = loader(options, protocols, revoked);
-      check.lists = read_lists(options);
-      check.skipped = find_skipped_blocks(options);
-      // The first half of a bundle can be a valid file.
-      if (current_states(files) != check.states) check.loaded.reset();
-      return check;
-    });
+    check_ =
+        run_detached("certificates", [loader = load_, options = options_, in_use = std::weak_ptr(contexts_),
+                                      files = files_, known = states_, revoked = revoked_] {
+          Check check{.states = current_states(files)};
+          if (check.states == known) return check;
+          check.loaded = loader(revoked, in_use.lock().get());
+          check.lists = read_lists(options);
+          check.skipped = find_skipped_blocks(options);
+          // The first half of a bundle can be a valid file.
+          if (current_states(files) != check.states) check.loaded.reset();
+          return check;
+        });
   }
 
   /// After an error, the files that were loaded before stay in use. The revocation lists and the other
@@ -365,17 +458,22 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
     if (!check.loaded) return;
     const Result<void> lists_used = use_lists(std::move(check.lists));
     if (!*check.loaded) return report(check.loaded->error().text(), now);
-    context_ = std::move(**check.loaded);
+    contexts_ = std::make_shared<LoadedContexts>(std::move(**check.loaded));
+    // The files are loaded again at each check, because either certificate can become valid or expire.
+    if (contexts_->has_older_certificate) return report(contexts_->refusal, now);
     if (!lists_used) return report(lists_used.error().text(), now);
     states_ = std::move(check.states);
     last_error_.clear();
     log_event(log_, LogLevel::kInfo, "certificates-reloaded", {{"files", joined(files_, ",")}});
-    log_skipped(check.skipped);
+    log_warnings(check.skipped);
   }
 
-  void log_skipped(const std::vector<std::string>& warnings) const {
-    for (const std::string& warning : warnings)
+  void log_warnings(const std::vector<std::string>& skipped) const {
+    for (const std::string& warning : skipped)
       log_event(log_, LogLevel::kWarning, "certificate-ignored", {{"msg", warning}});
+    if (contexts_->refusal.empty()) return;
+    log_event(log_, LogLevel::kWarning, "peer-certificate-unusable",
+              {{"error", contexts_->refusal}, {"action", "replace the file; a restart is not necessary"}});
   }
 
   /// A certificate and its key are replaced one after the other, so an error is only logged if it lasts.
@@ -390,12 +488,11 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
 
   const Load load_;
   const TlsOptions options_;
-  const char* const protocols_;
   const LogSink log_;
   const std::shared_ptr<Revocations> revoked_ = std::make_shared<Revocations>();  // shared with the contexts
-  std::vector<std::string> files_;  // constant after the constructor
-  std::mutex mutex_;                // guards the following members after the first load()
-  std::optional<AsioTlsContext> context_;
+  std::vector<std::string> files_;            // constant after the constructor
+  std::mutex mutex_;                          // guards the following members after the first load()
+  std::shared_ptr<LoadedContexts> contexts_;  // a check reads them too
   std::vector<FileState> states_;
   Clock::time_point next_check_;
   Clock::time_point next_refresh_;
@@ -406,16 +503,40 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
 };
 
 Result<TlsContext> TlsContext::for_server(TlsOptions options, const char* protocols, LogSink log) {
-  auto loaded = std::make_shared<Loaded>(load_server, std::move(options), protocols, std::move(log));
+  auto loader = [options, protocols](const std::shared_ptr<Revocations>& revoked,
+                                     LoadedContexts*) -> Result<LoadedContexts> {
+    LoadedContexts contexts;
+    ASSIGN_OR_RETURN(contexts.server, load_server(options, protocols, revoked));
+    return contexts;
+  };
+  auto loaded = std::make_shared<Loaded>(std::move(loader), std::move(options), std::move(log));
   RETURN_IF_ERROR(loaded->load(kReplacementTime));
   return TlsContext(std::move(loaded));
 }
 
 Result<TlsContext> TlsContext::for_client(TlsOptions options, const char* protocols, LogSink log,
                                           std::chrono::milliseconds replacement_time) {
-  auto loaded = std::make_shared<Loaded>(load_client, std::move(options), protocols, std::move(log));
+  auto loader = [options, protocols](const std::shared_ptr<Revocations>& revoked,
+                                     LoadedContexts*) -> Result<LoadedContexts> {
+    LoadedContexts contexts;
+    ASSIGN_OR_RETURN(contexts.client, load_client(options, protocols, revoked));
+    return contexts;
+  };
+  auto loaded = std::make_shared<Loaded>(std::move(loader), std::move(options), std::move(log));
   RETURN_IF_ERROR(loaded->load(replacement_time));
   return TlsContext(std::move(loaded));
+}
+
+Result<TlsContext> TlsContext::for_peers(PeerTlsOptions options, LogSink log) {
+  Loaded::Load loader = std::bind_front(load_for_peers, options);
+  auto loaded = std::make_shared<Loaded>(std::move(loader), std::move(options.tls), std::move(log));
+  RETURN_IF_ERROR(loaded->load(kReplacementTime));
+  return TlsContext(std::move(loaded));
+}
+
+std::string find_refusal_by_peers(const PeerTlsOptions& options) {
+  const auto loaded = load_both_directions(options, std::make_shared<Revocations>(), nullptr);
+  return loaded ? loaded->refusal : "";
 }
 
 const TlsFactories* raft_tls_factories() {
@@ -425,7 +546,7 @@ const TlsFactories* raft_tls_factories() {
 
 TlsConnection TlsContext::begin(const std::string& host, Clock::time_point now,
                                 std::chrono::milliseconds wait_max) const {
-  TlsConnection connection = static_cast<Loaded&>(*loaded_).begin(now, wait_max);
+  TlsConnection connection = static_cast<Loaded&>(*loaded_).begin(host.empty(), now, wait_max);
   if (!connection) throw std::bad_alloc();
   SSL* const ssl = connection.get();
   if (SSL_is_server(ssl) == 1) {

@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "libraft/base/log_event.h"
 #include "libraft/base/result.h"
@@ -20,6 +21,18 @@ struct RAFT_EXPORT FreeTls {
   void operator()(ssl_st* connection) const;
 };
 using TlsConnection = std::unique_ptr<ssl_st, FreeTls>;
+
+/// The TLS settings of a member. The other members are taken to have the same authorities and rules.
+struct PeerTlsOptions {
+  TlsOptions tls;
+  bool listens = false;            ///< whether it accepts connections with TLS
+  std::vector<std::string> hosts;  ///< at which the others reach it; empty: not known
+  bool verify_peer_hosts = true;   ///< see AsioTransportOptions
+};
+
+/// Loads the files, and returns why the other members would refuse this member's certificate. Empty if they
+/// would not, or if the files cannot be loaded.
+RAFT_EXPORT std::string find_refusal_by_peers(const PeerTlsOptions& options);
 
 class TlsSession;
 
@@ -60,6 +73,9 @@ class RAFT_EXPORT TlsContext {
   static Result<TlsContext> for_client(TlsOptions options, const char* protocols = nullptr,
                                        LogSink log = nullptr,
                                        std::chrono::milliseconds replacement_time = kReplacementTime);
+  /// For both directions between members. A certificate that the others would refuse causes a warning, and
+  /// does not replace one that they would still accept. New authorities and lists take effect in any case.
+  static Result<TlsContext> for_peers(PeerTlsOptions options, LogSink log);
 
   /// Checks the files in the background, at most once in kCheckInterval. Never waits: the next call, or
   /// begin(), uses the result.

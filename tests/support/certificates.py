@@ -148,6 +148,8 @@ if __name__ == "__main__":
     authority.create("stranger", "-addext", f"subjectAltName={LOOPBACK}")
     authority.issue_for_uris("workload", "spiffe://test/kvd/a")
     authority.issue("two-uris", "URI:spiffe://test/one,URI:urn:test:two")
+    authority.create("server-only", "-CA", authority.path("ca.pem"), "-CAkey", authority.path("ca.key"),
+                     "-addext", f"subjectAltName={LOOPBACK}", "-addext", "extendedKeyUsage=serverAuth")
     authority.issue("expired")
     authority.set_expiry("expired", -60)
     authority.issue("revoked")

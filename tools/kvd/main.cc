@@ -415,6 +415,7 @@ int report_check(const CheckedConfig& checked, bool moves = false) {
     if (const auto skipped = file.use ? raft::find_skipped_pem_block(file.path) : std::nullopt)
       warnings.push_back("--" + file.option + ": " + *skipped);
   }
+  if (const auto refusal = peer_certificate_warning(checked.config)) warnings.push_back(*refusal);
   for (const std::string& warning : warnings) std::fprintf(stderr, "kvd: warning: %s\n", warning.c_str());
   const bool converts = !moves && must_convert_restored(checked.config);
   if (const auto start_error = find_start_error(checked.config, moves || converts))

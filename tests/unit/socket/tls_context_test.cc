@@ -201,6 +201,62 @@ TEST_F(ReplacedFilesTest, AnEmptyRevocationFileKeepsItsListAndDelaysNoOtherFile)
             refusal("client", "self-signed certificate in certificate chain"));
 }
 
+class PeerFilesTest : public ReplacedFilesTest {
+ protected:
+  TlsContext member() {
+    return TlsContext::for_peers({.tls = options_, .listens = true, .hosts = {"localhost"}}, log()).value();
+  }
+  /// Returns the names that another member sees in the two directions.
+  static std::string presented_by(const TlsContext& context) {
+    const TlsOptions other = options_for("client");
+    return connect(context, client_with(other), Observer::kClient) + " " +
+           connect(server_with(other), context, Observer::kServer);
+  }
+};
+
+TEST_F(PeerFilesTest, ACertificateThatOthersWouldRefuseDoesNotReplaceAWorkingOne) {
+  options_.crl_file = certificate_file("ca.crl");
+  const TlsContext context = member();
+  EXPECT_TRUE(lines_.empty());
+  for (const auto& [who, reason] :
+       {std::pair("server-only", "lacks the extended key usage clientAuth"),
+        std::pair("elsewhere", "is not valid for localhost"), std::pair("stranger", "no trusted CA"),
+        std::pair("expired", "has expired"), std::pair("revoked", "certificate revoked")}) {
+    lines_.clear();
+    install(who);
+    for (int i = 0; i < 3; ++i) pass_time({context});
+    EXPECT_EQ(presented_by(context), "server server") << who;
+    ASSERT_EQ(lines_.size(), 1U) << who;
+    EXPECT_TRUE(lines_[0].starts_with("event=certificates-not-reloaded") && lines_[0].contains(reason))
+        << lines_[0];
+  }
+  install("client");
+  pass_time({context});
+  EXPECT_EQ(presented_by(context), "client client");
+}
+
+TEST_F(PeerFilesTest, AtTheStartSuchACertificateIsUsedWithAWarning) {
+  install("server-only");
+  const TlsContext context = member();
+  EXPECT_TRUE(presented_by(context).starts_with("server-only TLS handshake failed"));
+  ASSERT_EQ(lines_.size(), 1U);
+  EXPECT_TRUE(lines_[0].starts_with("event=peer-certificate-unusable")) << lines_[0];
+  options_.client_cert_auth = false;
+  EXPECT_EQ(find_refusal_by_peers({.tls = options_, .listens = true}), "") << "nobody asks for it";
+}
+
+TEST_F(PeerFilesTest, AnAuthorityIsRemovedAlthoughItHasSignedTheOwnCertificate) {
+  options_.trusted_ca_file = directory_.path() + "/ca.pem";
+  copy("ca.pem", options_.trusted_ca_file);
+  const TlsContext context = member();
+  copy("stranger.pem", options_.trusted_ca_file);
+  pass_time({context});
+  EXPECT_EQ(connect(context, client_with(options_for("client")), Observer::kServer),
+            refusal("client", "self-signed certificate in certificate chain"));
+  ASSERT_EQ(lines_.size(), 2U);
+  EXPECT_TRUE(lines_[1].starts_with("event=peer-certificate-unusable")) << lines_[1];
+}
+
 TEST(TlsContextTest, BothSidesRefuseExpiredCertificates) {
   const std::string reason = refusal("expired", "certificate has expired");
   const TlsOptions usual = options_for("server");

@@ -24,6 +24,7 @@
 #include "libkv/gateway/websocket.h"
 #include "libkv/rpc/grpc/grpc_headers.h"
 #include "libkv/rpc/http/http_text.h"
+#include "libkv/rpc/http/request_target.h"
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/server.h"
 #include "libraft/base/units.h"
@@ -564,7 +565,8 @@ void serve(const rpc::Server& server, const GatewayOptions& options, std::string
 }  // namespace
 
 bool has_streamed_body(std::string_view target) {
-  const MethodDescriptor* const types = find_route(target.substr(0, target.find('?')));
+  const MethodDescriptor* const types =
+      find_route(rpc::decode_unreserved(target.substr(0, target.find('?'))));
   return types != nullptr && types->client_streaming();
 }
 

@@ -6,6 +6,7 @@
 #include "libkv/api/auth/http_access.h"
 #include "libkv/gateway/gateway.h"
 #include "libkv/member/node_options.h"
+#include "libkv/rpc/http/request_target.h"
 #include "libkv/rpc/server/prepare.h"
 #include "libkv/version/version.h"
 #include "libraft/base/url_spelling.h"
@@ -86,7 +87,7 @@ raft::Result<void> ClientServers::start(HttpServer& http, const char* option, co
                                         kv::api::Pages pages) {
   if (urls.empty()) return {};
   http.server = kv::rpc::Server::create(rpc_options(config_, pages), metrics_.observer(), log_);
-  http.server->set_http([&http, starting = kv::api::pages_while_starting()](
+  http.server->set_http([&http, starting = kv::rpc::with_clean_paths(kv::api::pages_while_starting())](
                             kv::rpc::HttpRequest request, std::function<void(kv::rpc::HttpResponse)> answer) {
     (http.has_pages ? http.pages : starting)(std::move(request), std::move(answer));
   });
@@ -116,11 +117,13 @@ raft::Result<void> ClientServers::listen(kv::KvServer& server,
   if (config_.enable_grpc_gateway)
     pages = kv::gateway::with_gateway(*clients_, {message_bytes_max(config_)}, std::move(pages));
   http_.pages = kv::api::with_http_access({.origins = config_.cors_origins, .hosts = config_.host_whitelist},
-                                          std::move(pages));
+                                          kv::rpc::with_clean_paths(std::move(pages)));
   if (!http_.server) clients_->set_http(std::exchange(http_.pages, nullptr));
   RETURN_IF_ERROR(bind(*clients_, "listen-client-urls", config_.listen_client_urls));
-  if (monitoring_.server)
-    monitoring_.pages = kv::api::http_pages(context, metrics_, std::move(peers), kMetrics, checks);
+  if (monitoring_.server) {
+    monitoring_.pages =
+        kv::rpc::with_clean_paths(kv::api::http_pages(context, metrics_, std::move(peers), kMetrics, checks));
+  }
   monitoring_.has_pages = true;
   return {};
 }

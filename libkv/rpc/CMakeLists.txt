@@ -5,7 +5,7 @@ kvd_module(kv_rpc HEADERS asio
     metadata.cc rate_limiter.cc server.cc status.cc
     client/channel.cc client/client_connection.cc client/client_socket.cc
     grpc/grpc_call.cc grpc/grpc_frame.cc grpc/grpc_headers.cc grpc/gzip.cc
-    http/http1_server.cc http/http_exchange.cc http/http_get.cc http/http_text.cc http/request_head.cc
+    http/http1_server.cc http/http_exchange.cc http/http_get.cc http/http_text.cc http/request_head.cc http/request_target.cc
     http2/h2_http_stream.cc http2/h2_server.cc
     http2/h2_session.cc http2/send_queue.cc
     loop/loop.cc loop/transport.cc

@@ -368,6 +368,16 @@ class HttpClients(Process):
             response = connection.getresponse()
             self.assertEqual((response.status, response.read()), (200, b""), path)
 
+    def test_targets_are_normalised(self):
+        server = self.server(flags=("--host-whitelist=127.0.0.1",)).start().wait_healthy()
+        connection = self.enterContext(contextlib.closing(http.client.HTTPConnection(server.endpoint, timeout=60)))
+        for target, expected in {"//v3/kv/put?a": (307, "/v3/kv/put?a"), "/v3/kv/%70ut": (200, None),
+                                 f"http://{server.endpoint}/v3/kv/put": (200, None), "http://other.example/v3/kv/put": (421, None)}.items():
+            connection.request("POST", target, '{"key":"aw=="}', {"Host": server.endpoint})
+            response = connection.getresponse()
+            response.read()
+            self.assertEqual((response.status, response.getheader("Location")), expected, target)
+
     def test_a_client_of_api_v2_is_told_what_to_use(self):
         connection = self.connect()
         connection.request("GET", "/v2/keys/a")

@@ -9,6 +9,7 @@
 
 #include "libkv/rpc/http/http_exchange.h"
 #include "libkv/rpc/http/http_text.h"
+#include "libkv/rpc/http/request_target.h"
 #include "libkv/rpc/http2/send_queue.h"
 #include "libkv/rpc/limits.h"
 #include "libkv/rpc/server.h"
@@ -222,7 +223,9 @@ bool Http1Server::has_streamed_body() const {
   const auto is_streamed = worker_.options().has_streamed_body;
   if (is_streamed == nullptr || !parser_->is_header_done() || !parser_->chunked()) return false;
   const auto target = parser_->get().target();
-  return is_streamed({target.data(), target.size()});
+  const std::string_view text(target.data(), target.size());
+  const auto absolute = split_absolute_target(text);
+  return is_streamed(absolute ? std::string_view(absolute->target) : text);
 }
 
 /// Passes on what has arrived of the body, unless the handler or the client has to catch up.
@@ -294,6 +297,11 @@ void Http1Server::dispatch() {
   request.has_tls = remote_.has_tls;
   for (const auto& field : message) {
     request.headers.emplace_back(raft::lower_case(std::string(field.name_string())), field.value());
+  }
+  if (auto absolute = split_absolute_target(request.target)) {
+    request.target = std::move(absolute->target);
+    // First, so that it has precedence over the header.
+    request.headers.emplace(request.headers.begin(), "host", std::move(absolute->host));
   }
   keep_alive_ = message.keep_alive() && !closing_;
   head_only_ = message.method() == http::verb::head;

@@ -5,6 +5,7 @@
 
 #include "libkv/rpc/http/http_get.h"
 #include "libkv/rpc/http/http_text.h"
+#include "libkv/rpc/http/request_target.h"
 #include "tests/unit/rpc/raw_socket.h"
 #include "tests/unit/rpc/support.h"
 
@@ -33,6 +34,35 @@ TEST(Http, ServesGetAndPostOnThePortOfGrpc) {
           .ends_with("\r\n\r\nPOST body"));
   TestClient client(server.port);
   EXPECT_EQ(client.call("Unary", "grpc").response, "grpc");
+}
+
+TEST(Http, TheTargetCanBeAWholeUrl) {
+  TestServer server;
+  const std::string answer =
+      answer_to(server.port, "GET HTTP://user@x:1/echo HTTP/1.1\r\nHost: y\r\nConnection: close\r\n\r\n");
+  EXPECT_TRUE(answer.starts_with("HTTP/1.1 200 OK")) << answer;
+}
+
+TEST(Http, PathsAreCleanedByARedirection) {
+  const HttpHandler handler = with_clean_paths(
+      [](const HttpRequest& request, const auto& answer) { answer({.body = request.target}); });
+  const auto outcome = [&](const std::string& target) {
+    std::string text;
+    handler({.method = "POST", .target = target}, [&](const HttpResponse& response) {
+      text = std::to_string(response.status) + " " +
+             (response.headers.empty() ? response.body : response.headers.front().second);
+    });
+    return text;
+  };
+  EXPECT_EQ(outcome("/"), "200 /");
+  EXPECT_EQ(outcome("/a/b/?c=//..%"), "200 /a/b/?c=//..%");
+  EXPECT_EQ(outcome("/%61%2F%3f%2561?%62"), "200 /a%2F%3f%2561?b");
+  EXPECT_EQ(outcome("//a/./b//?c=d"), "307 /a/b/?c=d");
+  EXPECT_EQ(outcome("/a/../../b/c/.."), "307 /b");
+  EXPECT_EQ(outcome("/.."), "307 /");
+  EXPECT_EQ(outcome("//\\a"), "307 /%5ca");
+  for (const char* invalid : {"", "a", "*", "/%", "/%6", "/%zz"})
+    EXPECT_EQ(outcome(invalid), "400 Bad Request\n") << invalid;
 }
 
 TEST(Http, ResponsesInPiecesHaveTheAddedHeaders) {

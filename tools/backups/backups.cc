@@ -18,6 +18,7 @@
 #include "libraft/base/durable_file.h"
 #include "libraft/disk/disk_env.h"
 #include "tools/backups/notes.h"
+#include "tools/backups/room.h"
 #include "tools/backups/summary.h"
 #include "tools/common/cluster/id.h"
 #include "tools/common/files/scratch_directory.h"
@@ -306,12 +307,20 @@ Outcome<std::unique_ptr<Input>> open_chosen(Backups& backups, const ParsedOption
                                             const std::string& work, const std::optional<Trial>& trial,
                                             const char* activity) {
   PrivateKey key(parsed.text("identity"));
+  // A test writes the state twice, and may do so on the disk of the member. `work` may not exist yet.
+  const auto checked = [&](std::unique_ptr<Input> input) {
+    if (!trial) return input;
+    return with_room_check(std::move(input),
+                           {.directory = std::filesystem::path(work).parent_path().string()});
+  };
   const auto open_from_archive = [&]() -> Outcome<std::unique_ptr<Input>> {
     TRY_ASSIGN(const std::string file,
                prepare(backups, target, parsed.text("history"), key, work + "/download", trial, activity));
     TRY_ASSIGN(auto snapshot, open_input(file));
+    snapshot = checked(std::move(snapshot));
     if (!target.is_set()) return snapshot;
     auto state = open_target(*snapshot, target, work);
+    if (state) *state = checked(std::move(*state));
     if (!state && state.error().exit == kExitLimit)
       state.error().text += "; " + describe_periods(backups.catalog);
     return state;

@@ -5,6 +5,7 @@
 #include <memory>
 #include <system_error>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "libkv/backup/backup_directory.h"
@@ -12,6 +13,7 @@
 #include "libraft/base/wall_clock.h"
 #include "tools/backups/confirmation.h"
 #include "tools/backups/input.h"
+#include "tools/backups/room.h"
 #include "tools/backups/service/steps/pruning.h"
 #include "tools/backups/service/system/system_host.h"
 #include "tools/backups/summary.h"
@@ -62,7 +64,8 @@ Outcome<void> write_backup(const SaveJob& job, kv::Confirmation& confirmed, std:
     if (attempt == kNameAttemptsMax) return opened;
     std::this_thread::sleep_for(std::chrono::seconds(1));
   }
-  TRY_ASSIGN(const auto input, open_current_state(data_dir, confirmed));
+  TRY_ASSIGN(auto state, open_current_state(data_dir, confirmed));
+  const auto input = with_room_check(std::move(state), {.directory = to, .data_dir = data_dir});
   const std::uint64_t read = raft::wall_clock_now();
   // The backup must not be taken for one of a history that the cluster has left.
   const History history = directory.current(confirmed.cluster);

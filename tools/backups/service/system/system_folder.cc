@@ -8,6 +8,7 @@
 
 #include "libraft/base/durable_file.h"
 #include "tools/backups/backups.h"
+#include "tools/backups/room.h"
 #include "tools/backups/service/destination.h"
 #include "tools/backups/service/system/system_host.h"
 #include "tools/common/files/scratch_directory.h"
@@ -84,6 +85,10 @@ class SystemArchive final : public ClusterArchive {
     return piece;
   }
   Outcome<void> append(std::uint64_t member, std::span<const raft::Entry> run) override {
+    std::uint64_t bytes = 0;
+    for (const raft::Entry& entry : run) bytes += entry.bytes().size() + kEntryHeadBytes;
+    const RoomCheck room{.directory = path_, .is_archive = true};
+    TRY(room.allows(bytes));
     if (!writer_) writer_.emplace(path_, cluster_, member);
     return outcome_of(writer_->write(run));
   }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "libkv/backup/remote_plan.h"
+#include "tools/backups/room.h"
 #include "tools/backups/service/destination.h"
 #include "tools/backups/service/file_lock.h"
 #include "tools/backups/service/system/sent_checksums.h"
@@ -56,6 +57,7 @@ class SystemRemote final : public RemoteCopy {
 
   Outcome<std::string> send_backup(const std::string& path, const std::string& stem,
                                    const Recipients& recipients) override {
+    if (recipients.encrypts()) TRY(RoomCheck{.directory = work_}.allows(file_state(path).bytes));
     ScratchDirectory scratch;
     TRY(scratch.create_in(work_, "backup"));
     return remote_.upload(path, stem, recipients, scratch.path() + "/backup.age",

@@ -109,7 +109,9 @@ Outcome<void> read_back(BackupHost& host, const BackupSettings& settings, bool s
   TRY_ASSIGN(const Recipients recipients, host.read_keys(upload_job(settings).recipients));
   TRY_ASSIGN(Catalog catalog, remote->list());
   apply_notes(catalog, work, host.notes());
-  const std::uint64_t cluster = newest_history(folder->read_backups()).cluster;
+  // kvsnap test also runs after the member is lost.
+  const auto identity = host.member(settings.data_dir)->identity();
+  const std::uint64_t cluster = identity ? identity->cluster : newest_history(folder->read_backups()).cluster;
   const History history = newest_history(part_of(catalog, cluster, std::nullopt, recipients.id()));
   Catalog older = part_of(catalog, cluster, history.branch, recipients.id());
   const Backup* const backup = newest_backup(older, history);

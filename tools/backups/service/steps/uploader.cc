@@ -95,7 +95,8 @@ class Uploader {
   std::shared_ptr<RemoteCopy> remote_ = host_.remote(job_.remote, folder_->root());
   Recipients recipients_;
   Catalog local_;
-  std::uint64_t cluster_ = 0;                  // of the newest history in the directory
+  std::optional<std::uint64_t> of_member_;     // its cluster, once that is known
+  std::uint64_t cluster_ = 0;                  // of the member; 0 while the directory has none of its files
   std::map<History, std::uint64_t> branches_;  // on the remote, for the histories in the directory
   int rounds_behind_ = 0;                      // rounds for which the remote has been ahead
   std::optional<NoteFiles::Numbers> branch_note_;
@@ -270,10 +271,15 @@ Outcome<void> Uploader::look() {
   view_.set_time(local_.now);
   set_damaged_aside();
   follow_branch_note();
-  cluster_ = newest_history(local_).cluster;
   std::set<std::uint64_t> clusters;
   for (const Backup& one : local_.backups) clusters.insert(one.cluster);
   for (const Piece& one : local_.pieces) clusters.insert(one.cluster);
+  if (!job_.data_dir.empty()) {
+    // While the member is being restored, its last cluster still counts.
+    if (const auto identity = host_.member(job_.data_dir)->identity()) of_member_ = identity->cluster;
+  }
+  cluster_ = of_member_ ? *of_member_ : newest_history(local_).cluster;
+  if (!clusters.contains(cluster_)) cluster_ = 0;
   std::map<History, std::uint64_t> chosen;
   for (const std::uint64_t cluster : clusters) {
     const History own = folder_->current(cluster);
@@ -463,7 +469,8 @@ Outcome<void> prepare_upload(BackupHost& host, const UploadJob& job, UploadTurn&
 }  // namespace
 
 UploadJob upload_job(const BackupSettings& settings, std::optional<std::uint64_t> keep_days) {
-  return {.directory = settings.backup_dir,
+  return {.data_dir = settings.data_dir,
+          .directory = settings.backup_dir,
           .remote = settings.remote,
           .recipients = settings.encrypt_to == kSettingOff ? "" : settings.encrypt_to,
           .keep_days = keep_days,

@@ -11,6 +11,7 @@
 namespace tools {
 
 struct UploadJob {
+  std::string data_dir;  ///< of the member; empty: the newest history in the directory takes its place
   std::string directory;
   std::string remote;
   std::string recipients;  ///< as Recipients::read() takes them

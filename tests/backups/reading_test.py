@@ -13,7 +13,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
-from backups import DATA, LIMIT, NO, NO_INPUT, NO_PERMISSION, OK, USAGE, BackupTest, moment
+from backups import DATA, LIMIT, NO, NO_INPUT, NO_PERMISSION, OK, UNAVAILABLE, USAGE, BackupTest, moment
 from ports import free_port
 
 REMOTE, IO_ERROR = "far:kvd", 74
@@ -180,6 +180,21 @@ class Reading(BackupTest):
         self.wrap("rclone", f'"$real" "$@" && rm -f {merged}; exit')
         self.upload()
         self.assertEqual(set(self.storage.glob("log/*")), parts)
+
+    def test_a_remote_that_refuses_uploads_is_pruned_and_the_log_says_so(self):
+        def back_up(key):
+            self.archive_keys(self.server, key)
+            self.run_tool("kvsnap", "backup", self.server.data_dir, "--to", self.backups)
+
+        self.upload()
+        [expired] = self.storage.glob("*.snap.*")
+        back_up("second")
+        self.upload()
+        back_up("third")
+        self.wrap("rclone", 'case "$*" in *" copyto "*) echo quota exceeded >&2; exit 1 ;; esac')
+        self.upload("--keep-days=0", code=UNAVAILABLE)
+        self.assertIn(f"deleted {expired.name}", self.said)
+        self.assertEqual(set(self.restored(REMOTE)), {"first", "second"})
 
     def test_salvage_without_the_log_keeps_strangers_out(self):
         self.server.terminate()

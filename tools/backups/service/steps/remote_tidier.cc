@@ -19,13 +19,14 @@ constexpr std::chrono::hours kDeleteAgainAfter{1};
 
 }  // namespace
 
-void RemoteTidier::start(const Sender& sender, const RemoteView& view, const MarkerPlan& markers) {
+void RemoteTidier::start(const Sender& sender, const RemoteView& view, const MarkerPlan& markers,
+                         std::optional<std::uint64_t> cutoff) {
   // A file only replaces others when a listing has shown it.
-  task_.start([this, sender, markers, listed = view.listed(sender.own.cluster),
+  task_.start([this, sender, markers, cutoff, listed = view.listed(sender.own.cluster),
                damaged = part_of(view.damaged(), sender.own.cluster)] {
     if (const auto marked = sender.send(markers); !marked)
       host_.warn_rarely("marker", marked.error().text + "; it is tried again");
-    delete_obsolete(sender, listed, damaged, markers.obsolete);
+    delete_obsolete(sender, listed, damaged, markers.obsolete, cutoff);
     return merge(sender);
   });
 }
@@ -42,15 +43,13 @@ void RemoteTidier::start_deleting_damaged(const Sender& sender, const RemoteView
 }
 
 void RemoteTidier::delete_obsolete(const Sender& sender, Catalog listed, const Catalog& damaged,
-                                   std::vector<std::string> markers) {
+                                   std::vector<std::string> markers, std::optional<std::uint64_t> cutoff) {
   // Damaged files without a replacement expire like incomplete ones.
   for (const Backup& one : damaged.backups) listed.unfinished.push_back({one.cluster, one.time, one.path});
   for (const Piece& one : damaged.pieces) listed.unfinished.push_back({one.cluster, one.written, one.path});
   std::vector<std::string> names =
       merged_files(part_of(listed, sender.own.cluster, sender.branch, sender.recipients.id()));
-  if (job_.keep_days)
-    std::ranges::copy(expired_files(listed, expiry_cutoff(listed, *job_.keep_days)),
-                      std::back_inserter(names));
+  if (cutoff) std::ranges::copy(expired_files(listed, *cutoff), std::back_inserter(names));
   std::ranges::move(markers, std::back_inserter(names));
   for (const std::string& name : replaced_files(damaged, listed)) {
     if (std::ranges::count(names, name) == 0) names.push_back(name);
@@ -73,9 +72,9 @@ void RemoteTidier::delete_replaced(RemoteCopy& remote, const Catalog& listed,
   };
   if (!are_replaced()) return;
   // The first request shows whether the access key may delete files.
-  auto deleted = remote.remove({names.front()});
+  auto deleted = remove_and_log(remote, {names.front()});
   if (deleted && are_replaced() && names.size() > 1) {
-    deleted = remote.remove({names.begin() + 1, names.end()});
+    deleted = remove_and_log(remote, {names.begin() + 1, names.end()});
     are_replaced();
   }
   deletion_refused_ = deleted ? std::nullopt : std::optional(host_.now());
@@ -84,6 +83,24 @@ void RemoteTidier::delete_replaced(RemoteCopy& remote, const Catalog& listed,
                                     " files are no longer needed, but cannot be deleted: " +
                                     deleted.error().text + "; uploads are not affected");
   }
+}
+
+/// A busy cluster replaces thousands of pieces a day, so those of one request share a line.
+Outcome<void> RemoteTidier::remove_and_log(RemoteCopy& remote, const std::vector<std::string>& names) {
+  TRY(remote.remove(names));
+  std::vector<std::string> pieces;
+  for (const std::string& name : names) {
+    if (name.starts_with("log/")) {
+      pieces.push_back(name);
+    } else {
+      host_.inform(remote.place() + ": deleted " + name);
+    }
+  }
+  if (pieces.empty()) return {};
+  host_.inform(
+      remote.place() + ": deleted " + pieces.front() +
+      (pieces.size() > 1 ? " and " + std::to_string(pieces.size() - 1) + " more files of the log" : ""));
+  return {};
 }
 
 bool RemoteTidier::merge(const Sender& sender) {

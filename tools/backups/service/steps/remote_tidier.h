@@ -19,7 +19,9 @@ class RemoteTidier {
   RemoteTidier(BackupHost& host, const UploadJob& job) : host_(host), job_(job) {}
 
   [[nodiscard]] bool is_idle() const { return !task_.is_started() || task_.has_ended(); }
-  void start(const Sender& sender, const RemoteView& view, const kv::backup::MarkerPlan& markers);
+  /// Without a `cutoff`, nothing expires.
+  void start(const Sender& sender, const RemoteView& view, const kv::backup::MarkerPlan& markers,
+             std::optional<std::uint64_t> cutoff);
   /// Does not wait for a listing: until a damaged piece is gone, other uploaders may delete its replacement
   /// as a duplicate.
   void start_deleting_damaged(const Sender& sender, const RemoteView& view);
@@ -31,9 +33,10 @@ class RemoteTidier {
  private:
   // These run in the task.
   void delete_obsolete(const Sender& sender, kv::backup::Catalog listed, const kv::backup::Catalog& damaged,
-                       std::vector<std::string> markers);
+                       std::vector<std::string> markers, std::optional<std::uint64_t> cutoff);
   void delete_replaced(RemoteCopy& remote, const kv::backup::Catalog& listed,
                        const std::vector<std::string>& names);
+  Outcome<void> remove_and_log(RemoteCopy& remote, const std::vector<std::string>& names);
   bool merge(const Sender& sender);
 
   BackupHost& host_;

@@ -140,8 +140,14 @@ Outcome<std::uint64_t> Uploader::run_once() {
     TRY_ASSIGN(Catalog listing, remote_->list());
     take_listing(std::move(listing));
     if (round == 1) TRY(look());
-    TRY(send_newest());
-    while (start_older()) TRY(finish_older());
+    Outcome<void> sent = send_newest();
+    while (sent && start_older()) sent = finish_older();
+    if (!sent) {
+      // If the remote is full, this makes room for the next run.
+      start_tidying();
+      tidier_.finish();
+      return refuse(sent.error());
+    }
     if (round == 1) TRY(confirm_if_needed());
     if (files_ > before && round == 3) break;
     if (files_ > before) continue;
@@ -340,7 +346,10 @@ std::uint64_t Uploader::cutoff_for(std::uint64_t cluster) const {
   // Until the remote is listed, only what the newest state needs is sent.
   if (!listed_) return local_.now;
   if (!job_.keep_days) return 0;
-  return expiry_cutoff(part_of(view_.stored(), cluster), *job_.keep_days);
+  // A full remote gets no new files. The directory shows that this pause is no jump of the clock.
+  Catalog files = part_of(view_.stored(), cluster);
+  append_files(files, part_of(local_, cluster));
+  return expiry_cutoff(files, *job_.keep_days);
 }
 
 Outcome<Catalog> Uploader::look_into_failure(Outcome<Catalog> sent) {
@@ -417,7 +426,8 @@ void Uploader::start_tidying() {
     end.branch = branch->second;
     if (lacks_end_marker(view_.stored(), end)) markers.ends.push_back(end);
   }
-  tidier_.start(sender, view_, markers);
+  tidier_.start(sender, view_, markers,
+                job_.keep_days && listed_ ? std::optional(cutoff_for(cluster_)) : std::nullopt);
 }
 
 /// Tells the archiver and kvsnap status up to when the remote is complete, also if nothing had to be sent.

@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import sys
 import time
 import unittest
@@ -114,6 +115,16 @@ class Judge(BackupTest):
         self.restored_elsewhere(code=USAGE)
         self.run_tool("kvsnap", "test", "--max-loss=1h")
         self.assertIn("a restore needs --history", self.said)
+
+    def test_a_service_that_is_stopped_uploads_the_last_writes(self):
+        self.run_tool("kvsnap", "serve", "--once")
+        self.file.write_text(self.file.read_text() + "UPLOAD_INTERVAL=1h\nMAX_LOSS=2h\n")
+        service = self.launch(testenv.binary("kvsnap"), "serve")
+        eventually(lambda: "backing up" in service.log.read_text(), service.log.read_text)
+        self.put(self.server, "last")
+        service.terminate()
+        self.assertEqual(service.wait(120), -signal.SIGTERM)
+        self.assertEqual(self.restored_elsewhere(), {"owner": "last"}, service.log.read_text())
 
     def test_a_remote_that_has_lost_its_newest_piece_fails_the_test(self):
         self.run_tool("kvsnap", "backup")

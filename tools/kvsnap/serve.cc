@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstdio>
 #include <cstdlib>
@@ -28,6 +29,7 @@
 #include "tools/backups/service/steps/archiver.h"
 #include "tools/backups/service/steps/schedule.h"
 #include "tools/backups/service/system/system_host.h"
+#include "tools/common/files/leftovers.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 
@@ -40,6 +42,10 @@ namespace {
 constexpr std::chrono::seconds kHeartbeatInterval{1};
 /// A running member takes a request for a confirmation ten times a second.
 constexpr int kUnansweredHeartbeatsMax = 5;
+/// The time for the last writes after SIGTERM. Kubernetes waits 30 seconds by default, and systemd 90.
+constexpr std::chrono::seconds kStopTimeMax{20};
+
+std::atomic<bool> is_asked_to_stop = false;
 
 BackupSettings current_settings() {
   return read_settings(settings_path()).value_or(BackupSettings{.errors = {"does not exist"}});
@@ -50,6 +56,18 @@ BackupSettings current_settings() {
   if (!result) std::cerr << "kvsnap: " + printable_text(result.error().text) + "\n";
   std::fflush(stdout);
   std::_Exit(result ? kExitOk : result.error().exit);
+}
+
+/// systemd counts this as a clean stop. The first process of a container cannot end by its own signal.
+[[noreturn]] void end_by_sigterm() {
+  if (::getpid() == 1) end_service({});
+  std::fflush(stdout);
+  ::signal(SIGTERM, SIG_DFL);
+  {
+    const PostponedSignals postponed;  // installs the handler that removes temporary files
+    ::raise(SIGTERM);
+  }
+  for (;;) ::pause();  // another thread may still postpone the signal
 }
 
 /// Starts the service again in this process, with the environment that it had before the settings changed it.
@@ -89,6 +107,7 @@ class Service {
     TRY(wait_for_member());
     start();
     for (;; std::this_thread::sleep_for(kHeartbeatInterval)) {
+      if (is_asked_to_stop) stop();
       recorder_->finish(Step::kSettings, follow_settings(), raft::wall_clock_now());
       if (const Outcome<void> told = tell_member(); !told) {
         if (runs_once_ || told.error().exit == kExitTemporary) end_service(told);
@@ -124,6 +143,7 @@ class Service {
 
   void idle() {
     std::this_thread::sleep_for(kHeartbeatInterval);
+    if (is_asked_to_stop) end_by_sigterm();
     if (needs_member_) end_if_member_is_gone();
     if (const Outcome<void> valid = follow_settings(); !valid) warn_if_new(valid.error().text);
   }
@@ -167,12 +187,35 @@ class Service {
         kv::write_text_note(member_.home() + kServiceRecordFile, encode_service_record(recorder_->record())));
   }
 
-  void end_if_member_is_gone() {
+  /// Lets the steps go on until both destinations have the writes from before the signal. If the member has
+  /// stopped too, it confirms nothing more, and the remote only has to reach the archive.
+  [[noreturn]] void stop() {
+    recorder_->begin_stop();
+    const std::uint64_t asked = raft::wall_clock_now();
+    const auto deadline = std::chrono::steady_clock::now() + kStopTimeMax;
+    do {
+      std::this_thread::sleep_for(kHeartbeatInterval);
+      static_cast<void>(tell_member());
+      const Report report = judge(read_report_input(system_host(), settings_), raft::wall_clock_now());
+      const std::uint64_t archived = report.archive.value_or(0);
+      const std::uint64_t needed = is_member_gone() ? std::min(asked, archived) : asked;
+      if (archived >= needed && report.remote.value_or(needed) >= needed) end_by_sigterm();
+    } while (std::chrono::steady_clock::now() < deadline);
+    print_warning("the service stops, although the backups may lack the last writes; run: kvsnap status");
+    end_by_sigterm();
+  }
+
+  /// Call it once for each heartbeat.
+  bool is_member_gone() {
     const bool exists = member_.identity().has_value();
     if (exists) static_cast<void>(ask_for_confirmation(settings_.data_dir));
     const FileState before = std::exchange(request_, file_state(member_.home() + kv::kConfirmRequestFile));
     unanswered_ = !exists || (before == request_ && before != FileState()) ? unanswered_ + 1 : 0;
-    if (unanswered_ < kUnansweredHeartbeatsMax) return;
+    return unanswered_ >= kUnansweredHeartbeatsMax;
+  }
+
+  void end_if_member_is_gone() {
+    if (!is_member_gone()) return;
     std::cerr << settings_.data_dir + ": its member is not running, so the service ends\n";
     end_service({});
   }
@@ -229,8 +272,12 @@ Outcome<void> serve(const ParsedOptions& parsed) {
     TRY(confirm(settings.data_dir, limit, limit));
   }
   std::setvbuf(stdout, nullptr, _IOLBF, 0);
-  // The first process of a container gets only the signals that it handles.
-  if (::getpid() == 1) ::signal(SIGTERM, [](int) { std::_Exit(kExitOk); });
+  if (!parsed.is_on("once")) {
+    ::signal(SIGTERM, [](int) { is_asked_to_stop = true; });
+  } else if (::getpid() == 1) {
+    // The first process of a container gets only the signals that it handles.
+    ::signal(SIGTERM, [](int) { std::_Exit(kExitOk); });
+  }
   // The children from before a restart.
   while (::waitpid(-1, nullptr, WNOHANG) > 0) {
   }

@@ -219,6 +219,8 @@ struct Supervision {
   std::function<Outcome<void>()> may_run;
   /// Called after each round, with a failure after which the step goes on.
   std::function<void(const Outcome<void>&)> finished_round;
+  /// Whether the process is about to end, so that the step should not wait for its interval.
+  std::function<bool()> is_stopping = [] { return false; };
 };
 
 }  // namespace tools

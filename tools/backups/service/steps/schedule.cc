@@ -159,7 +159,8 @@ class StepRunner {
                 [this](const Outcome<void>& round) {
                   finish(round, host_.wall_time());
                   begin();
-                }};
+                },
+            .is_stopping = [this] { return recorder_.is_stopping(); }};
   }
 
   [[nodiscard]] std::unique_ptr<BackupFolder> folder() const { return host_.folder(settings_.backup_dir); }

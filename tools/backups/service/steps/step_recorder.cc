@@ -83,6 +83,11 @@ std::optional<Step> StepRecorder::cancel_hung() {
   return std::nullopt;
 }
 
+void StepRecorder::begin_stop() {
+  const std::lock_guard lock(mutex_);
+  is_stopping_ = true;
+}
+
 void StepRecorder::set_mount(const std::string& mount) {
   const std::lock_guard lock(mutex_);
   record_.mount = mount;
@@ -108,6 +113,11 @@ std::optional<Failure> StepRecorder::first_failure() const {
 bool StepRecorder::is_out_of_space(Step step) const {
   const std::lock_guard lock(mutex_);
   return out_of_space_.contains(step);
+}
+
+bool StepRecorder::is_stopping() const {
+  const std::lock_guard lock(mutex_);
+  return is_stopping_;
 }
 
 }  // namespace tools

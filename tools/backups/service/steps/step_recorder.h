@@ -32,6 +32,8 @@ class StepRecorder {
   /// Returns a step that has hung for STEP_TIMEOUT, and records that it was cancelled. The service must then
   /// start again.
   std::optional<Step> cancel_hung();
+  /// Tells the steps that the service has been asked to stop.
+  void begin_stop();
   void set_mount(const std::string& mount);
   void set_remote_mount(const std::string& mount);
 
@@ -40,6 +42,7 @@ class StepRecorder {
   [[nodiscard]] std::optional<Failure> first_failure() const;
   /// Whether the last attempt of a step has failed for lack of disk space.
   [[nodiscard]] bool is_out_of_space(Step step) const;
+  [[nodiscard]] bool is_stopping() const;
 
  private:
   BackupHost& host_;
@@ -50,6 +53,7 @@ class StepRecorder {
   std::map<Step, Runner::Instant> next_warning_;
   std::set<Step> out_of_space_;
   std::optional<Failure> first_failure_;
+  bool is_stopping_ = false;
 };
 
 }  // namespace tools

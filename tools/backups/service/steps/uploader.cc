@@ -34,6 +34,8 @@ constexpr auto kFirstListingWait = 5s;
 constexpr int kRoundsBehindMax = 2;
 /// After a failed upload, all segments are verified again, but at most once in this time.
 constexpr auto kExaminationPause = 5min;
+/// While the service is stopping, a round begins at least this often.
+constexpr auto kStoppingInterval = 1s;
 /// This note has the cluster, its branch in the directory, and its branch on the remote.
 constexpr const char* kBranchNote = "/branch";
 
@@ -520,7 +522,9 @@ Outcome<void> keep_uploading(BackupHost& host, const UploadJob& job, const Super
     }
     if (!uploader && !round) return round;
     supervision.finished_round(round);
-    host.sleep_until(next);
+    do {
+      host.sleep_until(std::min<Runner::Instant>(next, host.now() + kStoppingInterval));
+    } while (host.now() < next && !supervision.is_stopping());
     TRY(supervision.may_run());
   }
 }

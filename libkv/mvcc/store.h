@@ -135,6 +135,8 @@ class Store {
                                                    std::uint64_t interval_bytes = 128U << 20U);
 
   [[nodiscard]] raft::EntryId applied() const { return metadata_.mark.applied; }
+  /// The time of the newest record, in milliseconds since 1970; 0 if it has none.
+  [[nodiscard]] std::uint64_t newest_time() const { return metadata_.newest_time; }
   /// The hash chain over all records written so far. It is the same on all members that have applied the same
   /// entries.
   [[nodiscard]] std::uint64_t chain() const { return metadata_.mark.chain; }

@@ -210,6 +210,22 @@ class Backups(BackupTest):
         status = self.status()
         self.assertIn(status["periods"][0]["from"], [period["from"] for period in status["misdated"]])
 
+    def test_a_restore_says_from_when_its_state_is_and_warns_of_old_backups(self):
+        server = self.one_member()
+        made = self.back_up(server)
+        self.restored(made)
+        self.assertIn("does not record from when", self.said)
+        self.restored(self.backups)
+        self.assertRegex(self.said, r"restored the state of \S+, \S+ ago")
+        self.assertNotIn("has no writes after", self.said)
+        made.rename(self.backups / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(time.time() - 3 * DAY)))
+        self.restored(self.backups)
+        self.assertRegex(self.said, r"warning: .* has no writes after \S+, 72h")
+        put(server, "k")
+        self.run_tool("kvctl", "snapshot", "save", made, "--endpoints", server.endpoint)
+        self.restored(made)
+        self.assertIn("restored the state of", self.said)
+
     def test_two_restores_of_one_backup_hand_out_different_revisions(self):
         server = self.one_member()
         backup = self.back_up(server)

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdio>
 #include <filesystem>
 #include <iostream>
@@ -90,6 +91,10 @@ struct TemporaryInput final : Input {
 
 /// A state can be too large for /tmp, which is often in memory.
 constexpr const char* kStateParent = "/var/tmp";
+
+/// A restore of the newest state warns if that is older than this, in milliseconds.
+constexpr std::uint64_t kStaleWithArchive = 3'600'000;
+constexpr std::uint64_t kStaleWithoutArchive = 26 * kStaleWithArchive;
 
 /// An uploader may replace pieces by merged ones while they are downloaded.
 constexpr int kRelistingsMax = 3;
@@ -334,6 +339,12 @@ Outcome<std::unique_ptr<Input>> open_chosen(Backups& backups, const ParsedOption
 
 }  // namespace
 
+std::string format_time_and_age(std::uint64_t time) {
+  const std::uint64_t now = raft::wall_clock_now();
+  if (time > now) return format_timestamp(time) + ", which is in the future";
+  return format_timestamp(time) + ", " + format_duration(std::chrono::seconds((now - time) / 1000)) + " ago";
+}
+
 Outcome<Target> read_target(const ParsedOptions& parsed) {
   Target target;
   if (parsed.exists("archive")) {
@@ -354,6 +365,7 @@ Outcome<std::unique_ptr<Input>> open_target(Input& snapshot, Target target, cons
   target.backup_time = parse_backup_name(std::filesystem::path(snapshot.name()).filename().string());
   auto state = std::make_unique<StateInput>(snapshot.name());
   TRY(state->open(snapshot, target, work + "/state"));
+  state->set_state_time(target.time.value_or(0));
   return state;
 }
 
@@ -383,11 +395,24 @@ bool names_backups(const std::string& location) {
 }
 
 Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, const ParsedOptions& parsed,
-                                                  Target target, const std::string& work,
+                                                  const Target& target, const std::string& work,
                                                   const std::optional<Trial>& trial) {
   TRY(check_has_no_archive(target));
   TRY_ASSIGN(Backups backups, Backups::open(location));
-  return open_chosen(backups, parsed, std::move(target), work, trial, "restoring");
+  TRY_ASSIGN(auto state, open_chosen(backups, parsed, target, work, trial, "restoring"));
+  if (trial || target.time || target.revision) return state;
+  const Catalog& catalog = backups.catalog;
+  TRY_ASSIGN(const WantedState wanted, wanted_state(target, parsed.text("history")));
+  TRY_ASSIGN(const std::vector<Backup> chosen, choose_backups(catalog, wanted));
+  const std::uint64_t until = newest_period(catalog, history_of(chosen.front())).value_or(Period()).until;
+  state->set_state_time(until);
+  if (until != 0 &&
+      until + (catalog.pieces.empty() ? kStaleWithoutArchive : kStaleWithArchive) < catalog.now) {
+    print_warning(
+        location + ": has no writes after " + format_time_and_age(until) +
+        "; unless the cluster was idle or down since then, look for newer backups on other machines");
+  }
+  return state;
 }
 
 Outcome<std::unique_ptr<Input>> read_from_backups(const std::string& location, const ParsedOptions& parsed) {

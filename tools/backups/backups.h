@@ -25,6 +25,9 @@ inline constexpr std::array kTargetOptions = {
     count_option("rev", "N", "restore the state at revision N"),
 };
 
+/// Returns a text like "2026-12-17T14:00:05Z, 5m3s ago".
+std::string format_time_and_age(std::uint64_t time);
+
 /// Reads kTargetOptions. Exit code of failures: 64.
 Outcome<kv::backup::Target> read_target(const ParsedOptions& parsed);
 
@@ -47,9 +50,10 @@ struct Trial {
   std::optional<std::uint64_t> key;  ///< Recipients::id(); by default, the remote tells it
 };
 
-/// Like open_target(), but chooses the files, also by the two options above.
+/// Like open_target(), but chooses the files, also by the two options above. Warns if the newest state is
+/// wanted, and is old.
 Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, const ParsedOptions& parsed,
-                                                  kv::backup::Target target, const std::string& work,
+                                                  const kv::backup::Target& target, const std::string& work,
                                                   const std::optional<Trial>& trial = {});
 
 /// Opens the state that --at or --rev choose, for a command that only reads it. It is built in a temporary

@@ -237,6 +237,7 @@ Outcome<kv::SnapshotHeader> write_state(Input& input, const std::string& activit
   }));
   const auto header = sink.finish();
   if (!header) return failure(header.error());
+  if (input.state_time() == 0) input.set_state_time(sink.store()->newest_time());
   sink.take().reset();
   return *header;
 }

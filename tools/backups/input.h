@@ -58,12 +58,17 @@ class Input {
   [[nodiscard]] virtual bool is_unconfirmed() const { return false; }
   /// Returns the name of the input in messages.
   [[nodiscard]] const std::string& name() const { return name_; }
+  /// Returns a time at which the cluster had this state, or 0. Unless the source of the state knows a later
+  /// one, write_state() sets it to that of the last write.
+  [[nodiscard]] std::uint64_t state_time() const { return state_time_; }
+  void set_state_time(std::uint64_t time) { state_time_ = time; }
 
  private:
   /// Like read(), for the bytes that header() has not read.
   virtual Outcome<std::string> next() = 0;
 
   const std::string name_;
+  std::uint64_t state_time_ = 0;
   std::string peeked_;
   std::optional<kv::SnapshotHeader> header_;
 };

@@ -346,6 +346,7 @@ Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Tria
   }
   TRY_ASSIGN(const kv::SnapshotHeader header,
              create_members(*state, parsed, cluster, directory.partial(), new_log));
+  const std::uint64_t time = state->state_time();
   state.reset();
   std::error_code ignored;
   std::filesystem::remove_all(work, ignored);
@@ -355,7 +356,10 @@ Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Tria
   }
   if (fills_member) TRY(unwrap_member_folder(directory.partial()));
   TRY(directory.finish(log));
-  if (!trial) print_result(report, parsed, cluster, parent, header);
+  if (trial) return {};
+  std::cerr << source + (time == 0 ? ": does not record from when its state is\n"
+                                   : ": restored the state of " + format_time_and_age(time) + "\n");
+  print_result(report, parsed, cluster, parent, header);
   return {};
 }
 

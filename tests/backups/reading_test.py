@@ -83,6 +83,7 @@ class Reading(BackupTest):
             self.assertEqual(self.run_tool("kvsnap", "dump", *place, "--rev=2"), "first\nv\n")
             self.run_tool("kvsnap", "get", *place, "second", "--at", between, code=NO)
             self.assertEqual(self.run_tool("kvsnap", "diff", *place, live, "--at", between, code=NO), "+ second\n")
+            self.assertEqual(self.run_tool("kvsnap", "diff", *place, live, "--rev=2", code=NO), "+ second\n")
             self.assertIn(f"{place[0]}: OK, revision 2, 1 keys", self.run_tool("kvsnap", "verify", *place, "--at", between))
         self.assertEqual(self.run_tool("kvsnap", "ls", self.server.data_dir, "--at", between), "first\n")
         self.run_tool("kvsnap", "ls", self.backups, "--rev=9", code=LIMIT)

@@ -74,6 +74,8 @@ Outcome<SnapshotSummary> verify_path(const std::string& path);
 /// ordered by revision, the keys are held in memory until its end. Fails with kExitLimit if the history does
 /// not contain the revision. If this succeeds, the snapshot is complete.
 Outcome<kv::LiveKeyMap> read_keys(Input& input, const ParsedOptions& parsed, kv::LiveKeyOptions options);
+/// The same for a revision that the caller chooses; 0 is the current one.
+Outcome<kv::LiveKeyMap> read_keys_at(Input& input, std::int64_t revision, kv::LiveKeyOptions options);
 
 /// Fails with kLimit if `revision` cannot be read from a snapshot with this header.
 raft::Result<void> check_revision(const kv::SnapshotHeader& header, std::int64_t revision);

@@ -62,7 +62,8 @@ void print_keys(const ParsedOptions& parsed, const kv::LiveKeyMap& keys, bool wi
 Outcome<kv::LiveKeyMap> keys_in(const ParsedOptions& parsed, kv::LiveKeyOptions options,
                                 std::size_t argument = 0, bool is_beside_backups = false) {
   TRY_ASSIGN(const auto input, open_state(parsed.arguments()[argument], parsed, is_beside_backups));
-  return read_keys(*input, parsed, std::move(options));
+  // In a comparison with backups, those are opened at --rev or --at, and the other side is read as it is.
+  return read_keys_at(*input, is_beside_backups ? 0 : parsed.number("rev"), std::move(options));
 }
 
 }  // namespace

@@ -179,7 +179,7 @@ constexpr auto kCommands = std::to_array<Command>({
                  "the second one has, and \"~ KEY\" for different values. Exits with code 1 if there are\n"
                  "differences. Each snapshot is a file, a data directory, or the URL of a running\n"
                  "member; one of them can be - for standard input. If one is a directory of backups or a\n"
-                 "remote, --at applies only to that one.",
+                 "remote, --at and --rev apply only to that one.",
       .options = kDiff,
       .examples = "kvsnap diff monday.snap tuesday.snap --values\n"
                   "kvsnap diff backup.snap http://10.0.0.1:2379 --prefix cfg/"},

@@ -116,6 +116,19 @@ TEST(Timestamps, CanBePastedFromOtherPrograms) {
   EXPECT_EQ(parsed_time("2026-12-17 UTC"), "2026-12-17T00:00:00Z");
 }
 
+TEST(Timestamps, CanBePastedFromSystemd) {
+  ::setenv("TZ", "CET-1", 1);
+  for (const char* text : {"Dec 17 14:00:05", "Dec 17 14:00:05.000123", "Thu 2026-12-17 14:00:05 CET",
+                           "Thu 2026-12-17 13:00:05 UTC; 1h 0min ago", "2026-12-17T14:00:05+0100"})
+    EXPECT_EQ(parsed_time(text), "2026-12-17T13:00:05Z") << text;
+  EXPECT_TRUE(parsed_time("Dec 18 14:00:05").contains("is in the future"));
+  constexpr std::uint64_t kMonth = 30 * 86'400'000ULL;
+  EXPECT_EQ(format_timestamp(parse_timestamp("Dec 17 14:00:05", kNow + kMonth).value_or(0)),
+            "2026-12-17T13:00:05Z");
+  ::unsetenv("TZ");
+  ::tzset();
+}
+
 TEST(Timestamps, AreNotGuessedIfTheyAreAmbiguous) {
   ::setenv("TZ", "CST6CDT,M3.2.0,M11.1.0", 1);
   EXPECT_EQ(parsed_time("2026-11-01 01:30 CDT"), "2026-11-01T06:30:00Z");

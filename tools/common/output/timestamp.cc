@@ -152,10 +152,13 @@ int find_name(std::string_view word, std::initializer_list<std::string_view> nam
   return word.size() < 3 || found == names.end() ? 0 : static_cast<int>(found - names.begin()) + 1;
 }
 
+bool is_weekday(std::string_view word) {
+  return find_name(word, {"monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}) != 0;
+}
+
 /// Takes a month, a day of the week, "am", "pm" or a time zone.
 bool read_word(std::string_view word, WrittenTime& time) {
-  if (find_name(word, {"monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"}) != 0)
-    return true;
+  if (is_weekday(word)) return true;
   if (const int month = find_name(word, {"january", "february", "march", "april", "may", "june", "july",
                                          "august", "september", "october", "november", "december"}))
     return std::exchange(time.month, month) < 0;
@@ -168,10 +171,13 @@ bool read_word(std::string_view word, WrittenTime& time) {
   return is_zone && time.hour >= 0 && std::exchange(time.zone, word).empty();
 }
 
-/// Parses a date and a time in numbers, or with the name of a month and its parts in any order.
-std::optional<WrittenTime> parse_date(std::string_view text) {
+/// Parses a date and a time in numbers, or with the name of a month and its parts in any order. Without a
+/// year, it takes `usual_year`.
+std::optional<WrittenTime> parse_date(std::string_view text, int usual_year = -1) {
   Scanner scanner(text);
   WrittenTime time;
+  // systemctl writes the day of the week before a date in numbers.
+  if (Scanner ahead = scanner; is_weekday(ahead.word()) && ahead.accept(" ") != 0) scanner = ahead;
   read_numeric_date(scanner, time);
   while (!scanner.at_end()) {
     if (scanner.accept(" ,") != 0) continue;
@@ -182,6 +188,7 @@ std::optional<WrittenTime> parse_date(std::string_view text) {
                                         : read_word(word, time);
     if (!is_read) return std::nullopt;
   }
+  if (time.year < 0) time.year = usual_year;
   return time.is_valid() ? std::optional(time) : std::nullopt;
 }
 
@@ -271,6 +278,15 @@ std::optional<WrittenTime> parse_recent(std::string_view text, std::uint64_t now
   return time;
 }
 
+/// Parses a date without a year, as journalctl prints it. Only a later month means the last year, so that a
+/// time that is a little ahead is refused, and does not go back by a year.
+std::optional<WrittenTime> parse_without_year(std::string_view text, std::uint64_t now) {
+  const std::tm today = local_time(static_cast<std::time_t>(now / 1000));
+  const int year = today.tm_year + 1900;
+  const auto time = parse_date(text, year);
+  return time && time->month > today.tm_mon + 1 ? parse_date(text, year - 1) : time;
+}
+
 /// Returns the text in lower case, with single spaces between its words. Of a backup, returns the name
 /// without directory and suffix.
 std::string normal_form(std::string_view text) {
@@ -278,6 +294,8 @@ std::string normal_form(std::string_view text) {
     text = text.substr(0, suffix);
     text.remove_prefix(text.rfind('/') + 1);
   }
+  // systemctl status adds the age, as in "14:00:05 CET; 5min ago".
+  if (text.ends_with(" ago")) text = text.substr(0, text.find("; "));
   return boost::algorithm::trim_fill_copy_if(raft::lower_case(with_plain_spaces(text)), " ",
                                              boost::is_any_of(" \t\r\n"));
 }
@@ -294,6 +312,7 @@ Outcome<std::uint64_t> parse_timestamp(std::string_view text, std::uint64_t now)
   std::optional<std::int64_t> date = parse_epoch(normal);
   auto written = parse_date(normal);
   if (!written) written = parse_recent(normal, now);
+  if (!written) written = parse_without_year(normal, now);
   if (written) {
     const auto resolved = resolve(*written);
     if (!resolved) return refuse_usage("the time " + quoted + " " + resolved.error().text);

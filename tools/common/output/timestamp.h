@@ -18,6 +18,7 @@ namespace tools {
 /// - a date and a time as in RFC 3339, with or without seconds and time zone: 2026-12-17T14:00:05+01:00,
 ///   "2026-12-17 14:00 UTC", 2026-12-17. Without a time zone, the local one applies;
 /// - what date(1) prints in English, also with -R: "Thu Dec 17 02:00:05 PM CET 2026";
+/// - what journalctl and systemctl print: "Dec 17 14:00:05", "Thu 2026-12-17 14:00:05 CET";
 /// - seconds since 1970: @1797516005;
 /// - the name of a backup, or the time in it: 2026-12-17T020000Z.snap.
 ///

@@ -423,6 +423,19 @@ class Backups(BackupTest):
         shutil.copy(file, converted)
         self.assertNotIn("unconfirmed", self.run_tool("kvsnap", "info", converted), "the mark is that of another file")
 
+    def test_a_snapshot_from_a_learner_is_not_marked(self):
+        voter, [learner] = self.one_member(), self.members("b", "--initial-cluster-state=existing")
+        put(voter, "k")
+        self.run_tool("kvctl", "member", "add", "b", "--learner", "--peer-urls", f"http://127.0.0.1:{learner.peer_port}",
+                      "--endpoints", voter.endpoint, "--timeout=60s")
+        learner.initial_cluster = f"{voter.initial_cluster},{learner.initial_cluster}"
+        learner.start()
+        wait_until(lambda: self.run_tool("kvctl", "get", "k", "--consistency=s", "--endpoints", learner.endpoint, code=None),
+                   learner.log_tail, seconds=60)
+        file = self.unused_path()
+        self.run_tool("kvctl", "snapshot", "save", file, "--endpoints", learner.endpoint)
+        self.assertNotIn("unconfirmed", self.run_tool("kvsnap", "info", file))
+
     def test_only_own_files_expire_and_never_the_last_backup_that_can_be_restored(self):
         server = self.one_member()
         made = []

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/rpc/http/http_get.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/base/checksum.h"
 #include "libraft/base/units.h"
@@ -44,10 +45,19 @@ MemberState ask_member(const kv::client::Client& cluster, const kv::client::Endp
   read.set_count_only(true);
   if (const auto proof = member.call(read, {std::chrono::steady_clock::now() + kProofTimeMax, stop}))
     return {.is_confirmed = true, .revision = proof->header().revision()};
-  if (stop.stop_requested() || cluster.settings().endpoints.size() == 1) return {};
-  const auto status =
-      member.call(etcdserverpb::StatusRequest(), {std::chrono::steady_clock::now() + kRevisionTimeMax, stop});
-  return {.revision = status ? status->header().revision() : -1};
+  if (stop.stop_requested()) return {};
+  const auto ask_status = [&] {
+    return member.call(etcdserverpb::StatusRequest(),
+                       {std::chrono::steady_clock::now() + kRevisionTimeMax, stop});
+  };
+  const auto status = ask_status();
+  if (!status) return {};
+  if (!status->islearner()) return {.revision = status->header().revision()};
+  // A learner refuses the linearizable reads of clients, but makes one for this health check.
+  const auto page = kv::rpc::http_get(channel_options(cluster.settings(), endpoint, kProofTimeMax),
+                                      "/readyz/linearizable_read");
+  return {.is_confirmed = page && page->status == 200,
+          .revision = ask_status().value_or(*status).header().revision()};
 }
 
 /// Returns the state at each endpoint. Those after the first confirmation stay unknown.

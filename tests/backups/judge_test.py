@@ -235,6 +235,20 @@ class Judge(BackupTest):
         self.run_tool("kvsnap", "prune")
         self.assertEqual([copy.exists() for copy in copies], [False, True, True])
 
+    def test_setup_asks_before_the_default_retention_deletes_backups_on_the_remote(self):
+        self.run_tool("kvsnap", "backup")
+        self.run_tool("kvsnap", "upload")
+        [stored] = self.storage.glob("*.snap.*")
+        cluster, index, revision, branch, key, rest = stored.name.partition("Z-")[2].split("-")
+        for days in (60, 40):
+            then = int(time.time()) - days * 86400
+            fields = (time.strftime("%Y-%m-%dT%H%M%SZ", time.gmtime(then)), cluster, index, revision, branch, key, f"{then}000")
+            shutil.copy(stored, self.storage / f"{'-'.join(fields)}.{rest.partition('.')[2]}")
+        self.run_tool("kvsnap", "setup", code=USAGE)
+        self.assertIn("--keep-days", self.said)
+        self.run_tool("kvsnap", "setup", "--keep-days=90")
+        self.assertGreaterEqual(len(list(self.storage.glob("*.snap.*"))), 3)
+
     def test_setup_without_systemd_tells_the_truth_about_the_service(self):
         self.run_tool("kvsnap", "setup")
         self.assertIn("service: stopped", self.run_tool("kvsnap", "status", code=NO))

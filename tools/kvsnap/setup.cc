@@ -8,6 +8,7 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <iostream>
@@ -21,6 +22,7 @@
 #include <vector>
 
 #include "libkv/backup/remote_plan.h"
+#include "libkv/backup/report.h"
 #include "libkv/backup/service_record.h"
 #include "libkv/backup/settings.h"
 #include "libkv/directory/backup_notes.h"
@@ -127,6 +129,36 @@ Outcome<void> check_key_pair(const std::string& encrypt_to, const std::string& i
   if (opened) return {};
   return refuse(opened.error().exit,
                 "--identity does not open what is encrypted to ENCRYPT_TO: " + opened.error().text);
+}
+
+/// The settings of a new machine have the default retention, which must not delete what another machine has
+/// kept on the remote for longer.
+Outcome<void> check_default_retention(const std::string& path, const kv::backup::Settings& settings) {
+  using namespace kv::backup;
+  if (settings.remote.empty() || days_to_keep(settings) != BackupSettings().keep_days) return {};
+  const kv::DataDirectory member(settings.data_dir);
+  const auto old = read_settings(path);
+  const auto record = read_service_record(member.home());
+  if (old && old->remote == settings.remote && record && record->remote == remote_id(*old)) return {};
+  TRY_ASSIGN(const auto identity, member.identity());
+  // The PATH of the settings is meant for rclone, and may lack the programs that run later.
+  const char* const programs = std::getenv("PATH");
+  const std::string own_programs = programs == nullptr ? "/usr/bin:/bin" : programs;
+  export_environment(settings);
+  const Outcome<Catalog> listing = Remote(settings.remote).list();
+  ::setenv("PATH", own_programs.c_str(), 1);
+  if (!listing) {
+    print_warning(listing.error().text + "; so it is not known whether KEEP_DAYS deletes backups there");
+    return {};
+  }
+  const Catalog own = part_of(*listing, identity.cluster);
+  const auto expired = expired_files(own, expiry_cutoff({.now = own.now}, settings.keep_days));
+  const auto count = std::ranges::count_if(
+      own.backups, [&](const Backup& one) { return std::ranges::count(expired, one.path) != 0; });
+  if (count == 0) return {};
+  return refuse_usage(settings.remote + ": has " + std::to_string(count) +
+                      " backups that the default retention of " + std::to_string(settings.keep_days) +
+                      " days would delete; choose the retention with --keep-days DAYS");
 }
 
 /// What a trial changes outside of the backups themselves. It is undone at the end, unless keep() was called.
@@ -375,6 +407,7 @@ Outcome<void> setup(const ParsedOptions& parsed) {
                   settings.data_dir + ": has no member; start kvd first, or specify --data-dir");
   if (owner.st_nlink == 0 || (::geteuid() != 0 && ::geteuid() != owner.st_uid))
     return refuse(kExitNoPermission, settings.data_dir + ": run this command as its owner, or as root");
+  if (!parsed.is_set("keep-days")) TRY(check_default_retention(path, settings));
 
   const Setup run(path, settings, owner);
   TRY(run.apply(text, identity));

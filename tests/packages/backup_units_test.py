@@ -100,6 +100,8 @@ class BackupUnits(unittest.TestCase):
         # Only root has this remote.
         self.shell("! RCLONE_CONFIG_OWN_TYPE=webdav RCLONE_CONFIG_OWN_URL=http://127.0.0.1:8080 kvsnap setup --remote own:bucket/kvd")
         self.assertIn("parent directory", self.shell("kvsnap setup --to /mnt/absent/kvd", 73))
+        # Only the unit cannot write there.
+        self.assertIn("is unchanged", self.shell("kvsnap setup --to /usr/local/backups", 1))
         self.assertIn("private key", self.shell("kvsnap setup --encrypt-to key", 78))
         self.assertIn("is empty", self.shell("kvsnap setup --encrypt-to ''", 64))
         self.assertEqual(self.shell(f"cat {SETTINGS}*"), before)

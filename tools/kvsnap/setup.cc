@@ -48,6 +48,9 @@ constexpr const char* kServiceUnit = "kvd-archive.service";
 /// What systemd gives to a service.
 constexpr const char* kServicePath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 constexpr const char* kSetupSuffix = ".setup";
+constexpr const char* kPreviousSuffix = ".setup-previous";
+/// These units read the data directory.
+constexpr std::array kReadingUnits = {kServiceUnit, "kvd-backup.service", "kvd-backup-test.service"};
 /// Nothing may expire by settings that are only being tried.
 constexpr const char* kTrialKeepDays = "36500";
 constexpr std::chrono::minutes kServiceStartMax{2};
@@ -264,6 +267,35 @@ bool has_unit_for(const std::string& path) {
   return false;
 }
 
+std::filesystem::path root_drop_in(const std::string& unit) {
+  return "/etc/systemd/system/" + unit + ".d/data-of-root.conf";
+}
+
+bool units_run_as_root() {
+  return ::access(root_drop_in(kServiceUnit).c_str(), F_OK) == 0;
+}
+
+/// Under kubeadm, the data belongs to root, and the user kvd cannot read it. The units still have no
+/// capabilities.
+Outcome<void> run_units_as_root(bool as_root) {
+  if (!as_root && !units_run_as_root()) return {};
+  for (const char* unit : kReadingUnits) {
+    const std::filesystem::path file = root_drop_in(unit);
+    if (as_root) {
+      std::error_code ignored;
+      std::filesystem::create_directory(file.parent_path(), ignored);
+      TRY(write_draft(file,
+                      "# Written by kvsnap setup, because DATA_DIR belongs to root.\n[Service]\nUser=root\n",
+                      file, 0));
+    } else {
+      ::unlink(file.c_str());
+      ::rmdir(file.parent_path().c_str());
+    }
+  }
+  TRY_ASSIGN(const FinishedProgram done, run_subprocess({"systemctl", "daemon-reload"}));
+  return done.exit_code == 0 ? Outcome<void>() : refuse(kExitOs, "systemctl daemon-reload: " + done.error);
+}
+
 /// One run of the command. The settings in use are only replaced by ones that have worked.
 class Setup {
  public:
@@ -273,40 +305,67 @@ class Setup {
   Outcome<void> apply(const std::string& text, const std::string& identity) const {
     Notifier notifier;
     SignalCatcher signals(notifier);  // Ctrl-C must not leave the service stopped
+    ::unlink(previous_.c_str());      // a command that was killed may have left it
     TRY(write_draft(draft_, with_setting(text, "KEEP_DAYS", kTrialKeepDays), path_, owner_.st_gid));
     const bool has_run = has_unit_ && systemctl({"show", "--value", "--property=ActiveState"})
                                           .value_or("")
                                           .starts_with("activ");  // or activating, between restarts
-    Outcome<void> tried = try_and_store(notifier, signals, text, identity);
-    if (!tried) {
+    const Outcome<std::string> report = try_and_store(notifier, signals, text, identity);
+    if (!report) {
       ::unlink(draft_.c_str());
       if (has_run) TRY(systemctl({"start"}));
-      return refuse(tried.error().exit, tried.error().text + "; " + path_ + " is unchanged");
+      const bool is_unchanged = ::access(previous_.c_str(), F_OK) != 0;
+      return refuse(report.error().exit, report.error().text + "; " +
+                                             (is_unchanged ? path_ + " is unchanged"
+                                                           : "the previous settings are in " + previous_));
     }
     std::cout << path_ << ": written" << std::endl;
-    if (has_unit_) TRY(systemctl({"enable", "--now"}));
-    return {};
-  }
-
-  /// Prints the report of the service, once that is good or the time for its start has passed.
-  Outcome<void> await_service() const {
-    if (!has_unit_) {
+    if (has_unit_) {
+      TRY(systemctl({"enable", "--now"}));
+      std::cout << kServiceUnit << ": enabled and started\n" << *report;
+    } else {
       std::cout << "No systemd unit uses these settings. Keep this running, as the owner of "
                 << settings_.data_dir << ":\n  kvsnap serve --config " << path_ << '\n';
-      return {};
     }
-    const auto deadline = std::chrono::steady_clock::now() + kServiceStartMax;
-    FinishedProgram done;
-    do {
-      std::this_thread::sleep_for(kServiceCheckInterval);
-      TRY_ASSIGN(done, run_subprocess({program_, "status", "--config=" + path_}));
-    } while (done.exit_code != 0 && std::chrono::steady_clock::now() < deadline);
-    std::cout << kServiceUnit << ": enabled and started\n" << done.output;
-    if (done.exit_code != 0) return refuse(kExitNo, "the service reports: " + done.error);
     return {};
   }
 
  private:
+  /// Starts the unit, and returns its report as soon as that is good.
+  Outcome<std::string> start_unit(Notifier& notifier, SignalCatcher& signals) const {
+    std::cout << "Starting " << kServiceUnit << std::endl;
+    TRY(run_units_as_root(owner_.st_uid == 0));
+    TRY(systemctl({"start"}));
+    for (const auto deadline = std::chrono::steady_clock::now() + kServiceStartMax;;) {
+      std::this_thread::sleep_for(kServiceCheckInterval);
+      TRY_ASSIGN(FinishedProgram done, run_subprocess({program_, "status", "--config=" + path_}));
+      if (done.exit_code == 0) return std::move(done.output);
+      const std::scoped_lock lock(notifier.mutex);
+      if (const auto number = signals.take())
+        return refuse(exit_code_of_signal(*number), "the start of the service was interrupted");
+      if (std::chrono::steady_clock::now() >= deadline)
+        return refuse(kExitNo, "the service reports: " + done.error);
+    }
+  }
+
+  /// The unit has fewer rights than the trial, so only its report shows that the settings work. If they do
+  /// not, this stops it, and puts the previous settings and user back.
+  Outcome<std::string> store_and_start(Notifier& notifier, SignalCatcher& signals) const {
+    const bool was_root = units_run_as_root();
+    const bool has_previous = ::link(file_.c_str(), previous_.c_str()) == 0;
+    if (!has_previous && errno != ENOENT) return refuse_errno(kExitCantCreate, previous_);
+    const Outcome<void> stored = outcome_of(raft::rename_durably(draft_, file_));
+    Outcome<std::string> report = stored ? start_unit(notifier, signals) : refuse(stored.error());
+    if (!report) {
+      static_cast<void>(systemctl({"stop"}));
+      if (const auto undone = run_units_as_root(was_root); !undone) print_warning(undone.error().text);
+      if (has_previous) TRY(raft::rename_durably(previous_, file_));
+      if (!has_previous) ::unlink(file_.c_str());
+    }
+    ::unlink(previous_.c_str());
+    return report;
+  }
+
   /// Root's environment and home may have credentials that the service lacks.
   [[nodiscard]] std::vector<std::string> trial_command() const {
     const passwd* const user = ::getpwuid(owner_.st_uid);
@@ -346,8 +405,9 @@ class Setup {
       print_warning(path + ": could not be replaced for the user of the service");
   }
 
-  Outcome<void> try_and_store(Notifier& notifier, SignalCatcher& signals, const std::string& text,
-                              const std::string& identity) const {
+  /// Returns the report of the service, if there is a unit.
+  Outcome<std::string> try_and_store(Notifier& notifier, SignalCatcher& signals, const std::string& text,
+                                     const std::string& identity) const {
     const auto run = [&](std::vector<std::string> words, const std::string& what) -> Outcome<void> {
       std::cout << "Running " << what << std::endl;
       words.push_back("--config=" + draft_);
@@ -371,17 +431,24 @@ class Setup {
               "the test of the key"));
     }
     TRY(write_draft(draft_, text, path_, owner_.st_gid));
-    TRY(raft::rename_durably(draft_, resolved_path(path_)));
-    changes.keep();
     record_end_of_trial();
-    return {};
+    std::string report;
+    if (has_unit_) {
+      TRY_ASSIGN(report, store_and_start(notifier, signals));
+    } else {
+      TRY(raft::rename_durably(draft_, file_));
+    }
+    changes.keep();
+    return report;
   }
 
   const std::string path_;
   const kv::backup::Settings settings_;
   const std::uint64_t keep_days_ = days_to_record(settings_);  // before the trial changes the record
   const struct stat owner_;                                    // of the data directory
-  const std::string draft_ = resolved_path(path_) + kSetupSuffix;
+  const std::string file_ = resolved_path(path_);
+  const std::string draft_ = file_ + kSetupSuffix;
+  const std::string previous_ = file_ + kPreviousSuffix;
   const std::string program_ = resolved_path("/proc/self/exe");
   const bool has_unit_ = has_unit_for(path_);
 };
@@ -411,7 +478,6 @@ Outcome<void> setup(const ParsedOptions& parsed) {
 
   const Setup run(path, settings, owner);
   TRY(run.apply(text, identity));
-  TRY(run.await_service());
   if (settings.remote.empty()) {
     std::cout << "There is no remote copy. To add one: kvsnap setup --remote PATH --encrypt-to KEY\n";
   } else if (identity.empty() && settings.encrypt_to != kv::backup::kSettingOff) {

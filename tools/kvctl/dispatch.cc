@@ -15,6 +15,7 @@
 #include "tools/common/output/text.h"
 #include "tools/common/process/descriptors.h"
 #include "tools/kvctl/cluster/discovery.h"
+#include "tools/kvctl/cluster/identity.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/etcdctl.h"
 #include "tools/kvctl/settings.h"
@@ -316,6 +317,12 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   settings.login_endpoints = parsed.login_endpoints;
   settings.user_origin = parsed.user_origin;
   if (!to_run.empty()) TRY(export_context(parsed));
+  if (settings.expected_cluster != 0 && !command.spec.offline) {
+    if (auto confirmed = confirm_endpoints(settings); !confirmed) {
+      confirmed.error().text += login_advice(settings, confirmed.error().text);
+      return refuse(confirmed.error());
+    }
+  }
   Client client(settings, settings.debug ? &io.err : nullptr);
   Context context{.settings = settings, .options = parsed, .command = to_run, .client = client, .io = io};
   context.arguments_before_separator =

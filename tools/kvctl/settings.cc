@@ -6,6 +6,7 @@
 
 #include "tools/common/cli/options.h"
 #include "tools/common/cluster/connection.h"
+#include "tools/common/cluster/id.h"
 #include "tools/common/keys/kubernetes.h"
 #include "tools/common/output/text.h"
 
@@ -22,6 +23,7 @@ constexpr std::array kFormatOptions = {
 };
 constexpr std::array kTransportOptions = {
     text_option("context", "NAME", "use these saved connection settings; see FILES in kvctl(1)"),
+    text_option("expect-cluster", "HEX", "refuse to run unless the cluster has this ID"),
     text_option("auth-jwt-token", "TOKEN", "authenticate with this token instead of --user"),
     OptionSpec{.name = "insecure-transport",
                .help = "if false, use TLS for endpoints without a scheme",
@@ -50,6 +52,12 @@ constexpr auto kSettingsOptions = concat(kServerOptions, kFormatOptions, kDecode
 /// Reads those of kTransportOptions that read_connection() does not.
 Outcome<void> read_transport(const ParsedOptions& parsed, Settings& settings) {
   using namespace std::chrono_literals;
+  if (parsed.is_set("expect-cluster")) {
+    settings.expected_cluster = parse_id(parsed.text("expect-cluster")).value_or(0);
+    if (settings.expected_cluster == 0)
+      return refuse_usage(parsed.origin("expect-cluster") +
+                          " must be the ID of a cluster, which kvctl member list --hex -w json prints");
+  }
   settings.token = parsed.text("auth-jwt-token");
   if (!settings.token.empty() && !parsed.text("user").empty())
     return refuse_usage("--auth-jwt-token and --user cannot be used together");

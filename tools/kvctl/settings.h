@@ -2,6 +2,7 @@
 // saved in files, as named contexts; see FILES in kvctl(1).
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
@@ -23,10 +24,12 @@ struct Settings : kv::client::Settings {
   bool serializable = false;
   bool debug = false;
   bool quiet = false;
-  bool is_called_etcdctl = false;              ///< see Io
-  bool follows_etcd = false;                   ///< see Io
-  std::optional<std::string> login_endpoints;  ///< see ClientOptions
-  std::string user_origin;                     ///< see ClientOptions
+  bool is_called_etcdctl = false;               ///< see Io
+  bool follows_etcd = false;                    ///< see Io
+  std::optional<std::string> login_endpoints;   ///< see ClientOptions
+  std::string user_origin;                      ///< see ClientOptions
+  std::uint64_t expected_cluster = 0;           ///< 0, which no cluster has as its ID: any
+  std::vector<Endpoint> unconfirmed_endpoints;  ///< see confirm_endpoints()
 };
 
 std::span<const OptionSpec> common_options();

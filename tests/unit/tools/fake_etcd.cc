@@ -134,6 +134,7 @@ etcdserverpb::TxnResponse FakeEtcd::txn(const etcdserverpb::TxnRequest& request)
 etcdserverpb::StatusResponse FakeEtcd::status(const etcdserverpb::StatusRequest&) {
   etcdserverpb::StatusResponse response;
   response.set_version("3.6.0");
+  response.mutable_header()->set_cluster_id(0xc1);
   response.mutable_header()->set_member_id(kFakeMember);
   response.set_leader(leader_);
   response.set_raftindex(9);

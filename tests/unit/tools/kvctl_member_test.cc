@@ -153,6 +153,16 @@ TEST_F(KvctlMember, AVoterThatCannotBeReachedIsWaitedForWithAdvice) {
   EXPECT_TRUE(waited.err.contains("add that to --endpoints")) << waited.err;
 }
 
+TEST_F(KvctlMember, ACommandForAnotherClusterChangesNothing) {
+  const RunResult refused = run({"put", "k", "v", "--expect-cluster=c2"});
+  EXPECT_EQ(refused.exit, kExitConfig);
+  EXPECT_TRUE(refused.err.contains("for the cluster c2, but the cluster c1 responds")) << refused.err;
+  for (const char* const option : {"--expect-cluster=", "--expect-cluster=0", "--expect-cluster=ID"})
+    EXPECT_EQ(run({"put", "k", "v", option}).exit, kExitUsage) << option;
+  EXPECT_EQ(run({"get", "k"}).exit, kExitNo);
+  EXPECT_EQ(run({"put", "k", "v", "--expect-cluster=c1"}), ok("OK\n"));
+}
+
 TEST_F(KvctlMember, StatusIsPrintedRepeatedly) {
   const std::string once = run({"status"}).out;
   EXPECT_EQ(run({"status", "--watch=1ms", "--times=3"}), ok(once + "\n" + once + "\n" + once));

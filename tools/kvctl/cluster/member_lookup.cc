@@ -61,7 +61,12 @@ std::optional<Failure> Targets::missed_owner(std::size_t index,
 }
 
 Outcome<Targets> endpoints_to_query(Context& context) {
-  if (!context.options.is_on("cluster")) return Targets{.endpoints = context.settings.endpoints};
+  if (!context.options.is_on("cluster")) {
+    Targets given{.endpoints = context.settings.endpoints};
+    for (const Endpoint& endpoint : context.settings.unconfirmed_endpoints)
+      given.endpoints.push_back(endpoint);
+    return given;
+  }
   TRY_ASSIGN(const auto members, context.client.call(etcdserverpb::MemberListRequest()));
   Targets targets;
   for (const auto& member : members.members()) {

@@ -8,6 +8,7 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
+#include "tools/kvctl/cluster/identity.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/output.h"
@@ -90,6 +91,13 @@ Outcome<ExitCode> run_defrag(Context& context) {
   std::vector<std::uint64_t> responders;
   for (const Endpoint& endpoint : targets.endpoints) {
     Client client = context.client.at(endpoint);
+    // From this machine, the client URL of a member may lead to another cluster.
+    const std::uint64_t expected = context.settings.expected_cluster;
+    if (const auto same = expected == 0 ? Outcome<void>() : require_cluster(client, expected); !same) {
+      report(endpoint, same.error());
+      responders.push_back(0);
+      continue;
+    }
     const auto began = std::chrono::steady_clock::now();
     const auto answer = client.call(etcdserverpb::DefragmentRequest());
     const std::string took = ". took " + format_duration(std::chrono::steady_clock::now() - began);

@@ -117,7 +117,9 @@ std::string escape_ascii(std::string_view bytes, std::size_t bytes_max) {
 }
 
 std::string shell_word(std::string_view bytes) {
-  if (!bytes.empty() && std::ranges::all_of(bytes, is_plain_in_shell)) return std::string(bytes);
+  // zsh replaces =NAME with the path of that program.
+  if (!bytes.empty() && bytes.front() != '=' && std::ranges::all_of(bytes, is_plain_in_shell))
+    return std::string(bytes);
   std::string out;
   if (printable(bytes) == bytes) {
     for (const char c : bytes) c == '\'' ? out += "'\\''" : out += c;

@@ -2,6 +2,7 @@
 kvd_python_test(browse SCRIPT browse_test.py LABELS tools)
 kvd_python_test(conventions SCRIPT conventions_test.py LABELS tools)
 kvd_python_test(screen SCRIPT screen_test.py LABELS tools)
+kvd_python_test(advice SCRIPT advice_test.py LABELS release)
 kvd_python_test(ids SCRIPT ids_test.py LABELS tools)
 kvd_python_test(alike_members SCRIPT alike_members_test.py LABELS tools)
 kvd_python_test(contexts SCRIPT contexts_test.py LABELS tools)

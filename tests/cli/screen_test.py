@@ -209,20 +209,6 @@ class Suggestions(AtTerminal):
         self.kvctl("member", "add", "late", "--learner", f"--peer-urls=http://127.0.0.1:{free_port()}")
         self.assertIn("removed", self.screen(self.suggestion("kvctl doctor", (NO,), "kvctl member remove")))
 
-    def test_those_of_doctor_act_on_the_cluster_that_it_has_examined(self):
-        kept = self.put("k", "k") - 1
-        with Cluster("kvd", 1, flags=("--quota-backend-bytes=1000000",)) as full:
-            there, file = full.servers[0].endpoint, self.directory / "other contexts"
-            file.write_text(f"[full]\nendpoints = {there}\n")
-            for kvctl, variables in ((f"kvctl --endpoints={there}", {}), (f"KVCTL_ENDPOINTS={there} kvctl", {}),
-                                     (f"KVCTL_CONFIG='{file}' KVCTL_CONTEXT=full kvctl", {"KVCTL_ENDPOINTS": None})):
-                self.screen(f"while head -c 200000 /dev/urandom | {kvctl} put k - >/dev/null; do :; done", **variables)
-                advice = self.suggestion(f"{kvctl} doctor", (NO,), "next: ", **variables).removeprefix("next: ")
-                self.assertIn(f"{kvctl} compaction", advice)
-                self.assertIn("compacted", self.screen(advice, **variables))
-                self.screen(f"{kvctl} put k v", **variables)
-        self.kvctl("get", "k", f"--rev={kept}")
-
     def test_a_misspelt_option_before_the_command_is_named_instead_of_its_value(self):
         self.assertIn("--endpoints", self.screen("kvctl --endpoint 127.0.0.1:1 get k", (USAGE,)))
         self.assertNotIn("secret", self.screen("kvctl -u root:secret get k", (USAGE,)))

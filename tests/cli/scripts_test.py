@@ -238,14 +238,14 @@ class FullStore(ScriptTestCase):
     def test_doctor_advises_a_compaction_only_if_it_helps(self):
         def advice():
             findings = json.loads(self.kvctl("doctor", "-w", "json", code=NO))["findings"]
-            return {finding["next"] for finding in findings if "quota" in finding["text"]}.pop()
+            return next(f"{one['advice']}: {one['next']}" for one in findings if "quota" in one["text"])
 
         for number in range(12):
             self.kvctl("put", f"full/jobs/{number}", "-", stdin=os.urandom(290_000))
         self.kvctl("defrag")
-        self.assertRegex(advice(), "^the current keys fill it: .*kvctl du")
+        self.assertRegex(advice(), "^the current keys fill it.*: kvctl du [^&]*$")
         self.kvctl("del", "full/", "--prefix")
-        self.assertRegex(advice(), '^kvctl compaction 14 .*below "full/jobs/"$')
+        self.assertRegex(advice(), 'below "full/jobs/".* kvctl compaction 14 --expect-cluster=')
 
 
 class Load(ScriptTestCase):

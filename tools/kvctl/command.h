@@ -38,11 +38,9 @@ struct Context {
   Client& client;
   Io& io;
   std::size_t arguments_before_separator = 0;  ///< those before --; all, if there is none
-  /// "kvctl " with the variables and options that have chosen the cluster.
-  std::string invocation = "kvctl ";
+  /// The options on the command line that have chosen the cluster, without secrets, for advice to repeat.
+  std::vector<std::string> cluster_options;
 
-  /// Uses `invocation` for each call of kvctl in `advice`, so that it acts on the same cluster.
-  [[nodiscard]] std::string for_this_cluster(std::string advice) const;
   /// The stream for progress bars. Null if standard error is not a terminal, or with --quiet.
   [[nodiscard]] std::ostream* progress() const {
     return io.err_is_terminal && !settings.quiet ? &io.err : nullptr;

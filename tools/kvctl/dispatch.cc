@@ -263,34 +263,23 @@ bool may_concern_other_user(const CommandSpec& command, const ParsedOptions& par
          command.name != "user list";
 }
 
-/// For Context::invocation. Passwords and tokens are left out.
-std::string cluster_options_in(const CommandSpec& command, const std::vector<std::string>& words) {
+/// For Context::cluster_options.
+std::vector<std::string> cluster_options_in(const CommandSpec& command,
+                                            const std::vector<std::string>& words) {
   constexpr auto kNames =
       std::to_array<std::string_view>({"context", "endpoints", "discovery-srv", "discovery-srv-name",
                                        "insecure-discovery", "insecure-transport", "insecure-skip-tls-verify",
                                        "cacert", "cert", "key", "server-cert-allowed-uri", "user"});
-  std::string options;
+  std::vector<std::string> options;
   const auto items = read_command_line(words, {command.options, common_options()});
   for (const CommandLineItem& item : items.value_or(std::vector<CommandLineItem>())) {
     if (item.option == nullptr || std::ranges::count(kNames, item.option->name) == 0) continue;
-    const std::string value =
-        item.option->name == "user" ? item.value.substr(0, item.value.find(':')) : item.value;
-    options += "--" + std::string(item.option->name) + "=" + shell_word(value) + " ";
+    const std::string start = "--" + std::string(item.option->name) + "=";
+    std::erase_if(options, [&start](const std::string& earlier) { return earlier.starts_with(start); });
+    options.push_back(
+        start + (item.option->name == "user" ? item.value.substr(0, item.value.find(':')) : item.value));
   }
   return options;
-}
-
-/// For Context::invocation. The variables may have been set for this one command, so a person who pastes the
-/// next one needs them again. Scripts keep their environment, and expect advice that begins with "kvctl".
-std::string cluster_variables(const Context& context, const Environment& environment) {
-  if (!context.io.out_is_terminal || context.settings.format != Format::kSimple) return "";
-  std::string assignments;
-  for (const std::string_view name :
-       {"config", "context", "endpoints", "discovery-srv", "discovery-srv-name"}) {
-    if (const auto variable = find_variable(environment, kClientPrefixes, name))
-      assignments += variable->origin + "=" + shell_word(variable->value) + " ";
-  }
-  return assignments;
 }
 
 Outcome<ExitCode> run_command(const Command& command, const std::vector<std::string>& words,
@@ -327,9 +316,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   Context context{.settings = settings, .options = parsed, .command = to_run, .client = client, .io = io};
   context.arguments_before_separator =
       find_arguments(words, {command.spec.options, common_options()}, words.size()).size();
-  context.invocation += cluster_options_in(command.spec, words);
-  if (!context.invocation.contains(" --endpoints="))
-    context.invocation.insert(0, cluster_variables(context, environment));
+  context.cluster_options = cluster_options_in(command.spec, words);
   note_cluster_of_child(context, environment);
   auto outcome = io.follows_etcd ? etcdctl::run_with_its_exit_codes(command, context) : command.run(context);
   if (!outcome && !may_concern_other_user(command.spec, parsed, outcome.error()))
@@ -420,15 +407,6 @@ Outcome<std::string> help_page(const std::vector<std::string>& arguments) {
 }
 
 }  // namespace
-
-std::string Context::for_this_cluster(std::string advice) const {
-  constexpr std::string_view kProgram = "kvctl ";
-  for (auto at = advice.find(kProgram); at != std::string::npos; at = advice.find(kProgram, at)) {
-    advice.replace(at, kProgram.size(), invocation);
-    at += invocation.size();
-  }
-  return advice;
-}
 
 Outcome<ExitCode> print_help(std::ostream& out, const std::vector<std::string>& arguments) {
   TRY_ASSIGN(const std::string page, help_page(arguments));

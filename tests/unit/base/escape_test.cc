@@ -44,6 +44,7 @@ TEST(EscapeAscii, KeepsAFieldShortAndInItsQuotes) {
 TEST(ShellWord, QuotesOnlyWhatNeedsIt) {
   EXPECT_EQ(shell_word("a=http://h:1,b"), "a=http://h:1,b");
   EXPECT_EQ(shell_word(""), "''");
+  EXPECT_EQ(shell_word("=ls"), "'=ls'");
   EXPECT_EQ(shell_word("it's $(a) ~"), R"('it'\''s $(a) ~')");
   EXPECT_EQ(shell_word("a'\n1"), R"($'a\047\0121')");
 }

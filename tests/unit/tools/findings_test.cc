@@ -12,11 +12,15 @@ namespace {
 using testing::healthy_cluster;
 using enum Severity;
 
+std::string next_of(const Finding& finding) {
+  return advice_in_one_line(finding.next, {.id = 0xc1});
+}
+
 std::string describe(const std::vector<Finding>& findings) {
   std::string text;
   for (const Finding& finding : findings) {
     text += std::to_string(static_cast<int>(finding.severity)) + " " + finding.member + ": " + finding.text +
-            "\n    " + finding.next + "\n";
+            "\n    " + next_of(finding) + "\n";
   }
   return text;
 }
@@ -61,7 +65,7 @@ const std::vector<Case> kCases = {
        cluster.members[3].member.clear_name();
        cluster.members[3].member.set_islearner(true);
      },
-     kWarning, "4", "has not started yet", "kvctl member remove 4"},
+     kWarning, "4", "has not started yet", "kvctl member remove 4 --expect-cluster=c1"},
     {"a member that only other members can reach",
      [](auto& cluster) {
        stop(cluster, 2);
@@ -99,7 +103,7 @@ const std::vector<Case> kCases = {
      kWarning, "", "different versions: a 0.1.0, b 0.1.0, c 0.2.0", "UPGRADES"},
     {"an upgrade that is not confirmed",
      [](auto& cluster) { cluster.members[0].status->mutable_downgradeinfo()->set_enabled(true); }, kNote, "",
-     "can still be downgraded", "kvctl upgrade confirm"},
+     "can still be downgraded", "kvctl upgrade confirm --expect-cluster=c1"},
     {"an endpoint of another cluster", [](auto& cluster) { cluster.foreign_endpoints.push_back("x:2379"); },
      kError, "", "x:2379 belongs to another cluster", "--endpoints x:2379"},
     {"a client URL that works only locally",
@@ -143,7 +147,7 @@ const std::vector<Case> kCases = {
        cluster.members.push_back(healthy_cluster(4).members[3]);
        cluster.members[3].member.set_islearner(true);
      },
-     kNote, "d", "learner", "kvctl member promote d"},
+     kNote, "d", "learner", "kvctl member promote 4 --expect-cluster=c1"},
     {"a database that will be full",
      [](auto& cluster) { set_metric(cluster, 1, "etcd_mvcc_db_total_size_in_bytes", "1.8e+09"); }, kWarning,
      "b", "84% of the quota of 2.1 GB", "kvctl compaction 70"},
@@ -162,7 +166,7 @@ const std::vector<Case> kCases = {
            R"(kvd_certificate_renewal_timestamp_seconds{option="cert-file",file="/etc/kvd/server.crt"})",
            "1799999999");
      },
-     kWarning, "b", "/etc/kvd/server.crt (--cert-file) expires in 27777h46m40s", "replace the file"},
+     kWarning, "b", "/etc/kvd/server.crt (--cert-file) expires in 27777h46m40s", "kvctl help cert create"},
     {"a slow disk",
      [](auto& cluster) {
        set_metric(cluster, 2, R"(etcd_disk_wal_fsync_duration_seconds_bucket{le="0.256"})", "950");
@@ -182,7 +186,7 @@ TEST(Findings, EachProblemIsFoundOnce) {
     EXPECT_EQ(findings[0].severity, problem.severity);
     EXPECT_EQ(findings[0].member, problem.member);
     EXPECT_TRUE(findings[0].text.contains(problem.text)) << findings[0].text;
-    EXPECT_TRUE(findings[0].next.contains(problem.next)) << findings[0].next;
+    EXPECT_TRUE(next_of(findings[0]).contains(problem.next)) << describe(findings);
   }
 }
 
@@ -195,7 +199,7 @@ TEST(Findings, ASingleMemberIsNoProblemButMeansARisk) {
   const auto findings = examine(healthy_cluster(1));
   ASSERT_EQ(findings.size(), 1U) << describe(findings);
   EXPECT_EQ(findings[0].severity, kNote);
-  EXPECT_TRUE(findings[0].next.starts_with("kvctl snapshot save")) << findings[0].next;
+  EXPECT_TRUE(next_of(findings[0]).starts_with("kvctl snapshot save")) << describe(findings);
 }
 
 TEST(Findings, SayHowManyMoreFailuresTheClusterTolerates) {
@@ -252,13 +256,31 @@ TEST(Findings, ALowQuotaCountsOnlyIfAMajorityHasItOrTheMembersAreOld) {
   EXPECT_TRUE(is_short("0.3.0", {"100", "1000", "1000"}));
 }
 
-TEST(Findings, NamesInCommandsAreQuoted) {
-  ClusterReport cluster = healthy_cluster(4);
-  cluster.members[3].member.set_islearner(true);
-  cluster.members[3].member.set_name("d; reboot");
-  EXPECT_EQ(examine(cluster).at(0).next, "kvctl member promote 'd; reboot'");
-  cluster.members[3].member.set_name("--help");
-  EXPECT_EQ(examine(cluster).at(0).next, "kvctl member promote 4");
+TEST(Findings, NoAdviceHasStoredTextThatAShellWouldRun) {
+  for (const Case& problem : kCases) {
+    ClusterReport cluster = healthy_cluster(3);
+    cluster.history = HistorySize{.bytes = 1, .is_complete = false, .prefix = "$(reboot)/"};
+    problem.change(cluster);
+    for (MemberReport& member : cluster.members) {
+      if (!member.member.name().empty()) member.member.set_name("$(reboot)");
+    }
+    const Finding finding = examine(cluster).at(0);
+    const std::string advice = next_of(finding) + advice_lines("", finding.next, {}, 0);
+    EXPECT_FALSE(advice.contains("reboot")) << problem.name << ": " << advice;
+  }
+}
+
+TEST(Findings, AdviceHasItsProseFirstAndEachCommandOnALine) {
+  const Advice advice{
+      "think twice",
+      {guarded_command({"del", "--prefix"}, {"-a b"}), kvctl_command({"top", "--endpoints", "b:1"})}};
+  EXPECT_EQ(advice_lines("> ", advice, {{"--endpoints=a:1"}, 0xc1}, 20),
+            "> think twice:\n"
+            "    kvctl del --prefix --endpoints=a:1 --expect-cluster=c1 -- '-a b'\n"
+            "    kvctl top --endpoints b:1\n");
+  EXPECT_TRUE(advice_in_one_line(advice, {}).starts_with("kvctl del --prefix --expect-cluster=ID -- "));
+  EXPECT_EQ(advice_in_one_line({"", {local_command({"df"})}, "the machine of a"}, {}),
+            "on the machine of a: df");
 }
 
 TEST(Findings, AMemberIsBehindIfItLacksWhatHadBeenCommittedBefore) {

@@ -75,7 +75,8 @@ TEST_F(KvctlMember, ReportsServersWithoutAutomaticPromotion) {
   EXPECT_NE(added.err.find("kvctl member promote def0"), std::string::npos) << added.err;
   const RunResult replaced = run({"member", "replace", "abc", "three", "--peer-urls=http://c:1"});
   EXPECT_EQ(replaced.exit, kExitProtocol);
-  EXPECT_NE(replaced.err.find("kvctl member promote def1 && kvctl member remove abc"), std::string::npos)
+  EXPECT_TRUE(replaced.err.ends_with(
+      ":\n  kvctl member promote def1 --expect-cluster=c1\n  kvctl member remove abc --expect-cluster=c1\n"))
       << replaced.err;
 }
 

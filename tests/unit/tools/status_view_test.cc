@@ -90,9 +90,11 @@ TEST_F(StatusScreen, FollowsAnUpgrade) {
     run(member, "kvd_command_version 7\n");
     EXPECT_EQ(upgrade(), member < 2 ? "in-progress" : "unconfirmed");
   }
-  EXPECT_TRUE(shows("next: kvctl upgrade confirm"));
-  const std::string invocation = "KVCTL_ENDPOINTS=" + std::string(70, 'a') + " kvctl ";
-  EXPECT_TRUE(status_screen(status, 80, false, invocation).contains(invocation + "upgrade confirm\n"));
+  status.now.id = 0xc1;
+  EXPECT_TRUE(shows("  kvctl upgrade confirm --expect-cluster=c1\n"));
+  const std::string option = "--endpoints=" + std::string(70, 'a');
+  EXPECT_TRUE(status_screen(status, 80, false, {option})
+                  .contains("  kvctl upgrade confirm " + option + " --expect-cluster=c1\n"));
   stop(2);
   EXPECT_EQ(upgrade(), "in-progress");
   run(0, "kvd_command_version 8\nkvd_migration_postponed 1\n");

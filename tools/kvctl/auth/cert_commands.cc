@@ -355,8 +355,7 @@ Outcome<ExitCode> run_create(Context& context) {
     } else if (!is_renewal && cluster.size() > 1) {
       identity.server_settings =
           configuration(member, initial_cluster_of(cluster) + "\ninitial-cluster-state = existing");
-      steps += "  kvctl member add " + shell_word(member.name) + " --peer-urls " + shell_word(urls) +
-               "  # or: member replace OLD\n";
+      steps += "  kvctl member add " + shell_word(member.name) + " --peer-urls " + shell_word(urls) + "\n";
     }
     steps += setup_commands(identity);
   }
@@ -389,6 +388,9 @@ Outcome<ExitCode> run_create(Context& context) {
   report_validity(context, identities, validity, authority);
   if (!steps.empty()) warn_of_shared_ports(context.io.err, cluster);
   if (!steps.empty()) context.io.out << "To set up the machines, run:\n" << steps;
+  if (steps.contains("  kvctl member add "))
+    context.io.out
+        << "If a new member takes the place of another, use member replace instead of member add.\n";
   if (is_new_cluster) print_client_steps(context.io.out, directory, endpoints);
   if (!new_users.empty()) print_user_steps(context.io.out, directory, new_users);
   return kExitOk;

@@ -6,6 +6,8 @@
 #include "libraft/base/text.h"
 #include "tools/common/cli/password.h"
 #include "tools/common/output/text.h"
+#include "tools/kvctl/advice.h"
+#include "tools/kvctl/cluster/identity.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/etcdctl.h"
 #include "tools/kvctl/keys/requests.h"
@@ -303,7 +305,9 @@ Outcome<ExitCode> run_enable(Context& context) {
     enabled = context.client.call(request);
   }
   if (!enabled && enabled.error().text == "etcdserver: root user does not exist") {
-    enabled.error().text += context.for_this_cluster("; add it first: kvctl user add root");
+    enabled.error().text +=
+        advice_message({"; add it first", {guarded_command({"user", "add"}, {"root"})}},
+                       {context.cluster_options, cluster_id_of(context.client).value_or(0)});
   }
   if (!enabled) return refuse(enabled.error());
   context.io.out << "Authentication Enabled\n";

@@ -13,6 +13,7 @@
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/signals.h"
+#include "tools/kvctl/advice.h"
 #include "tools/kvctl/bench/bench_driver.h"
 #include "tools/kvctl/command.h"
 
@@ -185,9 +186,11 @@ Outcome<ExitCode> run_check_perf(Context& context) {
   any.set_count_only(true);
   TRY_ASSIGN(const auto found, context.client.call(any));
   if (found.count() > 0) {
+    const Advice advice{"use another --prefix, or delete them",
+                        {guarded_command({"del", "--prefix"}, {plan.prefix})}};
     return refuse(kExitConflict,
-                  "prefix " + quote(plan.prefix) + " has keys; use another --prefix, or delete them: " +
-                      context.for_this_cluster("kvctl del --prefix ") + shell_word(plan.prefix));
+                  "prefix " + quote(plan.prefix) + " has keys; " +
+                      advice_message(advice, {context.cluster_options, found.header().cluster_id()}));
   }
   raft::raise_open_files_limit();
   kv::client::Settings settings = context.client.settings();

@@ -95,7 +95,7 @@ Outcome<ExitCode> print_status_screen(Context& context, const std::vector<std::s
       status->failed_endpoints.push_back(endpoints[i].text);
   }
   context.io.out << status_screen(*status, layout_columns(context.io.out), colours_reports(context.io.out),
-                                  context.invocation)
+                                  context.cluster_options)
                  << std::flush;
   return exit;
 }

@@ -14,6 +14,7 @@
 #include "tools/common/output/format.h"
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
+#include "tools/kvctl/advice.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/output/output.h"
@@ -190,10 +191,12 @@ Outcome<ExitCode> run_add(Context& context) {
   print_added(context, response, context.options.arguments()[0]);
   if (!promote || response.member().promotewhencaughtup()) return kExitOk;
   // etcd does not promote learners automatically. The member was added, but remains a learner there.
-  return refuse(kExitProtocol,
-                "the member was added as a learner, but this server does not promote learners automatically; "
-                "once it has caught up, run: " +
-                    context.for_this_cluster("kvctl member promote " + id_text(response.member().id())));
+  const Advice advice{"once it has caught up, run",
+                      {guarded_command({"member", "promote"}, {id_text(response.member().id())})}};
+  return refuse(
+      kExitProtocol,
+      "the member was added as a learner, but this server does not promote learners automatically; " +
+          advice_message(advice, {context.cluster_options, response.header().cluster_id()}));
 }
 
 /// Whether the server will remove the member `outgoing` when the new member becomes a voting member, or has
@@ -212,11 +215,12 @@ Outcome<ExitCode> run_replace(Context& context) {
   TRY_ASSIGN(const auto response, context.client.call(request));
   print_added(context, response, context.options.arguments()[1]);
   if (is_replaced(response, outgoing)) return kExitOk;
+  const Advice advice{"once it has caught up, promote it, and only after that remove the old member",
+                      {guarded_command({"member", "promote"}, {id_text(response.member().id())}),
+                       guarded_command({"member", "remove"}, {id_text(outgoing)})}};
   return refuse(kExitProtocol,
-                "the member was added as a learner, but this server cannot replace members automatically; "
-                "once it has caught up, run: " +
-                    context.for_this_cluster("kvctl member promote " + id_text(response.member().id()) +
-                                             " && kvctl member remove " + id_text(outgoing)));
+                "the member was added as a learner, but this server cannot replace members automatically; " +
+                    advice_message(advice, {context.cluster_options, response.header().cluster_id()}));
 }
 
 /// Sends a request for the member that the first argument names, and prints the response.

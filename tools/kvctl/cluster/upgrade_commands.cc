@@ -9,8 +9,8 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
+#include "tools/kvctl/advice.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/diagnosis/status_view.h"
 #include "tools/kvctl/diagnosis/upgrade_state.h"
 #include "tools/kvctl/output/output.h"
 
@@ -22,10 +22,12 @@ using etcdserverpb::DowngradeRequest;
 /// Members tell each other their versions once a second, so one that has just started may not know them.
 constexpr std::chrono::milliseconds kConfirmRetryInterval{200};
 
-std::string upgrade_json(const ClusterReport& cluster, const UpgradeState& state) {
+std::string upgrade_json(const ClusterReport& cluster, const UpgradeState& state,
+                         const AdvisedCluster& advised) {
   JsonWriter json;
   json.begin_object().key("state").string(state.name()).key("text").string(state.text);
-  json.key("next").string(state.next).key("members").begin_array();
+  write_advice(json, state.next, advised);
+  json.key("members").begin_array();
   for (const MemberReport& member : cluster.members) {
     json.begin_object().key("name").string(member.name()).key("id").string(id_text(member.member.id()));
     json.key("version").string(build_of(member));
@@ -36,15 +38,15 @@ std::string upgrade_json(const ClusterReport& cluster, const UpgradeState& state
 
 Outcome<ExitCode> run_upgrade_status(Context& context) {
   TRY_ASSIGN(const ClusterReport cluster, read_cluster(context.client));
-  UpgradeState state = upgrade_state(cluster);
+  const UpgradeState state = upgrade_state(cluster);
+  const AdvisedCluster advised{context.cluster_options, cluster.id};
   std::ostream& out = context.io.out;
   if (context.settings.format != Format::kSimple) {
-    state.next = context.for_this_cluster(state.next);
-    out << upgrade_json(cluster, state) << '\n';
+    out << upgrade_json(cluster, state, advised) << '\n';
     return kExitOk;
   }
   out << wrapped("Upgrade  ", printable(state.text), layout_columns(out));
-  if (!state.next.empty()) out << next_step("Next     ", state.next, context.invocation, layout_columns(out));
+  if (!state.next.text.empty()) out << advice_lines("Next     ", state.next, advised, layout_columns(out));
   std::vector<std::vector<std::string>> rows;
   for (const MemberReport& member : cluster.members) {
     const std::string build = build_of(member);
@@ -71,17 +73,19 @@ Outcome<bool> confirm_upgrade(Context& context) {
     if (state.stage == Stage::kNone || state.stage == Stage::kMigrationPostponed) return is_sent;
     if (is_sent && state.stage != Stage::kUnconfirmed && !has_unused_commands(*cluster)) return true;
     if (state.stage != Stage::kUnconfirmed)
-      return refuse(kExitNo, std::string(state.stage == Stage::kEtcdDowngrade
-                                             ? state.text
-                                             : "not all members report the same version") +
-                                 "; run: kvctl upgrade status");
+      return refuse(
+          kExitNo,
+          (state.stage == Stage::kEtcdDowngrade ? state.text : "not all members report the same version") +
+              advice_message({"; run", {kvctl_command({"upgrade", "status"})}}, {context.cluster_options}));
     const auto response = context.client.call(request);
     if (response && !std::exchange(is_sent, true)) continue;
     if (!response && !response.error().text.contains("no inflight downgrade job"))
       return refuse(response.error());
     const auto timeout = context.settings.timeout;
     if (timeout.count() != 0 && SteadyTime::clock::now() - began > timeout)
-      return refuse(kExitTemporary, "the members have not heard each other's versions; run: kvctl doctor");
+      return refuse(kExitTemporary,
+                    "the members have not heard each other's versions" +
+                        advice_message({"; run", {kvctl_command({"doctor"})}}, {context.cluster_options}));
   }
 }
 

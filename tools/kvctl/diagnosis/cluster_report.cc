@@ -195,7 +195,7 @@ Outcome<ClusterReport> read_cluster(Client& client) {
   TRY_ASSIGN(const auto members, client.call(etcdserverpb::MemberListRequest()));
   const std::vector<Endpoint> endpoints = all_endpoints(client.settings().endpoints, members);
   const auto reports = query_all<MemberReport>(without_waiting(client), endpoints, read_endpoint);
-  ClusterReport cluster{.time = std::chrono::steady_clock::now()};
+  ClusterReport cluster{.time = std::chrono::steady_clock::now(), .id = members.header().cluster_id()};
   for (const Member& member : members.members()) {
     const auto own = std::ranges::find_if(reports, [&](const MemberReport& report) {
       return report.status && report.status->header().member_id() == member.id();

@@ -51,6 +51,7 @@ struct ClusterReport {
   std::vector<std::string> foreign_endpoints;  ///< in --endpoints, but they belong to another cluster
   std::chrono::steady_clock::time_point time;
   std::optional<HistorySize> history = {};  ///< not set by read_cluster()
+  std::uint64_t id = 0;                     ///< of the cluster
 
   /// Null if no member that was reached knows a leader that was reached.
   [[nodiscard]] const MemberReport* leader() const;

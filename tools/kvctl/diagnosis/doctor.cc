@@ -30,22 +30,24 @@ Outcome<std::vector<Finding>> examine(const Context& context, ClusterReport repo
   return find_problems(report, later, now);
 }
 
-ListItem finding_item(const Finding& finding) {
+ListItem finding_item(const Finding& finding, const AdvisedCluster& cluster) {
   JsonWriter json;
   json.begin_object().key("severity").string(severity_name(finding.severity));
   if (!finding.member.empty()) json.key("member").string(finding.member);
-  json.key("text").string(finding.text).key("next").string(finding.next).end_object();
-  return {{severity_name(finding.severity), finding.member, finding.text, finding.next}, json.take()};
+  write_advice(json.key("text").string(finding.text), finding.next, cluster);
+  return {{severity_name(finding.severity), finding.member, finding.text,
+           advice_in_one_line(finding.next, cluster)},
+          json.end_object().take()};
 }
 
-void print_text(std::ostream& out, const std::vector<Finding>& findings, std::size_t members) {
+void print_text(std::ostream& out, const std::vector<Finding>& findings, std::size_t members,
+                const AdvisedCluster& cluster) {
   for (const Finding& finding : findings) {
     const std::string severity = severity_name(finding.severity) + ": ";
     const std::string member = finding.member.empty() ? "" : printable(finding.member) + ": ";
     const std::string lines = wrapped(severity, member + printable(finding.text), layout_columns(out));
-    // The next command stays on one line, so that it can be pasted.
     out << painted(colours_reports(out) ? severity_colour(finding.severity) : Colour::kNone, lines)
-        << "  next: " << printable(finding.next) << '\n';
+        << advice_lines("  next: ", finding.next, cluster, layout_columns(out));
   }
   const std::string counts =
       count_text(findings, Severity::kError) + ", " + count_text(findings, Severity::kWarning);
@@ -55,12 +57,18 @@ void print_text(std::ostream& out, const std::vector<Finding>& findings, std::si
       << " checked: " << painted(colours_reports(out) ? colour : Colour::kNone, counts) << '\n';
 }
 
-void print_findings(const Context& context, const std::vector<Finding>& findings, std::size_t members) {
+void print_findings(const Context& context, const std::vector<Finding>& findings,
+                    const ClusterReport& report) {
+  const AdvisedCluster cluster{context.cluster_options, report.id};
+  const std::size_t members = report.members.size();
   std::ostream& out = context.io.out;
   const Format format = context.settings.format;
-  if (format == Format::kSimple) return print_text(out, findings, members);
+  // A table that is fitted to a terminal would break the lines of commands.
+  if (format == Format::kSimple || (format == Format::kTable && is_for_people(out)))
+    return print_text(out, findings, members, cluster);
   std::vector<ListItem> items;
-  std::ranges::transform(findings, std::back_inserter(items), finding_item);
+  items.reserve(findings.size());
+  for (const Finding& finding : findings) items.push_back(finding_item(finding, cluster));
   if (format != Format::kJson)
     return print_list(out, format, {"severity", "member", "finding", "next"}, items);
   out << R"({"members":)" << members << R"(,"findings":[)"
@@ -69,9 +77,8 @@ void print_findings(const Context& context, const std::vector<Finding>& findings
 
 Outcome<ExitCode> run_doctor(Context& context) {
   TRY_ASSIGN(const ClusterReport report, read_cluster(context.client));
-  TRY_ASSIGN(std::vector<Finding> findings, examine(context, report));
-  for (Finding& finding : findings) finding.next = context.for_this_cluster(finding.next);
-  print_findings(context, findings, report.members.size());
+  TRY_ASSIGN(const std::vector<Finding> findings, examine(context, report));
+  print_findings(context, findings, report);
   const auto is_problem = [](const Finding& finding) { return finding.severity != Severity::kNote; };
   return std::ranges::any_of(findings, is_problem) ? kExitNo : kExitOk;
 }
@@ -83,7 +90,7 @@ extern const CommandList kDoctorCommand = {Command(
     {.name = "doctor",
      .summary = "Report what is wrong in the cluster, or soon will be",
      .details = "Checks all members: whether they respond and keep up, the quorum, alarms, disks,\n"
-                "certificates, clocks, versions and settings. Each finding comes with the next command.\n"
+                "certificates, clocks, versions and settings. Each finding comes with advice.\n"
                 "\n"
                 "Exits with code 1 if there are errors or warnings. Notes do not matter for the exit code.",
      .examples = "kvctl doctor\n"

@@ -47,9 +47,22 @@ std::string seconds_text(double seconds) {
   return format_duration(std::chrono::milliseconds(std::llround(seconds * 1000)));
 }
 
-/// Names a member in a command. A name with a dash at its beginning would be an option.
-std::string member_argument(const MemberReport& member) {
-  return member.name().starts_with('-') ? id_text(member.member.id()) : shell_word(member.name());
+/// For Advice::machine.
+std::string machine_of(const MemberReport& member) {
+  return "the machine of " + (is_plain_word(member.name()) ? member.name() : id_text(member.member.id()));
+}
+
+Advice run_on(const MemberReport& member, CommandWords command, std::string text = "") {
+  return {std::move(text), {local_command(std::move(command))}, machine_of(member)};
+}
+
+Advice search_log_of(const MemberReport& member, const std::string& pattern, std::string text = "") {
+  return run_on(member, {"journalctl", "-u", "kvd", "-g", pattern}, std::move(text));
+}
+
+/// Uses the ID, because a name may be shared, or may look like an option or like the ID of another member.
+AdvisedCommand change_of(const MemberReport& member, const std::string& verb) {
+  return guarded_command({"member", verb}, {id_text(member.member.id())});
 }
 
 bool is_loopback(const std::string& url) {
@@ -106,7 +119,7 @@ class Examination {
   }
 
  private:
-  void add(Severity severity, const std::string& member, std::string text, std::string next) {
+  void add(Severity severity, const std::string& member, std::string text, Advice next) {
     findings_.push_back({severity, member, std::move(text), std::move(next)});
   }
 
@@ -147,19 +160,21 @@ class Examination {
           "the cluster has no quorum: " + std::to_string(alive) + " of " + std::to_string(voters) +
               " voting members respond, and " + std::to_string(quorum) +
               " are needed for writes and linearizable reads",
-          "start the others: systemctl start kvd; if their data is lost, see MAJORITY LOST in "
-          "kvd-recovery(7)");
+          {"start the others. If their data is lost, see MAJORITY LOST in kvd-recovery(7) instead",
+           {local_command({"systemctl", "start", "kvd"})},
+           "their machines"});
     } else if (cluster_.leader() == nullptr &&
                std::ranges::none_of(cluster_.members, [](const MemberReport& member) {
                  return member.status && member.status->leader() != 0;
                })) {
-      add(Severity::kError, "", "the cluster has no leader", "kvctl wait leader --timeout 60s");
+      add(Severity::kError, "", "the cluster has no leader",
+          {"wait for an election", {kvctl_command({"wait", "leader", "--timeout", "60s"})}});
     } else if (alive < voters && alive == quorum) {
       add(Severity::kError, "",
           "if one more voting member fails, the cluster has no quorum: only " + std::to_string(alive) +
               " of " + std::to_string(voters) + " respond",
-          "start the member that does not respond; if its disk is lost, see ONE DISK LOST in "
-          "kvd-recovery(7)");
+          {"start the member that does not respond. If its disk is lost, see ONE DISK LOST in "
+           "kvd-recovery(7)"});
     }
     // Such a member votes already or soon will, so there is no need to add one.
     const bool awaits_voter = std::ranges::any_of(
@@ -170,34 +185,45 @@ class Examination {
       });
       const std::string text =
           "the cluster has one voting member: it is unavailable while this member is stopped";
-      const std::string advice = "add two members: kvctl member add NAME --peer-urls URL";
+      const std::string advice = "membership.md explains how to add two members";
       add(Severity::kNote, "", has_backups ? text : text + ", and the data is lost with its disk",
-          has_backups ? advice : "kvctl snapshot save FILE, or " + advice);
+          {has_backups ? "the guide " + advice
+                       : "kvctl snapshot save FILE saves a backup. The guide " + advice});
     } else if (voters > 0 && voters % 2 == 0 && !awaits_voter) {
       add(voters == 2 ? Severity::kWarning : Severity::kNote, "",
           "with " + std::to_string(voters) +
               " voting members, the cluster tolerates no more failures than with " +
               std::to_string(voters - 1),
-          "kvctl member add NAME --peer-urls URL");
+          {"add a member", {local_command({"kvctl", "help", "member", "add"})}});
     }
   }
 
-  /// A compaction destroys the history, so it is advised only if it may help. `then` follows each remedy.
-  [[nodiscard]] std::string space_advice(const MemberReport* member, const std::string& then) const {
+  /// A compaction destroys the history, so it is advised only if it may help.
+  [[nodiscard]] Advice space_advice(const MemberReport* member, bool has_alarm) const {
     const auto status = member != nullptr ? member->status.value_or(etcdserverpb::StatusResponse())
                                           : etcdserverpb::StatusResponse();
     const std::int64_t little = status.dbsize() / 10;
-    const std::string end = "kvctl defrag --cluster" + then + "  # or raise --quota-backend-bytes";
     const std::optional<HistorySize>& history = cluster_.history;
-    if (history && history->is_complete && std::cmp_less(history->bytes, little)) {
-      if (status.dbsize() - status.dbsizeinuse() > little) return end;
-      return "the current keys fill it: find them with kvctl du --depth 2, delete some, and run kvctl doctor "
-             "again; or raise --quota-backend-bytes";
+    const bool has_history =
+        !history || !history->is_complete || std::cmp_greater_equal(history->bytes, little);
+    if (!has_history && status.dbsize() - status.dbsizeinuse() <= little) {
+      return {
+          "the current keys fill it. Raise --quota-backend-bytes, or delete some of them and run doctor "
+          "again. To find the largest",
+          {guarded_command({"du", "--depth", "2"})}};
     }
-    std::string advice = "kvctl compaction " + std::to_string(cluster_.revision()) + " && " + end +
-                         ". This deletes the history, so first see what fills it with kvctl du --history";
-    if (history && !history->prefix.empty())
-      advice += ": most old versions are below " + quote(history->prefix);
+    Advice advice{"raise --quota-backend-bytes, or release the unused space"};
+    if (has_history) {
+      advice.text = "a compaction deletes the history for good";
+      if (history && is_plain_word(history->prefix))
+        advice.text += ", and most old versions are below " + quote(history->prefix);
+      advice.text +=
+          ". To keep it, raise --quota-backend-bytes. Otherwise see what fills it, and then compact it";
+      advice.commands = {guarded_command({"du", "--history"}),
+                         guarded_command({"compaction"}, {std::to_string(cluster_.revision())})};
+    }
+    advice.commands.push_back(guarded_command({"defrag", "--cluster"}));
+    if (has_alarm) advice.commands.push_back(guarded_command({"alarm", "disarm"}));
     return advice;
   }
 
@@ -209,12 +235,12 @@ class Examination {
       if (alarm.alarm() == etcdserverpb::NOSPACE) {
         add(Severity::kError, name,
             "the alarm NOSPACE is active: the database has reached its quota, and clients cannot add data",
-            space_advice(member == cluster_.members.end() ? nullptr : &*member, " && kvctl alarm disarm"));
+            space_advice(member == cluster_.members.end() ? nullptr : &*member, true));
       } else {
         add(Severity::kError, name,
             "the alarm " + etcdserverpb::AlarmType_Name(alarm.alarm()) +
                 " is active: the data of the members differs, and clients cannot write",
-            "kvctl endpoint hashkv --cluster");
+            {"compare the members", {kvctl_command({"endpoint", "hashkv", "--cluster"})}});
       }
     }
   }
@@ -235,7 +261,7 @@ class Examination {
       add(Severity::kWarning, member->name(),
           "its clock is at least " + seconds_text(std::floor(std::max(ahead, behind))) +
               (ahead > behind ? " ahead of" : " behind") + " that of " + middle.name(),
-          "on the machine of " + member->name() + ": timedatectl timesync-status");
+          run_on(*member, {"timedatectl", "timesync-status"}));
     }
   }
 
@@ -245,7 +271,9 @@ class Examination {
     for (const auto& [metric, option] : {Setting{"etcd_server_quota_backend_bytes", "--quota-backend-bytes"},
                                          Setting{"kvd_election_timeout_seconds", "--election-timeout"}}) {
       compare_members("the members have different values of " + std::string(option),
-                      "choose one value, and restart the other members one at a time: systemctl restart kvd",
+                      {"choose one value, and restart the other members one at a time",
+                       {local_command({"systemctl", "restart", "kvd"})},
+                       "their machines"},
                       [metric](const MemberReport& member) -> std::string {
                         const auto value = member.metrics.sum(metric);
                         if (!value) return "";
@@ -256,7 +284,7 @@ class Examination {
     const bool is_kvd = std::ranges::any_of(
         cluster_.members, [](const MemberReport& member) { return build_of(member).starts_with("kvd"); });
     compare_members("the members run different versions",
-                    "install the same version on all members, one at a time; see UPGRADES in kvd(8)",
+                    {"install the same version on all members, one at a time. See UPGRADES in kvd(8)"},
                     [is_kvd](const MemberReport& member) {
                       const auto& builds = member.metrics.series("kvd_build_info");
                       if (!builds.empty()) return builds.front().label("version");
@@ -274,7 +302,7 @@ class Examination {
   }
 
   /// `value_of` returns an empty string if a member does not report the value.
-  void compare_members(const std::string& text, const std::string& next,
+  void compare_members(const std::string& text, const Advice& next,
                        const std::function<std::string(const MemberReport&)>& value_of) {
     std::set<std::string> values;
     std::string list;
@@ -290,7 +318,8 @@ class Examination {
   void check_addresses() {
     for (const std::string& endpoint : cluster_.foreign_endpoints) {
       add(Severity::kError, "", "the endpoint " + endpoint + " belongs to another cluster",
-          "kvctl member list --endpoints " + shell_word(endpoint) + "; see TWO CLUSTERS in kvd-recovery(7)");
+          {"see TWO CLUSTERS in kvd-recovery(7), and list the members of that one",
+           {kvctl_command({"member", "list", "--endpoints", endpoint})}});
     }
     std::string unencrypted;
     for (const MemberReport& member : cluster_.members) {
@@ -300,7 +329,8 @@ class Examination {
           std::ranges::all_of(urls, is_loopback)) {
         add(Severity::kWarning, member.name(),
             "it tells clients to connect to " + urls[0] + ", which works only on its own machine",
-            "set --advertise-client-urls, then run: systemctl restart kvd");
+            run_on(member, {"systemctl", "restart", "kvd"},
+                   "correct its --advertise-client-urls, and restart it"));
       }
       for (const std::string& url : urls) {
         if (unencrypted.empty() && url.starts_with("http://") && !is_loopback(url)) unencrypted = url;
@@ -308,18 +338,19 @@ class Examination {
     }
     if (unencrypted.empty()) return;
     add(Severity::kNote, "", "connections of clients are not encrypted, for example to " + unencrypted,
-        "kvctl help cert create");
+        {"create certificates", {local_command({"kvctl", "help", "cert", "create"})}});
   }
 
   void check_unreachable(const MemberReport& member) {
-    const std::string on_machine = "on the machine of " + member.name() + ": systemctl status kvd";
+    const Advice on_machine = run_on(member, {"systemctl", "status", "kvd"});
     if (cluster_.awaits_first_quorum()) {
       const auto& urls = member.member.peerurls();
-      add(Severity::kWarning, member.name(), "it has not joined the new cluster yet",
-          "on the machine of " + (urls.empty() ? member.name() : urls[0]) + ": systemctl start kvd");
+      Advice start = run_on(member, {"systemctl", "start", "kvd"});
+      if (!urls.empty()) start.machine = "the machine of " + shell_word(urls[0]);
+      add(Severity::kWarning, member.name(), "it has not joined the new cluster yet", start);
     } else if (member.member.name().empty()) {
       add(Severity::kWarning, member.name(), "it was added to the cluster, but has not started yet",
-          "start it, or run: kvctl member remove " + member_argument(member));
+          {"start it. If it is not wanted any more, remove it", {change_of(member, "remove")}});
     } else if (leader_reaches(member)) {
       add(Severity::kWarning, member.name(),
           "this machine cannot reach it, although the leader is connected to it: " + member.problem,
@@ -334,19 +365,18 @@ class Examination {
     if (metrics.sum("kvd_state_diverged").value_or(0) > 0) {
       add(Severity::kError, member.name(),
           "its data has diverged from that of a majority, and it serves no requests until it has recovered",
-          "see DIVERGED MEMBERS in kvd(8); on its machine: journalctl -u kvd -g state-diverged");
+          search_log_of(member, "state-diverged", "see DIVERGED MEMBERS in kvd(8)"));
     }
     if (metrics.sum("kvd_peer_lost_entries_total").value_or(0) > 0) {
       add(Severity::kError, member.name(),
           "as leader, it noticed that the disk of another member had lost acknowledged writes",
-          "see OLD DATA DIRECTORY STARTED in kvd-recovery(7); on the machine of " + member.name() +
-              ": journalctl -u kvd -g peer-lost-entries");
+          search_log_of(member, "peer-lost-entries", "see OLD DATA DIRECTORY STARTED in kvd-recovery(7)"));
     }
     if (const std::uint64_t missing = missing_entries(earlier_, member); missing > 0) {
       add(Severity::kWarning, member.name(),
           "it does not keep up: it has not applied " + std::to_string(missing) +
               " log entries that had been committed a second before",
-          "kvctl top");
+          {"compare its load with that of the others", {kvctl_command({"top"})}});
     }
     const double uptime = time_ - metrics.sum("process_start_time_seconds").value_or(0);
     const double changes = metrics.sum("etcd_server_leader_changes_seen_total").value_or(0);
@@ -354,18 +384,18 @@ class Examination {
       add(Severity::kWarning, member.name(),
           "it has seen " + std::to_string(std::llround(changes)) + " changes of the leader in " +
               seconds_text(std::floor(uptime)),
-          "on the machine of " + member.name() + ": journalctl -u kvd -g leader");
+          search_log_of(member, "leader"));
     }
     if (was_repaired(member)) {
       const bool is_under_way = metrics.sum("kvd_repair_in_progress").value_or(0) > 0;
       add(is_under_way ? Severity::kWarning : Severity::kNote, member.name(),
           is_under_way ? "it is replacing damaged data; check its disk"
                        : "it has repaired damaged data within the last day; check its disk",
-          "on the machine of " + member.name() + ": journalctl -u kvd -g repair-started");
+          search_log_of(member, "repair-started"));
     }
     if (member.member.islearner()) {
       add(Severity::kNote, member.name(), "it is a learner, and does not count for the quorum",
-          "kvctl member promote " + member_argument(member));
+          {"if it is meant to vote, promote it", {change_of(member, "promote")}});
     }
   }
 
@@ -380,35 +410,35 @@ class Examination {
   void check_condition(const MemberReport& member, const MetricSeries& condition) {
     const std::string name = condition.label("condition");
     const std::string time = seconds_text(condition.value);
-    const std::string on_machine = "on the machine of " + member.name() + ": ";
     const double timeout = member.metrics.sum("kvd_election_timeout_seconds").value_or(kElectionTimeout);
     const Severity slow = condition.value < kHarmlessDelay * timeout ? Severity::kNote : Severity::kWarning;
     const std::string disk = "the disk of its " + condition.label("disk");
     if (name == "disk-slow" && condition.value >= kLogWriteMax)
-      add(slow, member.name(), disk + " is slow: a write takes " + time, on_machine + "iostat -x 1");
+      add(slow, member.name(), disk + " is slow: a write takes " + time,
+          run_on(member, {"iostat", "-x", "1"}));
     if (name == "disk-hung")
       add(Severity::kError, member.name(), "a write to " + disk + " has hung for " + time,
-          on_machine + "dmesg");
+          run_on(member, {"dmesg"}));
     if (name == "disks-full")
       add(Severity::kError, member.name(),
           "it refuses writes that add data, because too few voting members have free space and inodes",
-          "on the machines of the members: df -h; df -i");
+          {"", {local_command({"df", "-h"}), local_command({"df", "-i"})}, "the machines of the members"});
     if (name == "damaged")
       add(Severity::kError, member.name(),
           std::string("the data on its disk is damaged") +
               (was_repaired(member) ? " again after a repair, so the disk has to be replaced"
                                     : ", so it may not start again") +
               "; see DAMAGED DATA in kvd-recovery(7)",
-          on_machine + "journalctl -u kvd -g 'condition=damaged|repair-refused'");
+          search_log_of(member, "condition=damaged|repair-refused"));
     if (name == "raft-stalled")
       add(Severity::kError, member.name(), "its raft thread has not run for " + time,
-          on_machine + "systemctl restart kvd");
+          run_on(member, {"systemctl", "restart", "kvd"}));
     const auto peer = std::ranges::find(cluster_.members, condition.label("peer"),
                                         [](const MemberReport& one) { return id_text(one.member.id()); });
     if (name == "second-process" && peer != cluster_.members.end()) {
       add(Severity::kError, peer->name(),
           "a second process runs with its ID, and " + member.name() + " refuses it; stop the copy",
-          on_machine + "journalctl -u kvd -g peer-rejected");
+          search_log_of(member, "peer-rejected"));
     }
     if (peer == cluster_.members.end() || (!peer->status && !leader_reaches(*peer))) return;
     const bool outwards = condition.label("direction") == "to";
@@ -416,13 +446,12 @@ class Examination {
       add(Severity::kWarning, member.name(),
           (outwards ? "it has had no connection to " : "it has received nothing from ") + peer->name() +
               " for " + time,
-          "on the machine of " + (outwards ? member.name() : peer->name()) +
-              ": journalctl -u kvd -g peer-unreachable");
+          search_log_of(outwards ? member : *peer, "peer-unreachable"));
     } else if (name == "link-slow") {
       add(slow, member.name(),
           outwards ? "the bandwidth to " + peer->name() + " is too low: entries take " + time
                    : "a round trip to " + peer->name() + " takes " + time,
-          on_machine + "ss --tcp --info");
+          run_on(member, {"ss", "--tcp", "--info"}));
     }
   }
 
@@ -433,7 +462,7 @@ class Examination {
       add(Severity::kWarning, member.name(),
           "its database has used " + percent(used) + " of the quota of " + bytes_text(quota) +
               "; when the quota is reached, clients cannot add data",
-          space_advice(&member, ""));
+          space_advice(&member, false));
     }
     const double inodes = metrics.sum("kvd_disk_free_inodes").value_or(raft::DiskSpace::kLowInodes);
     if (inodes < raft::DiskSpace::kLowInodes) {
@@ -441,7 +470,7 @@ class Examination {
           "its disk is nearly full: " + std::to_string(std::llround(inodes)) +
               " inodes are free, and with fewer than " + std::to_string(raft::DiskSpace::kRequiredInodes) +
               " on a majority of the members, clients cannot add data",
-          "delete files on the machine of " + member.name() + ": df -i");
+          run_on(member, {"df", "-i"}, "delete files"));
     }
     const double free = metrics.sum("kvd_disk_free_bytes").value_or(0);
     const double required = metrics.sum("kvd_disk_required_bytes").value_or(0);
@@ -449,9 +478,8 @@ class Examination {
     add(free < required ? Severity::kError : Severity::kWarning, member.name(),
         "its disk is nearly full: " + bytes_text(free) + " are free, and with less than " +
             bytes_text(required) + " on a majority of the members, clients cannot add data",
-        "free space on the machine of " + member.name() +
-            ", or enlarge the disk: df -h; or delete keys and compact the history: kvctl compaction "
-            "REVISION");
+        run_on(member, {"df", "-h"},
+               "delete files, enlarge the disk, or delete keys and compact the history"));
   }
 
   void check_certificates(const MemberReport& member) {
@@ -460,7 +488,9 @@ class Examination {
       add(Severity::kWarning, member.name(),
           "its file " + series.label("file") + " (--" + series.label("option") +
               ") is empty, invalid or unreadable; the member uses the previous content, and cannot restart",
-          "replace the file; kvd config check on the machine of " + member.name() + " says what is wrong");
+          run_on(member, {"kvd", "config", "check", "--config-file", "/etc/kvd/kvd.conf"},
+                 "find out what is wrong, as the user and with the settings of the service, and then replace "
+                 "the file"));
     }
     for (const MetricSeries& series : member.metrics.series("kvd_certificate_renewal_timestamp_seconds")) {
       if (time_ < series.value) continue;
@@ -470,13 +500,16 @@ class Examination {
       add(left <= 0 ? Severity::kError : Severity::kWarning, member.name(),
           "its certificate file " + series.label("file") + " (--" + series.label("option") + ") " +
               (left <= 0 ? "has expired" : "expires in " + seconds_text(std::floor(left))),
-          "replace the file, for example with kvctl cert create; a restart is not necessary");
+          {"replace the file, which needs no restart. kvctl can create a new one",
+           {local_command({"kvctl", "help", "cert", "create"})}});
     }
   }
 
   void check_backups(const MemberReport& member) {
-    const std::string advice =
-        "on the machine of " + member.name() + ": kvsnap status; systemctl status kvd-archive";
+    const Advice advice{
+        "",
+        {local_command({"kvsnap", "status"}), local_command({"systemctl", "status", "kvd-archive"})},
+        machine_of(member)};
     std::string problems;
     for (const MetricSeries& series : member.metrics.series("kvd_backup_step_state")) {
       const std::string state = series.label("state");
@@ -505,7 +538,7 @@ class Examination {
       add(Severity::kWarning, member.name(),
           "its disk is slow: since it started, " + percent(slow) +
               " of the writes to its log took more than " + seconds_text(kLogWriteMax),
-          "on the machine of " + member.name() + ": iostat -x 1; use a faster disk, at least for --wal-dir");
+          run_on(member, {"iostat", "-x", "1"}, "use a faster disk, at least for --wal-dir"));
     }
     const double far_above = metrics.sum("kvd_election_timeout_seconds").value_or(kElectionTimeout) / 10;
     const double far = share_above(metrics.durations("etcd_network_peer_round_trip_time_seconds"), far_above);
@@ -513,7 +546,7 @@ class Examination {
       add(Severity::kWarning, member.name(),
           "the network is slow for its --election-timeout: since it started, " + percent(far) +
               " of the messages to other members took more than a tenth of it",
-          "raise --heartbeat-interval and --election-timeout on all members; see kvd(8)");
+          {"raise --heartbeat-interval and --election-timeout on all members. See kvd(8)"});
     }
   }
 
@@ -525,17 +558,16 @@ class Examination {
       std::string_view next;
     };
     for (const Limit& limit :
-         {Limit{"process_open_fds", "process_max_fds", "file descriptors",
-                "raise LimitNOFILE in the unit: systemctl edit kvd"},
+         {Limit{"process_open_fds", "process_max_fds", "file descriptors", "raise LimitNOFILE in the unit"},
           Limit{"kvd_client_connections", "kvd_client_connections_max", "connections of clients",
-                "raise --max-client-connections, and LimitNOFILE in the unit: systemctl edit kvd"}}) {
+                "raise --max-client-connections, and LimitNOFILE in the unit"}}) {
       const double used = member.metrics.sum(limit.used).value_or(0);
       const double most = member.metrics.sum(limit.limit).value_or(0);
       if (most <= 0 || used <= kNearLimit * most) continue;
       add(Severity::kWarning, member.name(),
           "it uses " + percent(used / most) + " of its " + std::to_string(std::llround(most)) + " " +
               std::string(limit.what),
-          std::string(limit.next));
+          run_on(member, {"systemctl", "edit", "kvd"}, std::string(limit.next)));
     }
   }
 

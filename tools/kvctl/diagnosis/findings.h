@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tools/common/output/colour.h"
+#include "tools/kvctl/advice.h"
 #include "tools/kvctl/diagnosis/cluster_report.h"
 
 namespace tools::kvctl {
@@ -24,7 +25,7 @@ struct Finding {
   Severity severity = Severity::kNote;
   std::string member;  ///< its name; empty: the whole cluster
   std::string text;    ///< a sentence without a period
-  std::string next;    ///< the next command, or what else to do
+  Advice next;
 
   bool operator==(const Finding&) const = default;
 };

@@ -60,7 +60,9 @@ Outcome<ExitCode> print_overview(Context& context) {
   TRY_ASSIGN(const ClusterReport now, read_cluster(client));
   for (const std::string& line : overview_lines(before, now)) context.io.out << line << '\n';
   if (is_well(now)) return kExitOk;
-  return refuse(kExitNo, "the cluster is not well; for details, run: kvctl doctor");
+  return refuse(kExitNo,
+                advice_message({"the cluster is not well; for details, run", {kvctl_command({"doctor"})}},
+                               {context.cluster_options}));
 }
 
 Outcome<ExitCode> run_cluster_status(Context& context) {
@@ -68,7 +70,7 @@ Outcome<ExitCode> run_cluster_status(Context& context) {
   const bool is_text = context.settings.format == Format::kSimple;
   if (is_text && !is_for_people(out)) return print_overview(context);
   TRY_ASSIGN(const ClusterStatus status, read_status(context.client));
-  out << (is_text ? status_screen(status, layout_columns(out), colours_reports(out), context.invocation)
+  out << (is_text ? status_screen(status, layout_columns(out), colours_reports(out), context.cluster_options)
                   : status_json(status) + '\n');
   return is_well(status.now) ? kExitOk : kExitNo;
 }

@@ -33,12 +33,12 @@ std::vector<Finding> problems_of(const ClusterStatus& status) {
     const auto read = status.reads.find(member.member.id());
     if (read != status.reads.end() && !read->second.empty())
       problems.push_back(
-          {Severity::kError, member.name(), "a linearizable read failed: " + read->second, ""});
+          {Severity::kError, member.name(), "a linearizable read failed: " + read->second, {}});
   }
   for (const std::string& endpoint : status.failed_endpoints)
     problems.insert(
         problems.begin(),
-        {Severity::kWarning, "", "the endpoint " + endpoint + " gives no status; check --endpoints", ""});
+        {Severity::kWarning, "", "the endpoint " + endpoint + " gives no status; check --endpoints", {}});
   std::ranges::stable_sort(problems, std::ranges::greater(), &Finding::severity);
   return problems;
 }
@@ -173,15 +173,9 @@ std::string problem_text(const Finding& problem) {
 
 }  // namespace
 
-std::string next_step(std::string_view label, std::string_view next, std::string_view invocation,
-                      std::size_t columns) {
-  constexpr std::string_view kProgram = "kvctl ";
-  if (!next.starts_with(kProgram)) return wrapped(label, next, columns);
-  return std::string(label).append(invocation).append(next.substr(kProgram.size())) + '\n';
-}
-
 std::string status_screen(const ClusterStatus& status, std::size_t columns, bool has_colours,
-                          std::string_view invocation) {
+                          const CommandWords& cluster_options) {
+  const AdvisedCluster advised{cluster_options, status.now.id};
   const std::vector<Finding> problems = problems_of(status);
   const UpgradeState upgrade = upgrade_state(status.now);
   std::string screen;
@@ -195,7 +189,7 @@ std::string status_screen(const ClusterStatus& status, std::size_t columns, bool
   add("Storage  ", storage_answer(status.now));
   add("Backups  ", backups.text, backups.colour);
   add("Upgrade  ", upgrade.text);
-  if (!upgrade.next.empty()) screen += next_step("         next: ", upgrade.next, invocation, columns);
+  if (!upgrade.next.text.empty()) screen += advice_lines("         next: ", upgrade.next, advised, columns);
   screen += '\n' + member_table(status, columns);
   if (problems.empty()) return screen;
   screen += '\n';
@@ -205,8 +199,8 @@ std::string status_screen(const ClusterStatus& status, std::size_t columns, bool
         severity_colour(problems[i].severity));
   if (shown < problems.size())
     add("         ", "... and " + std::to_string(problems.size() - shown) + " more");
-  add("Next     ", "kvctl doctor");
-  return screen;
+  return screen +
+         advice_lines("Next     ", {"see what to do", {kvctl_command({"doctor"})}}, advised, columns);
 }
 
 std::string status_json(const ClusterStatus& status) {

@@ -47,7 +47,7 @@ UpgradeState upgrade_state(const ClusterReport& cluster) {
     if (!member.status) continue;
     const auto& downgrade = member.status->downgradeinfo();
     if (downgrade.enabled() && !downgrade.targetversion().empty())
-      return {Stage::kEtcdDowngrade, "etcd is being downgraded to " + downgrade.targetversion(), ""};
+      return {Stage::kEtcdDowngrade, "etcd is being downgraded to " + downgrade.targetversion(), {}};
     // The leader is the first to apply a confirmation.
     if (downgrade.enabled() && (member.leads() || cluster.leader() == nullptr)) awaits_confirmation = true;
     builds.insert(build_of(member));
@@ -57,20 +57,26 @@ UpgradeState upgrade_state(const ClusterReport& cluster) {
       cluster.names_of([](const MemberReport& member) { return build_of(member).empty(); });
   const bool is_begun = has_unused_commands(cluster);
   if (builds.size() > 1 && !awaits_confirmation) {
-    return {Stage::kInProgress, "in progress: the members run " + raft::joined(builds, " and "),
-            "install the same version on all members, one at a time"};
+    return {Stage::kInProgress,
+            "in progress: the members run " + raft::joined(builds, " and "),
+            {"install the same version on all members, one at a time"}};
   }
   if (awaits_confirmation || (is_begun && silent.empty()))
-    return {Stage::kUnconfirmed, "not confirmed: the members can still be rolled back",
-            "kvctl upgrade confirm"};
-  if (is_begun) return {Stage::kInProgress, "in progress: no version is known of " + silent, "kvctl doctor"};
+    return {Stage::kUnconfirmed,
+            "not confirmed: the members can still be rolled back",
+            {"a confirmation rules out a rollback. Once you are sure, run",
+             {guarded_command({"upgrade", "confirm"})}}};
+  if (is_begun)
+    return {Stage::kInProgress,
+            "in progress: no version is known of " + silent,
+            {"find out why", {kvctl_command({"doctor"})}}};
   if (const std::string names = cluster.names_of(has_postponed_migration); !names.empty()) {
     return {Stage::kMigrationPostponed,
             "confirmed, but the migration of the data directory is postponed on " + names,
-            "read the event migration-postponed in the log there, then restart one member at a time"};
+            {"read the event migration-postponed in the log there, then restart one member at a time"}};
   }
-  if (!silent.empty()) return {Stage::kUnknown, "none seen, but no version is known of " + silent, ""};
-  return {Stage::kNone, "none pending", ""};
+  if (!silent.empty()) return {Stage::kUnknown, "none seen, but no version is known of " + silent, {}};
+  return {Stage::kNone, "none pending", {}};
 }
 
 }  // namespace tools::kvctl

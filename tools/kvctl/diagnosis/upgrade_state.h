@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "tools/kvctl/advice.h"
 #include "tools/kvctl/diagnosis/cluster_report.h"
 
 namespace tools::kvctl {
@@ -21,7 +22,7 @@ struct UpgradeState {
 
   Stage stage = Stage::kNone;
   std::string text;  ///< for people, without a period
-  std::string next;  ///< what to do; empty: nothing
+  Advice next;       ///< without a text if there is nothing to do
 
   /// The stage as it is called in JSON.
   [[nodiscard]] std::string_view name() const;

@@ -7,6 +7,8 @@
 #include "tools/common/files/scratch_directory.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/child.h"
+#include "tools/kvctl/advice.h"
+#include "tools/kvctl/cluster/identity.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
 
@@ -81,8 +83,13 @@ Outcome<ExitCode> run_edit(Context& context) {
   }
   // An empty file is more often the result of a failed save than intended.
   if (editor_result && value.empty()) {
-    return refuse(kExitNo, "the file is empty; nothing was written. To store an empty value, run: " +
-                               context.for_this_cluster("kvctl put ") + shell_word(name) + " \"\"");
+    CommandWords put{"put"};
+    if (context.options.is_on("key-hex")) put.emplace_back("--key-hex");
+    if (context.options.is_on("key-b64")) put.emplace_back("--key-b64");
+    const Advice advice{"To store an empty value, run", {guarded_command(put, {name, ""})}};
+    return refuse(kExitNo, "the file is empty; nothing was written. " +
+                               advice_message(advice, {context.cluster_options,
+                                                       cluster_id_of(context.client).value_or(0)}));
   }
   auto written =
       editor_result ? write_back(context, key, kv.mod_revision(), value) : refuse(editor_result.error());

@@ -17,6 +17,7 @@
 #include "libkv/client/watcher.h"
 #include "libraft/base/text.h"
 #include "tools/common/output/format.h"
+#include "tools/kvctl/advice.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/leases/holding.h"
 #include "tools/kvctl/retries.h"
@@ -116,10 +117,11 @@ class RolloutStep {
                                                      : Until{.stop = interrupted};
     const auto noted = commit(txn, until);
     if (!noted || (exit != 0 && noted->succeeded())) {
-      context_.notify("rollout: " + printable(machine_) +
-                      " keeps its slot; run this again, or free the slot with: " +
-                      context_.for_this_cluster("kvctl rollout release ") +
-                      shell_word(context_.options.arguments()[0]) + " " + shell_word(machine_));
+      const Advice advice{
+          "run this again, or free the slot",
+          {guarded_command({"rollout", "release"}, {context_.options.arguments()[0], machine_})}};
+      context_.notify("rollout: " + printable(machine_) + " keeps its slot; " +
+                      advice_message(advice, {context_.cluster_options, cluster_}));
     }
     if (!noted && exit == 0) return refuse(noted.error());
     return outcome;
@@ -173,6 +175,7 @@ class RolloutStep {
         txn.when(none_was_taken).when(mod_revision_of(key_) == written).then(put_op(key_, kSlotTaken));
         const SteadyTime limit = std::max(until.deadline, SteadyTime::clock::now() + kCleanUpTimeout);
         TRY_ASSIGN(const auto response, commit(txn, {limit, until.stop}));
+        cluster_ = response.header().cluster_id();
         if (response.succeeded()) return response.header().revision();
         has_tried = true;
         continue;
@@ -197,6 +200,7 @@ class RolloutStep {
   const Lock& lock_;
   HeldResource& held_;
   Retries retries_;
+  std::uint64_t cluster_ = 0;  // in which the slot was taken
 };
 
 constexpr std::array kRolloutOptions = {

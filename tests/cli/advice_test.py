@@ -1,0 +1,109 @@
+#!/usr/bin/env python3
+"""Advice is pasted into interactive shells. It is about a staging cluster, while the saved context is production."""
+
+import itertools
+import json
+import os
+import re
+import shlex
+import subprocess
+import unittest
+
+from cli_test import CONFLICT, NO, OK
+from screen_test import AtTerminal
+
+import testenv
+from cluster import Cluster
+from ports import free_port
+
+SHELLS = {"bash": ("--norc", "--noediting", "-i"), "zsh": ("-f", "-i"), "dash": ("-i",)}
+SOURCES = ("terminal", "pipe", "next", "commands")
+HOSTILE = "$(touch ran)`touch ran`;touch ran;'\" !x #"
+CONTROLS = "\x1b[8m\x7f\x9b\u202e"
+REFUSED = "this command is for the cluster"
+
+
+class Pasting(AtTerminal):
+    def setUp(self):
+        cluster = Cluster("kvd", 1, ("--quota-backend-bytes=1000000",))
+        cluster.servers[0].name, cluster.servers[0].initial_cluster = HOSTILE, ""
+        self.staging = self.enterContext(cluster).servers[0].endpoint
+        (self.directory / "kvctl.conf").write_text(f"endpoints = {self.server.endpoint}\n[staging]\nendpoints = {self.staging}\n")
+
+    def environment(self, **extra):
+        saved = {"KVCTL_ENDPOINTS": None, "KVCTL_CONFIG": str(self.directory / "kvctl.conf"), "HOME": str(self.directory), "ENV": None}
+        return super().environment(**saved | extra)
+
+    def paste(self, shell, text):
+        """Returns what the shell has printed, which includes the exit code of the last command as exit=N."""
+        done = subprocess.run([testenv.tool(shell, shell), *SHELLS[shell]], input=f"{text}\necho exit=$?\n".encode(),
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=self.environment(), cwd=self.directory,
+                              start_new_session=True, timeout=120 * testenv.time_scale(), check=False)
+        self.assertFalse((self.directory / "ran").exists(), (shell, text))
+        return done.stdout.decode(errors="replace")
+
+    def advice_of(self, doctor, source, wanted):
+        """Returns the commands of the first finding that has `wanted` in them."""
+        if source in ("terminal", "pipe"):
+            report = self.screen(doctor, (NO,)) if source == "terminal" else self.shell(doctor, NO)
+            self.assertNotRegex(report, "[\x1b\x7f\x9b\u202e]")
+            texts = re.findall(r"(?m)(?:^ {10}\S.*\n)+", report)
+        else:
+            findings = json.loads(self.shell(f"{doctor} -w json", NO))["findings"]
+            texts = [one["next"] if source == "next" else "\n".join(map(shlex.join, one["commands"])) for one in findings]
+        return next(text for text in texts if wanted in text)
+
+    def fill_staging(self):
+        put = [testenv.binary("kvctl"), "--context=staging", "put", f"app{HOSTILE}{CONTROLS}/x", "-"]
+        while self.run_raw(put, os.urandom(200_000)).returncode == OK:
+            pass
+
+    def test_a_compaction_does_not_reach_another_cluster(self):
+        first = self.put("k")
+        self.put(*["k"] * 30)
+        self.fill_staging()
+        for source in SOURCES:
+            advice = self.advice_of(f"KVCTL_ENDPOINTS={self.staging} kvctl doctor", source, "kvctl compaction")
+            for shell in SHELLS:
+                self.assertRegex(self.paste(shell, advice), f"(?s){REFUSED}.*exit={os.EX_CONFIG}", (source, shell))
+        self.kvctl("get", "k", f"--rev={first}")
+
+    def test_a_compaction_works_as_it_is_printed(self):
+        choices = itertools.cycle((f"--endpoints {self.staging}", "--context staging"))
+        for source, shell, choice in zip(SOURCES, itertools.cycle(SHELLS), choices, strict=False):
+            self.fill_staging()
+            advice = self.advice_of(f"kvctl {choice} doctor", source, "kvctl compaction")
+            self.assertRegex(self.paste(shell, advice), "(?s)compacted revision.*Finished defragmenting.*exit=0", (source, shell))
+            self.kvctl("--context=staging", "put", "k", "v")
+
+    def test_a_member_is_removed_only_from_its_cluster(self):
+        for source, shell in itertools.product(SOURCES, SHELLS):
+            self.kvctl("--context=staging", "member", "add", HOSTILE, "--learner", f"--peer-urls=http://127.0.0.1:{free_port()}")
+            self.assertIn(REFUSED, self.paste(shell, self.advice_of("KVCTL_CONTEXT=staging kvctl doctor", source, "member remove")))
+            self.assertIn("removed", self.paste(shell, self.advice_of("kvctl --context=staging doctor", source, "member remove")))
+
+    def test_commands_in_messages_keep_their_arguments_and_their_cluster(self):
+        editor = self.directory / "empty"
+        editor.write_text('#!/bin/sh\n: >"$1"\n')
+        editor.chmod(0o755)
+        for shell, key in itertools.product(SHELLS, (f"-{HOSTILE}", "=ls")):
+            self.kvctl("--context=staging", "put", "--", key, "v")
+            for words, code in ((("edit", "--", key), NO), (("check", "perf", f"--prefix={key}"), CONFLICT),
+                                (("rollout", "run", "r", f"--machine={key}", "--ttl=600", "--", "false"), NO)):
+                self.kvctl(*words, code=code, KVCTL_CONTEXT="staging", KVCTL_EDITOR=str(editor))
+                (command,) = re.findall(r"(?m)^  kvctl .*", self.stderr)
+                self.assertIn(REFUSED, self.paste(shell, command))
+                self.assertIn("exit=0", self.paste(shell, f"export KVCTL_CONTEXT=staging\n{command}"), (shell, command))
+            self.assertEqual(self.kvctl("--context=staging", "export"), b"", shell)
+
+    def test_every_endpoint_that_responds_must_belong_to_the_cluster(self):
+        header = json.loads(self.kvctl("--context=staging", "member", "list", "--hex", "-w", "json"))["header"]
+        expect, closed = f"--expect-cluster={header['cluster_id']}", f"127.0.0.1:{free_port()}"
+        self.kvctl("put", "guarded", "v", expect, f"--endpoints={self.staging},{self.server.endpoint}", code=os.EX_CONFIG)
+        self.kvctl("--context=staging", "get", "guarded", code=NO)
+        self.kvctl("put", "guarded", "v", expect, f"--endpoints={closed},{self.staging}", "--dial-timeout=2s")
+        self.kvctl("endpoint", "health", expect, f"--endpoints={closed},{self.staging}", "--dial-timeout=2s", code=NO)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -7,6 +7,19 @@
 #include "libraft/base/utf8.h"
 
 namespace kv {
+namespace {
+
+/// Returns the code point of a UTF-8 sequence if it is a control character C1 or reorders the text after it,
+/// and otherwise 0. JSON allows these in strings, but a terminal would obey them.
+char32_t terminal_control(std::string_view sequence) {
+  const char32_t low_bits = static_cast<unsigned char>(sequence.back()) & 0x3fU;
+  if (sequence.starts_with('\xc2') && low_bits < 0x20) return 0x80 + low_bits;
+  if (sequence.starts_with("\xe2\x80") && low_bits >= 0x2a && low_bits <= 0x2e) return 0x2000 + low_bits;
+  if (sequence.starts_with("\xe2\x81") && low_bits >= 0x26 && low_bits <= 0x29) return 0x2040 + low_bits;
+  return 0;
+}
+
+}  // namespace
 
 JsonWriter& JsonWriter::key(std::string_view name) {
   string(name).out_ += ':';
@@ -55,7 +68,7 @@ void JsonWriter::append_ascii(char c) {
     out_ += "\\r";
   } else if (c == '\t') {
     out_ += "\\t";
-  } else if (static_cast<unsigned char>(c) < 0x20 || (html && escapes_ == JsonEscapes::kGo)) {
+  } else if (static_cast<unsigned char>(c) < 0x20 || c == '\x7f' || (html && escapes_ == JsonEscapes::kGo)) {
     out_ += "\\u" + raft::format_hex(static_cast<unsigned char>(c), 4);
   } else {
     out_ += c;
@@ -72,6 +85,8 @@ JsonWriter& JsonWriter::string(std::string_view text) {
       out_ += "\\ufffd";
     } else if (length == 1) {
       append_ascii(text.front());
+    } else if (const char32_t point = terminal_control(sequence); point != 0) {
+      out_ += "\\u" + raft::format_hex(point, 4);
     } else if (separator && escapes_ == JsonEscapes::kGo) {
       out_ += sequence.back() == '\xa8' ? "\\u2028" : "\\u2029";
     } else {

@@ -41,6 +41,18 @@ class Output(KvctlTestCase):
                 self.assertIn(HOSTILE, self.shell(command, code=NO if " diff " in command else 0))
         self.assertIn(ESCAPED, self.kvctl("du", "-w", "table"))
 
+    def test_no_format_for_text_passes_control_characters_to_a_terminal(self):
+        text = "c/\x1b\x7f\x9b\u202e\u2066"
+        self.kvctl("put", text, text)
+        self.kvctl("role", "add", text)
+        for command in ("get c/ --prefix", "ls c/", "du c/", "log c/ --prefix", "export c/", "role list"):
+            for name in ("simple", "json", "jsonl", "fields", "table"):
+                shown = self.on_terminal(f"kvctl -q {command} -w {name}").decode()
+                self.assertNotRegex(shown, "[\x1b\x7f\x9b\u202e\u2066]", (command, name))
+        self.assertEqual(json.loads(self.kvctl("export", "c/")), {"key": text, "value": text})
+        self.kvctl("del", text)
+        self.kvctl("role", "delete", text)
+
     def test_values_keep_their_lines_on_a_terminal(self):
         self.kvctl("put", "value", "a\tb\nc\x1b[2J")
         self.assertIn(b"a\tb\nc\\x1b[2J\n", self.on_terminal("kvctl get value"))

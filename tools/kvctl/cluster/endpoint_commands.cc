@@ -49,9 +49,9 @@ ExitCode print_results(Context& context, std::string_view what, const std::vecto
     if (results[i]) {
       successful.push_back(results[i]->value);
     } else {
-      context.io.err << "Failed to get the " << what << " of endpoint " << endpoints[i].text << " ("
-                     << results[i].error().text << login_advice(context.settings, results[i].error().text)
-                     << ")\n";
+      context.io.err << "Failed to get the " << what << " of endpoint " << printable(endpoints[i].text)
+                     << " (" << printable(results[i].error().text)
+                     << login_advice(context.settings, results[i].error().text) << ")\n";
     }
   }
   print_list(context.io.out, context.settings.format, heading, successful);

@@ -85,7 +85,8 @@ Outcome<ExitCode> run_defrag(Context& context) {
   TRY_ASSIGN(const Targets targets, endpoints_to_query(context));
   std::optional<Failure> first;
   const auto report = [&](const Endpoint& endpoint, const Failure& failure) {
-    context.io.err << "Failed to defragment etcd member[" << endpoint.text << "] (" << failure.text << ")\n";
+    context.io.err << "Failed to defragment etcd member[" << printable(endpoint.text) << "] ("
+                   << printable(failure.text) << ")\n";
     if (!first) first = failure;
   };
   std::vector<std::uint64_t> responders;
@@ -105,10 +106,10 @@ Outcome<ExitCode> run_defrag(Context& context) {
     if (answer && !answer->warning().empty()) {
       if (!first && context.options.is_on("strict"))
         first = Failure{kExitTemporary, "deleted data remains; try again later"};
-      context.io.err << "Warning: etcd member[" << endpoint.text
+      context.io.err << "Warning: etcd member[" << printable(endpoint.text)
                      << "] is only partly defragmented: " << answer->warning() << '\n';
     } else if (answer) {
-      context.io.out << "Finished defragmenting etcd member[" << endpoint.text << "]"
+      context.io.out << "Finished defragmenting etcd member[" << printable(endpoint.text) << "]"
                      << (context.io.follows_etcd ? took : "") << '\n';
     } else {
       report(endpoint, failure_of(answer.error()));

@@ -78,8 +78,11 @@ inline void print(std::ostream& out, std::ostream& err, const Style& style,
   for (const auto& [endpoint, healthy, duration, error] : endpoints) {
     const std::string took = format_duration(duration);
     if (style.format == Format::kSimple) {
-      if (healthy) out << endpoint << " is healthy: successfully committed proposal: took = " << took << '\n';
-      if (!healthy) err << endpoint << " is unhealthy: failed to commit proposal: " << error << '\n';
+      if (healthy)
+        out << printable(endpoint) << " is healthy: successfully committed proposal: took = " << took << '\n';
+      if (!healthy)
+        err << printable(endpoint) << " is unhealthy: failed to commit proposal: " << printable(error)
+            << '\n';
       continue;
     }
     JsonWriter json(JsonEscapes::kGo);
@@ -94,7 +97,7 @@ inline void print(std::ostream& out, std::ostream& err, const Style& style,
     items.push_back({.cells = {endpoint, bool_text(healthy), took, error},
                      .json = json.end_object().take(),
                      .fields = field_line("Endpoint", endpoint) + field_line("Health", healthy) +
-                               "\"Took\" : " + took + "\n\"Error\" : " + error + "\n\n"});
+                               "\"Took\" : " + took + "\n\"Error\" : " + printable(error) + "\n\n"});
   }
   print_list(out, style.format, {"endpoint", "health", "took", "error"}, items);
 }

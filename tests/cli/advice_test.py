@@ -9,12 +9,13 @@ import shlex
 import subprocess
 import unittest
 
-from cli_test import CONFLICT, NO, OK
+from cli_test import CONFLICT, NO, NO_PERMISSION, OK
 from screen_test import AtTerminal
 
 import testenv
 from cluster import Cluster
 from ports import free_port
+from waiting import wait_until
 
 SHELLS = {"bash": ("--norc", "--noediting", "-i"), "zsh": ("-f", "-i"), "dash": ("-i",)}
 SOURCES = ("terminal", "pipe", "next", "commands")
@@ -103,6 +104,24 @@ class Pasting(AtTerminal):
         self.kvctl("--context=staging", "get", "guarded", code=NO)
         self.kvctl("put", "guarded", "v", expect, f"--endpoints={closed},{self.staging}", "--dial-timeout=2s")
         self.kvctl("endpoint", "health", expect, f"--endpoints={closed},{self.staging}", "--dial-timeout=2s", code=NO)
+
+
+class BrokenClusters(AtTerminal):
+    def test_doctor_reports_without_a_login_and_without_a_quorum(self):
+        with Cluster("kvd", 2, ("--bcrypt-cost=4",)) as cluster:
+            left, lost = cluster.servers
+            there = {"KVCTL_ENDPOINTS": left.endpoint}
+            self.kvctl("user", "add", "root:right", **there)
+            self.kvctl("auth", "enable", **there)
+            lost.kill()
+            wait_until(lambda: left.metric("etcd_server_has_leader") == 0, "the leader is missed")
+            for options, code in ((("--user=root:right", "--timeout=2s", "--dial-timeout=2s"), NO), ((), NO_PERMISSION)):
+                self.assertIn(b"it runs, but knows no leader", self.kvctl("doctor", *options, code=code, **there))
+
+    def test_doctor_has_the_findings_of_status(self):
+        endpoints = f"--endpoints={self.server.endpoint},127.0.0.1:{free_port()} --dial-timeout=2s"
+        for command in ("status", "doctor"):
+            self.assertIn("gives no status", self.screen(f"kvctl {command} {endpoints}", (NO,)))
 
 
 if __name__ == "__main__":

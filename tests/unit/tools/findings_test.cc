@@ -106,6 +106,10 @@ const std::vector<Case> kCases = {
      "can still be downgraded", "kvctl upgrade confirm --expect-cluster=c1"},
     {"an endpoint of another cluster", [](auto& cluster) { cluster.foreign_endpoints.push_back("x:2379"); },
      kError, "", "x:2379 belongs to another cluster", "--endpoints x:2379"},
+    {"an endpoint that is no member", [](auto& cluster) { cluster.failed_endpoints.push_back("x:2379"); },
+     kWarning, "", "x:2379 gives no status", "kvctl member list"},
+    {"a read that fails", [](auto& cluster) { cluster.reads[2] = "timed out"; }, kError, "b",
+     "a linearizable read failed: timed out", "journalctl"},
     {"a client URL that works only locally",
      [](auto& cluster) { cluster.members[1].member.set_peerurls(0, "https://10.0.0.2:2380"); }, kWarning, "b",
      "https://127.0.0.2:2379, which works only on its own machine", "--advertise-client-urls"},
@@ -295,6 +299,18 @@ TEST(Findings, AMemberIsBehindIfItLacksWhatHadBeenCommittedBefore) {
   ASSERT_EQ(findings.size(), 1U) << describe(findings);
   EXPECT_EQ(findings[0].member, "c");
   EXPECT_TRUE(findings[0].text.contains("has not applied 60 log entries")) << findings[0].text;
+}
+
+TEST(Findings, TheMetricsAloneShowAMissingLeaderButLeadToNoCompaction) {
+  ClusterReport cluster = healthy_cluster(2);
+  cluster.obstacle = "timed out";
+  for (MemberReport& member : cluster.members) member.status.reset();
+  set_metric(cluster, 0, "etcd_server_has_leader", "0");
+  set_metric(cluster, 1, "etcd_mvcc_db_total_size_in_bytes", "1.8e+09");
+  const std::string text = describe(examine(cluster));
+  EXPECT_TRUE(text.starts_with("2 a: it runs, but knows no leader")) << text;
+  EXPECT_TRUE(text.contains("were checked: timed out") && text.contains("84% of the quota")) << text;
+  EXPECT_FALSE(text.contains("kvctl compaction")) << text;
 }
 
 /// etcd 3.4 reports less.

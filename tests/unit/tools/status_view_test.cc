@@ -13,13 +13,15 @@ namespace {
 
 class StatusScreen : public ::testing::Test {
  protected:
+  StatusScreen() { status.now.reads = {{1, ""}, {2, ""}, {3, ""}}; }
+
   void add_metrics(std::size_t member, const std::string& lines) {
     status.now.members[member].metrics = MetricValues(testing::healthy_page() + lines + "\n");
   }
   void stop(std::size_t member) {
     status.now.members[member].status.reset();
     status.now.members[member].metrics = {};
-    status.reads.erase(member + 1);
+    status.now.reads.erase(member + 1);
   }
   [[nodiscard]] ::testing::AssertionResult shows(const std::string& text) const {
     const std::string screen = status_screen(status, 80);
@@ -29,16 +31,15 @@ class StatusScreen : public ::testing::Test {
 
   ClusterStatus status{.earlier = testing::healthy_cluster(3),
                        .now = testing::healthy_cluster(3),
-                       .reads = {{1, ""}, {2, ""}, {3, ""}},
                        .time = std::chrono::sys_seconds(std::chrono::seconds(testing::kNow))};
 };
 
 TEST_F(StatusScreen, HealthyNeedsAReadAtEveryVoter) {
   EXPECT_TRUE(shows("Health   healthy: 3 of 3"));
-  status.reads[2] = "timed out";
+  status.now.reads[2] = "timed out";
   EXPECT_TRUE(shows("UNHEALTHY: 1 error; 2 of 3"));
   EXPECT_TRUE(shows("b: a linearizable read failed: timed out"));
-  status.reads[1] = status.reads[3] = "timed out";
+  status.now.reads[1] = status.now.reads[3] = "timed out";
   EXPECT_TRUE(shows("UNAVAILABLE"));
   EXPECT_TRUE(shows("a, but no quorum has confirmed it"));
 }

@@ -4,9 +4,11 @@
 #include <functional>
 #include <future>
 #include <thread>
+#include <utility>
 
 #include "tools/common/output/colour.h"
 #include "tools/common/output/layout.h"
+#include "tools/kvctl/advice.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/diagnosis/cluster_report.h"
@@ -74,25 +76,23 @@ Outcome<ExitCode> print_status_screen(Context& context, const std::vector<std::s
   const std::vector<Endpoint>& endpoints = targets.endpoints;
   const Client client(context.client, context.client.settings());
   auto pending = std::async(std::launch::async, [&] { return query_targets(client, targets, query); });
-  auto status = read_status(context.client);
+  const auto status = read_status(context.client);
   const EndpointResults results = pending.get();
   const ExitCode exit = exit_code_of(results);
   if (exit != kExitOk && exit != kExitNo) {
     if (context.options.is_set("watch") || status)
       return print_results(context, "status", heading, endpoints, results);
-    return refuse(exit, status.error().text, status.error().cause);
+    std::string text = status.error().text;
+    if ((exit == kExitTimeout || exit == kExitTemporary) && !context.settings.user.empty())
+      text += advice_message({"; a login needs a quorum. To see what the members tell without one, run",
+                              {kvctl_command({"doctor"})}},
+                             {context.cluster_options});
+    return refuse(exit, std::move(text), status.error().cause);
   }
   if (!status) {
     context.notify("the cluster as a whole cannot be checked: " + status.error().text +
                    login_advice(context.settings, status.error().text));
     return print_results(context, "status", heading, endpoints, results);
-  }
-  for (std::size_t i = 0; i < results.size(); ++i) {
-    const auto explains = [&](const MemberReport& member) {
-      return !member.status && member.endpoint.ends_with(endpoints[i].text);
-    };
-    if (!results[i] && std::ranges::none_of(status->now.members, explains))
-      status->failed_endpoints.push_back(endpoints[i].text);
   }
   context.io.out << status_screen(*status, layout_columns(context.io.out), colours_reports(context.io.out),
                                   context.cluster_options)

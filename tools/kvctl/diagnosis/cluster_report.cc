@@ -4,9 +4,11 @@
 #include <limits>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "libkv/rpc/http/http_get.h"
 #include "libraft/base/url.h"
+#include "tools/common/cluster/id.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/keys/history.h"
@@ -54,6 +56,16 @@ std::string describe_problem(const Member& member, const std::vector<Endpoint>& 
     }
   }
   return "it has not published a client URL";
+}
+
+bool belongs_to_silent_member(const Endpoint& endpoint, const ClusterReport& cluster) {
+  const auto is_same = [&endpoint](const std::string& url) {
+    const auto own = parse_endpoint(url);
+    return own && same_address(*own, endpoint);
+  };
+  return std::ranges::any_of(cluster.members, [&is_same](const MemberReport& member) {
+    return !member.status && std::ranges::any_of(member.member.clienturls(), is_same);
+  });
 }
 
 /// Reads the alarms from the errors in the status, "memberID:7 alarm:NOSPACE", because the request for their
@@ -210,7 +222,23 @@ Outcome<ClusterReport> read_cluster(Client& client) {
     if (reports[i].status && reports[i].status->header().cluster_id() != members.header().cluster_id())
       cluster.foreign_endpoints.push_back(endpoints[i].text);
   }
+  for (std::size_t i = 0; i < client.settings().endpoints.size(); ++i) {
+    if (!reports[i].status && !belongs_to_silent_member(endpoints[i], cluster))
+      cluster.failed_endpoints.push_back(endpoints[i].text);
+  }
   cluster.alarms = reported_alarms(cluster);
+  return cluster;
+}
+
+ClusterReport read_without_login(const Client& client, std::string obstacle) {
+  ClusterReport cluster{.members = query_all<MemberReport>(client, client.settings().endpoints, read_metrics),
+                        .time = std::chrono::steady_clock::now(),
+                        .obstacle = std::move(obstacle)};
+  for (MemberReport& member : cluster.members) {
+    member.member.set_name(member.endpoint);
+    for (const MetricSeries& series : member.metrics.series("etcd_server_id"))
+      member.member.set_id(parse_id(series.label("server_id")).value_or(0));
+  }
   return cluster;
 }
 

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -53,6 +54,13 @@ struct ClusterReport {
   std::optional<HistorySize> history = {};  ///< not set by read_cluster()
   std::uint64_t id = 0;                     ///< of the cluster
 
+  /// In --endpoints, but they give no status, although they do not belong to a member that is down.
+  std::vector<std::string> failed_endpoints;
+  /// The results of linearizable reads, by member ID: an error, or empty. Not set by read_cluster().
+  std::map<std::uint64_t, std::string> reads;
+  /// Why the members could not be listed; see read_without_login(). Empty if they could.
+  std::string obstacle;
+
   /// Null if no member that was reached knows a leader that was reached.
   [[nodiscard]] const MemberReport* leader() const;
   /// The latest revision of the store that a member has reported; 0 if none has.
@@ -73,6 +81,10 @@ MemberReport read_metrics(const Client& client, const Endpoint& endpoint);
 /// Asks all members of the cluster at the same time, at the endpoints in --endpoints and at their client
 /// URLs. Members that cannot be reached are part of the report. Fails if the list of members cannot be read.
 Outcome<ClusterReport> read_cluster(Client& client);
+
+/// For when read_cluster() has failed because of `obstacle`: reads the metrics, which need neither a login
+/// nor a quorum. The report has a member for each endpoint, which is named after it and has no status.
+ClusterReport read_without_login(const Client& client, std::string obstacle);
 
 /// Reads the history up to `revision`, for a few seconds at most. Needs permission to read all keys.
 Outcome<HistorySize> measure_history(Client& client, std::int64_t revision);

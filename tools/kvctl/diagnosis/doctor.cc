@@ -1,7 +1,6 @@
 // doctor: reports what is wrong in the cluster, or soon will be.
 #include <algorithm>
 #include <chrono>
-#include <thread>
 
 #include "libraft/base/text.h"
 #include "tools/common/output/format.h"
@@ -9,26 +8,11 @@
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/diagnosis/findings.h"
+#include "tools/kvctl/diagnosis/status.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {
-
-/// Reads the report again after a second if there are members that have not applied all committed entries. It
-/// is then certain that they are behind.
-Outcome<std::vector<Finding>> examine(const Context& context, ClusterReport report) {
-  if (is_short_of_quota(report)) {
-    if (auto history = measure_history(context.client, report.revision()))
-      report.history = std::move(*history);
-  }
-  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
-  const auto is_behind = [&](const MemberReport& member) { return missing_entries(report, member) > 0; };
-  if (std::ranges::none_of(report.members, is_behind)) return find_problems(report, report, now);
-  std::this_thread::sleep_for(kTimeToCatchUp);
-  TRY_ASSIGN(ClusterReport later, read_cluster(context.client));
-  later.history = report.history;
-  return find_problems(report, later, now);
-}
 
 ListItem finding_item(const Finding& finding, const AdvisedCluster& cluster) {
   JsonWriter json;
@@ -75,9 +59,31 @@ void print_findings(const Context& context, const std::vector<Finding>& findings
       << raft::joined(items, ",", std::mem_fn(&ListItem::json)) << "]}\n";
 }
 
+/// Reports what the members tell everybody. The result is still `failure`, unless that only follows from an
+/// error in the report, as the timeout of a login does from a missing quorum.
+Outcome<ExitCode> examine_without_login(const Context& context, const Failure& failure) {
+  if (failure.exit == kExitUnavailable) return refuse(failure);
+  const ClusterReport report = read_without_login(context.client, failure.text);
+  if (std::ranges::all_of(report.members, &MetricValues::empty, &MemberReport::metrics))
+    return refuse(failure);
+  const std::vector<Finding> findings = find_problems(
+      report, report, std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now()));
+  print_findings(context, findings, report);
+  const bool is_unanswered = failure.exit == kExitTimeout || failure.exit == kExitTemporary;
+  // One of the errors is `failure` itself.
+  if (is_unanswered && std::ranges::count(findings, Severity::kError, &Finding::severity) > 1) return kExitNo;
+  return refuse(failure);
+}
+
 Outcome<ExitCode> run_doctor(Context& context) {
-  TRY_ASSIGN(const ClusterReport report, read_cluster(context.client));
-  TRY_ASSIGN(const std::vector<Finding> findings, examine(context, report));
+  auto status = read_status(context.client);
+  if (!status) return examine_without_login(context, status.error());
+  ClusterReport& report = status->now;
+  if (is_short_of_quota(report)) {
+    if (auto history = measure_history(context.client, report.revision()))
+      report.history = std::move(*history);
+  }
+  const std::vector<Finding> findings = find_problems(status->earlier, report, status->time);
   print_findings(context, findings, report);
   const auto is_problem = [](const Finding& finding) { return finding.severity != Severity::kNote; };
   return std::ranges::any_of(findings, is_problem) ? kExitNo : kExitOk;

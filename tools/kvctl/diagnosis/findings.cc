@@ -60,6 +60,12 @@ Advice search_log_of(const MemberReport& member, const std::string& pattern, std
   return run_on(member, {"journalctl", "-u", "kvd", "-g", pattern}, std::move(text));
 }
 
+Advice start_the_others() {
+  return {"start the others. If their data is lost, see MAJORITY LOST in kvd-recovery(7) instead",
+          {local_command({"systemctl", "start", "kvd"})},
+          "their machines"};
+}
+
 /// Uses the ID, because a name may be shared, or may look like an option or like the ID of another member.
 AdvisedCommand change_of(const MemberReport& member, const std::string& verb) {
   return guarded_command({"member", verb}, {id_text(member.member.id())});
@@ -90,24 +96,10 @@ class Examination {
       : earlier_(earlier), cluster_(now), time_(static_cast<double>(time.time_since_epoch().count())) {}
 
   std::vector<Finding> run() {
-    check_quorum();
-    check_alarms();
-    check_clocks();
-    check_settings();
-    check_addresses();
-    for (const MemberReport& member : cluster_.members) {
-      if (!member.status) {
-        check_unreachable(member);
-        continue;
-      }
-      check_state(member);
-      for (const MetricSeries& one : member.metrics.series("kvd_condition_seconds"))
-        check_condition(member, one);
-      check_space(member);
-      check_certificates(member);
-      check_backups(member);
-      check_durations(member);
-      check_limits(member);
+    if (cluster_.obstacle.empty()) {
+      check_cluster();
+    } else {
+      check_without_login();
     }
     std::ranges::stable_sort(findings_, std::ranges::greater(), &Finding::severity);
     return std::move(findings_);
@@ -121,6 +113,64 @@ class Examination {
  private:
   void add(Severity severity, const std::string& member, std::string text, Advice next) {
     findings_.push_back({severity, member, std::move(text), std::move(next)});
+  }
+
+  void check_cluster() {
+    for (const std::string& endpoint : cluster_.failed_endpoints) {
+      add(Severity::kWarning, "", "the endpoint " + endpoint + " gives no status",
+          {"check --endpoints against the client URLs of the members", {kvctl_command({"member", "list"})}});
+    }
+    check_quorum();
+    check_alarms();
+    check_clocks();
+    check_settings();
+    check_addresses();
+    for (const MemberReport& member : cluster_.members) {
+      if (member.status) {
+        check_member(member);
+      } else {
+        check_unreachable(member);
+      }
+    }
+    for (const MemberReport& member : cluster_.members) {
+      const auto read = cluster_.reads.find(member.member.id());
+      if (read == cluster_.reads.end() || read->second.empty()) continue;
+      add(Severity::kError, member.name(), "a linearizable read failed: " + read->second,
+          run_on(member, {"journalctl", "-u", "kvd", "-n", "50"}));
+    }
+  }
+
+  void check_without_login() {
+    check_clocks();
+    for (const MemberReport& member : cluster_.members) {
+      const MetricValues& metrics = member.metrics;
+      if (metrics.empty()) {
+        add(Severity::kWarning, member.name(), "it does not respond, or does not serve its metrics",
+            run_on(member, {"systemctl", "status", "kvd"}));
+      } else if (metrics.sum("etcd_server_has_leader").value_or(1) == 0) {
+        const double peers = metrics.sum("etcd_network_active_peers").value_or(0);
+        add(Severity::kError, member.name(),
+            "it runs, but knows no leader, so the cluster may have no quorum; other members that it is "
+            "connected to: " +
+                std::to_string(std::llround(peers)),
+            start_the_others());
+      }
+      check_member(member);
+    }
+    // An error, so that nobody takes the report for a clean one.
+    add(Severity::kError, "", "only the metrics of the endpoints were checked: " + cluster_.obstacle,
+        {"the other checks need a user who can log in, and a login needs a quorum"});
+  }
+
+  void check_member(const MemberReport& member) {
+    check_state(member);
+    for (const MetricSeries& one : member.metrics.series("kvd_condition_seconds"))
+      check_condition(member, one);
+    check_space(member);
+    check_certificates(member);
+    check_backups(member);
+    check_durations(member);
+    check_limits(member);
   }
 
   /// Whether the leader is connected to a member that kvctl cannot reach.
@@ -160,9 +210,7 @@ class Examination {
           "the cluster has no quorum: " + std::to_string(alive) + " of " + std::to_string(voters) +
               " voting members respond, and " + std::to_string(quorum) +
               " are needed for writes and linearizable reads",
-          {"start the others. If their data is lost, see MAJORITY LOST in kvd-recovery(7) instead",
-           {local_command({"systemctl", "start", "kvd"})},
-           "their machines"});
+          start_the_others());
     } else if (cluster_.leader() == nullptr &&
                std::ranges::none_of(cluster_.members, [](const MemberReport& member) {
                  return member.status && member.status->leader() != 0;
@@ -200,6 +248,8 @@ class Examination {
 
   /// A compaction destroys the history, so it is advised only if it may help.
   [[nodiscard]] Advice space_advice(const MemberReport* member, bool has_alarm) const {
+    if (!cluster_.obstacle.empty())
+      return {"log in and run doctor again, to see whether a compaction would help"};
     const auto status = member != nullptr ? member->status.value_or(etcdserverpb::StatusResponse())
                                           : etcdserverpb::StatusResponse();
     const std::int64_t little = status.dbsize() / 10;

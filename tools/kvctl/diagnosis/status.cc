@@ -34,7 +34,7 @@ void try_reads(const Client& client, ClusterStatus& status) {
     const auto endpoint = parse_endpoint(member.endpoint);
     if (!member.status || member.member.islearner() || !endpoint) continue;
     if (member.status->leader() == 0) {
-      status.reads[member.member.id()] = "it knows no leader";
+      status.now.reads[member.member.id()] = "it knows no leader";
       continue;
     }
     // An endpoint of the user may have TLS without saying so in its text.
@@ -44,7 +44,7 @@ void try_reads(const Client& client, ClusterStatus& status) {
     ids.push_back(member.member.id());
   }
   const auto results = query_all<std::string>(client, endpoints, try_linearizable_read);
-  for (std::size_t i = 0; i < ids.size(); ++i) status.reads[ids[i]] = results[i];
+  for (std::size_t i = 0; i < ids.size(); ++i) status.now.reads[ids[i]] = results[i];
 }
 
 bool is_well(const ClusterReport& cluster) {

@@ -1,4 +1,4 @@
-// Asks the members for what kvctl status shows.
+// Asks the members for what kvctl status and kvctl doctor show.
 #pragma once
 
 #include "tools/common/cli/outcome.h"
@@ -7,7 +7,9 @@
 
 namespace tools::kvctl {
 
-/// Fails like read_cluster().
+/// Also tries a linearizable read at each voting member. Reads the report again after a second if members
+/// have not applied all committed entries; it is then certain that they are behind. Fails like
+/// read_cluster().
 Outcome<ClusterStatus> read_status(Client& client);
 
 /// Returns settings with which members that do not respond hardly delay a further report.

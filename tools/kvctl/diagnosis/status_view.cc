@@ -29,17 +29,6 @@ bool is_note(const Finding& finding) {
 std::vector<Finding> problems_of(const ClusterStatus& status) {
   std::vector<Finding> problems = find_problems(status.earlier, status.now, status.time);
   std::erase_if(problems, is_note);
-  for (const MemberReport& member : status.now.members) {
-    const auto read = status.reads.find(member.member.id());
-    if (read != status.reads.end() && !read->second.empty())
-      problems.push_back(
-          {Severity::kError, member.name(), "a linearizable read failed: " + read->second, {}});
-  }
-  for (const std::string& endpoint : status.failed_endpoints)
-    problems.insert(
-        problems.begin(),
-        {Severity::kWarning, "", "the endpoint " + endpoint + " gives no status; check --endpoints", {}});
-  std::ranges::stable_sort(problems, std::ranges::greater(), &Finding::severity);
   return problems;
 }
 
@@ -50,7 +39,7 @@ std::string members_without_metrics(const ClusterReport& cluster) {
 
 StatusAnswer health_answer(const ClusterStatus& status, const std::vector<Finding>& problems) {
   const auto serving =
-      std::ranges::count_if(status.reads, [](const auto& read) { return read.second.empty(); });
+      std::ranges::count_if(status.now.reads, [](const auto& read) { return read.second.empty(); });
   const auto voters = std::ranges::count_if(status.now.members, [&status](const MemberReport& member) {
     return !member.member.islearner() && (!member.member.name().empty() || status.now.awaits_first_quorum());
   });
@@ -86,8 +75,8 @@ std::string leader_answer(const ClusterStatus& status) {
   const MemberReport* leader = latest_leader(cluster);
   if (leader == nullptr) return "none";
   if (!leader->status) return leader->name() + ", which does not respond";
-  if (const auto read = status.reads.find(leader->member.id());
-      read != status.reads.end() && !read->second.empty())
+  if (const auto read = status.now.reads.find(leader->member.id());
+      read != status.now.reads.end() && !read->second.empty())
     return leader->name() + ", but no quorum has confirmed it";
   return leader->name() + " (term " + std::to_string(leader->status->raftterm()) + ", revision " +
          std::to_string(cluster.revision()) + ")";

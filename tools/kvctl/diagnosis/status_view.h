@@ -3,10 +3,7 @@
 
 #include <chrono>
 #include <cstddef>
-#include <cstdint>
-#include <map>
 #include <string>
-#include <vector>
 
 #include "tools/kvctl/advice.h"
 #include "tools/kvctl/diagnosis/cluster_report.h"
@@ -16,10 +13,7 @@ namespace tools::kvctl {
 struct ClusterStatus {
   ClusterReport earlier;  ///< see find_problems()
   ClusterReport now;
-  /// The results of linearizable reads, by member ID: an error, or empty if the read has succeeded.
-  std::map<std::uint64_t, std::string> reads;
   std::chrono::sys_seconds time;
-  std::vector<std::string> failed_endpoints;  ///< of the user, other than those of members that are down
 };
 
 /// Calls a cluster healthy only if all voting members have served a read and doctor has nothing to warn of.

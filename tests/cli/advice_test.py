@@ -9,7 +9,7 @@ import shlex
 import subprocess
 import unittest
 
-from cli_test import CONFLICT, NO, NO_PERMISSION, OK
+from cli_test import CONFLICT, NO, NO_INPUT, NO_PERMISSION, OK
 from screen_test import AtTerminal
 
 import testenv
@@ -122,6 +122,27 @@ class BrokenClusters(AtTerminal):
         endpoints = f"--endpoints={self.server.endpoint},127.0.0.1:{free_port()} --dial-timeout=2s"
         for command in ("status", "doctor"):
             self.assertIn("gives no status", self.screen(f"kvctl {command} {endpoints}", (NO,)))
+
+
+class SettingsFiles(AtTerminal):
+    def test_one_that_cannot_be_read_is_not_an_absent_one(self):
+        file = self.directory / "kvd/kvctl.conf"
+        file.parent.mkdir()
+        file.symlink_to(file)  # which root cannot read either
+        saved = {"XDG_CONFIG_HOME": str(self.directory)}
+        self.kvctl("get", "k", code=NO_INPUT, KVCTL_ENDPOINTS=None, **saved)
+        self.assertIn(f"{file} cannot be read", self.stderr)
+        self.kvctl("put", "k", "v", **saved)
+        self.assertIn(f"warning: {file} cannot be read", self.stderr)
+
+    def test_a_semicolon_begins_no_comment(self):
+        file = self.directory / "settings"
+        file.write_text("name = a ; me\n")
+        self.assertIn("the text from ; on", self.screen("kvd config check --config-file settings"))
+        self.assertIn("no file was read", self.screen("kvd config check"))
+        file.write_text(f"endpoints = {self.server.endpoint}\nuser = a:b ; me\n")
+        file.chmod(0o600)
+        self.assertIn("the text from ; on", self.screen("KVCTL_CONFIG=settings kvctl put k v", KVCTL_ENDPOINTS=None))
 
 
 if __name__ == "__main__":

@@ -166,6 +166,10 @@ Outcome<Collected> collect_settings(const std::vector<std::string>& arguments) {
   add_service_defaults(fallback, process_environment);
   if (follows_etcd) fallback.try_emplace("log-format", Setting{"json", kEtcdSwitch});
   auto warnings = drop_foreign_variables(*settings, fallback);
+  for (const auto& [name, setting] : of_file) {
+    if (setting.value.contains(" ;"))
+      warnings.push_back(setting.origin + ": the text from ; on is part of the value; comments begin with #");
+  }
   settings->merge(fallback);
   return Collected{
       .settings = std::move(*settings), .of_file = std::move(of_file), .warnings = std::move(warnings)};
@@ -431,8 +435,10 @@ int check_command(const Settings& settings, const CheckedConfig& checked, bool s
                 std::fflush(stdout) != 0))
     return print_error("cannot write to standard output", kExitIo);
   const int code = report_check(checked);
-  if (code == kExitOk && !shows && ::isatty(STDERR_FILENO) == 1)
-    std::fputs("kvd: the settings are valid; --show lists them with their sources\n", stderr);
+  if (code != kExitOk || shows || ::isatty(STDERR_FILENO) != 1) return code;
+  std::fputs("kvd: the settings are valid; --show lists them with their sources\n", stderr);
+  if (!settings.contains("config-file"))
+    std::fputs("kvd: no file was read; for the service, add --config-file /etc/kvd/kvd.conf\n", stderr);
   return code;
 }
 

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <boost/algorithm/string/trim.hpp>
+#include <cerrno>
 #include <filesystem>
 #include <fstream>
 #include <set>
+#include <system_error>
 #include <utility>
 
 #include "libraft/base/text.h"
@@ -25,6 +27,18 @@ std::vector<std::string> settings_files(const Environment& environment) {
   if (own.empty() && !variable("HOME").empty()) own = variable("HOME") + "/.config";
   if (own.empty()) return {"/etc/kvd/kvctl.conf"};
   return {own + "/kvd/kvctl.conf", "/etc/kvd/kvctl.conf"};
+}
+
+/// Records a file that could not be opened, unless it is absent. A closed directory further up than its own
+/// is the home of another user, as after su.
+void note_unread(const std::filesystem::path& path, int error, UnreadFiles& unread) {
+  std::error_code ignored;
+  const std::string problem = path.string() + " cannot be read: " + std::generic_category().message(error);
+  if (std::filesystem::exists(std::filesystem::symlink_status(path, ignored))) {
+    unread.existing.push_back(problem);
+  } else if (error == EACCES && std::filesystem::is_directory(path.parent_path(), ignored)) {
+    unread.hidden.push_back(problem);
+  }
 }
 
 Outcome<void> check_secrets(const std::map<std::string, std::string>& context, const std::string& path) {
@@ -109,6 +123,9 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
     } else {
       value = without_quotes(without_comment(text));
     }
+    if (value.contains(" ;") && !is_in_quotes(without_comment(text)))
+      saved.warnings[context].push_back(place +
+                                        "the text from ; on is part of the value; comments begin with #");
     const auto checked = parse_saved_option(allowed, name, value);
     if (!checked) return invalid(checked.error().text);
     if (option->placeholder == "FILE" && !value.empty())
@@ -123,20 +140,28 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
 }
 
 Outcome<SavedContext> find_context(std::string name, const Environment& environment) {
+  UnreadFiles unread;
   for (const std::string& path : settings_files(environment)) {
     std::ifstream file(path, std::ios::binary);
+    const int error = errno;
     if (!file && path == environment("KVCTL_CONFIG")) return refuse(kExitNoInput, path + ": cannot be read");
+    if (!file) {
+      note_unread(path, error, unread);
+      continue;
+    }
     TRY_ASSIGN(SavedSettings saved, parse_saved_settings(file, path));
     if (name.empty() && saved.current != "default") name = saved.current;
     const auto found = saved.contexts.find(name.empty() ? "default" : name);
     if (found == saved.contexts.end()) continue;
     TRY(check_secrets(found->second, path));
-    return SavedContext{found->first, std::move(found->second), std::move(saved.warnings[found->first])};
+    return SavedContext{found->first, std::move(found->second), std::move(saved.warnings[found->first]),
+                        std::move(unread)};
   }
-  if (name.empty()) return SavedContext();
+  if (name.empty()) return SavedContext{.unread = std::move(unread)};
+  const std::string others =
+      unread.existing.empty() ? describe_contexts(environment) : unread.existing.front();
   return refuse(kExitConfig, "there is no context " + quote(name) + " in " +
-                                 raft::joined(settings_files(environment), " or ") + "; " +
-                                 describe_contexts(environment));
+                                 raft::joined(settings_files(environment), " or ") + "; " + others);
 }
 
 std::vector<std::string> context_names(const Environment& environment) {

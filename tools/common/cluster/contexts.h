@@ -22,10 +22,17 @@ struct SavedSettings {
 /// kExitConfig.
 Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string& path);
 
+/// Messages about files that cannot be read. The user may have meant a context in one of them.
+struct UnreadFiles {
+  std::vector<std::string> existing;
+  std::vector<std::string> hidden;  ///< their directory is closed, so they may not exist
+};
+
 struct SavedContext {
   std::string name = "default";
   std::map<std::string, std::string> values;
   std::vector<std::string> warnings;
+  UnreadFiles unread;  ///< among those that were searched before
 };
 
 /// Returns the context `name`, or the current one if the name is empty, from the first file that has it.

@@ -80,6 +80,7 @@ class SourceChooser {
                                const ParsedOptions& typed) {
     TRY_ASSIGN(std::vector<std::string> warnings, check_empty_values());
     TRY_ASSIGN(const SavedContext saved, find_context(named_ ? named_->value : "", environment_));
+    TRY_ASSIGN(std::vector<std::string> file_warnings, check_unread_files(saved.unread));
     context_name_ = saved.name;
     for (const auto& [name, value] : saved.values)
       context_.values.emplace(name, Setting{value, context_text()});
@@ -107,12 +108,14 @@ class SourceChooser {
         words.insert(words.begin(), std::string("--").append(name).append("=").append(setting.value));
     }
     TRY_ASSIGN(ParsedOptions parsed, parse_options(tables, words, visible, kClientPrefixes));
+    if (!context_.values.empty())
+      file_warnings.insert(file_warnings.end(), saved.warnings.begin(), saved.warnings.end());
     return ClientOptions{std::move(parsed),
                          std::move(login_endpoints),
                          describe_unused(offered, chosen),
                          is_in_context ? std::optional(context_name_) : std::nullopt,
                          std::move(warnings),
-                         context_.values.empty() ? std::vector<std::string>() : saved.warnings,
+                         std::move(file_warnings),
                          chosen.get(chosen.has("user") ? "user" : "auth-jwt-token").origin};
   }
 
@@ -176,6 +179,21 @@ class SourceChooser {
     return refuse_usage(empty.front() +
                         " is empty, so it is not clear which cluster is meant; give it a value, or " +
                         (empty.front().starts_with('-') ? "leave it out" : "unset it"));
+  }
+
+  /// A file that cannot be read may name another cluster than the next file or the default does, so the
+  /// command is refused if one of these would choose. Otherwise the result has warnings.
+  [[nodiscard]] Outcome<std::vector<std::string>> check_unread_files(const UnreadFiles& unread) const {
+    std::vector<std::string> problems = unread.existing;
+    const bool has_address = is_context_typed_ ? typed_.has_address() : &target() != &context_;
+    if (!problems.empty() && !has_address) {
+      return refuse(
+          kExitNoInput,
+          problems.front() + "; it may name the cluster, so get permission to read it, or use --endpoints");
+    }
+    problems.insert(problems.end(), unread.hidden.begin(), unread.hidden.end());
+    for (std::string& problem : problems) problem += "; its settings are not used";
+    return problems;
   }
 
   Outcome<void> keep_only_context() {

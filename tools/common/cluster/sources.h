@@ -23,7 +23,7 @@ struct ClientOptions : ParsedOptions {
   /// The name in --context, unless the command line also has servers that this context does not list.
   std::optional<std::string> typed_context;
   std::vector<std::string> warnings;
-  std::vector<std::string> context_warnings;  ///< about the lines of the context, if it is used
+  std::vector<std::string> context_warnings;  ///< about unread files, and the lines of a used context
   std::string user_origin;                    ///< the option, variable or context with the user or the token
 };
 

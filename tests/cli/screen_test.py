@@ -95,6 +95,15 @@ class Screens(AtTerminal):
                 self.assertTrue(screen.strip())
                 self.assertNotRegex(screen, rf"\x1b|{PROGRESS}")
 
+    def test_the_user_of_a_pipe_is_told_how_to_get_the_lines_of_a_terminal(self):
+        self.put("piped/a")
+        for command, hint in (("status", "kvctl doctor"), ("endpoint status", "kvctl doctor"), ("cluster status", "kvctl doctor"),
+                              ("ls piped", "write: piped/"), ("top --count 1 --interval 100ms", "--clients")):
+            self.assertIn(hint, self.screen(f"kvctl {command} >/dev/null"))
+            self.assertEqual(self.screen(f"kvctl {command} -w simple >/dev/null"), "")
+        self.kvctl("status")
+        self.assertIn("kvctl doctor", self.stderr)
+
     def test_top_leaves_its_last_update(self):
         self.assertEqual(len(re.findall(r"(?m)^n1 ", self.screen("kvctl top --count 2 --interval 100ms"))), 1)
 

@@ -51,6 +51,11 @@ struct Context {
   void notify(const std::string& line) const {
     if (!settings.quiet) io.err << line << std::endl;
   }
+  /// Whether the output goes to a pipe or a file, in a format that nobody has asked for. Where a terminal
+  /// would get other lines, a hint says so.
+  [[nodiscard]] bool is_piped_by_default() const {
+    return !io.out_is_terminal && !io.is_called_etcdctl && !options.is_set("write-out");
+  }
   /// Flushes standard output. Fails if it cannot be written.
   Outcome<void> flush() const {
     if (!io.out.flush()) return refuse(kExitIo, "cannot write to standard output");

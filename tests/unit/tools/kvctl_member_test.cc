@@ -166,7 +166,7 @@ TEST_F(KvctlMember, ACommandForAnotherClusterChangesNothing) {
 
 TEST_F(KvctlMember, StatusIsPrintedRepeatedly) {
   const std::string once = run({"status"}).out;
-  EXPECT_EQ(run({"status", "--watch=1ms", "--times=3"}), ok(once + "\n" + once + "\n" + once));
+  EXPECT_EQ(run({"status", "-q", "--watch=1ms", "--times=3"}), ok(once + "\n" + once + "\n" + once));
 }
 
 }  // namespace

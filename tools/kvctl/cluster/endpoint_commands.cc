@@ -156,6 +156,8 @@ template <bool kWithBuild>
 Outcome<ExitCode> run_endpoint_status(Context& context) {
   if (context.options.is_set("times") && !context.options.is_set("watch"))
     return refuse_usage("--times needs --watch");
+  // Scripts for etcdctl use endpoint status, and expect silence.
+  if (kWithBuild || context.io.err_is_terminal) hint_at_status_screen(context);
   if (!context.options.is_set("watch")) return print_endpoint_status(context, kWithBuild);
   const std::int64_t times = context.options.number("times");
   for (std::int64_t printed = 1;; ++printed) {

@@ -68,6 +68,7 @@ Outcome<ExitCode> print_overview(Context& context) {
 Outcome<ExitCode> run_cluster_status(Context& context) {
   std::ostream& out = context.io.out;
   const bool is_text = context.settings.format == Format::kSimple;
+  if (context.io.err_is_terminal) hint_at_status_screen(context);
   if (is_text && !is_for_people(out)) return print_overview(context);
   TRY_ASSIGN(const ClusterStatus status, read_status(context.client));
   out << (is_text ? status_screen(status, layout_columns(out), colours_reports(out), context.cluster_options)
@@ -76,6 +77,14 @@ Outcome<ExitCode> run_cluster_status(Context& context) {
 }
 
 }  // namespace
+
+void hint_at_status_screen(const Context& context) {
+  if (!context.is_piped_by_default()) return;
+  context.notify(advice_message({"hint: a pipe gets the lines for scripts, and only a terminal, as with ssh "
+                                 "-t, gets the summary. For the health in a pipe, run",
+                                 {kvctl_command({"doctor"})}},
+                                {context.cluster_options}));
+}
 
 kv::client::Settings settings_for_updates(kv::client::Settings settings) {
   settings.dial_timeout = std::min(settings.dial_timeout, kDialTimeoutMax);

@@ -12,6 +12,9 @@ namespace tools::kvctl {
 /// read_cluster().
 Outcome<ClusterStatus> read_status(Client& client);
 
+/// Tells the user of a pipe how to get what a terminal shows.
+void hint_at_status_screen(const Context& context);
+
 /// Returns settings with which members that do not respond hardly delay a further report.
 kv::client::Settings settings_for_updates(kv::client::Settings settings);
 

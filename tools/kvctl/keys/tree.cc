@@ -44,6 +44,16 @@ Outcome<void> enter_directory(const Context& context, std::int64_t revision, Tre
   return {};
 }
 
+/// For a person whose pipe does not get what enter_directory() would show.
+void hint_at_directory(const Context& context, std::int64_t revision, const TreeOptions& options) {
+  if (!context.is_piped_by_default() || context.progress() == nullptr) return;
+  if (options.prefix.empty() || options.prefix.ends_with(options.delimiter)) return;
+  const std::string directory = options.prefix + options.delimiter;
+  if (count_keys(context, prefix_range(directory), revision).value_or(0) == 0) return;
+  context.notify("hint: in a pipe, " + quote(options.prefix) +
+                 " is a prefix; for the directory that a terminal gets, write: " + shell_word(directory));
+}
+
 Outcome<TreeOptions> tree_options(const Context& context) {
   TreeOptions options{.prefix = {}, .delimiter = context.options.text("delim")};
   if (!context.options.arguments().empty()) options.prefix = context.options.arguments()[0];
@@ -53,6 +63,7 @@ Outcome<TreeOptions> tree_options(const Context& context) {
   const Format format = context.settings.format;
   if (is_for_people(context.io.out) && (format == Format::kSimple || format == Format::kTable))
     TRY(enter_directory(context, state.revision, options));
+  hint_at_directory(context, state.revision, options);
   options.keys = {.range = prefix_range(options.prefix),
                   .revision = state.revision,
                   .keys_only = true,

@@ -9,19 +9,24 @@ namespace {
 using KvctlMember = Kvctl;
 
 TEST_F(KvctlMember, AddPrintsTheSettingsOfTheNewMember) {
+  const RunResult added = run({"member", "add", "two", "--peer-urls", "http://b:1,http://a:1"});
+  EXPECT_EQ(added.exit, 0);
+  EXPECT_TRUE(
+      added.err.starts_with("warning: another machine cannot reach member abc at http://127.0.0.1:1."))
+      << added.err;
   EXPECT_EQ(
-      run({"member", "add", "two", "--peer-urls", "http://b:1,http://a:1"}),
-      ok("Member             def0 added to cluster               c1\n"
-         "\n"
-         "ETCD_NAME=\"two\"\n"
-         "ETCD_INITIAL_CLUSTER=\"one=http://127.0.0.1:1,two=http://b:1,two=http://a:1\"\n"
-         "ETCD_INITIAL_ADVERTISE_PEER_URLS=\"http://b:1,http://a:1\"\n"
-         "ETCD_INITIAL_CLUSTER_STATE=\"existing\"\n"
-         "\n"
-         "# kvd join --peer http://127.0.0.1:1 --token " +
-         encode_join_token(
-             {.cluster = 0xc1, .member = 0xdef0, .name = "two", .peer_urls = {"http://b:1", "http://a:1"}}) +
-         "\n"));
+      added.out,
+      "Member             def0 added to cluster               c1\n"
+      "\n"
+      "ETCD_NAME=\"two\"\n"
+      "ETCD_INITIAL_CLUSTER=\"one=http://127.0.0.1:1,two=http://b:1,two=http://a:1\"\n"
+      "ETCD_INITIAL_ADVERTISE_PEER_URLS=\"http://b:1,http://a:1\"\n"
+      "ETCD_INITIAL_CLUSTER_STATE=\"existing\"\n"
+      "\n"
+      "# kvd join --peer http://127.0.0.1:1 --token " +
+          encode_join_token(
+              {.cluster = 0xc1, .member = 0xdef0, .name = "two", .peer_urls = {"http://b:1", "http://a:1"}}) +
+          "\n");
 }
 
 TEST_F(KvctlMember, LearnersAreAddedAndPromoted) {

@@ -133,6 +133,17 @@ Outcome<std::uint64_t> member_to_change(Context& context) {
   return refuse(member.error());
 }
 
+void warn_of_loopback_peers(const Context& context, const MemberAddResponse& response) {
+  if (std::ranges::any_of(response.member().peerurls(), is_loopback)) return;
+  for (const Member& member : response.members()) {
+    if (member.peerurls().empty() || !std::ranges::all_of(member.peerurls(), is_loopback)) continue;
+    context.io.err << "warning: another machine cannot reach member " << id_text(member.id()) << " at "
+                   << printable(member.peerurls(0))
+                   << ". Restart it with an address of its machine in --listen-peer-urls and "
+                      "--initial-advertise-peer-urls, and use that address to start the new member\n";
+  }
+}
+
 /// Prints the response and, in the simple format, the settings for starting the new member.
 void print_added(Context& context, const MemberAddResponse& response, const std::string& name) {
   const bool learner = response.member().islearner();
@@ -144,7 +155,9 @@ void print_added(Context& context, const MemberAddResponse& response, const std:
     context.io.out << '\n' << start_settings(response, name, context.options.text("peer-urls"));
     if (!context.io.follows_etcd) context.io.out << '\n' << join_command(response, name);
   }
-  if (context.io.is_called_etcdctl || name.empty()) return;
+  if (context.io.is_called_etcdctl) return;
+  warn_of_loopback_peers(context, response);
+  if (name.empty()) return;
   for (const Member& member : response.members()) {
     if (member.name() != name || member.id() == id || member.id() == response.member().replaces()) continue;
     context.notify("note: member " + id_text(member.id()) + " is also named " + quote(name) +

@@ -46,6 +46,12 @@ Result<etcdserverpb::MemberListResponse> current_members(Client& client) {
   return client.call(request);
 }
 
+bool is_loopback(const std::string& url) {
+  const auto endpoint = parse_endpoint(url);
+  return endpoint && (!endpoint->unix_path.empty() || endpoint->host == "localhost" ||
+                      endpoint->host == "::1" || endpoint->host.starts_with("127."));
+}
+
 Failure wrong_member(const Member& wanted, std::uint64_t responder) {
   return {kExitUnavailable, "another member responds at this address: " + id_text(responder) +
                                 " instead of " + describe_member(wanted) +

@@ -26,6 +26,9 @@ Outcome<etcdserverpb::Member> find_member(const etcdserverpb::MemberListResponse
 /// Reads the list of members with a linearizable request.
 Result<etcdserverpb::MemberListResponse> current_members(Client& client);
 
+/// Whether a URL works only on the machine of its member.
+bool is_loopback(const std::string& url);
+
 inline constexpr OptionSpec kClusterOption{.name = "cluster",
                                            .help = "use all members of the cluster instead of --endpoints"};
 

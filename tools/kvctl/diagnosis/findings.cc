@@ -9,6 +9,7 @@
 
 #include "libraft/disk/disk_env.h"
 #include "tools/common/output/text.h"
+#include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/diagnosis/upgrade_state.h"
 
 namespace tools::kvctl {
@@ -69,12 +70,6 @@ Advice start_the_others() {
 /// Uses the ID, because a name may be shared, or may look like an option or like the ID of another member.
 AdvisedCommand change_of(const MemberReport& member, const std::string& verb) {
   return guarded_command({"member", verb}, {id_text(member.member.id())});
-}
-
-bool is_loopback(const std::string& url) {
-  const auto endpoint = parse_endpoint(url);
-  return endpoint && (!endpoint->unix_path.empty() || endpoint->host == "localhost" ||
-                      endpoint->host == "::1" || endpoint->host.starts_with("127."));
 }
 
 /// Returns the share of the durations that exceed `bound`, or 0 if there are too few to tell.

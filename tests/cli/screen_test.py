@@ -163,6 +163,10 @@ class Screens(AtTerminal):
     def test_bench_warns_of_an_option_for_another_benchmark(self):
         self.assertIn("--find-max is ignored", self.screen("kvctl bench put --total 1 --warm-up 0s --find-max"))
 
+    def test_import_names_the_fields_that_it_ignores(self):
+        self.kvctl("import", "-q", stdin=json.dumps({"key": "ignored", "value": "dg==", "TTL": 60, "flags": "0"}).encode())
+        self.assertRegex(self.stderr, 'ignored: "TTL", "flags"; .*"ttl".*Consul')
+
     def test_import_warns_if_it_decodes_only_some_values(self):
         first, second = {"key": "db/host", "flags": 0, "value": "ZGIx"}, {"key": "db/port", "value": "NTQzMg=="}
         for text in (json.dumps([first, second]), json.dumps(second | {"flags": "0"}) + "\n" + json.dumps(first)):

@@ -1,6 +1,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "libraft/base/text.h"
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
@@ -60,6 +61,17 @@ void warn_of_mixed_values(std::ostream& err, const ValueEncodings& encodings) {
       << "); if they are base64, rename \"value\" to \"value_b64\" and import again\n";
 }
 
+void warn_of_misreadings(std::ostream& err, const ValueEncodings& encodings) {
+  warn_of_mixed_values(err, encodings);
+  if (encodings.ignored.empty()) return;
+  const auto quoted_name = [](const std::string& name) { return quote(name); };
+  err << "warning: these fields are ignored: " << raft::joined(encodings.ignored, ", ", quoted_name);
+  if (encodings.ignored.contains("TTL")) err << "; for keys that expire, write \"ttl\"";
+  if (encodings.ignored.contains("flags"))
+    err << "; a value is decoded as Consul's base64 only if \"flags\" is a number";
+  err << '\n';
+}
+
 Outcome<void> grant_lease(Client& client, const ImportLine& line) {
   etcdserverpb::LeaseGrantRequest request;
   request.set_id(line.lease);
@@ -97,7 +109,7 @@ Outcome<ExitCode> check_only(Context& context, std::istream& in) {
   TRY_ASSIGN(const Tally tally, read_lines(leases, in, progress,
                                            [](const ImportLine&, std::size_t) { return Outcome<void>(); }));
   progress.erase();
-  warn_of_mixed_values(context.io.err, tally.encodings);
+  warn_of_misreadings(context.io.err, tally.encodings);
   if (auto* err = context.notices()) *err << "dry run: " << tally.keys << " keys read, nothing was written\n";
   leases.report(context.io.err, context.settings.quiet);
   print_import_json(context, tally, {});
@@ -134,7 +146,7 @@ Outcome<ExitCode> import_from(Context& context, std::istream& in) {
                    << '\n';
   if (!counts) return refuse(with_advice(counts.error(), importer.counts()));
   if (!tally) return refuse(with_advice(tally.error(), *counts));
-  warn_of_mixed_values(context.io.err, tally->encodings);
+  warn_of_misreadings(context.io.err, tally->encodings);
   const auto took =
       std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
   if (auto* err = context.notices()) summarise(*err, *tally, *counts, format_duration(took));

@@ -1,7 +1,9 @@
 #include "tools/kvctl/transfer/import_line.h"
 
 #include <algorithm>
+#include <array>
 #include <boost/json.hpp>
+#include <string_view>
 #include <utility>
 
 #include "libraft/base/base64.h"
@@ -68,6 +70,18 @@ bool is_from_etcdctl(const json::object& object) {
   return decoded && (has_its_order || (printable(*decoded) == *decoded && take_bytes(object, "value", true)));
 }
 
+void note_ignored_members(const json::object& object, std::set<std::string>& ignored) {
+  constexpr std::size_t kIgnoredNamesMax = 8;
+  constexpr auto kExpected = std::to_array<std::string_view>(
+      {"key", "key_b64", "value", "value_b64", "lease", "lease_is_hex", "lease_ended", "ttl",
+       "create_revision", "mod_revision", "version", "decoded"});
+  for (const auto& one : object) {
+    const std::string_view name(one.key().data(), one.key().size());
+    if (std::ranges::count(kExpected, name) > 0 || (name == "flags" && one.value().is_number())) continue;
+    if (ignored.size() < kIgnoredNamesMax) ignored.emplace(name);
+  }
+}
+
 /// `of_etcd`: the object is known to be from etcdctl, which leaves out empty values.
 Outcome<ImportLine> read_object(const json::value& value, bool of_etcd, ValueEncodings& encodings) {
   const json::object* object = value.if_object();
@@ -75,6 +89,7 @@ Outcome<ImportLine> read_object(const json::value& value, bool of_etcd, ValueEnc
   const auto member = [object](std::string_view name) {
     return object->contains(name) ? object->at(name) : json::value();
   };
+  note_ignored_members(*object, encodings.ignored);
   const bool is_etcds = of_etcd || is_from_etcdctl(*object);
   const bool is_consuls = member("flags").is_number();
   ImportLine result{.key = {}, .value = {}, .had_flags = is_consuls && member("flags") != 0};

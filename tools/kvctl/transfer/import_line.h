@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <istream>
+#include <set>
 #include <string>
 
 #include "tools/common/cli/outcome.h"
@@ -28,7 +29,8 @@ struct ImportLine {
 struct ValueEncodings {
   std::uint64_t decoded = 0;
   std::uint64_t literal = 0;
-  std::string first_literal;  ///< its key
+  std::string first_literal;      ///< its key
+  std::set<std::string> ignored;  ///< the first few names of members that have no meaning for an import
 };
 
 /// Gets a key and the number of its line, or in a document its position.

@@ -36,8 +36,9 @@ Result<Url> parse_url(std::string_view text, UrlUse use) {
   const auto refuse = [text](const std::string& what) {
     return fail(ErrorCode::kInvalidArgument, std::string(text), what);
   };
+  const std::string example = use == UrlUse::kClients ? "http://10.0.0.1:2379" : "http://10.0.0.1:2380";
   const auto colon = text.find("://");
-  if (colon == std::string_view::npos) return refuse("is not a URL; it must be like http://10.0.0.1:2380");
+  if (colon == std::string_view::npos) return refuse("is not a URL; it must be like " + example);
   Url url;
   url.scheme = lower_case(std::string(text.substr(0, colon)));
   std::string_view address = text.substr(colon + 3);
@@ -54,13 +55,13 @@ Result<Url> parse_url(std::string_view text, UrlUse use) {
   const auto port_at = address.rfind(':');
   const bool bracketed = address.starts_with('[');
   if (port_at == std::string_view::npos || (bracketed && address[port_at - 1] != ']'))
-    return refuse("has no port; it must be like http://10.0.0.1:2380");
+    return refuse("has no port; it must be like " + example);
   const auto port = parse_number<std::uint16_t>(address.substr(port_at + 1));
   if (!port) return refuse("has no valid port; it must be a number from 0 to 65535");
   url.port = *port;
   url.host = bracketed ? address.substr(1, port_at - 2) : address.substr(0, port_at);
   if (!is_host(url.host, bracketed))
-    return refuse("has no valid host, or a path; it must be like http://10.0.0.1:2380");
+    return refuse("has no valid host, or a path; it must be like " + example);
   return url;
 }
 

@@ -163,6 +163,11 @@ class Screens(AtTerminal):
     def test_bench_warns_of_an_option_for_another_benchmark(self):
         self.assertIn("--find-max is ignored", self.screen("kvctl bench put --total 1 --warm-up 0s --find-max"))
 
+    def test_a_revision_or_a_permission_that_was_probably_not_meant_gets_a_hint(self):
+        mistake = self.put("undo/a", "undo/a")
+        self.assertIn(f"use --rev {mistake - 1}", self.screen(f"kvctl restore-keys undo/ --rev {mistake}"))
+        self.assertIn("add --prefix", self.screen("kvctl role add narrow; kvctl role grant-permission narrow read undo/"))
+
     def test_import_names_the_fields_that_it_ignores(self):
         self.kvctl("import", "-q", stdin=json.dumps({"key": "ignored", "value": "dg==", "TTL": 60, "flags": "0"}).encode())
         self.assertRegex(self.stderr, 'ignored: "TTL", "flags"; .*"ttl".*Consul')

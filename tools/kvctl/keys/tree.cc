@@ -13,6 +13,7 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/history.h"
+#include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
 namespace {
@@ -232,8 +233,9 @@ Outcome<ExitCode> run_tree(Context& context) {
                  << '\n';
   Drawing drawing{context.io.out};
   draw(drawing, root, "", options.delimiter);
-  context.notify(std::to_string(drawing.directories) + " directories, " + std::to_string(drawing.keys) +
-                 " keys");
+  context.notify(std::to_string(drawing.directories) +
+                 (drawing.directories == 1 ? " directory, " : " directories, ") +
+                 count_with_noun(drawing.keys, "key"));
   return root.children.empty() ? report_no_keys(context, options) : kExitOk;
 }
 

@@ -49,6 +49,11 @@ inline std::string bool_text(bool value) {
   return value ? "true" : "false";
 }
 
+/// Returns, for example, "1 key" or "2 keys".
+inline std::string count_with_noun(std::uint64_t count, const std::string& noun) {
+  return std::to_string(count) + ' ' + noun + (count == 1 ? "" : "s");
+}
+
 /// These return lines of the format fields.
 inline std::string field_line(const std::string& name, std::integral auto value) {
   return '"' + name +

@@ -89,7 +89,7 @@ Outcome<ExitCode> run_export(Context& context) {
   }
   progress.reset();
   const auto took = std::chrono::floor<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
-  context.notify("exported " + std::to_string(keys) + " keys at revision " +
+  context.notify("exported " + count_with_noun(keys, "key") + " at revision " +
                  std::to_string(pages.revision()) + " in " + format_duration(took));
   if (keys > 0) {
     hint_at_neighbours(context, prefix);

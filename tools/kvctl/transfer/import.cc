@@ -90,7 +90,8 @@ void print_import_json(const Context& context, const Tally& tally, const ImportC
 }
 
 void summarise(std::ostream& err, const Tally& tally, const ImportCounts& counts, const std::string& took) {
-  err << "imported " << tally.keys << " lines in " << took << ": " << counts.written << " written";
+  err << "imported " << count_with_noun(tally.keys, "line") << " in " << took << ": " << counts.written
+      << " written";
   if (counts.unchanged > 0) err << ", " << counts.unchanged << " unchanged";
   if (counts.skipped > 0) {
     err << ", " << counts.skipped
@@ -99,7 +100,8 @@ void summarise(std::ostream& err, const Tally& tally, const ImportCounts& counts
   }
   err << '\n';
   if (tally.with_flags > 0)
-    err << "note: " << tally.with_flags << " keys had flags of Consul, which are not stored\n";
+    err << "note: " << count_with_noun(tally.with_flags, "key")
+        << " had flags of Consul, which are not stored\n";
 }
 
 Outcome<ExitCode> check_only(Context& context, std::istream& in) {
@@ -110,15 +112,16 @@ Outcome<ExitCode> check_only(Context& context, std::istream& in) {
                                            [](const ImportLine&, std::size_t) { return Outcome<void>(); }));
   progress.erase();
   warn_of_misreadings(context.io.err, tally.encodings);
-  if (auto* err = context.notices()) *err << "dry run: " << tally.keys << " keys read, nothing was written\n";
+  if (auto* err = context.notices())
+    *err << "dry run: " << count_with_noun(tally.keys, "key") << " read, nothing was written\n";
   leases.report(context.io.err, context.settings.quiet);
   print_import_json(context, tally, {});
   return kExitOk;
 }
 
 Failure with_advice(Failure failure, const ImportCounts& counts) {
-  failure.text += "; " + std::to_string(counts.written) +
-                  " keys were written before this error. It is safe to repeat the import.";
+  failure.text += "; " + count_with_noun(counts.written, "key") + (counts.written == 1 ? " was" : " were") +
+                  " written before this error. It is safe to repeat the import.";
   return failure;
 }
 

@@ -9,6 +9,7 @@
 #include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/etcdctl.h"
+#include "tools/kvctl/output/output.h"
 #include "tools/kvctl/retries.h"
 #include "tools/kvctl/transfer/mirror_writer.h"
 
@@ -126,7 +127,7 @@ class Mirror {
     if (next_ == 0) {
       TRY_ASSIGN(const std::int64_t revision, copy());
       next_ = revision + 1;
-      print_notice("copied " + std::to_string(writer_.written()) + " keys as of revision " +
+      print_notice("copied " + count_with_noun(writer_.written(), "key") + " as of revision " +
                    std::to_string(revision));
     }
     Watcher watcher(

@@ -263,6 +263,14 @@ void report_restore(std::ostream& out, const ParsedOptions& options, const std::
   }
 }
 
+/// For a restore that has had no effect: the revision that log shows for a mistake already contains it.
+std::string hint_at_earlier_revision(const ParsedOptions& options) {
+  const std::int64_t revision = options.number("rev");
+  if (revision < 2) return "";
+  return "; to undo the change of revision " + std::to_string(revision) + " itself, use --rev " +
+         std::to_string(revision - 1);
+}
+
 Outcome<ExitCode> run_restore_keys(Context& context) {
   const ParsedOptions& options = context.options;
   const bool deletes_new = options.is_on("delete-new");
@@ -294,11 +302,15 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
   }
   const std::vector<std::string> unmatched = then.unmatched();
   if (unmatched.size() == then.size() && !deletes_new)
-    return refuse(kExitNo, "nothing to restore: none of these keys existed in the state " + source.name);
+    return refuse(kExitNo, "nothing to restore: none of these keys existed in the state " + source.name +
+                               hint_at_earlier_revision(options));
   if (std::ostream* const notices = context.notices()) {
     report_restore(*notices, options, source.name, restorer.counts(), kept);
     for (const std::string& argument : unmatched)
       *notices << "no key matched " << quote(argument) << " then\n";
+    if (const std::string hint = hint_at_earlier_revision(options);
+        restorer.counts().total() == 0 && !hint.empty())
+      *notices << "hint: nothing has changed" << hint << '\n';
   }
   then.warn_of_neighbours(context.io.err, now);
   const RestoreCounts& counts = restorer.counts();

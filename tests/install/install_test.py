@@ -164,6 +164,12 @@ int main() {
         for path in ("lib*/**/libraft.so", "include/raft.h", "include/raft", "lib*/**/raft.pc"):
             self.assertEqual([p for p in self.prefix.glob(path) if p.parent.name != "kvd"], [])
 
+    def test_the_links_of_the_installed_manual_lead_to_installed_files(self):
+        links = [(page, link) for page in (self.prefix / "share/doc/kvd").rglob("*.md")
+                 for link in re.findall(r"\]\(([\w-]*[./][\w./-]*)[)#]", page.read_text())]
+        self.assertGreater(len(links), 20)
+        self.assertEqual([(page.name, link) for page, link in links if not (page.parent / link).exists()], [])
+
     def test_the_installed_programs_start(self):
         for name in PROGRAMS:
             self.assertIn(str(self.prefix), run("ldd", self.prefix / "bin" / name, LD_LIBRARY_PATH=""))

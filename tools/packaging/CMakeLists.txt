@@ -13,7 +13,6 @@ install(FILES ${PROJECT_SOURCE_DIR}/man/kvd-wal.5 ${PROJECT_SOURCE_DIR}/man/kvd-
 install(FILES ${PROJECT_SOURCE_DIR}/man/kvctl.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT kvctl)
 install(FILES ${PROJECT_SOURCE_DIR}/man/kvsnap.1 ${PROJECT_SOURCE_DIR}/man/kvwal.1
   DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT kv-tools)
-install(DIRECTORY ${PROJECT_SOURCE_DIR}/man/guides DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kvd COMPONENT kvd)
 install(FILES alerts.yaml DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/doc/kvd COMPONENT kvd)
 install(FILES kvd.conf DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/kvd COMPONENT kvd)
 install(FILES backup.default DESTINATION ${CMAKE_INSTALL_DATAROOTDIR}/kvd RENAME kvd-backup COMPONENT kv-tools)
@@ -24,8 +23,10 @@ install(FILES tmpfiles.conf DESTINATION lib/tmpfiles.d RENAME kvd.conf COMPONENT
 install(CODE "set(SOURCE \"${PROJECT_SOURCE_DIR}\")
   set(BINARY \"${CMAKE_CURRENT_BINARY_DIR}\")
   set(EMULATOR \"${CMAKE_CROSSCOMPILING_EMULATOR}\")
+  set(DATAROOTDIR \"${CMAKE_INSTALL_DATAROOTDIR}\")
   set(BINDIR \"${CMAKE_INSTALL_BINDIR}\")" ALL_COMPONENTS)
 install(SCRIPT install_units.cmake COMPONENT kvd)
+install(SCRIPT install_guides.cmake COMPONENT kvd)
 install(SCRIPT install_backup.cmake COMPONENT kv-tools)
 foreach(program_and_component kvd:kvd kvctl:kvctl kvsnap:kv-tools kvwal:kv-tools)
   string(REGEX MATCH "(.*):(.*)" _ ${program_and_component})

@@ -120,7 +120,7 @@ bool DataDirectory::sees(const std::string& path) const {
 DataDirectory::State DataDirectory::state() const {
   if (exists(identity_file())) return exists(states()) ? State::kInUse : State::kClaimed;
   const auto segments = sees(member_log_) ? layout::etcd_log_files(files(), member_log_) : raft::Paths();
-  const bool has_etcd_log = !segments || !segments->empty();  // what cannot be listed is not empty
+  const bool has_etcd_log = !segments || !segments->empty();  // an unreadable folder may hold a log
   const bool of_etcd = has_etcd_database() || (has_etcd_log && !has_placeholder() && !is_moving());
   return of_etcd ? State::kOfEtcd : State::kEmpty;
 }

@@ -150,7 +150,7 @@ raft::Result<std::string> DataDirectory::lock_out_etcd() const {
   if (is_flat()) {
     RETURN_IF_ERROR(create_placeholders(folder, !has_log_among_etcd_data()));
   } else {
-    // k3s and RKE2 look for it. As with etcd, its name stays free for a log that is elsewhere.
+    // k3s and RKE2 look for member/wal. As in etcd, it is not created if the log is elsewhere.
     if (!has_separate_log())
       RETURN_IF_ERROR(files().create_directory(folder + "/wal", raft::Owner::kOfDirectory));
     if (folder != root_ && !exists(layout::identity_in(root_)) && files().is_writable(root_))

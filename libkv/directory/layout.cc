@@ -50,7 +50,7 @@ DirectoryLayout resolve(const raft::FileSystem& files, const std::string& root) 
   const std::string second = member + kSecondHome;
   if (files.has_links() && sees(identity_in(first)))
     return {.member = member, .home = first, .is_final = !runs_under_k0s()};
-  // The Env of a program keeps the flat layout.
+  // A directory on a program's own Env keeps the flat layout.
   if (files.has_links() ? has_flat_data(files, root) && !sees(identity_in(second)) : !sees(first + "/."))
     return {.member = member, .home = root, .is_flat = true};
   const bool is_second =
@@ -80,7 +80,7 @@ raft::Result<void> survey_misplaced_files(const DataDirectory& directory, Survey
   if (!survey.has_separate_log || state != kEmpty) return {};
   const DataDirectory::State of_log = DataDirectory(survey.log, "", directory.disk()).state();
   survey.is_swapped = of_log == kInUse;
-  // A member that was replaced keeps its folder, and begins again beside the log that it had in etcd.
+  // A replaced member still has its folder `member`, and may start again beside its former etcd log.
   if (is_flat || survey.parts.has_log || files.exists(survey.member)) return {};
   ASSIGN_OR_RETURN(const raft::Paths of_etcd, etcd_log_files(files, survey.log));
   survey.has_only_log_of_etcd = of_log == kOfEtcd || !of_etcd.empty();
@@ -93,7 +93,7 @@ raft::Result<bool> accepts_log_anywhere(const DataDirectory& directory, const Su
   return !owner || !raft::decode_identity(raft::kOwnerFile, *owner);
 }
 
-/// A start empties the record of the recovery, so the former cluster is not known.
+/// A later start empties the file `last-recovery`, so the former cluster cannot be compared.
 bool has_older_recovery(const DataDirectory& directory) {
   return directory.is_flat() && directory.files().exists(directory.last_recovery_file());
 }

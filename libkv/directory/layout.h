@@ -18,12 +18,12 @@ namespace kv {
 
 struct Survey;
 
-/// The paths that have the same names in DataDirectory.
+/// The resolved paths of a data directory. DataDirectory describes them under the same names.
 struct DirectoryLayout {
   std::string member;
   std::string home;
   bool is_flat = false;
-  bool is_final = false;  ///< the home has a member, and no start moves it
+  bool is_final = false;  ///< the home contains an identity, and no start will move it
 };
 
 }  // namespace kv
@@ -48,7 +48,7 @@ inline constexpr std::string_view kGuard =
 inline std::string identity_in(const std::string& home) {
   return home + "/" + raft::kIdentityFile;
 }
-/// Has the identity of flat data that a folder `member` with other data has superseded.
+/// Returns the file that keeps the identity of flat data after a folder `member` with other data replaced it.
 inline std::string ignored_identity_in(const std::string& root) {
   return identity_in(root) + ".ignored";
 }
@@ -58,16 +58,16 @@ DirectoryLayout resolve(const raft::FileSystem& files, const std::string& root);
 
 /// Adds the facts about files of etcd, and about files in the wrong place.
 raft::Result<void> survey_misplaced_files(const DataDirectory& directory, Survey& survey);
-/// Whether a log is accepted in any place, because the releases before fead8ac recorded neither its owner nor
-/// its place.
+/// Whether a log is accepted in any place. Releases before fead8ac recorded neither the owner of a log nor
+/// its place, so their flat directories cannot be checked.
 raft::Result<bool> accepts_log_anywhere(const DataDirectory& directory, const Survey& survey);
-/// Whether a release up to 0.2 has recovered the member. These left the former cluster in the file `owner`.
+/// Whether a release up to 0.2 may have recovered the member. Those left the former cluster in `owner`.
 bool has_older_recovery(const DataDirectory& directory);
 
 /// Whether an entry of a data directory is no data: the guard, a link of the migration, or etcd's kept files.
 KV_EXPORT bool is_leftover(const std::filesystem::path& path);
-/// For the guard and the placeholders. If the file cannot be read, its size suffices: an identity is shorter,
-/// and the files of etcd are longer.
+/// Whether the file has the text `fixed`, which is kGuard or kPlaceholder. If the file cannot be read, its
+/// size decides: an identity is shorter, and the files of etcd are longer.
 bool has_fixed_text(const raft::FileSystem& files, const std::string& path, std::string_view fixed);
 bool is_guard(const raft::FileSystem& files, const std::string& path);
 bool is_migration_link(const raft::FileSystem& files, const std::string& path);

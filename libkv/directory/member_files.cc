@@ -23,8 +23,8 @@ std::optional<raft::Error> damage_of_log(leveldb::Env& env, const std::string& l
   return rest.error();
 }
 
-/// A log on another disk may be a mount point or a link, or in a directory that the member cannot change. Its
-/// files then move to a directory in it, as they do if it is shared with a log of etcd, which stays.
+/// Renames the log with `suffix`. That is not possible for a mount point or a link, in a parent that the
+/// member cannot write, or if etcd's log shares the directory. The files then move to a subdirectory instead.
 raft::Result<void> set_log_aside(raft::FileSystem& files, std::string log, const std::string& suffix) {
   if (!files.exists(log, true)) return {};
   log.resize(log.find_last_not_of('/') + 1);
@@ -136,7 +136,7 @@ raft::Result<void> MemberFiles::record_log_and_place(const Identity& owner) cons
 raft::Result<void> MemberFiles::set_aside_if_ordered() const {
   ASSIGN_OR_RETURN(const auto pending, pending_procedure());
   if (!pending || pending->kind != raft::Procedure::Kind::kSetAside) return {};
-  // Without an identity file, these would be signs of lost data.
+  // Without an identity file, a start would take the marker and the placeholders for signs of lost data.
   RETURN_IF_ERROR(files().remove(directory_.member() + layout::kMigrating));
   RETURN_IF_ERROR(directory_.remove_placeholders());
   ASSIGN_OR_RETURN(const std::vector<std::string> logs, own_logs());
@@ -174,7 +174,7 @@ raft::Result<void> MemberFiles::begin_restore(const Identity& owner) const {
 
 raft::Result<void> MemberFiles::end_restore(const Identity& owner, std::uint64_t id, raft::Index last) const {
   RETURN_IF_ERROR(record_log_and_place(owner));
-  // Another restore of this backup can have the same IDs, but its log must not continue this one.
+  // Another restore of this backup can have the same IDs. The lineage keeps its log from being used here.
   return record_start(id, last);
 }
 
@@ -196,7 +196,7 @@ std::string MemberFiles::explain_owner(const Identity& found, const Identity& ow
 /// Defined here, because the survey decides whether the recorded log is still that of the member.
 DataDirectory DataDirectory::find(const std::string& root) {
   const DataDirectory plain(root);
-  // A home or `member` that is given in its place stands for the whole directory.
+  // If `root` is the home or the folder `member` of a data directory, that whole directory is meant.
   const std::string real = plain.files().real_path(root);
   for (const std::string_view home : {layout::kDatabase, layout::kSecondHome}) {
     if (real.ends_with(home) && plain.identity() && !plain.has_log())
@@ -209,7 +209,7 @@ DataDirectory DataDirectory::find(const std::string& root) {
   const DataDirectory recorded(root, **log);
   const auto owner = recorded.identity();
   if (!owner) return recorded.has_log() ? recorded : plain;
-  // It may be damaged, or its disk may not be mounted.
+  // The recorded log may be damaged or not mounted. It still counts if it is the only one, and not foreign.
   const MemberFiles member(recorded);
   const bool is_own_rest = !plain.has_log() && member.check_log_owner(*owner);
   return member.check_log(*owner, std::nullopt) || is_own_rest ? recorded : plain;

@@ -1,4 +1,4 @@
-// The layout of kvd for libraft's MemberDirectory. Reads the facts about which survey.h decides.
+// Implements libraft's MemberDirectory for the layout of kvd, and reads the facts that survey.h needs.
 #pragma once
 
 #include <optional>
@@ -35,13 +35,13 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   raft::Result<void> begin_first_start() const override;
   [[nodiscard]] bool is_first_start() const override;
   raft::Result<void> end_first_start() const override;
-  /// Hidden, because scripts take the last name in that directory for the database.
+  /// The file is hidden, because scripts take the last name in that directory for the database.
   [[nodiscard]] std::string state_lineage_file() const override {
     return state() + "/." + raft::kLineageFile;
   }
 
-  /// Changes nothing, and the member may be running. `owner` takes the place of the stored identity. Fails if
-  /// a file that matters cannot be read.
+  /// Reads the directory without changing it, so the member may be running. If `owner` is given, it is used
+  /// instead of the stored identity. Fails if a file that the decision needs cannot be read.
   raft::Result<Survey> survey(const std::optional<Identity>& owner = std::nullopt) const;
   /// Records in the log whose it is, and in the directory where the log is.
   raft::Result<void> record_log_and_place(const Identity& owner) const;
@@ -59,8 +59,8 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   [[nodiscard]] std::span<const char* const> order_files() const override { return raft::Procedure::kNames; }
   raft::Result<bool> was_recovered_from(std::uint64_t cluster) const override;
   raft::Result<std::optional<Identity>> owner_of(const std::string& log) const;
-  /// The logs that must go when the member does: the configured one unless it is that of another member, and
-  /// those with which it has run before.
+  /// Returns the logs that are set aside with this member: the configured one, unless it belongs to another
+  /// member, and those with which the member has run before.
   raft::Result<std::vector<std::string>> own_logs() const;
   raft::Result<void> survey_log_places(Survey& survey) const;
 

@@ -18,7 +18,7 @@ inline constexpr const char* kMoveOrderFile = "move-from-etcd";
 inline constexpr const char* kMoveRecordFile = "moved-from-etcd";
 inline constexpr const char* kConvertedFolder = "converted-from-etcd";
 inline constexpr const char* kRecoveryWorkFolder = "recovery.partial";
-/// Keeps a member that restarts from serving a diverged state. Its IDs follow.
+/// This file keeps a restarted member from serving a diverged state. The cluster and member IDs follow.
 inline constexpr const char* kDivergedPrefix = "diverged-";
 
 // The notes for backups (backup_notes.h).
@@ -29,7 +29,7 @@ inline constexpr const char* kConfirmationFile = "/confirmed";
 /// The beginning of the names of the archivers' reports.
 inline constexpr std::string_view kArchiverPrefix = "archiver-";
 
-/// The files that stay with a member that has run, besides its identity and the notes.
+/// The small files that a member may keep between starts, besides its identity and the notes for backups.
 inline constexpr std::array kMemberFileNames{
     raft::kFirstStartFile, raft::kFoundingFile, raft::kFormerClusterFile, raft::kPromiseFile,
     raft::kRepairsFile,    raft::kSetAsideFile, raft::kResyncFile,        raft::kProcedureFile,

@@ -25,7 +25,7 @@ std::string identity_file(const Survey& survey) {
   return survey.home + "/" + raft::kIdentityFile;
 }
 
-/// A restore needs an empty --wal-dir too.
+/// Returns the words that add a separate log to a remedy, because a restore needs an empty --wal-dir too.
 std::string and_separate_log(const Survey& survey) {
   return survey.has_separate_log ? " and the contents of " + survey.log : "";
 }
@@ -84,7 +84,7 @@ Refusal bad_identity(const Survey& survey) {
                           : "see DAMAGED DATA in kvd-recovery(7)");
 }
 
-/// A restore without --wal-dir has put the log into the data directory.
+/// Whether a restore without --wal-dir seems to have put the log into the data directory.
 bool has_restored_log(const Survey& survey) {
   return survey.log != survey.usual_log && survey.has_usual_log && !survey.last_separate_log;
 }
@@ -103,7 +103,7 @@ Refusal other_log(const Survey& survey) {
 }
 
 Refusal unknown_log(const Survey& survey) {
-  // The log would be refused again, as one with another history.
+  // With only `owner` copied, a log without a lineage would be refused again, as one with another history.
   const bool lacks_lineage =
       survey.parts.state_lineage.is_valid() && survey.parts.log_lineage.content == Content::kMissing;
   return wrong_files(survey.log,

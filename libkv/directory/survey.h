@@ -17,14 +17,14 @@ namespace kv {
 struct Survey {
   raft::MemberParts parts;
 
-  // Orders.
+  // Work that a start has to resume.
   raft::Result<std::optional<raft::Procedure>> pending;  ///< an error stops only a start
   bool is_moving = false;
 
   // Files of etcd.
-  bool is_of_etcd = false;  ///< and of no member
+  bool is_of_etcd = false;  ///< the directory has data of etcd, and no member of kvd
   bool has_etcd_database = false;
-  bool has_only_log_of_etcd = false;  ///< in a separate log, beside a directory that nobody has used
+  bool has_only_log_of_etcd = false;  ///< the separate log has files of etcd, and the directory is unused
 
   // Files in the wrong place.
   bool is_swapped = false;  ///< the separate log is a data directory, and this one is empty
@@ -35,7 +35,7 @@ struct Survey {
   std::optional<std::string> unfinished_restore;
   std::optional<std::string> copied_backup;
 
-  // These only choose the words of a refusal.
+  // The verdict depends on the following fields only for the text of a refusal.
   std::string root;
   std::string member;
   std::string home;
@@ -43,23 +43,23 @@ struct Survey {
   std::string usual_log;  ///< where the log is without --wal-dir
   bool has_separate_log = false;
   bool has_ignored_identity = false;
-  std::optional<std::string> nested_log;  ///< in a folder in `log`, which itself has none
+  std::optional<std::string> nested_log;  ///< this member's log, if it is in a subdirectory of `log`
   /// The --wal-dir of the last start, even if the data directory was in another place then.
   std::optional<std::string> last_separate_log;
-  /// The log of the last start, if that is another one. Nothing for a copy of the data directory, which must
+  /// The log of the last start, if that is not `log`. Nothing for a copy of the data directory, which must
   /// not use the log of the original.
   std::optional<std::string> own_log_elsewhere;
-  bool has_log_elsewhere = false;  ///< there is still one in that place
+  bool has_log_elsewhere = false;  ///< `own_log_elsewhere` still contains a log
   /// The file `owner` in the log of the last start, if it is intact.
   std::optional<std::string> copy_of_identity;
-  std::optional<raft::Error> damage_of_log;  ///< with MemberParts::has_rest_of_log
+  std::optional<raft::Error> damage_of_log;  ///< set if MemberParts::has_rest_of_log
 };
 
 struct Refusal {
   raft::Error fault;
   std::string remedy;
 
-  /// Both in one.
+  /// Returns the fault with the remedy appended.
   [[nodiscard]] raft::Error error() const {
     return {fault.code, fault.where, fault.what + "; " + remedy, fault.cause};
   }
@@ -70,10 +70,10 @@ struct MayStart {};
 struct ResumeMove {};
 using Verdict = std::variant<MayStart, raft::Procedure, ResumeMove, Refusal>;
 
-/// The whole decision. It is asked again after a procedure, and with MemberParts::opened.
+/// Decides what a start does next. Call it again after a procedure, and once MemberParts::opened is known.
 KV_EXPORT Verdict judge(const Survey& survey);
 
-// Its steps, for callers that have only one of these questions.
+// The steps of judge(), for callers that need only one of them.
 
 /// Whether --data-dir and --wal-dir lead to a place that kvd can use.
 KV_EXPORT std::optional<Refusal> judge_options(const Survey& survey);
@@ -82,7 +82,7 @@ KV_EXPORT std::optional<Refusal> judge_layout(const Survey& survey);
 /// Whether the identity, the log and the database of a member are there, and belong together.
 KV_EXPORT std::optional<Refusal> judge_parts(const Survey& survey);
 
-/// `fault` must have been found in survey.parts.
+/// Returns the message and the remedy for `fault`, which must have been found in survey.parts.
 KV_EXPORT Refusal explain(raft::PartFault fault, const Survey& survey);
 /// Says what to do about damage in the log, or else in the database.
 KV_EXPORT std::string remedy_for_damage(const Survey& survey, bool is_in_log);

@@ -22,10 +22,10 @@ namespace {
 
 namespace fs = std::filesystem;
 
-/// The notes for backups come and go, and a tool may have written them as another user.
+/// The notes for backups. They may vanish at any time, and a tool may have written them as another user.
 constexpr std::array kNotes{"*.clock", "archiver-*", "confirm", "confirmed"};
 
-/// The entries that come and go in a log or among the states, and the placeholder for etcd's log.
+/// Files that the log and the database create and delete as they run, and the placeholder for etcd's log.
 constexpr std::array kChangingNames{"000000*",      "[0-9][0-9][0-9][0-9][0-9][0-9].l[od][gb]",
                                     "MANIFEST-*",   "partial",
                                     "partial[.-]*", "segment-*"};
@@ -35,7 +35,7 @@ bool matches(const fs::path& path, std::span<const char* const> patterns) {
       patterns, [&](const char* pattern) { return ::fnmatch(pattern, path.filename().c_str(), 0) == 0; });
 }
 
-/// Leaves out the identity, and the files of the user, which a flat directory may have too.
+/// Lists the small files of a member, except its identity. A flat directory may also contain a user's files.
 raft::Result<raft::Paths> small_files_in(raft::FileSystem& files, const std::string& directory) {
   ASSIGN_OR_RETURN(const raft::Paths entries, files.list_if_exists(directory));
   raft::Paths paths;
@@ -57,7 +57,7 @@ raft::Result<void> remove_small_files(raft::FileSystem& files, const std::string
   return {};
 }
 
-/// The identity is last, as it makes `to` valid.
+/// The identity is copied last, because it makes `to` the valid home.
 raft::Result<void> copy_small_files(const DataDirectory& from, const std::string& to) {
   raft::FileSystem& files = from.files();
   RETURN_IF_ERROR(remove_small_files(files, to));
@@ -81,8 +81,8 @@ bool is_same(raft::FileSystem& files, const std::string& one, const std::string&
   return files.inode(one) && files.inode(one) == files.inode(other);
 }
 
-/// Removes the placeholder and an earlier copy of `source`. Other files, a mount point and a user's link
-/// stay.
+/// Removes the placeholder and an earlier copy of `source` from `path`. Other files, a mount point and a
+/// user's link stay.
 raft::Result<void> clear_target(raft::FileSystem& files, const std::string& path, const std::string& source) {
   if (layout::is_migration_link(files, path)) return files.remove_all(path);
   if (!files.exists(path)) return {};
@@ -145,8 +145,8 @@ raft::Result<void> fill_member_folder(const DataDirectory& directory) {
   ASSIGN_OR_RETURN(const auto repairs, flat.read(raft::kRepairsFile));
   if (raft::decode_repair_record(repairs.value_or("")).value_or(raft::RepairRecord()).is_under_way)
     return raft::fail(raft::ErrorCode::kUnavailable, root,
-                      "is being repaired");              // its damaged files would stay
-  RETURN_IF_ERROR(flat.record_log_and_place(identity));  // the new layout relies on it
+                      "is being repaired");              // damaged files would be left
+  RETURN_IF_ERROR(flat.record_log_and_place(identity));  // the new layout needs both records
   RETURN_IF_ERROR(layout::create_private(files, directory.member()));
   RETURN_IF_ERROR(files.write(directory.member() + layout::kMigrating, ""));
   ASSIGN_OR_RETURN(const std::string home, layout::occupy_database(directory));
@@ -154,9 +154,9 @@ raft::Result<void> fill_member_folder(const DataDirectory& directory) {
   if (filled && moves_log) filled = bring_part(files, root, directory.log(), log);
   if (filled) filled = copy_small_files(directory, home);
   if (filled || !directory.is_flat()) return filled;
-  // Copies would become outdated, and take space.
+  // The conversion has failed. Remove its copies, which would become outdated and take space.
   if (!files.is_elsewhere(directory.states())) RETURN_IF_ERROR(files.remove_all(home));
-  static_cast<void>(directory.lock_out_etcd());  // so that one placeholder is there at every moment
+  static_cast<void>(directory.lock_out_etcd());  // restores a placeholder before the other is removed
   if (moves_log && !is_same(files, directory.log(), log))
     RETURN_IF_ERROR(clear_target(files, log, directory.log()));
   RETURN_IF_ERROR(directory.lock_out_etcd());
@@ -175,7 +175,7 @@ raft::Result<void> remove_flat_data(const DataDirectory& directory) {
   ASSIGN_OR_RETURN(const auto flat, files.read(guard));
   ASSIGN_OR_RETURN(const auto own, files.read(directory.identity_file()));
   if (flat == own) RETURN_IF_ERROR(directory.write(guard, layout::kGuard));
-  // After the guard, so that a part of the flat data is never taken for the whole.
+  // The guard is written first, so that partly removed flat data is never taken for a whole directory.
   if (layout::is_guard(files, guard) && !files.exists(layout::ignored_identity_in(root))) {
     if (!files.is_elsewhere(root + "/snap")) RETURN_IF_ERROR(files.remove_all(root + "/snap"));
     if (!files.is_elsewhere(root + "/wal") && !directory.has_separate_log())

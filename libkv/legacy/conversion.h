@@ -1,5 +1,5 @@
-// Converts the flat data directory of a release up to 0.2 (README.md). Only the start of a member may include
-// this.
+// Converts the flat data directory of a release up to 0.2 (README.md). Only the code that starts a member may
+// include this header.
 #pragma once
 
 #include "libkv/directory/data_directory.h"
@@ -13,7 +13,7 @@ namespace kv::legacy {
 /// and the rest of the directory do not agree.
 KV_EXPORT void convert_directory(const DataDirectory& directory, const raft::LogSink& log);
 
-/// Whether that has left the data beside `member`. The Env of a program is never converted.
+/// Whether the directory is still flat, and a later start will convert it. False on a program's own Env.
 KV_EXPORT bool awaits_conversion(const DataDirectory& directory);
 
 }  // namespace kv::legacy

@@ -6,7 +6,7 @@
 
 namespace kv::member {
 
-/// Adds the remedy to an error of this part that shows damage. Returns others unchanged.
+/// Appends the remedy if `error` shows that `part` is damaged. Returns other errors unchanged.
 raft::Error with_repair_advice(raft::Error error, const DataDirectory& directory, raft::DamagedPart part);
 
 template <class T>
@@ -16,7 +16,7 @@ raft::Result<T> with_repair_advice(raft::Result<T> result, const DataDirectory& 
   return raft::fail(with_repair_advice(std::move(result.error()), directory, part));
 }
 
-/// The same for any error about a full disk.
+/// Appends the remedy if `error` is about a full disk.
 raft::Error with_space_advice(raft::Error error);
 
 }  // namespace kv::member

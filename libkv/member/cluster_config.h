@@ -29,10 +29,10 @@ raft::ClusterConfig make_cluster_config(const Config& config);
 inline constexpr std::string_view kFormatsRequest = "\x04";
 /// The response is this, followed by the list of members.
 std::string encode_formats(std::uint32_t command_version);
-/// Returns nothing unless `response` is that of a member of `cluster` that has a state, and 0 for one of a
-/// release up to 0.2.
+/// Returns the command version in `response`, or 0 if the sender runs a release up to 0.2. Returns nothing
+/// unless the sender is a member of `cluster` and has a state.
 std::optional<std::uint32_t> decode_formats(std::string_view response, std::uint64_t cluster);
-/// Returns the response of the first member of `cluster` in the settings that has one.
+/// Asks the peers in the settings for the command version of `cluster`, and returns the first valid answer.
 std::optional<std::uint32_t> ask_for_formats(const raft::ClusterConfig& config, std::uint64_t cluster);
 
 }  // namespace kv::member

@@ -32,7 +32,7 @@ constexpr std::chrono::milliseconds kPublishWaitMax{5000};
 
 constexpr std::chrono::minutes kSchemeWarningInterval{1};
 
-/// One procedure can order another.
+/// Maximum number of procedures that one start resumes. A resync is followed by setting the data aside.
 constexpr int kProceduresOfStartMax = 2;
 
 raft::Result<void> resume(const raft::Procedure& procedure, const Config& config, const raft::LogSink& log,
@@ -75,7 +75,7 @@ Participant::Participant(const Config& config, raft::LogSink log, StartProgress 
 raft::Result<void> Participant::start(const std::stop_token& stop) {
   legacy::convert_directory(directory_, log());
   raft::ClusterConfig cluster = make_cluster_config(config_);
-  cluster.directory = std::make_shared<MemberFiles>(directory_);  // so that its hold() applies to both
+  cluster.directory = std::make_shared<MemberFiles>(directory_);  // hold() then covers directory_ too
   RETURN_IF_ERROR(begin_start(std::move(cluster)));
   if (!raft::FirstStart::is_due(cluster_config()) && !directory_.is_in_use())
     progress_.step("contacting the other members of the cluster");
@@ -206,7 +206,7 @@ raft::Result<raft::RunningReplica*> Participant::start_replica() {
 }
 
 raft::Result<void> Participant::tick() {
-  // A program that has not followed must_restart() must learn that the replica has stopped.
+  // If the program has ignored must_restart(), it must still learn that the replica has stopped.
   if (is_replaced()) return failure() != nullptr ? raft::fail(*failure()) : raft::Result<void>();
   if (const auto maintained = maintain(); !maintained) {
     const bool is_of_replica =
@@ -295,8 +295,8 @@ bool Participant::may_serve() const {
          config_.environment.now() >= serve_deadline_;
 }
 
-/// A new cluster chooses its command version as soon as all members have reported theirs. If they are all
-/// there, the first client then finds every feature, and nothing is stored in older formats.
+/// A new cluster chooses its command version as soon as all members have reported theirs. If all are
+/// connected, clients wait for that, so that they find every feature and nothing is stored in older formats.
 bool Participant::awaits_first_version() const {
   return machine().command_version() == kBaseVersion &&
          std::ranges::all_of(server_->members(), [this](const MemberInfo& member) {

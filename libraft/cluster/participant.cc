@@ -46,7 +46,7 @@ Result<void> accept_parts(const MemberDirectory& directory, const Identity& iden
   RETURN_IF_ERROR(directory.check_log(identity, opened));
   // A member only runs with a log that continues its state.
   RAFT_CHECK(opened.base.index <= opened.applied.index && opened.applied.index <= opened.last);
-  RETURN_IF_ERROR(directory.end_procedure());  // that of another member
+  RETURN_IF_ERROR(directory.end_procedure());  // a record that is still there is for another member
   return directory.record_start(random, opened.last);
 }
 
@@ -55,7 +55,7 @@ Result<void> keep_earlier_promise(const ClusterConfig& config) {
   ASSIGN_OR_RETURN(const auto text, directory.read(kPromiseFile));
   std::chrono::milliseconds earlier(0);
   if (text) {
-    // A damaged file may have had any number. This one is taken to be that of the settings.
+    // If the file is damaged, the earlier promise is unknown, and the configured election timeout is assumed.
     auto earlier_ms = static_cast<std::uint32_t>(config.election_timeout.count());
     std::from_chars(text->data(), text->data() + text->size(), earlier_ms);
     earlier = std::chrono::milliseconds(earlier_ms);
@@ -122,7 +122,7 @@ Result<MemberList> Participant::find_member_list(const std::stop_token& stop) {
   if (identity) {
     ASSIGN_OR_RETURN(MemberList owner, check_owner(*identity));
     ASSIGN_OR_RETURN(auto founding, read_founding_file(*config_.directory));
-    // The state may just have been moved away, and the settings then tell nothing about the member.
+    // A repair may just have moved the state away. The members in the settings must not replace it.
     if (const RepairRecord& repair = repairs_.record(); repair.is_under_way && repair.owner == *identity)
       owner = {.cluster = identity->cluster, .self = NodeId(identity->member)};
     return founding ? founded_member_list(std::move(*founding), *identity) : std::move(owner);
@@ -222,7 +222,7 @@ std::string Participant::respond_to_join_request(std::uint64_t nonce) {
       if (succeeded) join_requests_.emplace(nonce, true);
     });
   }
-  // An outgoing voter has run too, and members that have missed the change still count its vote.
+  // Outgoing voters are included: they have run too, and members that missed the change count their votes.
   const Membership applied = replica_->configuration().members;
   std::vector<NodeId> voters = applied.voters;
   std::ranges::copy_if(applied.outgoing, std::back_inserter(voters),

@@ -36,8 +36,8 @@ RAFT_EXPORT Result<void> check_former_cluster(const MemberDirectory& directory);
 /// Makes the directory that of this member, and checks that it may open or create its log there.
 RAFT_EXPORT Result<void> claim_directory(const MemberDirectory& directory, const Identity& identity);
 
-/// The next step, when the log and the state are open: checks that they belong together, and records this
-/// start in both.
+/// Follows claim_directory(), once the log and the state are open: checks that they belong together, and
+/// records this start in both.
 RAFT_EXPORT Result<void> accept_parts(const MemberDirectory& directory, const Identity& identity,
                                       const OpenedParts& opened, std::uint64_t random);
 
@@ -67,7 +67,8 @@ class RAFT_EXPORT Participant {
 
   [[nodiscard]] const Repairs& repairs() const { return repairs_; }
 
-  /// Of the databases. The owner resumes it after the start, and suspends it before a stop.
+  /// Lets the databases wait for a free file descriptor. The owner resumes it after the start, and suspends
+  /// it before a stop.
   [[nodiscard]] const std::shared_ptr<DescriptorWait>& descriptor_wait() const { return descriptor_wait_; }
 
   /// `wake` is called by any thread when maintain() has new work. Only before the start.
@@ -92,7 +93,7 @@ class RAFT_EXPORT Participant {
   Result<void> check_directory() const;
   /// Only after the replica has stopped.
   void stop_transport();
-  /// After a start that has failed.
+  /// Releases the peer port after a start has failed.
   void close_peer_port();
 
   /// The replica has stopped. Called once, by any thread.
@@ -113,8 +114,7 @@ class RAFT_EXPORT Participant {
   [[nodiscard]] bool has_founders() const { return !founders_.empty(); }
   /// Whether start_replica() has succeeded. Thread-safe.
   [[nodiscard]] bool is_running() const { return is_running_; }
-  /// Whether the next start sets data aside: another member has the place of this one, or it is being
-  /// repaired.
+  /// Whether the next start sets data aside, because another member has replaced this one or a repair is due.
   [[nodiscard]] bool is_replaced() const { return is_replaced_; }
   /// The program has ordered that itself.
   void set_replaced() { is_replaced_ = true; }
@@ -130,7 +130,7 @@ class RAFT_EXPORT Participant {
   /// list() is known, and nothing is open yet.
   virtual Result<void> on_identified() { return {}; }
   /// Calls claim_directory(), opens the log and the state with repair_steps(), and calls accept_parts().
-  /// `is_new`: a FirstStart has just ended.
+  /// `is_new` says that a FirstStart has just ended.
   virtual Result<void> open_storage(bool is_new) = 0;
   /// Whether the settings have new peer URLs for this member.
   [[nodiscard]] virtual bool has_new_urls() const { return false; }
@@ -141,9 +141,9 @@ class RAFT_EXPORT Participant {
   /// Called by any thread.
   [[nodiscard]] virtual std::string respond(std::string_view /*request*/) const { return ""; }
 
-  /// For damaged peers. Called by any thread.
+  /// Describes this member's files for a peer that wants to repair itself. Called by any thread.
   [[nodiscard]] virtual Soundness soundness() const = 0;
-  /// Whether the state is known to be right, and the member has its vote, so that a repair is complete.
+  /// Whether a repair is complete: the state is known to be correct, and the member is a voter again.
   [[nodiscard]] virtual bool is_whole() const = 0;
 
   Result<MemberList> find_member_list(const std::stop_token& stop);

@@ -19,7 +19,7 @@ namespace raft {
 namespace {
 
 constexpr std::chrono::milliseconds kReportInterval{200};
-/// For how long the reports justify that a start moves the state.
+/// A repair that has not moved the state within this time is dropped, because the cluster may have changed.
 constexpr std::chrono::minutes kOrderLifetime{10};
 
 std::uint64_t seconds_now(const ClusterConfig& config) {
@@ -36,7 +36,7 @@ Result<RepairRecord> read_repair_record(const MemberDirectory& directory) {
   return decode_repair_record(text.value_or("")).value_or(RepairRecord());
 }
 
-/// All that might know the members, as the state may be unreadable.
+/// Collects the peer URLs of the other members from every source, because the state may be unreadable.
 Result<std::vector<std::string>> urls_to_ask(const ClusterConfig& config, const RepairRequest& request,
                                              const RepairRecord& last) {
   std::vector<std::string> urls = request.peer_urls;
@@ -50,7 +50,7 @@ Result<std::vector<std::string>> urls_to_ask(const ClusterConfig& config, const 
   return urls;
 }
 
-/// Adds reports to `facts` until they decide, or the time is up.
+/// Adds the reports of other members to `facts` until plan_repair() allows the repair, or the time is up.
 Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairRequest& request,
                                   std::vector<std::string> urls, RepairFacts& facts) {
   MemberListQuery query(config, std::string(kReportRequest));
@@ -96,11 +96,11 @@ Result<void> check_is_only_process(const ClusterConfig& config, const LogSink& l
   return {};
 }
 
-/// The record comes first, so that no files are moved of which it does not know.
+/// The repair is recorded first, so that no files are ever moved without a record.
 Result<void> write_order(const MemberDirectory& directory, const RepairRecord& record) {
   RETURN_IF_ERROR(directory.write(kRepairsFile, encode_repair_record(record)));
   if (record.part == DamagedPart::kState) return {};
-  // Only what belongs to the member is set aside, and these two say what does.
+  // The identity and the log's owner decide which files are set aside. Either may be damaged, so write both.
   RETURN_IF_ERROR(directory.write(kIdentityFile, encode_identity(record.owner)));
   RETURN_IF_ERROR(directory.record_log(record.owner));
   return directory.order_set_aside("." + folder_name(record.number));
@@ -182,7 +182,7 @@ Result<void> order_repair(const ClusterConfig& config, const RepairRequest& requ
   while (directory.files().exists(directory.path(folder_name(record.number)))) ++record.number;
   if (request.prepare) RETURN_IF_ERROR(request.prepare(record));
   RETURN_IF_ERROR(write_order(directory, record));
-  const Error& error = request.damage.error;  // its advice is not needed now
+  const Error& error = request.damage.error;  // it is logged without its remedy
   log_event(log, LogLevel::kWarning, "repair-started",
             {{"part", record.part == DamagedPart::kLog ? "log" : "state"},
              {"error", error.where + ": " + error.what.substr(0, error.what.find("; "))},
@@ -219,7 +219,7 @@ Result<void> Repairs::opening_state(const Identity& owner, OpenedParts log) {
   log.applied = log.base;
   attempt_ = {.opening = std::nullopt, .opened = std::move(log)};
   fetches_state_ = record_.is_under_way && record_.part == DamagedPart::kState && record_.owner == owner;
-  // The end of a log can be lost without a trace. Only the state shows that, and it will not be read.
+  // A log can lose its end without a trace. The damaged state is not opened, so compare with the record.
   if (fetches_state_ && attempt_.opened->last < record_.applied) {
     attempt_.opened->applied.index = record_.applied;
     return fail(ErrorCode::kCorruption, directory_->log(), describe_gap(*attempt_.opened));
@@ -232,8 +232,8 @@ Result<void> Repairs::opening_state(const Identity& owner, OpenedParts log) {
   return {};
 }
 
-/// Their folder is a data directory, which the tools can read. The state is last: its place shows that all is
-/// done.
+/// Arranges the damaged files as a data directory, which the tools can read. The state is moved last, so its
+/// presence in that folder shows that all steps are done.
 Result<void> Repairs::move_damaged_files() const {
   // A member only gives up its state if its log has all that the state had applied.
   RAFT_CHECK(!fetches_state_ || attempt_.opened.value().last >= record_.applied);
@@ -265,7 +265,8 @@ std::vector<NodeId> Repairs::state_sources() const {
   return ids;
 }
 
-/// Also those of the repair that this one has continued. A log on another disk is set aside there.
+/// Includes the files of the previous repair, which this one may have continued. A log on another disk is set
+/// aside on that disk.
 std::vector<std::string> Repairs::damaged_paths() const {
   std::vector<std::string> paths;
   const std::string real = directory_->files().real_path(directory_->log());
@@ -279,8 +280,8 @@ std::vector<std::string> Repairs::damaged_paths() const {
   return paths;
 }
 
-/// The record is first: if the files went without it, the next start would take the new state for damaged.
-/// After an error, the damaged files are the operator's to delete.
+/// The record is updated first. If the files were removed before, a start after a crash would take the new
+/// state for the damaged one. After an error, the operator has to delete the damaged files.
 void Repairs::complete(const LogSink& log) {
   record_.is_under_way = fetches_state_ = false;
   auto done = directory_->write(kRepairsFile, encode_repair_record(record_));

@@ -17,18 +17,18 @@
 
 namespace raft {
 
-/// Asks for a PeerReport, which the list of members follows (FORMAT.md).
+/// Asks a member for its PeerReport. The response ends with the list of members (FORMAT.md).
 inline constexpr std::string_view kReportRequest = "\x05";
 RAFT_EXPORT std::string encode_peer_report(const MemberCodec& codec, const PeerReport& report);
-/// Returns nothing if it is malformed, or the response of an older release.
+/// Returns nothing if `bytes` is malformed, or is the response of an older release.
 RAFT_EXPORT std::optional<PeerReport> decode_peer_report(const MemberCodec& codec, std::string_view bytes);
 
-/// One of the state, and then one of the log.
+/// Maximum number of repairs in one start. A repair of the state may find that the log is damaged too.
 inline constexpr int kRepairsOfStartMax = 2;
 
 /// What a start has learned about the log and the state before it has failed.
 struct OpenAttempt {
-  std::optional<DamagedPart> opening;  ///< that part was being opened
+  std::optional<DamagedPart> opening;  ///< the part that was being opened
   std::optional<OpenedParts> opened;   ///< until the state is open, `applied` is the base of the log
 };
 
@@ -39,8 +39,8 @@ RAFT_EXPORT std::optional<Damage> find_damage(const MemberDirectory& directory, 
 struct RepairRequest {
   Damage damage;
   std::vector<std::string> peer_urls;  ///< besides those in the settings
-  bool is_starting = false;            ///< then the others get some seconds to start too
-  bool has_failed = false;             ///< so they do then, as a refusal ends the member
+  bool is_starting = false;            ///< if so, the others get some seconds to start too
+  bool has_failed = false;             ///< the replica has stopped; waits too, as a refusal is final
   std::stop_token stop;
   /// Called when the repair may begin, before it is ordered. May be null.
   std::function<Result<void>(const RepairRecord&)> prepare = nullptr;
@@ -48,7 +48,7 @@ struct RepairRequest {
   std::function<void(const PeerReport&)> report = nullptr;
 };
 
-/// Asks the other members whether the damage can be repaired. If so, orders that the next start does it.
+/// Asks the other members whether the damage can be repaired. If so, records the repair for the next start.
 /// Otherwise changes nothing, and returns why not: kNotFound if no other member is known.
 RAFT_EXPORT Result<void> order_repair(const ClusterConfig& config, const RepairRequest& request,
                                       const LogSink& log);
@@ -56,15 +56,16 @@ RAFT_EXPORT Result<void> order_repair(const ClusterConfig& config, const RepairR
 /// Logs why order_repair() has refused, unless there is no other member.
 RAFT_EXPORT void log_refused_repair(const LogSink& log, const Error& refusal);
 
-/// The part of a repair that a start and the member after it have to do. Used by one thread at a time.
+/// Carries out a recorded repair during a start, and completes it once the member has caught up. Used by one
+/// thread at a time.
 class RAFT_EXPORT Repairs {
  public:
-  /// The directory of `config` must outlive this object.
+  /// Reads the record of the last repair. The directory of `config` must outlive this object.
   Result<void> load(const ClusterConfig& config);
 
   // The steps of a start, in this order.
   void opening_log() { attempt_ = {.opening = DamagedPart::kLog, .opened = {}}; }
-  /// Moves damaged files to their folder. The state only goes now, when its log has turned out to be sound.
+  /// Moves damaged files to the repair's folder. The state was kept until the log proved to be sound.
   Result<void> opening_state(const Identity& owner, OpenedParts log);
   /// Returns what accept_parts() needs.
   OpenedParts opened(EntryId applied);
@@ -73,12 +74,12 @@ class RAFT_EXPORT Repairs {
   [[nodiscard]] const RepairRecord& record() const { return record_; }
   /// Whether the state may be empty, although the log lacks the first entries.
   [[nodiscard]] bool fetches_state() const { return fetches_state_; }
-  /// See DriverParts.
+  /// Returns the members that may be asked for a snapshot, for DriverParts::state_sources.
   [[nodiscard]] std::vector<NodeId> state_sources() const;
   /// The size of the damaged files that are kept.
   [[nodiscard]] std::uint64_t damaged_bytes() const { return damaged_bytes_; }
 
-  /// The member has a verified state again, and its vote. Removes the damaged files.
+  /// Ends the repair, and removes the damaged files. The member must be a voter with a verified state.
   void complete(const LogSink& log);
 
  private:

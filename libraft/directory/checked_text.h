@@ -1,4 +1,4 @@
-// The frame of the small text files that end with a line for their checksum (FORMAT.md).
+// Adds and verifies the checksum line at the end of a small text file (FORMAT.md).
 #pragma once
 
 #include <string>

@@ -29,7 +29,7 @@ Result<std::shared_ptr<void>> EnvFiles::lock(const std::string& file) {
 
 Result<FileSystem::Kind> EnvFiles::kind(const std::string& path) const {
   if (disk_.FileExists(path)) return disk_.FileExists(path + "/.") ? Kind::kDirectory : Kind::kFile;
-  // A disk in memory may know a directory only by the files in it.
+  // An in-memory Env may know a directory only by the files in it.
   const auto entries = list(path);
   if (!entries && entries.error().code != ErrorCode::kNotFound) return fail(entries.error());
   return entries && !entries->empty() ? Kind::kDirectory : Kind::kMissing;
@@ -42,7 +42,7 @@ bool EnvFiles::has_file(const std::string& path) const {
 Result<Paths> EnvFiles::list(const std::string& directory) const {
   std::vector<std::string> names;
   RETURN_IF_ERROR(to_result(disk_.GetChildren(directory, &names), directory));
-  const std::string prefix = directory + "/";  // a disk in memory compares paths as text
+  const std::string prefix = directory + "/";  // an in-memory Env compares paths as text
   Paths paths;
   for (const std::string& name : names) {
     if (name != "." && name != "..") paths.emplace_back(prefix + name);
@@ -89,10 +89,11 @@ Result<void> EnvFiles::remove_all(const std::string& path) {
   if (found != Kind::kDirectory) return remove(path);
   ASSIGN_OR_RETURN(const Paths entries, list(path));
   for (const auto& entry : entries) RETURN_IF_ERROR(remove_all(entry));
-  return disk_.RemoveDir(path).ok() ? sync_above(path) : remove(path);  // it may be a link
+  return disk_.RemoveDir(path).ok() ? sync_above(path) : remove(path);  // the path may be a link
 }
 
-/// An Env cannot sync a directory. Most wrap the files of the machine; for the others, this means nothing.
+/// An Env cannot sync a directory. Most Envs wrap the real file system, so this syncs the real path, and
+/// ignores the error that the other Envs cause.
 Result<void> EnvFiles::sync(const std::string& directory) {
   static_cast<void>(sync_path(directory));
   return {};

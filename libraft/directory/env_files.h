@@ -1,4 +1,4 @@
-// The FileSystem on the Env of a program. It has no links, mount points, owners or modes.
+// Implements FileSystem on a program's own Env, which has no links, mount points, owners or modes.
 #pragma once
 
 #include <memory>

@@ -62,7 +62,7 @@ std::uint64_t FileSystem::bytes_in(const std::string& path) const {
   return bytes;
 }
 
-/// Also for the Env of a program, which mostly wraps the files of the machine.
+/// EnvFiles inherits this, because a program's Env usually wraps the real file system.
 std::string FileSystem::real_path(const std::string& path) const {
   std::error_code ignored;
   return std::filesystem::canonical(path, ignored).string();

@@ -1,5 +1,5 @@
-// All that the code of a data directory does with files, besides what its databases do through their Env.
-// The machine, the Env of a program and the simulator each implement it.
+// The interface for all file operations on a data directory, except those that its databases make through
+// their Env. It is implemented for the real file system, for a program's own Env, and by the simulator.
 #pragma once
 
 #include <cstdint>
@@ -24,15 +24,15 @@ namespace raft {
 class DescriptorWait;
 class FailStopEnv;
 
-/// Changes are durable on return, unless a function says otherwise. What root creates belongs to the owner of
-/// the directory. Lookups follow links. Thread-safe.
+/// Changes are durable on return, unless a function says otherwise. Files that root creates belong to the
+/// owner of their directory. Lookups follow links. Thread-safe.
 class RAFT_EXPORT FileSystem {
  public:
   enum class Kind : std::uint8_t { kMissing, kFile, kDirectory, kSocket, kOther };
   /// The device and the inode, which tell a directory from its copy. Nothing if they are not known.
   using Inode = std::optional<std::pair<std::uint64_t, std::uint64_t>>;
 
-  /// Returns the files of `disk`, which must outlive the result. Null means those of the machine.
+  /// Returns the file system of `disk`, which must outlive the result. Null selects the real file system.
   static std::shared_ptr<FileSystem> of(leveldb::Env* disk);
 
   FileSystem() = default;
@@ -44,15 +44,15 @@ class RAFT_EXPORT FileSystem {
 
   /// False for the Env of a program, which has only what LevelDB needs.
   [[nodiscard]] virtual bool has_links() const = 0;
-  /// For looking at databases.
+  /// Returns an Env for inspecting databases.
   [[nodiscard]] virtual leveldb::Env& env() const = 0;
-  /// For the databases of a member, which are in `directories`. `wait` may be null.
+  /// Returns the Env with which a member runs its databases, which are in `directories`. `wait` may be null.
   [[nodiscard]] virtual std::unique_ptr<FailStopEnv> member_env(
       std::vector<std::string> directories, std::shared_ptr<const DescriptorWait> wait) const = 0;
-  /// Takes the lock that a database takes, for as long as the result exists.
+  /// Locks `file` as LevelDB does. The lock is held for as long as the result exists.
   virtual Result<std::shared_ptr<void>> lock(const std::string& file) = 0;
-  /// While the newest result exists, write(), rename() and remove() stay in this directory, even if its path
-  /// comes to lead elsewhere.
+  /// Keeps `directory` open. While the newest result exists, write(), rename() and remove() use the open
+  /// directory, even if it is renamed or something is mounted over it.
   [[nodiscard]] virtual std::shared_ptr<void> hold(const std::string& directory) = 0;
 
   // Lookups.
@@ -60,9 +60,9 @@ class RAFT_EXPORT FileSystem {
   /// Fails if it is not known whether the path exists.
   virtual Result<Kind> kind(const std::string& path) const = 0;
   [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;
-  /// Only for files. One that cannot be looked up counts as there, so that nobody takes its place.
+  /// Use this only for files. If the lookup fails, the file counts as present, so that it is not overwritten.
   [[nodiscard]] virtual bool has_file(const std::string& path) const { return exists(path, true); }
-  /// Nothing unless it is a file that can be measured.
+  /// Returns nothing if the path is not a regular file, or if its size cannot be read.
   [[nodiscard]] std::optional<std::uint64_t> size(const std::string& path) const;
   /// The sum of size() for a tree.
   [[nodiscard]] std::uint64_t bytes_in(const std::string& path) const;
@@ -85,7 +85,7 @@ class RAFT_EXPORT FileSystem {
 
   /// Replaces the file atomically.
   virtual Result<void> write(const std::string& path, std::string_view text) = 0;
-  /// Also creates those above it. It may exist.
+  /// Also creates missing parents. It is no error if the directory exists.
   virtual Result<void> create_directory(const std::string& path, Owner owner) = 0;
   /// Gives a directory the mode 0700, where there are modes.
   virtual void make_private(const std::string& directory) = 0;

@@ -1,7 +1,7 @@
 // The proof that a log and a state belong together (FORMAT.md). Pure functions.
 //
-// Copies of a member can only go separate ways in different processes. So each start draws a random ID and
-// stores it with both parts, before it changes anything else.
+// Two copies of a member can only diverge in different processes. So each start draws a random ID and stores
+// it with the log and with the state, before it changes anything else.
 #pragma once
 
 #include <cstddef>
@@ -40,16 +40,18 @@ RAFT_EXPORT Lineage with_start(Lineage of_log, const Lineage& of_state, std::uin
 struct Kinship {
   enum class Kind : std::uint8_t {
     kUnknown,  ///< the log no longer lists starts that long ago
-    kSame,     ///< the log has seen the start of the state
+    kSame,     ///< the log lists the start that the state has recorded
     kOther,    ///< the log is an outdated copy, or has another history
   };
 
   Kind kind = Kind::kUnknown;
-  /// Later entries of the log were written after its next start. A state that is further has applied others.
+  /// The end of the log at the first start that the state has missed. A state that has applied more than this
+  /// got those entries from another copy of the log.
   Index shared_until{UINT64_MAX};
 };
 
-/// `of_state` must not be empty. The last of its starts that the log lists counts.
+/// Tells whether the state has run with this log, judging by the last of its starts that the log lists.
+/// `of_state` must not be empty.
 RAFT_EXPORT Kinship kinship(const Lineage& of_state, const Lineage& of_log);
 
 }  // namespace raft

@@ -22,7 +22,7 @@ namespace {
 
 constexpr mode_t kPrivateFile = S_IRUSR | S_IWUSR;
 
-/// `result` is that of a system call for `path`.
+/// Converts the return value of a system call on `path`, and errno, to a Result.
 Result<void> checked_call(int result, const std::string& path) {
   return result == 0 ? Result<void>() : fail(system_error(path, errno));
 }
@@ -98,7 +98,7 @@ class MachineFiles final : public FileSystem {
     return std::filesystem::read_symlink(path, ignored).string();
   }
 
-  /// Before Linux 5.8, it overlooks a bind mount within one file system.
+  /// Before Linux 5.8, this does not detect a bind mount within one file system.
   [[nodiscard]] bool is_mount_point(const std::string& path) const override {
     constexpr std::uint64_t kMountRoot = 0x2000;  // STATX_ATTR_MOUNT_ROOT, which older headers lack
     struct statx found{};
@@ -158,7 +158,7 @@ class MachineFiles final : public FileSystem {
 
   void remove_if_empty(const std::string& directory) override { ::rmdir(directory.c_str()); }
 
-  /// std::filesystem::copy_file() fails where modes cannot be changed.
+  /// Copies by hand, because std::filesystem::copy_file() fails where modes cannot be changed.
   Result<void> link_or_copy(const std::string& from, const std::string& to) override {
     if (::link(from.c_str(), to.c_str()) == 0) return {};
     return with_file(::open(from.c_str(), O_RDONLY | O_CLOEXEC), from, [&](int source) {
@@ -209,7 +209,7 @@ std::shared_ptr<FileSystem> make_machine_files() {
 std::string anchored(const std::string& path) {
   std::error_code error;
   const std::filesystem::path here = std::filesystem::current_path(error);
-  // The user may lack the right to pass through the directories above.
+  // The user may lack search permission on a parent of the working directory.
   return !path.empty() && !error && std::filesystem::exists(here, error) ? (here / path).string() : path;
 }
 

@@ -1,4 +1,4 @@
-// The FileSystem of this machine.
+// Implements FileSystem on the real file system.
 #pragma once
 
 #include <memory>
@@ -11,7 +11,8 @@ namespace raft {
 
 RAFT_EXPORT std::shared_ptr<FileSystem> make_machine_files();
 
-/// Returns a form of `path` that stays right if the program changes its working directory, if there is one.
+/// Makes `path` absolute, so that it stays valid if the program changes its working directory. Returns it
+/// unchanged if the working directory cannot be reached by its absolute path.
 RAFT_EXPORT std::string anchored(const std::string& path);
 
 }  // namespace raft

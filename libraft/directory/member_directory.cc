@@ -47,7 +47,7 @@ Result<MemberParts> MemberDirectory::read_parts(const std::optional<Identity>& o
   } else {
     ASSIGN_OR_RETURN(parts.identity, read_identity_at(path(kIdentityFile)));
   }
-  // In this order, because a member may start meanwhile, and the log may then be the newer one.
+  // The state is read first: if a member starts meanwhile, a newer log still fits it, but not the reverse.
   ASSIGN_OR_RETURN(parts.state_lineage, read_lineage_at(state_lineage_file()));
   ASSIGN_OR_RETURN(parts.log_lineage, read_lineage_at(log_lineage_file()));
   RETURN_IF_ERROR(read_owner(parts));
@@ -96,13 +96,14 @@ Result<void> MemberDirectory::record_log(const Identity& owner) const {
   return found == text ? Result<void>() : files_->write(file, text);
 }
 
-/// After a crash between the steps, an older release may run, which records nothing. So the log must never
-/// list a start that the state has missed. Meanwhile the state fits the log with or without the new one.
+/// The state is written first: after a crash between the steps, an older release may run, which records no
+/// starts, so the log must never list a start that the state has missed. Until the last step, the state also
+/// lists its previous start, so that it fits the log with or without the new one.
 Result<void> MemberDirectory::record_start(std::uint64_t id, Index last) const {
   ASSIGN_OR_RETURN(const auto of_state, read_lineage_at(state_lineage_file()));
   ASSIGN_OR_RETURN(const auto of_log, read_lineage_at(log_lineage_file()));
   const Lineage lineage = with_start(of_log.value, of_state.value, id, last);
-  // The log lists the start of the state, and each start has a number of its own.
+  // The new start must be the last one in the log's lineage, and must not reuse the previous number.
   RAFT_CHECK(lineage.back().id == id &&
              (!of_log.is_valid() || lineage.back().number != of_log.value.back().number));
   if (of_state.is_valid()) {

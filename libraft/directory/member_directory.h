@@ -1,4 +1,4 @@
-// Reads and writes the files by which a data directory belongs to one member. parts.h decides about them.
+// Reads and writes the files that tie a data directory to one member. parts.h checks their contents.
 #pragma once
 
 #include <array>
@@ -24,7 +24,7 @@ namespace raft {
 /// functions only to add what their own files need. All changes are durable on return.
 class RAFT_EXPORT MemberDirectory {
  public:
-  /// Those of the log and of permanent_part().
+  /// The inodes of the log and of permanent_part().
   using Inodes = std::array<FileSystem::Inode, 2>;
 
   virtual ~MemberDirectory() = default;
@@ -42,10 +42,10 @@ class RAFT_EXPORT MemberDirectory {
   /// Returns the result of find_fault() for the member `owner`, with a remedy.
   virtual Result<void> check_log(const Identity& owner, const std::optional<OpenedParts>& opened) const = 0;
 
-  /// Reads the facts about which parts.h decides.
+  /// Reads the facts that the functions of parts.h need.
   virtual Result<MemberParts> parts() const { return read_parts(std::nullopt); }
 
-  /// These three are those of FileSystem, for a name.
+  /// These three call FileSystem for the small file with this name.
   [[nodiscard]] bool has(const std::string& name) const { return files_->has_file(path(name)); }
   Result<std::optional<std::string>> read(const std::string& name) const { return files_->read(path(name)); }
   Result<void> write(const std::string& name, std::string_view text) const;
@@ -59,10 +59,10 @@ class RAFT_EXPORT MemberDirectory {
   Result<void> claim(const Identity& owner) const;
   /// Records in the log whose it is.
   Result<void> record_log(const Identity& owner) const;
-  /// Ties the log and the state together by the random number `id` (lineage.h). They must have passed
-  /// check_log(), and must not change before. `last` is the end of the log.
+  /// Ties the log and the state together by the random number `id` (lineage.h). Call it after check_log() has
+  /// passed, and before either of them is changed. `last` is the end of the log.
   Result<void> record_start(std::uint64_t id, Index last) const;
-  /// The part of check_log() that needs only the file `owner`. It passes if that cannot be read.
+  /// The part of check_log() that needs only the file `owner`. It passes if that file cannot be read.
   Result<void> check_log_owner(const Identity& owner) const;
   /// For a running member: returns an error if a part has vanished, or now belongs to another member.
   /// `opened` is inodes() at the start; a copy in the place of a part would lack all later writes.
@@ -71,13 +71,13 @@ class RAFT_EXPORT MemberDirectory {
   /// For a running member: keeps its small files in their present directory while the result exists.
   [[nodiscard]] std::shared_ptr<void> hold() const { return files_->hold(path("")); }
 
-  /// Returns what was ordered and is not complete. A record for another member is none.
+  /// Returns the procedure that was begun and is not complete. A record for another member is ignored.
   Result<std::optional<Procedure>> pending_procedure() const;
-  /// Takes the place of a pending one. The owner is the present one.
+  /// Records `procedure` for the stored identity. It replaces any pending procedure.
   Result<void> begin_procedure(Procedure procedure) const;
   Result<void> end_procedure() const;
-  /// Orders that the next start moves the data out of the way, because the member was replaced, or will be.
-  /// The names get this suffix; by default, a free one that begins with ".replaced-".
+  /// Makes the next start move the data out of the way, because the member was replaced, or will be. The data
+  /// is renamed with `suffix`; by default, with an unused one that begins with ".replaced-".
   Result<void> order_set_aside(std::string suffix = "") const;
   /// Renames `parts` and then the identity, and removes the order. It can be repeated after a crash.
   Result<void> set_aside(const std::vector<std::string>& parts, const std::string& suffix) const;
@@ -91,24 +91,24 @@ class RAFT_EXPORT MemberDirectory {
   explicit MemberDirectory(std::shared_ptr<FileSystem> files) : files_(std::move(files)) {}
 
   [[nodiscard]] bool has_log() const;
-  /// Reads what all layouts have. `owner` takes the place of the stored identity.
+  /// Reads the facts that all layouts share. If `owner` is given, it is used instead of the stored identity.
   Result<MemberParts> read_parts(const std::optional<Identity>& owner) const;
   Result<StoredRecord<Identity>> read_identity_at(const std::string& file) const;
 
  private:
-  /// Says whose the directory is, and what to do.
+  /// Returns the error text for a directory that belongs to `found` instead of `owner`, with a remedy.
   [[nodiscard]] virtual std::string explain_owner(const Identity& found, const Identity& owner) const = 0;
   /// What exists whenever the member runs, besides the identity and the directory of the log.
   [[nodiscard]] virtual std::string permanent_part() const = 0;
-  /// Those of Procedure::kNames that this layout has. The last one is written, the others are of older
-  /// releases.
+  /// Returns the files of Procedure::kNames in which this layout records a pending procedure. Only the last
+  /// one is written; the others come from older releases.
   [[nodiscard]] virtual std::span<const char* const> order_files() const = 0;
   /// Whether the member may have taken its log along from that cluster to its present one.
   virtual Result<bool> was_recovered_from(std::uint64_t /*cluster*/) const { return false; }
 
   Result<void> compare(const Identity& found, const Identity& owner) const;
   [[nodiscard]] Paths order_paths() const;
-  /// Begins with the last one.
+  /// Removes these files in reverse order.
   Result<void> remove_orders(const Paths& orders) const;
   Result<void> read_owner(MemberParts& parts) const;
   Result<StoredRecord<Lineage>> read_lineage_at(const std::string& file) const;

@@ -16,14 +16,14 @@ inline constexpr const char* kPromiseFile = "lease-reads";
 inline constexpr const char* kRepairsFile = "repairs";
 inline constexpr const char* kNodeOptionsFile = "node-options";
 
-// The orders for the next start (FORMAT.md#the-pending-procedure).
+// These files record a procedure that the next start completes (FORMAT.md#the-pending-procedure).
 inline constexpr const char* kSetAsideFile = "set-aside";
 inline constexpr const char* kResyncFile = "resync";
 /// Older releases of kvd know this name, so they refuse the record instead of ignoring it.
 inline constexpr const char* kProcedureFile = "recovery";
 
 // An ID or a number follows each of these.
-/// Prevents a start, in which a snapshot would overwrite the only copy of lost entries.
+/// This file prevents a start, because a snapshot would then overwrite the only copy of lost entries.
 inline constexpr const char* kLostHistoryPrefix = "lost-history-";
 inline constexpr const char* kRepairFolderPrefix = "before-repair-";
 inline constexpr std::string_view kRecoveryCopyPrefix = "before-recovery-";

@@ -6,8 +6,8 @@
 namespace raft {
 namespace {
 
-/// A missing or damaged file proves nothing: older releases write none, and their repair of a log leaves it
-/// out. But a log that has moved has taken its file along.
+/// A missing or damaged lineage proves nothing: older releases write none, and drop it when they repair a
+/// log. The exception is a log in a new place, because a moved log would have kept its lineage.
 Kinship kinship_of(const MemberParts& parts) {
   const bool log_can_tell = parts.log_lineage.is_valid() ||
                             (parts.log_lineage.content == Content::kMissing && parts.log_was_elsewhere);
@@ -59,7 +59,7 @@ std::optional<PartFault> find_fault(const MemberParts& parts) {
        {parts.owner.content, parts.state_lineage.content, parts.log_lineage.content}) {
     if (content == Content::kOfLaterRelease) return PartFault::kLaterFormat;
   }
-  // These come before any damage, so that nobody is told to repair the log of another member.
+  // These checks come before those for damage, so that nobody is told to repair the log of another member.
   if (has_other_owner(parts)) return PartFault::kOtherLog;
   if (const auto foreign = find_foreign_log(parts)) return foreign;
   if (parts.owner.content == Content::kDamaged && kinship_of(parts).kind != Kinship::Kind::kSame)

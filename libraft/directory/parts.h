@@ -14,7 +14,7 @@
 
 namespace raft {
 
-/// Of a small file. One that cannot be read is an error, and never gets here.
+/// The condition of a small file. A file that cannot be read is reported as an error instead.
 enum class Content : std::uint8_t { kMissing, kDamaged, kOfLaterRelease, kValid };
 
 template <class T>
@@ -43,21 +43,21 @@ struct MemberParts {
   StoredRecord<Lineage> state_lineage;
   StoredRecord<Lineage> log_lineage;
   bool has_log = false;
-  bool has_rest_of_log = false;  ///< there is no log that can be opened, but some of its files
+  bool has_rest_of_log = false;  ///< the log cannot be opened, but some of its files exist
   bool has_state = false;
   bool is_first_start = false;     ///< the member has never voted
-  bool is_recovered = false;       ///< the member has taken its log along from the cluster in `owner`
-  bool log_was_elsewhere = false;  ///< at the last start
+  bool is_recovered = false;       ///< a recovery has kept this log from the cluster in `owner`
+  bool log_was_elsewhere = false;  ///< the log was in another place at the last start
   std::optional<OpenedParts> opened;
 };
 
 enum class PartFault : std::uint8_t {
   kNoIdentity,
-  kBadIdentity,   ///< damaged, or of a later release
-  kLaterFormat,   ///< of the owner or of a lineage
-  kOtherLog,      ///< its owner is another member
-  kUnknownLog,    ///< nothing shows whose it is, and it is in a new place
-  kDamagedOwner,  ///< and nothing else shows whose the log is
+  kBadIdentity,   ///< the identity is damaged, or was written by a later release
+  kLaterFormat,   ///< the file `owner` or a lineage was written by a later release
+  kOtherLog,      ///< the log belongs to another member
+  kUnknownLog,    ///< the log is in a new place, and nothing shows whose it is
+  kDamagedOwner,  ///< the file `owner` is damaged, and nothing else shows whose the log is
   kOtherHistory,  ///< the state has not run with this log, or has applied other entries
   kLogLost,       ///< the member must not create a new one, because it may have voted
   kGap,           ///< the last applied entry is outside the log
@@ -70,8 +70,8 @@ RAFT_EXPORT std::optional<PartFault> find_fault(const MemberParts& parts);
 /// log is damaged.
 RAFT_EXPORT std::optional<PartFault> find_foreign_log(const MemberParts& parts);
 
-/// Whether a fault is damage to the member's own files. Otherwise a whole part is absent or foreign, which is
-/// somebody's mistake, and can be undone.
+/// Whether a fault is damage to the member's own files. Otherwise a whole part is absent or belongs to
+/// another member or history, which is an operator's mistake and can be undone.
 RAFT_EXPORT bool is_damage(PartFault fault, const MemberParts& parts);
 
 /// Whether the log names another member as its owner.

@@ -41,7 +41,7 @@ std::unexpected<Error> unknown_procedure() {
   return fail(ErrorCode::kMismatch, kProcedureFile, "has a format that this version does not support");
 }
 
-/// Orders of released builds have further lines, which are not needed.
+/// Older releases write further lines to this file, which are ignored.
 Result<Procedure> decode_older_resync(std::string_view text) {
   if (!text.starts_with("kvd resync, format 1\naside ")) return unknown_procedure();
   const std::string_view aside = field_of(text, "aside ");
@@ -50,7 +50,7 @@ Result<Procedure> decode_older_resync(std::string_view text) {
   return Procedure{.kind = Procedure::Kind::kResync, .aside = std::string(aside)};
 }
 
-/// It has the old cluster only in the name of the copy.
+/// Format 1 has the ID of the old cluster only in the name of the folder that keeps the old data.
 Result<Procedure> decode_older_recovery(std::string_view text) {
   Procedure recovery = with_numbers_of(text);
   recovery.kind = Procedure::Kind::kRecovery;

@@ -17,15 +17,15 @@ namespace raft {
 
 struct Procedure {
   enum class Kind : std::uint8_t {
-    kSetAside,  ///< the data of a member that is replaced gets other names
-    kResync,    ///< the same, after a diverged state was kept apart
+    kSetAside,  ///< renames the data of a member that is replaced
+    kResync,    ///< moves a diverged state to its own folder, and then continues as kSetAside
     kRecovery,  ///< the member becomes a new cluster
   };
-  /// For each kind. Releases up to 0.3 have a file for each; the last one is now the record.
+  /// The name of each kind. Releases up to 0.3 write a file of each name; kvd now writes only the last.
   static constexpr std::array kNames{kSetAsideFile, kResyncFile, kProcedureFile};
 
   Kind kind = Kind::kSetAside;
-  Identity owner;     ///< when it was ordered; zero if that is not known
+  Identity owner;     ///< the identity when the procedure began; zero if that is not known
   std::string aside;  ///< the suffix, or the name of the folder, under which the old data is kept
   // Only for a recovery.
   std::uint64_t new_cluster = 0;
@@ -39,11 +39,11 @@ struct Procedure {
 };
 
 RAFT_EXPORT std::string encode_procedure(const Procedure& procedure);
-/// Format 1, which can only name a recovery, and has no checksum.
+/// Encodes format 1, which can only describe a recovery, and has no checksum.
 RAFT_EXPORT std::string encode_older_recovery(const Procedure& recovery);
 /// Reads both formats. Errors: kCorruption, and kMismatch for a record of a later release.
 RAFT_EXPORT Result<Procedure> decode_procedure(std::string_view text);
-/// These two are for the file with one of Procedure::kNames. That of a resync is only read.
+/// These two convert the content of the file `name`, one of Procedure::kNames. kResyncFile is only decoded.
 RAFT_EXPORT std::string encode_order(std::string_view name, const Procedure& procedure);
 RAFT_EXPORT Result<Procedure> decode_order(std::string_view name, std::string_view text);
 

@@ -22,8 +22,8 @@ inline std::chrono::seconds damage_check_interval(std::uint64_t bytes) {
                                           kDamageCheckIntervalMin, std::chrono::hours(1));
 }
 
-/// Repeats `verify` until it succeeds or its error persists; otherwise returns kCancelled. A file that the
-/// member removes while it is read looks like damage, but it is another file each time.
+/// Repeats `verify` until it succeeds or keeps returning the same error; otherwise returns kCancelled. A file
+/// that the member removes during the check looks like damage, but the error names another file each time.
 inline Result<void> verify_changing_files(const std::string& where,
                                           const std::function<Result<void>()>& verify) {
   constexpr int kAttempts = 4;

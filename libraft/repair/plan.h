@@ -21,7 +21,7 @@ inline constexpr std::chrono::hours kRepairInterval{24};
 struct Damage {
   DamagedPart part = DamagedPart::kState;
   Error error;
-  Index needed;  ///< the log continues a state that includes this entry
+  Index needed;  ///< a new state must include this entry, so that the log can continue it
 };
 
 /// `suspect` is the part whose use has failed with `error`, if any. Returns nothing if the error has another
@@ -32,7 +32,7 @@ RAFT_EXPORT std::optional<DamagedPart> find_damaged_part(const MemberParts& part
 /// What a running member says about its own files. It knows only the damage that it has found.
 struct Soundness {
   bool has_sound_log = false;
-  std::optional<Index> sound_state;  ///< its last entry
+  std::optional<Index> sound_state;  ///< the last applied entry; nothing if there is no sound state
 
   bool operator==(const Soundness&) const = default;
 };
@@ -49,7 +49,7 @@ struct PeerReport {
 
 struct RepairFacts {
   Damage damage;
-  /// Whose the directory is according to its identity and to its log. One of them may be damaged.
+  /// The owners that the identity file and the log name. One of the two may be damaged.
   std::vector<Identity> owners;
   std::function<bool(const MemberInfo&)> is_own;  ///< see ClusterConfig
   bool may_replace = true;
@@ -58,8 +58,8 @@ struct RepairFacts {
   std::vector<PeerReport> reports;
 };
 
-/// Returns the record of the repair that may begin, or why none may. With kUnavailable, further reports can
-/// change that. kLimit: the disk has failed again.
+/// Returns the record of the repair that may begin, or why none may. After kUnavailable, further reports can
+/// change the result. kLimit means that the last repair began less than kRepairInterval ago.
 RAFT_EXPORT Result<RepairRecord> plan_repair(const RepairFacts& facts);
 
 }  // namespace raft

@@ -13,19 +13,19 @@
 namespace raft {
 
 enum class DamagedPart : std::uint8_t {
-  kState,  ///< it is fetched again, and the member goes on voting
-  kLog,    ///< or the identity. The member may have forgotten a vote or an entry, so it is replaced
+  kState,  ///< the state is fetched again, and the member goes on voting
+  kLog,    ///< the log or the identity; the member may have forgotten a vote or an entry, so it is replaced
 };
 
 /// Describes the last repair.
 struct RepairRecord {
   std::uint64_t number = 0;  ///< counts the repairs; 0 if there was none
-  std::uint64_t time = 0;    ///< at which it began, in seconds since 1970
+  std::uint64_t time = 0;    ///< when the repair began, in seconds since 1970
   bool is_under_way = false;
   DamagedPart part = DamagedPart::kState;
-  Index applied;                    ///< by the damaged state, as far as that is known; the log must reach it
-  Identity owner;                   ///< of the damaged files
-  std::vector<MemberInfo> members;  ///< with their IDs and peer URLs, which a member without a state lacks
+  Index applied;                    ///< the damaged state had applied at least this; the log must reach it
+  Identity owner;                   ///< the member whose files are damaged
+  std::vector<MemberInfo> members;  ///< the other members, which a member without a state does not know
 
   bool operator==(const RepairRecord&) const = default;
 };

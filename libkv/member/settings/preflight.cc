@@ -108,7 +108,7 @@ std::optional<StartObstacle> check_own(const fs::path& path, int mode, const std
                       ", with chown -R, and give it access with chmod -R u+rwX");
 }
 
-/// Leaves out lost+found, and what was set aside: those directories have a dot in their names.
+/// Checks access to a tree. Skips lost+found, and directories that were set aside, whose names have a dot.
 std::optional<StartObstacle> check_own_tree(const fs::path& path, const std::string& option) {
   std::error_code ignored;
   if (!fs::is_directory(path, ignored))
@@ -123,13 +123,13 @@ std::optional<StartObstacle> check_own_tree(const fs::path& path, const std::str
   return std::nullopt;
 }
 
-/// A start asks the other questions of judge() later, when it has resumed what was interrupted.
+/// The start runs the other checks of judge() later, after it has resumed any interrupted procedure.
 std::optional<StartObstacle> check_directory_options(const DataDirectory& directory, bool moves) {
   auto survey = MemberFiles(directory).survey();
   if (!survey) return std::nullopt;
   if (moves) survey->is_of_etcd = survey->has_only_log_of_etcd = false;
   auto refusal = judge_options(*survey);
-  // A conversion only sets aside the parts of a member that has run here, so others would stop the start.
+  // A move from etcd sets old data of kvd aside only if it has an identity. Other data would stop the start.
   if (!refusal && survey->has_etcd_database && survey->parts.identity.content == raft::Content::kMissing)
     refusal = judge_parts(*survey);
   if (!refusal) return std::nullopt;

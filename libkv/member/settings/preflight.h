@@ -24,8 +24,8 @@ std::optional<std::string> lack_of_open_files();
 /// etcd, unless this member `moves` from etcd. `config` must have passed apply_rules().
 KV_EXPORT std::optional<StartObstacle> find_obstacle(const Config& config, bool moves = false);
 
-/// Explains a start that has failed with kIo, if a file belongs to another user. It looks at all files, also
-/// at those that a member would not open.
+/// Looks for a file that this user may not access, to explain a start that has failed with kIo. It also
+/// checks files that a member would not open.
 KV_EXPORT std::optional<StartObstacle> find_inaccessible_file(const DataDirectory& directory);
 
 }  // namespace kv::member

@@ -23,6 +23,7 @@ namespace kv {
 
 using raft::Identity;
 
+class MemberFiles;
 struct DirectoryLayout;
 
 /// Returns a random number other than 0, such as the ID for a new cluster.
@@ -139,6 +140,8 @@ class KV_EXPORT DataDirectory {
   raft::Result<void> remove_placeholders() const;
 
  private:
+  /// Carries out the actions that released programs call (libkv/legacy).
+  [[nodiscard]] MemberFiles member_files() const;
   [[nodiscard]] DirectoryLayout current_layout() const;
   [[nodiscard]] std::string in_home(const char* name) const { return home() + "/" + name; }
   [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;

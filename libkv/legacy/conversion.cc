@@ -11,9 +11,12 @@
 #include "libkv/directory/layout.h"
 #include "libkv/directory/link_tree.h"
 #include "libkv/directory/member_files.h"
+#include "libkv/machine/states/complete_state.h"
 #include "libraft/base/log_event.h"
 #include "libraft/directory/file_system.h"
 #include "libraft/disk/disk_env.h"
+#include "libraft/disk/fail_stop_env.h"
+#include "libraft/log/log_store.h"
 #include "libraft/membership/identity.h"
 #include "libraft/repair/record.h"
 
@@ -132,6 +135,25 @@ raft::Result<void> bring_part(raft::FileSystem& files, const std::string& root, 
   return files.sync(fs::path(to).parent_path());
 }
 
+/// The conversion records whose the log is, so it first makes the checks of a start. The first releases never
+/// look into `member`, but they refuse the log once it was opened here.
+raft::Result<void> check_flat_parts(const MemberFiles& flat) {
+  ASSIGN_OR_RETURN(const Identity identity, flat.identity());
+  RETURN_IF_ERROR(flat.check_log(identity, std::nullopt));
+  const auto env = flat.files().member_env({flat.log(), flat.state()}, nullptr);
+  ASSIGN_OR_RETURN(const auto log, raft::open_log_store({.env = env.get(), .path = flat.log()}));
+  ASSIGN_OR_RETURN(const auto states, stored_states(flat.files().env(), flat.state()));
+  std::optional<raft::OpenedParts> opened;
+  for (const StoredState& state : states) {
+    if (state.installed_at <= log->initial_state().base.index &&
+        (!opened || state.applied.index >= opened->base.index))
+      opened = raft::OpenedParts::of(state.applied, log->initial_state());
+  }
+  if (!opened)
+    return raft::fail(raft::ErrorCode::kNotFound, flat.state(), "has no readable database for the log");
+  return flat.check_log(identity, opened);
+}
+
 raft::Result<void> fill_member_folder(const DataDirectory& directory) {
   raft::FileSystem& files = directory.files();
   const std::string& root = directory.root();
@@ -139,7 +161,6 @@ raft::Result<void> fill_member_folder(const DataDirectory& directory) {
   const bool moves_log = !directory.has_separate_log();
   ASSIGN_OR_RETURN(const Identity identity, directory.identity());
   const MemberFiles flat(directory);
-  RETURN_IF_ERROR(flat.check_log(identity, std::nullopt));
   if (!directory.is_in_use() || directory.is_moving() || directory.has_etcd_database())
     return raft::fail(raft::ErrorCode::kMismatch, root, "has no database of kvd, or also one of etcd");
   ASSIGN_OR_RETURN(const auto repairs, flat.read(raft::kRepairsFile));
@@ -196,8 +217,10 @@ raft::Result<void> convert_and_tidy(const DataDirectory& directory, const raft::
         log, raft::LogLevel::kWarning, "converting-data-directory",
         {{"msg", "this start converts the data directory; releases before 0.3.0 cannot use it afterwards"},
          {"data_dir", directory.root()}});
-    RETURN_IF_ERROR(fill_member_folder(directory));
+    RETURN_IF_ERROR(check_flat_parts(MemberFiles(directory)));
   }
+  ASSIGN_OR_RETURN(const auto lock, directory.lock_log());
+  if (directory.is_flat()) RETURN_IF_ERROR(fill_member_folder(directory));
   if (files.has_file(directory.member() + layout::kMigrating)) {
     RETURN_IF_ERROR(remove_flat_data(directory));
     log_event(log, raft::LogLevel::kInfo, "data-directory-migrated", {{"path", directory.member()}});
@@ -236,9 +259,7 @@ void convert_directory(const DataDirectory& directory, const raft::LogSink& log)
           "a member has run here, but its data is gone; unless it was reset, check that its disk is mounted"},
          {"path", directory.member()}});
   }
-  if (!directory.identity() || !directory.has_log()) return;
-  const auto lock = directory.lock_log();
-  if (!lock) return;
+  if (!directory.identity() || !directory.has_log() || !directory.lock_log()) return;
   if (const auto done = convert_and_tidy(directory, log); !done) {
     log_event(log, raft::LogLevel::kWarning, "migration-postponed",
               {{"msg",

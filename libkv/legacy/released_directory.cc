@@ -4,6 +4,10 @@
 
 namespace kv {
 
+MemberFiles DataDirectory::member_files() const {
+  return MemberFiles(*this);
+}
+
 std::string DataDirectory::promise_file() const {
   return in_home(raft::kPromiseFile);
 }
@@ -22,51 +26,51 @@ std::optional<std::string> DataDirectory::read(const std::string& path) const {
 
 raft::Result<void> DataDirectory::claim(const Identity& identity) const {
   RETURN_IF_ERROR(prepare());
-  return MemberFiles(*this).claim(identity);
+  return member_files().claim(identity);
 }
 
 raft::Result<void> DataDirectory::prepare() const {
-  return MemberFiles(*this).prepare();
+  return member_files().prepare();
 }
 
 raft::Result<void> DataDirectory::check_usable() const {
-  return MemberFiles(*this).check_usable();
+  return member_files().check_usable();
 }
 
 raft::Result<void> DataDirectory::begin_first_start() const {
-  return MemberFiles(*this).begin_first_start();
+  return member_files().begin_first_start();
 }
 
 bool DataDirectory::is_first_start() const {
-  return MemberFiles(*this).is_first_start();
+  return member_files().is_first_start();
 }
 
 raft::Result<void> DataDirectory::end_first_start() const {
-  return MemberFiles(*this).end_first_start();
+  return member_files().end_first_start();
 }
 
 raft::Result<void> DataDirectory::record_log(const Identity& identity) const {
-  return MemberFiles(*this).record_log_and_place(identity);
+  return member_files().record_log_and_place(identity);
 }
 
 raft::Result<void> DataDirectory::check_log(const Identity& identity) const {
-  return MemberFiles(*this).check_log(identity, std::nullopt);
+  return member_files().check_log(identity, std::nullopt);
 }
 
 raft::Result<void> DataDirectory::check_log_owner(const Identity& identity) const {
-  return MemberFiles(*this).check_log_owner(identity);
+  return member_files().check_log_owner(identity);
 }
 
 raft::Result<void> DataDirectory::check_unchanged(const Identity& identity) const {
-  return MemberFiles(*this).check_unchanged(identity);
+  return member_files().check_unchanged(identity);
 }
 
 raft::Result<void> DataDirectory::order_set_aside() const {
-  return MemberFiles(*this).order_set_aside();
+  return member_files().order_set_aside();
 }
 
 raft::Result<void> DataDirectory::set_aside_if_ordered() const {
-  return MemberFiles(*this).set_aside_if_ordered();
+  return member_files().set_aside_if_ordered();
 }
 
 }  // namespace kv

@@ -310,6 +310,18 @@ class Upgrade(Base):
         self.assert_serves("later")
         self.assertEqual(self.server.home, self.member / "snap/db")
 
+    def test_an_outdated_log_is_not_adopted_by_the_conversion(self):
+        log = self.unpack_release_with_separate_log()
+        shutil.copytree(log, self.data / "wal")
+        with conversion_prevented(self.data):
+            self.store("own")
+        for lineage in (log / "lineage", self.data / "snap/.lineage"):
+            lineage.unlink()  # release 0.2 writes none
+        (self.data / "wal/owner").write_bytes((log / "owner").read_bytes())
+        self.tool("kvd", *self.server.command()[1:-1], code=DATA)
+        self.assertIn(str(log), (self.data / "wal-dir").read_text())
+        self.assert_serves("own")
+
     def test_an_unknown_log_is_refused_before_the_confirmation(self):
         log, unknown = self.unpack_release_with_separate_log(), self.work / "unknown"
         self.store("own")

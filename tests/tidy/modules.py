@@ -38,7 +38,7 @@ MODULES = {
     "libkv/api": ("kv_api", ["raft_base", "kv_proto", "kv_rpc", "kv_server", "kv_machine", "kv_auth", "kv_etcd", "kv_lease", "kv_mvcc", "kv_session", "kv_snapshot", "kv_version", "kv_watch"]),
     "libkv/gateway": ("kv_gateway", ["kv_api", "kv_json"]),
     "libkv/directory": ("kv_directory", ["raft_directory", "raft_disk", "raft_membership"]),
-    "libkv/legacy": ("kv_legacy", ["kv_directory", "raft_repair"]),
+    "libkv/legacy": ("kv_legacy", ["kv_directory", "kv_machine", "raft_repair"]),
     "libkv/backup": ("kv_backup", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_directory", "kv_machine", "kv_snapshot"]),
     "libkv/etcd/move": ("kv_move", ["kv_api", "kv_directory"]),
     "libkv/member": ("kv_member", ["kv_backup", "kv_client", "kv_directory", "kv_gateway", "kv_legacy", "kv_move", "raft_cluster"]),

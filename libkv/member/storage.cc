@@ -3,13 +3,13 @@
 #include <leveldb/env.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <vector>
 
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/member/advice.h"
 #include "libkv/member/recovery.h"
-#include "libraft/base/descriptors.h"
 #include "libraft/cluster/participant.h"
 #include "libraft/disk/fail_stop_env.h"
 #include "libraft/disk/member_env.h"
@@ -124,10 +124,10 @@ raft::Result<void> Storage::verify_files(const MemberFiles& member, const std::v
     RETURN_IF_ERROR(member.check_log(identity, std::nullopt));
     return raft::verify_log_reaches(*env, member.log(), applied);
   });
-  // A check that was given up says nothing about the log.
-  if (of_log ||
-      (of_log.error().code != raft::ErrorCode::kCancelled && !raft::is_shortage(of_log.error().cause)))
-    has_log_failed_ = !of_log;
+  // Other errors, such as a check that was given up, say nothing about the log.
+  using enum raft::ErrorCode;
+  if (of_log || std::ranges::count(std::array{kCorruption, kNotFound, kMismatch}, of_log.error().code) > 0)
+    is_log_damaged_ = !of_log;
   RETURN_IF_ERROR(std::move(of_log));
   for (const std::string& database : state)
     RETURN_IF_ERROR(

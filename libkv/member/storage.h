@@ -40,14 +40,15 @@ class Storage {
   /// Thread-safe.
   raft::Result<void> verify_files(const MemberFiles& member, const std::vector<std::string>& state,
                                   raft::Index applied);
-  /// The part to which a failure belongs. It is the log from an error in a read, a write or a check of the
-  /// log on, until a check of it succeeds. Thread-safe.
+  /// The part to which a failure belongs: the log, if a read or a write of it has failed, or if the last
+  /// check has found it damaged. Thread-safe.
   [[nodiscard]] raft::DamagedPart failed_part() const {
-    return has_log_failed_ ? raft::DamagedPart::kLog : raft::DamagedPart::kState;
+    return has_log_failed_ || is_log_damaged_ ? raft::DamagedPart::kLog : raft::DamagedPart::kState;
   }
 
  private:
   std::atomic<bool> has_log_failed_ = false;
+  std::atomic<bool> is_log_damaged_ = false;
   std::atomic<std::uint64_t> received_bytes_ = 0;
   std::unique_ptr<leveldb::Env> env_;
   std::unique_ptr<raft::LogStore> log_;

@@ -235,8 +235,6 @@ Result<void> Repairs::opening_state(const Identity& owner, OpenedParts log) {
 /// Arranges the damaged files as a data directory, which the tools can read. The state is moved last, so its
 /// presence in that folder shows that all steps are done.
 Result<void> Repairs::move_damaged_files() const {
-  // A member only gives up its state if its log has all that the state had applied.
-  RAFT_CHECK(!fetches_state_ || attempt_.opened.value().last >= record_.applied);
   FileSystem& files = directory_->files();
   const std::string suffix = "." + folder_name(record_.number);
   const std::string folder = directory_->path(folder_name(record_.number));

@@ -34,19 +34,21 @@ std::uint64_t DirectReads::next_number() {
   return ++last;
 }
 
-std::optional<std::size_t> DirectReads::read(const File& file, std::uint64_t offset, std::span<char> into) {
+std::optional<std::ptrdiff_t> DirectReads::read(const File& file, std::uint64_t offset,
+                                                std::span<char> into) {
   if (direct_reads == nullptr) return std::nullopt;
   std::size_t done = 0;
   while (done < into.size()) {
     const Window* const window = direct_reads->window_with(file, offset + done);
     if (window == nullptr) return std::nullopt;
+    if (window->is_unreadable) return -1;
     const std::size_t from = offset + done - window->begin;
     if (from >= window->size) break;
     const std::size_t count = std::min(window->size - from, into.size() - done);
     std::ranges::copy(std::span(window->bytes).subspan(from, count), into.subspan(done).begin());
     done += count;
   }
-  return done;
+  return static_cast<std::ptrdiff_t>(done);
 }
 
 /// The end of a file is never taken from an earlier read, because the file may have grown.
@@ -73,17 +75,15 @@ bool DirectReads::fill(Window& window, int descriptor) {
   const auto began = std::chrono::steady_clock::now();
   const ssize_t got =
       ::pread(direct, window.bytes.data(), window.bytes.size(), static_cast<off_t>(window.begin));
-  const bool is_lost = got < 0 && errno == EIO;
+  window.is_unreadable = got < 0 && errno == EIO;
   ::close(direct);
   owed_pause_ += kPausePerRead * (std::chrono::steady_clock::now() - began);
   if (owed_pause_ >= kDirectPauseMin) {
     std::this_thread::sleep_for(std::min<std::chrono::nanoseconds>(owed_pause_, kDirectPauseMax));
     owed_pause_ = {};
   }
-  // An error would stop the member, which may still have the data in its cache. A checksum finds these bytes.
-  if (is_lost) window.bytes.fill('\xff');
-  if (is_lost || got > 0) window.size = is_lost ? window.bytes.size() : static_cast<std::size_t>(got);
-  return is_lost || got >= 0;
+  if (got > 0) window.size = static_cast<std::size_t>(got);
+  return window.is_unreadable || got >= 0;
 }
 
 }  // namespace raft

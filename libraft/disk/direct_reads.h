@@ -31,9 +31,9 @@ class RAFT_EXPORT DirectReads {
     std::uint64_t number = next_number();  ///< unlike the descriptor, it is never used again
   };
 
-  /// Returns the number of bytes, which is less than wanted at the end of the file. Returns nothing if the
-  /// caller has to read as usual.
-  static std::optional<std::size_t> read(const File& file, std::uint64_t offset, std::span<char> into);
+  /// Returns the number of bytes, which is less than wanted at the end of the file, or -1 if the disk cannot
+  /// read them. Returns nothing if the caller has to read as usual.
+  static std::optional<std::ptrdiff_t> read(const File& file, std::uint64_t offset, std::span<char> into);
 
  private:
   static constexpr std::size_t kAlignment = 4096;
@@ -47,6 +47,7 @@ class RAFT_EXPORT DirectReads {
     std::uint64_t begin = 0;
     std::size_t size = 0;
     std::uint64_t last_use = 0;
+    bool is_unreadable = false;
   };
 
   static std::uint64_t next_number();

@@ -190,6 +190,12 @@ class PosixWritableFile final : public leveldb::WritableFile {
   std::uint8_t fragment_type_ = kUnwritten;
 };
 
+/// A bad sector, and a block whose checksum the file system rejects, are damage like any other wrong byte.
+Status read_error(const std::string& path, int error) {
+  return error == EIO ? Status::Corruption(path, "cannot be read: " + describe_errno(error))
+                      : errno_status(path, error);
+}
+
 thread_local bool reads_ahead = false;
 
 class PosixRandomFile final : public leveldb::RandomAccessFile {
@@ -199,7 +205,8 @@ class PosixRandomFile final : public leveldb::RandomAccessFile {
 
   Status Read(std::uint64_t offset, std::size_t n, Slice* result, char* scratch) const override {
     if (const auto direct = DirectReads::read(direct_, offset, {scratch, n})) {
-      *result = Slice(scratch, *direct);
+      if (*direct < 0) return read_error(path_, EIO);
+      *result = Slice(scratch, static_cast<std::size_t>(*direct));
       return Status::OK();
     }
     std::size_t done = 0;
@@ -216,7 +223,7 @@ class PosixRandomFile final : public leveldb::RandomAccessFile {
       const ssize_t got = ::pread(fd_, scratch + done, n - done, static_cast<off_t>(offset + done));
       if (got == 0) break;
       if (got < 0 && errno == EINTR) continue;
-      if (got < 0) return errno_status(path_, errno);
+      if (got < 0) return read_error(path_, errno);
       done += static_cast<std::size_t>(got);
     }
     *result = Slice(scratch, done);

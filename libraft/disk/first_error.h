@@ -21,9 +21,10 @@ class FirstError {
   }
   [[nodiscard]] bool failed() const { return failed_.load(std::memory_order_acquire); }
 
-  /// Returns `status`, and remembers it if it is the first error. A missing file is not an error.
+  /// Returns `status`, and remembers it if it is the first error. A missing file is not an error, nor is
+  /// a damaged one, which says nothing about later writes.
   leveldb::Status remember(leveldb::Status status) {
-    if (status.ok() || status.IsNotFound()) return status;
+    if (status.ok() || status.IsNotFound() || status.IsCorruption()) return status;
     std::lock_guard lock(mutex_);
     if (!failed_.load(std::memory_order_relaxed)) {
       first_ = status;

@@ -36,6 +36,15 @@ namespace {
 
 using testing::TemporaryDirectory;
 
+TEST(DiskEnv, ABlockThatTheKernelCannotReadIsDamageAndLetsWritesGoOn) {
+  const TemporaryDirectory directory;
+  const auto env = make_disk_env({});
+  const auto read = read_file(*env, "/proc/self/mem");  // its first page is never mapped
+  ASSERT_FALSE(read);
+  EXPECT_EQ(read.error().code, ErrorCode::kCorruption) << read.error().text();
+  EXPECT_TRUE(write_synced_file(*env, directory.path() + "/later", "bytes"));
+}
+
 std::unique_ptr<leveldb::WritableFile> create(leveldb::Env& env, const std::string& path) {
   leveldb::WritableFile* file = nullptr;
   const leveldb::Status status = env.NewWritableFile(path, &file);

@@ -16,6 +16,7 @@
 #include "libraft/base/units.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/effects.h"
+#include "libraft/disk/direct_reads.h"
 #include "libraft/membership/reconfiguration.h"
 
 namespace kv::member {
@@ -248,6 +249,13 @@ void Participant::check_own_schemes(const std::vector<kv::MemberInfo>& members, 
              {"listen_peer_urls", raft::comma_list(texts(config_.listen_peer_urls))},
              {"action", advice + "kvctl member update " + raft::describe(list().self) +
                             " --peer-urls=" + raft::comma_list(right)}});
+}
+
+/// The files in the Env of a program are only read when they are opened.
+raft::Result<void> Participant::verify_log(raft::Index applied) {
+  if (config_.environment.disk != nullptr) return {};
+  const raft::DirectReads from_disk;
+  return storage_->verify_log(MemberFiles(directory_), applied);
 }
 
 bool Participant::must_restart() {

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -67,6 +68,7 @@ class Participant final : public raft::Participant {
   raft::Result<void> update_last_start(bool is_new);
   /// Warns once a minute while the cluster has a URL for this member whose scheme it does not listen on.
   void check_own_schemes(const std::vector<MemberInfo>& members, Clock::time_point now);
+  raft::Result<void> verify_log(raft::Index applied);
   void on_diverged();
   void write_last_start_file();
   void publish(Clock::time_point now);
@@ -90,7 +92,7 @@ class Participant final : public raft::Participant {
   std::atomic<bool> peer_urls_updated_ = false;  // the cluster has the new peer URLs
   std::atomic<bool> has_diverged_ = false;       // until on_diverged() has run
 
-  KnownDamage damage_{config_, directory_, log()};
+  KnownDamage damage_{config_, directory_, std::bind_front(&Participant::verify_log, this), log()};
 
   std::unique_ptr<Storage> storage_;
   std::unique_ptr<ReplicaServer> server_;

@@ -120,11 +120,20 @@ raft::Result<void> KnownDamage::order(const raft::Error& error, std::optional<ra
     if (damage_ || !suspect) damage_ = damage;
   }
   const std::vector<MemberInfo> members = server.members();
+  // A member without a state depends on its log, so that is read before the state is given up.
+  std::optional<raft::Error> of_log;
+  const auto prepare = [&](const raft::RepairRecord& repair) -> raft::Result<void> {
+    auto verified =
+        repair.part == raft::DamagedPart::kState ? verify_log_(status.applied) : raft::Result<void>();
+    if (verified) return prepare_repair(directory_, repair);
+    if (verified.error().code == raft::ErrorCode::kCorruption) of_log = verified.error();
+    return verified;
+  };
   std::optional<raft::NodeId> successor;
   raft::RepairRequest request{.damage = *damage,
                               .peer_urls = {},
                               .has_failed = has_failed,
-                              .prepare = std::bind_front(prepare_repair, directory_),
+                              .prepare = prepare,
                               .report = [&](const raft::PeerReport& report) {
                                 const raft::NodeId id(report.identity.member);
                                 if (report.files.sound_state && raft::may_lead(members, id)) successor = id;
@@ -134,6 +143,10 @@ raft::Result<void> KnownDamage::order(const raft::Error& error, std::optional<ra
       request.peer_urls.insert(request.peer_urls.end(), member.peer_urls.begin(), member.peer_urls.end());
   }
   auto ordered = raft::order_repair(cluster, request, log_);
+  if (of_log) {
+    set(of_log, raft::DamagedPart::kLog);
+    return order(*of_log, raft::DamagedPart::kLog, has_failed, cluster, server);
+  }
   if (successor && status.leader == status.member && !ordered)
     server.move_leader(*successor, [](const auto&) {});
   return ordered;

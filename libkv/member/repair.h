@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <mutex>
 #include <optional>
 #include <stop_token>
@@ -26,9 +27,15 @@ class KnownDamage {
  public:
   using Clock = std::chrono::steady_clock;
 
+  /// Reads the log, which must reach the given entry.
+  using VerifyLog = std::function<raft::Result<void>(raft::Index applied)>;
+
   /// Does not own `config`.
-  KnownDamage(const Config& config, DataDirectory directory, raft::LogSink log)
-      : config_(config), directory_(std::move(directory)), log_(std::move(log)) {}
+  KnownDamage(const Config& config, DataDirectory directory, VerifyLog verify_log, raft::LogSink log)
+      : config_(config),
+        directory_(std::move(directory)),
+        verify_log_(std::move(verify_log)),
+        log_(std::move(log)) {}
 
   // These two are thread-safe.
   void set(const std::optional<raft::Error>& error, raft::DamagedPart part);
@@ -48,6 +55,7 @@ class KnownDamage {
 
   const Config& config_;
   const DataDirectory directory_;
+  const VerifyLog verify_log_;
   const raft::LogSink log_;
   Clock::time_point next_attempt_;
   std::string refusal_;       // as last logged

@@ -115,8 +115,7 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
   return storage;
 }
 
-raft::Result<void> Storage::verify_files(const MemberFiles& member, const std::vector<std::string>& state,
-                                         raft::Index applied) {
+raft::Result<void> Storage::verify_log(const MemberFiles& member, raft::Index applied) {
   // Not the Env of the member, in which every error is final.
   const auto env = raft::make_checking_env();
   auto of_log = raft::verify_changing_files(member.log(), [&]() -> raft::Result<void> {
@@ -128,7 +127,13 @@ raft::Result<void> Storage::verify_files(const MemberFiles& member, const std::v
   using enum raft::ErrorCode;
   if (of_log || std::ranges::count(std::array{kCorruption, kNotFound, kMismatch}, of_log.error().code) > 0)
     is_log_damaged_ = !of_log;
-  RETURN_IF_ERROR(std::move(of_log));
+  return of_log;
+}
+
+raft::Result<void> Storage::verify_files(const MemberFiles& member, const std::vector<std::string>& state,
+                                         raft::Index applied) {
+  RETURN_IF_ERROR(verify_log(member, applied));
+  const auto env = raft::make_checking_env();
   for (const std::string& database : state)
     RETURN_IF_ERROR(
         raft::verify_changing_files(database, [&] { return raft::check_database_files(*env, database); }));

@@ -36,8 +36,9 @@ class Storage {
   }
 
   /// Reads the files that say whose `member` is, and the whole Raft log, which must reach the entry
-  /// `applied`. Checks that the databases in `state` have all their files. The member may write meanwhile.
-  /// Thread-safe.
+  /// `applied`. The member may write meanwhile. Thread-safe.
+  raft::Result<void> verify_log(const MemberFiles& member, raft::Index applied);
+  /// Also checks that the databases in `state` have all their files.
   raft::Result<void> verify_files(const MemberFiles& member, const std::vector<std::string>& state,
                                   raft::Index applied);
   /// The part to which a failure belongs: the log, if a read or a write of it has failed, or if the last

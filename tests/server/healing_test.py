@@ -258,6 +258,20 @@ class Refusals(unittest.TestCase):
             start(down, victim)
             await_repair(victim, kvctl)
 
+    def test_a_member_that_the_quorum_needs_keeps_its_database_if_its_log_is_damaged_too(self):
+        with filled_cluster() as (cluster, kvctl):
+            victim, down, other = cluster.servers
+            restart(victim)
+            kill(down)
+            wait_until(lambda: kvctl.run("put", "before", "v", endpoints=other.endpoint).returncode == 0)
+            damage(victim, "CURRENT of the log")
+            damage(victim, "table")
+            wait_until(lambda: not has_values(victim) and "event=repair-refused" in victim.log(), victim.log_tail, SECONDS)
+            wait_until(lambda: kvctl.run("put", "after", "v", endpoints=other.endpoint).returncode == 0, victim.log_tail)
+            self.assertNotIn("event=repair-started", victim.log())
+            start(down)
+            await_repair(victim, kvctl)
+
     def test_a_member_keeps_its_damaged_log_if_the_others_would_not_replace_it(self):
         with prepared_cluster(3, FLAGS) as (cluster, kvctl):
             victim, *others = cluster.servers

@@ -434,11 +434,13 @@ raft::Result<std::unique_ptr<Member>> start_checked(const Config& config, const 
                                                     StartProgress progress, const std::stop_token& stop) {
   if (!progress.step) progress.step = [](const std::string&) {};
   if (!progress.waiting) progress.waiting = progress.step;
-  for (int repairs = 0;; ++repairs) {
+  for (int repairs = 0;;) {
     raft::OpenAttempt attempt;
     auto member = start_once(config, log, progress, stop, attempt);
     if (member || repairs == raft::kRepairsOfStartMax) return member;
-    RETURN_IF_ERROR(order_repair_after_start(config, member.error(), attempt, log, progress, stop));
+    ASSIGN_OR_RETURN(const bool is_ordered,
+                     order_repair_after_start(config, member.error(), attempt, log, progress, stop));
+    if (is_ordered) ++repairs;
   }
 }
 

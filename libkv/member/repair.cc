@@ -51,7 +51,7 @@ raft::Result<void> prepare_repair(const DataDirectory& directory, const raft::Re
 
 }  // namespace
 
-raft::Result<void> order_repair_after_start(Config config, const raft::Error& error,
+raft::Result<bool> order_repair_after_start(Config config, const raft::Error& error,
                                             const raft::OpenAttempt& attempt, const raft::LogSink& log,
                                             const StartProgress& progress, const std::stop_token& stop) {
   // With that option, the operator has chosen this data over that of the others.
@@ -66,9 +66,14 @@ raft::Result<void> order_repair_after_start(Config config, const raft::Error& er
                                            .stop = stop,
                                            .prepare = std::bind_front(prepare_repair, config.directory())},
                                           log);
-  if (ordered) return {};
+  if (ordered) return true;
   raft::log_refused_repair(log, ordered.error());
-  return raft::fail(error);
+  if (ordered.error().code != raft::ErrorCode::kUnavailable || stop.stop_requested())
+    return raft::fail(error);
+  const std::string text = "waiting for other members, to repair " + error.text();
+  log_event(log, raft::LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
+  progress.waiting(text);
+  return false;
 }
 
 void KnownDamage::set(const std::optional<raft::Error>& error, raft::DamagedPart part) {
@@ -103,7 +108,8 @@ raft::Result<void> KnownDamage::order_repair_instead_of(const raft::Error& error
   const auto ordered = order(error, part, true, cluster, server);
   if (ordered) return {};
   raft::log_refused_repair(log_, ordered.error());
-  return raft::fail(error);
+  // The next start meets the damage again, and more members may respond by then.
+  return ordered.error().code == raft::ErrorCode::kUnavailable ? raft::Result<void>() : raft::fail(error);
 }
 
 /// The others must learn of the damage before they are asked. Then the last one of several damaged members

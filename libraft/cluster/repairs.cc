@@ -92,8 +92,9 @@ Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairReque
 
 /// A second process that was started by mistake must not move the files of a running member.
 Result<void> check_is_only_process(const ClusterConfig& config, const LogSink& log) {
-  RETURN_IF_ERROR(check_peer_port(config, log));
-  return {};
+  const auto port = check_peer_port(config, log);
+  return port ? Result<void>()
+              : fail(ErrorCode::kAlreadyExists, port.error().where, port.error().what, port.error().cause);
 }
 
 /// The repair is recorded first, so that no files are ever moved without a record.

@@ -49,7 +49,8 @@ struct RepairRequest {
 };
 
 /// Asks the other members whether the damage can be repaired. If so, records the repair for the next start.
-/// Otherwise changes nothing, and returns why not: kNotFound if no other member is known.
+/// Otherwise changes nothing, and returns why not: kNotFound if no other member is known, and kUnavailable
+/// if too few of them respond for now.
 RAFT_EXPORT Result<void> order_repair(const ClusterConfig& config, const RepairRequest& request,
                                       const LogSink& log);
 

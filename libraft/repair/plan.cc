@@ -15,11 +15,9 @@ std::unexpected<Error> no_repair(ErrorCode code, std::string why) {
 }
 
 std::unexpected<Error> lack_of_peers(const char* why) {
-  auto refusal = no_repair(ErrorCode::kUnavailable, why);
-  refusal.error().what +=
-      "; before any other remedy, start the others, with release 0.4 or later, and then this member if it "
-      "has exited";
-  return refusal;
+  return no_repair(
+      ErrorCode::kUnavailable,
+      std::string(why) + "; before any other remedy, start the others, with release 0.4 or later");
 }
 
 /// A repair of the state may find that the log is damaged too, and one of the log may be interrupted before
@@ -107,7 +105,7 @@ Result<RepairRecord> plan_repair(const RepairFacts& facts) {
     if (self != nullptr && facts.is_own(*self)) return plan_for(facts, owner, *source);
   }
   if (!has_source) return lack_of_peers("no other member with sound data responds");
-  return no_repair(ErrorCode::kUnavailable, "the cluster has no member with its ID at its address");
+  return no_repair(ErrorCode::kMismatch, "the cluster has no member with its ID at its address");
 }
 
 }  // namespace raft

@@ -252,10 +252,11 @@ class Refusals(unittest.TestCase):
             kill(victim, down)
             damage(victim, "SEGMENTS")
             before = files_in(victim.data_dir)
-            self.assertEqual(victim.start().wait_exit(SECONDS), DATA)
+            victim.start()
+            wait_until(lambda: "waiting for other members, to repair" in victim.log(), victim.log_tail, SECONDS)
             self.assertIn("too few members with sound data respond", victim.log())
             self.assertEqual(files_in(victim.data_dir), before)
-            start(down, victim)
+            start(down)
             await_repair(victim, kvctl)
 
     def test_a_member_that_the_quorum_needs_keeps_its_database_if_its_log_is_damaged_too(self):

@@ -161,7 +161,7 @@ void Server::create_participant() {
 
 /// As kv::member::Member::start() does.
 raft::Result<void> Server::start_member() {
-  for (int repairs = 0;; ++repairs) {
+  for (int repairs = 0;;) {
     auto started = kv::member::prepare_start(config_, {}, {});
     if (started) started = participant_->start({});
     if (started || disk_->fault_happened() || repairs == raft::kRepairsOfStartMax) return started;
@@ -170,9 +170,12 @@ raft::Result<void> Server::start_member() {
     participant_.reset();
     Disk::run_background();
     create_participant();
-    RETURN_IF_ERROR(kv::member::order_repair_after_start(
-        config_, started.error(), attempt, [](raft::LogLevel, std::string_view) {},
-        {.step = [](const std::string&) {}, .waiting = {}}, {}));
+    const auto ignore = [](const std::string&) {};
+    const raft::LogSink no_log = [](raft::LogLevel, std::string_view) {};
+    ASSIGN_OR_RETURN(const bool is_ordered,
+                     kv::member::order_repair_after_start(config_, started.error(), attempt, no_log,
+                                                          {.step = ignore, .waiting = ignore}, {}));
+    if (is_ordered) ++repairs;
   }
 }
 

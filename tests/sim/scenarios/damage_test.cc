@@ -80,6 +80,30 @@ TEST(Damage, TwoOfThreeStatesComeFromAMemberThatCannotLead) {
       });
 }
 
+/// The only member that responds has no state itself, and the sound one boots a minute later.
+TEST(Damage, AMemberKeepsItsDamagedStateUntilASoundOneResponds) {
+  for_seeds_with(
+      [](SimOptions& options) {
+        compact_often(options);
+        options.replica.snapshots.bytes_per_tick = options.replica.snapshots.chunk_bytes = 1;
+      },
+      [](Scenario& s) {
+        s.put_to_leader(15);
+        Node& first = s.follower();
+        Random random(1);
+        ASSERT_TRUE(s.cluster().servers().damage(first.self(), DamagedPart::kState, random));
+        ASSERT_TRUE(s.cluster().run_until(10 * kSecond, [&] { return first.running(); }));
+        Node& sound = s.leader();
+        s.crash(sound);
+        const std::vector<Node*> running = s.cluster().running();
+        Node& second = *running.at(running.front() == &first ? 1 : 0);
+        ASSERT_TRUE(s.cluster().servers().damage(second.self(), DamagedPart::kState, random, true));
+        EXPECT_FALSE(s.cluster().run_until(60 * kSecond, [&] { return second.running(); }));
+        s.start_all();
+        expect_repairs(s, 2);
+      });
+}
+
 TEST(Damage, AMemberWithADamagedLogIsReplaced) {
   for_seeds(
       3,

@@ -105,6 +105,7 @@ raft::Result<move::Converted> convert_member(const Config& config, const MoveFil
   if (directory.files().has_file(directory.identity_file()))
     RETURN_IF_ERROR(MemberFiles(directory).order_set_aside());
   RETURN_IF_ERROR(MemberFiles(directory).set_aside_if_ordered());
+  RETURN_IF_ERROR(directory.files().remove(MemberFiles(directory).path(kFormerPeersFile)));
   founding.imported = {.cluster = etcd.cluster, .last = etcd.last, .converted = converted->applied.index};
   RETURN_IF_ERROR(write_founding_file(MemberFiles(directory), founding));
   RETURN_IF_ERROR(directory.lock_out_etcd());

@@ -183,7 +183,11 @@ raft::Result<raft::RunningReplica*> Participant::start_replica() {
                                    has_diverged_ = true;
                                    wake();
                                  },
-                             .peers_changed = [this](const std::vector<MemberInfo>& all) { connect(all); },
+                             .peers_changed =
+                                 [this](const std::vector<MemberInfo>& all) {
+                                   have_peers_changed_ = true;
+                                   connect(all);
+                                 },
                              .peer_urls_updated =
                                  [this] {
                                    peer_urls_updated_ = true;
@@ -222,6 +226,10 @@ raft::Result<void> Participant::tick() {
     // If the process crashes before this, the next start finds that the cluster already has the new URLs.
     last_start_.peer_urls.replaces.clear();
     write_last_start_file();
+  }
+  if (server_->has_state() && have_peers_changed_.exchange(false)) {
+    if (const auto noted = update_former_peers(config_, directory_, list().self, server_->members()); !noted)
+      log_event(log(), raft::LogLevel::kError, "marker-write-failed", {{"error", noted.error().text()}});
   }
   const auto now = config_.environment.now();
   publish(now);

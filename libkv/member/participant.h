@@ -90,7 +90,8 @@ class Participant final : public raft::Participant {
 
   // Set by other threads.
   std::atomic<bool> peer_urls_updated_ = false;  // the cluster has the new peer URLs
-  std::atomic<bool> has_diverged_ = false;       // until on_diverged() has run
+  std::atomic<bool> have_peers_changed_ = false;
+  std::atomic<bool> has_diverged_ = false;  // until on_diverged() has run
 
   KnownDamage damage_{config_, directory_, std::bind_front(&Participant::verify_log, this), log()};
 

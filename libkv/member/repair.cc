@@ -5,39 +5,15 @@
 #include <vector>
 
 #include "libkv/directory/member_files.h"
-#include "libkv/machine/states/state_directory.h"
-#include "libkv/machine/tables/member_table.h"
 #include "libkv/member/cluster_config.h"
 #include "libkv/member/resync.h"
 #include "libkv/member/settings/rules.h"
-#include "libkv/mvcc/rows/record.h"
-#include "libkv/mvcc/storage/database.h"
-#include "libraft/disk/member_env.h"
 #include "libraft/membership/reconfiguration.h"
 
 namespace kv::member {
 namespace {
 
 constexpr std::chrono::seconds kRepairAttemptInterval{3};
-
-/// Returns the peer URLs in what is readable of the database. The settings of the first member of a cluster
-/// that has grown name no other one.
-std::vector<std::string> stored_peer_urls(const Config& config) {
-  const auto own = config.environment.disk == nullptr ? raft::make_checking_env() : nullptr;
-  leveldb::Env& env = own ? *own : *config.environment.disk;
-  const std::string states = config.directory().states();
-  std::vector<std::string> urls;
-  for (const raft::Index number : state_directories(env, states).value_or(std::vector<raft::Index>())) {
-    auto database = Database::open(&env, state_path(states, number), Database::Access::kRead);
-    if (!database) database = Database::open(&env, state_path(states, number), Database::Access::kSalvage);
-    if (!database) continue;
-    for (RowCursor rows(**database, kMemberPrefix); rows.valid(); rows.next()) {
-      if (const auto row = decode_member(rows.key(), rows.value()); row && !row->removed)
-        urls.insert(urls.end(), row->member.peer_urls.begin(), row->member.peer_urls.end());
-    }
-  }
-  return urls;
-}
 
 raft::Result<void> prepare_repair(const DataDirectory& directory, const raft::RepairRecord& repair) {
   if (directory.files().is_elsewhere(directory.states())) {
@@ -61,7 +37,7 @@ raft::Result<bool> order_repair_after_start(Config config, const raft::Error& er
   progress.step("asking the other members whether they have sound data");
   const auto ordered = raft::order_repair(make_cluster_config(config),
                                           {.damage = *damage,
-                                           .peer_urls = stored_peer_urls(config),
+                                           .peer_urls = {},
                                            .is_starting = true,
                                            .stop = stop,
                                            .prepare = std::bind_front(prepare_repair, config.directory())},

@@ -1,10 +1,12 @@
 #include "libkv/member/resync.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <string>
 #include <string_view>
 
 #include "libkv/directory/member_files.h"
+#include "libraft/base/url_spelling.h"
 #include "libraft/membership/reconfiguration.h"
 
 namespace kv::member {
@@ -17,7 +19,20 @@ raft::Result<void> record_former_peers(const DataDirectory& directory, raft::Nod
   for (const MemberInfo& member : members) {
     if (member.id != self) peers.insert(peers.end(), member.peer_urls.begin(), member.peer_urls.end());
   }
-  return MemberFiles(directory).write(kFormerPeersFile, raft::comma_list(peers));
+  const MemberFiles files(directory);
+  const std::string text = raft::comma_list(peers);
+  return files.read(kFormerPeersFile) == text ? raft::Result<void>() : files.write(kFormerPeersFile, text);
+}
+
+raft::Result<void> update_former_peers(const Config& config, const DataDirectory& directory,
+                                       raft::NodeId self, const std::vector<MemberInfo>& members) {
+  const auto is_unlisted = [&](const MemberInfo& member) {
+    return member.id != self && std::ranges::none_of(config.initial_cluster, [&](const auto& listed) {
+             return raft::share_url(listed.second, member.peer_urls);
+           });
+  };
+  if (std::ranges::none_of(members, is_unlisted) && !MemberFiles(directory).has(kFormerPeersFile)) return {};
+  return record_former_peers(directory, self, members);
 }
 
 raft::Result<void> order_resync(const Config& config, const DataDirectory& directory, raft::NodeId self,

@@ -15,6 +15,11 @@ namespace kv::member {
 raft::Result<void> record_former_peers(const DataDirectory& directory, raft::NodeId self,
                                        const std::vector<MemberInfo>& members);
 
+/// Keeps that file current if the settings lack a member, as those of the first one of a cluster that has
+/// grown do. A repair then needs nothing from the damaged database.
+raft::Result<void> update_former_peers(const Config& config, const DataDirectory& directory,
+                                       raft::NodeId self, const std::vector<MemberInfo>& members);
+
 /// Orders that the next start sets the data of the member `self` aside. `applied` is the last entry in its
 /// state. Fails, and changes nothing, if the member could not join again, or if an earlier diverged state is
 /// still there, whose cause must be found first.

@@ -240,7 +240,8 @@ class Repairs(unittest.TestCase):
             fill(cluster, kvctl)
             victim = cluster.servers[0]
             victim.terminate()
-            damage(victim, "MANIFEST of the root", "deleted")
+            for path in (*victim.states_dir.glob("0*/*.ldb"), *victim.states_dir.glob("0*/*.log")):
+                path.write_bytes(bytes(byte ^ 1 for byte in path.read_bytes()))
             start(victim)
             await_repair(victim, kvctl)
 

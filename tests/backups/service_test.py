@@ -209,18 +209,25 @@ class Service(BackupTest):
     def test_backups_leave_the_space_that_the_member_needs(self):
         self.server.kill()
         disk = mount_volume(self, self.unused_path())
-        subprocess.run([testenv.tool("mount", "mount"), "-o", "remount,size=200m", disk], check=True)
+        subprocess.run([testenv.tool("mount", "mount"), "-o", "remount,size=400m", disk], check=True)
         self.server.flags = (f"--data-dir={disk}/data",)
         self.addCleanup(self.server.kill)
         start([self.server])
         backup = ("kvsnap", "backup", disk / "data", "--to", disk / "backups")
         self.run_tool(*backup)
-        # The member refuses writes below about 25 MiB, and warns 20 MiB earlier.
-        with open(disk / "filler", "wb") as filler:
-            os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disk).free - (40 << 20))
+        self.configure(f"DATA_DIR={disk}/data")
+
+        def leave_free(mebibytes: int) -> None:
+            with open(disk / f"filler-{mebibytes}", "wb") as filler:
+                os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disk).free - (mebibytes << 20))
+
+        # The member refuses writes below about 25 MiB, and warns 40 MiB earlier.
+        leave_free(42)
+        kept = set((disk / "backups").iterdir())
         self.run_tool(*backup, code=os.EX_IOERR)
         self.assertIn("must stay free for the member", self.said)
-        self.assertEqual(len(list((disk / "backups").iterdir())), 1)
+        self.assertEqual(set((disk / "backups").iterdir()), kept)
+        self.run_tool("kvwal", "archive", disk / "data", "--to", disk / "log")
 
     def test_a_service_that_needs_its_member_ends_without_it(self):
         self.server.kill()

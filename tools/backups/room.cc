@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "libkv/backup/settings.h"
@@ -53,7 +54,8 @@ Outcome<void> RoomCheck::allows(std::uint64_t bytes) const {
   for (const std::string& part : {files.states(), files.log()}) {
     const auto space = are_on_one_file_system(part, directory) ? raft::disk_space(part, {}) : std::nullopt;
     if (!space) continue;
-    const std::uint64_t kept = is_archive ? (space->required + space->low) / 2 : space->low;
+    const std::uint64_t kept =
+        is_archive ? std::min(space->low, space->required + raft::budget::kMarginBytes) : space->low;
     if (space->free >= kept + bytes) continue;
     return refuse(Failure{.exit = kExitIo,
                           .text = directory + ": has no room, because " + format_bytes(kept) +

@@ -13,8 +13,8 @@ namespace tools {
 struct RoomCheck {
   std::string directory;  ///< in which files are written
   std::string data_dir;   ///< of the member; empty: DATA_DIR of the settings
-  /// Other files stop where the member would warn of a full disk. The archive may take half of the space
-  /// between that level and the member's reserve, so that it goes on when a backup does not fit.
+  /// The archive leaves only a margin above the member's reserve, because a member that is short of space
+  /// keeps no log for it. Other files stop earlier, where the member would warn of a full disk.
   bool is_archive = false;
 
   /// Fails like a write to a full disk if `bytes` more would leave too little for the member. Thread: any.

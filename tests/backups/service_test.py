@@ -214,7 +214,6 @@ class Service(BackupTest):
         self.addCleanup(self.server.kill)
         start([self.server])
         backup = ("kvsnap", "backup", disk / "data", "--to", disk / "backups")
-        self.run_tool(*backup)
         self.configure(f"DATA_DIR={disk}/data")
 
         def leave_free(mebibytes: int) -> None:
@@ -222,6 +221,8 @@ class Service(BackupTest):
                 os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disk).free - (mebibytes << 20))
 
         # The member refuses writes below about 25 MiB, and warns 40 MiB earlier.
+        leave_free(62)
+        self.run_tool(*backup)
         leave_free(42)
         kept = set((disk / "backups").iterdir())
         self.run_tool(*backup, code=os.EX_IOERR)

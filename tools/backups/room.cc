@@ -54,8 +54,8 @@ Outcome<void> RoomCheck::allows(std::uint64_t bytes) const {
   for (const std::string& part : {files.states(), files.log()}) {
     const auto space = are_on_one_file_system(part, directory) ? raft::disk_space(part, {}) : std::nullopt;
     if (!space) continue;
-    const std::uint64_t kept =
-        is_archive ? std::min(space->low, space->required + raft::budget::kMarginBytes) : space->low;
+    const std::uint64_t spare = is_archive ? raft::budget::kMarginBytes : space->required;
+    const std::uint64_t kept = std::min(space->low, space->required + spare);
     if (space->free >= kept + bytes) continue;
     return refuse(Failure{.exit = kExitIo,
                           .text = directory + ": has no room, because " + format_bytes(kept) +

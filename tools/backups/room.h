@@ -14,7 +14,7 @@ struct RoomCheck {
   std::string directory;  ///< in which files are written
   std::string data_dir;   ///< of the member; empty: DATA_DIR of the settings
   /// The archive leaves only a margin above the member's reserve, because a member that is short of space
-  /// keeps no log for it. Other files stop earlier, where the member would warn of a full disk.
+  /// keeps no log for it. Other files leave twice the reserve. Neither stops before the member would warn.
   bool is_archive = false;
 
   /// Fails like a write to a full disk if `bytes` more would leave too little for the member. Thread: any.

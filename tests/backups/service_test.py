@@ -220,15 +220,21 @@ class Service(BackupTest):
             with open(disk / f"filler-{mebibytes}", "wb") as filler:
                 os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disk).free - (mebibytes << 20))
 
+        [other] = self.members("b")
+        start([other])
+        self.run_tool("kvsnap", "backup", other.data_dir, "--to", disk / "backups")
+        [foreign] = (disk / "backups").glob("*.snap")
+        for days in (30, 20, 10):
+            shutil.copy(foreign, foreign.with_name(self.backup_of(days).name))
         # The member refuses writes below about 25 MiB, and warns 40 MiB earlier.
         leave_free(62)
         self.run_tool(*backup)
         leave_free(42)
-        kept = set((disk / "backups").iterdir())
-        self.run_tool(*backup, code=os.EX_IOERR)
+        kept = set((disk / "backups").glob("*.snap*"))
+        self.run_tool(*backup, "--keep-days=1", code=os.EX_IOERR)
         self.assertIn("must stay free for the member", self.said)
-        self.assertEqual(set((disk / "backups").iterdir()), kept)
-        self.run_tool("kvwal", "archive", disk / "data", "--to", disk / "log")
+        self.assertEqual(set((disk / "backups").glob("*.snap*")), kept)
+        self.run_tool("kvwal", "archive", disk / "data", "--to", disk / "backups/log")
 
     def test_a_service_that_needs_its_member_ends_without_it(self):
         self.server.kill()

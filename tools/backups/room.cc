@@ -61,7 +61,8 @@ Outcome<void> RoomCheck::allows(std::uint64_t bytes) const {
                           .text = directory + ": has no room, because " + format_bytes(kept) +
                                   " of its disk must stay free for the member in " + member +
                                   "; keep fewer days of backups, or move them to another disk",
-                          .is_out_of_space = true});
+                          .is_out_of_space = true,
+                          .cause = raft::Cause::kNoRoom});
   }
   return {};
 }

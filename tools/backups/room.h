@@ -17,7 +17,8 @@ struct RoomCheck {
   /// keeps no log for it. Other files leave twice the reserve. Neither stops before the member would warn.
   bool is_archive = false;
 
-  /// Fails like a write to a full disk if `bytes` more would leave too little for the member. Thread: any.
+  /// Fails like a write to a full disk, but with the cause kNoRoom, if `bytes` more would leave too little
+  /// for the member. Thread: any.
   [[nodiscard]] Outcome<void> allows(std::uint64_t bytes) const;
 };
 

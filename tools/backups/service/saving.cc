@@ -96,9 +96,11 @@ Outcome<void> save_backup(const SaveJob& job, std::ostream& out) {
   kv::Confirmation confirmed;
   Outcome<void> saved = write_backup(job, confirmed, out);
   if (!job.keep_days || confirmed.cluster == 0) return saved;
-  if (!saved && saved.error().is_out_of_space &&
-      prune_directory(job.to, *job.keep_days, std::nullopt, out).value_or(1) != 0)
-    saved = write_backup(job, confirmed, out);
+  if (!saved && saved.error().is_out_of_space) {
+    const auto cluster = is_from_full_disk(saved.error()) ? std::nullopt : std::optional(confirmed.cluster);
+    if (prune_directory(job.to, *job.keep_days, cluster, out).value_or(1) != 0)
+      saved = write_backup(job, confirmed, out);
+  }
   if (saved) TRY(prune_directory(job.to, *job.keep_days, confirmed.cluster, out));
   return saved;
 }

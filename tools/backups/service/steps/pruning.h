@@ -17,6 +17,12 @@ namespace tools {
 Outcome<void> inspect_needed_backups(kv::backup::Catalog& catalog, BackupFolder& folder,
                                      std::optional<std::uint64_t> cutoff = {});
 
+/// Only a disk that is really full justifies pruning the files of other clusters, which may have a longer
+/// retention. A refusal by RoomCheck does not.
+inline bool is_from_full_disk(const Failure& failure) {
+  return failure.is_out_of_space && failure.cause != raft::Cause::kNoRoom;
+}
+
 /// Without a cluster, the files of all are pruned. Returns how many were deleted, and passes a line about
 /// each to `print`. Fails with kExitData, after pruning, if a backup that is needed is damaged.
 Outcome<std::size_t> prune_folder(BackupFolder& folder, std::uint64_t keep_days,

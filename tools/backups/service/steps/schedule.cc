@@ -1,6 +1,7 @@
 #include "tools/backups/service/steps/schedule.h"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <limits>
 #include <optional>
@@ -98,14 +99,16 @@ class StepRunner {
   Attempt prune() {
     const StepRecord own = recorder_.record(Step::kPrune);
     const StepRecord saved = recorder_.record(Step::kSave);
-    const bool is_full = recorder_.is_out_of_space(Step::kSave) || recorder_.is_out_of_space(Step::kArchive);
+    const std::array failures = {recorder_.last_failure(Step::kSave), recorder_.last_failure(Step::kArchive)};
+    const bool is_full = std::ranges::any_of(failures, &Failure::is_out_of_space);
     const bool has_news = std::exchange(last_save_, saved.succeeded) != saved.succeeded;
     const auto interval = is_full ? kPruneIntervalIfFull : settings_.backup_interval;
     if (own.error.empty() && !has_news && !has_elapsed(own.succeeded, interval)) return std::nullopt;
     // A full disk may have no room for the archive's directory.
     if (!is_full) TRY(prepare_directory());
     TRY_ASSIGN(const History history, current_history());
-    TRY(prune_folder(*folder(), keep_days(), is_full ? std::nullopt : std::optional(history.cluster),
+    const bool prunes_all = std::ranges::any_of(failures, is_from_full_disk);
+    TRY(prune_folder(*folder(), keep_days(), prunes_all ? std::nullopt : std::optional(history.cluster),
                      [this](const std::string& line) { host_.inform(line); }));
     return std::optional(host_.wall_time());
   }

@@ -56,14 +56,14 @@ void StepRecorder::finish(Step step, const Outcome<void>& result, std::uint64_t 
   const std::string name(step_name(step));
   const std::lock_guard lock(mutex_);
   StepRecord& one = record_.steps[step];
-  out_of_space_.erase(step);
+  last_failures_.erase(step);
   if (result) {
     if (next_warning_.erase(step) != 0) host_.inform(name + ": works again");
     one = {.succeeded = time,
            .due = overdue_after_.contains(step) ? time_after(time, overdue_after_.at(step)) : 0};
     return;
   }
-  if (result.error().is_out_of_space) out_of_space_.insert(step);
+  last_failures_[step] = result.error();
   one.deadline = 0;
   one.error = result.error().text.empty() ? "has failed" : result.error().text;
   if (!first_failure_) first_failure_ = Failure{result.error().exit, name + ": " + one.error};
@@ -110,9 +110,9 @@ std::optional<Failure> StepRecorder::first_failure() const {
   return first_failure_;
 }
 
-bool StepRecorder::is_out_of_space(Step step) const {
+Failure StepRecorder::last_failure(Step step) const {
   const std::lock_guard lock(mutex_);
-  return out_of_space_.contains(step);
+  return last_failures_.contains(step) ? last_failures_.at(step) : Failure();
 }
 
 bool StepRecorder::is_stopping() const {

@@ -6,7 +6,6 @@
 #include <map>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <string>
 
 #include "libkv/backup/service_record.h"
@@ -40,8 +39,8 @@ class StepRecorder {
   [[nodiscard]] kv::backup::ServiceRecord record() const;
   [[nodiscard]] kv::backup::StepRecord record(Step step) const { return record().steps[step]; }
   [[nodiscard]] std::optional<Failure> first_failure() const;
-  /// Whether the last attempt of a step has failed for lack of disk space.
-  [[nodiscard]] bool is_out_of_space(Step step) const;
+  /// Returns the failure of the last attempt of a step; an empty one if that has succeeded.
+  [[nodiscard]] Failure last_failure(Step step) const;
   [[nodiscard]] bool is_stopping() const;
 
  private:
@@ -51,7 +50,7 @@ class StepRecorder {
   mutable std::mutex mutex_;  // guards the following fields
   kv::backup::ServiceRecord record_;
   std::map<Step, Runner::Instant> next_warning_;
-  std::set<Step> out_of_space_;
+  std::map<Step, Failure> last_failures_;
   std::optional<Failure> first_failure_;
   bool is_stopping_ = false;
 };

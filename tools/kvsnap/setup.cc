@@ -310,19 +310,21 @@ class Setup {
     const bool has_run = has_unit_ && systemctl({"show", "--value", "--property=ActiveState"})
                                           .value_or("")
                                           .starts_with("activ");  // or activating, between restarts
-    const Outcome<std::string> report = try_and_store(notifier, signals, text, identity);
-    if (!report) {
+    const Outcome<void> tried = try_and_store(notifier, signals, text, identity);
+    if (!tried) {
       ::unlink(draft_.c_str());
       if (has_run) TRY(systemctl({"start"}));
       const bool is_unchanged = ::access(previous_.c_str(), F_OK) != 0;
-      return refuse(report.error().exit, report.error().text + "; " +
-                                             (is_unchanged ? path_ + " is unchanged"
-                                                           : "the previous settings are in " + previous_));
+      return refuse(tried.error().exit, tried.error().text + "; " +
+                                            (is_unchanged ? path_ + " is unchanged"
+                                                          : "the previous settings are in " + previous_));
     }
     std::cout << path_ << ": written" << std::endl;
     if (has_unit_) {
       TRY(systemctl({"enable", "--now"}));
-      std::cout << kServiceUnit << ": enabled and started\n" << *report;
+      std::cout << kServiceUnit << ": enabled and started" << std::endl;
+      TRY_ASSIGN(const std::string report, await_report(notifier, signals));
+      std::cout << report;
     } else {
       std::cout << "No systemd unit uses these settings. Keep this running, as the owner of "
                 << settings_.data_dir << ":\n  kvsnap serve --config " << path_ << '\n';
@@ -331,11 +333,8 @@ class Setup {
   }
 
  private:
-  /// Starts the unit, and returns its report as soon as that is good.
-  Outcome<std::string> start_unit(Notifier& notifier, SignalCatcher& signals) const {
-    std::cout << "Starting " << kServiceUnit << std::endl;
-    TRY(run_units_as_root(owner_.st_uid == 0));
-    TRY(systemctl({"start"}));
+  /// Returns the report of the service as soon as that is good.
+  Outcome<std::string> await_report(Notifier& notifier, SignalCatcher& signals) const {
     for (const auto deadline = std::chrono::steady_clock::now() + kServiceStartMax;;) {
       std::this_thread::sleep_for(kServiceCheckInterval);
       TRY_ASSIGN(FinishedProgram done, run_subprocess({program_, "status", "--config=" + path_}));
@@ -348,22 +347,42 @@ class Setup {
     }
   }
 
-  /// The unit has fewer rights than the trial, so only its report shows that the settings work. If they do
-  /// not, this stops it, and puts the previous settings and user back.
-  Outcome<std::string> store_and_start(Notifier& notifier, SignalCatcher& signals) const {
+  /// The unit has fewer rights than the trial, so only its report shows that the settings work. It gets the
+  /// draft, with which nothing expires.
+  Outcome<void> try_unit(Notifier& notifier, SignalCatcher& signals) const {
+    std::cout << "Trying " << kServiceUnit << std::endl;
+    record_end_of_trial();
+    TRY(raft::rename_durably(draft_, file_));
+    TRY(run_units_as_root(owner_.st_uid == 0));
+    TRY(systemctl({"start"}));
+    TRY(await_report(notifier, signals));
+    TRY(systemctl({"stop"}));
+    return {};
+  }
+
+  /// Replaces the settings, and so puts their retention in force. No service may be running.
+  Outcome<void> store(const std::string& text) const {
+    TRY(write_draft(draft_, text, path_, owner_.st_gid));
+    record_end_of_trial();
+    return outcome_of(raft::rename_durably(draft_, file_));
+  }
+
+  /// After a failure, this stops the unit, and puts the previous settings and user back.
+  Outcome<void> try_unit_and_store(Notifier& notifier, SignalCatcher& signals,
+                                   const std::string& text) const {
     const bool was_root = units_run_as_root();
     const bool has_previous = ::link(file_.c_str(), previous_.c_str()) == 0;
     if (!has_previous && errno != ENOENT) return refuse_errno(kExitCantCreate, previous_);
-    const Outcome<void> stored = outcome_of(raft::rename_durably(draft_, file_));
-    Outcome<std::string> report = stored ? start_unit(notifier, signals) : refuse(stored.error());
-    if (!report) {
+    Outcome<void> done = try_unit(notifier, signals);
+    if (done) done = store(text);
+    if (!done) {
       static_cast<void>(systemctl({"stop"}));
       if (const auto undone = run_units_as_root(was_root); !undone) print_warning(undone.error().text);
       if (has_previous) TRY(raft::rename_durably(previous_, file_));
       if (!has_previous) ::unlink(file_.c_str());
     }
     ::unlink(previous_.c_str());
-    return report;
+    return done;
   }
 
   /// Root's environment and home may have credentials that the service lacks.
@@ -405,9 +424,8 @@ class Setup {
       print_warning(path + ": could not be replaced for the user of the service");
   }
 
-  /// Returns the report of the service, if there is a unit.
-  Outcome<std::string> try_and_store(Notifier& notifier, SignalCatcher& signals, const std::string& text,
-                                     const std::string& identity) const {
+  Outcome<void> try_and_store(Notifier& notifier, SignalCatcher& signals, const std::string& text,
+                              const std::string& identity) const {
     const auto run = [&](std::vector<std::string> words, const std::string& what) -> Outcome<void> {
       std::cout << "Running " << what << std::endl;
       words.push_back("--config=" + draft_);
@@ -430,16 +448,9 @@ class Setup {
                std::string(kRemotePrefix) + settings_.remote},
               "the test of the key"));
     }
-    TRY(write_draft(draft_, text, path_, owner_.st_gid));
-    record_end_of_trial();
-    std::string report;
-    if (has_unit_) {
-      TRY_ASSIGN(report, store_and_start(notifier, signals));
-    } else {
-      TRY(raft::rename_durably(draft_, file_));
-    }
+    TRY(has_unit_ ? try_unit_and_store(notifier, signals, text) : store(text));
     changes.keep();
-    return report;
+    return {};
   }
 
   const std::string path_;

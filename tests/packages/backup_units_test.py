@@ -102,6 +102,12 @@ class BackupUnits(unittest.TestCase):
         self.assertIn("parent directory", self.shell("kvsnap setup --to /mnt/absent/kvd", 73))
         # Only the unit cannot write there.
         self.assertIn("is unchanged", self.shell("kvsnap setup --to /usr/local/backups", 1))
+        # Only the unit cannot reach this remote.
+        drop_in = "/etc/systemd/system/kvd-archive.service.d"
+        self.shell(f"mkdir -m 755 /mnt/hidden {drop_in}; printf '%s\\n' [Service] InaccessiblePaths=/mnt/hidden >{drop_in}/own.conf")
+        self.shell("systemctl daemon-reload")
+        self.assertIn("is unchanged", self.shell("kvsnap setup --keep-days 0 --remote /mnt/hidden/kvd", 1))
+        self.shell(f"rm -r {drop_in}; systemctl daemon-reload; ls {' '.join(backups)}")
         self.assertIn("private key", self.shell("kvsnap setup --encrypt-to key", 78))
         self.assertIn("is empty", self.shell("kvsnap setup --encrypt-to ''", 64))
         self.assertEqual(self.shell(f"cat {SETTINGS}*"), before)

@@ -21,6 +21,7 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/backup/backup_directory.h"
 #include "libkv/backup/remote_plan.h"
 #include "libkv/backup/report.h"
 #include "libkv/backup/service_record.h"
@@ -28,11 +29,13 @@
 #include "libkv/directory/backup_notes.h"
 #include "libkv/directory/data_directory.h"
 #include "libraft/base/durable_file.h"
+#include "tools/backups/notes.h"
 #include "tools/backups/place.h"
 #include "tools/backups/remote.h"
 #include "tools/backups/service/configuration.h"
 #include "tools/backups/service/destination.h"
 #include "tools/backups/service/file_lock.h"
+#include "tools/backups/service/steps/upload_progress.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/atomic_file.h"
 #include "tools/common/files/scratch_directory.h"
@@ -347,11 +350,22 @@ class Setup {
     }
   }
 
+  /// A service that starts proves its archive anew, but believes the note about the remote. It only writes
+  /// that note again after it has listed the remote itself.
+  Outcome<void> discard_proof_of_trial() const {
+    record_end_of_trial();
+    if (settings_.remote.empty()) return {};
+    const kv::backup::BackupDirectory directory(settings_.backup_dir);
+    const std::string note = upload_directory(directory.root(), settings_.remote) + kUploadNoteFile;
+    if (::unlink(note.c_str()) != 0 && errno != ENOENT) return refuse_errno(kExitIo, note);
+    return {};
+  }
+
   /// The unit has fewer rights than the trial, so only its report shows that the settings work. It gets the
   /// draft, with which nothing expires.
   Outcome<void> try_unit(Notifier& notifier, SignalCatcher& signals) const {
     std::cout << "Trying " << kServiceUnit << std::endl;
-    record_end_of_trial();
+    TRY(discard_proof_of_trial());
     TRY(raft::rename_durably(draft_, file_));
     TRY(run_units_as_root(owner_.st_uid == 0));
     TRY(systemctl({"start"}));

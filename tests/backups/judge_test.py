@@ -249,6 +249,10 @@ class Judge(BackupTest):
         self.run_tool("kvsnap", "setup", "--keep-days=90")
         self.assertGreaterEqual(len(list(self.storage.glob("*.snap.*"))), 3)
 
+    def test_setup_asks_for_the_retention_if_it_cannot_list_the_remote(self):
+        self.run_tool("kvsnap", "setup", "--remote=nowhere:bucket", code=os.EX_UNAVAILABLE)
+        self.assertIn("--keep-days", self.said)
+
     def test_setup_without_systemd_tells_the_truth_about_the_service(self):
         self.run_tool("kvsnap", "setup")
         self.assertIn("service: stopped", self.run_tool("kvsnap", "status", code=NO))

@@ -154,8 +154,10 @@ Outcome<void> check_default_retention(const std::string& path, const kv::backup:
   const Outcome<Catalog> listing = Remote(settings.remote).list();
   ::setenv("PATH", own_programs.c_str(), 1);
   if (!listing) {
-    print_warning(listing.error().text + "; so it is not known whether KEEP_DAYS deletes backups there");
-    return {};
+    return refuse(listing.error().exit, listing.error().text +
+                                            "; so it is not known whether the default retention would delete "
+                                            "backups there; correct that, or specify --keep-days DAYS; " +
+                                            path + " is unchanged");
   }
   const Catalog own = part_of(*listing, identity.cluster);
   const auto expired = expired_files(own, expiry_cutoff({.now = own.now}, settings.keep_days));

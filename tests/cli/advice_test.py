@@ -68,6 +68,7 @@ class Pasting(AtTerminal):
             for shell in SHELLS:
                 self.assertRegex(self.paste(shell, advice), f"(?s){REFUSED}.*exit={os.EX_CONFIG}", (source, shell))
         self.kvctl("get", "k", f"--rev={first}")
+        self.assertRegex(self.shell("kvctl --context=staging doctor -w table", NO), "deletes the history.*kvctl compaction")
 
     def test_a_compaction_works_as_it_is_printed(self):
         choices = itertools.cycle((f"--endpoints {self.staging}", "--context staging"))
@@ -78,8 +79,9 @@ class Pasting(AtTerminal):
             self.kvctl("--context=staging", "put", "k", "v")
 
     def test_a_member_is_removed_only_from_its_cluster(self):
-        for source, shell in itertools.product(SOURCES, SHELLS):
+        for source, shell in itertools.product(("terminal", "pipe", "commands"), SHELLS):
             self.kvctl("--context=staging", "member", "add", HOSTILE, "--learner", f"--peer-urls=http://127.0.0.1:{free_port()}")
+            self.assertRegex(self.advice_of("kvctl --context=staging doctor", "next", "member remove"), "^start it")
             self.assertIn(REFUSED, self.paste(shell, self.advice_of("KVCTL_CONTEXT=staging kvctl doctor", source, "member remove")))
             self.assertIn("removed", self.paste(shell, self.advice_of("kvctl --context=staging doctor", source, "member remove")))
 

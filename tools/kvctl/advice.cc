@@ -28,6 +28,11 @@ std::string line_for_shell(const AdvisedCommand& command, const AdvisedCluster& 
   return raft::joined(complete_words(command, cluster), " ", shell_word);
 }
 
+std::string commands_in_one_line(const Advice& advice, const AdvisedCluster& cluster) {
+  const auto line_of = [&cluster](const AdvisedCommand& command) { return line_for_shell(command, cluster); };
+  return raft::joined(advice.commands, " && ", line_of);
+}
+
 std::string prose_of(const Advice& advice) {
   if (advice.machine.empty()) return advice.text;
   return advice.text + (advice.text.empty() ? "on " : ". On ") + advice.machine;
@@ -74,14 +79,16 @@ std::string advice_message(const Advice& advice, const AdvisedCluster& cluster) 
 }
 
 std::string advice_in_one_line(const Advice& advice, const AdvisedCluster& cluster) {
-  if (advice.commands.empty()) return prose_of(advice);
-  const auto line_of = [&cluster](const AdvisedCommand& command) { return line_for_shell(command, cluster); };
-  return (advice.machine.empty() ? "" : prose_of(advice) + ": ") +
-         raft::joined(advice.commands, " && ", line_of);
+  return prose_of(advice) + (advice.commands.empty() ? "" : ": " + commands_in_one_line(advice, cluster));
+}
+
+std::string next_step(const Advice& advice, const AdvisedCluster& cluster) {
+  const bool needs_prose = advice.commands.empty() || !advice.machine.empty() || advice.is_alternative;
+  return needs_prose ? advice_in_one_line(advice, cluster) : commands_in_one_line(advice, cluster);
 }
 
 void write_advice(JsonWriter& json, const Advice& advice, const AdvisedCluster& cluster) {
-  json.key("next").string(advice_in_one_line(advice, cluster)).key("advice").string(prose_of(advice));
+  json.key("next").string(next_step(advice, cluster)).key("advice").string(prose_of(advice));
   json.key("commands").begin_array();
   for (const AdvisedCommand& command : advice.commands) {
     json.begin_array();

@@ -39,6 +39,8 @@ struct Advice {
   std::string text;
   std::vector<AdvisedCommand> commands;
   std::string machine;  ///< where to run them, such as "the machine of a"; empty: where kvctl has run
+  /// The prose advises something else first, so the commands must not stand alone.
+  bool is_alternative = false;
 
   bool operator==(const Advice&) const = default;
 };
@@ -60,11 +62,14 @@ std::string advice_lines(std::string_view label, const Advice& advice, const Adv
 /// The same for a message: without a label and without the last newline.
 std::string advice_message(const Advice& advice, const AdvisedCluster& cluster);
 
-/// Returns the advice as one line: only the commands if they can be run here, and else the prose before them.
+/// Returns the prose and the commands as one line.
 std::string advice_in_one_line(const Advice& advice, const AdvisedCluster& cluster);
 
-/// Writes these members of an object: "next", the advice in one line; "advice", the prose; "commands", a list
-/// of arguments for each command; and "machine" if they are to be run elsewhere.
+/// The same for scripts: only the commands if they are the next step and can be run here.
+std::string next_step(const Advice& advice, const AdvisedCluster& cluster);
+
+/// Writes these members of an object: "next", see next_step(); "advice", the prose; "commands", a list of
+/// arguments for each command; and "machine" if they are to be run elsewhere.
 void write_advice(JsonWriter& json, const Advice& advice, const AdvisedCluster& cluster);
 
 }  // namespace tools::kvctl

@@ -13,7 +13,7 @@ using testing::healthy_cluster;
 using enum Severity;
 
 std::string next_of(const Finding& finding) {
-  return advice_in_one_line(finding.next, {.id = 0xc1});
+  return next_step(finding.next, {.id = 0xc1});
 }
 
 std::string describe(const std::vector<Finding>& findings) {
@@ -65,7 +65,8 @@ const std::vector<Case> kCases = {
        cluster.members[3].member.clear_name();
        cluster.members[3].member.set_islearner(true);
      },
-     kWarning, "4", "has not started yet", "kvctl member remove 4 --expect-cluster=c1"},
+     kWarning, "4", "has not started yet",
+     "start it. If it is not wanted any more, remove it: kvctl member remove 4 --expect-cluster=c1"},
     {"a member that only other members can reach",
      [](auto& cluster) {
        stop(cluster, 2);
@@ -282,9 +283,9 @@ TEST(Findings, AdviceHasItsProseFirstAndEachCommandOnALine) {
             "> think twice:\n"
             "    kvctl del --prefix --endpoints=a:1 --expect-cluster=c1 -- '-a b'\n"
             "    kvctl top --endpoints b:1\n");
-  EXPECT_TRUE(advice_in_one_line(advice, {}).starts_with("kvctl del --prefix --expect-cluster=ID -- "));
-  EXPECT_EQ(advice_in_one_line({"", {local_command({"df"})}, "the machine of a"}, {}),
-            "on the machine of a: df");
+  EXPECT_EQ(advice_in_one_line(advice, {}), "think twice: " + next_step(advice, {}));
+  EXPECT_TRUE(next_step(advice, {}).starts_with("kvctl del --prefix --expect-cluster=ID -- "));
+  EXPECT_EQ(next_step({"", {local_command({"df"})}, "the machine of a"}, {}), "on the machine of a: df");
 }
 
 TEST(Findings, AMemberIsBehindIfItLacksWhatHadBeenCommittedBefore) {

@@ -395,7 +395,9 @@ class Examination {
       add(Severity::kWarning, member.name(), "it has not joined the new cluster yet", start);
     } else if (member.member.name().empty()) {
       add(Severity::kWarning, member.name(), "it was added to the cluster, but has not started yet",
-          {"start it. If it is not wanted any more, remove it", {change_of(member, "remove")}});
+          {.text = "start it. If it is not wanted any more, remove it",
+           .commands = {change_of(member, "remove")},
+           .is_alternative = true});
     } else if (leader_reaches(member)) {
       add(Severity::kWarning, member.name(),
           "this machine cannot reach it, although the leader is connected to it: " + member.problem,

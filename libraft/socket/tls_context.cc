@@ -281,9 +281,14 @@ Result<LoadedContexts> load_for_peers(const PeerTlsOptions& options,
                                       const std::shared_ptr<Revocations>& revoked, LoadedContexts* in_use) {
   auto renewed = load_both_directions(options, revoked, nullptr);
   if (!renewed || renewed->refusal.empty() || in_use == nullptr) return renewed;
-  auto kept = load_both_directions(options, revoked, in_use);
+  // Another host only causes a warning, because the cluster may use other URLs than the configured ones.
+  PeerTlsOptions at_any_host = options;
+  at_any_host.hosts.clear();
+  std::string refusal = predict_refusal_by_peers(at_any_host, *renewed);
+  if (refusal.empty()) return renewed;
+  auto kept = load_both_directions(at_any_host, revoked, in_use);
   if (!kept || !kept->refusal.empty()) return renewed;
-  kept->refusal = renewed->refusal;
+  kept->refusal = std::move(refusal);
   kept->has_older_certificate = true;
   return kept;
 }

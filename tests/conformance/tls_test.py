@@ -246,18 +246,15 @@ class OnlyKvd(TlsTest):
         for event in ("client-refused", "peer-connection-closed"):
             self.assertEqual(len(server.wait_for_log(re.compile(f"event={event} {reason}"))), 1, server.log_tail())
 
-    def test_a_member_keeps_its_certificate_if_the_others_would_refuse_the_new_one(self):
+    def test_a_member_warns_of_a_certificate_that_lacks_its_host(self):
         self.authority.issue("client")
         server = self.started()
         self.authority.issue("server", "DNS:elsewhere.example")
         reason = "other members would refuse it as a server: it is not valid for 127.0.0.1"
-        server.wait_for_log("event=certificates-not-reloaded", reason)
-        self.assertTrue(self.is_member(server.peer_port, "client"))
+        server.wait_for_log("event=peer-certificate-unusable", reason)
         done = subprocess.run([testenv.binary("kvd"), "config", "check", *server.command()[1:]], capture_output=True, text=True,
                               check=False, env=testenv.environment())
         self.assertEqual((done.returncode, reason in done.stderr), (0, True), done.stderr)
-        server.kill()
-        server.start().wait_healthy().wait_for_log("event=peer-certificate-unusable", reason)
 
     def test_a_self_signed_certificate_is_replaced_if_its_key_is_damaged(self):
         server = self.server("n1", "--auto-tls", "--peer-auto-tls").start().wait_healthy()

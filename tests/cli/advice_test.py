@@ -120,10 +120,13 @@ class BrokenClusters(AtTerminal):
             for options, code in ((("--user=root:right", "--timeout=2s", "--dial-timeout=2s"), NO), ((), NO_PERMISSION)):
                 self.assertIn(b"it runs, but knows no leader", self.kvctl("doctor", *options, code=code, **there))
 
-    def test_doctor_has_the_findings_of_status(self):
+    def test_a_stale_address_is_named_but_does_not_make_the_cluster_unhealthy(self):
         endpoints = f"--endpoints={self.server.endpoint},127.0.0.1:{free_port()} --dial-timeout=2s"
-        for command in ("status", "doctor"):
-            self.assertIn("gives no status", self.screen(f"kvctl {command} {endpoints}", (NO,)))
+        self.assertIn("gives no status", self.screen(f"kvctl status {endpoints}", (NO,)))
+        # A busy machine may cause other findings.
+        findings = json.loads(self.kvctl("doctor", "-w", "json", *endpoints.split(), code=None))["findings"]
+        self.assertIn("gives no status", self.stderr)
+        self.assertNotIn("gives no status", str(findings))
 
 
 class SettingsFiles(AtTerminal):

@@ -120,8 +120,6 @@ def differs_only_in(pattern):
 OF_RELEASES = [
     Known("the commands in `next`", "doctor|status", aspects=("output",), references=("4c9a7d4", "019a5f7", "2d813b5"),
           holds=differs_only_in(r'(?<="next":")(?:[^"\\]|\\.)*')),
-    Known("an endpoint that gives no status", "doctor|cluster status", aspects=("exit", "output"),
-          references=("4c9a7d4", "019a5f7", "2d813b5"), holds=lambda finding: "gives no status" in finding.actual["output"]),
     Known("on a machine with saved contexts", says="is empty, so it is not clear which cluster|name of the context is empty"),
     Known("credentials of one source for the cluster of another", holds=withholds_foreign_credentials),
     Known("`--discovery-srv` on the command line", r" (-d|--discovery-srv[= ])", "dns lookup errors"),

@@ -107,8 +107,6 @@ const std::vector<Case> kCases = {
      "can still be downgraded", "kvctl upgrade confirm --expect-cluster=c1"},
     {"an endpoint of another cluster", [](auto& cluster) { cluster.foreign_endpoints.push_back("x:2379"); },
      kError, "", "x:2379 belongs to another cluster", "--endpoints x:2379"},
-    {"an endpoint that is no member", [](auto& cluster) { cluster.failed_endpoints.push_back("x:2379"); },
-     kWarning, "", "x:2379 gives no status", "kvctl member list"},
     {"a read that fails", [](auto& cluster) { cluster.reads[2] = "timed out"; }, kError, "b",
      "a linearizable read failed: timed out", "journalctl"},
     {"a client URL that works only locally",

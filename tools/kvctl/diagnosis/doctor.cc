@@ -79,6 +79,8 @@ Outcome<ExitCode> run_doctor(Context& context) {
   auto status = read_status(context.client);
   if (!status) return examine_without_login(context, status.error());
   ClusterReport& report = status->now;
+  for (const std::string& endpoint : report.failed_endpoints)
+    context.notify("warning: " + describe_failed_endpoint(endpoint));
   if (is_short_of_quota(report)) {
     if (auto history = measure_history(context.client, report.revision()))
       report.history = std::move(*history);

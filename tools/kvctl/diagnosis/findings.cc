@@ -111,10 +111,6 @@ class Examination {
   }
 
   void check_cluster() {
-    for (const std::string& endpoint : cluster_.failed_endpoints) {
-      add(Severity::kWarning, "", "the endpoint " + endpoint + " gives no status",
-          {"check --endpoints against the client URLs of the members", {kvctl_command({"member", "list"})}});
-    }
     check_quorum();
     check_alarms();
     check_clocks();
@@ -642,6 +638,10 @@ std::vector<Finding> find_problems(const ClusterReport& earlier, const ClusterRe
 std::vector<Finding> find_backup_problems(const ClusterReport& cluster, const MemberReport& member,
                                           sys_seconds time) {
   return Examination(cluster, cluster, time).run_on_backups(member);
+}
+
+std::string describe_failed_endpoint(const std::string& endpoint) {
+  return "the endpoint " + endpoint + " gives no status; check --endpoints";
 }
 
 std::string severity_name(Severity severity) {

@@ -40,6 +40,9 @@ std::vector<Finding> find_problems(const ClusterReport& earlier, const ClusterRe
 std::vector<Finding> find_backup_problems(const ClusterReport& cluster, const MemberReport& member,
                                           std::chrono::sys_seconds time);
 
+/// For one of ClusterReport::failed_endpoints.
+std::string describe_failed_endpoint(const std::string& endpoint);
+
 std::string severity_name(Severity severity);
 Colour severity_colour(Severity severity);
 /// Returns, for example, "2 warnings".

@@ -165,7 +165,10 @@ std::string problem_text(const Finding& problem) {
 std::string status_screen(const ClusterStatus& status, std::size_t columns, bool has_colours,
                           const CommandWords& cluster_options) {
   const AdvisedCluster advised{cluster_options, status.now.id};
-  const std::vector<Finding> problems = problems_of(status);
+  std::vector<Finding> problems = problems_of(status);
+  // These make status exit with 1. They are no findings, because the cluster may be healthy.
+  for (const std::string& endpoint : status.now.failed_endpoints)
+    problems.push_back({.severity = Severity::kWarning, .text = describe_failed_endpoint(endpoint)});
   const UpgradeState upgrade = upgrade_state(status.now);
   std::string screen;
   const auto add = [&](std::string_view label, const std::string& text, Colour colour = Colour::kNone) {

@@ -30,7 +30,10 @@ std::string line_for_shell(const AdvisedCommand& command, const AdvisedCluster& 
 
 std::string commands_in_one_line(const Advice& advice, const AdvisedCluster& cluster) {
   const auto line_of = [&cluster](const AdvisedCommand& command) { return line_for_shell(command, cluster); };
-  return raft::joined(advice.commands, " && ", line_of);
+  // A change must not follow a failure. Other commands show what is wrong, and often fail for that reason.
+  const bool is_guarded = std::ranges::count(advice.commands, AdvisedCommand::Scope::kOnlyThisCluster,
+                                             &AdvisedCommand::scope) > 0;
+  return raft::joined(advice.commands, is_guarded ? " && " : "; ", line_of);
 }
 
 std::string prose_of(const Advice& advice) {

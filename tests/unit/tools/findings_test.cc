@@ -283,7 +283,9 @@ TEST(Findings, AdviceHasItsProseFirstAndEachCommandOnALine) {
             "    kvctl top --endpoints b:1\n");
   EXPECT_EQ(advice_in_one_line(advice, {}), "think twice: " + next_step(advice, {}));
   EXPECT_TRUE(next_step(advice, {}).starts_with("kvctl del --prefix --expect-cluster=ID -- "));
-  EXPECT_EQ(next_step({"", {local_command({"df"})}, "the machine of a"}, {}), "on the machine of a: df");
+  EXPECT_EQ(next_step({"", {local_command({"df"}), local_command({"du"})}, "the machine of a"}, {}),
+            "on the machine of a: df; du");
+  EXPECT_TRUE(next_step(advice, {}).ends_with(" && kvctl top --endpoints b:1"));
 }
 
 TEST(Findings, AMemberIsBehindIfItLacksWhatHadBeenCommittedBefore) {

@@ -119,8 +119,14 @@ class Judge(BackupTest):
     def test_a_service_that_is_stopped_uploads_the_last_writes(self):
         self.run_tool("kvsnap", "serve", "--once")
         self.file.write_text(self.file.read_text() + "UPLOAD_INTERVAL=1h\nMAX_LOSS=2h\n")
+        began = time.time()
         service = self.launch(testenv.binary("kvsnap"), "serve")
-        eventually(lambda: "backing up" in service.log.read_text(), service.log.read_text)
+
+        def has_uploaded():
+            last = {one["step"]: one["last_success"] for one in self.report()["steps"]}
+            return all(last.get(step) and datetime.fromisoformat(last[step]).timestamp() > began for step in ("archive", "upload"))
+
+        eventually(has_uploaded, service.log.read_text)
         self.put(self.server, "last")
         service.terminate()
         self.assertEqual(service.wait(120), -signal.SIGTERM)

@@ -21,6 +21,7 @@ SHELLS = {"bash": ("--norc", "--noediting", "-i"), "zsh": ("-f", "-i"), "dash": 
 SOURCES = ("terminal", "pipe", "next", "commands")
 HOSTILE = "$(touch ran)`touch ran`;touch ran;'\" !x #"
 CONTROLS = "\x1b[8m\x7f\x9b\u202e"
+TIMEOUT = f"{round(2000 * testenv.time_scale())}ms"
 REFUSED = "this command is for the cluster"
 
 
@@ -117,16 +118,16 @@ class BrokenClusters(AtTerminal):
             self.kvctl("auth", "enable", **there)
             lost.kill()
             wait_until(lambda: left.metric("etcd_server_has_leader") == 0, "the leader is missed")
-            for options, code in ((("--user=root:right", "--timeout=2s", "--dial-timeout=2s"), NO), ((), NO_PERMISSION)):
+            for options, code in ((("--user=root:right", f"--timeout={TIMEOUT}", f"--dial-timeout={TIMEOUT}"), NO), ((), NO_PERMISSION)):
                 self.assertIn(b"it runs, but knows no leader", self.kvctl("doctor", *options, code=code, **there))
 
     def test_a_stale_address_is_named_but_does_not_make_the_cluster_unhealthy(self):
-        endpoints = f"--endpoints={self.server.endpoint},127.0.0.1:{free_port()} --dial-timeout=2s"
+        endpoints = f"--endpoints={self.server.endpoint},127.0.0.1:{free_port()} --dial-timeout={TIMEOUT}"
         self.assertIn("gives no status", self.screen(f"kvctl status {endpoints}", (NO,)))
         # A busy machine may cause other findings.
-        findings = json.loads(self.kvctl("doctor", "-w", "json", *endpoints.split(), code=None))["findings"]
-        self.assertIn("gives no status", self.stderr)
-        self.assertNotIn("gives no status", str(findings))
+        done = self.run_raw([testenv.binary("kvctl"), "doctor", *endpoints.split()])
+        self.assertIn(b"gives no status", done.stderr)
+        self.assertNotIn(b"gives no status", done.stdout)
 
 
 class SettingsFiles(AtTerminal):

@@ -143,9 +143,8 @@ Outcome<const Command*> take_command(std::vector<std::string>& words, bool as_et
   if (is_restore(names)) return restore_with_kvsnap(remove_words(words, positions));
   if (names.size() == 2 && names[0] == "downgrade" && (names[1] == "validate" || names[1] == "enable")) {
     return refuse_usage(
-        "a rollback of kvd needs no preparation: until the upgrade is confirmed, restart each member with "
-        "the older release. To go back to etcd, restore the file from: kvctl snapshot save --format etcd "
-        "FILE");
+        "a rollback of kvd needs no preparation: restart each member with the older release, 0.3.0 or later. "
+        "To go back to etcd, restore the file from: kvctl snapshot save --format etcd FILE");
   }
   if (!names.empty() && find_command(names[0]) == nullptr && verbs_of(names[0]).empty()) {
     // It may be the value of a misspelt option, even a password.

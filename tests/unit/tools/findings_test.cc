@@ -104,7 +104,7 @@ const std::vector<Case> kCases = {
      kWarning, "", "different versions: a 0.1.0, b 0.1.0, c 0.2.0", "UPGRADES"},
     {"an upgrade that is not confirmed",
      [](auto& cluster) { cluster.members[0].status->mutable_downgradeinfo()->set_enabled(true); }, kNote, "",
-     "can still be downgraded", "kvctl upgrade confirm --expect-cluster=c1"},
+     "still uses the commands of an older release", "kvctl upgrade confirm --expect-cluster=c1"},
     {"an endpoint of another cluster", [](auto& cluster) { cluster.foreign_endpoints.push_back("x:2379"); },
      kError, "", "x:2379 belongs to another cluster", "--endpoints x:2379"},
     {"a read that fails", [](auto& cluster) { cluster.reads[2] = "timed out"; }, kError, "b",

@@ -94,7 +94,7 @@ Outcome<ExitCode> run_upgrade_confirm(Context& context) {
   if (context.settings.format != Format::kSimple) {
     context.io.out << R"({"confirmed":)" << bool_text(confirmed) << "}\n";
   } else if (confirmed) {
-    context.io.out << "The upgrade is confirmed; the members cannot be rolled back any more.\n";
+    context.io.out << "The upgrade is confirmed; the features of the new release are enabled.\n";
   } else {
     context.io.out << "No upgrade needs a confirmation.\n";
   }
@@ -120,9 +120,9 @@ extern const CommandList kUpgradeCommands = {
                          "kvctl upgrade status -w json | jq -r .state"}),
     Command(run_upgrade_confirm, kJsonFormats,
             {.name = "upgrade confirm",
-             .summary = "Confirm an upgrade, which rules out a rollback",
-             .details = "The cluster then uses all functions of the new version. Without this command, an\n"
-                        "upgrade is confirmed after 24 hours without a restart of a member.\n"
+             .summary = "Confirm an upgrade, to enable the features of the new release",
+             .details = "Until then, the cluster still uses the commands of an older release. Without this\n"
+                        "command, an upgrade is confirmed after 24 hours without a restart of a member.\n"
                         "\n"
                         "Exits with code 1 unless all members are known to run the same version. Succeeds\n"
                         "if there is nothing to confirm.",

@@ -334,9 +334,7 @@ class Examination {
                     });
     const UpgradeState upgrade = upgrade_state(cluster_);
     if (upgrade.stage == UpgradeState::Stage::kUnconfirmed) {
-      add(Severity::kNote, "",
-          "the members can still be downgraded, and do not use all functions of the new version",
-          upgrade.next);
+      add(Severity::kNote, "", "the upgrade is " + upgrade.text, upgrade.next);
     } else if (upgrade.stage == UpgradeState::Stage::kMigrationPostponed) {
       add(Severity::kWarning, "", "the upgrade is " + upgrade.text, upgrade.next);
     }

@@ -63,8 +63,8 @@ UpgradeState upgrade_state(const ClusterReport& cluster) {
   }
   if (awaits_confirmation || (is_begun && silent.empty()))
     return {Stage::kUnconfirmed,
-            "not confirmed: the members can still be rolled back",
-            {"a confirmation rules out a rollback. Once you are sure, run",
+            "not confirmed: the cluster still uses the commands of an older release",
+            {"a confirmation enables the features of the new release. Run",
              {guarded_command({"upgrade", "confirm"})}}};
   if (is_begun)
     return {Stage::kInProgress,

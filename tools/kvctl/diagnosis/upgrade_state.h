@@ -15,7 +15,7 @@ struct UpgradeState {
     kNone,
     kUnknown,             ///< not all members tell their version
     kInProgress,          ///< some members have the new version, or may not have it
-    kUnconfirmed,         ///< all have it, and can still be rolled back
+    kUnconfirmed,         ///< all have it, but still use the commands of an older release
     kMigrationPostponed,  ///< confirmed, but a data directory still has the old layout
     kEtcdDowngrade,       ///< the members are etcd, and are being downgraded
   };

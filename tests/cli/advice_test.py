@@ -93,7 +93,7 @@ class Pasting(AtTerminal):
         for shell, key in itertools.product(SHELLS, (f"-{HOSTILE}", "=ls")):
             self.kvctl("--context=staging", "put", "--", key, "v")
             for words, code in ((("edit", "--", key), NO), (("check", "perf", f"--prefix={key}"), CONFLICT),
-                                (("rollout", "run", "r", f"--machine={key}", "--ttl=600", "--", "false"), NO)):
+                                (("rollout", "run", "r", f"--machine={key}", "--", "false"), NO)):
                 self.kvctl(*words, code=code, KVCTL_CONTEXT="staging", KVCTL_EDITOR=str(editor))
                 (command,) = re.findall(r"(?m)^  kvctl .*", self.stderr)
                 self.assertIn(REFUSED, self.paste(shell, command))

@@ -138,6 +138,10 @@ raft::Result<void> bring_part(raft::FileSystem& files, const std::string& root, 
 /// The conversion records whose the log is, so it first makes the checks of a start. The first releases never
 /// look into `member`, but they refuse the log once it was opened here.
 raft::Result<void> check_flat_parts(const MemberFiles& flat) {
+  const DataDirectory& directory = flat.directory();
+  if (!directory.is_in_use() || directory.is_moving() || directory.has_etcd_database())
+    return raft::fail(raft::ErrorCode::kMismatch, directory.root(),
+                      "has no database of kvd, or also one of etcd");
   ASSIGN_OR_RETURN(const Identity identity, flat.identity());
   RETURN_IF_ERROR(flat.check_log(identity, std::nullopt));
   const auto env = flat.files().member_env({flat.log(), flat.state()}, nullptr);
@@ -161,8 +165,6 @@ raft::Result<void> fill_member_folder(const DataDirectory& directory) {
   const bool moves_log = !directory.has_separate_log();
   ASSIGN_OR_RETURN(const Identity identity, directory.identity());
   const MemberFiles flat(directory);
-  if (!directory.is_in_use() || directory.is_moving() || directory.has_etcd_database())
-    return raft::fail(raft::ErrorCode::kMismatch, root, "has no database of kvd, or also one of etcd");
   ASSIGN_OR_RETURN(const auto repairs, flat.read(raft::kRepairsFile));
   if (raft::decode_repair_record(repairs.value_or("")).value_or(raft::RepairRecord()).is_under_way)
     return raft::fail(raft::ErrorCode::kUnavailable, root,

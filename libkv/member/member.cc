@@ -441,6 +441,7 @@ raft::Result<std::unique_ptr<Member>> start_checked(const Config& config, const 
     ASSIGN_OR_RETURN(const bool is_ordered,
                      order_repair_after_start(config, member.error(), attempt, log, progress, stop));
     if (is_ordered) ++repairs;
+    if (!is_ordered) progress.step = progress.waiting;  // further attempts are no progress
   }
 }
 

@@ -16,7 +16,6 @@
 #include "libraft/base/units.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/effects.h"
-#include "libraft/disk/direct_reads.h"
 #include "libraft/membership/reconfiguration.h"
 
 namespace kv::member {
@@ -262,7 +261,6 @@ void Participant::check_own_schemes(const std::vector<kv::MemberInfo>& members, 
 /// The files in the Env of a program are only read when they are opened.
 raft::Result<void> Participant::verify_log(raft::Index applied) {
   if (config_.environment.disk != nullptr) return {};
-  const raft::DirectReads from_disk;
   return storage_->verify_log(MemberFiles(directory_), applied);
 }
 

@@ -84,8 +84,12 @@ raft::Result<void> KnownDamage::order_repair_instead_of(const raft::Error& error
   const auto ordered = order(error, part, true, cluster, server);
   if (ordered) return {};
   raft::log_refused_repair(log_, ordered.error());
-  // The next start meets the damage again, and more members may respond by then.
-  return ordered.error().code == raft::ErrorCode::kUnavailable ? raft::Result<void>() : raft::fail(error);
+  // The next start meets the damage again, and more members may respond by then. But only this one can tell
+  // that the log has lost its end.
+  const bool waits = ordered.error().code == raft::ErrorCode::kUnavailable &&
+                     part == raft::DamagedPart::kState && server.members().size() > 1 &&
+                     verify_log_(server.status().applied);
+  return waits ? raft::Result<void>() : raft::fail(error);
 }
 
 /// The others must learn of the damage before they are asked. Then the last one of several damaged members
@@ -105,10 +109,10 @@ raft::Result<void> KnownDamage::order(const raft::Error& error, std::optional<ra
   // A member without a state depends on its log, so that is read before the state is given up.
   std::optional<raft::Error> of_log;
   const auto prepare = [&](const raft::RepairRecord& repair) -> raft::Result<void> {
-    auto verified =
-        repair.part == raft::DamagedPart::kState ? verify_log_(status.applied) : raft::Result<void>();
-    if (verified) return prepare_repair(directory_, repair);
-    if (verified.error().code == raft::ErrorCode::kCorruption) of_log = verified.error();
+    RETURN_IF_ERROR(prepare_repair(directory_, repair));
+    if (repair.part == raft::DamagedPart::kLog) return {};
+    auto verified = verify_log_(status.applied);
+    if (!verified && verified.error().code == raft::ErrorCode::kCorruption) of_log = verified.error();
     return verified;
   };
   std::optional<raft::NodeId> successor;

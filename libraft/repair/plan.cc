@@ -55,6 +55,8 @@ Result<RepairRecord> plan_for(const RepairFacts& facts, const Identity& owner, c
              report.files.has_sound_log;
     });
   };
+  if (!quorum_of(source.configuration, [&](NodeId id) { return keeps_log || id.value() != owner.member; }))
+    return no_repair(ErrorCode::kMismatch, "the other members are too few for a majority");
   if (!quorum_of(source.configuration, has_sound_log))
     return lack_of_peers("too few members with sound data respond for a majority");
   RepairRecord record{.number = facts.last.number + 1,

@@ -159,8 +159,10 @@ void Server::create_participant() {
       kv::member::StartProgress{.step = ignore, .waiting = ignore}, adjustments());
 }
 
-/// As kv::member::Member::start() does.
+/// As kv::member::Member::start() does. But the operator stops a damaged member that waits for too long.
 raft::Result<void> Server::start_member() {
+  constexpr Micros kPatience = 150 * kSecond;
+  const Micros began = context_.queue.now();
   for (int repairs = 0;;) {
     auto started = kv::member::prepare_start(config_, {}, {});
     if (started) started = participant_->start({});
@@ -176,6 +178,7 @@ raft::Result<void> Server::start_member() {
                      kv::member::order_repair_after_start(config_, started.error(), attempt, no_log,
                                                           {.step = ignore, .waiting = ignore}, {}));
     if (is_ordered) ++repairs;
+    if (!is_ordered && context_.queue.now() > began + kPatience) return started;
   }
 }
 

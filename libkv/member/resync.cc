@@ -21,7 +21,8 @@ raft::Result<void> record_former_peers(const DataDirectory& directory, raft::Nod
   }
   const MemberFiles files(directory);
   const std::string text = raft::comma_list(peers);
-  return files.read(kFormerPeersFile) == text ? raft::Result<void>() : files.write(kFormerPeersFile, text);
+  const auto stored = files.read(kFormerPeersFile);
+  return stored && *stored == text ? raft::Result<void>() : files.write(kFormerPeersFile, text);
 }
 
 raft::Result<void> update_former_peers(const Config& config, const DataDirectory& directory,

@@ -22,6 +22,7 @@ SOURCES = ("terminal", "pipe", "next", "commands")
 HOSTILE = "$(touch ran)`touch ran`;touch ran;'\" !x #"
 CONTROLS = "\x1b[8m\x7f\x9b\u202e"
 TIMEOUT = f"{round(2000 * testenv.time_scale())}ms"
+TIMED_OUT = 124
 REFUSED = "this command is for the cluster"
 
 
@@ -118,8 +119,11 @@ class BrokenClusters(AtTerminal):
             self.kvctl("auth", "enable", **there)
             lost.kill()
             wait_until(lambda: left.metric("etcd_server_has_leader") == 0, "the leader is missed")
-            for options, code in ((("--user=root:right", f"--timeout={TIMEOUT}", f"--dial-timeout={TIMEOUT}"), NO), ((), NO_PERMISSION)):
-                self.assertIn(b"it runs, but knows no leader", self.kvctl("doctor", *options, code=code, **there))
+            login = ("--user=root:right", f"--timeout={TIMEOUT}", f"--dial-timeout={TIMEOUT}")
+            for options, codes in ((login, (TIMED_OUT, os.EX_TEMPFAIL)), ((), (NO_PERMISSION,))):
+                done = self.run_raw([testenv.binary("kvctl"), "doctor", *options], **there)
+                self.assertIn(done.returncode, codes, done.stderr)
+                self.assertIn(b"it runs, but knows no leader", done.stdout)
 
     def test_a_stale_address_is_named_but_does_not_make_the_cluster_unhealthy(self):
         endpoints = f"--endpoints={self.server.endpoint},127.0.0.1:{free_port()} --dial-timeout={TIMEOUT}"

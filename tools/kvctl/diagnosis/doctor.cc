@@ -59,8 +59,8 @@ void print_findings(const Context& context, const std::vector<Finding>& findings
       << raft::joined(items, ",", std::mem_fn(&ListItem::json)) << "]}\n";
 }
 
-/// Reports what the members tell everybody. The result is still `failure`, unless that only follows from an
-/// error in the report, as the timeout of a login does from a missing quorum.
+/// Reports what the members tell everybody. The result is still `failure`, so that a script can tell an
+/// incomplete examination from one that has found problems.
 Outcome<ExitCode> examine_without_login(const Context& context, const Failure& failure) {
   if (failure.exit == kExitUnavailable) return refuse(failure);
   const ClusterReport report = read_without_login(context.client, failure.text);
@@ -69,9 +69,6 @@ Outcome<ExitCode> examine_without_login(const Context& context, const Failure& f
   const std::vector<Finding> findings = find_problems(
       report, report, std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now()));
   print_findings(context, findings, report);
-  const bool is_unanswered = failure.exit == kExitTimeout || failure.exit == kExitTemporary;
-  // One of the errors is `failure` itself.
-  if (is_unanswered && std::ranges::count(findings, Severity::kError, &Finding::severity) > 1) return kExitNo;
   return refuse(failure);
 }
 

@@ -9,7 +9,7 @@ import shlex
 import subprocess
 import unittest
 
-from cli_test import CONFLICT, NO, NO_INPUT, NO_PERMISSION, OK
+from cli_test import CONFLICT, NO, NO_INPUT, NO_PERMISSION, OK, USAGE
 from screen_test import AtTerminal
 
 import testenv
@@ -140,8 +140,12 @@ class SettingsFiles(AtTerminal):
         file.parent.mkdir()
         file.symlink_to(file)  # which root cannot read either
         saved = {"XDG_CONFIG_HOME": str(self.directory)}
-        self.kvctl("get", "k", code=NO_INPUT, KVCTL_ENDPOINTS=None, **saved)
-        self.assertIn(f"{file} cannot be read", self.stderr)
+        # These commands lack their arguments, so that none of them reaches the default endpoint.
+        self.kvctl("put", code=NO_INPUT, KVCTL_ENDPOINTS=None, **saved)
+        self.assertIn(f"Error: {file} cannot be read", self.stderr)
+        for reader in (("get",), ("role", "get"), ("del", "--dry-run")):
+            self.kvctl(*reader, code=USAGE, KVCTL_ENDPOINTS=None, **saved)
+            self.assertIn(f"warning: {file} cannot be read", self.stderr)
         self.kvctl("put", "k", "v", **saved)
         self.assertIn(f"warning: {file} cannot be read", self.stderr)
 

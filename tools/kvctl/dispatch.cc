@@ -7,6 +7,7 @@
 #include <span>
 
 #include "libraft/base/text.h"
+#include "libraft/base/url.h"
 #include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/cluster/contexts.h"
@@ -281,10 +282,29 @@ std::vector<std::string> cluster_options_in(const CommandSpec& command,
   return options;
 }
 
+/// Whether the command cannot change the cluster. One that is not listed is assumed to change it.
+bool only_reads(const CommandSpec& command, const ParsedOptions& parsed) {
+  constexpr std::string_view kReaders =
+      "get|ls|tree|du|log|diff|export|watch|wait key|wait quorum|wait leader|wait member|rollout status|"
+      "lease timetolive|lease list|status|endpoint status|endpoint health|endpoint hashkv|cluster status|"
+      "doctor|top|member list|upgrade status|snapshot save|snapshot status|alarm list|auth status|user get|"
+      "user list|role get|role list";
+  const auto is_on = [&parsed](std::string_view name) { return parsed.exists(name) && parsed.is_on(name); };
+  return std::ranges::count(raft::split_list(kReaders, '|'), command.name) > 0 || is_on("dry-run") ||
+         is_on("listen");
+}
+
 Outcome<ExitCode> run_command(const Command& command, const std::vector<std::string>& words,
                               const std::vector<std::string>& to_run, const Environment& environment,
                               Io& io) {
   TRY_ASSIGN(const ClientOptions parsed, options_of(command.spec, words, environment, io));
+  if (!parsed.unread_choice.empty() && !only_reads(command.spec, parsed) &&
+      !parsed.is_set("expect-cluster")) {
+    return refuse(kExitNoInput,
+                  parsed.unread_choice +
+                      "; it may name the cluster to change, so get permission to read it, or use "
+                      "--endpoints");
+  }
   for (const std::string& warning : parsed.warnings) io.err << "warning: " << warning << '\n';
   for (const std::string& warning : parsed.context_warnings) io.err << "warning: " << warning << '\n';
   TRY(check_arguments("kvctl", command.spec, parsed.arguments().size()));

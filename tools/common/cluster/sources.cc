@@ -53,6 +53,13 @@ struct OptionSource {
   void drop_login() { drop({"user", "password", "auth-jwt-token"}); }
 };
 
+std::vector<std::string> describe_unread(const UnreadFiles& unread) {
+  std::vector<std::string> problems = unread.existing;
+  problems.insert(problems.end(), unread.hidden.begin(), unread.hidden.end());
+  for (std::string& problem : problems) problem += "; its settings are not used";
+  return problems;
+}
+
 /// Removes from each source what is not meant for the servers that the command goes to, and merges the rest.
 class SourceChooser {
  public:
@@ -80,7 +87,8 @@ class SourceChooser {
                                const ParsedOptions& typed) {
     TRY_ASSIGN(std::vector<std::string> warnings, check_empty_values());
     TRY_ASSIGN(const SavedContext saved, find_context(named_ ? named_->value : "", environment_));
-    TRY_ASSIGN(std::vector<std::string> file_warnings, check_unread_files(saved.unread));
+    std::vector<std::string> file_warnings = describe_unread(saved.unread);
+    const bool has_address = is_context_typed_ ? typed_.has_address() : &target() != &context_;
     context_name_ = saved.name;
     for (const auto& [name, value] : saved.values)
       context_.values.emplace(name, Setting{value, context_text()});
@@ -116,7 +124,8 @@ class SourceChooser {
                          is_in_context ? std::optional(context_name_) : std::nullopt,
                          std::move(warnings),
                          std::move(file_warnings),
-                         chosen.get(chosen.has("user") ? "user" : "auth-jwt-token").origin};
+                         chosen.get(chosen.has("user") ? "user" : "auth-jwt-token").origin,
+                         has_address || saved.unread.existing.empty() ? "" : saved.unread.existing.front()};
   }
 
   /// Whether parse() has left out a login, because it is meant for other servers than those of --endpoints.
@@ -179,21 +188,6 @@ class SourceChooser {
     return refuse_usage(empty.front() +
                         " is empty, so it is not clear which cluster is meant; give it a value, or " +
                         (empty.front().starts_with('-') ? "leave it out" : "unset it"));
-  }
-
-  /// A file that cannot be read may name another cluster than the next file or the default does, so the
-  /// command is refused if one of these would choose. Otherwise the result has warnings.
-  [[nodiscard]] Outcome<std::vector<std::string>> check_unread_files(const UnreadFiles& unread) const {
-    std::vector<std::string> problems = unread.existing;
-    const bool has_address = is_context_typed_ ? typed_.has_address() : &target() != &context_;
-    if (!problems.empty() && !has_address) {
-      return refuse(
-          kExitNoInput,
-          problems.front() + "; it may name the cluster, so get permission to read it, or use --endpoints");
-    }
-    problems.insert(problems.end(), unread.hidden.begin(), unread.hidden.end());
-    for (std::string& problem : problems) problem += "; its settings are not used";
-    return problems;
   }
 
   Outcome<void> keep_only_context() {
@@ -374,6 +368,7 @@ std::optional<ClientOptions> as_members_of_usual_cluster(const OptionTables& tab
   const auto target = client_settings(*options, {});
   if (!cluster || !target || !are_members(*target, *cluster, list_members)) return std::nullopt;
   options->login_endpoints = endpoints;
+  options->unread_choice.clear();
   return std::move(*options);
 }
 

@@ -25,6 +25,8 @@ struct ClientOptions : ParsedOptions {
   std::vector<std::string> warnings;
   std::vector<std::string> context_warnings;  ///< about unread files, and the lines of a used context
   std::string user_origin;                    ///< the option, variable or context with the user or the token
+  /// Says which file cannot be read, if it may name another cluster than the next file or the default does.
+  std::string unread_choice;
 };
 
 /// Returns the client URLs of all members of a cluster; none if it does not tell them.

@@ -4,6 +4,7 @@
 
 #include "libkv/client/pages.h"
 #include "libkv/client/watcher.h"
+#include "tools/common/cluster/contexts.h"
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/signals.h"
@@ -49,7 +50,10 @@ Outcome<Settings> destination_settings(const Context& context) {
       if (options.is_set(name))
         return refuse_usage(options.origin(name) + " and --dest-context cannot be used together");
     }
-    return in_context(context.settings, options.text("dest-context"), context.io.ask_secret);
+    const std::string name = options.text("dest-context");
+    if (const auto saved = find_context(name, process_environment); saved && !saved->unread.existing.empty())
+      return refuse(kExitNoInput, saved->unread.existing.front() + "; it may name the destination");
+    return in_context(context.settings, name, context.io.ask_secret);
   }
   Settings settings = context.settings;
   TRY_ASSIGN(settings.endpoints, parse_endpoints(options.arguments()[0], "DEST"));

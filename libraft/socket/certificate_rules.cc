@@ -272,8 +272,8 @@ void record_refused_certificate(SSL* connection, std::string& reason) {
   if (SSL_set_ex_data(connection, reason_index(), &reason) != 1) throw std::bad_alloc();
 }
 
-std::string predict_refusal(SSL_CTX* own, TlsRole role, const std::vector<std::string>& hosts, SSL_CTX* judge,
-                            std::shared_ptr<const Revocations> revoked) {
+PredictedRefusal predict_refusal(SSL_CTX* own, TlsRole role, const std::vector<std::string>& hosts,
+                                 SSL_CTX* judge, std::shared_ptr<const Revocations> revoked) {
   X509* const certificate = SSL_CTX_get0_certificate(own);
   if (certificate == nullptr) return {};
   STACK_OF(X509)* intermediates = nullptr;
@@ -289,11 +289,16 @@ std::string predict_refusal(SSL_CTX* own, TlsRole role, const std::vector<std::s
   rules.revoked = std::move(revoked);
   const bool is_accepted = verify_chain(verification.get(), rules, role) > 0;
   ERR_clear_error();
-  if (!is_accepted) return describe_refusal(X509_STORE_CTX_get_error(verification.get()), role);
+  if (!is_accepted) {
+    const int error = X509_STORE_CTX_get_error(verification.get());
+    return {.reason = describe_refusal(error, role),
+            .is_certain = error == X509_V_ERR_CERT_REVOKED || error == X509_V_ERR_CERT_HAS_EXPIRED ||
+                          error == X509_V_ERR_CERT_NOT_YET_VALID || error == X509_V_ERR_INVALID_PURPOSE};
+  }
   const auto is_named = [&](const std::string& host) { return is_valid_for_host(certificate, host); };
   if (hosts.empty() || rules.is_decided_by_uri(certificate) || std::ranges::any_of(hosts, is_named))
     return {};
-  return "it is not valid for " + joined(hosts, " or ");
+  return {.reason = "it is not valid for " + joined(hosts, " or ")};
 }
 
 bool is_valid_for_host(const X509* certificate, const std::string& host) {

@@ -32,12 +32,18 @@ void record_refused_certificate(ssl_st* connection, std::string& reason);
 
 enum class TlsRole : std::uint8_t { kServer, kClient };
 
+struct PredictedRefusal {
+  std::string reason;  ///< empty if there is no refusal
+  /// The certificate is revoked, not valid now, or not meant for its role. Otherwise the other side may still
+  /// accept it, because its authorities, allowed names or URLs may differ.
+  bool is_certain = false;
+};
+
 /// Returns why the other side would refuse the certificate that `own` presents in this role, if it had the
-/// authorities and rules of `judge` and the lists in `revoked`. Empty if it would not, or if there is no
-/// certificate. Unless `hosts` is empty, the certificate must be valid for one of them, or have an allowed
-/// URI.
-std::string predict_refusal(ssl_ctx_st* own, TlsRole role, const std::vector<std::string>& hosts,
-                            ssl_ctx_st* judge, std::shared_ptr<const Revocations> revoked);
+/// authorities and rules of `judge` and the lists in `revoked`. There is no refusal without a certificate.
+/// Unless `hosts` is empty, the certificate must be valid for one of them, or have an allowed URI.
+PredictedRefusal predict_refusal(ssl_ctx_st* own, TlsRole role, const std::vector<std::string>& hosts,
+                                 ssl_ctx_st* judge, std::shared_ptr<const Revocations> revoked);
 
 /// Returns whether a subject alternative name of the certificate is `host`, a name or an address. The common
 /// name does not count.

@@ -40,7 +40,7 @@ namespace raft {
 struct LoadedContexts {
   std::optional<boost::asio::ssl::context> server;
   std::optional<boost::asio::ssl::context> client;
-  std::string refusal;                 ///< why other members would refuse a certificate in the files
+  PredictedRefusal refusal;            ///< why other members would refuse a certificate in the files
   bool has_older_certificate = false;  ///< for this reason
 };
 
@@ -233,7 +233,7 @@ bool asks_peers(const TlsOptions& tls) {
   return tls.client_cert_auth || !tls.allowed_uris.empty();
 }
 
-std::string predict_refusal_by_peers(const PeerTlsOptions& options, LoadedContexts& contexts) {
+PredictedRefusal predict_refusal_by_peers(const PeerTlsOptions& options, LoadedContexts& contexts) {
   const TlsOptions& tls = options.tls;
   // The lists that are in force may be older than the other files.
   const auto revoked = std::make_shared<Revocations>();
@@ -245,17 +245,18 @@ std::string predict_refusal_by_peers(const PeerTlsOptions& options, LoadedContex
   std::vector<std::string> hosts = options.hosts;
   if (std::ranges::any_of(hosts, is_wildcard)) hosts.clear();
   SSL_CTX* const client = contexts.client->native_handle();
-  if (contexts.server && !tls.skip_verification) {
-    const std::string reason =
-        predict_refusal(contexts.server->native_handle(), TlsRole::kServer, hosts, client, revoked);
-    if (!reason.empty()) return tls.cert_file + ": other members would refuse it as a server: " + reason;
-  }
-  if (!asks_peers(tls) || tls.trusted_ca_file.empty()) return {};
+  PredictedRefusal as_server;
+  if (contexts.server && !tls.skip_verification)
+    as_server = predict_refusal(contexts.server->native_handle(), TlsRole::kServer, hosts, client, revoked);
+  if (!as_server.reason.empty())
+    as_server.reason.insert(0, tls.cert_file + ": other members would refuse it as a server: ");
+  if (as_server.is_certain || !asks_peers(tls) || tls.trusted_ca_file.empty()) return as_server;
   if (!options.verify_peer_hosts || !tls.allowed_uris.empty()) hosts.clear();
-  const std::string reason = predict_refusal(client, TlsRole::kClient, hosts, client, revoked);
-  if (reason.empty()) return {};
-  return (tls.client_cert_file.empty() ? tls.cert_file : tls.client_cert_file) +
-         ": other members would refuse it as a client: " + reason;
+  PredictedRefusal as_client = predict_refusal(client, TlsRole::kClient, hosts, client, revoked);
+  if (as_client.reason.empty() || (!as_client.is_certain && !as_server.reason.empty())) return as_server;
+  as_client.reason.insert(0, (tls.client_cert_file.empty() ? tls.cert_file : tls.client_cert_file) +
+                                 ": other members would refuse it as a client: ");
+  return as_client;
 }
 
 /// The certificates and their keys are those of `older`, unless that is null.
@@ -275,20 +276,16 @@ Result<LoadedContexts> load_both_directions(const PeerTlsOptions& options,
   return contexts;
 }
 
-/// The certificate that is in use is judged by the new authorities too. So it is kept only as long as it is
-/// of any use, and the removal of an authority never waits for a certificate.
+/// The certificate that is in use is kept only if the new one is useless to every other member. During a
+/// change of the authority or of the names, they may accept what this member does not. The other files are
+/// new in any case, so the removal of an authority never waits for a certificate.
 Result<LoadedContexts> load_for_peers(const PeerTlsOptions& options,
                                       const std::shared_ptr<Revocations>& revoked, LoadedContexts* in_use) {
   auto renewed = load_both_directions(options, revoked, nullptr);
-  if (!renewed || renewed->refusal.empty() || in_use == nullptr) return renewed;
-  // Another host only causes a warning, because the cluster may use other URLs than the configured ones.
-  PeerTlsOptions at_any_host = options;
-  at_any_host.hosts.clear();
-  std::string refusal = predict_refusal_by_peers(at_any_host, *renewed);
-  if (refusal.empty()) return renewed;
-  auto kept = load_both_directions(at_any_host, revoked, in_use);
-  if (!kept || !kept->refusal.empty()) return renewed;
-  kept->refusal = std::move(refusal);
+  if (!renewed || !renewed->refusal.is_certain || in_use == nullptr) return renewed;
+  auto kept = load_both_directions(options, revoked, in_use);
+  if (!kept || kept->refusal.is_certain) return renewed;
+  kept->refusal = std::move(renewed->refusal);
   kept->has_older_certificate = true;
   return kept;
 }
@@ -465,7 +462,7 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
     if (!*check.loaded) return report(check.loaded->error().text(), now);
     contexts_ = std::make_shared<LoadedContexts>(std::move(**check.loaded));
     // The files are loaded again at each check, because either certificate can become valid or expire.
-    if (contexts_->has_older_certificate) return report(contexts_->refusal, now);
+    if (contexts_->has_older_certificate) return report(contexts_->refusal.reason, now);
     if (!lists_used) return report(lists_used.error().text(), now);
     states_ = std::move(check.states);
     last_error_.clear();
@@ -476,9 +473,10 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
   void log_warnings(const std::vector<std::string>& skipped) const {
     for (const std::string& warning : skipped)
       log_event(log_, LogLevel::kWarning, "certificate-ignored", {{"msg", warning}});
-    if (contexts_->refusal.empty()) return;
-    log_event(log_, LogLevel::kWarning, "peer-certificate-unusable",
-              {{"error", contexts_->refusal}, {"action", "replace the file; a restart is not necessary"}});
+    if (contexts_->refusal.reason.empty()) return;
+    log_event(
+        log_, LogLevel::kWarning, "peer-certificate-unusable",
+        {{"error", contexts_->refusal.reason}, {"action", "replace the file; a restart is not necessary"}});
   }
 
   /// A certificate and its key are replaced one after the other, so an error is only logged if it lasts.
@@ -541,7 +539,7 @@ Result<TlsContext> TlsContext::for_peers(PeerTlsOptions options, LogSink log) {
 
 std::string find_refusal_by_peers(const PeerTlsOptions& options) {
   const auto loaded = load_both_directions(options, std::make_shared<Revocations>(), nullptr);
-  return loaded ? loaded->refusal : "";
+  return loaded ? loaded->refusal.reason : "";
 }
 
 const TlsFactories* raft_tls_factories() {

@@ -214,14 +214,13 @@ class PeerFilesTest : public ReplacedFilesTest {
   }
 };
 
-TEST_F(PeerFilesTest, ACertificateThatOthersWouldRefuseDoesNotReplaceAWorkingOne) {
+TEST_F(PeerFilesTest, ACertificateThatIsUselessToAllOthersDoesNotReplaceAWorkingOne) {
   options_.crl_file = certificate_file("ca.crl");
   const TlsContext context = member();
   EXPECT_TRUE(lines_.empty());
   for (const auto& [who, reason] :
        {std::pair("server-only", "lacks the extended key usage clientAuth"),
-        std::pair("stranger", "no trusted CA"), std::pair("expired", "has expired"),
-        std::pair("revoked", "certificate revoked")}) {
+        std::pair("expired", "has expired"), std::pair("revoked", "certificate revoked")}) {
     lines_.clear();
     install(who);
     for (int i = 0; i < 3; ++i) pass_time({context});
@@ -235,13 +234,17 @@ TEST_F(PeerFilesTest, ACertificateThatOthersWouldRefuseDoesNotReplaceAWorkingOne
   EXPECT_EQ(presented_by(context), "client client");
 }
 
-TEST_F(PeerFilesTest, ACertificateForAnotherHostIsUsedWithAWarning) {
+TEST_F(PeerFilesTest, ACertificateForAnotherHostOrFromAnotherAuthorityIsUsedWithAWarning) {
   const TlsContext context = member();
-  install("elsewhere");
-  pass_time({context});
-  ASSERT_EQ(lines_.size(), 2U);
-  EXPECT_TRUE(lines_[0].starts_with("event=certificates-reloaded")) << lines_[0];
-  EXPECT_TRUE(lines_[1].contains("is not valid for localhost")) << lines_[1];
+  for (const auto& [who, reason] :
+       {std::pair("elsewhere", "is not valid for localhost"), std::pair("stranger", "no trusted CA")}) {
+    lines_.clear();
+    install(who);
+    pass_time({context});
+    ASSERT_EQ(lines_.size(), 2U) << who;
+    EXPECT_TRUE(lines_[0].starts_with("event=certificates-reloaded")) << lines_[0];
+    EXPECT_TRUE(lines_[1].contains(reason)) << lines_[1];
+  }
 }
 
 TEST_F(PeerFilesTest, AtTheStartAnyCertificateIsUsedWithAWarning) {

@@ -37,6 +37,7 @@ raft::Wording wording_of(const std::string& name, const std::string& own_urls) {
           .own_place = "the peer URLs " + own_urls,
           .to_add = add + " --peer-urls=" + raft::shell_word(own_urls),
           .to_add_with_token = add + " --promote --peer-urls=" + raft::shell_word(own_urls),
+          .cluster_option = " --expect-cluster=",
           .after_removal = "run kvctl member add and use an empty --data-dir",
           .after_lost_history =
               "read them with kvwal dump, and see OLD DATA DIRECTORY STARTED in kvd-recovery(7)",

@@ -13,6 +13,7 @@
 #include "libkv/member/recovery.h"
 #include "libkv/member/resync.h"
 #include "libkv/member/settings/rules.h"
+#include "libraft/base/escape.h"
 #include "libraft/base/units.h"
 #include "libraft/core/describe.h"
 #include "libraft/core/effects.h"
@@ -255,7 +256,8 @@ void Participant::check_own_schemes(const std::vector<kv::MemberInfo>& members, 
             {{"urls", raft::comma_list(wrong)},
              {"listen_peer_urls", raft::comma_list(texts(config_.listen_peer_urls))},
              {"action", advice + "kvctl member update " + raft::describe(list().self) +
-                            " --peer-urls=" + raft::comma_list(right)}});
+                            " --peer-urls=" + raft::shell_word(raft::comma_list(right)) +
+                            " --expect-cluster=" + raft::format_hex(list().cluster)}});
 }
 
 /// The files in the Env of a program are only read when they are opened.

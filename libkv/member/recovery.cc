@@ -483,7 +483,8 @@ std::string describe(const Recovery& recovery) {
   for (const kv::MemberInfo& member : recovery.others) {
     text += "    kvctl member add " +
             (member.name.empty() ? raft::describe(member.id) : raft::shell_word(member.name)) +
-            " --peer-urls=" + raft::shell_word(raft::comma_list(member.peer_urls)) + "\n";
+            " --peer-urls=" + raft::shell_word(raft::comma_list(member.peer_urls)) +
+            " --expect-cluster=" + raft::describe(raft::NodeId(recovery.identity.cluster)) + "\n";
   }
   return text;
 }

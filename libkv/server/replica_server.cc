@@ -232,7 +232,7 @@ class Member final : public ReplicaServer,
   bool has_applied_all() const override { return driver_->backlog() == 0; }
   bool inherits_urls() const override { return machine().command_version() >= kInheritedUrlsVersion; }
   std::string objection_to(const raft::MemberChange& change, const MemberInfo& lost) const override {
-    return options_.replace_lost_members ? "" : manual_replacement(change, lost);
+    return options_.replace_lost_members ? "" : manual_replacement(change, lost, options_.cluster_id);
   }
   void read(std::function<void(bool)> done) override {
     requests_.read([done = std::move(done)](const auto& view) { done(view.has_value()); });

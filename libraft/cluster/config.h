@@ -45,6 +45,8 @@ struct Wording {
   // What the operator has to do.
   std::string to_add;
   std::string to_add_with_token;
+  /// If these two are commands: the option that restricts them to one cluster, up to the ID.
+  std::string cluster_option;
   std::string after_removal;
   std::string after_lost_history;
   std::string with_older_version;

@@ -352,7 +352,8 @@ std::string FirstStart::waits_for() const {
         (imported_ ? "the data of " + words.import_source + " is converted" : "the data directory is empty") +
         std::string(", but cluster ") + describe(NodeId(*cluster_)) + " exists";
     if (!replaces_) {
-      return text + " and has no member with " + words.own_place + "; add it: " + words.to_add;
+      return text + " and has no member with " + words.own_place + "; add it: " + words.to_add +
+             (words.cluster_option.empty() ? "" : words.cluster_option + describe(NodeId(*cluster_)));
     }
     const auto said =
         std::ranges::find_if(peers_, [](const Peer& peer) { return !peer.replacement.empty(); });

@@ -29,14 +29,18 @@ constexpr std::uint8_t kJoinFormat = 3;  // of the request and of its response
 
 Error unknown_member_error(const ClusterConfig& config, std::uint64_t cluster) {
   const Wording& words = config.wording;
+  const auto advised = [&](const std::string& step) {
+    return words.cluster_option.empty() ? " " + step
+                                        : "\n  " + step + words.cluster_option + format_hex(cluster);
+  };
   if (config.join_token) {
     return {ErrorCode::kMismatch, words.join_token,
             "is for member " + format_hex(config.join_token->member) + ", which is no longer in cluster " +
-                format_hex(cluster) + "; add it again: " + words.to_add_with_token};
+                format_hex(cluster) + "; add it again:" + advised(words.to_add_with_token)};
   }
   return {ErrorCode::kInvalidArgument, words.own_place_setting,
           "cluster " + describe(NodeId(cluster)) + " has no member with " + words.own_place +
-              "; add it first: " + words.to_add};
+              "; add it first:" + advised(words.to_add)};
 }
 
 /// Initial members vote before they have a name, and nodes never get one.

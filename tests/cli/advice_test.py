@@ -6,6 +6,7 @@ import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import unittest
 
@@ -100,6 +101,24 @@ class Pasting(AtTerminal):
                 self.assertIn(REFUSED, self.paste(shell, command))
                 self.assertIn("exit=0", self.paste(shell, f"export KVCTL_CONTEXT=staging\n{command}"), (shell, command))
             self.assertEqual(self.kvctl("--context=staging", "export"), b"", shell)
+
+    def test_the_other_programs_name_the_cluster_too(self):
+        with Cluster("kvd", 3) as cluster:
+            damaged, there = cluster.servers[-1], f"KVCTL_ENDPOINTS={cluster.servers[0].endpoint}"
+            identity = json.loads(self.shell(f"{there} kvctl member list --hex -w json"))["header"]["cluster_id"]
+            damaged.terminate()
+            for name in ("recovered", "damaged"):
+                shutil.copytree(damaged.data_dir, self.directory / name)
+            for log in (self.directory / "damaged/member/wal").rglob("*.log"):
+                log.unlink()
+            repair = self.screen("kvwal repair damaged", (os.EX_DATAERR,))
+        printed = (repair, self.screen("kvd recover --data-dir recovered"),
+                   self.screen("kvctl cert create --initial-cluster a=https://127.0.0.1:1 >/dev/null; "
+                               f"kvctl cert create --initial-cluster b=https://127.0.0.1:2 --client root --expect-cluster {identity}"))
+        for text, shell in itertools.product(printed, SHELLS):
+            commands = re.findall(r"(?m)^ +kvctl .*", text)
+            self.assertTrue(commands, text)
+            self.assertEqual(self.paste(shell, "\n".join(commands)).count(REFUSED), len(commands), (shell, commands))
 
     def test_every_endpoint_that_responds_must_belong_to_the_cluster(self):
         header = json.loads(self.kvctl("--context=staging", "member", "list", "--hex", "-w", "json"))["header"]

@@ -124,7 +124,7 @@ class Join(unittest.TestCase):
             self.refused(server, CONFIG, "belongs to member", "use another --data-dir")
             server.flags = ()
             kvctl("member", "remove", ident)
-            self.refused(server, CONFIG, "is no longer in cluster", "kvctl member add n2")
+            self.refused(server, CONFIG, "is no longer in cluster", "\n  kvctl member add n2", " --expect-cluster=")
             cluster.servers.remove(server)
 
     def test_it_does_not_believe_a_member_that_has_missed_its_addition(self):

@@ -164,11 +164,12 @@ Outcome<void> check_only_voter(const RepairPlan& plan, const kv::Identity& ident
   if (plan.is_only_voter()) return {};
   return refuse(kExitData,
                 "the other members have everything that was committed (if all of them are lost, use kvsnap "
-                "restore), so replace this one instead of repairing it: "
-                "kvctl member replace " +
+                "restore), so replace this one instead of repairing it:\n"
+                "  kvctl member replace " +
                     id_text(identity.member) + " " + (plan.name.empty() ? "NAME" : shell_word(plan.name)) +
                     " --peer-urls " +
-                    (plan.peer_urls.empty() ? "URLS" : shell_word(raft::joined(plan.peer_urls, ","))));
+                    (plan.peer_urls.empty() ? "URLS" : shell_word(raft::joined(plan.peer_urls, ","))) +
+                    " --expect-cluster=" + id_text(identity.cluster));
 }
 
 /// Copies the entries that are kept. `from` is the old log.
@@ -277,8 +278,8 @@ Outcome<void> repair(const ParsedOptions& parsed) {
   if (*lock == nullptr) {
     return refuse(
         kExitData,
-        "nothing was changed; to repair the log, and keep a copy of the old one, stop kvd and run: kvwal "
-        "repair --yes " +
+        "nothing was changed; to repair the log, and keep a copy of the old one, stop kvd and run:\n"
+        "  kvwal repair --yes " +
             shell_word(parsed.arguments().front()) +
             (parsed.text("wal-dir").empty() ? "" : " --wal-dir " + shell_word(wal)));
   }

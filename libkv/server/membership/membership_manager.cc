@@ -182,12 +182,14 @@ void MembershipManager::promote(const PromoteMemberOp& op, WriteDone done, const
       });
 }
 
-std::string manual_replacement(const raft::MemberChange& change, const MemberInfo& lost) {
+std::string manual_replacement(const raft::MemberChange& change, const MemberInfo& lost,
+                               std::uint64_t cluster) {
   const std::string reason = "the leader has --replace-lost-members=false; ";
+  const std::string only_here = " --expect-cluster=" + raft::describe(raft::NodeId(cluster));
   if (change.kind == ChangeKind::kRemove)
-    return reason + "run kvctl member remove " + raft::describe(lost.id);
+    return reason + "run kvctl member remove " + raft::describe(lost.id) + only_here;
   return reason + "stop this member, run kvctl member replace " + raft::describe(lost.id) +
-         " NAME --peer-urls=" + raft::shell_word(raft::comma_list(lost.peer_urls)) +
+         " NAME --peer-urls=" + raft::shell_word(raft::comma_list(lost.peer_urls)) + only_here +
          " and start this member with the settings that the command prints";
 }
 

@@ -24,7 +24,8 @@ inline constexpr std::size_t kPromotionRequestsMax = 256;
 std::optional<raft::MemberChange> change_of(const Operation& operation);
 Operation operation_of(const raft::MemberChange& change);
 /// Tells the operator how to make a change that the leader is not allowed to make for a lost member.
-std::string manual_replacement(const raft::MemberChange& change, const MemberInfo& lost);
+std::string manual_replacement(const raft::MemberChange& change, const MemberInfo& lost,
+                               std::uint64_t cluster);
 
 /// Thread-safe.
 class MembershipManager final : public MemberComponent {

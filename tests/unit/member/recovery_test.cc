@@ -258,7 +258,7 @@ TEST(RecoveryText, SaysWhatIsLostAndWhatToDo) {
   for (const char* const words :
        {"new cluster c2", "up to revision 7", "from 1000000007", "only the other members are lost",
         "last 2 commands, up to entry 12", "/data/before-recovery-c1",
-        "kvctl member add b --peer-urls=http://10.0.0.2:2380",
+        "kvctl member add b --peer-urls=http://10.0.0.2:2380 --expect-cluster=c2\n",
         "kvctl member add c --peer-urls=http://10.0.0.3:2380"}) {
     EXPECT_NE(text.find(words), std::string::npos) << words << "\n" << text;
   }

@@ -133,7 +133,8 @@ TEST_F(LostMember, IsNotReplacedIfThatIsDisabled) {
   TestMember& leader = leader_without_the_lost_one();
   EXPECT_EQ(ask(leader),
             "the leader has --replace-lost-members=false; stop this member, run kvctl member replace 3 NAME "
-            "--peer-urls=http://c:1 and start this member with the settings that the command prints");
+            "--peer-urls=http://c:1 --expect-cluster=c1 and start this member with the settings that the "
+            "command prints");
   EXPECT_EQ(leader.server->members().size(), 3U);
 }
 

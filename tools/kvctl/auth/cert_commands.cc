@@ -268,7 +268,9 @@ Outcome<std::set<std::string>> read_users(const std::string& list,
   return users;
 }
 
-void print_user_steps(std::ostream& out, const fs::path& directory, const std::set<std::string>& users) {
+/// `ending` follows each command that changes the cluster.
+void print_user_steps(std::ostream& out, const fs::path& directory, const std::set<std::string>& users,
+                      const std::string& ending) {
   const auto names_users = [](const fs::path& member) {
     return read_pem_file(member / "kvd.conf").value_or("").contains(std::string("\n").append(kUsersSetting));
   };
@@ -278,8 +280,9 @@ void print_user_steps(std::ostream& out, const fs::path& directory, const std::s
         << '\n';
   }
   out << "\nTo add the users, run:\n";
-  for (const std::string& user : users) out << "  kvctl user add " << shell_word(user) << " --no-password\n";
-  if (users.contains("root")) out << "  kvctl user grant-role root root\n";
+  for (const std::string& user : users)
+    out << "  kvctl user add " << shell_word(user) << " --no-password" << ending;
+  if (users.contains("root")) out << "  kvctl user grant-role root root" << ending;
   out << "After kvctl auth enable, a certificate has only the roles of the user with its name. To log in:\n";
   for (const std::string& user : users)
     out << "  KVCTL_CONFIG=" << shell_word((directory / ("client-" + user) / "kvctl.conf").string())
@@ -341,6 +344,8 @@ Outcome<ExitCode> run_create(Context& context) {
   }
 
   std::vector<Identity> identities;
+  const std::uint64_t id = context.settings.expected_cluster;
+  const std::string ending = id == 0 ? "\n" : " --expect-cluster=" + id_text(id) + "\n";
   std::string steps;
   for (const CertifiedMember& member : members) {
     Identity& identity = identities.emplace_back(
@@ -355,7 +360,7 @@ Outcome<ExitCode> run_create(Context& context) {
     } else if (!is_renewal && cluster.size() > 1) {
       identity.server_settings =
           configuration(member, initial_cluster_of(cluster) + "\ninitial-cluster-state = existing");
-      steps += "  kvctl member add " + shell_word(member.name) + " --peer-urls " + shell_word(urls) + "\n";
+      steps += "  kvctl member add " + shell_word(member.name) + " --peer-urls " + shell_word(urls) + ending;
     }
     steps += setup_commands(identity);
   }
@@ -387,12 +392,19 @@ Outcome<ExitCode> run_create(Context& context) {
   }
   report_validity(context, identities, validity, authority);
   if (!steps.empty()) warn_of_shared_ports(context.io.err, cluster);
+  const bool adds_members = steps.contains("  kvctl member add ");
+  if (id == 0 && !is_new_cluster && (adds_members || !new_users.empty())) {
+    context.notify(
+        "note: the following commands change the cluster that kvctl is set up for, so check that it is this "
+        "one, or add "
+        "--expect-cluster");
+  }
   if (!steps.empty()) context.io.out << "To set up the machines, run:\n" << steps;
-  if (steps.contains("  kvctl member add "))
+  if (adds_members)
     context.io.out
         << "If a new member takes the place of another, use member replace instead of member add.\n";
   if (is_new_cluster) print_client_steps(context.io.out, directory, endpoints);
-  if (!new_users.empty()) print_user_steps(context.io.out, directory, new_users);
+  if (!new_users.empty()) print_user_steps(context.io.out, directory, new_users, ending);
   return kExitOk;
 }
 

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "libraft/base/escape.h"
+
 namespace raft {
 namespace {
 
@@ -31,7 +33,7 @@ std::string log_line(std::string_view event, const LogFields& fields) {
     }
     line += quote;
   }
-  return line;
+  return printable_text(line);  // for the control characters outside of ASCII
 }
 
 LogSink event_sink(std::function<void(LogLevel, std::string_view, const LogFields&)> receive) {

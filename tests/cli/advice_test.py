@@ -129,6 +129,25 @@ class Pasting(AtTerminal):
         self.kvctl("endpoint", "health", expect, f"--endpoints={closed},{self.staging}", "--dial-timeout=2s", code=NO)
 
 
+class StoredText(AtTerminal):
+    def test_no_program_passes_its_control_characters_to_a_terminal(self):
+        text, controls = f"h{CONTROLS}", "\x1b\\[8m|[\x7f\x9b\u202e]"
+        cluster = Cluster("kvd", 1)
+        server = cluster.servers[0]
+        server.name, server.initial_cluster = text, ""
+        self.enterContext(cluster)
+        there = {"KVCTL_ENDPOINTS": server.endpoint, "T": text, "D": str(server.data_dir)}
+        shown = self.output('kvctl lease grant 1h --id 7; kvctl put "$T" "$T" --lease 7; kvctl user add "$T" --no-password; '
+                            'kvctl role add "$T"; kvctl user grant-role "$T" "$T"; kvctl role grant-permission "$T" read "$T"; '
+                            '! kvctl rollout run r --machine "$T" -- false; kvctl snapshot save snap', **there)
+        self.assertNotRegex(shown + server.log(), controls)
+        for command in ("kvctl status", "kvctl member list", "kvctl lease timetolive 7 --keys", 'kvctl user get "$T" --detail',
+                        "kvctl rollout status r", 'kvctl watch "$T" --rev 1 --once', "kvsnap info snap", "kvsnap dump snap",
+                        "kvsnap du snap", 'kvwal dump "$D"'):
+            shown = self.output(f"for w in simple json jsonl fields table; do {command} -w $w || true; done", **there)
+            self.assertNotRegex(shown, controls, command)
+
+
 class BrokenClusters(AtTerminal):
     def test_doctor_reports_without_a_login_and_without_a_quorum(self):
         with Cluster("kvd", 2, ("--bcrypt-cost=4",)) as cluster:

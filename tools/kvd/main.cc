@@ -22,6 +22,7 @@
 #include "libkv/member/recovery.h"
 #include "libkv/version/version.h"
 #include "libraft/base/descriptors.h"
+#include "libraft/base/escape.h"
 #include "libraft/base/log_event.h"
 #include "libraft/base/text.h"
 #include "libraft/base/thread.h"
@@ -94,7 +95,7 @@ int print_error(const std::string& text, int code) {
   if (follows_etcd) {
     log_fatal_error({.json = true, .has_etcd_levels = true}, text);
   } else {
-    std::fprintf(stderr, "%skvd: %s\n", stderr_is_journal() ? "<3>" : "", text.c_str());
+    std::fprintf(stderr, "%skvd: %s\n", stderr_is_journal() ? "<3>" : "", raft::printable_text(text).c_str());
   }
   if (log_files) log_fatal_error(*log_files, text);
   return code;

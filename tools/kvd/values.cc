@@ -265,8 +265,8 @@ std::vector<Url> SettingsReader::read_urls(std::string_view name) {
 }
 
 std::string SettingsReader::describe(std::string_view name, const std::string& what) const {
-  const std::string origin = is_set(name) ? options.origin(name) : "--" + std::string(name);
-  return origin + " is '" + text(name) + "'; it " + what;
+  if (!is_set(name)) return "--" + std::string(name) + " is not set; it " + what;
+  return options.origin(name) + " is '" + text(name) + "'; it " + what;
 }
 
 }  // namespace tools::kvd

@@ -468,8 +468,9 @@ TEST(Config, RulesThatWouldHaveNoEffectAreRejected) {
                    {"--cert-file=c", "--key-file=k", "--peer-cert-file=c", "--peer-key-file=k"});
     return checked_with_tls(options).errors;
   };
-  EXPECT_TRUE(mentions(errors({"--client-crl-file=crl"}), "--trusted-ca-file is ''; it must be set"));
-  EXPECT_TRUE(mentions(errors({"--peer-cert-allowed-cn=a"}), "--peer-trusted-ca-file is ''; it must be set"));
+  EXPECT_TRUE(mentions(errors({"--client-crl-file=crl"}), "--trusted-ca-file is not set; it must be set"));
+  EXPECT_TRUE(
+      mentions(errors({"--peer-cert-allowed-cn=a"}), "--peer-trusted-ca-file is not set; it must be set"));
   EXPECT_TRUE(mentions(errors({"--peer-cert-allowed-uri=a:b"}), "--peer-trusted-ca-file is ''"));
   EXPECT_TRUE(mentions(errors({"--client-cert-allowed-uri=example.org"}), "must have URIs like"));
   EXPECT_TRUE(mentions(errors({"--client-cert-user=uri"}), "needs --client-cert-auth"));

@@ -181,6 +181,8 @@ class FileReader {
     return std::move(settings_);
   }
 
+  [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
+
  private:
   std::unexpected<raft::Error> refuse(const YAML::Node& node, const std::string& what) const {
     return fail(ErrorCode::kInvalidArgument, place_of(path_, node.Mark()), printable(what));
@@ -233,11 +235,16 @@ class FileReader {
       return refuse(key, "'" + name + "' is longer than the limit of 128 KiB or 2048 items");
     // If an option is set more than once, the last value is used, as on the command line.
     const std::string setting = setting_name(*option, name);
+    const std::string place = place_of(path_, key.Mark());
+    const std::string origin = place + ": " + key.Scalar();
+    if (const auto earlier = settings_.find(setting);
+        earlier != settings_.end() && earlier->second.value != value)
+      warnings_.push_back(earlier->second.origin + " is ignored, because " + place + " sets it again");
+    const bool is_quoted = node.Tag() == "!";
+    if (!is_quoted && (value.contains(" ;") || value.contains("\t;")))
+      warnings_.push_back(origin + ": the text from ; on is part of the value; comments begin with #");
     settings_.erase(setting);
-    if (!value.empty()) {
-      settings_.emplace(setting,
-                        Setting{std::move(value), place_of(path_, key.Mark()) + ": " + key.Scalar()});
-    }
+    if (!value.empty()) settings_.emplace(setting, Setting{std::move(value), origin});
     return {};
   }
 
@@ -261,18 +268,42 @@ class FileReader {
 
   const std::string& path_;
   Settings settings_;
+  std::vector<std::string> warnings_;
   std::size_t bytes_ = 0;
 };
 
+/// Returns the number of the first line with content after the first YAML document, or 0.
+int line_of_second_document(std::string_view yaml) {
+  bool has_content = false;
+  bool has_ended = false;
+  for (int number = 1; !yaml.empty(); ++number) {
+    const bool is_marker = yaml.starts_with("---") || yaml.starts_with("...");
+    const std::string_view line = take_line(yaml);
+    has_ended = has_ended || (has_content && is_marker);
+    if (!is_setting(is_marker ? trim(line.substr(3)) : line) || line.starts_with('%')) continue;
+    if (has_ended) return number;
+    has_content = true;
+  }
+  return 0;
+}
+
 }  // namespace
 
-raft::Result<void> add_file(Settings& settings, std::string_view text, const std::string& path) try {
+raft::Result<void> add_file(Settings& settings, std::string_view text, const std::string& path,
+                            std::vector<std::string>* warnings) try {
   ASSIGN_OR_RETURN(const std::string plain, as_plain_text(text, path));
   ASSIGN_OR_RETURN(std::string yaml, as_yaml(plain, path));
   // yaml-cpp misses a quote that is not closed if the text ends with a newline.
   yaml.erase(yaml.find_last_not_of(" \t\r\n") + 1);
-  ASSIGN_OR_RETURN(Settings found, FileReader(path).read(YAML::Load(yaml)));
+  FileReader reader(path);
+  ASSIGN_OR_RETURN(Settings found, reader.read(YAML::Load(yaml)));
   settings.merge(found);  // keeps the settings that are already there
+  if (warnings == nullptr) return {};
+  warnings->insert(warnings->end(), reader.warnings().begin(), reader.warnings().end());
+  if (const int line = line_of_second_document(yaml); line != 0) {
+    warnings->push_back(path + " line " + std::to_string(line) +
+                        ": the rest of the file is ignored, because it is a second YAML document");
+  }
   return {};
 } catch (const YAML::Exception& error) {
   const std::string hint = text.contains("\n\t") ? "; lines must be indented with spaces, not with tabs" : "";

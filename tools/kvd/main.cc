@@ -128,7 +128,7 @@ bool is_switched_on(const Settings& settings, std::string_view name) {
 }
 
 /// Returns the settings of the configuration file; none if --config-file is not set or empty.
-Outcome<Settings> read_config_file(const Settings& settings) {
+Outcome<Settings> read_config_file(const Settings& settings, std::vector<std::string>& warnings) {
   Settings of_file;
   const auto file = settings.find("config-file");
   if (file == settings.end() || file->second.value.empty()) return of_file;
@@ -140,7 +140,7 @@ Outcome<Settings> read_config_file(const Settings& settings) {
   std::string text;
   if (read_all(in, kConfigFileBytesMax, text) == ReadAll::kTooLong)
     return refuse(kExitConfig, path + ": is larger than 1 MiB; see --config-file");
-  if (auto added = add_file(of_file, text, path); !added) {
+  if (auto added = add_file(of_file, text, path, &warnings); !added) {
     return refuse(kExitConfig, added.error().text());
   }
   return of_file;
@@ -162,15 +162,13 @@ Outcome<Collected> collect_settings(const std::vector<std::string>& arguments) {
     return refuse(is_setting ? kExitConfig : kExitUsage, settings.error().text());
   }
   add_environment(*settings, process_environment);
-  TRY_ASSIGN(Settings of_file, read_config_file(*settings));
+  std::vector<std::string> warnings;
+  TRY_ASSIGN(Settings of_file, read_config_file(*settings, warnings));
   Settings fallback = of_file;
   add_service_defaults(fallback, process_environment);
   if (follows_etcd) fallback.try_emplace("log-format", Setting{"json", kEtcdSwitch});
-  auto warnings = drop_foreign_variables(*settings, fallback);
-  for (const auto& [name, setting] : of_file) {
-    if (setting.value.contains(" ;"))
-      warnings.push_back(setting.origin + ": the text from ; on is part of the value; comments begin with #");
-  }
+  for (std::string& warning : drop_foreign_variables(*settings, fallback))
+    warnings.push_back(std::move(warning));
   settings->merge(fallback);
   return Collected{
       .settings = std::move(*settings), .of_file = std::move(of_file), .warnings = std::move(warnings)};

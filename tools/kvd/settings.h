@@ -31,7 +31,9 @@ bool is_from_environment(const Setting& setting);
 /// The text is YAML: `name: value` for each option, or etcd's sections such as client-transport-security. If
 /// the first setting has the form `name = value`, every line must be one setting, with = instead of the
 /// colon. An option without a value counts as not set. Errors: kInvalidArgument, with the number of the line.
-raft::Result<void> add_file(Settings& settings, std::string_view text, const std::string& path);
+/// `warnings` gets the parts of the file that are ignored, or probably not read as they were meant.
+raft::Result<void> add_file(Settings& settings, std::string_view text, const std::string& path,
+                            std::vector<std::string>* warnings = nullptr);
 
 /// Adds the defaults of the service manager: --data-dir is the first directory that StateDirectory= created
 /// for the service (systemd.exec(5)). Must be called last, as the configuration file takes precedence.

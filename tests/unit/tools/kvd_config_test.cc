@@ -125,6 +125,20 @@ std::string fault_in_file(std::string_view text) {
   return added ? "" : added.error().text();
 }
 
+TEST(ConfigFile, NoPartIsIgnoredInSilence) {
+  const auto warnings_of = [](std::string_view text) {
+    Settings settings;
+    std::vector<std::string> warnings;
+    EXPECT_TRUE(add_file(settings, text, "f", &warnings)) << text;
+    return warnings.empty() ? "" : warnings.front();
+  };
+  EXPECT_EQ(warnings_of("name = a\nname = b\n"), "f line 1: name is ignored, because f line 2 sets it again");
+  EXPECT_TRUE(warnings_of("name: a\n---\n# more\ndata-dir: d\n").starts_with("f line 4: the rest"));
+  EXPECT_TRUE(warnings_of("name = a ; me\n").contains("from ; on"));
+  for (const char* const text : {"name = a\nname = a\n", "name = 'a ; me'\n", "---\nname: a\n...\n# end\n"})
+    EXPECT_EQ(warnings_of(text), "") << text;
+}
+
 TEST(ConfigFile, BothFormsHaveTheSameMeaning) {
   const std::map<std::string, std::string> expected{{"name", "a b"},
                                                     {"data-dir", "/data"},

@@ -85,6 +85,7 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
   SavedSettings saved;
   std::string section;
   bool lacks_choice = false;  // of the current context; that only matters if there are several
+  std::string repeated_choice;
   LineReader reader(in, kSettingBytesMax);
   std::string line;
   for (auto next = reader.next(line); next != LineReader::Next::kEnd; next = reader.next(line)) {
@@ -108,6 +109,8 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
     const std::string text = boost::trim_copy(line.substr(equals + 1));
     std::string value = without_quotes(text);
     if (name == "context" && section.empty()) {
+      if (saved.current != "default" && saved.current != value)
+        repeated_choice = place + "the context is chosen again, so the earlier choice is ignored";
       lacks_choice = value.empty();
       saved.current = lacks_choice ? "default" : value;
       continue;
@@ -123,7 +126,7 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
     } else {
       value = without_quotes(without_comment(text));
     }
-    if (value.contains(" ;") && !is_in_quotes(without_comment(text)))
+    if ((value.contains(" ;") || value.contains("\t;")) && !is_in_quotes(without_comment(text)))
       saved.warnings[context].push_back(place +
                                         "the text from ; on is part of the value; comments begin with #");
     const auto checked = parse_saved_option(allowed, name, value);
@@ -136,6 +139,7 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
   if (const std::string plain = without_quotes(without_comment(saved.current));
       !saved.contexts.contains(saved.current) && saved.contexts.contains(plain))
     saved.current = plain;
+  if (!repeated_choice.empty()) saved.warnings[saved.current].push_back(repeated_choice);
   return saved;
 }
 

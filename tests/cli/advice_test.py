@@ -172,6 +172,19 @@ class BrokenClusters(AtTerminal):
         self.assertNotIn(b"gives no status", done.stdout)
 
 
+class Hints(AtTerminal):
+    flags = ("--bcrypt-cost=4",)
+
+    def test_a_pipe_and_a_denied_user_are_told_what_is_missing(self):
+        self.put("app/x", "app/x")
+        self.assertIn("add --all", self.screen("kvctl log app/x --limit 1 | cat"))
+        self.assertIn("write: app/", self.screen("kvctl snapshot save snap; kvsnap du snap app | cat"))
+        self.screen("kvctl user add root:r; kvctl user add a:a; kvctl role add narrow; kvctl user grant-role a narrow; "
+                    "kvctl role grant-permission narrow read app/; kvctl auth enable")
+        self.assertRegex(self.screen("kvctl --user a:a get app/x", (NO_PERMISSION,)), '"narrow" .* --prefix')
+        self.assertNotIn("hint", self.screen("kvctl --user a:a get other", (NO_PERMISSION,)))
+
+
 class SettingsFiles(AtTerminal):
     def test_one_that_cannot_be_read_is_not_an_absent_one(self):
         file = self.directory / "kvd/kvctl.conf"

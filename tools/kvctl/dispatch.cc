@@ -19,6 +19,7 @@
 #include "tools/kvctl/cluster/identity.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/etcdctl.h"
+#include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
@@ -338,6 +339,9 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   context.cluster_options = cluster_options_in(command.spec, words);
   note_cluster_of_child(context, environment);
   auto outcome = io.follows_etcd ? etcdctl::run_with_its_exit_codes(command, context) : command.run(context);
+  if (!outcome && outcome.error().text.contains("etcdserver: permission denied") &&
+      !parsed.arguments().empty())
+    hint_at_narrow_permission(context, parsed.arguments().front());
   if (!outcome && !may_concern_other_user(command.spec, parsed, outcome.error()))
     outcome.error().text += login_advice(settings, outcome.error().text);
   if (!outcome && (outcome.error().exit == kExitNoPermission || outcome.error().exit == kExitUnavailable))

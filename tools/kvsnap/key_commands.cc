@@ -1,4 +1,6 @@
 // kvsnap ls, get, dump, du and diff: print and compare the keys of snapshots.
+#include <unistd.h>
+
 #include <algorithm>
 #include <iostream>
 #include <utility>
@@ -105,9 +107,17 @@ Outcome<void> disk_usage(const ParsedOptions& parsed) {
              keys_in(parsed, {.prefix = prefix, .values = kv::LiveKeyValues::kDiscard}));
   // As in kvctl du, people can write a directory without the delimiter at its end.
   const bool is_text = format_of(parsed) == kSimple || format_of(parsed) == kTable;
-  if (is_for_people(std::cout) && is_text && !prefix.empty() && !prefix.ends_with(delimiter)) {
-    const auto first = keys.lower_bound(prefix + delimiter);
-    if (first != keys.end() && first->first.starts_with(prefix + delimiter)) prefix += delimiter;
+  if (is_text && !prefix.empty() && !prefix.ends_with(delimiter)) {
+    const std::string directory = prefix + delimiter;
+    const auto first = keys.lower_bound(directory);
+    const bool exists = first != keys.end() && first->first.starts_with(directory);
+    if (exists && is_for_people(std::cout)) {
+      prefix = directory;
+    } else if (exists && ::isatty(STDOUT_FILENO) != 1 && ::isatty(STDERR_FILENO) == 1) {
+      std::cerr << "hint: in a pipe, " << quote(prefix)
+                << " is a prefix; for the directory that a terminal gets, write: " << shell_word(directory)
+                << '\n';
+    }
   }
   KeyUsage usage({.prefix = prefix,
                   .delimiter = delimiter,

@@ -63,4 +63,26 @@ void hint_at_neighbours(const Context& context, const std::string& prefix) {
                  "; for the directory alone, write: " + shell_word(directory));
 }
 
+void hint_at_narrow_permission(const Context& context, const std::string& key) {
+  if (!allows_hints(context) || !context.io.err_is_terminal || context.settings.user.empty()) return;
+  // Users may read their own roles.
+  etcdserverpb::AuthUserGetRequest for_user;
+  for_user.set_name(context.settings.user);
+  const auto user = context.client.call(for_user);
+  if (!user) return;
+  for (const std::string& name : user->roles()) {
+    etcdserverpb::AuthRoleGetRequest for_role;
+    for_role.set_role(name);
+    const auto role = context.client.call(for_role);
+    if (!role) return;
+    for (const auto& permission : role->perm()) {
+      const std::string& granted = permission.key();
+      if (!permission.range_end().empty() || !granted.ends_with('/') || !key.starts_with(granted)) continue;
+      context.notify("hint: the role " + quote(name) + " has a permission only for the key " +
+                     quote(granted) + "; for the keys below it, it must be granted with --prefix");
+      return;
+    }
+  }
+}
+
 }  // namespace tools::kvctl

@@ -22,4 +22,8 @@ bool hint_at_similar_keys(const Context& context, const KeyRange& range, std::in
 /// Points out that a prefix such as app covers more than the directory app/.
 void hint_at_neighbours(const Context& context, const std::string& prefix);
 
+/// For a request for `key` that was denied: points out a permission of the user for a directory of this key,
+/// which lacks --prefix.
+void hint_at_narrow_permission(const Context& context, const std::string& key);
+
 }  // namespace tools::kvctl

@@ -185,6 +185,8 @@ Outcome<ExitCode> run_log(Context& context) {
   }
   context.io.out.flush();
   if (!notice.empty()) context.notify(notice);
+  if (!all && !notice.contains("--all") && !context.options.is_set("all") && context.progress() != nullptr)
+    context.notify("hint: a terminal also gets the times and the deletions; in a pipe, add --all");
   return exit;
 }
 

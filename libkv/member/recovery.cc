@@ -472,10 +472,11 @@ std::string describe(const Recovery& recovery) {
                      std::to_string(recovery.revision) +
                      ".\nWrites that had reached only the other members are lost.\n";
   if (recovery.uncertain > 0) {
-    text += "The last " + std::to_string(recovery.uncertain) + " commands, up to entry " +
-            std::to_string(recovery.last.value()) +
-            " of the log, are included, but were not known to be committed: clients may have\nreceived an "
-            "error for them.\n";
+    text += "The last " +
+            (recovery.uncertain == 1 ? "command" : std::to_string(recovery.uncertain) + " commands") +
+            ", up to entry " + std::to_string(recovery.last.value()) + " of the log, " +
+            (recovery.uncertain == 1 ? "is included, but was" : "are included, but were") +
+            " not known to be committed: clients may have\nreceived an error.\n";
   }
   text += "The old data is in " + recovery.copy + ". Delete it when you no longer need it.\n\nNext:\n" +
           "- Delete the data directories of the other members. They must not be started with their old "

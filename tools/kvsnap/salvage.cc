@@ -43,7 +43,8 @@ void print_losses(std::ostream& report, const kv::SalvagedState& state) {
               "be there again\n";
   }
   if (state.keys_before && *state.keys_before != state.keys)
-    report << "  the damaged state had " << *state.keys_before << " keys\n";
+    report << "  the damaged state had " << *state.keys_before
+           << (*state.keys_before == 1 ? " key\n" : " keys\n");
   if (state.missing.empty() && state.keys_before && *state.keys_before < state.keys) {
     report << "  " << state.keys - *state.keys_before
            << " deleted keys have come back and cannot be told from the others; "

@@ -165,7 +165,8 @@ Outcome<void> check_default_retention(const std::string& path, const kv::backup:
       own.backups, [&](const Backup& one) { return std::ranges::count(expired, one.path) != 0; });
   if (count == 0) return {};
   return refuse_usage(settings.remote + ": has " + std::to_string(count) +
-                      " backups that the default retention of " + std::to_string(settings.keep_days) +
+                      (count == 1 ? " backup" : " backups") + " that the default retention of " +
+                      std::to_string(settings.keep_days) +
                       " days would delete; choose the retention with --keep-days DAYS");
 }
 

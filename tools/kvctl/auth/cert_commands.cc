@@ -304,8 +304,9 @@ void report_validity(const Context& context, const std::vector<Identity>& identi
   if (created == identities.end()) return;
   if (validity.count() == context.options.number("days"))
     return context.notify("the new certificates expire on " + end_of(*created));
-  context.io.err << "warning: the new certificates are valid for only " << validity.count() << " days, until "
-                 << end_of(*created) << ", because the CA in ca.crt expires then\n";
+  context.io.err << "warning: the new certificates are valid for only " << validity.count()
+                 << (validity.count() == 1 ? " day" : " days") << ", until " << end_of(*created)
+                 << ", because the CA in ca.crt expires then\n";
 }
 
 void warn_of_shared_ports(std::ostream& err, const std::vector<CertifiedMember>& members) {

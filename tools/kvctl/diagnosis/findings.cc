@@ -416,7 +416,7 @@ class Examination {
     if (const std::uint64_t missing = missing_entries(earlier_, member); missing > 0) {
       add(Severity::kWarning, member.name(),
           "it does not keep up: it has not applied " + std::to_string(missing) +
-              " log entries that had been committed a second before",
+              (missing == 1 ? " log entry" : " log entries") + " that had been committed a second before",
           {"compare its load with that of the others", {kvctl_command({"top"})}});
     }
     const double uptime = time_ - metrics.sum("process_start_time_seconds").value_or(0);

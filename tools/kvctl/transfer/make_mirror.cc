@@ -193,7 +193,7 @@ class Mirror {
   void report() {
     if (Clock::now() < last_report_ + kReportInterval) return;
     last_report_ = Clock::now();
-    print_notice("copied " + std::to_string(writer_.written()) + " changes, up to revision " +
+    print_notice("copied " + count_with_noun(writer_.written(), "change") + ", up to revision " +
                  std::to_string(next_ - 1));
   }
 

@@ -93,12 +93,10 @@ def print_spreads(found: dict, kinds: tuple) -> None:
 
 
 def report(saved: list[Result], image: Path) -> None:
-    sections = {}
     for subject, table in TABLES.items():
         if rows := [row for row in saved if row.table == subject]:
             print_table(table, rows)
-            sections[table.title] = rows
-    image.write_text(chart.draw(sections), encoding="utf-8")
+    image.write_text(chart.draw(saved), encoding="utf-8")
 
 
 def plot(directory: Path, subject: str, table: Table, found: dict) -> None:
@@ -129,7 +127,7 @@ def main() -> int:
     parser.add_argument("--closest", action="store_true", help="only the cases in which etcd is ahead or close, apart from the table join")
     parser.add_argument("--results", type=Path, default=testenv.ROOT / "build/bench.jsonl", metavar="FILE",
                         help="merge the medians into this file, unless with --alone (default: build/bench.jsonl)")
-    parser.add_argument("--chart", type=Path, metavar="FILE", help="measure nothing: print the saved results, and draw them as SVG")
+    parser.add_argument("--chart", type=Path, metavar="FILE", help="measure nothing: print the saved results, and draw the README's chart")
     parser.add_argument("--bin", metavar="DIR", help="where kvd and kvctl are (default: build/release/bin)")
     parser.add_argument("--etcd", default="", metavar="FILE", help="another etcd than 3.7, or without Go, than Debian's")
     parser.add_argument("--seconds", type=float, default=Settings.seconds, help="of each load (default: %(default)s)")

@@ -4,13 +4,14 @@
 import re
 import tempfile
 import unittest
-from math import inf
+from math import inf, isclose
 from pathlib import Path
 from xml.etree import ElementTree
 
 import chart
 import compare
 import results
+import testenv
 from load import Figure
 from results import Result
 from tables import Settings, Table
@@ -69,28 +70,25 @@ class Rounds(unittest.TestCase):
 
 
 class Chart(unittest.TestCase):
-    def draw(self, *rows):
-        """Returns the x of each mark by its title."""
-        self.image = ElementTree.fromstring(chart.draw({"<all> & more": list(rows)}))
-        return {mark[0].text: float(re.match(r"M(\S+)", mark.get("d"))[1]) for mark in self.image.findall("{*}path")
-                if mark[0].text not in chart.SHAPES}
+    SAVED = results.load(testenv.ROOT / "tests/bench/results.jsonl")
 
-    def test_equal_factors_are_equally_far_from_the_line_at_1(self):
-        marks = self.draw(timed("a", 4, 1), timed("b", 1, 4), timed("c", 1, 16))
-        (one,) = (float(line.get("x1")) for line in self.image.findall("{*}line") if line.get("stroke") == chart.INK)
-        step = marks["b: 4.0"] - one
-        self.assertGreater(step, 50)
-        self.assertAlmostEqual(marks["a: 0.25"], one - step, delta=0.3)
-        self.assertAlmostEqual(marks["c: 16"], one + 2 * step, delta=0.3)
+    def test_bars_are_in_proportion_and_a_server_without_an_answer_gets_none(self):
+        first, second = chart.PAIRS[:2]
+        image = ElementTree.fromstring(chart.draw([timed(first.name, 1, 4, first.table), timed(second.name, 0, 4, second.table)]))
+        bars = [(bar.get("fill"), float(bar.get("width"))) for bar in image.findall("{*}rect")[1:]]
+        self.assertEqual(bars, [(chart.COLOURS["kvd"], chart.LONGEST / 4), (chart.COLOURS["etcd"], chart.LONGEST)])
 
-    def test_each_ratio_has_a_mark_and_each_loss_is_named(self):
-        marks = self.draw(timed("pods: a", 1, 2), timed("pods: b", 2, 1), timed("pods: c", 1, 3), Result("table", "lost", "", 0, 1))
-        self.assertCountEqual(marks, ["pods: a: 2.0", "pods: b: 0.5", "pods: c: 3.0"])
-        colours = {text.text: text.get("fill") for text in self.image.findall("{*}text")}
-        self.assertEqual([colours[name] for name in ("pods", "2.0 to 3.0", "pods: b")], [chart.INK, chart.INK, chart.WORSE])
+    def test_the_chart_of_the_readme_shows_the_saved_results(self):
+        self.assertEqual(len(chart.chosen(self.SAVED)), len(chart.PAIRS))
+        self.assertEqual((testenv.ROOT / "man/guides/comparison.svg").read_text(), chart.draw(self.SAVED),
+                         "run tools/dev bench --results tests/bench/results.jsonl --chart man/guides/comparison.svg")
 
-    def test_a_server_without_an_answer_is_at_the_end_of_the_scale(self):
-        self.assertEqual(self.draw(timed("a", 0, 1), timed("b", 1, 0)), {"a: 0": chart.LEFT, "b: ∞": chart.RIGHT})
+    def test_the_manual_has_the_figures_of_the_chart(self):
+        manual = (testenv.ROOT / "man/guides/performance.md").read_text().replace(",", "")
+        cells = [(float(kvd), float(etcd)) for kvd, etcd in re.findall(r"(?=\| ([\d.]+) \| ([\d.]+) \|)", manual)]
+        for _, result in chart.chosen(self.SAVED):
+            self.assertTrue(any(isclose(kvd, result.kvd, rel_tol=0.03) and isclose(etcd, result.etcd, rel_tol=0.03)  # they are rounded
+                                for kvd, etcd in cells), result)
 
 
 if __name__ == "__main__":

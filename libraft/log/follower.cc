@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "libraft/disk/database.h"
-#include "libraft/disk/file_names.h"
 #include "libraft/disk/log_format.h"
 #include "libraft/log/record.h"
 #include "libraft/log/segment.h"
@@ -53,11 +52,6 @@ Result<void> LogFollower::poll(const EntryVisitor& visit) {
   while (file_) {
     // The member writes nothing more to a file once it has begun a newer one, so look for that first.
     ASSIGN_OR_RETURN(const auto numbers, file_numbers());
-    // When a member of release 588fb1c starts, it replaces the newest file by a copy, and continues that.
-    if (file_->number.first == kRootSegment) {
-      ASSIGN_OR_RETURN(auto again, open_file(file_->number));
-      if (again) file_->content = std::move(again->content);
-    }
     RETURN_IF_ERROR(read_new_records(visit));
     const auto newer = std::ranges::upper_bound(numbers, file_->number);
     if (newer != numbers.end()) {
@@ -72,18 +66,11 @@ Result<void> LogFollower::poll(const EntryVisitor& visit) {
   return commit_ < next_ ? Result<void>() : read_whole_log(visit);
 }
 
-/// The log files that the member has begun, in ascending order.
-Result<std::vector<LogFollower::FileNumber>> LogFollower::file_numbers() const {
+/// The segments that the member has begun, in ascending order.
+Result<std::vector<std::uint64_t>> LogFollower::file_numbers() const {
   ASSIGN_OR_RETURN(const auto list, read_segment_list(env_, path_));
-  std::vector<FileNumber> numbers;
-  if (!list || list->numbers.front() == kRootSegment) {
-    ASSIGN_OR_RETURN(const auto in_root, numbers_in(env_, path_, "", ".log"));
-    for (const std::uint64_t number : in_root) numbers.emplace_back(kRootSegment, number);
-  }
-  if (!list) return numbers;
-  for (const std::uint64_t segment : list->numbers) {
-    if (segment != kRootSegment) numbers.emplace_back(segment, 0);
-  }
+  std::vector<std::uint64_t> numbers = list.value_or(SegmentList()).numbers;
+  std::erase(numbers, kRootSegment);
   if (numbers.empty() || (file_ && file_->number == numbers.back())) return numbers;
   // The newest segment is listed before it is used. Until then, its only record is the one with the version.
   ASSIGN_OR_RETURN(const auto newest, open_file(numbers.back()));
@@ -94,14 +81,10 @@ Result<std::vector<LogFollower::FileNumber>> LogFollower::file_numbers() const {
 }
 
 /// Returns nothing if the file has been deleted; the next call of poll() then reads the whole log.
-Result<std::optional<LogFollower::File>> LogFollower::open_file(FileNumber number) const {
-  std::string path = path_ + "/" + numbered_name("", number.second, ".log");
-  if (number.first != kRootSegment) {
-    auto file = segment_log_file(env_, path_, number.first);
-    if (!file) return std::optional<File>();
-    path = std::move(*file);
-  }
-  auto content = open_for_reading(env_, path);
+Result<std::optional<LogFollower::File>> LogFollower::open_file(std::uint64_t number) const {
+  const auto path = segment_log_file(env_, path_, number);
+  if (!path) return std::optional<File>();
+  auto content = open_for_reading(env_, *path);
   if (content) return File{.number = number, .content = std::move(*content), .read = 0};
   if (content.error().code == ErrorCode::kNotFound) return std::optional<File>();
   return fail(std::move(content.error()));

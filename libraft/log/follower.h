@@ -22,7 +22,8 @@ namespace raft {
 /// little if the log has not changed, and entries are found even if the member deletes them soon after. Takes
 /// no lock and changes nothing: the member can run, start and stop at any time. Thread: one.
 ///
-/// The member stores the commit index with its next write, or after a second.
+/// The member stores the commit index with its next write, or after a second. A log without segments is
+/// read completely by each call.
 class RAFT_EXPORT LogFollower {
  public:
   /// Begins after the entry `after`. `env` is not owned.
@@ -35,18 +36,16 @@ class RAFT_EXPORT LogFollower {
   [[nodiscard]] Result<void> poll(const EntryVisitor& visit);
 
  private:
-  /// Names a log file: the number of its segment, and in the root database its own number.
-  using FileNumber = std::pair<std::uint64_t, std::uint64_t>;
-  /// A log file, which may be growing.
+  /// The log file of a segment, which may be growing.
   struct File {
-    FileNumber number;
+    std::uint64_t number = 0;
     std::unique_ptr<leveldb::RandomAccessFile> content;  // can be read even after it was deleted
     std::uint64_t read = 0;                              // the size of the records that were read
   };
 
   [[nodiscard]] Result<void> read_whole_log(const EntryVisitor& visit);
-  [[nodiscard]] Result<std::vector<FileNumber>> file_numbers() const;
-  [[nodiscard]] Result<std::optional<File>> open_file(FileNumber number) const;
+  [[nodiscard]] Result<std::vector<std::uint64_t>> file_numbers() const;
+  [[nodiscard]] Result<std::optional<File>> open_file(std::uint64_t number) const;
   [[nodiscard]] Result<void> read_new_records(const EntryVisitor& visit);
   void add_change(std::string_view key, std::optional<std::string_view> value);
   void add_waiting(Entry entry);

@@ -10,27 +10,12 @@
 #include "tools/backups/confirmation.h"
 #include "tools/backups/service/saving.h"
 #include "tools/backups/service/system/system_host.h"
-#include "tools/common/output/text.h"
 
 namespace tools {
 
 using namespace kv::backup;
 
 namespace {
-
-/// Until an upgrade from an old version is confirmed, the log does not say which entries are committed.
-Outcome<void> check_commit_index(const std::string& wal, const raft::InspectedLog& log,
-                                 std::uint64_t cluster) {
-  constexpr std::uint64_t kFirstEntries = 100;  // a new cluster stores it after a few entries
-  const raft::StateRecord& record = log.log.record;
-  if (record.sequence == 0 || record.commit || log.log.entries < kFirstEntries) return {};
-  return refuse(
-      kExitTemporary,
-      wal +
-          ": cannot be archived before the upgrade of the cluster is confirmed; when all members run "
-          "the new version, run: kvctl upgrade confirm --expect-cluster=" +
-          (cluster == 0 ? "ID" : id_text(cluster)));
-}
 
 class SystemLog final : public SourceLog {
  public:
@@ -66,7 +51,6 @@ class SystemMember final : public SourceMember {
     if (const auto fault = raft::find_foreign_log(survey.parts))
       return refuse(kExitData, kv::explain(*fault, survey).fault.text());
     TRY_ASSIGN(const raft::InspectedLog log, raft::inspect_log(*raft::make_posix_env({}), wal, {}));
-    TRY(check_commit_index(wal, log, survey.parts.identity.value.cluster));
     return std::make_unique<SystemLog>(wal, log.log.state.base);
   }
   std::vector<ClockFault> clock_faults() override {

@@ -119,10 +119,6 @@ raft::Result<void> StateSink::write_rows() {
   return database_->write(*rows_);
 }
 
-raft::Result<SnapshotHeader> StateSink::finish() {
-  return finish(nullptr);
-}
-
 raft::Result<SnapshotHeader> StateSink::finish(CopiedHistory* earlier) {
   auto whole = reader_.finish();
   if (!whole) return raft::fail(std::move(whole.error()));

@@ -40,10 +40,8 @@ class KV_EXPORT StateSink {
   /// Adds the next bytes of the snapshot. Nothing is written to disk before the header has been verified.
   [[nodiscard]] raft::Result<void> write(std::string_view bytes);
   /// Has to be called after the last byte. If it succeeds, the state is complete, verified and durable.
-  /// Returns the header that a snapshot of it would have.
-  [[nodiscard]] raft::Result<SnapshotHeader> finish();
-  /// The same if the bytes were the rest of a copy. `earlier` may be null.
-  [[nodiscard]] raft::Result<SnapshotHeader> finish(CopiedHistory* earlier);
+  /// Returns the header that a snapshot of it would have. With `earlier`, the bytes were the rest of a copy.
+  [[nodiscard]] raft::Result<SnapshotHeader> finish(CopiedHistory* earlier = nullptr);
   /// Returns the finished state, which is then not removed. May be called once.
   [[nodiscard]] std::unique_ptr<Store> take();
   /// The finished state; null before finish() and after take().

@@ -141,11 +141,6 @@ raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::uniqu
       std::make_unique<StateSource>(std::move(rows), header, mark, newest));
 }
 
-raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::unique_ptr<DatabaseSnapshot> rows,
-                                                                      std::uint64_t cluster_id) {
-  return open_state_source(std::move(rows), cluster_id, ValueEncoding::kDictionary);
-}
-
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_rest_of_copy(std::unique_ptr<DatabaseSnapshot> rows,
                                                                       const SnapshotHeader& header) {
   ASSIGN_OR_RETURN(const EndMark mark, mark_of_state(*rows));

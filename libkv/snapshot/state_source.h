@@ -18,12 +18,10 @@ raft::Result<SnapshotHeader> read_snapshot_header(const DatabaseSnapshot& rows, 
 
 /// `rows` must be those of a complete state of the cluster `cluster_id`; otherwise this returns kCorruption.
 /// Damage that is found later is returned by SnapshotSource::read().
-KV_EXPORT raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(
-    std::unique_ptr<DatabaseSnapshot> rows, std::uint64_t cluster_id);
 /// Values in a later encoding than `newest` are decompressed, for programs that do not know it.
-raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::unique_ptr<DatabaseSnapshot> rows,
-                                                                      std::uint64_t cluster_id,
-                                                                      ValueEncoding newest);
+KV_EXPORT raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(
+    std::unique_ptr<DatabaseSnapshot> rows, std::uint64_t cluster_id,
+    ValueEncoding newest = ValueEncoding::kDictionary);
 /// For the rows that follow the files of a copy. Only the receiver can verify that these are complete.
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_rest_of_copy(std::unique_ptr<DatabaseSnapshot> rows,
                                                                       const SnapshotHeader& header);

@@ -90,10 +90,6 @@ raft::Result<void> check_revision(const kv::SnapshotHeader& header, std::int64_t
   return {};
 }
 
-Outcome<kv::LiveKeyMap> read_keys(Input& input, const ParsedOptions& parsed, kv::LiveKeyOptions options) {
-  return read_keys_at(input, parsed.number("rev"), std::move(options));
-}
-
 Outcome<kv::LiveKeyMap> read_keys_at(Input& input, std::int64_t revision, kv::LiveKeyOptions options) {
   if (revision != 0) options.revision = revision;
   kv::LiveKeys keys(std::move(options));

@@ -70,11 +70,9 @@ class HistoryVerifier {
 /// Does that for what open_input() opens.
 Outcome<SnapshotSummary> verify_path(const std::string& path);
 
-/// Reads all of `input`, and returns the keys at the revision in --rev, or the current ones. As a snapshot is
-/// ordered by revision, the keys are held in memory until its end. Fails with kExitLimit if the history does
-/// not contain the revision. If this succeeds, the snapshot is complete.
-Outcome<kv::LiveKeyMap> read_keys(Input& input, const ParsedOptions& parsed, kv::LiveKeyOptions options);
-/// The same for a revision that the caller chooses; 0 is the current one.
+/// Reads all of `input`, and returns the keys at `revision`, or the current ones if that is 0. As a snapshot
+/// is ordered by revision, the keys are held in memory until its end. Fails with kExitLimit if the history
+/// does not contain the revision. If this succeeds, the snapshot is complete.
 Outcome<kv::LiveKeyMap> read_keys_at(Input& input, std::int64_t revision, kv::LiveKeyOptions options);
 
 /// Fails with kLimit if `revision` cannot be read from a snapshot with this header.

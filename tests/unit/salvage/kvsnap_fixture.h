@@ -111,8 +111,7 @@ inline std::map<std::string, std::string> keys_of(const std::string& path) {
     ADD_FAILURE() << input.error().text;
     return {};
   }
-  const std::array options = {OptionSpec{.name = "rev"}};
-  const auto keys = read_keys(**input, parse_options({options, {}}, {}).value(), {});
+  const auto keys = read_keys_at(**input, 0, {});
   if (!keys) {
     ADD_FAILURE() << keys.error().text;
     return {};

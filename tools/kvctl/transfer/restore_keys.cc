@@ -228,7 +228,7 @@ Outcome<kv::LiveKeyMap> backup_keys(const ParsedOptions& options, const kv::back
       TRY_ASSIGN(input, open_target(*input, target, scratch.path()));
     }
   }
-  return read_keys(*input, options, {.prefix = prefix});
+  return read_keys_at(*input, options.number("rev"), {.prefix = prefix});
 }
 
 Outcome<RestoreSource> backup_source(const ParsedOptions& options, KeySelection& selection) {

@@ -137,20 +137,16 @@ void NewDirectory::discard() {
   if (::rmdir(partial.c_str()) == 0) static_cast<void>(sync_parent(partial));
 }
 
-Outcome<void> NewDirectory::create(const std::string& path) {
-  return begin(path, false);
-}
-
 Outcome<void> NewDirectory::create_for_log(const std::string& path, bool is_repeated) {
   // The list of the moved files needs a place that remains when they have moved.
   has_created_path_ = !is_there(path);
   if (const auto created = has_created_path_ ? raft::create_directories_durably(path) : raft::Result<void>();
       !created)
     return refuse(kExitCantCreate, created.error().text());
-  return begin(path, is_repeated);
+  return create(path, is_repeated);
 }
 
-Outcome<void> NewDirectory::begin(const std::string& path, bool takes_back_all) {
+Outcome<void> NewDirectory::create(const std::string& path, bool takes_back_all) {
   std::error_code error;
   path_ = path;
   while (path_.size() > 1 && path_.ends_with('/')) path_.pop_back();

@@ -22,8 +22,9 @@ class NewDirectory {
   ~NewDirectory();
 
   /// Exit codes of failures: 73 if `path` contains more than lost+found, if another restore is writing to it,
-  /// or if `<path>.partial` exists and is not from a restore; 74 for I/O errors.
-  Outcome<void> create(const std::string& path);
+  /// or if `<path>.partial` exists and is not from a restore; 74 for I/O errors. With `takes_back_all`, the
+  /// files of an interrupted restore are removed even if all of them were in place.
+  Outcome<void> create(const std::string& path, bool takes_back_all = false);
   /// The same for a separate log, which only counts once its data directory is complete. `is_repeated` tells
   /// that the restore of that directory was interrupted.
   Outcome<void> create_for_log(const std::string& path, bool is_repeated);
@@ -34,7 +35,6 @@ class NewDirectory {
   Outcome<void> finish(NewDirectory& log);
 
  private:
-  Outcome<void> begin(const std::string& path, bool takes_back_all);
   Outcome<void> move_up();
   void discard();
 

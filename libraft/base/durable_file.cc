@@ -11,15 +11,10 @@
 #include "libraft/base/system_error.h"
 
 namespace raft {
-namespace {
-
-/// Makes the entry of `path` in its directory durable.
 Result<void> sync_parent(const std::string& path) {
   const std::string directory = std::filesystem::path(path).parent_path().string();
   return sync_path(directory.empty() ? "." : directory);
 }
-
-}  // namespace
 
 Result<void> sync_path(const std::string& path) {
   const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);

@@ -26,6 +26,8 @@ RAFT_EXPORT Result<void> rename_durably(const std::string& from, const std::stri
 
 /// Calls fsync on a file, or on a directory whose entries have changed. Errors: kNoSpace, kIo.
 RAFT_EXPORT Result<void> sync_path(const std::string& path);
+/// Makes the entry of `path` in its directory durable.
+RAFT_EXPORT Result<void> sync_parent(const std::string& path);
 
 /// Writes all of `bytes` to a file descriptor. Returns false if that fails; errno then has the reason.
 [[nodiscard]] RAFT_EXPORT bool write_all(int fd, std::string_view bytes);

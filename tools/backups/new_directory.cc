@@ -40,11 +40,6 @@ bool is_unstarted_member(const std::string& path) {
   return is_there(kv::DataDirectory(path).home() + "/" + kv::kRestoredFile);
 }
 
-Outcome<void> sync_parent(const std::string& path) {
-  const std::string parent = fs::path(path).parent_path().string();
-  return outcome_of(raft::sync_path(parent.empty() ? "." : parent));
-}
-
 /// Locks the working directory of a restore.
 Outcome<void> claim_partial(const std::string& partial, UseLock& lock) {
   const std::string marker = partial + kv::kRestoreMarker;
@@ -134,7 +129,7 @@ void NewDirectory::discard() {
   if (!is_empty || keeps_marker_) return;
   ::unlink(marker.c_str());
   lock_.release();
-  if (::rmdir(partial.c_str()) == 0) static_cast<void>(sync_parent(partial));
+  if (::rmdir(partial.c_str()) == 0) static_cast<void>(raft::sync_parent(partial));
 }
 
 Outcome<void> NewDirectory::create_for_log(const std::string& path, bool is_repeated) {
@@ -181,7 +176,7 @@ Outcome<void> NewDirectory::create(const std::string& path, bool takes_back_all)
   if ((exists && !raft::write_all(lock_.fd(), "..\n")) || ::fsync(lock_.fd()) != 0)
     return refuse_errno(kExitIo, marker);
   TRY(raft::sync_path(partial));
-  TRY(sync_parent(partial));
+  TRY(raft::sync_parent(partial));
   if (has_earlier) remove_abandoned(Leftover::kDirectory, earlier + kv::kRestoreMarker);
   if (exists) ::rmdir(earlier.c_str());  // if it was interrupted before it had its marker
   return {};
@@ -211,7 +206,7 @@ Outcome<void> NewDirectory::finish(NewDirectory& log) {
     TRY(raft::sync_path(partial_));
     if (std::rename(partial_.c_str(), path_.c_str()) != 0) return refuse_errno(kExitCantCreate, path_);
     partial_.clear();
-    TRY(sync_parent(path_));
+    TRY(raft::sync_parent(path_));
     ::unlink((path_ + kv::kRestoreMarker).c_str());
     return {};
   }();

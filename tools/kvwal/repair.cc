@@ -227,7 +227,7 @@ Outcome<void> swap_logs(const std::string& wal, const std::string& repaired, con
                                  : std::rename(wal.c_str(), copy.c_str()) == 0 &&
                                        std::rename(repaired.c_str(), wal.c_str()) == 0;
   if (!renamed) return refuse_errno(kExitIo, wal);
-  return outcome_of(raft::sync_path(fs::path(wal).parent_path().string()));
+  return outcome_of(raft::sync_parent(wal));
 }
 
 /// A log on another disk may be a mount point, or in a directory that this user cannot change.

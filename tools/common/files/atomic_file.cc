@@ -102,8 +102,7 @@ Outcome<void> AtomicFile::finish() {
   fd_ = -1;
   removal_.reset();
   lock_.release();
-  const std::string parent = fs::path(target_).parent_path().string();
-  auto durable = raft::sync_path(parent.empty() ? "." : parent);
+  auto durable = raft::sync_parent(target_);
   if (!durable) durable.error().where = path_;
   return outcome_of(durable);
 }

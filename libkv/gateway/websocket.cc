@@ -16,6 +16,7 @@
 #include "libraft/base/base64.h"
 #include "libraft/base/check.h"
 #include "libraft/base/text.h"
+#include "libraft/base/url.h"
 
 namespace kv::gateway {
 namespace {
@@ -84,12 +85,8 @@ std::vector<std::string_view> header_items(const rpc::Metadata& headers, std::st
   std::vector<std::string_view> items;
   for (const auto& [key, value] : headers) {
     if (key != name) continue;
-    for (std::string_view rest = value; !rest.empty();) {
-      const std::string_view item = rest.substr(0, rest.find(separator));
-      rest.remove_prefix(std::min(item.size() + 1, rest.size()));
-      const std::size_t first = item.find_first_not_of(" \t");
-      if (first != std::string_view::npos)
-        items.push_back(item.substr(first, item.find_last_not_of(" \t") + 1 - first));
+    for (const std::string_view item : raft::split_list(value, separator)) {
+      if (!item.empty()) items.push_back(item);
     }
   }
   return items;

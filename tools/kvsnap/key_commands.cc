@@ -39,13 +39,11 @@ void print_keys(const ParsedOptions& parsed, const kv::LiveKeyMap& keys, bool wi
   const Format format = format_of(parsed);
   const bool only_value = with_value && parsed.is_on("print-value-only");
   const bool decode = with_value && parsed.is_on("decode");
-  const char* separator = "[";
+  JsonList objects(std::cout, format);
   std::vector<std::vector<std::string>> rows;
   for (const auto& [key, live] : keys) {
-    if (format == kJson) {
-      std::cout << std::exchange(separator, ",\n") << json_line(key, live, with_value, decode);
-    } else if (format == kJsonl) {
-      std::cout << json_line(key, live, with_value, decode) << '\n';
+    if (format == kJson || format == kJsonl) {
+      objects.add(json_line(key, live, with_value, decode));
     } else if (format == kTable) {
       rows.push_back({utf8_name_for(std::cout, key), std::to_string(live.version),
                       std::to_string(live.modified), std::to_string(live.value_bytes)});
@@ -57,7 +55,7 @@ void print_keys(const ParsedOptions& parsed, const kv::LiveKeyMap& keys, bool wi
       if (with_value) std::cout << value_for(std::cout, decoded ? *decoded : live.value) << '\n';
     }
   }
-  if (format == kJson) std::cout << (keys.empty() ? "[]\n" : "]\n");
+  objects.finish();
   if (format == kTable) std::cout << draw_table({"key", "version", "mod revision", "value size"}, rows);
 }
 

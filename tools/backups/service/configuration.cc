@@ -11,6 +11,7 @@
 
 #include "libkv/backup/report.h"
 #include "libkv/directory/data_directory.h"
+#include "libraft/base/text.h"
 #include "tools/backups/external.h"
 #include "tools/backups/input.h"
 #include "tools/backups/place.h"
@@ -25,8 +26,7 @@ using namespace kv::backup;
 
 Outcome<void> check_settings(const BackupSettings& settings) {
   for (const std::string& warning : settings.warnings) warn_hourly(settings_path() + ": " + warning);
-  std::string text;
-  for (const std::string& error : settings.errors) text += (text.empty() ? "" : "; ") + error;
+  const std::string text = raft::joined(settings.errors, "; ");
   return text.empty() ? Outcome<void>() : refuse(kExitConfig, settings_path() + ": " + text);
 }
 

@@ -123,24 +123,14 @@ void warn_hourly(const std::string& text) {
 
 Outcome<FinishedProgram> run_installed(const std::vector<std::string>& words, std::string_view input) {
   const std::string& program = words.front();
-  const MemoryFile given(input);
-  const MemoryFile output;
-  const MemoryFile error;
-  if (std::min({given.fd(), output.fd(), error.fd()}) < 0)
-    return refuse(kExitOs, program + ": cannot create a file in memory");
-  const Outcome<int> exit =
-      run_child({.words = words,
-                 .variables = program == "rclone" ? rclone_variables() : EnvironmentVariables(),
-                 .streams = {input.empty() ? -1 : given.fd(), output.fd(), error.fd()},
-                 .grace = {}});
-  if (!exit && exit.error().exit == kExitOs) return refuse(exit.error());
-  if (!exit || *exit == kExitNotFound)
+  const EnvironmentVariables variables = program == "rclone" ? rclone_variables() : EnvironmentVariables();
+  TRY_ASSIGN(FinishedProgram done, run_collecting({.words = words, .variables = variables}, input));
+  if (done.exit_code == kExitNotFound)
     return refuse(kExitNotFound, program + ": is not installed; run: apt install " + program);
-  if (const int signal = *exit - exit_code_of_signal(0); signal > 0)
+  if (const int signal = done.exit_code - exit_code_of_signal(0); signal > 0)
     return refuse(kExitOs, program + ": was ended by signal " + std::to_string(signal));
-  FinishedProgram done{.exit_code = *exit, .output = output.text(), .error = {}};
-  for (const std::string& message : messages_in(error.text())) {
-    if (*exit == 0 || message.starts_with("DEBUG")) {
+  for (const std::string& message : messages_in(std::exchange(done.error, {}))) {
+    if (done.exit_code == 0 || message.starts_with("DEBUG")) {
       pass_on(program, message);
     } else {
       done.error.append(done.error.empty() ? "" : " ").append(message);

@@ -205,21 +205,25 @@ Outcome<int> run_handler(const std::vector<std::string>& words, EnvironmentVaria
   return number != 0 ? exit_code_of_signal(number) : exit;
 }
 
-Outcome<FinishedProgram> run_subprocess(std::vector<std::string> words, std::string_view input) {
+Outcome<FinishedProgram> run_collecting(ChildOptions options, std::string_view input) {
   // With files instead of pipes, the program never waits for a reader.
   const MemoryFile given(input);
   const MemoryFile output;
   const MemoryFile error;
   if (std::min({given.fd(), output.fd(), error.fd()}) < 0)
-    return refuse(kExitOs, words.front() + ": cannot create a file in memory");
-  const Outcome<int> exit = run_child({.words = std::move(words),
-                                       .variables = {},
-                                       .streams = {input.empty() ? -1 : given.fd(), output.fd(), error.fd()},
-                                       .grace = {},
-                                       .restores_terminal = false});
-  if (exit) return FinishedProgram{*exit, output.text(), one_line(error.text())};
+    return refuse(kExitOs, options.words.front() + ": cannot create a file in memory");
+  options.streams = {input.empty() ? -1 : given.fd(), output.fd(), error.fd()};
+  options.grace = {};
+  const Outcome<int> exit = run_child(options);
+  if (exit) return FinishedProgram{*exit, output.text(), error.text()};
   if (exit.error().exit == kExitOs) return refuse(exit.error());
   return FinishedProgram{kExitNotFound, "", exit.error().text};
+}
+
+Outcome<FinishedProgram> run_subprocess(std::vector<std::string> words) {
+  auto done = run_collecting({.words = std::move(words), .restores_terminal = false}, "");
+  if (done) done->error = one_line(std::move(done->error));
+  return done;
 }
 
 }  // namespace tools

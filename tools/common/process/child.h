@@ -120,12 +120,14 @@ Outcome<int> run_handler(const std::vector<std::string>& words, EnvironmentVaria
 struct FinishedProgram {
   int exit_code = 0;  ///< 127 if the program cannot be run; 128 + N after signal N
   std::string output;
-  std::string error;  ///< the end of its standard error, in one line
+  std::string error;  ///< its standard error
 };
 
 /// Like run_child(), but collects the output. The program is killed with its descendants if this process ends
 /// first. Unless `input` is empty, that is its standard input. Fails with kExitOs if no process can be
 /// created. Thread: any.
-Outcome<FinishedProgram> run_subprocess(std::vector<std::string> words, std::string_view input = {});
+Outcome<FinishedProgram> run_collecting(ChildOptions options, std::string_view input);
+/// The same without input. The result has only the end of the standard error, in one line.
+Outcome<FinishedProgram> run_subprocess(std::vector<std::string> words);
 
 }  // namespace tools

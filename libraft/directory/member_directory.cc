@@ -53,12 +53,8 @@ Result<MemberParts> MemberDirectory::read_parts(const std::optional<Identity>& o
   RETURN_IF_ERROR(read_owner(parts));
   parts.has_state = files_->exists(state());
   parts.is_first_start = is_first_start();
-  parts.has_log = has_log();
+  parts.has_log = database_exists(files_->env(), log());
   return parts;
-}
-
-bool MemberDirectory::has_log() const {
-  return database_exists(files_->env(), log());
 }
 
 Result<void> MemberDirectory::compare(const Identity& found, const Identity& owner) const {

@@ -90,7 +90,6 @@ class RAFT_EXPORT MemberDirectory {
  protected:
   explicit MemberDirectory(std::shared_ptr<FileSystem> files) : files_(std::move(files)) {}
 
-  [[nodiscard]] bool has_log() const;
   /// Reads the facts that all layouts share. If `owner` is given, it is used instead of the stored identity.
   Result<MemberParts> read_parts(const std::optional<Identity>& owner) const;
   Result<StoredRecord<Identity>> read_identity_at(const std::string& file) const;

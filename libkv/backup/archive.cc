@@ -31,7 +31,7 @@ class SegmentReader {
 
   raft::Result<void> open() {
     if (!in_) return raft::fail(raft::ErrorCode::kIo, path_, "cannot be read");
-    const std::string header = take(kSegmentHeaderBytes);
+    const std::string header = raft::read_up_to(in_, kSegmentHeaderBytes);
     // Interrupted before the header was written.
     if (header.size() < kSegmentHeaderBytes) return {};
     auto checked = check_segment_header(id_, header);
@@ -47,7 +47,7 @@ class SegmentReader {
   std::optional<RunHead> next() {
     if (!in_) return std::nullopt;
     at_ = in_.tellg();
-    const std::string bytes = take(kRunHeadBytes);
+    const std::string bytes = raft::read_up_to(in_, kRunHeadBytes);
     if (bytes.size() < kRunHeadBytes) return std::nullopt;
     const raft::Index expected = head_ ? head_->last().next() : id_.first;
     head_ = decode_run_head(id_, bytes);
@@ -59,7 +59,7 @@ class SegmentReader {
 
   /// Returns the entries of the run, or nothing if they are damaged or incomplete.
   std::optional<std::vector<raft::Entry>> entries() {
-    const std::string data = take(head_->compressed);
+    const std::string data = raft::read_up_to(in_, head_->compressed);
     if (data.size() < head_->compressed) return std::nullopt;
     auto entries = decode_run(*head_, data);
     if (!entries) report(head_->last());
@@ -68,7 +68,7 @@ class SegmentReader {
 
   /// The same without decompressing them.
   std::optional<std::string> verified_data() {
-    std::string data = take(head_->compressed);
+    std::string data = raft::read_up_to(in_, head_->compressed);
     if (data.size() < head_->compressed) return std::nullopt;
     if (raft::checksum(data) == head_->data_checksum) return data;
     report(head_->last());
@@ -79,13 +79,6 @@ class SegmentReader {
   [[nodiscard]] const std::vector<std::string>& damage() const { return damage_; }
 
  private:
-  std::string take(std::size_t bytes) {
-    std::string buffer(bytes, '\0');
-    in_.read(buffer.data(), static_cast<std::streamsize>(bytes));
-    buffer.resize(static_cast<std::size_t>(in_.gcount()));
-    return buffer;
-  }
-
   void report(raft::Index last) {
     damaged_until_ = std::max(damaged_until_, last);
     damage_.push_back(path_ + ": damaged at byte " + std::to_string(at_));

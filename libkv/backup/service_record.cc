@@ -6,6 +6,8 @@
 #include <locale>
 #include <sstream>
 
+#include "libraft/base/durable_file.h"
+
 namespace kv::backup {
 namespace {
 
@@ -48,10 +50,7 @@ std::optional<ServiceRecord> decode_service_record(std::string_view text) {
 std::optional<ServiceRecord> read_service_record(const std::string& home) {
   std::ifstream file(home + kServiceRecordFile, std::ios::binary);
   if (!file) return std::nullopt;
-  std::string text(kServiceRecordBytesMax, '\0');
-  file.read(text.data(), static_cast<std::streamsize>(text.size()));
-  text.resize(static_cast<std::size_t>(file.gcount()));
-  return decode_service_record(text).value_or(ServiceRecord());
+  return decode_service_record(raft::read_up_to(file, kServiceRecordBytesMax)).value_or(ServiceRecord());
 }
 
 }  // namespace kv::backup

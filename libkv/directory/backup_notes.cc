@@ -47,10 +47,8 @@ raft::Result<void> write_text_note(const std::string& path, std::string_view tex
 }
 
 std::optional<std::vector<std::uint64_t>> read_note(const std::string& path, std::size_t count) {
-  std::string text(kNoteBytesMax, '\0');
   std::ifstream file(path, std::ios::binary);
-  file.read(text.data(), static_cast<std::streamsize>(text.size()));
-  text.resize(static_cast<std::size_t>(file.gcount()));
+  const std::string text = raft::read_up_to(file, kNoteBytesMax);
   if (!text.starts_with(kNoteHead)) return std::nullopt;
   std::istringstream lines(text.substr(kNoteHead.size()));
   std::vector<std::uint64_t> numbers(count);

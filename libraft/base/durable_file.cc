@@ -73,6 +73,13 @@ Result<std::string> read_at(int fd, std::uint64_t offset, std::size_t bytes, con
   return data;
 }
 
+std::string read_up_to(std::istream& in, std::size_t bytes) {
+  std::string data(bytes, '\0');
+  in.read(data.data(), std::ssize(data));
+  data.resize(static_cast<std::size_t>(in.gcount()));
+  return data;
+}
+
 Result<Paths> list_directory(const std::string& path, ErrorCode if_missing) {
   Paths paths;
   std::error_code error;

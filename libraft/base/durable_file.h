@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <istream>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,6 +36,9 @@ RAFT_EXPORT Result<void> sync_parent(const std::string& path);
 /// Reads `bytes` bytes of the open file `path` from `offset`, or fewer at its end. Errors: kIo.
 RAFT_EXPORT Result<std::string> read_at(int fd, std::uint64_t offset, std::size_t bytes,
                                         const std::string& path);
+
+/// Reads `bytes` bytes, or fewer at the end of `in` or after an error.
+RAFT_EXPORT std::string read_up_to(std::istream& in, std::size_t bytes);
 
 using Paths = std::vector<std::filesystem::path>;
 /// Returns the entries of a directory, in no order. Errors: `if_missing`, kIo.

@@ -51,9 +51,7 @@ Result<Paths> EnvFiles::list(const std::string& directory) const {
 }
 
 Result<std::string> EnvFiles::read_whole(const std::string& path) const {
-  std::string text;
-  RETURN_IF_ERROR(to_result(leveldb::ReadFileToString(&disk_, path, &text), path));
-  return text;
+  return read_file(disk_, path);
 }
 
 Result<void> EnvFiles::write(const std::string& path, std::string_view text) {

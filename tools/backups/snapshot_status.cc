@@ -6,6 +6,7 @@
 #include <system_error>
 
 #include "libkv/etcd/database_reader.h"
+#include "libraft/base/durable_file.h"
 #include "tools/backups/input.h"
 #include "tools/common/output/text.h"
 
@@ -35,11 +36,7 @@ void print_etcd_status(std::ostream& out, Format format, const kv::EtcdStatus& s
 
 /// Reads and verifies a whole snapshot.
 Outcome<kv::EndMark> verify_stream(std::istream& in, SnapshotVerifier& verifier) {
-  std::string chunk(kReadBytes, '\0');
-  while (in) {
-    in.read(chunk.data(), static_cast<std::streamsize>(chunk.size()));
-    TRY(verifier.push(std::string_view(chunk).substr(0, static_cast<std::size_t>(in.gcount()))));
-  }
+  while (in) TRY(verifier.push(raft::read_up_to(in, kReadBytes)));
   return verifier.finish();
 }
 

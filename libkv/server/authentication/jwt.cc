@@ -24,6 +24,7 @@
 
 #include "libkv/server/authentication/token_table.h"
 #include "libraft/base/base64.h"
+#include "libraft/base/durable_file.h"
 #include "libraft/base/system_error.h"
 #include "libraft/base/text.h"
 
@@ -90,9 +91,7 @@ raft::Result<std::string> read_key_file(const std::string& path) {
     const raft::Error error = raft::system_error(path, errno);
     return raft::fail(raft::ErrorCode::kInvalidArgument, path, "cannot be read: " + error.what, error.cause);
   }
-  std::string text(kKeyFileBytesMax + 1, '\0');
-  in.read(text.data(), static_cast<std::streamsize>(text.size()));
-  text.resize(static_cast<std::size_t>(in.gcount()));
+  std::string text = raft::read_up_to(in, kKeyFileBytesMax + 1);
   if (text.empty()) return raft::fail(raft::ErrorCode::kInvalidArgument, path, "is empty or cannot be read");
   if (text.size() > kKeyFileBytesMax)
     return raft::fail(raft::ErrorCode::kInvalidArgument, path, "is larger than 64 KiB");

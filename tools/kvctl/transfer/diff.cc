@@ -5,6 +5,7 @@
 
 #include "libkv/snapshot/live_keys.h"
 #include "libkv/snapshot/stream_reader.h"
+#include "libraft/base/durable_file.h"
 #include "tools/common/keys/key_diff.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/hints.h"
@@ -26,10 +27,8 @@ Outcome<KeySequence> snapshot_side(const std::string& path, const std::string& p
       {.header = {},
        .row = [&](std::string_view key, std::string_view row) { return keys.add_row(key, row); }},
       kv::FileChecksum::kAllowed);
-  std::string chunk(kFileChunkBytes, '\0');
   while (in) {
-    in.read(chunk.data(), static_cast<std::streamsize>(chunk.size()));
-    const auto pushed = reader.push(std::string_view(chunk.data(), static_cast<std::size_t>(in.gcount())));
+    const auto pushed = reader.push(raft::read_up_to(in, kFileChunkBytes));
     if (!pushed) return refuse(kExitData, path + ": " + pushed.error().text());
   }
   if (const auto read = reader.finish(); !read) return refuse(kExitData, path + ": " + read.error().text());

@@ -86,15 +86,13 @@ raft::Result<std::optional<std::string>> DataDirectory::recorded_log() const {
 }
 
 raft::Result<void> DataDirectory::record_log_place(const std::string& root, const std::string& log) const {
-  std::error_code ignored;
-  std::string place =
-      std::filesystem::weakly_canonical(std::filesystem::absolute(root, ignored), ignored).string();
+  const auto real = [](const std::string& path) {
+    std::error_code ignored;
+    return std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored).string();
+  };
+  std::string place = real(root);
   if (place.size() > 1 && place.ends_with('/')) place.pop_back();
-  return write(
-      in_home(kLogPlaceFile),
-      place + "\n" +
-          std::filesystem::weakly_canonical(std::filesystem::absolute(log, ignored), ignored).string() +
-          "\n");
+  return write(in_home(kLogPlaceFile), place + "\n" + real(log) + "\n");
 }
 
 raft::FileSystem& DataDirectory::files() const {

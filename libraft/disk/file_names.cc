@@ -23,19 +23,24 @@ std::string numbered_name(std::string_view prefix, std::uint64_t number, std::st
 
 namespace {
 
-bool is_in_generation(std::string_view path) {
+bool is_in_numbered_directory(std::string_view path, std::string_view prefix) {
   const std::string_view directory = path.substr(0, path.rfind('/'));
-  return file_number(directory.substr(directory.rfind('/') + 1), kGenerationPrefix, "").has_value();
+  return file_number(directory.substr(directory.rfind('/') + 1), prefix, "").has_value();
 }
 
 }  // namespace
 
+bool is_segment_log(std::string_view path) {
+  return path.ends_with(".log") && is_in_numbered_directory(path, kSegmentPrefix);
+}
+
 bool is_cached_log(std::string_view path) {
-  return path.ends_with(".log") && is_in_generation(path);
+  return path.ends_with(".log") && is_in_numbered_directory(path, kGenerationPrefix);
 }
 
 bool names_cached_logs(std::string_view path) {
-  return path.substr(path.rfind('/') + 1).starts_with("MANIFEST-") && is_in_generation(path);
+  return path.substr(path.rfind('/') + 1).starts_with("MANIFEST-") &&
+         is_in_numbered_directory(path, kGenerationPrefix);
 }
 
 bool is_cache(std::string_view path) {

@@ -20,6 +20,8 @@ RAFT_EXPORT std::string numbered_name(std::string_view prefix, std::uint64_t num
 inline constexpr std::string_view kSegmentListName = "SEGMENTS";
 /// With a number, the name of a segment.
 inline constexpr std::string_view kSegmentPrefix = "segment-";
+/// Whether this is the log file of a segment. It ends with zeros (libraft/disk/README.md#truncated-files).
+bool is_segment_log(std::string_view path);
 
 /// With a number, the name of a database whose writes are only made durable by flush_database().
 inline constexpr const char* kGenerationPrefix = "generation-";

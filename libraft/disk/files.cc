@@ -33,6 +33,9 @@ constexpr std::uint64_t kZeroedBytes = 256U << 10U;
 /// After a larger write, no zeros are written. The next write is probably large too and would overwrite them,
 /// so the disk would write twice as much.
 constexpr std::uint64_t kSmallWriteBytesMax = 32U << 10U;
+/// The log file of a segment grows by at least this much, with a hole if the disk has no space to spare. It
+/// is too little for write_zeros(), which would fill the hole.
+constexpr std::uint64_t kSegmentGrowthBytesMin = 64U << 10U;
 
 Status open_descriptor(const FilePlace& place, int flags, int& fd) {
   return DescriptorWait::repeat(place.wait, [&] {
@@ -51,6 +54,8 @@ class PosixWritableFile final : public leveldb::WritableFile {
     buffer_.reserve(kBufferBytes);
     if (is_cached_)
       preallocate(1);  // so that an idle member can apply entries when others have filled the disk
+    // If the file system refuses this, the segment notices it, and does not rely on the zeros.
+    keeps_end_zeros_ = is_segment_log(path_) && grow_to(kEndZerosBytes).ok();
   }
   ~PosixWritableFile() override {
     if (fd_ >= 0) ::close(fd_);
@@ -84,16 +89,16 @@ class PosixWritableFile final : public leveldb::WritableFile {
     if (status.ok()) status = write_zeros();
     if (!status.ok()) return status;
     synced_ = writeback_from_ = written_;
-    // Must not be retried: after a failed sync, the kernel may mark pages as clean that were never written.
-    return ::fdatasync(fd_) == 0 ? status : errno_status(path_, errno);
+    return sync_data();
   }
 
   Status Close() override {
     Status status = write_buffer();
     // Remove the preallocated space. It does not matter if a crash restores it, because zeros mark the end of
     // a log.
-    if (status.ok() && is_log_ && allocated_ > written_) {
-      if (::ftruncate(fd_, static_cast<off_t>(written_)) != 0) status = errno_status(path_, errno);
+    const std::uint64_t kept = written_ + (keeps_end_zeros_ ? kEndZerosBytes : 0);
+    if (status.ok() && is_log_ && allocated_ > kept) {
+      if (::ftruncate(fd_, static_cast<off_t>(kept)) != 0) status = errno_status(path_, errno);
     }
     if (::close(std::exchange(fd_, -1)) != 0 && status.ok()) status = errno_status(path_, errno);
     *options_.open_log_bytes -= std::exchange(allocated_, 0);
@@ -101,6 +106,13 @@ class PosixWritableFile final : public leveldb::WritableFile {
   }
 
  private:
+  /// Must not be retried: after a failed sync, the kernel may mark pages as clean that were never written.
+  Status sync_data() {
+    if (::fdatasync(fd_) != 0) return errno_status(path_, errno);
+    durable_size_ = allocated_;
+    return Status::OK();
+  }
+
   Status write_buffer() {
     Status status = write(buffer_);
     buffer_.clear();
@@ -108,8 +120,11 @@ class PosixWritableFile final : public leveldb::WritableFile {
   }
 
   Status write(Slice data) {
-    preallocate(written_ + data.size());
-    Status status = write_at(written_, data);
+    const std::uint64_t end = written_ + data.size();
+    Status status = keeps_end_zeros_ ? keep_zeros_after(end) : Status::OK();
+    if (!status.ok()) return status;
+    if (is_log_ && end > allocated_) preallocate(end);
+    status = write_at(written_, data);
     if (!status.ok()) return status;
     written_ += data.size();
     return written_ - writeback_from_ >= kWritebackBytes && !is_cached_ ? start_writeback() : status;
@@ -156,9 +171,28 @@ class PosixWritableFile final : public leveldb::WritableFile {
     return Status::OK();
   }
 
+  /// Ensures that zeros follow `end`, even after a power failure. The file grows when half of its spare space
+  /// is used, so the sync of an earlier write has usually made the size durable.
+  Status keep_zeros_after(std::uint64_t end) {
+    const std::uint64_t needed = end + kEndZerosBytes;
+    if (needed > grows_at_) {
+      preallocate(needed);
+      Status status = grow_to(std::max(allocated_, needed + kSegmentGrowthBytesMin));
+      if (!status.ok()) return status;
+      grows_at_ = needed + (allocated_ - needed) / 2;
+    }
+    // A segment is not listed before its first sync, so nobody would read it.
+    return needed <= durable_size_ || synced_ == 0 ? Status::OK() : sync_data();
+  }
+
+  Status grow_to(std::uint64_t size) {
+    if (::ftruncate(fd_, static_cast<off_t>(size)) != 0) return errno_status(path_, errno);
+    note_allocated(size);
+    return Status::OK();
+  }
+
   /// May fail: whether the data fits is decided by writing it.
   void preallocate(std::uint64_t needed) {
-    if (!is_log_ || needed <= allocated_) return;
     std::uint64_t target = needed + std::min<std::uint64_t>(options_.log_preallocation_bytes, slack_for(fd_));
     if (::fallocate(fd_, 0, static_cast<off_t>(written_), static_cast<off_t>(target - written_)) != 0 &&
         errno != EOPNOTSUPP) {
@@ -166,7 +200,11 @@ class PosixWritableFile final : public leveldb::WritableFile {
       static_cast<void>(!::ftruncate(fd_, static_cast<off_t>(allocated_)));
       target = needed;
     }
-    *options_.open_log_bytes += target - std::exchange(allocated_, target);
+    note_allocated(target);
+  }
+
+  void note_allocated(std::uint64_t size) {
+    if (size > allocated_) *options_.open_log_bytes += size - std::exchange(allocated_, size);
   }
 
   const FilePlace place_;
@@ -185,6 +223,10 @@ class PosixWritableFile final : public leveldb::WritableFile {
   std::uint64_t zeroed_ = 0;          // of a log file: the space before this was written, with data or zeros
   std::uint64_t writeback_from_ = 0;  // the kernel was asked to write the part before this
   std::uint64_t allocated_ = 0;       // of a log file: the size up to which space was allocated
+  // Of the log file of a segment, whose size is always `allocated_` (libraft/disk/README.md#truncated-files).
+  bool keeps_end_zeros_ = false;
+  std::uint64_t durable_size_ = 0;  // the size at the last sync
+  std::uint64_t grows_at_ = 0;      // it grows when the data and the zeros after it pass this offset
   // Of a log file: the type in the last Append() and in the one before it, if they were headers of fragments.
   std::uint8_t header_type_ = kUnwritten;
   std::uint8_t fragment_type_ = kUnwritten;

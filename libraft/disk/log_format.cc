@@ -232,6 +232,11 @@ LogTail read_log_tail(std::string_view file, RecordEnd end, const RecordVisitor&
   return tail;
 }
 
+bool lacks_end_zeros(std::string_view file, const LogTail& tail) {
+  const std::uint64_t data_end = tail.torn ? std::min(*tail.damaged_at, tail.used_bytes) : tail.used_bytes;
+  return file.size() < data_end + kLogBlockBytes;
+}
+
 bool read_write_batch(std::string_view record, const ChangeVisitor& visit) {
   ByteReader reader(record);
   (void)reader.u64();  // the sequence number of the first change

@@ -14,6 +14,10 @@ namespace raft {
 
 inline constexpr std::uint64_t kLogBlockBytes = 32768;
 inline constexpr std::uint64_t kLogHeaderBytes = 7;
+/// At least this many zeros follow the data of a segment (libraft/disk/README.md#truncated-files). Its new
+/// log file has exactly this size, which is odd, so that the preallocation of another Env is not mistaken for
+/// it.
+inline constexpr std::uint64_t kEndZerosBytes = kLogBlockBytes + kLogHeaderBytes;
 
 enum FragmentType : std::uint8_t { kUnwritten = 0, kFull = 1, kFirst = 2, kMiddle = 3, kLast = 4 };
 
@@ -103,6 +107,10 @@ using RecordVisitor = std::function<void(std::string_view record, std::uint64_t 
 /// Reads a log file, whose content is `file`. Determines where its valid part ends, and whether the rest is
 /// an incomplete last write or damage. Calls `visit`, if given, for every complete record in order.
 LogTail read_log_tail(std::string_view file, RecordEnd end, const RecordVisitor& visit = {});
+
+/// Returns true unless a whole block of zeros follows the data of `file`. Each block of data begins with a
+/// header, so this is true wherever a file was cut inside its data. A flipped bit in the zeros is no data.
+bool lacks_end_zeros(std::string_view file, const LogTail& tail);
 
 /// `value` is not set if the batch deletes the key.
 using ChangeVisitor = std::function<void(std::string_view key, std::optional<std::string_view> value)>;

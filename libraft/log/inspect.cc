@@ -131,9 +131,9 @@ bool is_last_write(leveldb::Env& env, const std::string& path, const StateRecord
     const auto file = segment_log_file(env, path, number);
     std::string bytes;
     if (!file || !leveldb::ReadFileToString(&env, *file, &bytes).ok()) return false;
-    bytes.resize(bytes.find_last_not_of('\0') + 1);
-    if (bytes.ends_with(end)) return true;
     const LogTail tail = read_log_tail(bytes, RecordEnd::kNeverZero);
+    if (is_truncated_segment(bytes, tail)) return false;
+    if (std::string_view(bytes).substr(0, tail.used_bytes).ends_with(end)) return true;
     if (tail.damaged_at || tail.records != 1) return false;
   }
   return false;

@@ -206,6 +206,12 @@ class LogLoader {
                   });
         });
     if (!valid) return fail(ErrorCode::kCorruption, file, "contains a record that is not a batch of changes");
+    if (is_truncated_segment(bytes_, tail)) {
+      return fail(
+          ErrorCode::kCorruption, file,
+          "was truncated after it had been written, and may have lost acknowledged entries after byte " +
+              std::to_string(tail.valid_bytes));
+    }
     // Each write is synced before the next one begins, so only the very last one can be incomplete.
     if (torn_ && reader.has_records()) return fail(*torn_);
     if (tail.damaged_at) {

@@ -25,6 +25,10 @@ constexpr std::size_t kSegmentWriteBufferBytes = 1U << 30U;
 
 constexpr std::uint8_t kSegmentListFormat = 1;
 
+/// If a log file always ends with zeros, its first record has the version this often. That means nothing to
+/// older releases, which would refuse another key, and take another record for a write.
+constexpr int kVersionsWithEndZeros = 2;
+
 /// Whether anything follows the first record of a segment, which is its format version.
 bool has_entries(leveldb::Env& env, const std::string& log, std::uint64_t number) {
   const auto path = segment_log_file(env, log, number);
@@ -49,11 +53,15 @@ Result<std::unique_ptr<Segment>> Segment::create(leveldb::Env& env, const std::s
   options.error_if_exists = true;
   ASSIGN_OR_RETURN(auto database, open_database(options, path, LogRecoveryMode::kTolerateTornTail));
   auto segment = std::make_unique<Segment>(number, path, std::move(database));
-  // The first write also preallocates the file.
-  leveldb::WriteBatch batch;
-  batch.Put(std::string(kVersionKey), std::string(1, static_cast<char>(kSegmentedFormat)));
-  RETURN_IF_ERROR(segment->write(batch));
   ASSIGN_OR_RETURN(const std::string file, segment_log_file(env, log, number));
+  // The Env of a program may not keep zeros at the end of the file. One that does creates it with them.
+  ASSIGN_OR_RETURN(const std::string created, read_file(env, file));
+  const int versions = created.size() == kEndZerosBytes ? kVersionsWithEndZeros : 1;
+  leveldb::WriteBatch batch;
+  for (int i = 0; i < versions; ++i)
+    batch.Put(std::string(kVersionKey), std::string(1, static_cast<char>(kSegmentedFormat)));
+  // The first write also preallocates the file.
+  RETURN_IF_ERROR(segment->write(batch));
   ASSIGN_OR_RETURN(segment->content_, open_for_reading(env, file));
   return segment;
 }
@@ -89,6 +97,16 @@ Result<std::string> segment_log_file(leveldb::Env& env, const std::string& log, 
       return fail(ErrorCode::kCorruption, later.path, "is a second log file of its segment, and not empty");
   }
   return files.front().path;
+}
+
+bool is_truncated_segment(std::string_view file, const LogTail& tail) {
+  const auto first = fragment_at(file, 0);
+  if (!first || !lacks_end_zeros(file, tail)) return false;
+  int versions = 0;
+  read_write_batch(first->payload, [&versions](std::string_view key, auto /*value*/) {
+    if (key == kVersionKey) ++versions;
+  });
+  return versions == kVersionsWithEndZeros;
 }
 
 Result<void> destroy_segment(leveldb::Env& env, const std::string& log, std::uint64_t number) {

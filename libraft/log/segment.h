@@ -54,6 +54,10 @@ Result<void> write_synced(leveldb::DB& database, leveldb::WriteBatch& batch, con
 /// is missing, or its MANIFEST is damaged.
 Result<std::string> segment_log_file(leveldb::Env& env, const std::string& log, std::uint64_t number);
 
+/// Returns true if the log file of a segment was written with zeros at its end, and has lost them. `file` is
+/// its content, or the result of read_log_file().
+bool is_truncated_segment(std::string_view file, const LogTail& tail);
+
 /// Removes a segment other than the root. It must be closed.
 Result<void> destroy_segment(leveldb::Env& env, const std::string& log, std::uint64_t number);
 

@@ -234,6 +234,30 @@ class Repairs(unittest.TestCase):
             await_repair(victim, kvctl)
             self.assertNotEqual(identity(victim)["member"], before["member"])
 
+    def test_a_member_with_a_truncated_log_does_not_vote_although_its_database_lacks_the_writes_too(self):
+        with prepared_cluster(3) as (cluster, kvctl):
+            sound, victim, behind = cluster.servers
+            serve(*cluster.servers)
+            behind.terminate()
+            victim.terminate()
+            synced = shutil.copytree(victim.states_dir, cluster.directory / "synced")
+            serve(victim)
+            wait_until(lambda: kvctl.run("put", "late/key", "acknowledged", endpoints=victim.endpoint).returncode == 0)
+            kill(sound, victim)
+            # A power failure takes the unsynced end of the database.
+            (state,) = victim.states_dir.glob("0*")
+            shutil.rmtree(state)
+            (synced / state.name).rename(state)
+            segment = max(victim.log_dir.glob("segment-*/*.log"))
+            os.truncate(segment, segment.read_bytes().index(b"acknowledged"))
+            start(victim, behind)
+            wait_until(lambda: "waiting for other members, to repair" in victim.log(), victim.log_tail, SECONDS)
+            self.assertFalse(behind.is_healthy())
+            start(sound)
+            for server in (behind, victim):
+                wait_until(lambda one=server: own_values(one, b"late/") == {b"late/key": b"acknowledged"}, server.log_tail, SECONDS)
+            self.assertRegex(victim.log(), "event=repair-started .*was truncated")
+
     def test_the_first_member_of_a_cluster_that_has_grown_finds_the_others(self):
         with prepared_cluster(3, FLAGS) as (cluster, kvctl):
             grow(cluster, kvctl)

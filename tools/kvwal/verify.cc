@@ -56,12 +56,15 @@ Outcome<raft::InspectedLog> inspect_with_states(leveldb::Env& env, const Source&
     TRY_ASSIGN(const auto installed, kv::state_directories(env, states));
     TRY_ASSIGN(raft::InspectedLog inspected, inspect(directory));
     TRY(check_is_own(source, member, stored, inspected));
-    if (inspected.damage) return inspected;
+    const auto compared = kv::compare_with_log(stored, inspected.log.state);
+    if (inspected.damage) {
+      if (!compared) inspected.damage->what += "; " + compared.error().text();
+      return inspected;
+    }
     if (!installed.empty() && installed.front() > inspected.log.state.base.index) {
       return refuse(kExitData, kv::state_path(states, installed.back()) + ": is newer than the log in " +
                                    directory + ", which must be an outdated copy");
     }
-    const auto compared = kv::compare_with_log(stored, inspected.log.state);
     if (compared) return inspected;
     if (attempt == kAttempts) {
       Failure failure = failure_of(compared.error());

@@ -150,6 +150,31 @@ TEST(DiskEnv, ASyncOfALogDoesNotChangeItsSize) {
   EXPECT_EQ(std::filesystem::file_size(path), 400'001U);
 }
 
+// The size at the previous sync is all that a power failure is sure to leave.
+TEST(DiskEnv, ASegmentGrowsBeforeTheWriteThatNeedsTheSpace) {
+  for (const std::size_t preallocation : {0U, 1U << 18U}) {
+    TemporaryDirectory directory;
+    const auto env = make_disk_env({.log_preallocation_bytes = preallocation});
+    ASSERT_TRUE(env->CreateDir(directory.path() + "/segment-000001").ok());
+    const std::string path = directory.path() + "/segment-000001/000003.log";
+    const auto file = create(*env, path);
+    EXPECT_EQ(std::filesystem::file_size(path), kEndZerosBytes);
+    const std::string record(20'000, 'x');
+    std::string written;
+    while (written.size() < 600'000) {
+      ASSERT_TRUE(file->Append(record).ok() && file->Sync().ok());
+      written += record;
+      ASSERT_GE(std::filesystem::file_size(path), written.size() + record.size() + kEndZerosBytes);
+    }
+    const std::string large(1'000'000, 'y');
+    ASSERT_TRUE(file->Append(large).ok());
+    written += large;
+    EXPECT_GE(std::filesystem::file_size(path), written.size() + kEndZerosBytes);
+    ASSERT_TRUE(file->Close().ok());
+    EXPECT_TRUE(content(path) == written + std::string(kEndZerosBytes, '\0'));
+  }
+}
+
 TEST(DiskEnv, TablesMayUseTheReserve) {
   TemporaryDirectory directory;
   const DiskOptions options{.reserve_bytes = 1ULL << 60U};

@@ -3,8 +3,10 @@
 
 #include <atomic>
 #include <filesystem>
+#include <fstream>
 #include <thread>
 
+#include "libraft/disk/database.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/follower.h"
 #include "libraft/log/inspect.h"
@@ -41,6 +43,75 @@ TEST(LogStoreOnFiles, ReportsAFailedReadToItsOwner) {
   std::filesystem::resize_file(segment_path(directory.path() + "/wal", 1) + "/000003.log", 0);
   EXPECT_FALSE((*log)->read(Index(1), Index(1), 0));
   EXPECT_EQ(failures, 1);
+}
+
+/// A log whose three entries are in one file. The second one spans blocks, and consists of zeros.
+class SegmentEnd : public ::testing::Test {
+ protected:
+  void SetUp() override {
+    log_ = open_log_store({.path = path_}).value();
+    for (const Entry& one : {entry(1, 1, "x"), entry(2, 1, std::string(70'000, '\0')), entry(3, 1, "y")}) {
+      ASSERT_TRUE(log_->append({.entries = {one}}));
+      ends_.push_back(content().find_last_not_of('\0') + 1);
+    }
+  }
+
+  [[nodiscard]] std::string content() const { return read_file(*env_, file_).value(); }
+  [[nodiscard]] InspectedLog inspect_with(const std::string& bytes) const {
+    std::ofstream(file_, std::ios::binary) << bytes;
+    return inspect_log(*env_, path_).value();
+  }
+  /// Inside the data: at the ends of records and of blocks, in headers and in payloads.
+  [[nodiscard]] std::vector<std::size_t> cuts() const {
+    std::vector<std::size_t> all{ends_[2] - 1};
+    for (const std::size_t end :
+         {ends_[0], ends_[1], std::size_t{kLogBlockBytes}, 2 * std::size_t{kLogBlockBytes}})
+      all.insert(all.end(), {end, end + 1, end + kLogHeaderBytes, end + 50});
+    return all;
+  }
+
+  const testing::TemporaryDirectory directory_;
+  const std::string path_ = directory_.path() + "/wal";
+  const std::string file_ = segment_path(path_, 1) + "/000003.log";
+  const std::unique_ptr<leveldb::Env> env_ = make_posix_env({});
+  std::unique_ptr<LogStore> log_;
+  std::vector<std::size_t> ends_;
+};
+
+TEST_F(SegmentEnd, ATruncatedFileIsDamagedAndItsEndUnknown) {
+  log_.reset();
+  const std::string whole = content();
+  EXPECT_EQ(whole.size(), ends_[2] + kEndZerosBytes);
+  EXPECT_FALSE(inspect_with(whole).damage);
+  for (const std::size_t cut : cuts()) {
+    const InspectedLog found = inspect_with(whole.substr(0, cut));
+    ASSERT_TRUE(found.damage) << cut;
+    EXPECT_TRUE(found.damage->what.contains("was truncated")) << found.damage->text();
+    EXPECT_FALSE(found.end_is_known) << cut;
+    EXPECT_EQ(open_log_store({.path = path_}).error().code, ErrorCode::kCorruption) << cut;
+  }
+}
+
+TEST_F(SegmentEnd, AWriteThatZerosCutOffIsTornWithTheLeastSizeThatAPowerFailureLeaves) {
+  log_.reset();
+  std::string whole = content();
+  for (const std::size_t cut : cuts()) {
+    const InspectedLog found = inspect_with(whole.substr(0, cut) + std::string(kEndZerosBytes, '\0'));
+    EXPECT_FALSE(found.damage) << cut << ": " << found.damage->text();
+    EXPECT_EQ(found.log.state.last, Index(cut < ends_[1] ? 1 : 2)) << cut;
+  }
+  whole[whole.size() - 100] = 1;
+  EXPECT_FALSE(inspect_with(whole).damage) << "a flipped bit in the zeros is harmless";
+}
+
+TEST_F(SegmentEnd, AFileOfAnotherEnvOrAnOlderReleaseMayEndInATornWrite) {
+  log_.reset();
+  testing::FaultEnv other;
+  ASSERT_TRUE(testing::LogOnDisk(other).open());
+  const std::string unmarked = other.content(segment_path(testing::kLogPath, 1) + "/000003.log");
+  const InspectedLog found = inspect_with(unmarked + "torn");
+  EXPECT_FALSE(found.damage) << found.damage->text();
+  EXPECT_EQ(found.torn_bytes, 4U);
 }
 
 TEST(LogStoreOnFiles, KeepsItsContentAndCannotBeOpenedTwice) {

@@ -267,9 +267,9 @@ class SalvageDirectory : public Salvage {
     member.apply({table_end, all.end()});
     member.close();
     keys_ = keys_of(whole_);
-    // The log files are preallocated, which would make the copies large.
+    // The log files are preallocated, which would make the copies large. A segment needs its zeros.
     for (const auto& file : fs::recursive_directory_iterator(whole_)) {
-      if (file.path().extension() == ".log")
+      if (file.path().extension() == ".log" && !file.path().string().contains("/wal/segment-"))
         fs::resize_file(file, read_bytes(file.path()).find_last_not_of('\0') + 1);
     }
   }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "libraft/base/result.h"
+#include "libraft/disk/bad_sectors.h"
 #include "libraft/disk/repair.h"
 #include "libraft/export.h"
 
@@ -42,6 +43,8 @@ class RAFT_EXPORT ReadOnlyDatabase {
   [[nodiscard]] leveldb::DB& database() { return *database_; }
   /// The files that a member will truncate when it opens the directory.
   [[nodiscard]] const std::vector<TruncatedFile>& truncated_files() const { return truncated_files_; }
+  /// What open_damaged() has left out because the disk cannot read it.
+  [[nodiscard]] const BadSectors& bad_sectors() const { return bad_sectors_; }
   /// Reads everything. Returns kCorruption if a file was damaged after it was written; the error names it.
   [[nodiscard]] Result<void> verify();
 
@@ -50,6 +53,7 @@ class RAFT_EXPORT ReadOnlyDatabase {
   const std::string path_;
   std::unique_ptr<leveldb::DB> database_;
   std::vector<TruncatedFile> truncated_files_;
+  BadSectors bad_sectors_;
 };
 
 }  // namespace raft

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "libraft/base/bytes.h"
+#include "libraft/disk/bad_sectors.h"
 #include "libraft/disk/crc32c.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/overlay_env.h"
@@ -106,8 +107,8 @@ class TableOrder final : public leveldb::Comparator {
 };
 
 /// Replaces a table by one with the entries of its intact blocks, or removes it if there are none.
-Result<void> rebuild_table(leveldb::Env& env, const std::string& path) {
-  ASSIGN_OR_RETURN(const std::string file, read_file(env, path));
+Result<void> rebuild_table(leveldb::Env& env, const std::string& path, BadSectors& bad_sectors) {
+  ASSIGN_OR_RETURN(const std::string file, bad_sectors.read_whole(env, path));
   leveldb::WritableFile* opened = nullptr;
   RETURN_IF_ERROR(to_result(env.NewWritableFile(path, &opened), path));
   const std::unique_ptr<leveldb::WritableFile> out(opened);
@@ -132,9 +133,23 @@ Result<void> rebuild_table(leveldb::Env& env, const std::string& path) {
   return to_result(out->Close(), path);
 }
 
+/// Replaces the log files with bad sectors by copies that can be read. LevelDB would take the first one for
+/// the end of its file.
+Result<void> copy_unreadable_logs(OverlayEnv& env, const std::string& path, BadSectors& bad_sectors) {
+  ASSIGN_OR_RETURN(const auto names, names_in(env, path));
+  for (const std::string& name : names) {
+    if (!name.ends_with(".log")) continue;
+    const std::string file = path + "/" + name;
+    const auto bytes = bad_sectors.read_whole(env, file);
+    if (bytes && bad_sectors.is_in(file)) RETURN_IF_ERROR(write_synced_file(env, file, *bytes));
+  }
+  return {};
+}
+
 /// Rewrites the files of the database in `path`, without the damaged parts, and opens it. `env` must not pass
 /// the changes to the disk (overlay_env.h). kNotFound if there are no files of a database.
-Result<std::unique_ptr<leveldb::DB>> salvage_database(leveldb::Env& env, const std::string& path) {
+Result<std::unique_ptr<leveldb::DB>> salvage_database(leveldb::Env& env, const std::string& path,
+                                                      BadSectors& bad_sectors) {
   ASSIGN_OR_RETURN(auto names, names_in(env, path));
   std::erase_if(names, [](const std::string& name) {
     return !name.ends_with(".ldb") && !name.ends_with(".sst") && !name.ends_with(".log");
@@ -149,7 +164,7 @@ Result<std::unique_ptr<leveldb::DB>> salvage_database(leveldb::Env& env, const s
     if (number && manifest.replaced.contains(*number)) {
       RETURN_IF_ERROR(to_result(env.RemoveFile(file), file));
     } else if (number && !read_table(env, file)) {
-      RETURN_IF_ERROR(rebuild_table(env, file));
+      RETURN_IF_ERROR(rebuild_table(env, file, bad_sectors));
     }
   }
   const leveldb::Options options = database_options(&env);
@@ -171,8 +186,9 @@ Result<std::unique_ptr<ReadOnlyDatabase>> ReadOnlyDatabase::open_damaged(leveldb
   auto opened = std::make_unique<ReadOnlyDatabase>(env, path);
   OverlayEnv& overlay = *opened->overlay_;
   RETURN_IF_ERROR(to_result(overlay.pin(path), path));
+  RETURN_IF_ERROR(copy_unreadable_logs(overlay, path, opened->bad_sectors_));
   if (mode == LogRecoveryMode::kPointInTime) RETURN_IF_ERROR(truncate_damaged_logs(overlay, path));
-  ASSIGN_OR_RETURN(opened->database_, salvage_database(overlay, path));
+  ASSIGN_OR_RETURN(opened->database_, salvage_database(overlay, path, opened->bad_sectors_));
   return opened;
 }
 

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "libraft/disk/bad_sectors.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/log_format.h"
 #include "libraft/disk/read_only.h"
@@ -129,8 +130,8 @@ bool is_last_write(leveldb::Env& env, const std::string& path, const StateRecord
   for (const std::uint64_t number : (*list)->numbers | std::views::reverse) {
     if (number == kRootSegment) return false;  // its last write can be in any table
     const auto file = segment_log_file(env, path, number);
-    std::string bytes;
-    if (!file || !leveldb::ReadFileToString(&env, *file, &bytes).ok()) return false;
+    if (!file) return false;
+    const std::string bytes = BadSectors().read_whole(env, *file).value_or("");
     const LogTail tail = read_log_tail(bytes, RecordEnd::kNeverZero);
     if (is_truncated_segment(bytes, tail)) return false;
     if (std::string_view(bytes).substr(0, tail.used_bytes).ends_with(end)) return true;
@@ -158,7 +159,12 @@ Result<InspectedLog> inspect_log(leveldb::Env& env, const std::string& path, con
   }
   if (verified.error().code != ErrorCode::kCorruption) return fail(std::move(verified.error()));
   found.damage = std::move(verified.error());
-  Salvage(found, visit_once).read(open_damaged_segments(env, path));
+  const auto segments = open_damaged_segments(env, path);
+  for (const auto& segment : segments) {
+    if (const std::string spans = segment->bad_sectors().describe(); !spans.empty())
+      found.damage->what += "; " + spans;
+  }
+  Salvage(found, visit_once).read(segments);
   found.end_is_known = found.end_is_known && is_last_write(env, path, found.log.record);
   return found;
 }

@@ -1,4 +1,5 @@
 // kvsnap salvage: saves what is readable of a damaged snapshot or data directory.
+#include <leveldb/env.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -14,7 +15,9 @@
 #include "libkv/salvage/auth_rewriter.h"
 #include "libkv/salvage/state_salvager.h"
 #include "libkv/server/authentication/passwords.h"
-#include "libraft/base/durable_file.h"
+#include "libraft/disk/bad_sectors.h"
+#include "libraft/disk/database.h"
+#include "libraft/disk/disk_env.h"
 #include "tools/backups/input.h"
 #include "tools/backups/summary.h"
 #include "tools/common/files/atomic_file.h"
@@ -134,13 +137,16 @@ class SalvageOutput {
 };
 
 Outcome<void> salvage_file(const std::string& path, SalvageOutput& output, std::ostream& report) {
-  TRY_ASSIGN(const int fd, open_for_reading(path));
-  const std::shared_ptr<void> closer(nullptr, [fd](void*) { ::close(fd); });
+  TRY_ASSIGN(const int fd, open_for_reading(path));  // only for its exit codes
+  ::close(fd);
+  const auto env = raft::make_posix_env({});
+  TRY_ASSIGN(const auto file, raft::open_for_reading(*env, path));
+  raft::BadSectors bad_sectors;
   const std::uint64_t size = kv::backup::file_state(path).bytes;
   Progress progress("salvaging", "bytes");
   const kv::ReadFileAt read = [&](std::uint64_t offset, std::size_t bytes) {
     progress.update(offset, size);
-    return raft::read_at(fd, offset, bytes, path);
+    return bad_sectors.read(*file, path, size, offset, bytes);
   };
   TRY_ASSIGN(auto header, kv::read_intact_header(read));
   kv::DamagedSnapshot found;
@@ -168,6 +174,7 @@ Outcome<void> salvage_file(const std::string& path, SalvageOutput& output, std::
            << found.first_damage << " on";
   }
   report << '\n';
+  if (const std::string spans = bad_sectors.describe(); !spans.empty()) report << "  " << spans << '\n';
   print_losses(report, *state);
   return {};
 }

@@ -2,9 +2,15 @@
 #include "libraft/log/inspect.h"
 
 #include <gtest/gtest.h>
+#include <leveldb/db.h>
 
+#include <algorithm>
+#include <memory>
 #include <set>
+#include <utility>
 
+#include "libraft/disk/database.h"
+#include "libraft/disk/read_only.h"
 #include "tests/support/log_script.h"
 
 namespace raft {
@@ -170,6 +176,98 @@ TEST_F(InspectLog, ReplacedEntriesOfOlderSegmentsAreNotSalvaged) {
   EXPECT_EQ(terms, (std::vector<std::uint64_t>{1, 1, 1, 1, 1, 1, 2}));
   EXPECT_TRUE(found->missing.empty());
   EXPECT_FALSE(found->end_is_known) << "without the list, the newest segment could be missing";
+}
+
+/// Reports one page of a file as the Env of real files reports a bad sector.
+class BadPageEnv final : public leveldb::EnvWrapper {
+ public:
+  static constexpr std::uint64_t kBegin = 40'960;
+  static constexpr std::uint64_t kEnd = kBegin + 4'096;
+
+  BadPageEnv(leveldb::Env* disk, std::string path) : EnvWrapper(disk), path_(std::move(path)) {}
+
+  leveldb::Status NewSequentialFile(const std::string& path, leveldb::SequentialFile** file) override {
+    if (path != path_) return target()->NewSequentialFile(path, file);
+    *file = std::make_unique<File>(*target(), path).release();
+    return leveldb::Status::OK();
+  }
+  leveldb::Status NewRandomAccessFile(const std::string& path, leveldb::RandomAccessFile** file) override {
+    if (path != path_) return target()->NewRandomAccessFile(path, file);
+    *file = std::make_unique<File>(*target(), path).release();
+    return leveldb::Status::OK();
+  }
+
+ private:
+  class File final : public leveldb::SequentialFile, public leveldb::RandomAccessFile {
+   public:
+    File(leveldb::Env& disk, const std::string& path) : file_(open_for_reading(disk, path).value()) {}
+
+    leveldb::Status Read(std::uint64_t offset, std::size_t n, leveldb::Slice* result,
+                         char* scratch) const override {
+      if (offset < kEnd && offset + n > kBegin) return leveldb::Status::Corruption("cannot be read");
+      return file_->Read(offset, n, result, scratch);
+    }
+    leveldb::Status Read(std::size_t n, leveldb::Slice* result, char* scratch) override {
+      leveldb::Status status = Read(at_, n, result, scratch);
+      if (status.ok()) at_ += result->size();
+      return status;
+    }
+    leveldb::Status Skip(std::uint64_t n) override {
+      at_ += n;
+      return leveldb::Status::OK();
+    }
+
+   private:
+    const std::unique_ptr<leveldb::RandomAccessFile> file_;
+    std::uint64_t at_ = 0;
+  };
+
+  const std::string path_;
+};
+
+TEST(BadSector, InALogItIsNamedAndDoesNotHideTheEntriesAfterIt) {
+  testing::FaultEnv disk;
+  {
+    LogOnDisk log(disk, 1U << 20U);
+    ASSERT_TRUE(log.open());
+    for (std::uint64_t index = 1; index <= 100; ++index)
+      ASSERT_TRUE(log.run(LogBatch{.entries = {entry(index, 1, std::string(1'000, 'p'))}}));
+  }
+  const std::string file = kLogPath + "/segment-000001/000003.log";
+  BadPageEnv env(&disk, file);
+  const auto found = inspect_log(env, kLogPath);
+  ASSERT_TRUE(found && found->damage);
+  EXPECT_TRUE(found->damage->what.contains("cannot read bytes 40960 to 45055 of " + file))
+      << found->damage->text();
+  ASSERT_EQ(found->missing.size(), 1U);
+  EXPECT_GT(found->missing.front().first, Index(30));
+  EXPECT_LT(found->missing.front().last, Index(65)) << "the next block of the file is intact";
+  EXPECT_EQ(found->log.state.last, Index(100));
+  EXPECT_TRUE(found->end_is_known);
+}
+
+TEST(BadSector, InADatabaseItCostsOnlyTheBlocksOfATableOrTheRestOfALog) {
+  testing::FaultEnv disk;
+  const auto open = [&] {
+    return open_database(database_options(&disk), "/db", LogRecoveryMode::kPointInTime).value();
+  };
+  const auto salvaged_rows = [&](const char* suffix) {
+    const auto files = disk.files();
+    BadPageEnv env(&disk, *std::ranges::find_if(files, [&](auto& path) { return path.ends_with(suffix); }));
+    const auto rest = ReadOnlyDatabase::open_damaged(env, "/db", LogRecoveryMode::kPointInTime).value();
+    EXPECT_FALSE(rest->bad_sectors().describe().empty());
+    const std::unique_ptr<leveldb::Iterator> row(rest->database().NewIterator(read_options()));
+    int rows = 0;
+    for (row->SeekToFirst(); row->Valid(); row->Next()) ++rows;
+    return rows;
+  };
+  auto database = open();
+  for (int i = 0; i < 100; ++i)
+    ASSERT_TRUE(database->Put({}, std::to_string(i), std::string(1'000, 'v')).ok());
+  database.reset();
+  EXPECT_EQ(salvaged_rows(".log"), 39);
+  open().reset();  // writes the table
+  EXPECT_GE(salvaged_rows(".ldb"), 90);
 }
 
 }  // namespace

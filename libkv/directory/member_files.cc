@@ -6,6 +6,7 @@
 
 #include "libkv/directory/layout.h"
 #include "libkv/directory/link_tree.h"
+#include "libkv/directory/restored_log.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/read_only.h"
 #include "libraft/disk/repair.h"
@@ -95,6 +96,9 @@ raft::Result<Survey> MemberFiles::survey(const std::optional<Identity>& owner) c
   found.parts.has_rest_of_log = found.damage_of_log.has_value();
   if (!files().has_links()) return found;  // no operator moves the files in the Env of a program
   RETURN_IF_ERROR(survey_log_places(found));
+  if (found.has_separate_log && found.has_usual_log) {
+    ASSIGN_OR_RETURN(found.is_restored_elsewhere, is_restored_elsewhere(*this));
+  }
   RETURN_IF_ERROR(layout::survey_misplaced_files(directory_, found));
   return found;
 }

@@ -89,6 +89,13 @@ bool has_restored_log(const Survey& survey) {
   return survey.log != survey.usual_log && survey.has_usual_log && !survey.last_separate_log;
 }
 
+/// Whether the directory of the log has no log, or only a copy of the restored one, which may be incomplete.
+bool can_take_restored_log(const raft::MemberParts& parts) {
+  if (parts.log_lineage.is_valid()) return parts.log_lineage.value == parts.state_lineage.value;
+  return parts.log_lineage.content == Content::kMissing && parts.owner.content == Content::kMissing &&
+         !parts.has_log && !parts.has_rest_of_log;
+}
+
 Refusal other_log(const Survey& survey) {
   const std::string what = "is the log of another member or cluster than " + survey.root;
   if (survey.log == survey.usual_log) {
@@ -163,6 +170,9 @@ Verdict judge(const Survey& survey) {
   if (*survey.pending) return **survey.pending;
   if (survey.is_moving || survey.has_etcd_database) return ResumeMove();
   if (auto refusal = judge_layout(survey)) return std::move(*refusal);
+  if (survey.is_restored_elsewhere && !survey.is_mixed && survey.parts.identity.is_valid() &&
+      survey.parts.state_lineage.is_valid() && can_take_restored_log(survey.parts))
+    return MoveRestoredLog();
   if (auto refusal = judge_parts(survey)) return std::move(*refusal);
   return MayStart();
 }

@@ -32,6 +32,7 @@ struct Survey {
   bool is_too_deep = false;
   bool is_mixed = false;  ///< a restored member was copied over an older one
   bool has_usual_log = false;
+  bool is_restored_elsewhere = false;  ///< the usual log is that of a restore, and `log` is another directory
   std::optional<std::string> unfinished_restore;
   std::optional<std::string> copied_backup;
 
@@ -68,7 +69,9 @@ struct Refusal {
 struct MayStart {};
 /// The database of etcd must be converted, or read to tell whose data is newer.
 struct ResumeMove {};
-using Verdict = std::variant<MayStart, raft::Procedure, ResumeMove, Refusal>;
+/// A restore has put the log into the data directory, and --wal-dir has none (restored_log.h).
+struct MoveRestoredLog {};
+using Verdict = std::variant<MayStart, raft::Procedure, ResumeMove, MoveRestoredLog, Refusal>;
 
 /// Decides what a start does next. Call it again after a procedure, and once MemberParts::opened is known.
 KV_EXPORT Verdict judge(const Survey& survey);

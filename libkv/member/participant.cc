@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "libkv/directory/restored_log.h"
 #include "libkv/legacy/conversion.h"
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/tables/ids.h"
@@ -55,6 +56,11 @@ raft::Result<void> prepare_start(Config& config, const raft::LogSink& log, const
     ASSIGN_OR_RETURN(const Survey survey, MemberFiles(directory).survey());
     const Verdict verdict = judge(survey);
     if (const auto* const refusal = std::get_if<Refusal>(&verdict)) return raft::fail(refusal->error());
+    if (std::holds_alternative<MoveRestoredLog>(verdict)) {
+      RETURN_IF_ERROR(move_restored_log(MemberFiles(directory)));
+      log_event(log, raft::LogLevel::kInfo, "restored-log-moved",
+                {{"from", survey.usual_log}, {"to", survey.log}});
+    }
     const auto* const procedure = std::get_if<raft::Procedure>(&verdict);
     if (procedure == nullptr) break;
     if (resumed == kProceduresOfStartMax)

@@ -256,6 +256,19 @@ class Restores(Base):
         self.use_log(None)
         self.assert_serves("saved")
 
+    def test_the_first_start_moves_the_log_to_an_empty_or_missing_wal_dir(self):
+        self.run_and_write("saved")
+        self.tool("kvsnap", "convert", self.data, self.work / "backup")
+        for prepare in (self.log.mkdir, lambda: None):
+            remove(self.data)
+            remove(self.log)
+            prepare()
+            self.tool("kvsnap", "restore", self.work / "backup", "--data-dir", self.data, "--name=n1",
+                      f"--initial-cluster=n1=http://127.0.0.1:{self.server.peer_port}")
+            self.run_and_write("new")
+            self.assertFalse((self.data / "member/wal").exists())
+            self.assert_serves("new", "saved")
+
     def test_backups_whose_values_are_encoded_differently_form_no_cluster(self):
         serve(self.server)
         wait_until(lambda: self.server.metric("kvd_command_version") >= 8, "values are compressed")

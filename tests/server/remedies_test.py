@@ -221,9 +221,12 @@ def restored_beside_old_log(m):
     m.run("kvsnap restore", m.backup, *m.restore_options(), "--wal-dir=")
 
 
-def restored_beside_no_log(m):
+def restored_and_run_without_wal_dir(m):
     restored_beside_old_log(m)
     empty(m.log)
+    m.use(None)
+    m.write()
+    correct_options(m)
 
 
 def identity_lost(m):
@@ -509,7 +512,7 @@ CASES = (
     (plain, restore_copied_over, "move this folder away, and copy or restore again", move_and_restore),
     (two_disks, restore_copied_over, "move this folder and the contents of {} away, and copy or restore again", move_and_restore),
     (two_disks, restored_beside_old_log, "after a restore without --wal-dir, replace it by {}", replace_it),
-    (two_disks, restored_beside_no_log, "after a restore without --wal-dir, move the contents of {} here", move_here),
+    (two_disks, restored_and_run_without_wal_dir, "after a restore without --wal-dir, move the contents of {} here", move_here),
 
     (power_cut, identity_lost, "if only {} is lost, replace it with a copy of {}", overwrite),
     (flat, identity_lost, "if only {} is lost, replace it with a copy of {}", overwrite),

@@ -390,5 +390,32 @@ TEST(Restores, NoPartOfAnEarlierOneIsUsedWithASecondOne) {
   }
 }
 
+TEST(Restores, TheLogReachesASeparateDirectoryWheneverThePowerFails) {
+  for (const bool is_mounted : {false, true}) {
+    Past backup(kLayouts[0], 1, "key-");
+    for (Files* part : {&backup.old_log, &backup.old_state})
+      std::erase_if(*part, [](const auto& file) { return file.first.ends_with("lineage"); });
+    LoneMember& member = backup.member;
+    const kv::DataDirectory restored = member.directory();
+    const kv::Identity owner{.cluster = 1, .member = 1};
+    member.disk.restore({});
+    RAFT_CHECK(kv::MemberFiles(restored).begin_restore(owner));
+    member.replace(restored.log(), backup.old_log);
+    member.replace(restored.states(), backup.old_state);
+    RAFT_CHECK(kv::MemberFiles(restored).end_restore(owner, member.random.next(), raft::Index(2)));
+    member.config.wal_dir = LoneMember::kSeparateLog;
+    if (is_mounted) member.disk.mount(LoneMember::kSeparateLog);
+    at_each_step(
+        member, [&] { static_cast<void>(member.start()); },
+        [&] {
+          const auto started = member.start();
+          ASSERT_TRUE(started) << started.error().text();
+          EXPECT_EQ(member.keys(), Names{backup.keys[0]});
+          EXPECT_FALSE(restored.has_log());
+          member.cut_power();
+        });
+  }
+}
+
 }  // namespace
 }  // namespace sim::procedures

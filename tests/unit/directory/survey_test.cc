@@ -140,6 +140,22 @@ TEST(Survey, NoDamagedOrMissingFileOfProofStopsAMemberAlone) {
   }
 }
 
+TEST(Survey, TheLogOfARestoreReplacesNoOtherOne) {
+  int moves = 0;
+  Survey survey = survey_of({});
+  survey.is_restored_elsewhere = true;
+  for_all_parts([&](const MemberParts& parts) {
+    if (parts.opened) return;
+    survey.parts = parts;
+    if (!std::holds_alternative<MoveRestoredLog>(judge(survey))) return;
+    ++moves;
+    ASSERT_TRUE(parts.identity.is_valid() && parts.state_lineage.is_valid());
+    const bool has_files = parts.has_log || parts.has_rest_of_log || parts.owner.content != Content::kMissing;
+    ASSERT_TRUE(!has_files || parts.log_lineage.value == parts.state_lineage.value);
+  });
+  EXPECT_GT(moves, 0);
+}
+
 TEST(Survey, OrdersComeBeforeMissingPartsAndNothingMisplacedStarts) {
   for (const Content identity : {Content::kMissing, Content::kValid}) {
     const bool is_empty = identity == Content::kMissing;

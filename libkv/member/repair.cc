@@ -67,11 +67,17 @@ bool KnownDamage::order_repair(const raft::ClusterConfig& cluster, ReplicaServer
   std::unique_lock lock(mutex_);
   const std::optional<raft::Damage> damage = damage_;
   lock.unlock();
-  if (!damage) refusal_.clear();
-  if (!damage || config_.environment.now() < next_attempt_) return false;
+  if (!damage) {
+    refusal_.clear();
+    check_nonce_.reset();
+    return false;
+  }
+  if (config_.environment.now() < next_attempt_) return false;
+  if (!check_nonce_) check_nonce_ = config_.environment.random();
   const auto ordered = order(damage->error, damage->part, false, cluster, server);
   next_attempt_ = config_.environment.now() + kRepairAttemptInterval;
   if (ordered) return true;
+  if (ordered.error().code == raft::ErrorCode::kUnavailable) check_nonce_.reset();
   if (std::exchange(refusal_, ordered.error().text()) != ordered.error().text())
     raft::log_refused_repair(log_, ordered.error());
   return false;
@@ -119,6 +125,7 @@ raft::Result<void> KnownDamage::order(const raft::Error& error, std::optional<ra
   raft::RepairRequest request{.damage = *damage,
                               .peer_urls = {},
                               .has_failed = has_failed,
+                              .check_nonce = has_failed ? std::nullopt : check_nonce_,
                               .prepare = prepare,
                               .report = [&](const raft::PeerReport& report) {
                                 const raft::NodeId id(report.identity.member);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <mutex>
 #include <optional>
@@ -59,8 +60,9 @@ class KnownDamage {
   const VerifyLog verify_log_;
   const raft::LogSink log_;
   Clock::time_point next_attempt_;
-  std::string refusal_;       // as last logged
-  mutable std::mutex mutex_;  // guards the following member
+  std::string refusal_;                       // as last logged
+  std::optional<std::uint64_t> check_nonce_;  // see raft::RepairRequest
+  mutable std::mutex mutex_;                  // guards the following member
   std::optional<raft::Damage> damage_;
 };
 

@@ -230,6 +230,11 @@ class Member final : public ReplicaServer,
   bool was_removed(raft::NodeId id) const override { return machine().was_removed(id); }
   bool has_data() const override { return local_view().revision() > 1; }
   bool has_applied_all() const override { return driver_->backlog() == 0; }
+  bool request_check(std::uint64_t nonce) override {
+    if (damage_.request_check(nonce)) return true;
+    if (parts_.runner != nullptr) static_cast<void>(damage_.check());  // the monitor has no thread then
+    return false;
+  }
   bool inherits_urls() const override { return machine().command_version() >= kInheritedUrlsVersion; }
   std::string objection_to(const raft::MemberChange& change, const MemberInfo& lost) const override {
     return options_.replace_lost_members ? "" : manual_replacement(change, lost, options_.cluster_id);

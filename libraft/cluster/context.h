@@ -1,6 +1,7 @@
 // What the code for membership changes needs from a running replica and its state machine.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -61,6 +62,8 @@ class RAFT_EXPORT RunningReplica : public ClusterContext {
   [[nodiscard]] virtual bool has_data() const = 0;
   /// Whether all entries are applied that this member knows to be committed.
   [[nodiscard]] virtual bool has_applied_all() const = 0;
+  /// Begins a check of the member's files unless there is one for `nonce`. Returns whether that is complete.
+  virtual bool request_check(std::uint64_t nonce) = 0;
 };
 
 }  // namespace raft

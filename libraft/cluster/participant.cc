@@ -188,6 +188,9 @@ Result<void> Participant::open_peer_port() {
 /// Responds to a server that wants to join the cluster, or that has not founded one yet.
 std::string Participant::respond_to_member_list_request(std::string_view bytes) {
   if (const auto nonce = decode_join_request(bytes)) return respond_to_join_request(*nonce);
+  if (const auto nonce = decode_check_request(bytes);
+      nonce && !has_failed_ && !replica_->request_check(*nonce))
+    return std::string(kStillChecking);
   if (bytes == kReportRequest) {
     return encode_peer_report(config_.codec,
                               {.identity = {.cluster = list_.cluster, .member = list_.self.value()},

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <set>
 #include <utility>
 
 #include "libraft/base/bytes.h"
@@ -19,6 +20,10 @@ namespace raft {
 namespace {
 
 constexpr std::chrono::milliseconds kReportInterval{200};
+constexpr std::uint8_t kCheckFormat = 6;
+/// One attempt waits so long for the checks of the others, because the member has other work.
+constexpr std::chrono::seconds kCheckWaitMax{2};
+constexpr std::chrono::milliseconds kCheckPollInterval{100};
 /// A repair that has not moved the state within this time is dropped, because the cluster may have changed.
 constexpr std::chrono::minutes kOrderLifetime{10};
 
@@ -50,9 +55,17 @@ Result<std::vector<std::string>> urls_to_ask(const ClusterConfig& config, const 
   return urls;
 }
 
+/// The members that are asked for their reports.
+struct Inquiry {
+  std::vector<std::string> urls;
+  bool adds_members = true;  ///< those that the reports name are asked too
+  std::set<std::string> responded;
+};
+
 /// Adds the reports of other members to `facts` until plan_repair() allows the repair, or the time is up.
-Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairRequest& request,
-                                  std::vector<std::string> urls, RepairFacts& facts) {
+Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairRequest& request, Inquiry& inquiry,
+                                  RepairFacts& facts) {
+  std::vector<std::string>& urls = inquiry.urls;
   MemberListQuery query(config, std::string(kReportRequest));
   const auto ask = [&] {
     for (const std::string& url : urls) {
@@ -76,10 +89,12 @@ Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairReque
     const auto response = query.next(kReportInterval);
     auto report = response ? decode_peer_report(config.codec, response->bytes) : std::nullopt;
     if (!report) continue;
+    inquiry.responded.insert(response->url);
     if (request.report) request.report(*report);
     for (const MemberInfo& member : report->members) {
-      for (const std::string& url :
-           config.is_own(member) ? std::vector<std::string>() : config.urls_of(member)) {
+      for (const std::string& url : inquiry.adds_members && !config.is_own(member)
+                                        ? config.urls_of(member)
+                                        : std::vector<std::string>()) {
         if (urls.size() < kMembersMax && std::ranges::count(urls, url) == 0) urls.push_back(url);
       }
     }
@@ -88,6 +103,33 @@ Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairReque
     plan = plan_repair(facts);
   }
   return plan;
+}
+
+/// Has the members at `urls` check their files, and plans again with the new reports of those that are done.
+/// Releases up to 0.4 cannot do that. They respond with the list of members at once, and so count as done.
+Result<RepairRecord> ask_for_checked_plan(const ClusterConfig& config, const RepairRequest& request,
+                                          std::uint64_t nonce, const std::set<std::string>& urls,
+                                          RepairFacts& facts) {
+  MemberListQuery query(config, encode_check_request(nonce));
+  RETURN_IF_ERROR(query.ask({urls.begin(), urls.end()}));
+  Inquiry checked{.urls = {}, .adds_members = false, .responded = {}};
+  bool is_checking = false;
+  for (const auto until = config.now() + kCheckWaitMax; !query.is_done() && !request.stop.stop_requested();) {
+    const auto response = query.next(kReportInterval);
+    if (response && response->list) checked.urls.push_back(response->url);
+    if (!response || response->bytes != kStillChecking) continue;
+    if (config.now() < until) {
+      config.sleep(kCheckPollInterval);
+      RETURN_IF_ERROR(query.ask({response->url}));
+    } else {
+      is_checking = true;
+    }
+  }
+  facts.reports.clear();
+  auto plan = ask_for_plan(config, request, checked, facts);
+  if (plan || !is_checking) return plan;
+  return fail(ErrorCode::kTimeout, "this member does not repair itself yet",
+              "the other members are checking their files");
 }
 
 /// A second process that was started by mistake must not move the files of a running member.
@@ -139,6 +181,21 @@ std::optional<PeerReport> decode_peer_report(const MemberCodec& codec, std::stri
   return report;
 }
 
+std::string encode_check_request(std::uint64_t nonce) {
+  std::string bytes;
+  ByteWriter writer(bytes);
+  writer.u8(kCheckFormat);
+  writer.u64(nonce);
+  return bytes;
+}
+
+std::optional<std::uint64_t> decode_check_request(std::string_view bytes) {
+  ByteReader reader(bytes);
+  const std::uint8_t format = reader.u8();
+  const std::uint64_t nonce = reader.u64();
+  return format == kCheckFormat && reader.done() ? std::optional(nonce) : std::nullopt;
+}
+
 std::optional<Damage> find_damage(const MemberDirectory& directory, const Error& error,
                                   const OpenAttempt& attempt) {
   auto parts = directory.parts();
@@ -162,13 +219,19 @@ Result<void> order_repair(const ClusterConfig& config, const RepairRequest& requ
     if (record->is_valid()) facts.owners.push_back(record->value);
   }
   ASSIGN_OR_RETURN(facts.last, read_repair_record(directory));
-  ASSIGN_OR_RETURN(auto urls, urls_to_ask(config, request, facts.last));
+  Inquiry inquiry;
+  ASSIGN_OR_RETURN(inquiry.urls, urls_to_ask(config, request, facts.last));
   if (request.is_starting) {
     if (const auto alone = plan_repair(facts); alone.error().code != ErrorCode::kUnavailable)
       return fail(alone.error());
     RETURN_IF_ERROR(check_is_only_process(config, log));
   }
-  ASSIGN_OR_RETURN(RepairRecord record, ask_for_plan(config, request, std::move(urls), facts));
+  ASSIGN_OR_RETURN(RepairRecord record, ask_for_plan(config, request, inquiry, facts));
+  // A check reads all files, so the others are only asked for one once their reports allow the repair.
+  if (request.check_nonce.has_value()) {
+    ASSIGN_OR_RETURN(record,
+                     ask_for_checked_plan(config, request, *request.check_nonce, inquiry.responded, facts));
+  }
   // A repair never moves the only sound copy of the state.
   RAFT_CHECK(std::ranges::any_of(facts.reports, [&](const PeerReport& one) {
     return one.identity.cluster == record.owner.cluster && one.identity != record.owner &&
@@ -195,8 +258,11 @@ Result<void> order_repair(const ClusterConfig& config, const RepairRequest& requ
 }
 
 void log_refused_repair(const LogSink& log, const Error& refusal) {
-  if (refusal.code != ErrorCode::kNotFound)
+  if (refusal.code == ErrorCode::kTimeout) {
+    log_event(log, LogLevel::kWarning, "waiting-for-members", {{"msg", refusal.text()}});
+  } else if (refusal.code != ErrorCode::kNotFound) {
     log_event(log, LogLevel::kError, "repair-refused", {{"msg", refusal.text()}});
+  }
 }
 
 Result<void> Repairs::load(const ClusterConfig& config) {

@@ -23,6 +23,13 @@ RAFT_EXPORT std::string encode_peer_report(const MemberCodec& codec, const PeerR
 /// Returns nothing if `bytes` is malformed, or is the response of an older release.
 RAFT_EXPORT std::optional<PeerReport> decode_peer_report(const MemberCodec& codec, std::string_view bytes);
 
+/// Asks a member to check its files. It responds with kStillChecking until it has done so for this `nonce`,
+/// and then with the list of members.
+RAFT_EXPORT std::string encode_check_request(std::uint64_t nonce);
+/// Returns the nonce, or nothing for other requests.
+std::optional<std::uint64_t> decode_check_request(std::string_view bytes);
+inline constexpr std::string_view kStillChecking = "\x06";
+
 /// Maximum number of repairs in one start. A repair of the state may find that the log is damaged too.
 inline constexpr int kRepairsOfStartMax = 2;
 
@@ -41,6 +48,9 @@ struct RepairRequest {
   std::vector<std::string> peer_urls;  ///< besides those in the settings
   bool is_starting = false;            ///< if so, the others get some seconds to start too
   bool has_failed = false;             ///< the replica has stopped; waits too, as a refusal is final
+  /// Set by a member that still works, and so has something to lose. Only those others count then that have
+  /// checked their files for this nonce. It must be kept for the next attempt, except after kUnavailable.
+  std::optional<std::uint64_t> check_nonce = std::nullopt;
   std::stop_token stop;
   /// Called when the repair may begin, before it is ordered. May be null.
   std::function<Result<void>(const RepairRecord&)> prepare = nullptr;
@@ -49,8 +59,8 @@ struct RepairRequest {
 };
 
 /// Asks the other members whether the damage can be repaired. If so, records the repair for the next start.
-/// Otherwise changes nothing, and returns why not: kNotFound if no other member is known, and kUnavailable
-/// if too few of them respond for now.
+/// Otherwise changes nothing, and returns why not: kNotFound if no other member is known, kUnavailable
+/// if too few of them respond for now, and kTimeout if they are still checking their files.
 RAFT_EXPORT Result<void> order_repair(const ClusterConfig& config, const RepairRequest& request,
                                       const LogSink& log);
 

@@ -225,6 +225,7 @@ void NodeParticipant::save_state_if_damaged() {
 std::optional<Damage> NodeParticipant::find_damage_of_log() {
   const DirectReads from_disk;
   const auto env = make_checking_env();
+  check_requests_.begin_check();
   const Index applied = driver_->applied();
   const auto verified = verify_changing_files(options_.directory, [&]() -> Result<void> {
     ASSIGN_OR_RETURN(const Identity identity, directory_->identity());
@@ -233,22 +234,40 @@ std::optional<Damage> NodeParticipant::find_damage_of_log() {
   });
   if (verified) has_sound_log_ = true;
   // A copy that has taken the place of the directory is a mistake, and no damage.
-  if (verified || directory_->inodes() != inodes_) return std::nullopt;
-  auto damage =
-      find_damage(*directory_, verified.error(), {.opening = DamagedPart::kLog, .opened = std::nullopt});
-  if (!damage) return std::nullopt;
-  has_sound_log_ = false;  // the others must learn of it before they are asked (libraft/repair/README.md)
+  std::optional<Damage> damage;
+  if (!verified && directory_->inodes() == inodes_)
+    damage =
+        find_damage(*directory_, verified.error(), {.opening = DamagedPart::kLog, .opened = std::nullopt});
+  // The others must learn of it before they are asked (libraft/repair/README.md).
+  if (damage) has_sound_log_ = false;
+  check_requests_.end_check(verified.has_value() || damage.has_value());
   return damage;
+}
+
+bool NodeParticipant::request_check(std::uint64_t nonce) {
+  if (check_requests_.ask(nonce)) return true;
+  wake();
+  return false;
 }
 
 bool NodeParticipant::order_repair_if_damaged(bool has_failed, const std::stop_token& stop) {
   const std::optional<Damage> damage = find_damage_of_log();
+  if (!damage || has_failed) {
+    check_nonce_.reset();
+  } else if (!check_nonce_) {
+    check_nonce_ = environment_.random();
+  }
   if (!damage) return false;
-  RepairRequest request{.damage = *damage, .peer_urls = {}, .has_failed = has_failed, .stop = stop};
+  RepairRequest request{.damage = *damage,
+                        .peer_urls = {},
+                        .has_failed = has_failed,
+                        .check_nonce = check_nonce_,
+                        .stop = stop};
   for (const MemberInfo& member : known_members())
     std::ranges::copy(cluster_config().urls_of(member), std::back_inserter(request.peer_urls));
   const auto ordered = order_repair(cluster_config(), request, log());
   if (!ordered) {
+    if (ordered.error().code == ErrorCode::kUnavailable) check_nonce_.reset();
     report(LogLevel::kError, "repair-refused",
            {{"msg", ordered.error().text()}, {"error", damage->error.text()}});
   }

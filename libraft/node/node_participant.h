@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "libraft/cluster/check_requests.h"
 #include "libraft/cluster/context.h"
 #include "libraft/cluster/membership_manager.h"
 #include "libraft/cluster/participant.h"
@@ -76,6 +77,8 @@ class NodeParticipant : public Participant, public RunningReplica {
   bool order_repair_if_damaged(bool has_failed, const std::stop_token& stop);
   /// The state in memory is sound, so its file needs no other member.
   void save_state_if_damaged();
+  /// Whether another member waits for the check in order_repair_if_damaged().
+  [[nodiscard]] bool is_check_requested() const { return check_requests_.needs_check(); }
   [[nodiscard]] bool is_open() const { return is_open_; }
   [[nodiscard]] bool holds_requests() const { return is_holding_; }
   void check_held_requests();
@@ -99,6 +102,7 @@ class NodeParticipant : public Participant, public RunningReplica {
   bool was_removed(NodeId id) const override;
   bool has_data() const override;
   bool has_applied_all() const override { return driver_->backlog() == 0; }
+  bool request_check(std::uint64_t nonce) override;
   std::vector<MemberInfo> members() const override;
   Configuration configuration() const override { return machine_->configuration(); }
   bool has_leader() const override { return driver_->status().leader.has_value(); }
@@ -137,7 +141,9 @@ class NodeParticipant : public Participant, public RunningReplica {
   std::mutex proposals_mutex_;  // guards the following member
   ProposalQueue<std::string> proposals_{options_.request_timeout};
 
-  MemberDirectory::Inodes inodes_;  // when the storage was opened
+  MemberDirectory::Inodes inodes_;            // when the storage was opened
+  std::optional<std::uint64_t> check_nonce_;  // see RepairRequest
+  CheckRequests check_requests_;
   std::atomic<bool> has_sound_log_ = true;
   std::atomic<bool> is_open_ = false;
   std::atomic<bool> is_holding_ = true;

@@ -82,7 +82,7 @@ NodeRun::End NodeRun::maintain_until(const std::stop_token& stop) {
 
 bool NodeRun::is_check_due() {
   const Clock::time_point now = Clock::now();
-  if (!is_open() || now < next_check_) return false;
+  if (!is_open() || (now < next_check_ && !is_check_requested())) return false;
   next_check_ =
       now + damage_check_interval(cluster_config().directory->files().bytes_in(options().directory));
   return true;

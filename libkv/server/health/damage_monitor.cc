@@ -1,7 +1,6 @@
 #include "libkv/server/health/damage_monitor.h"
 
 #include <algorithm>
-#include <condition_variable>
 
 #include "libraft/base/descriptors.h"
 #include "libraft/base/thread.h"
@@ -15,6 +14,11 @@ namespace {
 /// A check that was given up is repeated as soon as one that is so many times smaller.
 constexpr std::uint64_t kRetriesPerCheck = 10;
 
+bool was_given_up(const raft::Result<void>& verified) {
+  return !verified &&
+         (verified.error().code == raft::ErrorCode::kCancelled || raft::is_shortage(verified.error().cause));
+}
+
 }  // namespace
 
 raft::Result<void> DamageMonitor::start() {
@@ -24,20 +28,21 @@ raft::Result<void> DamageMonitor::start() {
 
 void DamageMonitor::run(const std::stop_token& stop) {
   raft::lower_thread_priority();
-  std::mutex unshared;
-  std::unique_lock lock(unshared);
-  std::condition_variable_any stopping;
   Clock::time_point last = Clock::now();
-  bool was_given_up = false;
-  while (!stopping.wait_for(lock, stop, raft::kDamageCheckIntervalMin,
-                            [&stop] { return stop.stop_requested(); })) {
+  bool is_retry = false;
+  while (await_work(stop)) {
     report_returned_records();
-    const std::uint64_t bytes = options_.bytes_to_check() / (was_given_up ? kRetriesPerCheck : 1);
-    if (Clock::now() < last + raft::damage_check_interval(bytes)) continue;
-    const auto verified = check(stop);
-    was_given_up = !verified && verified.error().code == raft::ErrorCode::kCancelled;
+    const std::uint64_t bytes = options_.bytes_to_check() / (is_retry ? kRetriesPerCheck : 1);
+    if (!requests_.needs_check() && Clock::now() < last + raft::damage_check_interval(bytes)) continue;
+    is_retry = was_given_up(check(stop));
     last = Clock::now();
   }
+}
+
+bool DamageMonitor::await_work(const std::stop_token& stop) {
+  std::unique_lock lock(mutex_);
+  requested_.wait_for(lock, stop, raft::kDamageCheckIntervalMin, [this] { return requests_.needs_check(); });
+  return !stop.stop_requested();
 }
 
 void DamageMonitor::report_returned_records() {
@@ -52,23 +57,41 @@ void DamageMonitor::on_tick(Clock::time_point now) {
   if (const auto damage = machine_.take_damage(); damage && !condition(now)) report(raft::fail(*damage));
 }
 
+bool DamageMonitor::request_check(std::uint64_t nonce) {
+  const std::lock_guard lock(mutex_);
+  if (requests_.ask(nonce)) return true;
+  requested_.notify_one();
+  return false;
+}
+
+raft::Result<void> DamageMonitor::verify_files() const {
+  if (!options_.verify_files) return {};
+  const std::vector<std::string> state = machine_.directories();
+  auto verified = options_.verify_files(state, machine_.state_hash().index);
+  const std::vector<std::string> now = machine_.directories();
+  const auto explains_error = [&](const std::string& path) {
+    return std::ranges::find(now, path) == now.end() &&
+           (path == state.front() || (!verified && verified.error().where.starts_with(path)));
+  };
+  if (std::ranges::none_of(state, explains_error)) return verified;
+  return raft::fail(raft::ErrorCode::kCancelled, state.front(), "was replaced while it was verified");
+}
+
+/// The log is read even if the rows are damaged, because other members count on it for their repairs.
 raft::Result<void> DamageMonitor::check(const std::stop_token& stop) {
   const raft::DirectReads from_disk;
-  auto verified = machine_.verify([&] { return !stop.stop_requested() && !options_.is_rewriting(); });
-  if (verified && options_.verify_files) {
-    const std::vector<std::string> state = machine_.directories();
-    verified = options_.verify_files(state, machine_.state_hash().index);
-    const std::vector<std::string> now = machine_.directories();
-    const auto explains_error = [&](const std::string& path) {
-      return std::ranges::find(now, path) == now.end() &&
-             (path == state.front() || (!verified && verified.error().where.starts_with(path)));
-    };
-    if (std::ranges::any_of(state, explains_error))
-      verified = raft::fail(raft::ErrorCode::kCancelled, state.front(), "was replaced while it was verified");
-  }
-  if (!verified && raft::is_shortage(verified.error().cause))
+  requests_.begin_check();
+  const auto of_rows = machine_.verify([&] { return !stop.stop_requested() && !options_.is_rewriting(); });
+  const auto of_files = was_given_up(of_rows) ? of_rows : verify_files();
+  const bool has_bad_file = !of_files && !was_given_up(of_files);
+  raft::Result<void> verified = of_rows || has_bad_file ? of_files : of_rows;
+  if (was_given_up(verified)) {
     verified.error().code = raft::ErrorCode::kCancelled;
-  if (verified || verified.error().code != raft::ErrorCode::kCancelled) report(verified);
+  } else {
+    report(verified);
+  }
+  // After kIo, as for a file that may not be opened, nothing is known about the log.
+  requests_.end_check(of_files || (has_bad_file && of_files.error().code != raft::ErrorCode::kIo));
   return verified;
 }
 

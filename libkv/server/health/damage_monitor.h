@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <condition_variable>
 #include <cstdint>
 #include <functional>
 #include <mutex>
@@ -17,6 +18,7 @@
 #include "libkv/server/member_component.h"
 #include "libkv/server/member_context.h"
 #include "libraft/base/result.h"
+#include "libraft/cluster/check_requests.h"
 
 namespace kv {
 
@@ -44,6 +46,8 @@ class DamageMonitor final : public MemberComponent {
   raft::Result<void> start();
   /// Verifies everything once. Returns kCancelled if that was given up.
   raft::Result<void> check(const std::stop_token& stop = {});
+  /// See raft::RunningReplica::request_check().
+  bool request_check(std::uint64_t nonce);
   /// Set from the first damage until a complete check finds none.
   [[nodiscard]] std::optional<Condition> condition(Clock::time_point now) const;
 
@@ -53,6 +57,9 @@ class DamageMonitor final : public MemberComponent {
 
  private:
   void run(const std::stop_token& stop);
+  /// Waits for a request, or for the shortest interval between checks. Returns false after a stop.
+  bool await_work(const std::stop_token& stop);
+  raft::Result<void> verify_files() const;
   void report_returned_records();
   void report(const raft::Result<void>& verified);
 
@@ -60,7 +67,9 @@ class DamageMonitor final : public MemberComponent {
   MemberContext& context_;
   const KvStateMachine& machine_;
   std::uint64_t returned_records_ = 0;  // as last logged; only for run()
-  mutable std::mutex mutex_;            // guards the next two members
+  raft::CheckRequests requests_;
+  std::condition_variable_any requested_;  // used with mutex_
+  mutable std::mutex mutex_;               // guards the next two members
   std::optional<std::string> damage_;
   Clock::time_point damaged_since_;
   std::jthread thread_;  // last, because it uses all other members

@@ -104,6 +104,38 @@ TEST_F(DamageMonitorTest, FindsALeaseThatHasComeBackOrIsDamaged) {
   EXPECT_EQ(damage(), "none");
 }
 
+TEST_F(DamageMonitorTest, ReadsTheLogAlthoughTheRowsAreDamaged) {
+  write_row({record_key({3, 0}), ""});
+  files_ = raft::fail(raft::ErrorCode::kCancelled, "the log", "changes too often");
+  EXPECT_FALSE(monitor_->request_check(1));
+  EXPECT_NE(damage(), "none");
+  EXPECT_FALSE(monitor_->request_check(1));
+  files_ = raft::fail(raft::ErrorCode::kCorruption, "segment", "is missing");
+  EXPECT_TRUE(damage().contains("segment")) << damage();
+  EXPECT_TRUE(monitor_->request_check(1));
+}
+
+TEST_F(DamageMonitorTest, OnlyACompleteCheckAfterARequestCountsForIt) {
+  EXPECT_EQ(damage(), "none");
+  EXPECT_FALSE(monitor_->request_check(1));
+  is_rewriting_ = true;
+  EXPECT_EQ(damage(), "none");
+  EXPECT_FALSE(monitor_->request_check(1));
+  is_rewriting_ = false;
+  EXPECT_EQ(damage(), "none");
+  EXPECT_TRUE(monitor_->request_check(1));
+  EXPECT_FALSE(monitor_->request_check(2));
+}
+
+TEST(CheckRequests, ACheckThatHasBegunDoesNotCountForALaterRequest) {
+  raft::CheckRequests requests;
+  requests.begin_check();
+  EXPECT_FALSE(requests.ask(1));
+  requests.end_check(true);
+  EXPECT_FALSE(requests.ask(1));
+  EXPECT_TRUE(requests.needs_check());
+}
+
 TEST_F(DamageMonitorTest, ACheckThatIsGivenUpChangesNothing) {
   files_ = raft::fail(raft::ErrorCode::kCorruption, "segment", "is missing");
   is_rewriting_ = true;

@@ -457,6 +457,7 @@ raft::Result<bool> finish_recovery(const std::string& data_dir, const std::strin
 raft::Result<bool> was_recovered(const DataDirectory& directory) {
   ASSIGN_OR_RETURN(const auto text, directory.files().read(directory.last_recovery_file()));
   if (!text) return false;
+  if (*text == raft::kUnreadableContent) return true;  // so that a read error cannot repeat a recovery
   const auto last = raft::decode_procedure(*text);
   const auto identity = directory.identity();
   if (!identity && identity.error().code == raft::ErrorCode::kIo) return raft::fail(identity.error());

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "libkv/directory/member_files.h"
+#include "libraft/base/url.h"
 #include "libraft/base/url_spelling.h"
 #include "libraft/membership/reconfiguration.h"
 
@@ -74,7 +75,8 @@ raft::Result<void> add_former_peers(Config& config) {
   ASSIGN_OR_RETURN(const auto peers, MemberFiles(directory).read(kFormerPeersFile));
   if (!peers) return {};
   for (const std::string_view url : raft::split_list(*peers)) {
-    if (!url.empty()) config.join_peers.emplace_back(url);
+    // Damage to the file must not prevent the start, which writes it again.
+    if (raft::parse_url(url)) config.join_peers.emplace_back(url);
   }
   const auto identity = directory.identity();
   if (identity) return {};

@@ -81,6 +81,7 @@ Result<std::optional<std::string>> FileSystem::read(const std::string& path) con
   if (!has_file(path)) return std::nullopt;
   auto text = read_whole(path);
   if (text) return std::move(*text);
+  if (text.error().code == ErrorCode::kCorruption) return std::string(kUnreadableContent);
   if (!has_file(path)) return std::nullopt;  // it has just been removed
   return fail(std::move(text.error()));
 }

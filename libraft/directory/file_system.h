@@ -24,6 +24,10 @@ namespace raft {
 class DescriptorWait;
 class FailStopEnv;
 
+/// Stands for the content of a file that the disk cannot read. No format accepts it, so such a file is
+/// handled like one with a wrong byte.
+inline constexpr std::string_view kUnreadableContent = "(unreadable)";
+
 /// Changes are durable on return, unless a function says otherwise. Files that root creates belong to the
 /// owner of their directory. Lookups follow links. Thread-safe.
 class RAFT_EXPORT FileSystem {
@@ -78,7 +82,8 @@ class RAFT_EXPORT FileSystem {
   virtual Result<Paths> list(const std::string& directory) const = 0;
   /// Empty if there is no such directory, and an error if it cannot be read.
   Result<Paths> list_if_exists(const std::string& directory) const;
-  /// Returns nothing if the file does not exist, and an error if it cannot be read.
+  /// Returns nothing if the file does not exist, kUnreadableContent after EIO, and otherwise an error if it
+  /// cannot be read.
   Result<std::optional<std::string>> read(const std::string& path) const;
 
   // Changes.
@@ -111,6 +116,7 @@ class RAFT_EXPORT FileSystem {
   [[nodiscard]] std::shared_ptr<void> stand_for(const leveldb::Env* disk);
 
  private:
+  /// Returns kCorruption for a read that fails with EIO.
   virtual Result<std::string> read_whole(const std::string& path) const = 0;
 };
 

@@ -186,7 +186,16 @@ class MachineFiles final : public FileSystem {
     return with_file(::open(path.c_str(), O_RDONLY | O_CLOEXEC), path, [&](int fd) -> Result<std::string> {
       struct stat found{};
       RETURN_IF_ERROR(checked_call(::fstat(fd, &found), path));
-      return read_at(fd, 0, static_cast<std::size_t>(found.st_size), path);
+      // With one more byte, the read reaches the end of the file, even of one that claims to be empty.
+      std::string text(static_cast<std::size_t>(found.st_size) + 1, '\0');
+      for (std::size_t done = 0; done < text.size();) {
+        const ssize_t count = ::read(fd, text.data() + done, text.size() - done);
+        if (count < 0 && errno == EIO) return fail(ErrorCode::kCorruption, path, describe_errno(EIO));
+        if (count < 0 && errno != EINTR) return fail(system_error(path, errno));
+        if (count == 0) text.resize(done);
+        if (count > 0) done += static_cast<std::size_t>(count);
+      }
+      return text;
     });
   }
 

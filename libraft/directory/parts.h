@@ -14,7 +14,7 @@
 
 namespace raft {
 
-/// The condition of a small file. A file that cannot be read is reported as an error instead.
+/// The condition of a small file. One that cannot be opened is reported as an error instead.
 enum class Content : std::uint8_t { kMissing, kDamaged, kOfLaterRelease, kValid };
 
 template <class T>

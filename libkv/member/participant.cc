@@ -34,6 +34,8 @@ constexpr std::chrono::milliseconds kPublishWaitMax{5000};
 
 constexpr std::chrono::minutes kSchemeWarningInterval{1};
 
+constexpr std::chrono::seconds kPeersRetryInterval{3};
+
 /// Maximum number of procedures that one start resumes. A resync is followed by setting the data aside.
 constexpr int kProceduresOfStartMax = 2;
 
@@ -233,14 +235,21 @@ raft::Result<void> Participant::tick() {
     last_start_.peer_urls.replaces.clear();
     write_last_start_file();
   }
-  if (server_->has_state() && have_peers_changed_.exchange(false)) {
-    if (const auto noted = update_former_peers(config_, directory_, list().self, server_->members()); !noted)
-      log_event(log(), raft::LogLevel::kError, "marker-write-failed", {{"error", noted.error().text()}});
-  }
   const auto now = config_.environment.now();
+  write_peers_if_due(now);
   publish(now);
   if (!has_new_urls()) check_own_schemes(server_->members(), now);
   return {};
+}
+
+/// A failed write is repeated until it succeeds, but only logged once.
+void Participant::write_peers_if_due(Clock::time_point now) {
+  if (!server_->has_state()) return;
+  if (!have_peers_changed_.exchange(false) && !(peers_retry_ && now >= *peers_retry_)) return;
+  const auto noted = update_former_peers(config_, directory_, list().self, server_->members());
+  if (!noted && !peers_retry_)
+    log_event(log(), raft::LogLevel::kError, "marker-write-failed", {{"error", noted.error().text()}});
+  peers_retry_ = noted ? std::nullopt : std::optional(now + kPeersRetryInterval);
 }
 
 void Participant::check_own_schemes(const std::vector<kv::MemberInfo>& members, Clock::time_point now) {

@@ -71,6 +71,7 @@ class Participant final : public raft::Participant {
   raft::Result<void> verify_log(raft::Index applied);
   void on_diverged();
   void write_last_start_file();
+  void write_peers_if_due(Clock::time_point now);
   void publish(Clock::time_point now);
   [[nodiscard]] bool awaits_first_version() const;
   [[nodiscard]] std::string election_line() const;
@@ -85,6 +86,7 @@ class Participant final : public raft::Participant {
   Clock::time_point next_scheme_warning_;
   Clock::time_point serve_deadline_;
   Clock::time_point next_publish_;
+  std::optional<Clock::time_point> peers_retry_;  // set after a failed write of the file former-peers
   std::chrono::seconds publish_interval_;
   bool was_diverged_ = false;  // before this start
 

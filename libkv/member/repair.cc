@@ -46,6 +46,8 @@ raft::Result<bool> order_repair_after_start(Config config, const raft::Error& er
   raft::log_refused_repair(log, ordered.error());
   if (ordered.error().code != raft::ErrorCode::kUnavailable || stop.stop_requested())
     return raft::fail(error);
+  // Those in the settings were asked in case the record is outdated, but they may never respond.
+  if (was_sole_member(config.directory())) return raft::fail(error);
   const std::string text = "waiting for other members, to repair " + error.text();
   log_event(log, raft::LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
   progress.waiting(text);

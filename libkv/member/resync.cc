@@ -33,8 +33,17 @@ raft::Result<void> update_former_peers(const Config& config, const DataDirectory
              return raft::share_url(listed.second, member.peer_urls);
            });
   };
-  if (std::ranges::none_of(members, is_unlisted) && !MemberFiles(directory).has(kFormerPeersFile)) return {};
+  const bool is_left_alone =
+      members.size() == 1 && members.front().id == self && config.initial_cluster.size() > 1;
+  if (!is_left_alone && std::ranges::none_of(members, is_unlisted) &&
+      !MemberFiles(directory).has(kFormerPeersFile))
+    return {};
   return record_former_peers(directory, self, members);
+}
+
+bool was_sole_member(const DataDirectory& directory) {
+  const auto peers = MemberFiles(directory).read(kFormerPeersFile).value_or(std::nullopt);
+  return peers && peers->empty();
 }
 
 raft::Result<void> order_resync(const Config& config, const DataDirectory& directory, raft::NodeId self,

@@ -16,9 +16,13 @@ raft::Result<void> record_former_peers(const DataDirectory& directory, raft::Nod
                                        const std::vector<MemberInfo>& members);
 
 /// Keeps that file current if the settings lack a member, as those of the first one of a cluster that has
-/// grown do. A repair then needs nothing from the damaged database.
+/// grown do, or if they name others although this one is alone. A repair then needs nothing from the damaged
+/// database.
 raft::Result<void> update_former_peers(const Config& config, const DataDirectory& directory,
                                        raft::NodeId self, const std::vector<MemberInfo>& members);
+
+/// Whether that file shows that the cluster had no other member.
+bool was_sole_member(const DataDirectory& directory);
 
 /// Orders that the next start sets the data of the member `self` aside. `applied` is the last entry in its
 /// state. Fails, and changes nothing, if the member could not join again, or if an earlier diverged state is

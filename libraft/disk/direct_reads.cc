@@ -71,11 +71,15 @@ bool DirectReads::fill(Window& window, int descriptor) {
   window.size = 0;
   const std::string path = "/proc/self/fd/" + std::to_string(descriptor);
   const int direct = ::open(path.c_str(), O_RDONLY | O_DIRECT | O_CLOEXEC);
-  if (direct < 0) return false;
+  if (direct < 0) {
+    if (errno != EMFILE && errno != ENFILE) has_fallen_back_ = true;  // a lack of descriptors passes
+    return false;
+  }
   const auto began = std::chrono::steady_clock::now();
   const ssize_t got =
       ::pread(direct, window.bytes.data(), window.bytes.size(), static_cast<off_t>(window.begin));
   window.is_unreadable = got < 0 && errno == EIO;
+  if (got < 0 && errno == EINVAL) has_fallen_back_ = true;
   ::close(direct);
   owed_pause_ += kPausePerRead * (std::chrono::steady_clock::now() - began);
   if (owed_pause_ >= kDirectPauseMin) {

@@ -9,10 +9,15 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string_view>
 
 #include "libraft/export.h"
 
 namespace raft {
+
+/// The message of the event `direct-reads-unavailable`.
+inline constexpr std::string_view kNoDirectReadsText =
+    "files cannot be read with O_DIRECT, so checks use the page cache, and may miss damage on the disk";
 
 /// While a thread has an object of this class, its reads neither use nor fill the page cache, and pause so
 /// that the disk is free for others most of the time. Only the Env of disk_env.h does this. Where a file
@@ -34,6 +39,9 @@ class RAFT_EXPORT DirectReads {
   /// Returns the number of bytes, which is less than wanted at the end of the file, or -1 if the disk cannot
   /// read them. Returns nothing if the caller has to read as usual.
   static std::optional<std::ptrdiff_t> read(const File& file, std::uint64_t offset, std::span<char> into);
+
+  /// Whether a file had to be read as usual, so that the page cache may have hidden damage.
+  [[nodiscard]] bool has_fallen_back() const { return has_fallen_back_; }
 
  private:
   static constexpr std::size_t kAlignment = 4096;
@@ -57,6 +65,7 @@ class RAFT_EXPORT DirectReads {
   const std::unique_ptr<std::array<Window, kWindows>> windows_;
   std::uint64_t uses_ = 0;
   std::chrono::nanoseconds owed_pause_{};
+  bool has_fallen_back_ = false;
 };
 
 }  // namespace raft

@@ -232,6 +232,8 @@ std::optional<Damage> NodeParticipant::find_damage_of_log() {
     RETURN_IF_ERROR(directory_->check_log(identity, std::nullopt));
     return verify_log_reaches(*env, directory_->log(), applied);
   });
+  if (from_disk.has_fallen_back() && !std::exchange(has_logged_fallback_, true))
+    report(LogLevel::kInfo, "direct-reads-unavailable", {{"msg", std::string(kNoDirectReadsText)}});
   if (verified) has_sound_log_ = true;
   // A copy that has taken the place of the directory is a mistake, and no damage.
   std::optional<Damage> damage;

@@ -144,6 +144,7 @@ class NodeParticipant : public Participant, public RunningReplica {
   MemberDirectory::Inodes inodes_;            // when the storage was opened
   std::optional<std::uint64_t> check_nonce_;  // see RepairRequest
   CheckRequests check_requests_;
+  bool has_logged_fallback_ = false;  // from O_DIRECT
   std::atomic<bool> has_sound_log_ = true;
   std::atomic<bool> is_open_ = false;
   std::atomic<bool> is_holding_ = true;

@@ -83,6 +83,9 @@ raft::Result<void> DamageMonitor::check(const std::stop_token& stop) {
   requests_.begin_check();
   const auto of_rows = machine_.verify([&] { return !stop.stop_requested() && !options_.is_rewriting(); });
   const auto of_files = was_given_up(of_rows) ? of_rows : verify_files();
+  if (from_disk.has_fallen_back() && !std::exchange(has_logged_fallback_, true))
+    context_.report(raft::LogLevel::kInfo, "direct-reads-unavailable",
+                    {{"msg", std::string(raft::kNoDirectReadsText)}});
   const bool has_bad_file = !of_files && !was_given_up(of_files);
   raft::Result<void> verified = of_rows || has_bad_file ? of_files : of_rows;
   if (was_given_up(verified)) {

@@ -67,6 +67,7 @@ class DamageMonitor final : public MemberComponent {
   MemberContext& context_;
   const KvStateMachine& machine_;
   std::uint64_t returned_records_ = 0;  // as last logged; only for run()
+  bool has_logged_fallback_ = false;    // only for check()
   raft::CheckRequests requests_;
   std::condition_variable_any requested_;  // used with mutex_
   mutable std::mutex mutex_;               // guards the next two members

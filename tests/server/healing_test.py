@@ -191,6 +191,7 @@ class Repairs(unittest.TestCase):
             victims[0].wait_for_log("event=waiting-for-state")
             self.assertIsNone(own_values(victims[0]))
             self.assertGreater(victims[0].metric("kvd_damaged_files_bytes"), 600_000)
+            self.assertIn("n1: it is replacing damaged data", kvctl.run("doctor", "--command-timeout=3s").stdout)
             saved = cluster.directory / "saved.snap"
             tool("kvsnap", "salvage", victims[0].home / "before-repair-1", saved, "--wal-dir", victims[0].log_dir)
             self.assertEqual(len(tool("kvsnap", "ls", saved, "big/").splitlines()), len(VALUES))

@@ -73,6 +73,13 @@ const std::vector<Case> kCases = {
        set_metric(cluster, 0, R"(etcd_network_active_peers{Local="1",Remote="3"})", "1");
      },
      kWarning, "c", "is connected to it: connection refused", "systemctl status kvd"},
+    {"a member that waits for the data of its repair",
+     [](auto& cluster) {
+       stop(cluster, 2);
+       cluster.members[2].is_repairing = true;
+       set_metric(cluster, 0, R"(etcd_network_active_peers{Local="1",Remote="3"})", "1");
+     },
+     kWarning, "c", "it is replacing damaged data", "repair-started"},
     {"a remote copy that is behind",
      [](auto& cluster) {
        const std::string name = "\nkvd_backup_complete_timestamp_seconds";

@@ -22,7 +22,13 @@ constexpr std::string_view kNoneReached = "no endpoint could be reached: ";
 
 MemberReport read_endpoint(Client& client, const Endpoint& endpoint) {
   const auto status = client.call(etcdserverpb::StatusRequest());
-  if (!status) return {.problem = status.error().text};
+  if (!status) {
+    // A member without data rejects all calls, but serves its metrics.
+    const bool is_repairing =
+        status.error().code == ErrorCode::kTemporary &&
+        read_metrics(client, endpoint).metrics.sum("kvd_repair_in_progress").value_or(0) > 0;
+    return {.problem = status.error().text, .is_repairing = is_repairing};
+  }
   MemberReport report = read_metrics(client, endpoint);
   report.status = *status;
   return report;
@@ -58,13 +64,16 @@ std::string describe_problem(const Member& member, const std::vector<Endpoint>& 
   return "it has not published a client URL";
 }
 
-bool belongs_to_silent_member(const Endpoint& endpoint, const ClusterReport& cluster) {
-  const auto is_same = [&endpoint](const std::string& url) {
+bool has_endpoint(const Member& member, const Endpoint& endpoint) {
+  return std::ranges::any_of(member.clienturls(), [&endpoint](const std::string& url) {
     const auto own = parse_endpoint(url);
     return own && same_address(*own, endpoint);
-  };
-  return std::ranges::any_of(cluster.members, [&is_same](const MemberReport& member) {
-    return !member.status && std::ranges::any_of(member.member.clienturls(), is_same);
+  });
+}
+
+bool belongs_to_silent_member(const Endpoint& endpoint, const ClusterReport& cluster) {
+  return std::ranges::any_of(cluster.members, [&endpoint](const MemberReport& member) {
+    return !member.status && has_endpoint(member.member, endpoint);
   });
 }
 
@@ -217,6 +226,8 @@ Outcome<ClusterReport> read_cluster(Client& client) {
     if (one.status) continue;
     if (member.clienturls_size() > 0) one.endpoint = member.clienturls(0);
     one.problem = describe_problem(member, endpoints, reports);
+    for (std::size_t i = 0; i < endpoints.size(); ++i)
+      one.is_repairing = one.is_repairing || (reports[i].is_repairing && has_endpoint(member, endpoints[i]));
   }
   for (std::size_t i = 0; i < endpoints.size(); ++i) {
     if (reports[i].status && reports[i].status->header().cluster_id() != members.header().cluster_id())

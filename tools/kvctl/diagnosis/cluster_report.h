@@ -31,6 +31,7 @@ struct MemberReport {
   std::string problem;
   MetricValues metrics;  ///< empty if the member does not serve them to this client
   std::optional<ClockOffset> clock;
+  bool is_repairing = false;  ///< it gives no status because a repair has set its data aside
 
   /// The name; the ID if the member has not started yet, so that its name is not known.
   [[nodiscard]] std::string name() const;

@@ -392,6 +392,10 @@ class Examination {
           {.text = "start it. If it is not wanted any more, remove it",
            .commands = {change_of(member, "remove")},
            .is_alternative = true});
+    } else if (member.is_repairing) {
+      add(Severity::kWarning, member.name(),
+          "it is replacing damaged data, and serves no requests until it has a new copy; check its disk",
+          search_log_of(member, "repair-started"));
     } else if (leader_reaches(member)) {
       add(Severity::kWarning, member.name(),
           "this machine cannot reach it, although the leader is connected to it: " + member.problem,

@@ -177,7 +177,7 @@ raft::Result<raft::RunningReplica*> Participant::start_replica() {
     ASSIGN_OR_RETURN(options.auth.jwt, Jwt::load(*config_.jwt));
   }
   options.peer_counters = [this] { return transport().counters(); };
-  if (config_.environment.disk == nullptr)
+  if (directory_.files().has_links())
     options.verify_files = std::bind_front(&Storage::verify_files, storage_.get(), MemberFiles(directory_));
   ReplicaServerParts parts{.log = &storage_->log(),
                            .machine = &machine(),
@@ -277,7 +277,7 @@ void Participant::check_own_schemes(const std::vector<kv::MemberInfo>& members, 
 
 /// The files in the Env of a program are only read when they are opened.
 raft::Result<void> Participant::verify_log(raft::Index applied) {
-  if (config_.environment.disk != nullptr) return {};
+  if (!directory_.files().has_links()) return {};
   return storage_->verify_log(MemberFiles(directory_), applied);
 }
 

@@ -74,6 +74,7 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
   RETURN_IF_ERROR(raft::claim_directory(member, identity));
   auto storage = std::make_unique<Storage>();
   Storage& self = *storage;
+  self.disk_ = config.environment.disk;
   self.env_ =
       directory.files().member_env({directory.log(), directory.states(), directory.top()}, std::move(wait));
   const raft::EntryId first = list.is_initial_member ? kBootstrapEntry : raft::EntryId();
@@ -115,9 +116,14 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
   return storage;
 }
 
+/// Not the Env of the member, in which every error is final.
+std::unique_ptr<leveldb::Env> Storage::checking_env() const {
+  if (disk_ == nullptr) return raft::make_checking_env();
+  return std::make_unique<leveldb::EnvWrapper>(disk_);
+}
+
 raft::Result<void> Storage::verify_log(const MemberFiles& member, raft::Index applied) {
-  // Not the Env of the member, in which every error is final.
-  const auto env = raft::make_checking_env();
+  const auto env = checking_env();
   auto of_log = raft::verify_changing_files(member.log(), [&]() -> raft::Result<void> {
     ASSIGN_OR_RETURN(const Identity identity, member.identity());
     RETURN_IF_ERROR(member.check_log(identity, std::nullopt));
@@ -133,7 +139,7 @@ raft::Result<void> Storage::verify_log(const MemberFiles& member, raft::Index ap
 raft::Result<void> Storage::verify_files(const MemberFiles& member, const std::vector<std::string>& state,
                                          raft::Index applied) {
   RETURN_IF_ERROR(verify_log(member, applied));
-  const auto env = raft::make_checking_env();
+  const auto env = checking_env();
   for (const std::string& database : state)
     RETURN_IF_ERROR(
         raft::verify_changing_files(database, [&] { return raft::check_database_files(*env, database); }));

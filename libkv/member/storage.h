@@ -48,6 +48,9 @@ class Storage {
   }
 
  private:
+  [[nodiscard]] std::unique_ptr<leveldb::Env> checking_env() const;
+
+  leveldb::Env* disk_ = nullptr;  // see Environment
   std::atomic<bool> has_log_failed_ = false;
   std::atomic<bool> is_log_damaged_ = false;
   std::atomic<std::uint64_t> received_bytes_ = 0;

@@ -324,6 +324,7 @@ Status FaultEnv::read(const File& file, std::uint64_t offset, std::size_t count,
     fault_happened_ = true;
     return Status::IOError("read", "Input/output error");
   }
+  if (file.bytes == kBadSector) return Status::Corruption("read", "cannot be read: Input/output error");
   if (offset < file.bytes.size()) {
     out = Slice(scratch, file.bytes.copy(scratch, count, offset));
   }

@@ -9,6 +9,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "libraft/base/random.h"
@@ -34,6 +35,9 @@ class FaultEnv : public leveldb::EnvWrapper {
     kQueued,  ///< runs in run_background(), on the only thread, so that every run is the same
   };
   enum class StepKind { kAppend, kSync, kOther };
+
+  /// Every read of a file with this content fails, as with EIO in libraft/disk/disk_env.h.
+  static constexpr std::string_view kBadSector = "(a bad sector)";
 
   explicit FaultEnv(Background background = Background::kQueued);
   ~FaultEnv() override;

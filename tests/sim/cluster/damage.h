@@ -8,9 +8,10 @@
 
 namespace sim {
 
-/// Changes a byte of a file, shortens it or removes it. Damage that looks like a torn write is left out.
+/// Changes a byte of a file, shortens it, removes it or makes it unreadable. Damage that looks like a torn
+/// write is left out.
 bool damage_log(Server::Disk& disk, const std::string& log, Random& random);
-/// Changes a byte in the MANIFEST of every database, so that the start reads it.
+/// Changes a byte in the MANIFEST of every database, or makes it unreadable, so that the start reads it.
 bool damage_state(Server::Disk& disk, const std::string& states, Random& random);
 
 }  // namespace sim

@@ -14,6 +14,8 @@ constexpr Micros kPauseMax = 8 * kSecond;
 constexpr Micros kStallMax = 5 * kSecond;
 constexpr Micros kForgottenMax = 2 * kSecond;
 constexpr Micros kOldCopyMax = 15 * kSecond;
+/// Longer than one attempt of a damaged member to find the others.
+constexpr Micros kBootMax = 20 * kSecond;
 
 }  // namespace
 
@@ -49,6 +51,7 @@ void Faults::stop() {
   cluster_.network().heal_all();
   cluster_.servers().stop_clones();
   for (Node* node : cluster_.nodes()) {
+    node->host().boot_at(0);
     node->set_clock_rate(1000);
     node->stall_disk(0);
     node->stall_state(0);
@@ -268,7 +271,10 @@ void Faults::empty_disk() {
     if (servers.empty_disk(id)) note("empty a disk", victim);
   } else if (kind < 80) {
     const auto part = random_.percent(60) ? raft::DamagedPart::kState : raft::DamagedPart::kLog;
-    if (servers.damage(id, part, random_)) note("damage a file", victim);
+    if (servers.damage(id, part, random_)) {
+      note("damage a file", victim);
+      if (random_.percent(25)) stagger_boots();
+    }
   } else if (servers.remove_parts(id, random_.between(1, (1U << Servers::kDirectoryParts) - 1))) {
     note("remove parts of a data directory", victim);
   }
@@ -278,6 +284,15 @@ void Faults::empty_disk() {
   cluster_.queue().after(random_.between(kPartitionMax / 2, kPartitionMax), [this, id] {
     if (!stopped_) cluster_.reconnect(id);
   });
+}
+
+/// Cuts the power of the running members. Their machines take different times to boot.
+void Faults::stagger_boots() {
+  note("staggered boots", nullptr);
+  for (Node* node : cluster_.running()) {
+    node->host().boot_at(cluster_.now() + random_.below(kBootMax));
+    node->crash(true);
+  }
 }
 
 void Faults::interrupt_first_start() {

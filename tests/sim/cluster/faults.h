@@ -41,6 +41,7 @@ class Faults {
   void change_addresses();
   void clone_member();
 
+  void stagger_boots();
   void read_from_deposed_leader(raft::NodeId old, Micros patience);
   void repeat_reads(raft::NodeId old, std::uint64_t write, Micros until);
   void reconnect_later(raft::NodeId id);

@@ -184,6 +184,7 @@ raft::Result<void> Server::start_member() {
 
 void Server::start() {
   if (participant_) return;
+  if (context_.queue.now() < boots_at_) return start_later();
   create_participant();
   is_starting_ = true;
   main_thread_.prepare([this] { result_ = start_member(); });

@@ -52,6 +52,8 @@ class Server {
   void start();
   /// The same after a while, unless the process is ended before.
   void start_later();
+  /// No process starts before this time, as on a machine that is slow to boot.
+  void boot_at(Micros time) { boots_at_ = time; }
   /// Ends the process immediately, and cuts the power of the disk.
   void end_process();
   /// The same, but the disk works again.
@@ -119,6 +121,7 @@ class Server {
   bool is_upgraded_;  // it supports the newest commands, whatever the cluster uses
   Node* member_ = nullptr;
   bool is_clone_ = false;
+  Micros boots_at_ = 0;
 
   std::uint64_t process_ = 1;
   kv::member::Config config_;  // of the process

@@ -45,7 +45,11 @@ Servers::Machine& Servers::add(raft::NodeId number, Peers peers) {
             const auto pending =
                 kv::MemberFiles(machine.server->settings().directory()).pending_procedure().value();
             machine.server->disk().hold_faults(false);
-            const bool has_diverged = pending && pending->kind == raft::Procedure::Kind::kResync;
+            if (!pending) {  // it repairs its state, and remains the same member
+              machine.data = Data::kIncomplete;
+              return restart(machine);
+            }
+            const bool has_diverged = pending->kind == raft::Procedure::Kind::kResync;
             machine.data = Data::kUsual;
             // kvd only quarantines the data, so the operator can put it back for a recovery.
             if (has_diverged && has_last_data(machine))

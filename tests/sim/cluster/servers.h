@@ -46,9 +46,8 @@ class Servers {
   /// others. If it refuses to, its disk is emptied, as the error message says.
   bool remove_parts(raft::NodeId member, std::uint64_t parts);
   static constexpr std::size_t kDirectoryParts = 4;
-  /// Changes a byte, shortens a file or removes one in the log or in the state, in a way that a start
-  /// notices. If the server does not repair itself, its disk is emptied. With `is_rash`, a majority need not
-  /// remain.
+  /// Damages the log or the state in a way that a start notices (damage.h). If the server does not repair
+  /// itself, its disk is emptied. With `is_rash`, a majority need not remain.
   bool damage(raft::NodeId member, raft::DamagedPart part, Random& random, bool is_rash = false);
   /// Like empty_disk(), but the volume with the data still exists.
   bool unmount(raft::NodeId member);

@@ -38,7 +38,14 @@ FILES = {"table": "member/snap/db/snap/*/generation-*/*.ldb", "table of the root
          "identity": "member/snap/db/identity", "owner": "member/wal/owner", "lineage of the log": "member/wal/lineage",
          "lineage of the database": "member/snap/db/snap/.lineage", "founding": "member/snap/db/founding",
          "last-start": "member/snap/db/last-start", "guard": "identity"}
-WAYS = ("beginning", "middle", "end", "truncated", "deleted")
+WAYS = ("beginning", "middle", "end", "truncated", "deleted", "unreadable")
+MOMENTS = ("running", "stopped", "booted first")
+
+
+def make_unreadable(path):
+    """The reader's own memory has nothing at low addresses, so the kernel answers with EIO, as for a bad sector."""
+    path.unlink(missing_ok=True)
+    path.symlink_to("/proc/self/mem")
 
 
 def damage(server, kind, way="middle"):
@@ -46,6 +53,8 @@ def damage(server, kind, way="middle"):
     used = len(path.read_bytes().rstrip(b"\0"))
     if way == "deleted":
         path.unlink()
+    elif way == "unreadable":
+        make_unreadable(path)
     elif way == "truncated":
         os.truncate(path, used // 2)
     elif used:
@@ -165,6 +174,36 @@ class Repairs(unittest.TestCase):
             time.sleep(1)
             start(*others)
             await_repair(victim, kvctl)
+
+    def test_a_member_that_has_failed_starts_again_until_the_others_are_back(self):
+        def has_restarted():
+            return victim.log().count("event=fatal-error") > 1 or "waiting for other members, to repair" in victim.log()
+
+        with filled_cluster() as (cluster, kvctl):
+            victim, *others = cluster.servers
+            for server in cluster.servers:
+                server.terminate()
+            damage(victim, "table")
+            victim.start().wait_for_log("event=fatal-error")
+            wait_until(has_restarted, victim.log_tail, SECONDS)
+            self.assertTrue(victim.is_running(), victim.log_tail())
+            start(*others)
+            await_repair(victim, kvctl)
+
+    def test_a_small_file_that_the_disk_cannot_read_is_like_a_damaged_one(self):
+        with filled_cluster() as (cluster, kvctl):
+            first = cluster.servers[0]
+            names = ("founding", "last-start", "former-peers", "repairs", "snap/.lineage")
+            for path in (first.log_dir / "owner", first.log_dir / "lineage", *(first.home / name for name in names)):
+                first.terminate()
+                make_unreadable(path)
+                serve(first)
+            self.assertNotIn("event=repair-started", first.log())
+            for victim, kind in zip(cluster.servers, ("CURRENT of the root", "identity", "MANIFEST of the log"), strict=True):
+                victim.terminate()
+                damage(victim, kind, "unreadable")
+                start(victim)
+                await_repair(victim, kvctl)
 
     def test_a_leader_that_cannot_send_its_database_makes_way(self):
         with filled_cluster() as (cluster, kvctl):
@@ -298,6 +337,48 @@ class Refusals(unittest.TestCase):
             self.assertNotIn("event=repair-started", victim.log())
             start(down)
             await_repair(victim, kvctl)
+
+    def test_a_running_member_keeps_its_database_if_the_only_other_one_has_damage_that_nobody_has_noticed(self):
+        with filled_cluster() as (cluster, kvctl):
+            victim, down, other = cluster.servers
+            restart(victim)
+            kill(down)
+            wait_until(lambda: kvctl.run("put", "before", "v", endpoints=other.endpoint).returncode == 0)
+            damage(other, "table")
+            damage(victim, "table")
+            wait_until(lambda: not has_values(victim) and "event=repair-refused" in victim.log(), victim.log_tail, SECONDS)
+            other.wait_for_log("condition=damaged")
+            wait_until(lambda: kvctl.run("put", "after", "v", endpoints=other.endpoint).returncode == 0, victim.log_tail)
+            self.assertNotIn("event=repair-started", victim.log() + other.log())
+
+    def test_one_of_two_voters_cannot_be_replaced_and_exits_with_its_damaged_log(self):
+        with filled_cluster(2) as (cluster, _):
+            victim = cluster.follower()
+            victim.terminate()
+            damage(victim, "SEGMENTS")
+            before = files_in(victim.data_dir)
+            self.assertEqual(victim.start().wait_exit(SECONDS), DATA, victim.log_tail())
+            self.assertIn("the other members are too few for a majority", victim.log())
+            self.assertEqual(files_in(victim.data_dir), before)
+
+    def test_a_sole_member_does_not_wait_for_the_former_ones_in_its_settings(self):
+        def is_alone():
+            kvctl.run("member", "remove", removed, endpoints=victim.endpoint)
+            return len(kvctl("member", "list", endpoints=victim.endpoint).splitlines()) == 1
+
+        with filled_cluster(2) as (cluster, kvctl):
+            victim, other = cluster.leader(), cluster.follower()
+            removed = identity(other)["member"]
+            obstacle = victim.home / "former-peers.new"  # so that the first write of that file fails
+            obstacle.mkdir()
+            wait_until(is_alone, victim.log_tail)
+            victim.wait_for_log("event=marker-write-failed")
+            obstacle.rmdir()
+            wait_until((victim.home / "former-peers").exists, victim.log_tail)
+            kill(victim, other)
+            damage(victim, "SEGMENTS")
+            self.assertEqual(victim.start().wait_exit(SECONDS), DATA, victim.log_tail())
+            self.assertIn("kvwal repair", victim.log())
 
     def test_a_member_keeps_its_damaged_log_if_the_others_would_not_replace_it(self):
         with prepared_cluster(3, FLAGS) as (cluster, kvctl):
@@ -466,23 +547,29 @@ class Load(threading.Thread):
 
 class Sweep(unittest.TestCase):
     def try_case(self, case):
-        kind, way, role, is_running = case
+        kind, way, role, moment = case
         with filled_cluster() as (cluster, kvctl):
             victim = getattr(cluster, role)()
             load = Load(cluster.servers)
             load.start()
             self.addCleanup(load.is_over.set)
             wait_until(lambda: len(load.acknowledged) > 5)
-            if not is_running:
+            late = [one for one in cluster.servers if one is not victim and moment == "booted first"]
+            if moment != "running":
                 victim.terminate()
+            kill(*late)
             damage(victim, kind, way)
-            if is_running:  # until the periodic check has run; what it leaves is for the next start
+            if moment == "running":  # until the periodic check has run; what it leaves is for the next start
                 deadline = time.monotonic() + 12 * testenv.time_scale()
                 wait_until(lambda: "event=repair-" in victim.log() or time.monotonic() > deadline or not victim.is_running(),
                            seconds=SECONDS)
                 self.assertTrue(victim.is_running(), victim.log_tail())
                 victim.terminate()
             start(victim)
+            if late:  # until its first attempt to find the others has failed
+                deadline = time.monotonic() + 12 * testenv.time_scale()
+                wait_until(lambda: "waiting for other members, to repair" in victim.log() or time.monotonic() > deadline, seconds=SECONDS)
+                start(*late)
 
             def is_sound():
                 self.assertTrue(victim.is_running(), victim.log_tail())
@@ -502,7 +589,7 @@ class Sweep(unittest.TestCase):
             return re.findall(r"event=repair-started part=(\w+)", victim.log())
 
     def test_any_file_of_one_member_may_be_damaged(self):
-        cases = list(itertools.product(FILES, WAYS, ("leader", "follower"), (False, True)))
+        cases = list(itertools.product(FILES, WAYS, ("leader", "follower"), MOMENTS))
         wanted = os.environ.get("KVD_SWEEP", "6")
         random.Random(os.environ.get("KVD_SWEEP_SEED", "1")).shuffle(cases)
         with ThreadPoolExecutor(int(os.environ.get("KVD_SWEEP_JOBS", "3"))) as pool:

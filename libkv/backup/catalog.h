@@ -1,5 +1,5 @@
-// What a set of backups and archived entries can restore, from which files, and which it no longer needs.
-// Pure functions. Times are in milliseconds since 1970.
+// What a set of backups and archived entries can restore, and from which files. Pure functions.
+// Times are in milliseconds since 1970.
 #pragma once
 
 #include <compare>
@@ -121,6 +121,7 @@ struct EndMarker {
   std::uint64_t time = 0;
 };
 
+inline constexpr std::uint64_t kDayMilliseconds = 86'400'000;
 /// Clocks that differ by more than this are not both right.
 inline constexpr std::uint64_t kClockSlack = 10'000;
 
@@ -163,6 +164,12 @@ struct Catalog {
   /// A time in the future proves nothing.
   [[nodiscard]] bool is_past(std::uint64_t time) const { return time <= now + kClockSlack; }
 };
+
+/// Orders the backups of one history by their last entries, and then by their names.
+bool is_newer(const Backup& one, const Backup& other);
+/// Returns a time at which the cluster had the state of a backup. Earlier ones need the history of its keys,
+/// which may be compacted, so the time in its name is not enough.
+std::uint64_t time_of_state(const Catalog& catalog, const Backup& backup);
 
 /// Returns the files of a cluster: those of all branches and keys, or only of the given ones.
 KV_EXPORT Catalog part_of(const Catalog& catalog, std::uint64_t cluster,
@@ -256,13 +263,6 @@ KV_EXPORT std::vector<EndMarker> succeeded_histories(const Catalog& catalog);
 /// that is later than `time`.
 KV_EXPORT std::vector<Piece> choose_pieces(const std::vector<Piece>& pieces, std::uint64_t after,
                                            std::optional<std::uint64_t> time);
-
-/// Returns the beginning of the last `days` days. If the clock may have jumped ahead in the last hours, they
-/// are counted from the time before that.
-KV_EXPORT std::uint64_t expiry_cutoff(const Catalog& catalog, std::uint64_t days);
-/// Returns the files that no state after `cutoff` needs, backups first. So each history keeps its newest
-/// backup before that time, and all later files.
-KV_EXPORT std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cutoff);
 
 /// By how much a restore or a recovery increases the revision if the clock cannot be used.
 inline constexpr std::int64_t kFixedIncrease = 1'000'000'000;

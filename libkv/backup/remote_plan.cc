@@ -7,6 +7,7 @@
 #include <set>
 #include <tuple>
 
+#include "libkv/backup/retention.h"
 #include "libkv/backup/segment.h"
 #include "libraft/base/check.h"
 #include "libraft/base/units.h"

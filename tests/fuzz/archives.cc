@@ -4,6 +4,7 @@
 
 #include "libkv/backup/markers.h"
 #include "libkv/backup/remote_plan.h"
+#include "libkv/backup/retention.h"
 #include "libkv/backup/segment.h"
 #include "libraft/base/checksum.h"
 #include "tests/fuzz/target.h"

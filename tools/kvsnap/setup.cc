@@ -24,6 +24,7 @@
 #include "libkv/backup/backup_directory.h"
 #include "libkv/backup/remote_plan.h"
 #include "libkv/backup/report.h"
+#include "libkv/backup/retention.h"
 #include "libkv/backup/service_record.h"
 #include "libkv/backup/settings.h"
 #include "libkv/directory/backup_notes.h"

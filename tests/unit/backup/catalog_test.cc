@@ -10,6 +10,7 @@
 
 #include "libkv/backup/markers.h"
 #include "libkv/backup/remote_plan.h"
+#include "libkv/backup/retention.h"
 
 namespace kv::backup {
 namespace {

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "libkv/backup/remote_plan.h"
+#include "libkv/backup/retention.h"
 
 namespace kv::backup {
 namespace {

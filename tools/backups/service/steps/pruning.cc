@@ -4,6 +4,8 @@
 #include <set>
 #include <vector>
 
+#include "libkv/backup/retention.h"
+
 namespace tools {
 
 using namespace kv::backup;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "libkv/backup/remote_plan.h"
+#include "libkv/backup/retention.h"
 
 namespace tools {
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "libkv/backup/remote_plan.h"
+#include "libkv/backup/retention.h"
 #include "tools/backups/service/steps/remote_tidier.h"
 #include "tools/backups/service/steps/upload_progress.h"
 #include "tools/common/output/text.h"

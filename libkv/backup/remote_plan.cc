@@ -345,13 +345,17 @@ bool is_of_later_branch(const Catalog& remote, const Piece& piece, const MarkAt&
 
 Missing missing_files(const Catalog& local, const Catalog& stored, std::uint64_t cutoff) {
   // Other members upload too, so their backups can make those in the directory unnecessary.
-  Catalog both{.backups = stored.backups, .pieces = local.pieces, .is_remote = true, .now = local.now};
+  Catalog both{.backups = stored.backups,
+               .pieces = local.pieces,
+               .clock_faults = clock_faults_of(stored),
+               .now = local.now};
   std::ranges::copy_if(local.backups, std::back_inserter(both.backups), [&](const Backup& own) {
     return std::ranges::none_of(
         stored.backups, [&](const Backup& one) { return one.index == own.index && one.time == own.time; });
   });
   for (Backup& one : both.backups) one.branch = one.key = 1;
   for (Piece& one : both.pieces) one.branch = one.key = 1;
+  for (ClockFault& one : both.clock_faults) one.branch = 1;
   const std::vector<std::string> paths = expired_files(both, cutoff);
   const std::set<std::string> expired(paths.begin(), paths.end());
   Missing missing;

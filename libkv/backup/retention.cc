@@ -17,14 +17,13 @@ constexpr std::uint64_t kSuspiciousPauseOfArchive = 2 * kDayMilliseconds;
 constexpr std::uint64_t kClockProbation = kDayMilliseconds / 2;
 
 /// Whether a slow clock may have given a name before `cutoff` to a later state. A backup that was renamed
-/// looks the same, but must expire by its name, so a directory needs a fault that was seen in the log. On a
-/// remote, only the names may count: otherwise one member would delete what another one sends again. A change
-/// that is still in the future does not count: a leader's clock that is years ahead would stop all pruning.
+/// looks the same, but must expire by its name, so this needs a fault that was seen in the log. On a remote,
+/// the names of the pieces show such faults, so all members come to the same result. A change that is still
+/// in the future does not count: a leader's clock that is years ahead would stop all pruning.
 bool may_be_named_too_early(const Catalog& catalog, const Backup& backup, std::uint64_t cutoff) {
   const std::uint64_t changed = backup.changed.value_or(0);
   return changed > cutoff && catalog.is_past(changed) &&
-         (catalog.is_remote ||
-          is_misdated(clock_faults_of(part_of(catalog, backup.cluster, backup.branch)), changed));
+         is_misdated(clock_faults_of(part_of(catalog, backup.cluster, backup.branch)), changed);
 }
 
 /// Of the backups of one history and key, in order, returns the number of those that are not needed. Neither

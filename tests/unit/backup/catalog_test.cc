@@ -304,6 +304,9 @@ TEST(Catalog, AllMembersKeepAndSendTheBackupBeforeOneThatWasNamedTooEarly) {
   remote.backups.back().time = 200'000;
   Catalog local{.backups = remote.backups};
   for (Backup& one : local.backups) one.changed.reset();  // an uploader only reads their headers
+  EXPECT_EQ(expired_files(remote, 300'000), Files({"backup 100"})) << "it was renamed";
+  remote.pieces = {piece_of(400, 500)};
+  remote.pieces.back().time = 200'000;  // the name shows that a clock was wrong
   EXPECT_EQ(expired_files(part_of(remote, 1), 499'999), Files());
   EXPECT_EQ(expired_files(part_of(remote, 1), 500'000), Files({"backup 100"}));
   remote.backups.erase(remote.backups.begin());

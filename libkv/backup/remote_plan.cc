@@ -381,6 +381,9 @@ Missing missing_files(const Catalog& local, const Catalog& stored, std::uint64_t
       std::ranges::all_of(both.backups, [&](const Backup& one) { return one.time > cutoff; }) &&
       std::ranges::all_of(local.pieces, [&](const Piece& one) { return one.written > cutoff; });
   missing.older = own.first_not_in(known, is_young ? 0 : oldest.value_or(0));
+  // A young segment can begin with old entries. Retention only keeps their piece if it reaches that backup.
+  if (missing.older && missing.older->second < oldest.value_or(0))
+    missing.older = own.first_not_in(known, oldest.value_or(0));
   if (missing.older) missing.older->second = std::min(missing.older->second, base);
   if (missing.older && missing.older->first > base) missing.older.reset();
   return missing;

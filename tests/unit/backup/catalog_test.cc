@@ -314,6 +314,16 @@ TEST(Catalog, AllMembersKeepAndSendTheBackupBeforeOneThatWasNamedTooEarly) {
   EXPECT_EQ(missing_files(local, remote, 500'000).backups.size(), 0U);
 }
 
+TEST(Catalog, OldEntriesOfALongerLogAreNotSentForRetentionToDelete) {
+  const Catalog local{.backups = {backup_at(500)}, .pieces = {piece_of(1, 600)}};
+  Catalog remote{.backups = local.backups, .pieces = {piece_of(501, 600)}};
+  EXPECT_EQ(missing_files(local, remote, 300'000).older, IndexSet::Range(1, 500));
+  remote.pieces.push_back(piece_of(201, 500));  // from a member with a shorter log
+  EXPECT_FALSE(missing_files(local, remote, 300'000).older);
+  remote.pieces.push_back(piece_of(1, 200));
+  EXPECT_EQ(expired_files(remote, 300'000), std::vector<std::string>{"from 1"});
+}
+
 TEST(IndexSet, AgreesWithASetOfNumbers) {
   for (unsigned seed = 1; seed <= 200; ++seed) {
     SCOPED_TRACE(seed);

@@ -121,6 +121,13 @@ struct EndMarker {
   std::uint64_t time = 0;
 };
 
+/// On a remote: the uploader of one directory of backups has a retention of so many days.
+struct KeepMarker {
+  std::uint64_t days = 0;
+  std::uint64_t owner = 0;  ///< tells apart the directories
+  std::string path;
+};
+
 inline constexpr std::uint64_t kDayMilliseconds = 86'400'000;
 /// Clocks that differ by more than this are not both right.
 inline constexpr std::uint64_t kClockSlack = 10'000;
@@ -155,6 +162,7 @@ struct Catalog {
   std::vector<Unreadable> unreadable;
   std::vector<KeyMarker> key_markers;
   std::vector<EndMarker> end_markers;
+  std::vector<KeepMarker> keep_markers;
   std::vector<Piece> fences;  ///< FORMAT.md#markers
   std::vector<std::string> damage;
   /// An idle cluster confirms its state in a directory every second, but leaves no trace on a remote.

@@ -18,6 +18,8 @@ namespace {
 constexpr std::string_view kPieceFolder = "log/";
 constexpr std::string_view kKeyMarkerPrefix = "key-";
 constexpr std::string_view kEndMarkerPrefix = "end-";
+/// Releases 0.3 and 0.4 do not warn of an unknown name that begins with a dot.
+constexpr std::string_view kKeepMarkerPrefix = ".keep-";
 /// Indexes and revisions are below this, so sums of them cannot overflow.
 constexpr std::uint64_t kNumberLimit = std::uint64_t{1} << 63U;
 
@@ -111,7 +113,17 @@ bool add_listed_end_marker(Catalog& catalog, std::string_view name) {
   return true;
 }
 
+bool add_listed_keep_marker(Catalog& catalog, std::string_view name) {
+  std::string_view rest = name.substr(kKeepMarkerPrefix.size());
+  KeepMarker marker{
+      .days = take_number(rest, '-'), .owner = take_number(rest, '.', 16), .path = std::string(name)};
+  if (!size_in(name, remote_stem(marker))) return false;
+  catalog.keep_markers.push_back(std::move(marker));
+  return true;
+}
+
 bool add_listed_file(Catalog& catalog, std::string_view name, std::uint64_t bytes) {
+  if (name.starts_with(kKeepMarkerPrefix)) return add_listed_keep_marker(catalog, name);
   if (name.starts_with(kEndMarkerPrefix)) return add_listed_end_marker(catalog, name);
   if (name.starts_with(kPieceFolder)) return add_listed_piece(catalog, name, bytes);
   if (!name.starts_with(kKeyMarkerPrefix)) return add_listed_backup(catalog, name, bytes);
@@ -238,6 +250,10 @@ std::string remote_stem(const KeyMarker& marker) {
 std::string remote_stem(const EndMarker& marker) {
   return std::string(kEndMarkerPrefix) + raft::format_hex(marker.cluster) + "-" +
          std::to_string(marker.branch) + "-" + std::to_string(marker.time);
+}
+
+std::string remote_stem(const KeepMarker& marker) {
+  return std::string(kKeepMarkerPrefix) + std::to_string(marker.days) + "-" + raft::format_hex(marker.owner);
 }
 
 bool has_short_name(std::string_view name) {

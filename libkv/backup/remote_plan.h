@@ -26,6 +26,7 @@ KV_EXPORT std::string remote_stem(const Backup& backup);
 KV_EXPORT std::string remote_stem(const Piece& piece);
 KV_EXPORT std::string remote_stem(const KeyMarker& marker);
 KV_EXPORT std::string remote_stem(const EndMarker& marker);
+KV_EXPORT std::string remote_stem(const KeepMarker& marker);
 /// Whether the name or stem of a backup or piece has the short form.
 KV_EXPORT bool has_short_name(std::string_view name);
 /// `bytes` is the size of the file as it is uploaded. `writer` tells apart uploaders, unless it is 0.

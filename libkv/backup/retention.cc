@@ -80,6 +80,32 @@ std::set<const Backup*> needed_backups(const Catalog& catalog, std::uint64_t cut
 
 }  // namespace
 
+RetentionPlan plan_retention(const std::vector<KeepMarker>& markers, std::uint64_t owner,
+                             std::optional<std::uint64_t> chosen) {
+  RetentionPlan plan{.days = chosen};
+  const auto is_own = [owner](const KeepMarker& one) { return one.owner == owner; };
+  if (!chosen && std::ranges::all_of(markers, is_own)) return plan;
+  const KeepMarker* current = nullptr;
+  for (const KeepMarker& one : markers) {
+    if (chosen && is_own(one)) {
+      if (one.days == *chosen && (current == nullptr || one.path < current->path)) current = &one;
+    } else if (one.days > plan.days.value_or(0)) {
+      plan.days = one.days;
+      plan.longer = one.path;
+    }
+  }
+  if (!chosen) return plan;
+  // Until the new marker is listed, the old one protects the files from the other uploaders.
+  if (current == nullptr && *chosen > 0) {
+    plan.missing = KeepMarker{.days = *chosen, .owner = owner, .path = {}};
+    return plan;
+  }
+  for (const KeepMarker& one : markers) {
+    if (is_own(one) && &one != current) plan.obsolete.push_back(one.path);
+  }
+  return plan;
+}
+
 std::uint64_t expiry_cutoff(const Catalog& catalog, std::uint64_t days) {
   if (days > catalog.now / kDayMilliseconds) return 0;
   const std::uint64_t kept = days * kDayMilliseconds;

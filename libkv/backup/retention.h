@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,6 +11,19 @@
 #include "libkv/export.h"
 
 namespace kv::backup {
+
+struct RetentionPlan {
+  /// The retention on the remote. Nothing that has expired by it is uploaded.
+  std::optional<std::uint64_t> days;
+  std::string longer;                 ///< the marker that asks for these days, if the uploader does not
+  std::optional<KeepMarker> missing;  ///< the uploader has to add it
+  std::vector<std::string> obsolete;  ///< its own markers, which it can delete
+};
+/// The longest retention of all uploaders applies on a remote. `chosen` is that of `owner`, and takes the
+/// place of its markers at once, because a full remote may not accept a new one. Without a choice, an
+/// uploader only has a retention if there are others that may delete what it sends.
+KV_EXPORT RetentionPlan plan_retention(const std::vector<KeepMarker>& markers, std::uint64_t owner,
+                                       std::optional<std::uint64_t> chosen);
 
 /// Returns the beginning of the last `days` days. If the clock may have jumped ahead in the last hours, they
 /// are counted from the time before that.

@@ -18,6 +18,8 @@ inline constexpr const char* kSettingsVariable = "KVSNAP_CONFIG";
 inline constexpr std::string_view kDefaultBackupDir = "/var/lib/kvd-backup";
 /// As BACKUP_DIR, turns backups off. As ENCRYPT_TO, turns encryption off.
 inline constexpr std::string_view kSettingOff = "none";
+/// The largest KEEP_DAYS. It deletes nothing, and is not recorded on a remote as somebody's choice.
+inline constexpr std::uint64_t kUndecidedKeepDays = 0xffff'ffff;
 
 struct Settings {
   std::string data_dir = "/var/lib/kvd";

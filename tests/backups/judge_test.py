@@ -234,6 +234,7 @@ class Judge(BackupTest):
 
     def test_the_trial_of_setup_leaves_the_default_retention(self):
         self.run_tool("kvsnap", "setup")
+        self.assertEqual(list(self.storage.glob(".keep-*")), [])
         newest = max(self.backups.rglob("*.snap"))
         copies = [newest.parent / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(time.time() - days * 86400)) for days in (40, 20, 1)]
         for copy in copies:

@@ -197,6 +197,27 @@ class Reading(BackupTest):
         self.assertIn(f"deleted {expired.name}", self.said)
         self.assertEqual(set(self.restored(REMOTE)), {"first", "second"})
 
+    def test_the_longest_retention_applies_until_its_marker_is_replaced_or_deleted(self):
+        def markers():
+            return sorted(self.storage.glob(".keep-*"))
+
+        other = shutil.copytree(self.backups, self.unused_path())
+        by_other = ("kvsnap", "upload", other, "--remote", REMOTE, "--keep-days=0")
+        self.upload("--keep-days=90")
+        [oldest] = self.storage.glob("*.snap.*")
+        self.archive_keys(self.server, "second")
+        self.run_tool("kvsnap", "backup", self.server.data_dir, "--to", self.backups)
+        for _ in range(2):  # the second run finds the new marker, and deletes the old one
+            self.upload("--keep-days=30")
+        [marker] = markers()
+        self.run_tool(*by_other)
+        self.assertIn(f"for 30 days, because an uploader has asked for that with the file {marker.name}", self.said)
+        self.assertTrue(oldest.exists())
+        marker.unlink()
+        self.run_tool(*by_other)
+        self.assertIn(f"deleted {oldest.name}", self.said)
+        self.assertEqual((markers(), set(self.restored(REMOTE))), ([], {"first", "second"}))
+
     def test_salvage_without_the_log_keeps_strangers_out(self):
         self.server.terminate()
         shutil.rmtree(self.server.log_dir)

@@ -49,6 +49,7 @@ const Target kArchives{
           const kv::backup::History newest = kv::backup::newest_history(listed);
           static_cast<void>(kv::backup::current_keys(listed, newest));
           static_cast<void>(kv::backup::plan_markers(listed, newest, kv::backup::kNoKey));
+          static_cast<void>(kv::backup::plan_retention(listed.keep_markers, 1, 14));
           read_run(input);
           read_run(compress(input));
         },

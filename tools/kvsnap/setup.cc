@@ -55,8 +55,6 @@ constexpr const char* kSetupSuffix = ".setup";
 constexpr const char* kPreviousSuffix = ".setup-previous";
 /// These units read the data directory.
 constexpr std::array kReadingUnits = {kServiceUnit, "kvd-backup.service", "kvd-backup-test.service"};
-/// Nothing may expire by settings that are only being tried.
-constexpr const char* kTrialKeepDays = "36500";
 constexpr std::chrono::minutes kServiceStartMax{2};
 constexpr std::chrono::seconds kServiceCheckInterval{2};
 constexpr auto kSettingOfOption = std::to_array<std::pair<const char*, const char*>>({
@@ -313,7 +311,9 @@ class Setup {
     Notifier notifier;
     SignalCatcher signals(notifier);  // Ctrl-C must not leave the service stopped
     ::unlink(previous_.c_str());      // a command that was killed may have left it
-    TRY(write_draft(draft_, with_setting(text, "KEEP_DAYS", kTrialKeepDays), path_, owner_.st_gid));
+    // Nothing may expire by settings that are only being tried.
+    const std::string trial_days = std::to_string(kv::backup::kUndecidedKeepDays);
+    TRY(write_draft(draft_, with_setting(text, "KEEP_DAYS", trial_days), path_, owner_.st_gid));
     const bool has_run = has_unit_ && systemctl({"show", "--value", "--property=ActiveState"})
                                           .value_or("")
                                           .starts_with("activ");  // or activating, between restarts

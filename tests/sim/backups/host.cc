@@ -79,6 +79,7 @@ class SimHost final : public BackupHost, Process {
     return std::make_unique<SimTurn>(machine);
   }
   NoteFiles& notes() override { return *notes_; }
+  std::uint64_t random_number() override { return world.random(); }
 
   Outcome<Recipients> read_keys(const std::string& list) override {
     if (!keys_.contains(list)) keys_.emplace(list, Recipients::read(list));

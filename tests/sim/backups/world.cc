@@ -93,6 +93,7 @@ Catalog list_remote(const World& world, Time now, Time created) {
     add(all.unreadable, file.listed.unreadable);
     add(all.key_markers, file.listed.key_markers);
     add(all.end_markers, file.listed.end_markers);
+    add(all.keep_markers, file.listed.keep_markers);
   }
   return all;
 }

@@ -416,6 +416,28 @@ TEST(RemoteNames, TheCurrentKeyIsThatOfTheLastUploaderAfterAnyChanges) {
   }
 }
 
+TEST(RemoteNames, TheLongestRetentionOnRecordAppliesAndOnlyItsOwnerShortensIt) {
+  using Files = std::vector<std::string>;
+  const std::string name = stored_name(remote_stem(KeepMarker{.days = 90, .owner = 0xa1}), 5, true, 7);
+  EXPECT_EQ(name, ".keep-90-a1.7.5.age");
+  std::vector<KeepMarker> markers = parse_listing("5 " + name).keep_markers;
+  const RetentionPlan other = plan_retention(markers, 0xb2, 14);
+  EXPECT_EQ(other.days, 90U);
+  EXPECT_EQ(other.longer, name);
+  EXPECT_EQ(remote_stem(other.missing.value_or(KeepMarker())), ".keep-14-b2");
+  EXPECT_EQ(plan_retention(markers, 0xb2, 100).days, 100U);
+  EXPECT_EQ(plan_retention(markers, 0xb2, std::nullopt).days, 90U) << "it must not send what is deleted";
+  EXPECT_FALSE(plan_retention(markers, 0xa1, std::nullopt).days);
+  EXPECT_FALSE(plan_retention(markers, 0xa1, 90).missing);
+
+  EXPECT_EQ(plan_retention(markers, 0xa1, 30).days, 30U);
+  EXPECT_EQ(plan_retention(markers, 0xa1, 30).obsolete, Files()) << "the new marker is not listed yet";
+  markers.push_back({.days = 30, .owner = 0xa1, .path = "new"});
+  EXPECT_EQ(plan_retention(markers, 0xa1, 30).obsolete, Files({name}));
+  EXPECT_EQ(plan_retention(markers, 0xa1, 0).obsolete, Files({name, "new"}));
+  EXPECT_EQ(plan_retention(markers, 0xb2, 0).obsolete, Files());
+}
+
 TEST(RemoteNames, AFenceExistsWhileShortNamesShowAnOlderState) {
   const std::string old = "5 1970-01-01T000010Z-c1-10-10.snap.5\n";
   const std::string later = "5 log/c1-11-12-13000-1-1-a1-b2-12000.kvlog.7.5\n";

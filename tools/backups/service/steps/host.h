@@ -196,6 +196,7 @@ class BackupHost : public Runner {
   virtual std::unique_ptr<RemoteCopy> remote(const std::string& place, const std::string& root) = 0;
   virtual std::unique_ptr<UploadTurn> upload_turn(const std::string& work) = 0;
   virtual NoteFiles& notes() = 0;
+  virtual std::uint64_t random_number() = 0;
 
   /// See Recipients::read().
   virtual Outcome<Recipients> read_keys(const std::string& list) = 0;

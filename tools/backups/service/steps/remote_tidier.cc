@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "libkv/backup/remote_plan.h"
-#include "libkv/backup/retention.h"
 
 namespace tools {
 
@@ -17,19 +16,49 @@ namespace {
 /// The pieces of so many intervals become one.
 constexpr int kRoundsPerMerge = 60;
 constexpr std::chrono::hours kDeleteAgainAfter{1};
+/// This note has the number by which the uploaders of a directory recognize their KeepMarker.
+constexpr const char* kOwnerNote = "/owner";
 
 }  // namespace
 
-void RemoteTidier::start(const Sender& sender, const RemoteView& view, const MarkerPlan& markers,
-                         std::optional<std::uint64_t> cutoff) {
+std::optional<std::uint64_t> RemoteTidier::chosen_days() const {
+  return job_.keep_days.value_or(0) < kUndecidedKeepDays ? job_.keep_days : std::nullopt;
+}
+
+void RemoteTidier::follow_retention(const RemoteView& view, const std::string& work) {
+  const auto note = host_.notes().read(work + kOwnerNote, 1);
+  if (note) owner_ = note->front();
+  const RetentionPlan earlier =
+      std::exchange(retention_, plan_retention(view.stored().keep_markers, owner_, chosen_days()));
+  // Without the note, the next process could not replace the marker.
+  if (!note && !host_.notes().write(work + kOwnerNote, {owner_})) retention_.missing.reset();
+  if (retention_.longer.empty() || retention_.longer == earlier.longer) return;
+  host_.inform(job_.remote + ": keeps backups for " + std::to_string(retention_.days.value_or(0)) +
+               " days, because an uploader has asked for that with the file " + retention_.longer +
+               "; to keep fewer, lower KEEP_DAYS on its machine or, if that is gone, delete the file");
+}
+
+void RemoteTidier::start(const Sender& sender, const RemoteView& view, MarkerPlan markers,
+                         std::uint64_t cutoff) {
+  std::ranges::copy(retention_.obsolete, std::back_inserter(markers.obsolete));
   // A file only replaces others when a listing has shown it.
-  task_.start([this, sender, markers, cutoff, listed = view.listed(sender.own.cluster),
+  task_.start([this, sender, plan = std::move(markers), keep = retention_.missing,
+               expiry = chosen_days() ? std::optional(cutoff) : std::nullopt,
+               listed = view.listed(sender.own.cluster),
                damaged = part_of(view.damaged(), sender.own.cluster)] {
-    if (const auto marked = sender.send(markers); !marked)
+    if (const auto marked = sender.send(plan); !marked)
       host_.warn_rarely("marker", marked.error().text + "; it is tried again");
-    delete_obsolete(sender, listed, damaged, markers.obsolete, cutoff);
+    delete_obsolete(sender, listed, damaged, plan.obsolete, expiry);
+    if (keep) record(sender, *keep);  // a full remote may only have room for it now
     return merge(sender);
   });
+}
+
+void RemoteTidier::record(const Sender& sender, const KeepMarker& marker) {
+  const auto sent = sender.remote->send_marker(
+      "The name of this file says for how many days a machine wants the backups to be kept here.",
+      remote_stem(marker), sender.recipients);
+  if (!sent) host_.warn_rarely("marker", sent.error().text + "; it is tried again");
 }
 
 void RemoteTidier::start_deleting_damaged(const Sender& sender, const RemoteView& view) {

@@ -1,4 +1,4 @@
-// Merges the pieces on a remote, and deletes the files that others have replaced.
+// Merges the pieces on a remote, and deletes the files that have expired or that others have replaced.
 #pragma once
 
 #include <atomic>
@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "libkv/backup/retention.h"
 #include "tools/backups/service/steps/remote_view.h"
 #include "tools/backups/service/steps/sender.h"
 #include "tools/backups/service/steps/uploader.h"
@@ -19,9 +20,13 @@ class RemoteTidier {
   RemoteTidier(BackupHost& host, const UploadJob& job) : host_(host), job_(job) {}
 
   [[nodiscard]] bool is_idle() const { return !task_.is_started() || task_.has_ended(); }
-  /// Without a `cutoff`, nothing expires.
-  void start(const Sender& sender, const RemoteView& view, const kv::backup::MarkerPlan& markers,
-             std::optional<std::uint64_t> cutoff);
+  /// Call it after each listing. `work` is the directory of the uploader.
+  void follow_retention(const RemoteView& view, const std::string& work);
+  /// The retention on the remote, if there is one.
+  [[nodiscard]] std::optional<std::uint64_t> kept_days() const { return retention_.days; }
+  /// `cutoff` is the beginning of kept_days(). Nothing expires unless this uploader has a retention itself.
+  void start(const Sender& sender, const RemoteView& view, kv::backup::MarkerPlan markers,
+             std::uint64_t cutoff);
   /// Does not wait for a listing: until a damaged piece is gone, other uploaders may delete its replacement
   /// as a duplicate.
   void start_deleting_damaged(const Sender& sender, const RemoteView& view);
@@ -31,7 +36,10 @@ class RemoteTidier {
   bool take_loss() { return has_lost_files_.exchange(false); }
 
  private:
+  [[nodiscard]] std::optional<std::uint64_t> chosen_days() const;
+
   // These run in the task.
+  void record(const Sender& sender, const kv::backup::KeepMarker& marker);
   void delete_obsolete(const Sender& sender, kv::backup::Catalog listed, const kv::backup::Catalog& damaged,
                        std::vector<std::string> markers, std::optional<std::uint64_t> cutoff);
   void delete_replaced(RemoteCopy& remote, const kv::backup::Catalog& listed,
@@ -41,6 +49,8 @@ class RemoteTidier {
 
   BackupHost& host_;
   const UploadJob& job_;
+  std::uint64_t owner_ = host_.random_number();  // of its KeepMarker, unless a note has an earlier one
+  kv::backup::RetentionPlan retention_;
   std::atomic<bool> has_lost_files_ = false;
   std::optional<Runner::Instant> deletion_refused_;  // only used by the task
   Background<bool> task_{host_};

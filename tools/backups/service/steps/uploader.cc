@@ -224,6 +224,7 @@ void Uploader::take_listing(Catalog listing) {
   needs_tidying_ = true;
   set_damaged_aside();
   damage_.keep_only(paths_of(view_.damaged()));
+  tidier_.follow_retention(view_, work_);
 }
 
 void Uploader::set_damaged_aside() {
@@ -348,11 +349,12 @@ Sender Uploader::sender_for(std::uint64_t cluster) const {
 std::uint64_t Uploader::cutoff_for(std::uint64_t cluster) const {
   // Until the remote is listed, only what the newest state needs is sent.
   if (!listed_) return local_.now;
-  if (!job_.keep_days) return 0;
+  const auto days = tidier_.kept_days();
+  if (!days) return 0;
   // A full remote gets no new files. The directory shows that this pause is no jump of the clock.
   Catalog files = part_of(view_.stored(), cluster);
   append_files(files, part_of(local_, cluster));
-  return expiry_cutoff(files, *job_.keep_days);
+  return expiry_cutoff(files, *days);
 }
 
 Outcome<Catalog> Uploader::look_into_failure(Outcome<Catalog> sent) {
@@ -429,8 +431,7 @@ void Uploader::start_tidying() {
     end.branch = branch->second;
     if (lacks_end_marker(view_.stored(), end)) markers.ends.push_back(end);
   }
-  tidier_.start(sender, view_, markers,
-                job_.keep_days && listed_ ? std::optional(cutoff_for(cluster_)) : std::nullopt);
+  tidier_.start(sender, view_, std::move(markers), listed_ ? cutoff_for(cluster_) : 0);
 }
 
 /// Tells the archiver and kvsnap status up to when the remote is complete, also if nothing had to be sent.

@@ -6,6 +6,7 @@
 #include <iostream>
 #include <map>
 #include <mutex>
+#include <random>
 #include <thread>
 #include <utility>
 
@@ -59,6 +60,7 @@ class SystemHost final : public BackupHost {
     return system_upload_turn(work);
   }
   NoteFiles& notes() override { return system_notes(); }
+  std::uint64_t random_number() override { return std::random_device()(); }
 
   Outcome<Recipients> read_keys(const std::string& list) override { return Recipients::read(list); }
   Outcome<void> try_keys(const Recipients& recipients) override { return recipients.try_keys(); }

@@ -46,12 +46,22 @@ void RemoteTidier::start(const Sender& sender, const RemoteView& view, MarkerPla
                expiry = chosen_days() ? std::optional(cutoff) : std::nullopt,
                listed = view.listed(sender.own.cluster),
                damaged = part_of(view.damaged(), sender.own.cluster)] {
-    if (const auto marked = sender.send(plan); !marked)
-      host_.warn_rarely("marker", marked.error().text + "; it is tried again");
+    send_markers(sender, plan);
     delete_obsolete(sender, listed, damaged, plan.obsolete, expiry);
     if (keep) record(sender, *keep);  // a full remote may only have room for it now
     return merge(sender);
   });
+}
+
+void RemoteTidier::send_markers(const Sender& sender, MarkerPlan plan) {
+  const std::pair own(History{sender.own.cluster, sender.branch}, sender.recipients.id());
+  // An uploader announces its key once. Otherwise machines with different keys would take turns for ever.
+  if (plan.key && plan.key->number > 1 && announced_ == own) plan.key.reset();
+  if (const auto sent = sender.send(plan); sent) {
+    announced_ = own;
+  } else {
+    host_.warn_rarely("marker", sent.error().text + "; it is tried again");
+  }
 }
 
 void RemoteTidier::record(const Sender& sender, const KeepMarker& marker) {

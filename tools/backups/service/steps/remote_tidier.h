@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "libkv/backup/retention.h"
@@ -39,6 +40,7 @@ class RemoteTidier {
   [[nodiscard]] std::optional<std::uint64_t> chosen_days() const;
 
   // These run in the task.
+  void send_markers(const Sender& sender, kv::backup::MarkerPlan plan);
   void record(const Sender& sender, const kv::backup::KeepMarker& marker);
   void delete_obsolete(const Sender& sender, kv::backup::Catalog listed, const kv::backup::Catalog& damaged,
                        std::vector<std::string> markers, std::optional<std::uint64_t> cutoff);
@@ -52,7 +54,9 @@ class RemoteTidier {
   std::uint64_t owner_ = host_.random_number();  // of its KeepMarker, unless a note has an earlier one
   kv::backup::RetentionPlan retention_;
   std::atomic<bool> has_lost_files_ = false;
-  std::optional<Runner::Instant> deletion_refused_;  // only used by the task
+  // Only the task uses the next two.
+  std::optional<Runner::Instant> deletion_refused_;
+  std::pair<kv::backup::History, std::uint64_t> announced_;  // a history on the remote, and its key
   Background<bool> task_{host_};
 };
 

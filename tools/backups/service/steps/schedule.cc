@@ -69,7 +69,9 @@ class StepRunner {
   }
 
   Attempt upload() {
-    Failure failure = keep_uploading(host_, upload_job(settings_, keep_days()), supervision()).error();
+    UploadJob job = upload_job(settings_, keep_days());
+    job.needs_member = true;
+    Failure failure = keep_uploading(host_, job, supervision()).error();
     if (constexpr std::string_view kOption = "--encrypt-to"; failure.text.starts_with(kOption))
       failure.text.replace(0, kOption.size(), settings_path() + ": ENCRYPT_TO");
     return refuse(failure);

@@ -288,7 +288,7 @@ Outcome<void> Uploader::look() {
     // While the member is being restored, its last cluster still counts.
     if (const auto identity = host_.member(job_.data_dir)->identity()) of_member_ = identity->cluster;
   }
-  cluster_ = of_member_ ? *of_member_ : newest_history(local_).cluster;
+  cluster_ = of_member_ || job_.needs_member ? of_member_.value_or(0) : newest_history(local_).cluster;
   if (!clusters.contains(cluster_)) cluster_ = 0;
   std::map<History, std::uint64_t> chosen;
   for (const std::uint64_t cluster : clusters) {

@@ -19,6 +19,7 @@ struct UploadJob {
   std::chrono::milliseconds interval{0};
   std::uint64_t remote_id = 0;  ///< of the settings; 0: the remote is not configured
   bool may_lack_key = false;    ///< the settings neither name a key nor turn encryption off
+  bool needs_member = false;  ///< while the member is missing, the files do not say which cluster is its own
 };
 UploadJob upload_job(const BackupSettings& settings, std::optional<std::uint64_t> keep_days = {});
 

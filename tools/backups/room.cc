@@ -8,7 +8,6 @@
 #include "libkv/backup/settings.h"
 #include "libkv/directory/data_directory.h"
 #include "libraft/disk/budget.h"
-#include "libraft/disk/disk_env.h"
 #include "libraft/disk/space.h"
 
 namespace tools {
@@ -53,18 +52,22 @@ Outcome<void> RoomCheck::allows(std::uint64_t bytes) const {
   const kv::DataDirectory files = kv::DataDirectory::find(member);
   for (const std::string& part : {files.states(), files.log()}) {
     const auto space = are_on_one_file_system(part, directory) ? raft::disk_space(part, {}) : std::nullopt;
-    if (!space) continue;
-    const std::uint64_t spare = is_archive ? raft::budget::kMarginBytes : space->required;
-    const std::uint64_t kept = std::min(space->low, space->required + spare);
-    if (space->free >= kept + bytes) continue;
-    return refuse(Failure{.exit = kExitIo,
-                          .text = directory + ": has no room, because " + format_bytes(kept) +
-                                  " of its disk must stay free for the member in " + member +
-                                  "; keep fewer days of backups, or move them to another disk",
-                          .is_out_of_space = true,
-                          .cause = raft::Cause::kNoRoom});
+    if (space) TRY(allows(bytes, *space, member));
   }
   return {};
+}
+
+Outcome<void> RoomCheck::allows(std::uint64_t bytes, const raft::DiskSpace& space,
+                                const std::string& member) const {
+  const std::uint64_t spare = is_archive ? raft::budget::kMarginBytes : space.required;
+  const std::uint64_t kept = std::min(space.low, space.required + spare);
+  if (space.free >= kept + bytes) return {};
+  return refuse(Failure{.exit = kExitIo,
+                        .text = directory + ": has no room, because " + format_bytes(kept) +
+                                " of its disk must stay free for the member in " + member +
+                                "; keep fewer days of backups, or move them to another disk",
+                        .is_out_of_space = true,
+                        .cause = raft::Cause::kNoRoom});
 }
 
 std::unique_ptr<Input> with_room_check(std::unique_ptr<Input> input, RoomCheck room) {

@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "libraft/disk/disk_env.h"
 #include "tools/backups/input.h"
 #include "tools/common/cli/outcome.h"
 
@@ -20,6 +21,9 @@ struct RoomCheck {
   /// Fails like a write to a full disk, but with the cause kNoRoom, if `bytes` more would leave too little
   /// for the member. Thread: any.
   [[nodiscard]] Outcome<void> allows(std::uint64_t bytes) const;
+  /// The same without a look at the disk, for the member in the data directory `member`.
+  [[nodiscard]] Outcome<void> allows(std::uint64_t bytes, const raft::DiskSpace& space,
+                                     const std::string& member) const;
 };
 
 /// Returns an input that fails instead of giving bytes for which there is no room.

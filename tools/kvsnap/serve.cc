@@ -42,8 +42,6 @@ namespace {
 constexpr std::chrono::seconds kHeartbeatInterval{1};
 /// A running member takes a request for a confirmation ten times a second.
 constexpr int kUnansweredHeartbeatsMax = 5;
-/// The time for the last writes after SIGTERM. Kubernetes waits 30 seconds by default, and systemd 90.
-constexpr std::chrono::seconds kStopTimeMax{20};
 
 std::atomic<bool> is_asked_to_stop = false;
 
@@ -187,21 +185,13 @@ class Service {
         kv::write_text_note(member_.home() + kServiceRecordFile, encode_service_record(recorder_->record())));
   }
 
-  /// Lets the steps go on until both destinations have the writes from before the signal. If the member has
-  /// stopped too, it confirms nothing more, and the remote only has to reach the archive.
   [[noreturn]] void stop() {
-    recorder_->begin_stop();
-    const std::uint64_t asked = raft::wall_clock_now();
-    const auto deadline = std::chrono::steady_clock::now() + kStopTimeMax;
-    do {
-      std::this_thread::sleep_for(kHeartbeatInterval);
+    const auto heartbeat = [this] {
       static_cast<void>(tell_member());
-      const Report report = judge(read_report_input(system_host(), settings_), raft::wall_clock_now());
-      const std::uint64_t archived = report.archive.value_or(0);
-      const std::uint64_t needed = is_member_gone() ? std::min(asked, archived) : asked;
-      if (archived >= needed && report.remote.value_or(needed) >= needed) end_by_sigterm();
-    } while (std::chrono::steady_clock::now() < deadline);
-    print_warning("the service stops, although the backups may lack the last writes; run: kvsnap status");
+      return is_member_gone();
+    };
+    if (!await_last_writes(system_host(), settings_, *recorder_, heartbeat))
+      print_warning("the service stops, although the backups may lack the last writes; run: kvsnap status");
     end_by_sigterm();
   }
 

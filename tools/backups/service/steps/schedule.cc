@@ -27,6 +27,8 @@ constexpr int kPausePerFailedTime = 3;
 /// A test that fails after so long has moved much data, and is only repeated after STEP_TIMEOUT.
 constexpr std::chrono::minutes kCostlyTest{1};
 constexpr std::chrono::seconds kPruneIntervalIfFull{30};
+/// The time for the last writes after SIGTERM. Kubernetes waits 30 seconds by default, and systemd 90.
+constexpr std::chrono::seconds kStopTimeMax{20};
 
 /// Runs one step for ever. Thread: its own.
 class StepRunner {
@@ -230,6 +232,22 @@ std::vector<std::unique_ptr<Runner::Job>> start_steps(BackupHost& host, const Ba
   if (!settings.remote.empty()) start(Step::kUpload, &StepRunner::upload);
   start(Step::kTest, &StepRunner::test);
   return jobs;
+}
+
+bool await_last_writes(BackupHost& host, const BackupSettings& settings, StepRecorder& recorder,
+                       const std::function<bool()>& heartbeat) {
+  recorder.begin_stop();
+  const std::uint64_t asked = host.wall_time();
+  for (const Runner::Instant deadline = host.now() + kStopTimeMax; host.now() < deadline;) {
+    host.sleep_for(kStepPause);
+    const bool is_member_gone = heartbeat();
+    const Report report = judge(read_report_input(host, settings), host.wall_time());
+    const std::uint64_t archived = report.archive.value_or(0);
+    // A member that has stopped too confirms nothing more, so the remote only has to reach the archive.
+    const std::uint64_t needed = is_member_gone ? std::min(asked, archived) : asked;
+    if (archived >= needed && report.remote.value_or(needed) >= needed) return true;
+  }
+  return false;
 }
 
 }  // namespace tools

@@ -23,4 +23,9 @@ using RestoreTest = std::function<Outcome<void>(const std::string&)>;
                                                                     StepRecorder& recorder,
                                                                     const RestoreTest& restore);
 
+/// Lets the steps go on until both destinations have the writes from before the call. Returns false if that
+/// takes too long for a stop. `heartbeat` is called once a second, and returns whether the member is gone.
+[[nodiscard]] bool await_last_writes(BackupHost& host, const BackupSettings& settings, StepRecorder& recorder,
+                                     const std::function<bool()>& heartbeat);
+
 }  // namespace tools

@@ -33,12 +33,12 @@ class Life {
   static const std::vector<Accident>& accidents();
 
   explicit Life(unsigned seed, bool has_one_member = false) : world(seed) {
-    settings_.keep_days = 1 + world.below(6);
+    settings_.keep_days = draw_days();
     settings_.test_interval = std::chrono::days(1 + world.below(3));
     Cluster& cluster = add_cluster(0);
     for (std::uint64_t count = !has_one_member && world.one_in(3) ? 2 + world.below(2) : 1; count > 0;
          --count)
-      add_machine(cluster);
+      add_machine(cluster, world.one_in(2) ? settings_.keep_days : draw_days());
     members_ = services_.size();
     // With few kinds of accidents in a seed, each has time to show its consequences.
     for (const Accident& one : accidents()) {
@@ -50,10 +50,8 @@ class Life {
   /// Some hours pass, and then a few minutes are simulated in full.
   void run_episode() {
     if (services_.size() > members_ && !world.one_in(4)) services_.pop_back();
-    world.just_lost.clear();
     is_busy_ = !world.one_in(3);
-    world.scheduler.skip(kHour + world.below(36 * kHour));
-    run_steps(world.now() + 10 * kSecond);  // lets the steps end the rounds that the skip has interrupted
+    begin_episode(kHour + world.below(36 * kHour));
     for (std::uint64_t count = possible_.empty() ? 0 : world.below(4); count > 0; --count) {
       run_for(world.below(8 * kSecond));
       // So an accident comes between any two actions, however close they are.
@@ -71,7 +69,47 @@ class Life {
       check_branches(world, *first.member.cluster, *files);
   }
 
+  void run_for(Time duration) {
+    for (const Time end = world.now() + duration; world.now() < end && world.failure.empty();) {
+      if (is_busy_ && world.one_in(8)) world.write(*services_.front().machine.member.cluster);
+      if (services_.size() > members_ && world.one_in(20))
+        world.write(*services_.back().machine.member.cluster);
+      for (Service& one : services_) one.tick();
+      run_steps(world.now() + kSecond);
+    }
+  }
+
   // For scenarios. They concern the first member.
+  /// Runs episodes of a minute without accidents. The faults go on.
+  void live(int episodes, Time pause = 25 * kHour) {
+    for (; episodes > 0; --episodes) {
+      begin_episode(pause);
+      world.write(*services_.front().machine.member.cluster);
+      run_for(kMinute);
+    }
+  }
+  /// There must be no rehearsal.
+  void add_member(std::uint64_t days) {
+    add_machine(*services_.front().machine.member.cluster, days);
+    members_ = services_.size();
+  }
+  void change_settings(const std::function<void(BackupSettings&)>& change) {
+    reconfigure(services_.front(), change);
+  }
+  void keep_days(std::uint64_t days) {
+    change_settings([days](BackupSettings& one) { one.keep_days = days; });
+  }
+  /// Returns the names on the remote that contain `part`, in order.
+  [[nodiscard]] std::vector<std::string> stored(std::string_view part = ".snap.") const {
+    std::vector<std::string> names;
+    for (const auto& [name, file] : world.remote) {
+      if (file.state.bytes != 0 && name.contains(part)) names.push_back(name);
+    }
+    return names;
+  }
+  [[nodiscard]] bool remote_has_last_write() const {
+    return restore(list_remote(world, world.now()), world.remote, {}, nullptr) == &world.writes.back();
+  }
   void stop_writing() { is_busy_ = false; }
   void apply(std::string_view name) {
     std::ranges::find(accidents(), name, &Accident::name)->apply(*this, services_.front());
@@ -129,6 +167,7 @@ class Life {
     for (const Service& one : services_) {
       if (std::ranges::any_of(report_of(world, one.machine).steps, &StepReport::is_problem))
         world.fail(one.machine.name + " keeps failing: " + problems_of(one.machine));
+      check_retention_is_recorded(world, one.machine);
     }
   }
 
@@ -142,12 +181,21 @@ class Life {
   }
   Cluster& add_restored_cluster() { return add_cluster(*increase_by_clock(0, world.now())); }
 
-  void add_machine(Cluster& cluster) {
+  std::uint64_t draw_days() { return 1 + world.below(6); }
+
+  void add_machine(Cluster& cluster, std::uint64_t days) {
     const std::uint64_t id = world.machines.size() + 1;
     world.machines.push_back({.name = std::to_string(id).insert(0, 1, 'm'),
                               .settings = settings_,
                               .member = {.cluster = &cluster, .id = id}});
+    world.machines.back().settings.keep_days = days;
     services_.emplace_back(Process{world, world.machines.back()}).start();
+  }
+
+  static void reconfigure(Service& service, const std::function<void(BackupSettings&)>& change) {
+    service.kill();
+    change(service.machine.settings);
+    service.start();
   }
 
   template <class Visit>
@@ -172,14 +220,9 @@ class Life {
     }
   }
 
-  void run_for(Time duration) {
-    for (const Time end = world.now() + duration; world.now() < end && world.failure.empty();) {
-      if (is_busy_ && world.one_in(8)) world.write(*services_.front().machine.member.cluster);
-      if (services_.size() > members_ && world.one_in(20))
-        world.write(*services_.back().machine.member.cluster);
-      for (Service& one : services_) one.tick();
-      run_steps(world.now() + kSecond);
-    }
+  void begin_episode(Time pause) {
+    world.begin_episode(pause);
+    run_steps(world.now() + 10 * kSecond);  // lets the steps end the rounds that the pause has interrupted
   }
 
   /// Ends all faults. The service must then become complete, unless it names a file that is in its way.
@@ -306,17 +349,19 @@ class Life {
   }
 
   void rehearse() {
-    if (services_.size() == members_) add_machine(add_restored_cluster());
+    if (services_.size() == members_) add_machine(add_restored_cluster(), settings_.keep_days);
     world.surprise();
   }
 
   void change_key() {
     settings_.encrypt_to += 'x';
-    for (Service& one : services_) {
-      one.kill();
-      one.machine.settings = settings_;
-      one.start();
-    }
+    for (Service& one : services_)
+      reconfigure(one, [this](BackupSettings& own) { own.encrypt_to = settings_.encrypt_to; });
+  }
+
+  void change_retention(Service& service) {
+    reconfigure(service, [this](BackupSettings& own) { own.keep_days = draw_days(); });
+    world.event(service.machine.name, "keeps", std::to_string(service.machine.settings.keep_days) + " days");
   }
 
   /// The file keeps its name, which is not one of a remote.
@@ -330,19 +375,18 @@ class Life {
   /// The single commands take the place of the service.
   void work_by_hand(Service& service) {
     service.kill();
-    service.run_command([this](BackupHost& host) -> Outcome<void> {
+    service.run_command([this, days = service.machine.settings.keep_days](BackupHost& host) -> Outcome<void> {
       TRY(archive_log(host, {.data_dir = kDataDir, .archive = kArchiveDir},
                       {.may_run = [] { return Outcome<void>(); }}));
-      TRY(upload_once(host, upload_job(settings_, settings_.keep_days)));
+      TRY(upload_once(host, upload_job(settings_, days)));
       return {};
     });
   }
 
   void maintain_by_hand(Service& service) {
-    service.run_command([this](BackupHost& host) -> Outcome<void> {
+    service.run_command([this, days = service.machine.settings.keep_days](BackupHost& host) -> Outcome<void> {
       TRY(host.member(kDataDir)->save_to(kBackupDir));
-      TRY(prune_folder(*host.folder(kBackupDir), settings_.keep_days, std::nullopt,
-                       [](const std::string&) {}));
+      TRY(prune_folder(*host.folder(kBackupDir), days, std::nullopt, [](const std::string&) {}));
       return read_back(host, settings_);
     });
   }
@@ -364,8 +408,14 @@ const std::vector<Life::Accident>& Life::accidents() {
          one.start();
        }},
       {"stop", [](Life&, Service& one) { one.kill(); }},
+      {"orderly stop", [](Life&, Service& one) { one.stop(); }},
       {"cut off", [](Life&, Service& one) { one.machine.faults.is_cut_off = true; }},
       {"disk full", [](Life&, Service& one) { one.machine.faults.is_disk_full = true; }},
+      {"small disk",
+       [](Life& life, Service& one) {
+         one.machine.faults.shared_bytes =
+             one.machine.folder.bytes() + kReserveBytes + life.world.below(2 * kReserveBytes);
+       }},
       {"unmounted", [](Life&, Service& one) { one.machine.faults.is_unmounted = true; }},
       {"gap", [](Life& life, Service& one) { life.skip_entries(one.machine.member); }},
       {"local loss", [](Life& life, Service& one) { life.lose_one_of(one.machine.folder.files); }},
@@ -381,6 +431,8 @@ const std::vector<Life::Accident>& Life::accidents() {
       {"remote lists late",
        [](Life& life, Service&) { life.world.remote_faults.listed_after = life.world.below(kMinute); }},
       {"remote keeps all", [](Life& life, Service&) { life.world.remote_faults.refuses_deletion = true; }},
+      {"remote full",
+       [](Life& life, Service&) { life.world.remote_faults.quota = life.world.remote_bytes(); }},
       {"remote loss", [](Life& life, Service&) { life.lose_one_of(life.world.remote); }},
       {"remote damage", [](Life& life, Service&) { life.damage_one_of(life.world.remote); }},
       {"remote emptied", [](Life& life, Service&) { life.lose_all(life.world.remote); }},
@@ -407,6 +459,7 @@ const std::vector<Life::Accident>& Life::accidents() {
        }},
       {"rehearsal", [](Life& life, Service&) { life.rehearse(); }},
       {"new key", [](Life& life, Service&) { life.change_key(); }},
+      {"new retention", &Life::change_retention},
       {"copy to remote", [](Life& life, Service& one) { life.copy_to_remote(one.machine); }},
       {"work by hand", &Life::work_by_hand},
       {"maintenance by hand", &Life::maintain_by_hand},
@@ -434,8 +487,8 @@ TEST(Backups, WhatTheReportPromisesCanBeRestored) {
   }
   if (seeds < kUsualSeeds) return;
   for (const Life::Accident& one : Life::accidents()) EXPECT_GT(counts[one.name], 0) << one.name;
-  for (const char* kind :
-       {"promises", "prunes", "deletes", "notes damage", "sets aside", "cancels a step", "command succeeds"})
+  for (const char* kind : {"promises", "prunes", "deletes", "notes damage", "sets aside", "cancels a step",
+                           "command succeeds", "stops"})
     EXPECT_GT(counts[kind], 0) << kind;
 }
 
@@ -621,6 +674,136 @@ TEST(Backups, ARestoreEndsTheOldHistoryOnlyIfItKeepsTheDirectory) {
     EXPECT_EQ(world.failure, "") << "seed " << seed;
   }
   EXPECT_EQ(seen.size(), 2U);
+}
+
+TEST(Backups, BackupsLeaveTheMemberItsSpaceAndGoOnWithAShorterRetention) {
+  Life life(1, /*has_one_member=*/true);
+  World& world = life.world;
+  Machine& machine = world.machines.front();
+  life.keep_days(6);
+  // There is room for two more backups.
+  machine.faults.shared_bytes = machine.folder.bytes() + 2 * kReserveBytes + 5 * kBackupBytes / 2;
+  life.live(5);
+  life.stop_writing();
+  life.run_for(30 * kSecond);
+  EXPECT_GT(world.counts["has no room"], 0);
+  EXPECT_TRUE(life.remote_has_last_write()) << "the archive goes on for longer";
+  ASSERT_FALSE(life.stored().empty());
+  life.keep_days(1);
+  life.run_for(3 * kMinute);
+  EXPECT_GT(life.stored().back(), backup_name(world.now() - kHour)) << "no new backup has been uploaded";
+  EXPECT_EQ(world.failure, "");
+}
+
+TEST(Backups, ARemoteThatAcceptsNothingForDaysIsPruned) {
+  Life life(1, /*has_one_member=*/true);
+  life.keep_days(3);
+  life.live(4);
+  const std::vector<std::string> before = life.stored();
+  ASSERT_GE(before.size(), 4U);
+  life.world.remote_faults.quota = 0;
+  life.live(4);
+  EXPECT_EQ(life.stored(), std::vector{before.back()});
+  life.settle();
+  EXPECT_EQ(life.world.failure, "");
+}
+
+TEST(Backups, AShorterRetentionMakesRoomOnAFullRemote) {
+  Life life(1, /*has_one_member=*/true);
+  life.keep_days(6);
+  life.live(4);
+  const std::vector<std::string> before = life.stored();
+  life.apply("remote full");
+  life.live(1);
+  EXPECT_EQ(life.stored(), before);
+  life.stop_writing();
+  life.keep_days(1);
+  life.run_for(3 * kMinute);
+  ASSERT_EQ(life.stored().size(), 2U) << ::testing::PrintToString(life.stored());
+  EXPECT_EQ(life.stored().front(), before.back());
+  EXPECT_EQ(life.stored(".keep-").size(), 1U) << ::testing::PrintToString(life.stored(".keep-"));
+  EXPECT_TRUE(life.remote_has_last_write());
+  EXPECT_EQ(life.world.failure, "");
+}
+
+TEST(Backups, TheLongestRetentionAppliesOnASharedRemote) {
+  Life life(1, /*has_one_member=*/true);
+  life.keep_days(6);
+  life.live(4);
+  const std::vector<std::string> kept = life.stored();
+  ASSERT_GE(kept.size(), 5U);
+  life.add_member(/*days=*/1);
+  life.run_for(kMinute);
+  life.live(1);
+  EXPECT_TRUE(std::ranges::includes(life.stored(), kept)) << ::testing::PrintToString(life.stored());
+  life.keep_days(1);
+  life.settle();
+  EXPECT_FALSE(life.world.remote.contains(kept.front())) << "all machines have lowered their retention";
+  EXPECT_EQ(life.world.failure, "");
+}
+
+TEST(Backups, TheRetentionOfALostMachineAppliesUntilItsMarkerIsDeleted) {
+  Life life(1, /*has_one_member=*/true);
+  life.keep_days(6);
+  life.live(4);
+  const std::vector<std::string> kept = life.stored();
+  ASSERT_GE(kept.size(), 5U);
+  for (const char* accident : {"stop", "new disk"}) life.apply(accident);
+  life.keep_days(1);
+  life.settle();
+  EXPECT_TRUE(std::ranges::includes(life.stored(), kept)) << ::testing::PrintToString(life.stored());
+  for (const std::string& marker : life.stored(".keep-6-")) life.world.remote.erase(marker);
+  life.settle();
+  EXPECT_FALSE(life.world.remote.contains(kept.front()));
+  EXPECT_EQ(life.world.failure, "");
+}
+
+// The members make their backups in turns, so each still needs one that the other has replaced on the remote.
+TEST(Backups, WhatHasExpiredOnTheRemoteIsNotSentAgain) {
+  Life life(1, /*has_one_member=*/true);
+  life.keep_days(1);
+  life.live(1, 13 * kHour);
+  life.add_member(/*days=*/1);
+  life.run_for(kMinute);
+  life.live(3, 13 * kHour);
+  life.run_for(5 * kMinute);
+  EXPECT_FALSE(life.world.deleted_backups.empty());
+  EXPECT_EQ(life.world.failure, "");
+}
+
+TEST(Backups, MachinesWithDifferentKeysDoNotReplaceEachOthersMarkerForEver) {
+  Life life(1, /*has_one_member=*/true);
+  life.add_member(/*days=*/1);
+  life.settle();
+  life.change_settings([](BackupSettings& one) { one.encrypt_to = "age1other"; });
+  life.settle();
+  const std::vector<std::string> markers = life.stored("key-");
+  EXPECT_FALSE(markers.empty());
+  life.settle();
+  EXPECT_EQ(life.stored("key-"), markers);
+  EXPECT_EQ(life.world.failure, "");
+}
+
+TEST(Backups, AnOrderlyStopSendsTheLastWritesOrWarns) {
+  for (const bool hangs : {false, true}) {
+    SCOPED_TRACE(hangs ? "the remote hangs" : "the remote works");
+    Life life(1, /*has_one_member=*/true);
+    World& world = life.world;
+    life.stop_writing();
+    life.change_settings([](BackupSettings& one) {
+      one.upload_interval = std::chrono::minutes(2);
+      one.max_loss = std::chrono::minutes(10);
+    });
+    life.run_for(20 * kSecond);
+    world.remote_faults.hangs = hangs;
+    world.write(world.clusters.front());
+    life.run_for(kSecond);
+    life.apply("orderly stop");
+    life.run_for(25 * kSecond);
+    EXPECT_EQ(world.counts[hangs ? "stops with a warning" : "stops"], 1);
+    EXPECT_EQ(life.remote_has_last_write(), !hangs);
+    EXPECT_EQ(world.failure, "");
+  }
 }
 
 }  // namespace

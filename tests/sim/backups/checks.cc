@@ -20,6 +20,8 @@ namespace {
 constexpr Time kClockTolerance = 2 * kDay;
 /// Each test reads half of the files, and one may have begun before the damage.
 constexpr int kSurvivedTestsMax = 3;
+/// The listings of two machines differ for a moment, so one may send what the other has just deleted.
+constexpr int kResentBackupsMax = 2;
 
 /// Does not use the planner of the product.
 std::set<const Write*> states_in(const std::vector<const File*>& files, bool counts_damage) {
@@ -45,6 +47,28 @@ std::vector<const File*> all_of(const Files& files) {
   std::vector<const File*> all;
   for (const auto& [path, file] : files) all.push_back(&file);
   return all;
+}
+
+/// Returns the name of a stored file without its writer and its size.
+std::string without_writer(const std::string& name) {
+  return name.substr(0, name.find('.'));
+}
+
+struct Retention {
+  std::uint64_t days = 0;
+  const Machine* chooser = nullptr;
+};
+
+/// Does not read the names of the markers, as the product does.
+Retention binding_retention(const World& world, const Machine& machine, bool is_remote) {
+  Retention longest{.days = machine.settings.keep_days, .chooser = &machine};
+  if (!is_remote) return longest;
+  for (const auto& [name, file] : world.remote) {
+    if (file.chooser == nullptr || file.created > world.listed_by_all) continue;
+    const std::uint64_t days = std::min(file.chosen_days, file.chooser->settings.keep_days);
+    if (days > longest.days) longest = {.days = days, .chooser = file.chooser};
+  }
+  return longest;
 }
 
 }  // namespace
@@ -113,6 +137,14 @@ void PromiseCheck::run() {
   check(true, oldest, remote_);
 }
 
+void PromiseCheck::check_stop(Time asked) {
+  if (world_.now() <= world_.surprised + 2 * kMinute) return;  // as in run(), an alarm may be under way
+  const bool has_failed = !world_.failure.empty();
+  check(false, asked, archive_);
+  check(true, asked, remote_);
+  if (!has_failed && !world_.failure.empty()) world_.failure += "; it has stopped without a warning";
+}
+
 void PromiseCheck::check(bool is_remote, Time until, Proof& proof) {
   if (world_.now() <= world_.excused_until(is_remote)) return;
   const std::uint64_t promised = machine_.member.cluster->index_at(until - machine_.faults.clock_error);
@@ -158,7 +190,10 @@ void delete_checked(World& world, const Machine& machine, Files& files, const st
   });
   const std::set<const Write*> before = states_in(known, true);
   const bool is_remote = &files == &world.remote;
+  const Retention kept = binding_retention(world, machine, is_remote);
   for (const std::string& path : paths) {
+    if (is_remote && files.contains(path) && files.at(path).is_backup())
+      world.deleted_backups.try_emplace(without_writer(path), 0);
     // Another member may rely on it at this moment.
     if (files.contains(path) && files.at(path).damaged_until != 0) world.note_loss(path, files.at(path));
     if (files.erase(path) != 0) world.event(machine.name, is_remote ? "deletes" : "prunes", path);
@@ -172,13 +207,46 @@ void delete_checked(World& world, const Machine& machine, Files& files, const st
   const std::set<const Write*> after = states_in(left, !is_remote);
   const Time latest = world.now() + kClockTolerance;
   const Time today = world.had_slow_clock ? latest : std::clamp(world.clock(machine), world.now(), latest);
-  const Time cutoff = today - machine.settings.keep_days * kDay;
+  const Time cutoff = today - kept.days * kDay;
   for (const Write& write : world.writes) {
     if (write.superseded <= cutoff || !before.contains(&write) || after.contains(&write)) continue;
     world.fail(machine.name + " has deleted the state at entry " + std::to_string(write.mark.index) + " of " +
                raft::format_timestamp(write.acknowledged) +
-               (is_remote ? " on the remote" : " in the directory"));
+               (is_remote ? " on the remote" : " in the directory") + " with " + paths.front() +
+               ", although " + kept.chooser->name + " keeps " + std::to_string(kept.days) + " days");
   }
+}
+
+void count_sent_backup(World& world, const Machine& machine, const std::string& name) {
+  // Machines disagree for as long as a clock is wrong, or only one knows of damage or of a marker.
+  if (world.remote_faults != RemoteFaults() ||
+      std::ranges::any_of(world.machines, [](const Machine& one) { return one.faults.clock_error != 0; }) ||
+      std::ranges::any_of(world.remote, [](const auto& one) { return one.second.damaged_until != 0; }))
+    return;
+  const auto deleted = world.deleted_backups.find(without_writer(name));
+  if (deleted == world.deleted_backups.end() || ++deleted->second <= kResentBackupsMax) return;
+  std::string retentions;
+  for (const Machine& one : world.machines)
+    retentions += "; " + one.name + " keeps " + std::to_string(one.settings.keep_days) + " days";
+  world.fail(machine.name + " has sent " + name + " " + std::to_string(deleted->second) +
+             " times after a service had deleted it" + retentions);
+}
+
+void check_reserve(World& world, const Machine& machine) {
+  const auto shared = machine.faults.shared_bytes;
+  if (!shared || machine.folder.bytes() + kReserveBytes <= *shared) return;
+  world.fail("the backups of " + machine.name + " take " + std::to_string(machine.folder.bytes()) + " of " +
+             std::to_string(*shared) + " bytes, but its member needs " + std::to_string(kReserveBytes));
+}
+
+void check_retention_is_recorded(World& world, const Machine& machine) {
+  const std::uint64_t days = machine.settings.keep_days;
+  const auto is_record = [&](const auto& one) {
+    return one.second.chooser == &machine && one.second.chosen_days == days;
+  };
+  if (std::ranges::none_of(world.remote, is_record))
+    world.fail(machine.name + " has not recorded on the remote that it keeps " + std::to_string(days) +
+               " days");
 }
 
 void check_branches(World& world, const Cluster& cluster, const Files& files) {

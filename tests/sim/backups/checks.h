@@ -27,6 +27,9 @@ class PromiseCheck {
   PromiseCheck(World& world, Machine& machine) : world_(world), machine_(machine) {}
 
   void run();
+  /// The service has stopped without a warning, so both destinations must restore all writes up to the time
+  /// at which it was asked to.
+  void check_stop(Time asked);
 
  private:
   struct Proof {
@@ -43,9 +46,19 @@ class PromiseCheck {
 };
 
 /// Deletes files for the service of `machine`. No state of the kept days may be lost by that.
+/// On the remote, these are the days of every machine whose marker it can know.
 /// It has last looked at the others at the time `checked`.
 void delete_checked(World& world, const Machine& machine, Files& files, const std::vector<std::string>& paths,
                     Time checked);
+
+/// Called when a backup has been uploaded. The services must not delete and send it again and again.
+void count_sent_backup(World& world, const Machine& machine, const std::string& name);
+
+/// The backups must leave the member its reserve.
+void check_reserve(World& world, const Machine& machine);
+
+/// The remote must have a marker with the retention of this machine.
+void check_retention_is_recorded(World& world, const Machine& machine);
 
 /// has_gone_back() must be true of exactly those files whose last entry the cluster has abandoned.
 void check_branches(World& world, const Cluster& cluster, const Files& files);

@@ -120,6 +120,7 @@ class SimArchive final : public ClusterArchive, Process {
   }
   Outcome<void> append(std::uint64_t member, std::span<const raft::Entry> run) override {
     TRY(begin_write());
+    TRY(check_room(run.size() * kEntryBytes, /*is_archive=*/true));
     const raft::Index first = run.front().index;
     const auto open = folder_.files.find(segment_);
     if (open == folder_.files.end() || open->second.writes.size() >= kSegmentEntries ||

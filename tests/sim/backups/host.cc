@@ -1,11 +1,13 @@
 #include "tests/sim/backups/host.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <utility>
 
 #include "libraft/base/system_error.h"
 #include "tests/sim/backups/checks.h"
+#include "tools/backups/room.h"
 
 namespace sim::backups {
 
@@ -110,6 +112,18 @@ Outcome<void> Process::check_mounted() const {
 Outcome<void> Process::begin_write() const {
   pause(5);
   return machine.faults.is_disk_full ? refuse(raft::system_error(kBackupDir, ENOSPC)) : check_mounted();
+}
+
+Outcome<void> Process::check_room(std::uint64_t bytes, bool is_archive) const {
+  if (!machine.faults.shared_bytes) return {};
+  const std::uint64_t shared = *machine.faults.shared_bytes;
+  const raft::DiskSpace space{.free = shared - std::min(shared, machine.folder.bytes()),
+                              .required = kReserveBytes,
+                              .low = 3 * kReserveBytes};
+  const RoomCheck room{.directory = kBackupDir, .is_archive = is_archive};
+  Outcome<void> allowed = room.allows(bytes, space, kDataDir);
+  if (!allowed) world.event(machine.name, "has no room", "for " + std::to_string(bytes) + " bytes");
+  return allowed;
 }
 
 std::unique_ptr<BackupHost> make_host(const Process& process) {

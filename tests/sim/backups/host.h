@@ -19,6 +19,8 @@ struct Process {
   [[nodiscard]] tools::Outcome<void> check_mounted() const;
   /// Precedes each change to the directory of backups.
   [[nodiscard]] tools::Outcome<void> begin_write() const;
+  /// Asks tools::RoomCheck whether so many bytes may be written there.
+  [[nodiscard]] tools::Outcome<void> check_room(std::uint64_t bytes, bool is_archive = false) const;
 };
 
 /// Its address identifies the process to the scheduler.

@@ -50,6 +50,7 @@ class SimMember final : public SourceMember, Process {
     TRY_ASSIGN(const kv::Confirmation confirmed, answer());
     const std::string path = directory + "/" + backup_name(confirmed.time);
     if (machine.folder.files.contains(path)) return refuse(kExitCantCreate, path + ": already exists");
+    TRY(check_room(kBackupBytes));
     member_.cluster->saved = member_.commit = confirmed.index;
     const Backup backup{
         .cluster = confirmed.cluster,

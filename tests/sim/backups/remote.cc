@@ -52,7 +52,10 @@ class SimRemote final : public RemoteCopy, Process {
   Outcome<std::string> send_backup(const std::string& path, const std::string& stem,
                                    const Recipients&) override {
     if (!machine.folder.files.contains(path)) return refuse(kExitIo, path + ": does not exist");
-    return send(stem, kStoredBackupBytes, machine.folder.files.at(path).writes);
+    TRY(check_room(kBackupBytes));  // for the encrypted copy
+    TRY_ASSIGN(std::string name, send(stem, kStoredBackupBytes, machine.folder.files.at(path).writes));
+    count_sent_backup(world, machine, name);
+    return name;
   }
   Outcome<std::string> send_piece(const PackedPiece& piece, const std::string& stem,
                                   const Recipients&) override {
@@ -88,6 +91,11 @@ class SimRemote final : public RemoteCopy, Process {
   Outcome<std::string> send(const std::string& stem, std::uint64_t bytes, std::vector<const Write*> content) {
     std::string name = stored_name(stem, bytes, true, writer_);
     TRY(begin_write());
+    if (world.remote_bytes() + bytes > world.remote_faults.quota) {
+      TRY(travel());
+      world.event(machine.name, "exceeds the quota", name);
+      return refuse(kExitUnavailable, "quota exceeded");
+    }
     machine.folder.checksums.insert(name);
     const std::shared_ptr<void> is_sending(
         nullptr, [this, entry = machine.sending.insert(name)](void*) { machine.sending.erase(entry); });
@@ -95,7 +103,13 @@ class SimRemote final : public RemoteCopy, Process {
     while (world.remote_faults.backups_hang && bytes == kStoredBackupBytes && world.remote.contains(name))
       pause(10 * kSecond);
     TRY(travel());
-    if (!is_complete(name)) world.store(name, bytes, std::move(content));
+    if (!is_complete(name)) {
+      File& file = world.store(name, bytes, std::move(content));
+      if (!file.listed.keep_markers.empty()) {
+        file.chooser = &machine;
+        file.chosen_days = machine.settings.keep_days;
+      }
+    }
     world.event(machine.name, "uploads", name);
     TRY(travel());
     return name;

@@ -11,7 +11,7 @@ namespace sim::backups {
 using namespace tools;
 
 void Service::start() {
-  if (recorder_) return;
+  if (recorder_ && stop_ == Stop::kNotAsked) return;
   kill();
   world.event(machine.name, "starts");
   RAFT_CHECK(announce_archive(*host_, machine.settings).has_value());
@@ -20,11 +20,24 @@ void Service::start() {
                       [this](const std::string&) { return test_restore(); });
 }
 
+void Service::stop() {
+  if (!recorder_ || stop_ != Stop::kNotAsked) return;
+  stop_ = Stop::kAsked;
+  jobs_.push_back(host_->start([this] {
+    const Time asked = clock();
+    const bool is_complete = await_last_writes(*host_, machine.settings, *recorder_, [] { return false; });
+    world.event(machine.name, is_complete ? "stops" : "stops with a warning");
+    if (is_complete) promises_.check_stop(asked);
+    stop_ = Stop::kDone;
+  }));
+}
+
 void Service::kill() {
   if (world.now() < world.surprised + kMinute) world.surprise();  // the service gets its minute again
   world.scheduler.kill(host_.get());
   jobs_.clear();
   recorder_.reset();
+  stop_ = Stop::kNotAsked;
 }
 
 void Service::tick() {
@@ -34,6 +47,7 @@ void Service::tick() {
     if (std::exchange(member.is_asked, false))
       member.answer = {member.cluster->id, member.cluster->log.size(), clock()};
   }
+  if (stop_ == Stop::kDone) kill();
   if (!recorder_) return;
   const bool hangs = recorder_->cancel_hung().has_value();
   member.service = recorder_->record();

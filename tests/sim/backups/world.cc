@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <iostream>
+#include <utility>
 
 #include "libkv/backup/remote_plan.h"
 #include "libraft/base/timestamp.h"
@@ -24,6 +25,13 @@ History Folder::current(std::uint64_t cluster) const {
   return {cluster, set_aside.contains(cluster) ? set_aside.at(cluster) + 1 : 1};
 }
 
+std::uint64_t Folder::bytes() const {
+  std::uint64_t sum = 0;
+  for (const auto& [path, file] : files)
+    sum += file.is_backup() ? kBackupBytes : file.writes.size() * kEntryBytes;
+  return sum;
+}
+
 void World::write(Cluster& cluster) {
   Write* const last = cluster.log.empty() ? nullptr : cluster.log.back();
   const raft::Entry entry{
@@ -43,6 +51,19 @@ File& World::store(const std::string& name, std::uint64_t bytes, std::vector<con
                          .writes = std::move(content),
                          .state = {.bytes = bytes},
                          .created = now()};
+}
+
+std::uint64_t World::remote_bytes() const {
+  std::uint64_t sum = 0;
+  for (const auto& [name, file] : remote) sum += file.state.bytes;
+  return sum;
+}
+
+void World::begin_episode(Time pause) {
+  listed_by_all = std::exchange(last_episode_ended, now());
+  just_lost.clear();
+  deleted_backups.clear();
+  scheduler.skip(pause);
 }
 
 void World::event(const std::string& who, const std::string& kind, const std::string& detail) {

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <limits>
 #include <list>
 #include <map>
 #include <optional>
@@ -24,6 +25,11 @@ using kv::backup::History;
 inline constexpr const char* kDataDir = "/data";
 inline constexpr const char* kBackupDir = "/backup";
 inline constexpr const char* kArchiveDir = "/backup/log";
+
+/// The sizes on a disk that the backups share with their member, which refuses writes below its reserve.
+inline constexpr std::uint64_t kEntryBytes = 16U << 10U;
+inline constexpr std::uint64_t kBackupBytes = 16U << 20U;
+inline constexpr std::uint64_t kReserveBytes = 24U << 20U;
 
 /// A committed entry, which also stands for the state after it.
 struct Write {
@@ -58,6 +64,8 @@ struct File {
   std::uint64_t damaged_until = 0;      ///< the writes up to this index cannot be read
   std::set<const Machine*> noticed_by;  ///< that have noted the damage
   std::map<const Machine*, int> tests_survived;
+  const Machine* chooser = nullptr;  ///< that has sent this marker of its retention
+  std::uint64_t chosen_days = 0;     ///< its KEEP_DAYS at that time
 
   [[nodiscard]] bool is_backup() const { return !listed.backups.empty(); }
   [[nodiscard]] bool is_piece() const { return !listed.pieces.empty(); }
@@ -83,6 +91,7 @@ struct Folder {
   std::set<std::string> checksums;  ///< the names of the files that were sent from here
 
   [[nodiscard]] History current(std::uint64_t cluster) const;
+  [[nodiscard]] std::uint64_t bytes() const;
 };
 
 /// What the service sees of a data directory.
@@ -104,6 +113,7 @@ struct Machine {
     bool is_cut_off = false;
     bool is_disk_full = false;
     bool is_unmounted = false;
+    std::optional<std::uint64_t> shared_bytes;  ///< the backups and the member's free space have only so many
   };
 
   std::string name;
@@ -123,6 +133,9 @@ struct RemoteFaults {
   bool listing_hangs = false;
   bool backups_hang = false;  ///< in the middle of their uploads
   bool refuses_deletion = false;
+  std::uint64_t quota = std::numeric_limits<std::uint64_t>::max();  ///< in bytes
+
+  bool operator==(const RemoteFaults&) const = default;
 };
 
 struct World {
@@ -136,13 +149,17 @@ struct World {
   void write(Cluster& cluster);
   /// Adds a file to the remote. It is incomplete unless its name has this size.
   File& store(const std::string& name, std::uint64_t bytes, std::vector<const Write*> content);
+  [[nodiscard]] std::uint64_t remote_bytes() const;
   /// Counts an event, and prints it if KVD_SIM_TRACE is set.
   void event(const std::string& who, const std::string& kind, const std::string& detail = "");
   /// Gives the service the time that it has to raise the alarm.
   void surprise() {
     surprised = now();
     ++changes;
+    deleted_backups.clear();
   }
+  /// Lets the hours between two episodes pass. Each machine lists the remote in each episode.
+  void begin_episode(Time pause);
   /// Until when the last surprise excuses a false promise.
   [[nodiscard]] Time excused_until(bool is_remote) const;
   void note_loss(const std::string& path, const File& file) { (just_lost[path] = file).lost = now(); }
@@ -156,6 +173,11 @@ struct World {
   Files remote;
   RemoteFaults remote_faults;
   Files just_lost;  ///< by accident, in this episode
+  /// How often the services have deleted each backup on the remote and sent it again, since the last surprise
+  /// or pause. The key is the beginning of its name.
+  std::map<std::string, int> deleted_backups;
+  Time last_episode_ended = 0;
+  Time listed_by_all = 0;  ///< all machines know the files that the remote had at this time
   bool had_slow_clock = false;
   Time surprised = 0;
   Time slow_until = 0;        ///< when the remote was last slow

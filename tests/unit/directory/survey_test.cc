@@ -9,7 +9,7 @@
 #include <set>
 #include <vector>
 
-namespace kv {
+namespace kv::survey_test {
 namespace {
 
 using raft::Content;
@@ -192,4 +192,4 @@ TEST(Survey, OrdersComeBeforeMissingPartsAndNothingMisplacedStarts) {
 }
 
 }  // namespace
-}  // namespace kv
+}  // namespace kv::survey_test

@@ -8,7 +8,7 @@
 #include "libraft/cluster/repairs.h"
 #include "libraft/repair/check.h"
 
-namespace raft {
+namespace raft::plan_test {
 namespace {
 
 constexpr std::uint64_t kCluster = 7;
@@ -178,4 +178,4 @@ TEST(DamageCheckInterval, GrowsWithTheFilesFromTenSecondsToAnHour) {
 }
 
 }  // namespace
-}  // namespace raft
+}  // namespace raft::plan_test

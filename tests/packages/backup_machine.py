@@ -29,7 +29,7 @@ class Machine:
 
     def attempt(self, command: str) -> subprocess.CompletedProcess:
         enter = ["nsenter", "--target", self.root.with_suffix(".pid").read_text().strip(), "--all"]
-        environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
+        environment = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
         return subprocess.run([*enter, "bash", "-ec", f"cd /root; umask 022; {command}"], env=environment, text=True, check=False,
                               timeout=2 * PATIENCE, stdin=subprocess.DEVNULL, capture_output=True)
 
@@ -42,7 +42,7 @@ class Machine:
         deadline = time.monotonic() + PATIENCE
         while (done := self.attempt(command)).returncode != 0:
             assert time.monotonic() < deadline, f"{command}: still fails\n{done.stdout}{done.stderr}{self.journal()}"
-            time.sleep(2)
+            time.sleep(1)
 
     def journal(self) -> str:
         return self.run("journalctl --lines 15 --unit 'kvd-*'")

@@ -101,13 +101,15 @@ class BackupUnits(unittest.TestCase):
         self.shell("! RCLONE_CONFIG_OWN_TYPE=webdav RCLONE_CONFIG_OWN_URL=http://127.0.0.1:8080 kvsnap setup --remote own:bucket/kvd")
         self.assertIn("parent directory", self.shell("kvsnap setup --to /mnt/absent/kvd", 73))
         # Only the unit cannot write there.
-        self.assertIn("is unchanged", self.shell("kvsnap setup --to /usr/local/backups", 1))
+        self.assertRegex(self.shell("kvsnap setup --to /usr/local/backups", 1), "(?is)reports: .*read-only file system.*is unchanged")
         # Only the unit cannot reach this remote.
         drop_in = "/etc/systemd/system/kvd-archive.service.d"
         self.shell(f"mkdir -m 755 /mnt/hidden {drop_in}; printf '%s\\n' [Service] InaccessiblePaths=/mnt/hidden >{drop_in}/own.conf")
         self.shell("systemctl daemon-reload")
         self.assertIn("is unchanged", self.shell("kvsnap setup --keep-days 0 --remote /mnt/hidden/kvd", 1))
         self.shell(f"rm -r {drop_in}; systemctl daemon-reload; ls {' '.join(backups)}")
+        self.assertEqual(self.shell("find /usr/local /var/lib/kvd -name backups -o -name '*.setup'"), "")
+        self.assertEqual(self.shell("ls -A /mnt/hidden; ls -d /var/lib/kvd-backup/.upload-* | wc -l"), "1\n")
         self.assertIn("private key", self.shell("kvsnap setup --encrypt-to key", 78))
         self.assertIn("is empty", self.shell("kvsnap setup --encrypt-to ''", 64))
         self.assertEqual(self.shell(f"cat {SETTINGS}*"), before)
@@ -128,6 +130,34 @@ class BackupUnits(unittest.TestCase):
         self.assertCountEqual(self.shell("kvctl --timeout 5m get key- --prefix --keys-only").split(), self.machine.written)
         self.assert_backups_go_on("serve")
         self.machine.wait_for("kvsnap status")
+
+    def test_8_the_units_run_as_root_only_while_the_data_belongs_to_root(self):
+        drop_ins, kvctl = "find /etc/systemd/system -name data-of-root.conf", "kvctl --endpoints 127.0.0.1:3379 --timeout 5m"
+        users = "systemctl show --value --property User kvd-archive kvd-backup kvd-backup-test"
+        self.shell("install -d -m 700 /var/lib/etcd; systemd-run --unit etcd -p UMask=0077 kvd --data-dir /var/lib/etcd"
+                   " --{listen,advertise}-client-urls=http://127.0.0.1:3379 --{listen,initial-advertise}-peer-urls=http://127.0.0.1:3380")
+        self.machine.wait_for(f"{kvctl} put pod before")
+        before = self.shell(f"cat {SETTINGS}")
+        self.assertIn("is unchanged", self.shell("kvsnap setup --data-dir /var/lib/etcd --to /usr/local/backups --remote none", 1))
+        self.assertEqual(self.shell(f"{drop_ins}; find /var/lib/etcd -name 'archiver-*' ! -name '*.*'; {users}").split(), ["kvd"] * 3)
+        self.assertEqual(self.shell(f"cat {SETTINGS}*"), before)
+
+        self.shell("kvsnap setup --data-dir /var/lib/etcd --to /mnt/backup/etcd --remote far:bucket/etcd --keep-days 3")
+        self.assertEqual(self.shell(users).split(), ["root"] * 3)
+        self.assertRegex(self.shell("grep CapEff /proc/$(systemctl show --value --property MainPID kvd-archive)/status"), r"\s0+$")
+        moment = self.shell(f"{kvctl} put pod chosen >&2; sleep 0.01; date --utc +%FT%T.%3NZ; sleep 0.01; {kvctl} del pod >&2").strip()
+        for place in ("/mnt/backup/etcd", "far:bucket/etcd --identity key"):
+            self.machine.wait_for(f"rm -rf restored; kvsnap restore {place} --at {moment} --data-dir restored;"
+                                  " kvsnap get restored pod | grep chosen")
+        self.shell("systemctl start kvd-backup; systemctl start kvd-backup-test")
+
+        # The next command finds what one leaves that is killed while it tries the unit.
+        self.shell(f"cp -p {SETTINGS} {SETTINGS}.setup-previous; sed -i 's/^KEEP_DAYS=.*/KEEP_DAYS=36500/' {SETTINGS}")
+        self.shell("chown kvd: /var/lib/kvd-backup/")  # the units have given the default directory to their user
+        self.shell(f"kvsnap setup --data-dir /var/lib/kvd --to /var/lib/kvd-backup --remote {self.machine.remote}")
+        self.assertEqual(self.shell(f"{drop_ins}; {users}").split(), ["kvd"] * 3)
+        self.assertEqual(self.shell(f"cat {SETTINGS}*"), before)
+        self.assert_backups_go_on("serve")
 
 
 if __name__ == "__main__":

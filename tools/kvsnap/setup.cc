@@ -56,7 +56,7 @@ constexpr const char* kPreviousSuffix = ".setup-previous";
 /// These units read the data directory.
 constexpr std::array kReadingUnits = {kServiceUnit, "kvd-backup.service", "kvd-backup-test.service"};
 constexpr std::chrono::minutes kServiceStartMax{2};
-constexpr std::chrono::seconds kServiceCheckInterval{2};
+constexpr std::chrono::seconds kServiceCheckInterval{1};
 constexpr auto kSettingOfOption = std::to_array<std::pair<const char*, const char*>>({
     {"data-dir", "DATA_DIR"},
     {"to", "BACKUP_DIR"},
@@ -188,13 +188,18 @@ class TrialChanges {
 
   void keep() { is_kept_ = true; }
 
+  /// Announces a directory that the trial creates itself, unless it exists.
+  void expect_directory(const std::string& path) {
+    if (::access(path.c_str(), F_OK) != 0 && errno == ENOENT) expected_.emplace_back(path);
+  }
+
   /// Creates a directory for the service, or hands over an empty one such as a new disk. One with files may
   /// be shared, and keeps its owner, as does the target of a link. The parent is not created: its disk may
   /// not be mounted.
   Outcome<void> provide_directory(std::filesystem::path path, const struct stat& owner) {
     if (!path.has_filename()) path = path.parent_path();
     if (::mkdir(path.c_str(), S_IRWXU) == 0) {
-      created_.push_back(path);
+      created_.emplace_back(path, file_id(path));
     } else if (errno == ENOENT) {
       return refuse(kExitCantCreate,
                     path.string() + ": its parent directory does not exist; mount or create that first");
@@ -219,7 +224,8 @@ class TrialChanges {
     return notes;
   }
 
-  /// A directory to which the trial has written stays the service's, for the next attempt.
+  /// Other members may share a directory that existed before. So the backups of the trial stay there, and it
+  /// stays the service's.
   void undo() {
     for (const std::string& note : list_notes())
       if (std::ranges::find(notes_, note) == notes_.end()) std::filesystem::remove(note, ignored_);
@@ -228,12 +234,17 @@ class TrialChanges {
       if (std::filesystem::is_empty(path, ignored_) && ::lchown(path.c_str(), old.st_uid, old.st_gid) != 0)
         print_warning(path.string() + ": its owner could not be restored");
     }
-    for (const auto& path : created_) ::rmdir(path.c_str());
+    for (const auto& path : expected_) std::filesystem::remove_all(path, ignored_);
+    for (const auto& [path, id] : created_) {
+      // A disk may have been mounted there meanwhile.
+      if (file_id(path) == id) std::filesystem::remove_all(path, ignored_);
+    }
   }
 
   const std::string home_;
   const std::vector<std::string> notes_;
-  raft::Paths created_;
+  std::vector<std::pair<std::filesystem::path, FileId>> created_;
+  raft::Paths expected_;
   std::vector<std::pair<std::filesystem::path, struct stat>> handed_over_;
   std::error_code ignored_;
   bool is_kept_ = false;
@@ -253,6 +264,17 @@ Outcome<void> write_draft(const std::string& draft, const std::string& text, con
       ::chmod(draft.c_str(), S_IRUSR | S_IWUSR | S_IRGRP | (is_public ? S_IROTH : 0)) != 0)
     return refuse_errno(kExitIo, draft);
   return {};
+}
+
+/// A command that was killed while it tried the unit has left the draft in force, with which nothing expires.
+Outcome<void> undo_killed_trial(const std::string& path) {
+  const std::string file = resolved_path(path);
+  const std::string previous = file + kPreviousSuffix;
+  const auto found = kv::backup::read_settings(file);
+  if (!found || std::to_string(found->keep_days) != kTrialKeepDays || ::access(previous.c_str(), F_OK) != 0)
+    return {};
+  print_warning(path + ": has the settings of an unfinished trial; the previous ones are put back");
+  return outcome_of(raft::rename_durably(previous, file));
 }
 
 Outcome<std::string> systemctl(std::vector<std::string> words) {
@@ -330,7 +352,7 @@ class Setup {
     if (has_unit_) {
       TRY(systemctl({"enable", "--now"}));
       std::cout << kServiceUnit << ": enabled and started" << std::endl;
-      TRY_ASSIGN(const std::string report, await_report(notifier, signals));
+      TRY_ASSIGN(const std::string report, await_report(notifier, signals, /*is_trial=*/false));
       std::cout << report;
     } else {
       std::cout << "No systemd unit uses these settings. Keep this running, as the owner of "
@@ -340,12 +362,24 @@ class Setup {
   }
 
  private:
-  /// Returns the report of the service as soon as that is good.
-  Outcome<std::string> await_report(Notifier& notifier, SignalCatcher& signals) const {
+  /// The trial before has succeeded in every step, so an error in the record is that of the unit.
+  [[nodiscard]] Outcome<void> check_steps_of_unit() const {
+    const auto record = kv::backup::read_service_record(kv::DataDirectory(settings_.data_dir).home());
+    if (!record) return {};
+    for (const auto& [step, one] : record->steps) {
+      if (!one.error.empty())
+        return refuse(kExitNo, "the service reports: " + std::string(step_name(step)) + ": " + one.error);
+    }
+    return {};
+  }
+
+  /// Returns the report of the service as soon as that is good. A trial ends with the first step that fails.
+  Outcome<std::string> await_report(Notifier& notifier, SignalCatcher& signals, bool is_trial) const {
     for (const auto deadline = std::chrono::steady_clock::now() + kServiceStartMax;;) {
       std::this_thread::sleep_for(kServiceCheckInterval);
       TRY_ASSIGN(FinishedProgram done, run_subprocess({program_, "status", "--config=" + path_}));
       if (done.exit_code == 0) return std::move(done.output);
+      if (is_trial) TRY(check_steps_of_unit());
       const std::scoped_lock lock(notifier.mutex);
       if (const auto number = signals.take())
         return refuse(exit_code_of_signal(*number), "the start of the service was interrupted");
@@ -354,13 +388,16 @@ class Setup {
     }
   }
 
+  [[nodiscard]] std::string upload_work() const {
+    return upload_directory(kv::backup::BackupDirectory(settings_.backup_dir).root(), settings_.remote);
+  }
+
   /// A service that starts proves its archive anew, but believes the note about the remote. It only writes
   /// that note again after it has listed the remote itself.
   Outcome<void> discard_proof_of_trial() const {
     record_end_of_trial();
     if (settings_.remote.empty()) return {};
-    const kv::backup::BackupDirectory directory(settings_.backup_dir);
-    const std::string note = upload_directory(directory.root(), settings_.remote) + kUploadNoteFile;
+    const std::string note = upload_work() + kUploadNoteFile;
     if (::unlink(note.c_str()) != 0 && errno != ENOENT) return refuse_errno(kExitIo, note);
     return {};
   }
@@ -373,7 +410,7 @@ class Setup {
     TRY(raft::rename_durably(draft_, file_));
     TRY(run_units_as_root(owner_.st_uid == 0));
     TRY(systemctl({"start"}));
-    TRY(await_report(notifier, signals));
+    TRY(await_report(notifier, signals, /*is_trial=*/true));
     TRY(systemctl({"stop"}));
     return {};
   }
@@ -394,6 +431,8 @@ class Setup {
     Outcome<void> done = try_unit(notifier, signals);
     if (done) done = store(text);
     if (!done) {
+      // After SIGTERM, the service would go on trying to send the last writes with settings that do not work.
+      static_cast<void>(systemctl({"kill", "--signal=SIGINT"}));
       static_cast<void>(systemctl({"stop"}));
       if (const auto undone = run_units_as_root(was_root); !undone) print_warning(undone.error().text);
       if (has_previous) TRY(raft::rename_durably(previous_, file_));
@@ -459,6 +498,7 @@ class Setup {
     TrialChanges changes(kv::DataDirectory(settings_.data_dir).home());
     TRY(changes.provide_directory(settings_.backup_dir, owner_));
     if (settings_.remote.starts_with('/')) TRY(changes.provide_directory(settings_.remote, owner_));
+    if (!settings_.remote.empty()) changes.expect_directory(upload_work());
     TRY(run(trial_command(), "the trial as the service's user"));
     if (!identity.empty()) {
       // No service runs meanwhile, so the copy ages for as long as the trial and this test take.
@@ -490,6 +530,7 @@ Outcome<void> setup(const ParsedOptions& parsed) {
       parsed.is_set("config") ? parsed.text("config") : kv::backup::settings_path(), ignored);
   if (::access(path.parent_path().c_str(), W_OK) != 0 && errno == EACCES)
     return refuse(kExitNoPermission, path.string() + ": cannot be replaced; run this command as root");
+  TRY(undo_killed_trial(path));
   TRY_ASSIGN(const std::string text, edited_settings(path, parsed));
   const kv::backup::Settings settings = kv::backup::parse_settings(text);
   TRY(check_new_settings(settings, parsed));

@@ -86,7 +86,7 @@ endif()
 set(CPACK_DEBIAN_KVD_PACKAGE_DEPENDS "systemd | systemd-standalone-sysusers | systemd-sysusers")
 set(CPACK_DEBIAN_KVD_PACKAGE_RECOMMENDS "kvctl")
 set(CPACK_DEBIAN_KVD_PACKAGE_SUGGESTS "kv-tools")
-set(CPACK_DEBIAN_KV-TOOLS_PACKAGE_SUGGESTS "age, rclone (>= 1.59)")
+set(CPACK_DEBIAN_KV-TOOLS_PACKAGE_SUGGESTS "age, rclone (>= 1.60)")
 set(debian ${CMAKE_CURRENT_SOURCE_DIR}/debian)
 set(CPACK_DEBIAN_KVD_PACKAGE_CONTROL_EXTRA
   ${debian}/preinst ${debian}/postinst ${debian}/prerm ${debian}/postrm)

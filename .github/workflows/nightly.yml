@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        test: [sim, soak, twin, compare, fuzz]
+        test: [sim, soak, twin, compare, fuzz, remotes]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
@@ -30,15 +30,20 @@ jobs:
       TMPDIR: /tmp
     steps:
       - name: Install what the actions need
-        run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
+        run: apt-get update && apt-get install --yes --no-install-recommends bzip2 ca-certificates git
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - if: matrix.test == 'twin' || matrix.test == 'compare'
+      - if: matrix.test == 'twin' || matrix.test == 'compare' || matrix.test == 'remotes'
         uses: actions/setup-go@v5
         with:
           go-version: stable
           cache: false
+      - if: matrix.test == 'remotes'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: git config --system --add safe.directory "$PWD"
       - name: Search
         run: |
@@ -62,6 +67,7 @@ jobs:
             soak) search "--seed SEED" --seed "$first" --minutes 60 --keep-going ;;
             twin) search "--seed SEED --verbose" --first "$first" --seeds 400 --jobs 1 ;;
             compare) search "--against REFERENCE --seed SEED" --first "$first" --seeds 2000 ;;
+            remotes) tools/dev test platforms remotes ;;
             fuzz)
               targets=$(grep -oP '^\| `\K\w+' tests/fuzz/README.md)
               for target in $targets; do search "$target FILE_FROM_THE_ARTIFACT" "$target" 150; done

@@ -8,6 +8,7 @@
 # discarded at the end.
 # --bare: only one machine, a, with the packages that every server has. Packages that kvd may depend on can be installed there
 # with apt. BARE_MACHINES can name several machines instead.
+# With --bare, BARE_SYSTEM can name the root directory of another system with systemd, which is then used instead.
 # Without COMMAND: only installs that Debian, in build/debian or in $KVD_CACHE/debian, unless an earlier run has done so.
 set -euo pipefail
 
@@ -146,11 +147,12 @@ case ${1:-} in
     exit
     ;;
 esac
-[[ $(id -u) -eq 0 ]] || exec sudo KIND="$KIND" BARE_MACHINES="${BARE_MACHINES:-}" "$0" "$@"
+[[ $(id -u) -eq 0 ]] || exec sudo KIND="$KIND" BARE_MACHINES="${BARE_MACHINES:-}" BARE_SYSTEM="${BARE_SYSTEM:-}" "$0" "$@"
 mapfile -t wanted < <(packages | sort -u)
 # A cache outlives upgrades of this machine, after which its programs may need newer libraries.
 versions=${KVD_CACHE:+$(dpkg-query --show "${wanted[@]}" libc6 2>/dev/null || true)}
 debian=$DEBIANS/$KIND-$({ echo "${wanted[*]}$versions" && grep ^build "$ROOT/tools/devkit/packages" && declare -f make_debian make_mirror; } | sha256sum | cut -c1-16)
+[[ $KIND != bare || -z ${BARE_SYSTEM:-} ]] || debian=$(realpath -e "$BARE_SYSTEM")
 mkdir -p "$MACHINES"
 [[ -d $debian ]] || make_debian "$debian" "${wanted[@]}"
 [[ $# -gt 0 ]] || exit 0

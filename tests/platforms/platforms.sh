@@ -72,6 +72,57 @@ platform_compilers() {
     sudo apt-get install -qq g++-13 libboost1.88-dev; CXX=g++-13 tools/dev run'
 }
 
+# Fetches the newest age and rclone into build/conda/remotes. They are looked up again each day.
+fetch_newest_age_and_rclone() {
+  find "$CONDA/remotes/fetched" -mtime +0 -delete 2>/dev/null || true
+  conda_create "$CONDA/remotes" "$CONDA/cache" age rclone || fail "test platforms: needs micromamba, mamba or conda"
+}
+
+# test_remotes_with NAME DIRECTORY: the programs in DIRECTORY take the place of those of the system.
+test_remotes_with() {
+  local script with=(env KVD_TEST_TOOLS="$2" PATH="$2:$(printenv PATH)")
+  say "$1: age $("${with[@]}" age --version), $("${with[@]}" rclone version | sed -n 1p)"
+  for script in remote_backup reading service; do
+    step "$1 $script" "$ROOT/tests/support/needs.sh" mounts "${with[@]}" /usr/bin/python3 -B "$ROOT/tests/backups/${script}_test.py"
+  done
+}
+
+# The oldest age and rclone that kvsnap(1) allows, and the newest. KVD_BIN_DIR can name programs that are already built.
+platform_remotes() {
+  local oldest=$DEPS/oldest_age
+  [[ -n ${KVD_BIN_DIR:-} ]] || step "programs" "$ROOT/tools/dev" build
+  command -v go >/dev/null || fail "test platforms remotes: needs Go, to build age 1.0"
+  step "age 1.0" env GOBIN="$oldest" go install filippo.io/age/cmd/...@v1.0.0
+  fetch_newest_age_and_rclone
+  [[ $(rclone version) == "rclone v1.60."* ]] || say "the oldest rclone, 1.60, is that of Debian 12; this system's is used instead"
+  test_remotes_with oldest "$oldest"
+  test_remotes_with newest "$CONDA/remotes/bin"
+}
+
+# test_guide_on SUITE FILE...: the machines have no network, so apt downloads beforehand what they will install.
+test_guide_on() {
+  local suite=$1 top=$ROOT/build/platforms/$1
+  step "a new $suite" "$PLATFORMS/new_system.sh" "$suite" 'sudo apt-get update -qq; sudo apt-get install -qq --no-install-recommends systemd'
+  [[ -d $top ]] || return 0  # skipped
+  as_root cp "${@:2}" "$top/srv"
+  step "downloads for $suite" "$PLATFORMS/new_system.sh" --again "$suite" \
+    'shopt -s nullglob; sudo apt-get install -qq --download-only age rclone /srv/*.deb'
+  step "guide to backups on $suite" "$ROOT/tests/support/needs.sh" machines env BARE_SYSTEM="$top" BARE_MACHINES='a b c' \
+    "$ROOT/tests/documents/debian.sh" --bare /usr/bin/python3 -B "$ROOT/tests/packages/backup_guide.py" "$top/srv" "$CONDA/remotes/bin/rclone"
+}
+
+# The guide to backups, with the packages of Debian 12 there, and with their archive on Debian 13. KVD_PACKAGES can name their directory.
+platform_backups() {
+  local packages=${KVD_PACKAGES:-$ROOT/build/packages}
+  if [[ -z ${KVD_PACKAGES:-} ]]; then
+    grep -qx VERSION_CODENAME=bookworm /etc/os-release || fail "test platforms backups: needs Debian 12, or its packages in KVD_PACKAGES"
+    step "Debian packages" "$ROOT/tools/dev" package
+  fi
+  fetch_newest_age_and_rclone
+  test_guide_on bookworm "$packages"/{kv*,lib*[0-9]_*}.deb
+  test_guide_on trixie "$packages"/kvd-v*-linux-"$(dpkg --print-architecture)".tar.gz
+}
+
 # Two clones of the last commit, whose paths differ in length, make a release each.
 platform_reproducible() {
   local clones=("$ROOT/build/platforms/reproducible/"{first,another}) clone
@@ -86,7 +137,7 @@ platform_reproducible() {
 # test_platforms [PART...]
 test_platforms() {
   local part
-  [[ $# -gt 0 ]] || set -- sources cmake minimal clang arm64 debian12 debian13 compilers reproducible
+  [[ $# -gt 0 ]] || set -- sources cmake minimal clang arm64 debian12 debian13 compilers remotes reproducible backups
   for part; do
     declare -F "platform_$part" >/dev/null || usage_error "test platforms: unknown part '$part'"
   done

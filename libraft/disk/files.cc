@@ -55,7 +55,8 @@ class PosixWritableFile final : public leveldb::WritableFile {
     if (is_cached_)
       preallocate(1);  // so that an idle member can apply entries when others have filled the disk
     // If the file system refuses this, the segment notices it, and does not rely on the zeros.
-    keeps_end_zeros_ = is_segment_log(path_) && grow_to(kEndZerosBytes).ok();
+    keeps_end_zeros_ =
+        is_segment_log(path_) && options_.log_preallocation_bytes > 0 && grow_to(kEndZerosBytes).ok();
   }
   ~PosixWritableFile() override {
     if (fd_ >= 0) ::close(fd_);

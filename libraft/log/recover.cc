@@ -215,8 +215,11 @@ class LogLoader {
     // Each write is synced before the next one begins, so only the very last one can be incomplete.
     if (torn_ && reader.has_records()) return fail(*torn_);
     if (tail.damaged_at) {
-      torn_ = damaged_log_file(file, *tail.damaged_at);
-      if (!tail.torn) return fail(*torn_);
+      if (!tail.torn) return fail(damaged_log_file(file, *tail.damaged_at));
+      // A flipped bit in the zeros at the end is no write, so later segments may have entries.
+      const auto rest = std::string_view(bytes_).substr(tail.valid_bytes);
+      if (std::ranges::count(rest, '\0') + 1 < std::ssize(rest))
+        torn_ = damaged_log_file(file, *tail.damaged_at);
       truncated_.push_back({file, tail.valid_bytes, tail.used_bytes - tail.valid_bytes});
     }
     // The version is durable before a segment is listed, so no crash leaves its file empty.

@@ -152,7 +152,7 @@ TEST(DiskEnv, ASyncOfALogDoesNotChangeItsSize) {
 
 // The size at the previous sync is all that a power failure is sure to leave.
 TEST(DiskEnv, ASegmentGrowsBeforeTheWriteThatNeedsTheSpace) {
-  for (const std::size_t preallocation : {0U, 1U << 18U}) {
+  for (const std::size_t preallocation : {1U, 1U << 18U}) {
     TemporaryDirectory directory;
     const auto env = make_disk_env({.log_preallocation_bytes = preallocation});
     ASSERT_TRUE(env->CreateDir(directory.path() + "/segment-000001").ok());

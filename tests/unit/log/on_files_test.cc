@@ -104,6 +104,17 @@ TEST_F(SegmentEnd, AWriteThatZerosCutOffIsTornWithTheLeastSizeThatAPowerFailureL
   EXPECT_FALSE(inspect_with(whole).damage) << "a flipped bit in the zeros is harmless";
 }
 
+TEST_F(SegmentEnd, AFlippedBitInTheZerosIsHarmlessAlsoBeforeANewerSegment) {
+  log_.reset();
+  ASSERT_TRUE(open_log_store({.path = path_}).value()->append({.entries = {entry(4, 1, "z")}}));
+  ASSERT_TRUE(std::filesystem::exists(segment_path(path_, 2)));
+  std::string whole = content();
+  whole[whole.size() - 100] = 1;
+  const InspectedLog found = inspect_with(whole);
+  EXPECT_FALSE(found.damage) << found.damage->text();
+  EXPECT_EQ(found.log.state.last, Index(4));
+}
+
 TEST_F(SegmentEnd, AFileOfAnotherEnvOrAnOlderReleaseMayEndInATornWrite) {
   log_.reset();
   testing::FaultEnv other;

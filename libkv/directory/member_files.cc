@@ -96,7 +96,7 @@ raft::Result<Survey> MemberFiles::survey(const std::optional<Identity>& owner) c
   found.parts.has_rest_of_log = found.damage_of_log.has_value();
   if (!files().has_links()) return found;  // no operator moves the files in the Env of a program
   RETURN_IF_ERROR(survey_log_places(found));
-  if (found.has_separate_log && found.has_usual_log) {
+  if (found.has_separate_log) {
     ASSIGN_OR_RETURN(found.is_restored_elsewhere, is_restored_elsewhere(*this));
   }
   RETURN_IF_ERROR(layout::survey_misplaced_files(directory_, found));

@@ -6,6 +6,7 @@
 
 #include "libkv/directory/layout.h"
 #include "libkv/directory/link_tree.h"
+#include "libraft/disk/database.h"
 #include "libraft/disk/file_names.h"
 
 namespace kv {
@@ -13,7 +14,7 @@ namespace kv {
 raft::Result<bool> is_restored_elsewhere(const MemberFiles& member) {
   const raft::FileSystem& files = member.files();
   const std::string usual = member.directory().usual_log();
-  if (!member.has(kRestoredFile)) return false;
+  if (!member.has(kRestoredFile) || !raft::database_exists(files.env(), usual)) return false;
   // A link or a mount may lead to the same directory.
   if (!files.inode(usual) || files.inode(usual) == files.inode(member.log())) return false;
   ASSIGN_OR_RETURN(const auto of_log, files.read(usual + "/" + raft::kLineageFile));

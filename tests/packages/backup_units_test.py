@@ -152,7 +152,7 @@ class BackupUnits(unittest.TestCase):
         self.shell("systemctl start kvd-backup; systemctl start kvd-backup-test")
 
         # The next command finds what one leaves that is killed while it tries the unit.
-        self.shell(f"cp -p {SETTINGS} {SETTINGS}.setup-previous; sed -i 's/^KEEP_DAYS=.*/KEEP_DAYS=36500/' {SETTINGS}")
+        self.shell(f"cp -p {SETTINGS} {SETTINGS}.setup-previous; sed -i 's/^KEEP_DAYS=.*/KEEP_DAYS=4294967295/' {SETTINGS}")
         self.shell("chown kvd: /var/lib/kvd-backup/")  # the units have given the default directory to their user
         self.shell(f"kvsnap setup --data-dir /var/lib/kvd --to /var/lib/kvd-backup --remote {self.machine.remote}")
         self.assertEqual(self.shell(f"{drop_ins}; {users}").split(), ["kvd"] * 3)

@@ -271,7 +271,7 @@ Outcome<void> undo_killed_trial(const std::string& path) {
   const std::string file = resolved_path(path);
   const std::string previous = file + kPreviousSuffix;
   const auto found = kv::backup::read_settings(file);
-  if (!found || std::to_string(found->keep_days) != kTrialKeepDays || ::access(previous.c_str(), F_OK) != 0)
+  if (!found || found->keep_days != kv::backup::kUndecidedKeepDays || ::access(previous.c_str(), F_OK) != 0)
     return {};
   print_warning(path + ": has the settings of an unfinished trial; the previous ones are put back");
   return outcome_of(raft::rename_durably(previous, file));

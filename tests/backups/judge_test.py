@@ -242,6 +242,14 @@ class Judge(BackupTest):
         self.run_tool("kvsnap", "prune")
         self.assertEqual([copy.exists() for copy in copies], [False, True, True])
 
+    def test_the_retention_that_an_old_setup_has_left_is_not_recorded_on_the_remote(self):
+        self.run_tool("kvsnap", "setup")
+        [record] = Path(self.server.data_dir).rglob("archiver-service")
+        self.assertIn('" 14\n', record.read_text())
+        record.write_text(record.read_text().replace('" 14\n', '" 36500\n'))
+        self.run_tool("kvsnap", "upload")
+        self.assertEqual(list(self.storage.glob(".keep-*")), [])
+
     def test_setup_asks_before_the_default_retention_deletes_backups_on_the_remote(self):
         self.run_tool("kvsnap", "backup")
         self.run_tool("kvsnap", "upload")

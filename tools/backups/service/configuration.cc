@@ -77,6 +77,9 @@ std::uint64_t days_to_keep(const BackupSettings& settings) {
 std::uint64_t days_to_record(const BackupSettings& settings) {
   if (settings.has_keep_days) return settings.keep_days;
   const auto record = read_service_record(kv::DataDirectory(settings.data_dir).home());
+  // Nobody has chosen this number: kvsnap setup of releases 0.3 and 0.4 has left it in the record.
+  constexpr std::uint64_t kOldTrialKeepDays = 36500;
+  if (record && record->keep_days == kOldTrialKeepDays) return kUndecidedKeepDays;
   return std::max(settings.keep_days, record ? record->keep_days : 0);
 }
 

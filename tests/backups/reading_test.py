@@ -218,6 +218,16 @@ class Reading(BackupTest):
         self.assertIn(f"deleted {oldest.name}", self.said)
         self.assertEqual((markers(), set(self.restored(REMOTE))), ([], {"first", "second"}))
 
+    def test_an_upload_without_a_retention_sends_what_has_expired_for_others(self):
+        self.storage.mkdir()
+        (self.storage / ".keep-1-a1.7.5.age").write_text("12345")
+        [newest] = self.backups.glob("*.snap")
+        for day in ("01", "02"):
+            shutil.copy(newest, self.backups / f"2020-01-{day}T000000Z.snap")
+        self.upload()
+        self.assertIn("keeps backups for 1 days", self.said)
+        self.assertEqual(len(list(self.storage.glob("2020-*.snap.*"))), 2)
+
     def test_salvage_without_the_log_keeps_strangers_out(self):
         self.server.terminate()
         shutil.rmtree(self.server.log_dir)

@@ -23,6 +23,8 @@ class RemoteTidier {
   [[nodiscard]] bool is_idle() const { return !task_.is_started() || task_.has_ended(); }
   /// Call it after each listing. `work` is the directory of the uploader.
   void follow_retention(const RemoteView& view, const std::string& work);
+  /// The retention of this uploader, if somebody has chosen one.
+  [[nodiscard]] std::optional<std::uint64_t> chosen_days() const;
   /// The retention on the remote, if there is one.
   [[nodiscard]] std::optional<std::uint64_t> kept_days() const { return retention_.days; }
   /// `cutoff` is the beginning of kept_days(). Nothing expires unless this uploader has a retention itself.
@@ -37,8 +39,6 @@ class RemoteTidier {
   bool take_loss() { return has_lost_files_.exchange(false); }
 
  private:
-  [[nodiscard]] std::optional<std::uint64_t> chosen_days() const;
-
   // These run in the task.
   void send_markers(const Sender& sender, kv::backup::MarkerPlan plan);
   void record(const Sender& sender, const kv::backup::KeepMarker& marker);

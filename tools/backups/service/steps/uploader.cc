@@ -115,6 +115,7 @@ class Uploader {
   Instant next_examination_;
   Instant resumed_until_;  // an earlier process has sent files, so backups wait for a listing
   Outcome<void> last_listing_;
+  bool sends_expired_ = false;
   bool needs_tidying_ = false;
   bool has_resent_ = false;  // a damaged piece was sent again, and has to be deleted
   Background<Outcome<Catalog>> listing_{host_};
@@ -135,6 +136,8 @@ Uploader::Uploader(BackupHost& host, const UploadJob& job) : host_(host), job_(j
 }
 
 Outcome<std::uint64_t> Uploader::run_once() {
+  // Other machines may delete these files, but a single run does not go on replacing them.
+  sends_expired_ = !tidier_.chosen_days();
   // The second listing shows whether the files have arrived, and what the merged ones replace.
   for (int round = 1; round <= 3; ++round) {
     const std::uint64_t before = files_;
@@ -350,7 +353,7 @@ std::uint64_t Uploader::cutoff_for(std::uint64_t cluster) const {
   // Until the remote is listed, only what the newest state needs is sent.
   if (!listed_) return local_.now;
   const auto days = tidier_.kept_days();
-  if (!days) return 0;
+  if (!days || sends_expired_) return 0;
   // A full remote gets no new files. The directory shows that this pause is no jump of the clock.
   Catalog files = part_of(view_.stored(), cluster);
   append_files(files, part_of(local_, cluster));

@@ -201,14 +201,18 @@ class Reading(BackupTest):
         def markers():
             return sorted(self.storage.glob(".keep-*"))
 
+        Path("settings").write_text(f"DATA_DIR={self.server.data_dir}\nBACKUP_DIR={self.backups}\nREMOTE={REMOTE}\nENCRYPT_TO=none\n")
+        as_service = ("kvsnap", "upload", "--config", self.directory / "settings")
         other = shutil.copytree(self.backups, self.unused_path())
         by_other = ("kvsnap", "upload", other, "--remote", REMOTE, "--keep-days=0")
-        self.upload("--keep-days=90")
+        self.upload("--keep-days=3650")
+        self.assertEqual(markers(), [], "only the settings are recorded")
+        self.run_tool(*as_service, "--keep-days=90")
         [oldest] = self.storage.glob("*.snap.*")
         self.archive_keys(self.server, "second")
         self.run_tool("kvsnap", "backup", self.server.data_dir, "--to", self.backups)
         for _ in range(2):  # the second run finds the new marker, and deletes the old one
-            self.upload("--keep-days=30")
+            self.run_tool(*as_service, "--keep-days=30")
         [marker] = markers()
         self.run_tool(*by_other)
         self.assertIn(f"for 30 days, because an uploader has asked for that with the file {marker.name}", self.said)

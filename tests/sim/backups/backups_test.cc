@@ -758,6 +758,21 @@ TEST(Backups, TheRetentionOfALostMachineAppliesUntilItsMarkerIsDeleted) {
   EXPECT_EQ(life.world.failure, "");
 }
 
+TEST(Backups, ANewMemberWithTheOldDirectoryDoesNotShortenTheRetention) {
+  Life life(1, /*has_one_member=*/true);
+  life.keep_days(6);
+  life.live(4);
+  const std::vector<std::string> kept = life.stored();
+  ASSERT_GE(kept.size(), 5U);
+  life.apply("stop");
+  ++life.world.machines.front().member.id;
+  life.keep_days(1);
+  life.settle();
+  EXPECT_TRUE(std::ranges::includes(life.stored(), kept)) << ::testing::PrintToString(life.stored());
+  EXPECT_EQ(life.stored(".keep-6-").size(), 1U);
+  EXPECT_EQ(life.world.failure, "");
+}
+
 // The members make their backups in turns, so each still needs one that the other has replaced on the remote.
 TEST(Backups, WhatHasExpiredOnTheRemoteIsNotSentAgain) {
   Life life(1, /*has_one_member=*/true);

@@ -16,7 +16,7 @@ namespace {
 /// The pieces of so many intervals become one.
 constexpr int kRoundsPerMerge = 60;
 constexpr std::chrono::hours kDeleteAgainAfter{1};
-/// This note has the number by which the uploaders of a directory recognize their KeepMarker.
+/// This note has a random number. Together with the member's ID, it identifies the owner of a KeepMarker.
 constexpr const char* kOwnerNote = "/owner";
 
 }  // namespace
@@ -25,13 +25,24 @@ std::optional<std::uint64_t> RemoteTidier::chosen_days() const {
   return job_.keep_days.value_or(0) < kUndecidedKeepDays ? job_.keep_days : std::nullopt;
 }
 
-void RemoteTidier::follow_retention(const RemoteView& view, const std::string& work) {
+bool RemoteTidier::identify_owner(const std::string& work) {
+  // Nobody would replace the marker of an upload that does not come from the settings.
+  if (job_.remote_id == 0 || job_.data_dir.empty()) return false;
+  const auto identity = host_.member(job_.data_dir)->identity();
+  if (!identity) return false;
   const auto note = host_.notes().read(work + kOwnerNote, 1);
-  if (note) owner_ = note->front();
+  if (note) number_ = note->front();
+  // A new member may have got the directory of the old one, but not its settings.
+  owner_ = number_ ^ identity->member;
+  // Without the note, the next process could not replace the marker.
+  return note || host_.notes().write(work + kOwnerNote, {number_});
+}
+
+void RemoteTidier::follow_retention(const RemoteView& view, const std::string& work) {
+  const bool may_record = identify_owner(work);
   const RetentionPlan earlier =
       std::exchange(retention_, plan_retention(view.stored().keep_markers, owner_, chosen_days()));
-  // Without the note, the next process could not replace the marker.
-  if (!note && !host_.notes().write(work + kOwnerNote, {owner_})) retention_.missing.reset();
+  if (!may_record) retention_.missing.reset();
   if (retention_.longer.empty() || retention_.longer == earlier.longer) return;
   host_.inform(job_.remote + ": keeps backups for " + std::to_string(retention_.days.value_or(0)) +
                " days, because an uploader has asked for that with the file " + retention_.longer +

@@ -39,6 +39,9 @@ class RemoteTidier {
   bool take_loss() { return has_lost_files_.exchange(false); }
 
  private:
+  /// Sets `owner_`. Returns whether this uploader may record its retention on the remote.
+  bool identify_owner(const std::string& work);
+
   // These run in the task.
   void send_markers(const Sender& sender, kv::backup::MarkerPlan plan);
   void record(const Sender& sender, const kv::backup::KeepMarker& marker);
@@ -51,7 +54,8 @@ class RemoteTidier {
 
   BackupHost& host_;
   const UploadJob& job_;
-  std::uint64_t owner_ = host_.random_number();  // of its KeepMarker, unless a note has an earlier one
+  std::uint64_t number_ = host_.random_number();  // of the directory, unless a note has an earlier one
+  std::uint64_t owner_ = number_;                 // of its KeepMarker; at first, it matches none
   kv::backup::RetentionPlan retention_;
   std::atomic<bool> has_lost_files_ = false;
   // Only the task uses the next two.

@@ -79,7 +79,6 @@ bool KnownDamage::order_repair(const raft::ClusterConfig& cluster, ReplicaServer
   const auto ordered = order(damage->error, damage->part, false, cluster, server);
   next_attempt_ = config_.environment.now() + kRepairAttemptInterval;
   if (ordered) return true;
-  if (ordered.error().code == raft::ErrorCode::kUnavailable) check_nonce_.reset();
   if (std::exchange(refusal_, ordered.error().text()) != ordered.error().text())
     raft::log_refused_repair(log_, ordered.error());
   return false;

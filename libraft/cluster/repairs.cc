@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <set>
 #include <utility>
 
 #include "libraft/base/bytes.h"
@@ -24,6 +23,8 @@ constexpr std::uint8_t kCheckFormat = 6;
 /// One attempt waits so long for the checks of the others, because the member has other work.
 constexpr std::chrono::seconds kCheckWaitMax{2};
 constexpr std::chrono::milliseconds kCheckPollInterval{100};
+/// The nonce in the requests changes so often, which bounds the age of a check that counts.
+constexpr std::chrono::hours kCheckLifetime{1};
 /// A repair that has not moved the state within this time is dropped, because the cluster may have changed.
 constexpr std::chrono::minutes kOrderLifetime{10};
 
@@ -59,37 +60,36 @@ Result<std::vector<std::string>> urls_to_ask(const ClusterConfig& config, const 
 struct Inquiry {
   std::vector<std::string> urls;
   bool adds_members = true;  ///< those that the reports name are asked too
-  std::set<std::string> responded;
 };
+
+void ask_each_url(const ClusterConfig& config, const std::vector<std::string>& urls, MemberListQuery& query) {
+  for (const std::string& url : urls) {
+    // One URL that cannot be used must not keep this member from asking the others.
+    if (const auto dialled = urls_to_dial(config, {url})) static_cast<void>(query.ask(texts(*dialled)));
+  }
+}
 
 /// Adds the reports of other members to `facts` until plan_repair() allows the repair, or the time is up.
 Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairRequest& request, Inquiry& inquiry,
                                   RepairFacts& facts) {
   std::vector<std::string>& urls = inquiry.urls;
   MemberListQuery query(config, std::string(kReportRequest));
-  const auto ask = [&] {
-    for (const std::string& url : urls) {
-      // One URL that cannot be used must not keep this member from asking the others.
-      if (const auto dialled = urls_to_dial(config, {url})) static_cast<void>(query.ask(texts(*dialled)));
-    }
-  };
   RETURN_IF_ERROR(query.ask({}));
   Result<RepairRecord> plan = plan_repair(facts);
   const bool waits =
       request.is_starting || (request.has_failed && !plan && plan.error().code == ErrorCode::kUnavailable);
   // A start waits longer, because all members may have been started at once.
   const auto until = config.now() + ((waits ? 2 : 1) * request_timeout(config));
-  ask();
+  ask_each_url(config, urls, query);
   for (auto asked_at = config.now(); !plan && config.now() < until && !request.stop.stop_requested();) {
     if (!waits && query.is_done()) break;
     if (waits && config.now() - asked_at >= kReportInterval) {
-      ask();
+      ask_each_url(config, urls, query);
       asked_at = config.now();
     }
     const auto response = query.next(kReportInterval);
     auto report = response ? decode_peer_report(config.codec, response->bytes) : std::nullopt;
     if (!report) continue;
-    inquiry.responded.insert(response->url);
     if (request.report) request.report(*report);
     for (const MemberInfo& member : report->members) {
       for (const std::string& url : inquiry.adds_members && !config.is_own(member)
@@ -105,18 +105,26 @@ Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairReque
   return plan;
 }
 
-/// Has the members at `urls` check their files, and plans again with the new reports of those that are done.
-/// Releases up to 0.4 cannot do that. They respond with the list of members at once, and so count as done.
+/// Has the members at `urls` check their files. Plans again with the new report of each one that is done, so
+/// that a silent member does not delay a plan that the others allow.
+/// Releases up to 0.4 cannot check. They respond with the list of members at once, and so count as done.
 Result<RepairRecord> ask_for_checked_plan(const ClusterConfig& config, const RepairRequest& request,
-                                          std::uint64_t nonce, const std::set<std::string>& urls,
+                                          std::uint64_t nonce, const std::vector<std::string>& urls,
                                           RepairFacts& facts) {
-  MemberListQuery query(config, encode_check_request(nonce));
-  RETURN_IF_ERROR(query.ask({urls.begin(), urls.end()}));
-  Inquiry checked{.urls = {}, .adds_members = false, .responded = {}};
+  const auto period = static_cast<std::uint64_t>(config.now().time_since_epoch() / kCheckLifetime);
+  MemberListQuery query(config, encode_check_request(nonce + period));
+  RETURN_IF_ERROR(query.ask({}));
+  ask_each_url(config, urls, query);
+  facts.reports.clear();
+  Result<RepairRecord> plan = plan_repair(facts);
   bool is_checking = false;
-  for (const auto until = config.now() + kCheckWaitMax; !query.is_done() && !request.stop.stop_requested();) {
+  const auto until = config.now() + kCheckWaitMax;
+  while (!plan && !query.is_done() && !request.stop.stop_requested()) {
     const auto response = query.next(kReportInterval);
-    if (response && response->list) checked.urls.push_back(response->url);
+    if (response && response->list) {
+      Inquiry checked{.urls = {response->url}, .adds_members = false};
+      plan = ask_for_plan(config, request, checked, facts);
+    }
     if (!response || response->bytes != kStillChecking) continue;
     if (config.now() < until) {
       config.sleep(kCheckPollInterval);
@@ -125,8 +133,6 @@ Result<RepairRecord> ask_for_checked_plan(const ClusterConfig& config, const Rep
       is_checking = true;
     }
   }
-  facts.reports.clear();
-  auto plan = ask_for_plan(config, request, checked, facts);
   if (plan || !is_checking) return plan;
   return fail(ErrorCode::kTimeout, "this member does not repair itself yet",
               "the other members are checking their files");
@@ -227,22 +233,22 @@ Result<void> order_repair(const ClusterConfig& config, const RepairRequest& requ
     RETURN_IF_ERROR(check_is_only_process(config, log));
   }
   ASSIGN_OR_RETURN(RepairRecord record, ask_for_plan(config, request, inquiry, facts));
-  // A check reads all files, so the others are only asked for one once their reports allow the repair.
-  if (request.check_nonce.has_value()) {
-    ASSIGN_OR_RETURN(record,
-                     ask_for_checked_plan(config, request, *request.check_nonce, inquiry.responded, facts));
-  }
-  // A repair never moves the only sound copy of the state.
-  RAFT_CHECK(std::ranges::any_of(facts.reports, [&](const PeerReport& one) {
-    return one.identity.cluster == record.owner.cluster && one.identity != record.owner &&
-           one.files.sound_state;
-  }));
   // The damaged files stay until the new ones are complete.
   const std::uint64_t bytes = directory.files().bytes_in(directory.state()) + budget::kBaseBytes;
   if (const auto room = check_room(directory.path("."), bytes); !room) {
     return fail(ErrorCode::kNoSpace, "this member does not repair itself",
                 "its disk has no room for a second copy of the data: " + room.error().what);
   }
+  // A check reads all files, so the others are only asked for one once their reports allow the repair.
+  if (request.check_nonce.has_value()) {
+    ASSIGN_OR_RETURN(record,
+                     ask_for_checked_plan(config, request, *request.check_nonce, inquiry.urls, facts));
+  }
+  // A repair never moves the only sound copy of the state.
+  RAFT_CHECK(std::ranges::any_of(facts.reports, [&](const PeerReport& one) {
+    return one.identity.cluster == record.owner.cluster && one.identity != record.owner &&
+           one.files.sound_state;
+  }));
   while (directory.files().exists(directory.path(folder_name(record.number)))) ++record.number;
   if (request.prepare) RETURN_IF_ERROR(request.prepare(record));
   RETURN_IF_ERROR(write_order(directory, record));

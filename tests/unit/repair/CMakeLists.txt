@@ -1,4 +1,4 @@
 kvd_test(repair_test
-  SOURCES plan_test.cc
-  LINKS raft_cluster
+  SOURCES order_test.cc plan_test.cc
+  LINKS raft_node
   LABELS unit)

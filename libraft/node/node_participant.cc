@@ -30,6 +30,8 @@ constexpr EntryId kInitialBase{Index(1), Term(1)};
 /// Short enough for the first request to succeed within the default timeout.
 constexpr std::chrono::seconds kWaitForInitialMembers{2};
 
+constexpr std::chrono::seconds kRepairRetryInterval{3};
+
 /// The first byte of a PeerMessage with the URLs of its sender.
 constexpr std::string_view kUrlsMessage = "\x01";
 
@@ -259,21 +261,37 @@ bool NodeParticipant::order_repair_if_damaged(bool has_failed, const std::stop_t
   } else if (!check_nonce_) {
     check_nonce_ = environment_.random();
   }
-  if (!damage) return false;
-  RepairRequest request{.damage = *damage,
-                        .peer_urls = {},
-                        .has_failed = has_failed,
-                        .check_nonce = check_nonce_,
-                        .stop = stop};
+  awaited_repair_.reset();
+  return damage && attempt_repair(*damage, has_failed, stop);
+}
+
+bool NodeParticipant::retry_repair_if_due(const std::stop_token& stop) {
+  return awaited_repair_ && cluster_config().now() >= awaited_repair_->retry_at &&
+         attempt_repair(awaited_repair_->damage, false, stop);
+}
+
+bool NodeParticipant::attempt_repair(Damage damage, bool has_failed, const std::stop_token& stop) {
+  const std::optional<AwaitedRepair> before = std::exchange(awaited_repair_, std::nullopt);
+  RepairRequest request{
+      .damage = damage, .peer_urls = {}, .has_failed = has_failed, .check_nonce = check_nonce_, .stop = stop};
   for (const MemberInfo& member : known_members())
     std::ranges::copy(cluster_config().urls_of(member), std::back_inserter(request.peer_urls));
   const auto ordered = order_repair(cluster_config(), request, log());
-  if (!ordered) {
-    if (ordered.error().code == ErrorCode::kUnavailable) check_nonce_.reset();
-    report(LogLevel::kError, "repair-refused",
-           {{"msg", ordered.error().text()}, {"error", damage->error.text()}});
+  if (ordered) return true;
+  const Error& refusal = ordered.error();
+  const bool is_new = !before || before->refusal != refusal.text();
+  if (is_new && refusal.code == ErrorCode::kTimeout) {
+    log_refused_repair(log(), refusal);
+  } else if (is_new) {
+    // No other event of a node names the damage, so even one without peers logs this.
+    report(LogLevel::kError, "repair-refused", {{"msg", refusal.text()}, {"error", damage.error.text()}});
   }
-  return ordered.has_value();
+  if (refusal.code == ErrorCode::kTimeout || refusal.code == ErrorCode::kUnavailable) {
+    awaited_repair_ = AwaitedRepair{.damage = std::move(damage),
+                                    .refusal = refusal.text(),
+                                    .retry_at = cluster_config().now() + kRepairRetryInterval};
+  }
+  return false;
 }
 
 Soundness NodeParticipant::soundness() const {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -75,6 +76,9 @@ class NodeParticipant : public Participant, public RunningReplica {
   /// The same for a node that is open: verifies its log and its identity, and returns whether a repair was
   /// ordered. If it `has_failed`, it waits some seconds for the others.
   bool order_repair_if_damaged(bool has_failed, const std::stop_token& stop);
+  /// If that function has had to wait for other members, asks them again from time to time, without verifying
+  /// the log again. Returns whether a repair was ordered.
+  bool retry_repair_if_due(const std::stop_token& stop);
   /// The state in memory is sound, so its file needs no other member.
   void save_state_if_damaged();
   /// Whether another member waits for the check in order_repair_if_damaged().
@@ -88,6 +92,13 @@ class NodeParticipant : public Participant, public RunningReplica {
  private:
   /// Passes the request with this number to the driver, and returns whether that has room for it.
   using Submit = std::function<bool(std::uint64_t number)>;
+
+  /// A repair that waits for other members.
+  struct AwaitedRepair {
+    Damage damage;
+    std::string refusal;  ///< as last logged
+    std::chrono::steady_clock::time_point retry_at;
+  };
 
   // Participant
   Result<MemberList> check_owner(const Identity& owner) override;
@@ -122,6 +133,7 @@ class NodeParticipant : public Participant, public RunningReplica {
   [[nodiscard]] ClusterConfig make_config() const;
   [[nodiscard]] std::vector<MemberInfo> initial_members() const;
   [[nodiscard]] std::optional<Damage> find_damage_of_log();
+  bool attempt_repair(Damage damage, bool has_failed, const std::stop_token& stop);
   [[nodiscard]] DriverEvents events();
   void on_members_changed();
   void request(Submit submit, Node::Done done);
@@ -143,6 +155,7 @@ class NodeParticipant : public Participant, public RunningReplica {
 
   MemberDirectory::Inodes inodes_;            // when the storage was opened
   std::optional<std::uint64_t> check_nonce_;  // see RepairRequest
+  std::optional<AwaitedRepair> awaited_repair_;
   CheckRequests check_requests_;
   bool has_logged_fallback_ = false;  // from O_DIRECT
   std::atomic<bool> has_sound_log_ = true;

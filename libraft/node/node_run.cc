@@ -68,6 +68,7 @@ NodeRun::End NodeRun::maintain_until(const std::stop_token& stop) {
       if (order_repair_if_damaged(false, stop)) return end_for_repair();
       save_state_if_damaged();
     }
+    if (retry_repair_if_due(stop)) return end_for_repair();
     // While it writes, a node must soon notice that its directory is gone.
     const Index before = std::exchange(applied, driver().applied());
     const bool was_woken = is_idle && !is_idle_;

@@ -108,7 +108,7 @@ bool is_leftover(const fs::path& path) {
 bool has_fixed_text(const raft::FileSystem& files, const std::string& path, std::string_view fixed) {
   if (files.size(path) != fixed.size()) return false;
   const auto text = files.read(path);
-  return !text || *text == fixed;
+  return !text || *text == fixed || *text == raft::kUnreadableContent;
 }
 
 bool is_guard(const raft::FileSystem& files, const std::string& path) {

@@ -19,7 +19,7 @@ raft::Result<bool> is_restored_elsewhere(const MemberFiles& member) {
   if (!files.inode(usual) || files.inode(usual) == files.inode(member.log())) return false;
   ASSIGN_OR_RETURN(const auto of_log, files.read(usual + "/" + raft::kLineageFile));
   ASSIGN_OR_RETURN(const auto of_state, files.read(member.state_lineage_file()));
-  return of_log.has_value() && of_log == of_state;
+  return of_log.has_value() && of_log == of_state && of_log != raft::kUnreadableContent;
 }
 
 raft::Result<void> move_restored_log(const MemberFiles& member) {

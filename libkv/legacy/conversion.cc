@@ -70,8 +70,8 @@ raft::Result<void> copy_small_files(const DataDirectory& from, const std::string
     if (copied) continue;
     // A note of the backup tools may belong to another user, or have gone meanwhile.
     const auto text = files.read(file);
-    if (!matches(file, kNotes) || copied.error().cause != raft::Cause::kOther || (text && *text))
-      return copied;
+    const bool is_readable = text && *text && **text != raft::kUnreadableContent;
+    if (!matches(file, kNotes) || copied.error().cause != raft::Cause::kOther || is_readable) return copied;
   }
   const std::string identity = layout::identity_in(to);
   RETURN_IF_ERROR(files.remove_all(identity + ".new"));
@@ -186,6 +186,12 @@ raft::Result<void> fill_member_folder(const DataDirectory& directory) {
   return filled;
 }
 
+/// An identity that the disk cannot read can be neither compared nor copied.
+raft::Result<void> check_was_read(const std::string& path, const std::optional<std::string>& text) {
+  if (text != raft::kUnreadableContent) return {};
+  return raft::fail(raft::ErrorCode::kIo, path, "cannot be read: Input/output error");
+}
+
 raft::Result<void> remove_flat_data(const DataDirectory& directory) {
   raft::FileSystem& files = directory.files();
   const std::string& root = directory.root();
@@ -197,6 +203,8 @@ raft::Result<void> remove_flat_data(const DataDirectory& directory) {
   const std::string guard = layout::identity_in(root);
   ASSIGN_OR_RETURN(const auto flat, files.read(guard));
   ASSIGN_OR_RETURN(const auto own, files.read(directory.identity_file()));
+  if (!layout::is_guard(files, guard)) RETURN_IF_ERROR(check_was_read(guard, flat));
+  RETURN_IF_ERROR(check_was_read(directory.identity_file(), own));
   if (flat == own) RETURN_IF_ERROR(directory.write(guard, layout::kGuard));
   // The guard is written first, so that partly removed flat data is never taken for a whole directory.
   if (layout::is_guard(files, guard) && !files.exists(layout::ignored_identity_in(root))) {
@@ -240,6 +248,7 @@ raft::Result<void> convert_and_tidy(const DataDirectory& directory, const raft::
   const bool is_damaged_guard =
       !raft::decode_identity(flat, *text) && !files.exists(directory.root() + "/snap");
   if (is_damaged_guard) return directory.write(flat, layout::kGuard);
+  RETURN_IF_ERROR(check_was_read(flat, text));
   log_event(log, raft::LogLevel::kWarning, "old-data-ignored",
             {{"msg",
               "the data in member/ is used; the former data is not in the folder that it has replaced, but "

@@ -1,6 +1,7 @@
 // The functions of DataDirectory that only released programs call. The library itself uses MemberFiles.
 #include "libkv/directory/data_directory.h"
 #include "libkv/directory/member_files.h"
+#include "libraft/directory/file_system.h"
 
 namespace kv {
 
@@ -21,7 +22,10 @@ std::string DataDirectory::former_cluster_file() const {
 }
 
 std::optional<std::string> DataDirectory::read(const std::string& path) const {
-  return exists(path) ? files().read(path).value_or("") : std::nullopt;
+  if (!exists(path)) return std::nullopt;
+  const auto text = files().read(path);
+  if (!text || *text == raft::kUnreadableContent) return "";
+  return *text;
 }
 
 raft::Result<void> DataDirectory::claim(const Identity& identity) const {

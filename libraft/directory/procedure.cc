@@ -5,6 +5,7 @@
 #include "libraft/base/units.h"
 #include "libraft/base/url.h"
 #include "libraft/directory/checked_text.h"
+#include "libraft/directory/file_system.h"
 
 namespace raft {
 namespace {
@@ -92,6 +93,8 @@ std::string encode_order(std::string_view name, const Procedure& procedure) {
 }
 
 Result<Procedure> decode_order(std::string_view name, std::string_view text) {
+  // The file `set-aside` has no checksum, so any other text is a valid order.
+  if (text == kUnreadableContent) return fail(ErrorCode::kCorruption, std::string(name), "is damaged");
   if (name == kSetAsideFile) return Procedure{.aside = std::string(text)};
   return name == kResyncFile ? decode_older_resync(text) : decode_procedure(text);
 }

@@ -90,6 +90,13 @@ TEST_F(IdentityTest, AFlippedBitIsReportedWithThePath) {
   }
 }
 
+TEST_F(IdentityTest, AFileThatTheDiskCannotReadSeemsEmptyToReleasedPrograms) {
+  const std::string path = directory_ + "/file";
+  EXPECT_EQ(DataDirectory(directory_).read(path), std::nullopt);
+  std::filesystem::create_symlink("/proc/self/mem", path);  // a read of it fails with EIO
+  EXPECT_EQ(DataDirectory(directory_).read(path), "");
+}
+
 TEST_F(IdentityTest, DataWithoutAnIdentityFileIsRejected) {
   std::filesystem::create_directory(directory_ + "/wal");
   std::ofstream(directory_ + "/wal/CURRENT") << "x";

@@ -57,6 +57,16 @@ TEST_F(PendingProcedure, OneOfALaterReleaseStopsAStartButNoTool) {
   }
 }
 
+TEST_F(PendingProcedure, OneThatTheDiskCannotReadIsRefused) {
+  for (const char* name : {"set-aside", "resync", "recovery"}) {
+    std::filesystem::create_symlink("/proc/self/mem", member_.path(name));  // a read of it fails with EIO
+    const auto pending = member_.pending_procedure();
+    ASSERT_FALSE(pending) << name;
+    EXPECT_EQ(pending.error().code, ErrorCode::kCorruption) << name;
+    std::filesystem::remove(member_.path(name));
+  }
+}
+
 TEST_F(PendingProcedure, TheOrdersOfOlderReleasesComeFirst) {
   const auto read_as = [&](const char* name, const char* text) {
     EXPECT_TRUE(member_.order_set_aside(".older") && member_.write(name, text));

@@ -106,13 +106,17 @@ TEST_F(SegmentEnd, AWriteThatZerosCutOffIsTornWithTheLeastSizeThatAPowerFailureL
 
 TEST_F(SegmentEnd, AFlippedBitInTheZerosIsHarmlessAlsoBeforeANewerSegment) {
   log_.reset();
-  ASSERT_TRUE(open_log_store({.path = path_}).value()->append({.entries = {entry(4, 1, "z")}}));
-  ASSERT_TRUE(std::filesystem::exists(segment_path(path_, 2)));
-  std::string whole = content();
-  whole[whole.size() - 100] = 1;
-  const InspectedLog found = inspect_with(whole);
+  // This start copies the entries to segment 2, which is then full.
+  log_ = open_log_store({.path = path_, .file_bytes = 60'000}).value();
+  // Another thread prepares the next segment.
+  std::uint64_t last = 3;
+  while (!read_file(*env_, segment_path(path_, 3) + "/000003.log").value_or("").contains("later"))
+    ASSERT_TRUE(log_->append({.entries = {entry(++last, 1, "later")}}));
+  log_.reset();
+  std::fstream(segment_path(path_, 2) + "/000003.log").seekp(-100, std::ios::end).put(1);
+  const InspectedLog found = inspect_log(*env_, path_).value();
   EXPECT_FALSE(found.damage) << found.damage->text();
-  EXPECT_EQ(found.log.state.last, Index(4));
+  EXPECT_EQ(found.log.state.last, Index(last));
 }
 
 TEST_F(SegmentEnd, AFileOfAnotherEnvOrAnOlderReleaseMayEndInATornWrite) {

@@ -485,7 +485,7 @@ TEST(Config, RulesThatWouldHaveNoEffectAreRejected) {
   EXPECT_TRUE(mentions(errors({"--client-crl-file=crl"}), "--trusted-ca-file is not set; it must be set"));
   EXPECT_TRUE(
       mentions(errors({"--peer-cert-allowed-cn=a"}), "--peer-trusted-ca-file is not set; it must be set"));
-  EXPECT_TRUE(mentions(errors({"--peer-cert-allowed-uri=a:b"}), "--peer-trusted-ca-file is ''"));
+  EXPECT_TRUE(mentions(errors({"--peer-cert-allowed-uri=a:b"}), "--peer-trusted-ca-file is not set"));
   EXPECT_TRUE(mentions(errors({"--client-cert-allowed-uri=example.org"}), "must have URIs like"));
   EXPECT_TRUE(mentions(errors({"--client-cert-user=uri"}), "needs --client-cert-auth"));
   EXPECT_TRUE(mentions(errors({"--peer-client-cert-file=a"}), "set together with --peer-client-key-file"));

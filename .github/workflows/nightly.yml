@@ -1,4 +1,4 @@
-# Searches for faults with seeds that no earlier run has used (man/guides/testing.md).
+# Searches for faults with seeds that no earlier run has used, and runs the test in a virtual machine (man/guides/testing.md).
 name: Nightly
 
 on:
@@ -85,3 +85,32 @@ jobs:
         with:
           name: ${{ matrix.test }}
           path: failures.tar.gz
+
+  machine:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    container:
+      image: debian:12
+      # mmdebstrap mounts file systems while it installs the machine's Debian.
+      options: --privileged --init
+    steps:
+      - name: Install what the actions need
+        run: apt-get update && apt-get install --yes --no-install-recommends bzip2 ca-certificates git
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v5
+        with:
+          go-version: stable
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: git config --system --add safe.directory "$PWD"
+      - run: tools/dev test machine
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: machine
+          path: build/machine/logs

@@ -159,7 +159,7 @@ class Long(Stages):
         for stage in stages:
             getattr(self, stage)()
         if stages == self.STAGES:
-            self.assertEqual(self.plane.guide.unused(), {"The image"})
+            self.assertEqual(self.plane.guide.unused(), {"The image", "Continuous backups"}, "tests/machine runs these")
 
     def begin(self, on_etcd: bool) -> None:
         self.plane = ControlPlane(self, {name: machines.program(name) for name in ("etcd", "etcdutl")})

@@ -35,13 +35,18 @@ def credentials(kubeconfig: Path, scratch: Path) -> ssl.SSLContext:
 class Api:
     """The API server at one address. Each thread has its own connection."""
 
-    def __init__(self, address: str, context: ssl.SSLContext):
-        self._address, self._context, self._local = address, context, threading.local()
+    def __init__(self, address: str, context: ssl.SSLContext, port: int = 6443):
+        self._address, self._context, self._local = (address, port), context, threading.local()
 
     def call(self, method: str, path: str, body: dict | None = None) -> dict:
         """Raises one of UNAVAILABLE if the request fails. PATCH is a merge patch."""
+        text = self.text(method, path, body)
+        return json.loads(text) if text.startswith("{") else {}
+
+    def text(self, method: str, path: str, body: dict | None = None) -> str:
+        """The same, for a response that need not be JSON."""
         used = getattr(self._local, "connection", None)
-        connection = used or http.client.HTTPSConnection(self._address, 6443, timeout=15 * testenv.time_scale(), context=self._context)
+        connection = used or http.client.HTTPSConnection(*self._address, timeout=15 * testenv.time_scale(), context=self._context)
         self._local.connection = None
         kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
         try:
@@ -51,12 +56,12 @@ class Api:
         except UNAVAILABLE:
             connection.close()
             if used and method == "GET":  # the server may have been restarted since the last request
-                return self.call(method, path)
+                return self.text(method, path)
             raise
         self._local.connection = connection
         if response.status >= 300:
             raise Refused(response.status, text)
-        return json.loads(text) if text.startswith("{") else {}
+        return text
 
     def items(self, path: str) -> list:
         return self.call("GET", path)["items"] or []

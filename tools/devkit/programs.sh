@@ -15,10 +15,8 @@ fetch_kubernetes() {
   [[ -n ${KVD_KUBERNETES:-} ]] || fetch_from_conda kubernetes "kubernetes-server=$KUBERNETES" "kubernetes-client=$KUBERNETES"
 }
 
-# fetch_chart_tools: helm and promtool.
-fetch_chart_tools() {
+fetch_helm() {
   fetch_from_conda chart_tools "kubernetes-helm=$HELM"
-  fetch_promtool
 }
 
 # In Debian 12, promtool is part of the package of the server.

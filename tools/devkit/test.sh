@@ -220,7 +220,7 @@ provide_programs() {
   install_npm
   install_ruff
   [[ ! $* =~ release|kubernetes ]] || fetch_kubernetes
-  [[ $* != *kubernetes* ]] || fetch_chart_tools
+  [[ $* != *kubernetes* ]] || { fetch_helm && fetch_promtool; }
   if [[ $* == *kubernetes* || ($* =~ release|twin && -n $(command -v go)) ]]; then build_etcd >/dev/null; fi
 }
 
@@ -277,7 +277,7 @@ test_all() {
     case $part in
       full) parts+=(twin asan tsan release) ;;
       quick | twin | asan | tsan | release | upgrade | kubernetes) parts+=("$part") ;;
-      *) usage_error "test: unknown part '$part'; it may be quick, full, twin, asan, tsan, release, upgrade, previous, kubernetes or platforms" ;;
+      *) usage_error "test: unknown part '$part'; it may be quick, full, twin, asan, tsan, release, upgrade, previous, kubernetes, machine or platforms" ;;
     esac
   done
   if [[ ${parts[*]} == quick ]]; then
@@ -307,4 +307,17 @@ test_previous() {
   build_preset release kvd kvctl kvsnap kvwal alter_state embedded_member peer_frame register_node
   use_memory
   exec "${program[@]}"
+}
+
+# test_machine [OPTION...] [STEP...]: the test in a virtual machine.
+test_machine() {
+  local program=(/usr/bin/python3 -B "$ROOT/tests/machine/run.py" "$@")
+  [[ " $* " != *" --help "* ]] || exec "${program[@]}"
+  install_packages machine
+  keep_sudo
+  fetch_kubernetes
+  fetch_helm
+  build_etcd >/dev/null
+  [[ " $* " =~ \ --(images|reuse)[\ =] ]] || make_image
+  exec "$ROOT/tests/support/needs.sh" kubernetes "${program[@]}"
 }

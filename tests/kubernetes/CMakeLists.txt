@@ -6,7 +6,3 @@ kvd_python_test(alerts_metrics SCRIPT alerts_test.py ARGUMENTS Metrics LABELS re
 kvd_python_test(kubernetes_long SCRIPT control_plane_test.py ARGUMENTS Long NEEDS kubernetes LABELS kubernetes)
 set_tests_properties(kubernetes_long PROPERTIES TIMEOUT 3000)
 kvd_python_test(alerts_rules SCRIPT alerts_test.py ARGUMENTS Rules LABELS kubernetes)
-if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")  # the image is made of that build (tests/packages)
-  kvd_python_test(kubernetes_chart SCRIPT chart_test.py ARGUMENTS ${CMAKE_BINARY_DIR}/image/kvd NEEDS kubernetes LABELS kubernetes)
-  set_tests_properties(kubernetes_chart PROPERTIES TIMEOUT 3000 FIXTURES_REQUIRED image)
-endif()

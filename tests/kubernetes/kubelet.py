@@ -80,7 +80,6 @@ class Kubelet:
         self.machine, self._program, self._api, self._only = machine, program, api, only
         self.pods: dict[str, StaticPod] = {}
         self.exits: list[tuple[str, int]] = []  # of the static pods that have ended by themselves
-        self.run_pods: Callable[[Api, list], None] = self.report_as_running
         self._renewed = 0.0
         machine.path("run/kubelet").mkdir()
         machine.path("run/kubelet/healthz").write_text("ok")
@@ -133,7 +132,7 @@ class Kubelet:
             self.machine.run(f"kubeadm init phase kubeconfig kubelet --kubernetes-version $(kubeadm version -o short) --node-name {name}")
         pods = api.items(f"/api/v1/pods?fieldSelector=spec.nodeName={name}")
         self._mirror(api, {pod["metadata"]["name"]: pod for pod in pods if HASH in pod["metadata"].get("annotations", {})})
-        self.run_pods(api, [pod for pod in pods if HASH not in pod["metadata"].get("annotations", {})])
+        self.report_as_running(api, [pod for pod in pods if HASH not in pod["metadata"].get("annotations", {})])
 
     def _register(self, api: Api) -> None:
         name, now = self.machine.name, time.strftime("%Y-%m-%dT%H:%M:%S.000000Z", time.gmtime())

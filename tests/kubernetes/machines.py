@@ -60,7 +60,7 @@ def program(name: str) -> Path:
     """Returns the path of a program that tools/dev fetches, or that the user provides (tests/support/needs.sh)."""
     found = shutil.which(name, path=os.environ["KVD_PROGRAMS_PATH"])
     if found is None:
-        raise testenv.MissingTool(f"{name} is not there: `tools/dev test kubernetes` or `test machine` fetches it")
+        raise testenv.MissingTool(f"{name} is not there: tools/dev fetches it for the tests that need it")
     return Path(found).resolve()
 
 

@@ -220,7 +220,7 @@ provide_programs() {
   install_npm
   install_ruff
   [[ ! $* =~ release|kubernetes ]] || fetch_kubernetes
-  [[ $* != *kubernetes* ]] || { fetch_helm && fetch_promtool; }
+  [[ $* != *kubernetes* ]] || fetch_promtool
   if [[ $* == *kubernetes* || ($* =~ release|twin && -n $(command -v go)) ]]; then build_etcd >/dev/null; fi
 }
 

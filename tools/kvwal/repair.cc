@@ -278,7 +278,7 @@ Outcome<void> repair(const ParsedOptions& parsed) {
   if (*lock == nullptr) {
     return refuse(
         kExitData,
-        "nothing was changed; to repair the log, and keep a copy of the old one, stop kvd and run:\n"
+        "nothing was changed; to repair the log, and keep a copy of the old one, stop kvd and run: \n"
         "  kvwal repair --yes " +
             shell_word(parsed.arguments().front()) +
             (parsed.text("wal-dir").empty() ? "" : " --wal-dir " + shell_word(wal)));

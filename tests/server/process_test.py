@@ -437,9 +437,9 @@ class StartErrors(Process):
         shutil.rmtree(server.data_dir)
         options = [word for word in server.command() if word.startswith(("--name", "--data-dir", "--initial"))]
         subprocess.run([testenv.binary("kvsnap"), "restore", backup, *options], env=testenv.environment(), capture_output=True, check=True)
-        self.assertIn(f"move the contents of {server.log_dir} here", self.run_as(os.geteuid(), *server.command()[1:]).stderr)
-        server.log_dir.rename(log)
         server.start().wait_healthy()
+        self.assertTrue((log / "CURRENT").exists())
+        self.assertFalse((server.data_dir / "member/wal/CURRENT").exists())
 
     def test_a_missing_certificate(self):
         done = self.run_as(os.geteuid(), "config", "check", "--listen-client-urls=https://127.0.0.1:1",

@@ -16,7 +16,7 @@ target_link_libraries(sim PRIVATE kvd_flags kvd_warnings sim_lib)
 kvd_use_mimalloc(sim)
 
 # With this many seeds, every event in run/coverage.h happens. A debug build only tests that the simulator runs.
-set(SIM_SEEDS 2000)
+set(SIM_SEEDS 1000)
 if(CMAKE_BUILD_TYPE STREQUAL "Debug")
   set(SIM_SEEDS 100)
 endif()

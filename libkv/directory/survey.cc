@@ -104,9 +104,10 @@ Refusal other_log(const Survey& survey) {
   }
   return wrong_files(
       survey.log, what,
-      "check --wal-dir" + (has_restored_log(survey)
-                               ? "; after a restore without --wal-dir, replace it by " + survey.usual_log
-                               : ""));
+      "check --wal-dir" + (has_restored_log(survey) ? ", and keep that log if its member still needs it; "
+                                                      "after a restore without --wal-dir, replace it by " +
+                                                          survey.usual_log
+                                                    : ""));
 }
 
 Refusal unknown_log(const Survey& survey) {

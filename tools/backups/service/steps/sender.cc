@@ -56,7 +56,8 @@ Outcome<void> Sender::send(const MarkerPlan& plan) const {
     TRY(send_marker(remote_stem(*plan.key), "The name of this file tells kvsnap test which key is in use."));
     host.warn_hourly(remote->place() +
                      ": the encryption has changed; until they expire, earlier files remain unencrypted or "
-                     "readable with their old key");
+                     "readable with their old key" +
+                     (recipients.encrypts() ? "" : ", and new files are NOT encrypted"));
   }
   for (const EndMarker& end : plan.ends)
     TRY(send_marker(remote_stem(end),

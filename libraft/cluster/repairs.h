@@ -49,7 +49,7 @@ struct RepairRequest {
   bool is_starting = false;            ///< if so, the others get some seconds to start too
   bool has_failed = false;             ///< the replica has stopped; waits too, as a refusal is final
   /// Set by a member that still works, and so has something to lose. Only those others count then that have
-  /// checked their files for this nonce. It must be kept for the next attempt, except after kUnavailable.
+  /// checked their files for this nonce. It must stay the same for as long as the damage lasts.
   std::optional<std::uint64_t> check_nonce = std::nullopt;
   std::stop_token stop;
   /// Called when the repair may begin, before it is ordered. May be null.

@@ -17,6 +17,16 @@ using namespace kv::backup;
 
 namespace {
 
+/// The logs of the oldest releases do not say which entries are committed, so none of them would be archived.
+Outcome<void> check_commit_index(const std::string& wal, const raft::InspectedLog& log) {
+  constexpr std::uint64_t kFirstEntries = 100;  // a new cluster stores it after a few entries
+  const raft::StateRecord& record = log.log.record;
+  if (record.sequence == 0 || record.commit || log.log.entries < kFirstEntries) return {};
+  return refuse(kExitTemporary, wal +
+                                    ": cannot be archived, because an older kvd has stored no commit index "
+                                    "in it; start the member with this release, and try again");
+}
+
 class SystemLog final : public SourceLog {
  public:
   SystemLog(std::string path, raft::EntryId base) : path_(std::move(path)), base_(base) {}
@@ -51,6 +61,7 @@ class SystemMember final : public SourceMember {
     if (const auto fault = raft::find_foreign_log(survey.parts))
       return refuse(kExitData, kv::explain(*fault, survey).fault.text());
     TRY_ASSIGN(const raft::InspectedLog log, raft::inspect_log(*raft::make_posix_env({}), wal, {}));
+    TRY(check_commit_index(wal, log));
     return std::make_unique<SystemLog>(wal, log.log.state.base);
   }
   std::vector<ClockFault> clock_faults() override {

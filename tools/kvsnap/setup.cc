@@ -552,7 +552,7 @@ Outcome<void> setup(const ParsedOptions& parsed) {
     std::cout << "There is no remote copy. To add one: kvsnap setup --remote PATH --encrypt-to KEY\n";
   } else if (identity.empty() && settings.encrypt_to != kv::backup::kSettingOff) {
     std::cout << "The private key was not tested. Where you keep it, run:\n  kvsnap test "
-              << (settings.remote.starts_with('/') ? kRemotePrefix : "") << settings.remote
+              << (settings.remote.starts_with('/') ? kRemotePrefix : "") << shell_word(settings.remote)
               << " --identity FILE --max-loss 26h\n";
   }
   return {};

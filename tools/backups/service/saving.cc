@@ -19,6 +19,7 @@
 #include "tools/backups/summary.h"
 #include "tools/common/files/atomic_file.h"
 #include "tools/common/files/scratch_directory.h"
+#include "tools/common/output/text.h"
 
 namespace tools {
 
@@ -40,7 +41,8 @@ Outcome<std::unique_ptr<Input>> open_current_state(const std::string& data_dir,
     std::this_thread::sleep_for(kReadAgainAfter);
   }
   return refuse(kExitTemporary, data_dir + ": its files lack entry " + std::to_string(confirmed.index) +
-                                    ", which the cluster has committed; run: kvsnap verify " + data_dir);
+                                    ", which the cluster has committed; run: kvsnap verify " +
+                                    shell_word(data_dir));
 }
 
 /// Sets `confirmed` as soon as the member has answered.

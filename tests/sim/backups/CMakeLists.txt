@@ -1,5 +1,7 @@
 kvd_test(sim_backups_test
-  SOURCES backups_test.cc checks.cc folder.cc host.cc member.cc remote.cc scheduler.cc service.cc world.cc ../cluster/fiber.cc
+  SOURCES histories_test.cc promises_test.cc retention_test.cc uploads_test.cc
+    accidents.cc checks.cc folder.cc host.cc life.cc member.cc remote.cc scheduler.cc scripted_life.cc service.cc world.cc
+    ../cluster/fiber.cc
   LINKS tools_backup_steps
   LABELS sim
   OPTIMISED

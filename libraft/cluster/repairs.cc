@@ -23,8 +23,6 @@ constexpr std::uint8_t kCheckFormat = 6;
 /// One attempt waits so long for the checks of the others, because the member has other work.
 constexpr std::chrono::seconds kCheckWaitMax{2};
 constexpr std::chrono::milliseconds kCheckPollInterval{100};
-/// The nonce in the requests changes so often, which bounds the age of a check that counts.
-constexpr std::chrono::hours kCheckLifetime{1};
 /// A repair that has not moved the state within this time is dropped, because the cluster may have changed.
 constexpr std::chrono::minutes kOrderLifetime{10};
 
@@ -111,8 +109,7 @@ Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairReque
 Result<RepairRecord> ask_for_checked_plan(const ClusterConfig& config, const RepairRequest& request,
                                           std::uint64_t nonce, const std::vector<std::string>& urls,
                                           RepairFacts& facts) {
-  const auto period = static_cast<std::uint64_t>(config.now().time_since_epoch() / kCheckLifetime);
-  MemberListQuery query(config, encode_check_request(nonce + period));
+  MemberListQuery query(config, encode_check_request(nonce));
   RETURN_IF_ERROR(query.ask({}));
   ask_each_url(config, urls, query);
   facts.reports.clear();

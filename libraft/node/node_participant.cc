@@ -244,12 +244,12 @@ std::optional<Damage> NodeParticipant::find_damage_of_log() {
         find_damage(*directory_, verified.error(), {.opening = DamagedPart::kLog, .opened = std::nullopt});
   // The others must learn of it before they are asked (libraft/repair/README.md).
   if (damage) has_sound_log_ = false;
-  check_requests_.end_check(verified.has_value() || damage.has_value());
+  check_requests_.end_check(verified.has_value() || damage.has_value(), cluster_config().now());
   return damage;
 }
 
 bool NodeParticipant::request_check(std::uint64_t nonce) {
-  if (check_requests_.ask(nonce)) return true;
+  if (check_requests_.ask(nonce, cluster_config().now())) return true;
   wake();
   return false;
 }

@@ -59,7 +59,7 @@ void DamageMonitor::on_tick(Clock::time_point now) {
 
 bool DamageMonitor::request_check(std::uint64_t nonce) {
   const std::lock_guard lock(mutex_);
-  if (requests_.ask(nonce)) return true;
+  if (requests_.ask(nonce, Clock::now())) return true;
   requested_.notify_one();
   return false;
 }
@@ -94,7 +94,8 @@ raft::Result<void> DamageMonitor::check(const std::stop_token& stop) {
     report(verified);
   }
   // After kIo, as for a file that may not be opened, nothing is known about the log.
-  requests_.end_check(of_files || (has_bad_file && of_files.error().code != raft::ErrorCode::kIo));
+  requests_.end_check(of_files || (has_bad_file && of_files.error().code != raft::ErrorCode::kIo),
+                      Clock::now());
   return verified;
 }
 

@@ -123,15 +123,12 @@ TEST_F(RepairOrder, ASilentMemberCausesNoDelay) {
   EXPECT_TRUE(cluster_.now < Time() + milliseconds(100));
 }
 
-TEST_F(RepairOrder, ACheckCountsForMinutesButNotForHours) {
+TEST_F(RepairOrder, TheRequestStaysTheSameHoweverLongTheChecksTake) {
   cluster_.others[2].completes_check = cluster_.others[3].completes_check = false;
   ASSERT_TRUE(waits());
-  cluster_.now += std::chrono::minutes(30);
+  cluster_.now += std::chrono::hours(3);
   ASSERT_TRUE(waits());
   EXPECT_EQ(cluster_.check_requests.size(), 1U);
-  cluster_.now += std::chrono::minutes(30);
-  ASSERT_TRUE(waits());
-  EXPECT_EQ(cluster_.check_requests.size(), 2U);
 }
 
 }  // namespace

@@ -130,9 +130,22 @@ TEST_F(DamageMonitorTest, OnlyACompleteCheckAfterARequestCountsForIt) {
 TEST(CheckRequests, ACheckThatHasBegunDoesNotCountForALaterRequest) {
   raft::CheckRequests requests;
   requests.begin_check();
-  EXPECT_FALSE(requests.ask(1));
-  requests.end_check(true);
-  EXPECT_FALSE(requests.ask(1));
+  EXPECT_FALSE(requests.ask(1, {}));
+  requests.end_check(true, {});
+  EXPECT_FALSE(requests.ask(1, {}));
+  EXPECT_TRUE(requests.needs_check());
+}
+
+TEST(CheckRequests, ACheckOfAnyLengthCountsForAnHourAfterItsEnd) {
+  const auto end = raft::CheckRequests::Time() + std::chrono::hours(3);
+  raft::CheckRequests requests;
+  EXPECT_FALSE(requests.ask(1, {}));
+  requests.begin_check();
+  EXPECT_FALSE(requests.ask(1, end));
+  requests.end_check(true, end);
+  EXPECT_TRUE(requests.ask(1, end + std::chrono::minutes(59)));
+  EXPECT_FALSE(requests.needs_check());
+  EXPECT_FALSE(requests.ask(1, end + std::chrono::minutes(60)));
   EXPECT_TRUE(requests.needs_check());
 }
 

@@ -48,13 +48,13 @@ class RecordReader {
 
   /// Verifies the keys, and returns the format version. `where` is the path of the database or its file.
   [[nodiscard]] Result<std::uint8_t> version(const std::string& where) const {
-    if (!version_) return fail(ErrorCode::kCorruption, where + ": format version", "is missing");
+    if (!version_) return fail(ErrorCode::kCorruption, where, "has no format version");
     const auto found = static_cast<std::uint8_t>(version_->size() == 1 ? version_->front() : 0);
     if (found != kLogFormat && found != kSegmentedFormat) {
-      return fail(ErrorCode::kMismatch, where + ": format version",
-                  (version_->size() == 1 ? std::to_string(found) : "unreadable") +
-                      " is not supported; this version reads formats up to " +
-                      std::to_string(kSegmentedFormat));
+      const std::string which =
+          version_->size() == 1 ? "format version " + std::to_string(found) : "an unknown format version";
+      return fail(ErrorCode::kMismatch, where,
+                  "has " + which + "; this version reads formats up to " + std::to_string(kSegmentedFormat));
     }
     if (unknown_key_) return fail(ErrorCode::kCorruption, where, "contains an unknown key");
     return found;
@@ -147,7 +147,7 @@ class LogLoader {
                       ", but according to SEGMENTS, change " + std::to_string(list.sequence) +
                       " was already written");
     }
-    if (!state_) return fail(ErrorCode::kCorruption, "state records", "all are missing");
+    if (!state_) return fail(ErrorCode::kCorruption, path_, "has no state record");
     ASSIGN_OR_RETURN(StateRecord state, decode_state(state_->first, state_->second));
     enter_term_of_base(state);
     ASSIGN_OR_RETURN(log_.recovered, verify_entries(*log_.files, state, visit));
@@ -224,9 +224,8 @@ class LogLoader {
     }
     // The version is durable before a segment is listed, so no crash leaves its file empty.
     if (tail.used_bytes == 0) {
-      return fail(ErrorCode::kCorruption, file + ": format version",
-                  "is missing: the file was emptied after it had been written, and may have contained "
-                  "acknowledged entries");
+      return fail(ErrorCode::kCorruption, file,
+                  "was emptied after it had been written, and may have contained acknowledged entries");
     }
     RETURN_IF_ERROR(reader.version(file));
     if (!reader.state()) return {};

@@ -200,7 +200,7 @@ TEST_F(LogDamage, AnEmptiedLogIsNotTakenForANewOne) {
   write(3);
   const std::string records = disk_.content(newest_log());
   disk_.set_content(newest_log(), "");
-  expect_refused(ErrorCode::kCorruption, newest_log() + ": format version: is missing");
+  expect_refused(ErrorCode::kCorruption, newest_log() + ": was emptied after it had been written");
   disk_.set_content(newest_log(), records.substr(0, 40));
   expect_refused(ErrorCode::kCorruption, "segment-000001: the log ends with change 0");
 }
@@ -393,14 +393,13 @@ TEST_P(AnyLogDamage, AnUnknownFormatIsRefusedAndNothingIsChanged) {
   change([](leveldb::DB& database) {
     ASSERT_TRUE(database.Put({}, std::string(kVersionKey), std::string(1, '\x03')).ok());
   });
-  expect_refused(ErrorCode::kMismatch,
-                 "format version: 3 is not supported; this version reads formats up to 2");
+  expect_refused(ErrorCode::kMismatch, "has format version 3; this version reads formats up to 2");
 }
 
 TEST_P(AnyLogDamage, AMissingFormatVersionIsDetected) {
   write(2);
   change([](leveldb::DB& database) { ASSERT_TRUE(database.Delete({}, std::string(kVersionKey)).ok()); });
-  expect_refused(ErrorCode::kCorruption, "format version: is missing");
+  expect_refused(ErrorCode::kCorruption, ": has no format version");
 }
 
 TEST_F(SingleDatabaseDamage, AMissingTableIsDetected) {

@@ -31,6 +31,8 @@ raft::Result<void> move_restored_log(const MemberFiles& member) {
   if (!is_still_due) return {};  // another process has had the lock first
   ASSIGN_OR_RETURN(const Identity identity, member.identity());
   ASSIGN_OR_RETURN(const auto lineage, files.read(member.state_lineage_file()));
+  if (!lineage || *lineage == raft::kUnreadableContent)
+    return raft::fail(raft::ErrorCode::kCorruption, member.state_lineage_file(), "can no longer be read");
   ASSIGN_OR_RETURN(raft::Paths parts, files.list(from));
   std::erase_if(parts, [&files](const std::filesystem::path& part) {
     return !part.filename().string().starts_with(raft::kSegmentPrefix) && !files.size(part);
@@ -38,7 +40,7 @@ raft::Result<void> move_restored_log(const MemberFiles& member) {
 
   // The lineage comes first. It shows a later attempt that the files beside it may be replaced.
   RETURN_IF_ERROR(layout::create_private(files, member.log()));
-  RETURN_IF_ERROR(files.write(member.log_lineage_file(), lineage.value_or("")));
+  RETURN_IF_ERROR(files.write(member.log_lineage_file(), *lineage));
   for (const std::filesystem::path& part : parts) {
     if (part.filename() == raft::kLineageFile || part.filename() == "LOCK") continue;
     const std::string copy = member.log() + "/" + part.filename().string();

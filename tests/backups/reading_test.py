@@ -122,10 +122,16 @@ class Reading(BackupTest):
         for current, other in (("one", "two"), ("two", "one"), ("one", "two")):
             self.upload("--encrypt-to", keys[current])
             self.assertIn("earlier files remain", self.said)
+            self.assertNotIn("NOT encrypted", self.said)
             self.try_key(other, NO_PERMISSION)
         self.try_key("one", OK)
         self.wrap("age", 'case "$*" in *--output=/dev/null*) ;; *) echo disk quota exceeded >&2; exit 1 ;; esac')
         self.try_key("one", IO_ERROR)
+
+    def test_an_upload_that_lacks_the_earlier_key_warns(self):
+        self.upload("--encrypt-to", self.make_key(self.directory / "key"))
+        self.upload()
+        self.assertIn("new files are NOT encrypted", self.said)
 
     def test_keys_are_tried_in_a_way_that_newer_versions_of_age_accept(self):
         self.wrap("age", 'case "$*" in *"--output=/dev/null -- /dev/null") echo input and output are the same >&2; exit 1 ;; esac')

@@ -269,6 +269,27 @@ class Restores(Base):
             self.assertFalse((self.data / "member/wal").exists())
             self.assert_serves("new", "saved")
 
+    def test_of_two_starts_that_move_the_log_at_once_one_serves(self):
+        self.run_and_write("saved")
+        self.tool("kvsnap", "convert", self.data, self.work / "backup")
+        remove(self.data)
+        remove(self.log)
+        self.tool("kvsnap", "restore", self.work / "backup", "--data-dir", self.data, "--name=n1",
+                  f"--initial-cluster=n1=http://127.0.0.1:{self.server.peer_port}")
+        processes = [self.server.start().process for _ in range(2)]
+        for process in processes:
+            self.addCleanup(process.wait)
+            self.addCleanup(process.kill)
+        wait_until(lambda: any(one.poll() is not None for one in processes), self.server.log_tail)
+        winner, loser = sorted(processes, key=lambda one: one.returncode is not None)
+        self.assertGreater(loser.returncode, 0, self.server.log_tail())
+        self.server.process = winner
+        self.server.wait_healthy(60)
+        self.write("new")
+        self.server.terminate()
+        self.assertFalse((self.data / "member/wal/CURRENT").exists())
+        self.assert_serves("new", "saved")
+
     def test_backups_whose_values_are_encoded_differently_form_no_cluster(self):
         serve(self.server)
         wait_until(lambda: self.server.metric("kvd_command_version") >= 8, "values are compressed")

@@ -287,6 +287,20 @@ TEST_F(NodeCluster, RunningNodesRepairThemselvesWhileTheProgramUsesThem) {
   EXPECT_FALSE(has_logged(1, "event=repair-started"));
 }
 
+TEST_F(NodeCluster, ARefusedRepairIsRetriedBeforeTheNextCheck) {
+  start_cluster();
+  stop(2);
+  std::ofstream(path(3) + "/log/SEGMENTS") << "damaged";
+  // With this sparse file, the check that finds the damage is the last one for an hour.
+  std::ofstream(path(3) + "/ballast").close();
+  fs::resize_file(path(3) + "/ballast", 1U << 30U);
+  ASSERT_TRUE(logs(3, "event=repair-refused"));
+  EXPECT_FALSE(has_logged(3, "event=repair-started"));
+  start(2);
+  ASSERT_TRUE(logs(3, "event=repair-completed"));
+  EXPECT_EQ(read(3), "a");
+}
+
 TEST_F(NodeCluster, WrongOptionsAndALaterFormatAreNoDamage) {
   start_cluster();
   NodeOptions wrong = options_of(3);

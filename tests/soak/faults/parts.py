@@ -1,5 +1,6 @@
 """A log and a state that do not belong together, or are damaged."""
 
+import os
 import shutil
 import time
 
@@ -58,9 +59,13 @@ def damage(world, numbers):
         with world.claim(numbers, where=lambda one: one.is_settled and not (one.home / "repairs").exists()) as (machine,):
             world.crashes.append(time.monotonic())
             machine.switch_off()
-            found = [*machine.states_dir.glob("*/MANIFEST-*")] if numbers.random() < 0.6 else [*machine.log_dir.glob("MANIFEST-*")]
-            for path in found:
-                path.write_bytes(b"\xff" * 8 + path.read_bytes()[8:])
+            kind = numbers.random()
+            if kind < 0.8:
+                for path in machine.states_dir.glob("*/MANIFEST-*") if kind < 0.6 else machine.log_dir.glob("MANIFEST-*"):
+                    path.write_bytes(b"\xff" * 8 + path.read_bytes()[8:])
+            else:
+                for path in machine.log_dir.glob("segment-*/*.log"):  # all, as the newest may not be part of the log yet
+                    os.truncate(path, len(path.read_bytes().rstrip(b"\0")) // 2)
             machine.is_settled = False
             kills = [time.monotonic() + numbers.uniform(0, 3)] * (numbers.random() < 0.5)
 

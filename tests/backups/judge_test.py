@@ -268,6 +268,15 @@ class Judge(BackupTest):
         self.run_tool("kvsnap", "setup", "--remote=nowhere:bucket", code=os.EX_UNAVAILABLE)
         self.assertIn("--keep-days", self.said)
 
+    def test_a_failed_setup_keeps_the_backups_of_others_in_a_directory_that_it_has_created(self):
+        self.run_tool("kvsnap", "backup")
+        [backup], shared = self.backups.glob("*.snap"), self.directory / "shared"
+        self.wrap("rclone", f"ln {backup} {shared}/ 2>/dev/null")  # as another member would during the trial
+        self.run_tool("kvsnap", "setup", "--to", shared, "--remote=nowhere:bucket", "--keep-days=14", code=None)
+        self.assertIn("is unchanged", self.said)
+        self.assertTrue((shared / backup.name).exists())
+        self.run_tool("kvsnap", "setup", "--to", shared)
+
     def test_setup_without_systemd_tells_the_truth_about_the_service(self):
         self.run_tool("kvsnap", "setup")
         self.assertIn("service: stopped", self.run_tool("kvsnap", "status", code=NO))

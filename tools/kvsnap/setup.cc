@@ -188,18 +188,13 @@ class TrialChanges {
 
   void keep() { is_kept_ = true; }
 
-  /// Announces a directory that the trial creates itself, unless it exists.
-  void expect_directory(const std::string& path) {
-    if (::access(path.c_str(), F_OK) != 0 && errno == ENOENT) expected_.emplace_back(path);
-  }
-
   /// Creates a directory for the service, or hands over an empty one such as a new disk. One with files may
   /// be shared, and keeps its owner, as does the target of a link. The parent is not created: its disk may
   /// not be mounted.
   Outcome<void> provide_directory(std::filesystem::path path, const struct stat& owner) {
     if (!path.has_filename()) path = path.parent_path();
     if (::mkdir(path.c_str(), S_IRWXU) == 0) {
-      created_.emplace_back(path, file_id(path));
+      created_.push_back(path);
     } else if (errno == ENOENT) {
       return refuse(kExitCantCreate,
                     path.string() + ": its parent directory does not exist; mount or create that first");
@@ -224,8 +219,8 @@ class TrialChanges {
     return notes;
   }
 
-  /// Other members may share a directory that existed before. So the backups of the trial stay there, and it
-  /// stays the service's.
+  /// Other members may have written to any directory meanwhile, even to one that the trial has created. So
+  /// one with files stays, and remains the service's for the next attempt.
   void undo() {
     for (const std::string& note : list_notes())
       if (std::ranges::find(notes_, note) == notes_.end()) std::filesystem::remove(note, ignored_);
@@ -234,17 +229,12 @@ class TrialChanges {
       if (std::filesystem::is_empty(path, ignored_) && ::lchown(path.c_str(), old.st_uid, old.st_gid) != 0)
         print_warning(path.string() + ": its owner could not be restored");
     }
-    for (const auto& path : expected_) std::filesystem::remove_all(path, ignored_);
-    for (const auto& [path, id] : created_) {
-      // A disk may have been mounted there meanwhile.
-      if (file_id(path) == id) std::filesystem::remove_all(path, ignored_);
-    }
+    for (const auto& path : created_) ::rmdir(path.c_str());
   }
 
   const std::string home_;
   const std::vector<std::string> notes_;
-  std::vector<std::pair<std::filesystem::path, FileId>> created_;
-  raft::Paths expected_;
+  raft::Paths created_;
   std::vector<std::pair<std::filesystem::path, struct stat>> handed_over_;
   std::error_code ignored_;
   bool is_kept_ = false;
@@ -388,16 +378,13 @@ class Setup {
     }
   }
 
-  [[nodiscard]] std::string upload_work() const {
-    return upload_directory(kv::backup::BackupDirectory(settings_.backup_dir).root(), settings_.remote);
-  }
-
   /// A service that starts proves its archive anew, but believes the note about the remote. It only writes
   /// that note again after it has listed the remote itself.
   Outcome<void> discard_proof_of_trial() const {
     record_end_of_trial();
     if (settings_.remote.empty()) return {};
-    const std::string note = upload_work() + kUploadNoteFile;
+    const kv::backup::BackupDirectory directory(settings_.backup_dir);
+    const std::string note = upload_directory(directory.root(), settings_.remote) + kUploadNoteFile;
     if (::unlink(note.c_str()) != 0 && errno != ENOENT) return refuse_errno(kExitIo, note);
     return {};
   }
@@ -498,7 +485,6 @@ class Setup {
     TrialChanges changes(kv::DataDirectory(settings_.data_dir).home());
     TRY(changes.provide_directory(settings_.backup_dir, owner_));
     if (settings_.remote.starts_with('/')) TRY(changes.provide_directory(settings_.remote, owner_));
-    if (!settings_.remote.empty()) changes.expect_directory(upload_work());
     TRY(run(trial_command(), "the trial as the service's user"));
     if (!identity.empty()) {
       // No service runs meanwhile, so the copy ages for as long as the trial and this test take.

@@ -242,6 +242,17 @@ class Judge(BackupTest):
         self.run_tool("kvsnap", "prune")
         self.assertEqual([copy.exists() for copy in copies], [False, True, True])
 
+    def test_the_retention_of_a_trial_ends_with_it_even_if_setup_is_killed(self):
+        self.run_tool("kvsnap", "backup")
+        [newest] = self.backups.glob("*.snap")
+        copies = [self.backups / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(time.time() - days * 86400)) for days in (40, 20, 1)]
+        for copy in copies:
+            copy.write_bytes(newest.read_bytes())
+        for line, keeps_oldest in (("KEEP_DAYS=4294967295\n", True), ("", False)):
+            self.file.write_text(f"DATA_DIR={self.server.data_dir}\nBACKUP_DIR={self.backups}\n{line}")
+            self.run_tool("kvsnap", "serve", "--once")
+            self.assertEqual([copy.exists() for copy in copies], [keeps_oldest, True, True])
+
     def test_the_retention_that_an_old_setup_has_left_is_not_recorded_on_the_remote(self):
         self.run_tool("kvsnap", "setup")
         [record] = Path(self.server.data_dir).rglob("archiver-service")

@@ -454,14 +454,12 @@ class Setup {
                       "kvsnap serve, run this command again, and then start it again");
   }
 
-  /// Removes the heartbeat and the retention of the trial from the service's record. Otherwise the service
-  /// would seem to be running, and would take that retention for one that somebody has chosen.
+  /// Removes the heartbeat of the trial from the service's record. Otherwise it would seem to be running.
   void record_end_of_trial() const {
     const std::string home = kv::DataDirectory(settings_.data_dir).home();
     auto record = kv::backup::read_service_record(home);
     if (!record) return;
     record->written = 0;
-    record->keep_days = keep_days_;
     const std::string path = home + kv::backup::kServiceRecordFile;
     if (!kv::write_text_note(path, encode_service_record(*record)) ||
         (::geteuid() != owner_.st_uid && ::lchown(path.c_str(), owner_.st_uid, owner_.st_gid) != 0))
@@ -499,8 +497,7 @@ class Setup {
 
   const std::string path_;
   const kv::backup::Settings settings_;
-  const std::uint64_t keep_days_ = days_to_record(settings_);  // before the trial changes the record
-  const struct stat owner_;                                    // of the data directory
+  const struct stat owner_;  // of the data directory
   const std::string file_ = resolved_path(path_);
   const std::string draft_ = file_ + kSetupSuffix;
   const std::string previous_ = file_ + kPreviousSuffix;

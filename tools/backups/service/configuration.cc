@@ -71,16 +71,18 @@ void act_as_service(const BackupSettings& settings) {
 }
 
 std::uint64_t days_to_keep(const BackupSettings& settings) {
-  return settings.keeps_all ? std::numeric_limits<std::uint64_t>::max() : days_to_record(settings);
+  if (settings.keeps_all) return std::numeric_limits<std::uint64_t>::max();
+  return std::max(settings.keep_days, days_to_record(settings));
 }
 
 std::uint64_t days_to_record(const BackupSettings& settings) {
-  if (settings.has_keep_days) return settings.keep_days;
+  // The retention of a trial must not outlast it, even if kvsnap setup is killed.
+  if (settings.has_keep_days && settings.keep_days != kUndecidedKeepDays) return settings.keep_days;
   const auto record = read_service_record(kv::DataDirectory(settings.data_dir).home());
   // Nobody has chosen this number: kvsnap setup of releases 0.3 and 0.4 has left it in the record.
   constexpr std::uint64_t kOldTrialKeepDays = 36500;
   if (record && record->keep_days == kOldTrialKeepDays) return kUndecidedKeepDays;
-  return std::max(settings.keep_days, record ? record->keep_days : 0);
+  return std::max(BackupSettings().keep_days, record ? record->keep_days : 0);
 }
 
 std::string service_lock_path(const std::string& data_dir) {

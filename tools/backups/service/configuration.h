@@ -24,8 +24,9 @@ void export_environment(const BackupSettings& settings);
 /// reach the configured files, it stays root, and only creates its own files for that user.
 void act_as_service(const BackupSettings& settings);
 /// Returns KEEP_DAYS. If that line has gone missing, its default does not shorten what the service has kept.
+/// kUndecidedKeepDays counts as a missing line.
 std::uint64_t days_to_record(const BackupSettings& settings);
-/// The same, but without a limit while the settings keep all backups.
+/// The same, but without a limit while the settings keep all backups or have kUndecidedKeepDays.
 std::uint64_t days_to_keep(const BackupSettings& settings);
 
 /// The file that the running service has locked.

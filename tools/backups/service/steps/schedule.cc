@@ -67,7 +67,9 @@ class StepRunner {
   }
 
   [[nodiscard]] std::uint64_t keep_days() const {
-    return settings_.keeps_all ? std::numeric_limits<std::uint64_t>::max() : recorder_.record().keep_days;
+    if (settings_.keeps_all) return std::numeric_limits<std::uint64_t>::max();
+    // The longer retention of a trial is only in the settings.
+    return std::max(settings_.keep_days, recorder_.record().keep_days);
   }
 
   Attempt upload() {

@@ -393,9 +393,9 @@ raft::Result<void> recover_if_forced(const Config& config, const raft::LogSink& 
   const DataDirectory directory = config.directory();
   if (!config.force_new_cluster || MemberFiles(directory).is_first_start()) return {};
   const auto identity = directory.identity();
+  // Damage may be a read error that does not recur, and the member would then start without its recovery.
   if (!identity)
-    return identity.error().code == raft::ErrorCode::kIo ? raft::fail(identity.error())
-                                                         : raft::Result<void>();
+    return identity.error().code == ErrorCode::kNotFound ? raft::Result<void>() : fail(identity.error());
   const auto no_effect = [&log](const std::string& reason) {
     log_event(log, raft::LogLevel::kWarning, "configuration-warning",
               {{"msg", "--force-new-cluster has no effect, as " + reason}});
@@ -423,7 +423,7 @@ raft::Result<void> recover_if_forced(const Config& config, const raft::LogSink& 
 raft::Result<void> record_force_option(const Config& config, const Identity& identity) {
   if (!config.force_new_cluster) return {};
   const DataDirectory directory = config.directory();
-  ASSIGN_OR_RETURN(const bool is_recorded, was_recovered(directory));
+  ASSIGN_OR_RETURN(const bool is_recorded, was_recovered(directory, /*if_unreadable=*/false));
   if (is_recorded) return {};
   auto written =
       directory.write(directory.last_recovery_file(),
@@ -454,14 +454,13 @@ raft::Result<bool> finish_recovery(const std::string& data_dir, const std::strin
                          *directory.files().member_env({directory.states(), directory.log()}, nullptr));
 }
 
-raft::Result<bool> was_recovered(const DataDirectory& directory) {
+raft::Result<bool> was_recovered(const DataDirectory& directory, bool if_unreadable) {
   ASSIGN_OR_RETURN(const auto text, directory.files().read(directory.last_recovery_file()));
   if (!text) return false;
-  if (*text == raft::kUnreadableContent) return true;  // so that a read error cannot repeat a recovery
+  if (*text == raft::kUnreadableContent) return if_unreadable;
   const auto last = raft::decode_procedure(*text);
-  const auto identity = directory.identity();
-  if (!identity && identity.error().code == raft::ErrorCode::kIo) return raft::fail(identity.error());
-  return last && identity && *identity == last->new_owner();
+  ASSIGN_OR_RETURN(const Identity identity, directory.identity());
+  return last && identity == last->new_owner();
 }
 
 std::string describe(const Recovery& recovery) {

@@ -83,8 +83,9 @@ raft::Result<void> record_force_option(const Config& config, const Identity& ide
 void rearm_force_option(const Config& config, const raft::LogSink& log);
 
 /// Returns whether this member was recovered, or started with --force-new-cluster, and has not been started
-/// without that option since.
-raft::Result<bool> was_recovered(const DataDirectory& directory);
+/// without that option since. `if_unreadable` is the answer if the disk cannot read the record of that; by
+/// default, a read error cannot repeat a recovery.
+raft::Result<bool> was_recovered(const DataDirectory& directory, bool if_unreadable = true);
 
 /// Returns the text that tells a user the result of a recovery, and what to do next.
 KV_EXPORT std::string describe(const Recovery& recovery);

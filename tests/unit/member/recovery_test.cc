@@ -236,6 +236,30 @@ TEST_F(RecoveryTest, AMemberThatWasRemovedIsRefused) {
   EXPECT_TRUE(recovery.error().what.contains("was removed")) << recovery.error().text();
 }
 
+TEST_F(RecoveryTest, AReadErrorNeitherRepeatsNorSkipsAForcedRecovery) {
+  Config config;
+  config.data_dir = data_dir_;
+  config.force_new_cluster = true;
+  const DataDirectory member = config.directory();
+  fs::create_symlink("/proc/self/mem", member.last_recovery_file());  // a read of it fails with EIO
+  EXPECT_TRUE(was_recovered(member).value_or(false));
+  ASSERT_TRUE(record_force_option(config, kOld));
+  EXPECT_TRUE(was_recovered(member, /*if_unreadable=*/false).value_or(false));
+
+  const std::string identity = member.identity_file();
+  fs::remove(identity);
+  fs::create_symlink("/proc/self/mem", identity);
+  EXPECT_FALSE(was_recovered(member).has_value());
+  const auto start = [&config] {
+    return recover_if_forced(
+        config, [](raft::LogLevel, std::string_view) {}, [](const std::string&) {},
+        [] { return raft::Result<void>(); });
+  };
+  EXPECT_FALSE(start());
+  config.force_new_cluster = false;
+  EXPECT_TRUE(start()) << "the member must get as far as its repair";
+}
+
 TEST_F(RecoveryTest, AMissingLogIsAnError) {
   RecoveryOptions elsewhere = options(data_dir_);
   elsewhere.wal_dir = directory_.path();

@@ -136,6 +136,8 @@ class KV_EXPORT DataDirectory {
   /// since.
   raft::Result<std::optional<std::string>> recorded_log() const;
   [[nodiscard]] bool has_only_placeholders(const std::string& directory) const;
+  /// lock_out_etcd() without the file beside `member` that stops older releases of kvd.
+  raft::Result<std::string> take_places_of_etcd() const;
   /// Removes what lock_out_etcd() has created in a flat directory.
   raft::Result<void> remove_placeholders() const;
 

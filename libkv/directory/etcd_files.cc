@@ -131,6 +131,14 @@ raft::Result<void> DataDirectory::remove_placeholders() const {
 }
 
 raft::Result<std::string> DataDirectory::lock_out_etcd() const {
+  ASSIGN_OR_RETURN(std::string kept, take_places_of_etcd());
+  const std::string guard = layout::identity_in(root_);
+  if (files().has_links() && !is_flat() && member() != root_ && !exists(guard) && files().is_writable(root_))
+    RETURN_IF_ERROR(write(guard, layout::kGuard));
+  return kept;
+}
+
+raft::Result<std::string> DataDirectory::take_places_of_etcd() const {
   if (!files().has_links()) return std::string();  // etcd does not run on the Env of a program
   const std::string folder = member();
   std::string kept;
@@ -149,12 +157,9 @@ raft::Result<std::string> DataDirectory::lock_out_etcd() const {
   }
   if (is_flat()) {
     RETURN_IF_ERROR(create_placeholders(folder, !has_log_among_etcd_data()));
-  } else {
+  } else if (!has_separate_log()) {
     // k3s and RKE2 look for member/wal. As in etcd, it is not created if the log is elsewhere.
-    if (!has_separate_log())
-      RETURN_IF_ERROR(files().create_directory(folder + "/wal", raft::Owner::kOfDirectory));
-    if (folder != root_ && !exists(layout::identity_in(root_)) && files().is_writable(root_))
-      RETURN_IF_ERROR(write(layout::identity_in(root_), layout::kGuard));
+    RETURN_IF_ERROR(files().create_directory(folder + "/wal", raft::Owner::kOfDirectory));
   }
   if (is_placeholder(root_ + kEtcdProxy)) RETURN_IF_ERROR(remove(root_ + kEtcdProxy));
   return kept;

@@ -112,7 +112,7 @@ raft::Result<void> ClientServers::listen(kv::KvServer& server,
                                                                       .requests = &requests_});
   clients_ = kv::rpc::Server::create(rpc_options(config_, kClient), metrics_.observer(), log_);
   kv::api::register_services(*clients_, context);
-  const auto checks = config_.has_only_etcd_probes ? api::ProbeChecks::kOfEtcd : api::ProbeChecks::kAll;
+  const auto checks = config_.follows_etcd ? api::ProbeChecks::kOfEtcd : api::ProbeChecks::kAll;
   auto pages = kv::api::http_pages(context, metrics_, peers, kClient, checks);
   if (config_.enable_grpc_gateway)
     pages = kv::gateway::with_gateway(*clients_, {message_bytes_max(config_)}, std::move(pages));

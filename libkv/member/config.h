@@ -117,7 +117,8 @@ struct Config {
   /// certificates are only created where no files are named.
   bool uses_etcd_defaults = false;
   /// /health, /livez and /readyz leave out the checks that etcd does not have: for hangs and full disks.
-  bool has_only_etcd_probes = false;
+  /// A start writes nothing beside the folder `member`, and so does not keep release 0.2 from starting there.
+  bool follows_etcd = false;
 };
 
 }  // namespace kv::member

@@ -21,8 +21,8 @@ namespace kv::member {
 namespace {
 
 /// An error is only logged, so that a full disk does not prevent the start.
-void lock_out_etcd(const DataDirectory& directory, const raft::LogSink& log) {
-  const auto renamed = directory.lock_out_etcd();
+void lock_out_etcd(const Config& config, const DataDirectory& directory, const raft::LogSink& log) {
+  const auto renamed = config.follows_etcd ? directory.take_places_of_etcd() : directory.lock_out_etcd();
   if (!renamed) {
     log_event(log, raft::LogLevel::kWarning, "etcd-not-locked-out", {{"error", renamed.error().text()}});
   } else if (!renamed->empty()) {
@@ -93,7 +93,7 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
   // Later starts record the log only when it has turned out to fit the database.
   if (member.is_first_start()) RETURN_IF_ERROR(member.record_log_and_place(identity));
   RETURN_IF_ERROR(member.end_first_start());
-  lock_out_etcd(directory, log);
+  lock_out_etcd(config, directory, log);
 
   step("opening the database");
   RETURN_IF_ERROR(repair.opening_state(identity, raft::OpenedParts::of({}, self.log_->initial_state())));

@@ -167,7 +167,7 @@ raft::Result<std::string> as_yaml(const std::string_view file, const std::string
 /// Reads the settings of one file.
 class FileReader {
  public:
-  explicit FileReader(const std::string& path) : path_(path) {}
+  FileReader(const std::string& path, UnknownKeys unknown) : path_(path), unknown_(unknown) {}
 
   raft::Result<Settings> read(const YAML::Node& root) {
     if (root.IsNull()) return Settings();
@@ -188,6 +188,12 @@ class FileReader {
     return fail(ErrorCode::kInvalidArgument, place_of(path_, node.Mark()), printable(what));
   }
 
+  raft::Result<void> report_unknown(const YAML::Node& key, const std::string& what) {
+    if (unknown_ == UnknownKeys::kRefuse) return refuse(key, what);
+    warnings_.push_back(refuse(key, what + ", and is ignored").error().text());
+    return count(key, key);
+  }
+
   /// Counts the text of `node` towards kExpandedBytesMax.
   raft::Result<void> count(const YAML::Node& key, const YAML::Node& node) {
     bytes_ += node.Scalar().size() + 1;
@@ -203,15 +209,16 @@ class FileReader {
       const auto known = std::ranges::find_if(kSections, [&](const Section& one) {
         return one.name == section && std::ranges::count(split_list(one.keys, '|'), key) > 0;
       });
-      if (known == kSections.end()) return refuse(entry.first, "'" + key + "' is not known in " + section);
-      RETURN_IF_ERROR(read_option(std::string(known->prefix) + key, entry.first, entry.second));
+      RETURN_IF_ERROR(known == kSections.end()
+                          ? report_unknown(entry.first, "'" + key + "' is not known in " + section)
+                          : read_option(std::string(known->prefix) + key, entry.first, entry.second));
     }
     return {};
   }
 
   raft::Result<void> read_option(const std::string& name, const YAML::Node& key, const YAML::Node& node) {
     const OptionSpec* const option = option_tables().find(name);
-    if (option == nullptr) return refuse(key, "'" + name + "' is not an option of kvd");
+    if (option == nullptr) return report_unknown(key, "'" + name + "' is not an option of kvd");
     if (option->only_on_command_line) return refuse(key, "'" + name + "' is only for the command line");
     // yaml-cpp gives quoted strings the tag "!". A longer tag means that an unquoted value begins with '!',
     // which YAML reads as a type.
@@ -267,6 +274,7 @@ class FileReader {
   }
 
   const std::string& path_;
+  const UnknownKeys unknown_;
   Settings settings_;
   std::vector<std::string> warnings_;
   std::size_t bytes_ = 0;
@@ -290,12 +298,12 @@ int line_of_second_document(std::string_view yaml) {
 }  // namespace
 
 raft::Result<void> add_file(Settings& settings, std::string_view text, const std::string& path,
-                            std::vector<std::string>* warnings) try {
+                            std::vector<std::string>* warnings, UnknownKeys unknown) try {
   ASSIGN_OR_RETURN(const std::string plain, as_plain_text(text, path));
   ASSIGN_OR_RETURN(std::string yaml, as_yaml(plain, path));
   // yaml-cpp misses a quote that is not closed if the text ends with a newline.
   yaml.erase(yaml.find_last_not_of(" \t\r\n") + 1);
-  FileReader reader(path);
+  FileReader reader(path, unknown);
   ASSIGN_OR_RETURN(Settings found, reader.read(YAML::Load(yaml)));
   settings.merge(found);  // keeps the settings that are already there
   if (warnings == nullptr) return {};

@@ -140,7 +140,9 @@ Outcome<Settings> read_config_file(const Settings& settings, std::vector<std::st
   std::string text;
   if (read_all(in, kConfigFileBytesMax, text) == ReadAll::kTooLong)
     return refuse(kExitConfig, path + ": is larger than 1 MiB; see --config-file");
-  if (auto added = add_file(of_file, text, path, &warnings); !added) {
+  // etcd ignores unknown keys, so the files that installers write for it can have some.
+  const UnknownKeys unknown = has_etcd_switch ? UnknownKeys::kWarn : UnknownKeys::kRefuse;
+  if (auto added = add_file(of_file, text, path, &warnings, unknown); !added) {
     return refuse(kExitConfig, added.error().text());
   }
   return of_file;
@@ -187,7 +189,7 @@ std::optional<std::string> history_notice(const Settings& settings, const Config
 /// use yet, and warns of unknown environment variables.
 CheckedConfig check_settings_and_environment(const Collected& collected, bool moves = false) {
   CheckedConfig checked = check_settings(collected.settings, kv::member::look_up_host);
-  checked.parsed.has_only_etcd_probes = follows_etcd;
+  checked.parsed.follows_etcd = follows_etcd;
   report_contradictions(collected.settings, collected.of_file, checked);
   if (!moves && is_first_start(checked.config) && !must_convert_restored(checked.config)) {
     checked.errors.insert(checked.errors.end(), checked.first_start_errors.begin(),

@@ -2,6 +2,7 @@
 // precedence over the environment, and the environment over the configuration file.
 #pragma once
 
+#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
@@ -26,6 +27,8 @@ void add_environment(Settings& settings, const Environment& environment);
 /// Returns whether a setting was added by add_environment().
 bool is_from_environment(const Setting& setting);
 
+enum class UnknownKeys : std::uint8_t { kRefuse, kWarn };
+
 /// Adds the settings of --config-file that are not in `settings` yet. `path` is used in error messages.
 ///
 /// The text is YAML: `name: value` for each option, or etcd's sections such as client-transport-security. If
@@ -33,7 +36,8 @@ bool is_from_environment(const Setting& setting);
 /// colon. An option without a value counts as not set. Errors: kInvalidArgument, with the number of the line.
 /// `warnings` gets the parts of the file that are ignored, or probably not read as they were meant.
 raft::Result<void> add_file(Settings& settings, std::string_view text, const std::string& path,
-                            std::vector<std::string>* warnings = nullptr);
+                            std::vector<std::string>* warnings = nullptr,
+                            UnknownKeys unknown = UnknownKeys::kRefuse);
 
 /// Adds the defaults of the service manager: --data-dir is the first directory that StateDirectory= created
 /// for the service (systemd.exec(5)). Must be called last, as the configuration file takes precedence.

@@ -163,6 +163,24 @@ class BrokenClusters(AtTerminal):
                 self.assertIn(done.returncode, codes, done.stderr)
                 self.assertIn(b"it runs, but knows no leader", done.stdout)
 
+    def test_doctor_reports_an_alarm_to_everybody(self):
+        with Cluster("kvd", 1, ("--bcrypt-cost=4", "--quota-backend-bytes=1000000")) as cluster:
+            server = cluster.servers[0]
+            there = {"KVCTL_ENDPOINTS": server.endpoint}
+            for line in ("user add root:r", "user add bob:b", "auth enable"):
+                self.kvctl(*line.split(), **there)
+            # The alarm would end by itself if the store were not nearly full.
+            for number in range(9):
+                self.run_raw([testenv.binary("kvctl"), "put", f"k{number}", "-", "--user=root:r"], os.urandom(106_000), **there)
+
+            def is_reported(*login):
+                self.run_raw([testenv.binary("kvctl"), "put", "more", "-", "--user=root:r"], os.urandom(106_000), **there)
+                report = self.run_raw([testenv.binary("kvctl"), "doctor", *login], **there).stdout.decode()
+                return report if "the alarm NOSPACE is active" in report else None
+
+            for login in ((), ("--user=bob:b",)):
+                wait_until(lambda login=login: is_reported(*login), "doctor reports the alarm")
+
     def test_a_stale_address_is_named_but_does_not_make_the_cluster_unhealthy(self):
         endpoints = f"--endpoints={self.server.endpoint},127.0.0.1:{free_port()} --dial-timeout={TIMEOUT}"
         self.assertIn("gives no status", self.screen(f"kvctl status {endpoints}", (NO,)))

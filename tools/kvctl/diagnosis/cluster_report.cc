@@ -99,6 +99,27 @@ std::vector<etcdserverpb::AlarmMember> reported_alarms(const ClusterReport& clus
   return alarms;
 }
 
+/// Like reported_alarms(), for members that give no status.
+std::vector<etcdserverpb::AlarmMember> alarms_in_metrics(const ClusterReport& cluster) {
+  const auto leads = [](const MemberReport& one) { return one.metrics.sum("etcd_server_is_leader") == 1; };
+  const bool has_leader = std::ranges::any_of(cluster.members, leads);
+  std::vector<etcdserverpb::AlarmMember> alarms;
+  std::set<std::string> seen;
+  for (const MemberReport& member : cluster.members) {
+    if (has_leader && !leads(member)) continue;
+    for (const MetricSeries& condition : member.metrics.series("kvd_condition_seconds")) {
+      auto type = etcdserverpb::NONE;
+      if (!etcdserverpb::AlarmType_Parse(condition.label("alarm"), &type) ||
+          !seen.insert(condition.label("alarm") + condition.label("member")).second)
+        continue;
+      etcdserverpb::AlarmMember& alarm = alarms.emplace_back();
+      alarm.set_memberid(parse_id(condition.label("member")).value_or(0));
+      alarm.set_alarm(type);
+    }
+  }
+  return alarms;
+}
+
 constexpr double kNoQuota = std::numeric_limits<double>::infinity();
 
 std::optional<double> configured_quota(const MemberReport& member) {
@@ -250,6 +271,7 @@ ClusterReport read_without_login(const Client& client, std::string obstacle) {
     for (const MetricSeries& series : member.metrics.series("etcd_server_id"))
       member.member.set_id(parse_id(series.label("server_id")).value_or(0));
   }
+  cluster.alarms = alarms_in_metrics(cluster);
   return cluster;
 }
 

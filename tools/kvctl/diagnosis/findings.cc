@@ -132,6 +132,7 @@ class Examination {
   }
 
   void check_without_login() {
+    check_alarms();
     check_clocks();
     for (const MemberReport& member : cluster_.members) {
       const MetricValues& metrics = member.metrics;

@@ -163,23 +163,21 @@ class BrokenClusters(AtTerminal):
                 self.assertIn(done.returncode, codes, done.stderr)
                 self.assertIn(b"it runs, but knows no leader", done.stdout)
 
-    def test_doctor_reports_an_alarm_to_everybody(self):
+    def test_doctor_reports_an_alarm_to_everybody_and_its_commands_to_root(self):
         with Cluster("kvd", 1, ("--bcrypt-cost=4", "--quota-backend-bytes=1000000")) as cluster:
-            server = cluster.servers[0]
-            there = {"KVCTL_ENDPOINTS": server.endpoint}
+            there = {"KVCTL_ENDPOINTS": cluster.servers[0].endpoint}
             for line in ("user add root:r", "user add bob:b", "auth enable"):
                 self.kvctl(*line.split(), **there)
-            # The alarm would end by itself if the store were not nearly full.
-            for number in range(9):
-                self.run_raw([testenv.binary("kvctl"), "put", f"k{number}", "-", "--user=root:r"], os.urandom(106_000), **there)
-
-            def is_reported(*login):
-                self.run_raw([testenv.binary("kvctl"), "put", "more", "-", "--user=root:r"], os.urandom(106_000), **there)
-                report = self.run_raw([testenv.binary("kvctl"), "doctor", *login], **there).stdout.decode()
-                return report if "the alarm NOSPACE is active" in report else None
-
-            for login in ((), ("--user=bob:b",)):
-                wait_until(lambda login=login: is_reported(*login), "doctor reports the alarm")
+            # The values are small, so that the store ends up too full for the alarm to end by itself.
+            kvctl, number = testenv.binary("kvctl"), 0
+            while self.run_raw([kvctl, "put", f"k{number}", "-", "--user=root:r"], os.urandom(40_000), **there).returncode == OK:
+                number += 1
+            for login, code in (((), NO_PERMISSION), (("--user=bob:b",), NO)):
+                wait_until(lambda login=login: b"alarm NOSPACE" in self.run_raw([kvctl, "doctor", *login], **there).stdout, "the alarm")
+                report = self.kvctl("doctor", *login, code=code, **there)
+                self.assertRegex(report, b"could not be checked.*needs the role root")
+                self.assertNotIn(b"--expect-cluster", report)
+            self.assertIn(b"kvctl du", self.kvctl("doctor", "--user=root:r", code=NO, **there))
 
     def test_a_stale_address_is_named_but_does_not_make_the_cluster_unhealthy(self):
         endpoints = f"--endpoints={self.server.endpoint},127.0.0.1:{free_port()} --dial-timeout={TIMEOUT}"

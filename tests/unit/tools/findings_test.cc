@@ -280,6 +280,18 @@ TEST(Findings, NoAdviceHasStoredTextThatAShellWouldRun) {
   }
 }
 
+TEST(Findings, AUserWithoutTheRoleRootGetsNoCommandThatNeedsIt) {
+  for (const Case& problem : kCases) {
+    ClusterReport cluster = healthy_cluster(3);
+    problem.change(cluster);
+    const std::string for_root = next_of(examine(cluster).at(0));
+    const bool needs_root = for_root.contains("--expect-cluster") || for_root.contains("hashkv");
+    cluster.lacks_root = true;
+    const Advice advice = examine(cluster).at(0).next;
+    EXPECT_EQ(advice.commands.empty() && advice.text.contains("role root"), needs_root) << problem.name;
+  }
+}
+
 TEST(Findings, AdviceHasItsProseFirstAndEachCommandOnALine) {
   const Advice advice{
       "think twice",
@@ -312,11 +324,14 @@ TEST(Findings, AMemberIsBehindIfItLacksWhatHadBeenCommittedBefore) {
 TEST(Findings, TheMetricsAloneShowAMissingLeaderButLeadToNoCompaction) {
   ClusterReport cluster = healthy_cluster(2);
   cluster.obstacle = "timed out";
+  cluster.lacks_root = true;
+  raise(cluster, etcdserverpb::CORRUPT);
   for (MemberReport& member : cluster.members) member.status.reset();
   set_metric(cluster, 0, "etcd_server_has_leader", "0");
   set_metric(cluster, 1, "etcd_mvcc_db_total_size_in_bytes", "1.8e+09");
   const std::string text = describe(examine(cluster));
-  EXPECT_TRUE(text.starts_with("2 a: it runs, but knows no leader")) << text;
+  EXPECT_TRUE(text.starts_with("2 b: the alarm CORRUPT is active")) << text;
+  EXPECT_TRUE(text.contains("2 a: it runs, but knows no leader")) << text;
   EXPECT_TRUE(text.contains("were checked: timed out") && text.contains("84% of the quota")) << text;
   EXPECT_FALSE(text.contains("kvctl compaction")) << text;
 }

@@ -37,7 +37,9 @@ std::string upgrade_json(const ClusterReport& cluster, const UpgradeState& state
 }
 
 Outcome<ExitCode> run_upgrade_status(Context& context) {
-  TRY_ASSIGN(const ClusterReport cluster, read_cluster(context.client));
+  TRY_ASSIGN(ClusterReport cluster, read_cluster(context.client));
+  if (cluster.leader() != nullptr && upgrade_state(cluster).stage == UpgradeState::Stage::kUnconfirmed)
+    cluster.lacks_root = is_refused_as_root(context.client);
   const UpgradeState state = upgrade_state(cluster);
   const AdvisedCluster advised{context.cluster_options, cluster.id};
   std::ostream& out = context.io.out;

@@ -175,6 +175,16 @@ std::string ClusterReport::names_of(const std::function<bool(const MemberReport&
   return names;
 }
 
+Advice ClusterReport::for_root(Advice advice) const {
+  if (!lacks_root) return advice;
+  return {advice.text + ". This needs the role root; to see the commands, log in as a user who has it"};
+}
+
+bool is_refused_as_root(Client& client) {
+  const auto users = client.call(etcdserverpb::AuthUserListRequest());
+  return !users && users.error().code == ErrorCode::kNoPermission;
+}
+
 const MemberReport* ClusterReport::leader() const {
   const auto found = std::ranges::find_if(members, &MemberReport::leads);
   return found == members.end() ? nullptr : &*found;
@@ -265,7 +275,8 @@ Outcome<ClusterReport> read_cluster(Client& client) {
 ClusterReport read_without_login(const Client& client, std::string obstacle) {
   ClusterReport cluster{.members = query_all<MemberReport>(client, client.settings().endpoints, read_metrics),
                         .time = std::chrono::steady_clock::now(),
-                        .obstacle = std::move(obstacle)};
+                        .obstacle = std::move(obstacle),
+                        .lacks_root = true};
   for (MemberReport& member : cluster.members) {
     member.member.set_name(member.endpoint);
     for (const MetricSeries& series : member.metrics.series("etcd_server_id"))

@@ -11,6 +11,7 @@
 
 #include "libkv/api/proto/rpc.pb.h"
 #include "tools/common/cli/outcome.h"
+#include "tools/kvctl/advice.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/diagnosis/metric_values.h"
 
@@ -61,6 +62,7 @@ struct ClusterReport {
   std::map<std::uint64_t, std::string> reads;
   /// Why the members could not be listed; see read_without_login(). Empty if they could.
   std::string obstacle;
+  bool lacks_root = false;  ///< the user is not logged in with the role root; not set by read_cluster()
 
   /// Null if no member that was reached knows a leader that was reached.
   [[nodiscard]] const MemberReport* leader() const;
@@ -74,7 +76,12 @@ struct ClusterReport {
   [[nodiscard]] std::optional<double> quota_of(const MemberReport& member) const;
   /// The names of the members that pass `filter`, separated by commas.
   [[nodiscard]] std::string names_of(const std::function<bool(const MemberReport&)>& filter) const;
+  /// For advice whose commands need the role root. If the user lacks it, the prose says so in their place.
+  [[nodiscard]] Advice for_root(Advice advice) const;
 };
+
+/// Whether the cluster refuses the user a request that needs the role root. Needs a quorum.
+bool is_refused_as_root(Client& client);
 
 /// Reads the page /metrics. Only `endpoint`, `metrics` and `clock` of the result are set.
 MemberReport read_metrics(const Client& client, const Endpoint& endpoint);

@@ -240,8 +240,8 @@ class Examination {
 
   /// A compaction destroys the history, so it is advised only if it may help.
   [[nodiscard]] Advice space_advice(const MemberReport* member, bool has_alarm) const {
-    if (!cluster_.obstacle.empty())
-      return {"log in and run doctor again, to see whether a compaction would help"};
+    if (cluster_.lacks_root && !cluster_.history)
+      return cluster_.for_root({"what fills it could not be checked. Check that, and then release space"});
     const auto status = member != nullptr ? member->status.value_or(etcdserverpb::StatusResponse())
                                           : etcdserverpb::StatusResponse();
     const std::int64_t little = status.dbsize() / 10;
@@ -266,7 +266,7 @@ class Examination {
     }
     advice.commands.push_back(guarded_command({"defrag", "--cluster"}));
     if (has_alarm) advice.commands.push_back(guarded_command({"alarm", "disarm"}));
-    return advice;
+    return cluster_.for_root(std::move(advice));
   }
 
   void check_alarms() {
@@ -282,7 +282,7 @@ class Examination {
         add(Severity::kError, name,
             "the alarm " + etcdserverpb::AlarmType_Name(alarm.alarm()) +
                 " is active: the data of the members differs, and clients cannot write",
-            {"compare the members", {kvctl_command({"endpoint", "hashkv", "--cluster"})}});
+            cluster_.for_root({"compare the members", {kvctl_command({"endpoint", "hashkv", "--cluster"})}}));
       }
     }
   }
@@ -390,9 +390,9 @@ class Examination {
       add(Severity::kWarning, member.name(), "it has not joined the new cluster yet", start);
     } else if (member.member.name().empty()) {
       add(Severity::kWarning, member.name(), "it was added to the cluster, but has not started yet",
-          {.text = "start it. If it is not wanted any more, remove it",
-           .commands = {change_of(member, "remove")},
-           .is_alternative = true});
+          cluster_.for_root({.text = "start it. If it is not wanted any more, remove it",
+                             .commands = {change_of(member, "remove")},
+                             .is_alternative = true}));
     } else if (member.is_repairing) {
       add(Severity::kWarning, member.name(),
           "it is replacing damaged data, and serves no requests until it has a new copy; check its disk",
@@ -441,7 +441,7 @@ class Examination {
     }
     if (member.member.islearner()) {
       add(Severity::kNote, member.name(), "it is a learner, and does not count for the quorum",
-          {"if it is meant to vote, promote it", {change_of(member, "promote")}});
+          cluster_.for_root({"if it is meant to vote, promote it", {change_of(member, "promote")}}));
     }
   }
 

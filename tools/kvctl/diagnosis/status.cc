@@ -26,7 +26,7 @@ std::string try_linearizable_read(Client& client, const Endpoint& /*endpoint*/) 
   return members ? "" : members.error().text;
 }
 
-/// Tries all voting members that respond.
+/// Tries all voting members that respond, and asks one that serves whether the user has the role root.
 void try_reads(const Client& client, ClusterStatus& status) {
   std::vector<Endpoint> endpoints;
   std::vector<std::uint64_t> ids;
@@ -45,6 +45,11 @@ void try_reads(const Client& client, ClusterStatus& status) {
   }
   const auto results = query_all<std::string>(client, endpoints, try_linearizable_read);
   for (std::size_t i = 0; i < ids.size(); ++i) status.now.reads[ids[i]] = results[i];
+  // At a member that has no quorum, this would take another timeout.
+  if (const auto served = std::ranges::find(results, ""); served != results.end()) {
+    Client member = client.at(endpoints[static_cast<std::size_t>(served - results.begin())]);
+    status.now.lacks_root = is_refused_as_root(member);
+  }
 }
 
 bool is_well(const ClusterReport& cluster) {

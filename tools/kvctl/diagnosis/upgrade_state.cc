@@ -62,10 +62,9 @@ UpgradeState upgrade_state(const ClusterReport& cluster) {
             {"install the same version on all members, one at a time"}};
   }
   if (awaits_confirmation || (is_begun && silent.empty()))
-    return {Stage::kUnconfirmed,
-            "not confirmed: the cluster still uses the commands of an older release",
-            {"a confirmation enables the features of the new release. Run",
-             {guarded_command({"upgrade", "confirm"})}}};
+    return {Stage::kUnconfirmed, "not confirmed: the cluster still uses the commands of an older release",
+            cluster.for_root({"to enable the features of the new release, confirm the upgrade",
+                              {guarded_command({"upgrade", "confirm"})}})};
   if (is_begun)
     return {Stage::kInProgress,
             "in progress: no version is known of " + silent,

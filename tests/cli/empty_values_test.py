@@ -165,6 +165,12 @@ class EmptyValues(unittest.TestCase):
         for endpoints in (",", " ", "http://", "127.0.0.1:"):
             self.assertEqual(self.attempt(["kvctl", "del", "mine"], KVCTL_ENDPOINTS=endpoints), USAGE, endpoints)
 
+    def test_the_contexts_are_named_if_the_default_port_does_not_answer(self):
+        self.contexts.write_text("[other]\nendpoints = 127.0.0.1:2479\n")
+        self.others[0].close()
+        process = self.start(["kvctl", "put", "k", "v", "--dial-timeout=200ms"], KVCTL_ENDPOINTS=None)
+        self.assertRegex(process.communicate()[0], b"127.0.0.1:2379.*--context; the saved contexts are: other")
+
     def test_all_keys_can_be_restored_on_purpose(self):
         self.assertEqual(self.attempt(["kvctl", "restore-keys", "", "--rev=2", "--all"]), 0)
         self.assertNotEqual(self.bystanders(), self.before)

@@ -351,6 +351,8 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   }
   if (!outcome && outcome.error().exit == kExitUnavailable && !discovers && !parsed.is_set("endpoints")) {
     outcome.error().text += "; use --endpoints or KVCTL_ENDPOINTS to specify the addresses of the servers";
+    if (!context_names(environment).empty())
+      outcome.error().text += ", or choose a context with --context; " + describe_contexts(environment);
   }
   return outcome;
 }

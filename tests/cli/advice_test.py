@@ -215,6 +215,11 @@ class SettingsFiles(AtTerminal):
             self.assertIn(f"warning: {file} cannot be read", self.stderr)
         self.kvctl("put", "k", "v", **saved)
         self.assertIn(f"warning: {file} cannot be read", self.stderr)
+        file.unlink()
+        file.symlink_to("gone")
+        for variables in (saved, {"KVCTL_CONFIG": str(file)}):
+            self.kvctl("put", code=NO_INPUT, KVCTL_ENDPOINTS=None, **variables)
+            self.assertIn('it is a broken symbolic link to "gone"', self.stderr)
 
     def test_a_semicolon_begins_no_comment(self):
         file = self.directory / "settings"

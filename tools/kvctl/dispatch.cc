@@ -303,8 +303,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
       !parsed.is_set("expect-cluster")) {
     return refuse(kExitNoInput,
                   parsed.unread_choice +
-                      "; it may name the cluster to change, so get permission to read it, or use "
-                      "--endpoints");
+                      "; it may name the cluster to change, so make it readable, or use --endpoints");
   }
   for (const std::string& warning : parsed.warnings) io.err << "warning: " << warning << '\n';
   for (const std::string& warning : parsed.context_warnings) io.err << "warning: " << warning << '\n';

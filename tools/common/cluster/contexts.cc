@@ -29,11 +29,21 @@ std::vector<std::string> settings_files(const Environment& environment) {
   return {own + "/kvd/kvctl.conf", "/etc/kvd/kvctl.conf"};
 }
 
+/// `error` is the errno of the attempt to open the file.
+std::string describe_failed_open(const std::filesystem::path& path, int error) {
+  std::error_code ignored;
+  const std::string target = std::filesystem::read_symlink(path, ignored).string();
+  const bool is_broken = !target.empty() && (error == ENOENT || error == ENOTDIR || error == ELOOP);
+  return path.string() + " cannot be read: " +
+         (is_broken ? "it is a broken symbolic link to " + quote(target)
+                    : std::generic_category().message(error));
+}
+
 /// Records a file that could not be opened, unless it is absent. A closed directory further up than its own
 /// is the home of another user, as after su.
 void note_unread(const std::filesystem::path& path, int error, UnreadFiles& unread) {
   std::error_code ignored;
-  const std::string problem = path.string() + " cannot be read: " + std::generic_category().message(error);
+  const std::string problem = describe_failed_open(path, error);
   if (std::filesystem::exists(std::filesystem::symlink_status(path, ignored))) {
     unread.existing.push_back(problem);
   } else if (error == EACCES && std::filesystem::is_directory(path.parent_path(), ignored)) {
@@ -148,7 +158,8 @@ Outcome<SavedContext> find_context(std::string name, const Environment& environm
   for (const std::string& path : settings_files(environment)) {
     std::ifstream file(path, std::ios::binary);
     const int error = errno;
-    if (!file && path == environment("KVCTL_CONFIG")) return refuse(kExitNoInput, path + ": cannot be read");
+    if (!file && path == environment("KVCTL_CONFIG"))
+      return refuse(kExitNoInput, describe_failed_open(path, error));
     if (!file) {
       note_unread(path, error, unread);
       continue;

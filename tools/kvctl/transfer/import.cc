@@ -148,6 +148,8 @@ Outcome<ExitCode> import_from(Context& context, std::istream& in) {
     context.io.err << "warning: overwritten keys that had a lease, and no longer expire: " << detached
                    << '\n';
   if (!counts) return refuse(with_advice(counts.error(), importer.counts()));
+  if (!tally && tally.error().exit == kExitData && counts->written == 0)
+    return refuse(kExitData, tally.error().text + "; no key was written");
   if (!tally) return refuse(with_advice(tally.error(), *counts));
   warn_of_misreadings(context.io.err, tally->encodings);
   const auto took =

@@ -8,6 +8,7 @@
 
 #include "libraft/base/base64.h"
 #include "libraft/base/units.h"
+#include "libraft/base/utf8.h"
 #include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/keys/requests.h"
@@ -121,6 +122,13 @@ Outcome<ImportLine> read_object(const json::value& value, bool of_etcd, ValueEnc
   return result;
 }
 
+/// Returns a text to append to a syntax error in `line`, which is empty if the line is text.
+std::string describe_non_text(std::string_view line) {
+  if (raft::is_utf8(line) && !line.contains('\0')) return "";
+  return "; the input is not UTF-8 text: decompress a compressed file, read a snapshot with kvsnap dump, or "
+         "convert another encoding with iconv";
+}
+
 std::unexpected<Failure> at_position(const std::string& what, std::size_t number, const Failure& failure) {
   return refuse(failure.exit, what + " " + std::to_string(number) + ": " + failure.text, failure.cause);
 }
@@ -181,7 +189,7 @@ Outcome<ValueEncodings> read_import(std::istream& in, const ImportVisitor& visit
     if (!is_cut) text += '\n';
     parser.write(text.data(), text.size(), error);
     if (!error && !is_document) parser.finish(error);
-    if (error) return invalid("not JSON: " + error.message());
+    if (error) return invalid("not JSON: " + error.message() + describe_non_text(text));
     if (!parser.done()) continue;
     TRY(read_document(parser.release(), reader.number(), visit, encodings));
     parser.reset();

@@ -420,10 +420,43 @@ raft::Result<void> complete_and_check(Config& config, const raft::LogSink& log) 
   return found ? raft::fail(found->error) : raft::Result<void>();
 }
 
+/// Answers health checks during the steps of a start that have no RunningNode, such as the wait for the
+/// members that a repair needs. A start that has no such step never binds the ports here.
+class InterimProbes {
+ public:
+  /// Does not own `config`.
+  InterimProbes(const Config& config, raft::LogSink log) : config_(config), log_(std::move(log)) {}
+
+  /// Returns `progress`, whose steps now also open the ports. They must be reported on this thread.
+  StartProgress opened_by(StartProgress progress) {
+    progress.step = [this, step = std::move(progress.step)](const std::string& text) {
+      open();
+      step(text);
+    };
+    return progress;
+  }
+
+  void close() { servers_.reset(); }
+
+ private:
+  /// An error must not replace that of the step. RunningNode reports it when it binds the same ports.
+  void open() {
+    if (servers_) return;
+    if (!metrics_) metrics_ = kv::api::Metrics::create();
+    if (!servers_.emplace(config_, *metrics_, log_).serve_probes()) close();
+  }
+
+  const Config& config_;
+  const raft::LogSink log_;
+  std::unique_ptr<kv::api::Metrics> metrics_;
+  std::optional<ClientServers> servers_;
+};
+
 raft::Result<std::unique_ptr<Member>> start_once(Config config, const raft::LogSink& log,
                                                  const StartProgress& progress, const std::stop_token& stop,
-                                                 raft::OpenAttempt& attempt) {
-  RETURN_IF_ERROR(prepare_start(config, log, progress));
+                                                 InterimProbes& probes, raft::OpenAttempt& attempt) {
+  RETURN_IF_ERROR(prepare_start(config, log, probes.opened_by(progress)));
+  probes.close();
   auto node = std::make_unique<RunningNode>(std::move(config), log);
   RETURN_IF_ERROR(node->start(progress, stop, attempt));
   return node;
@@ -434,12 +467,13 @@ raft::Result<std::unique_ptr<Member>> start_checked(const Config& config, const 
                                                     StartProgress progress, const std::stop_token& stop) {
   if (!progress.step) progress.step = [](const std::string&) {};
   if (!progress.waiting) progress.waiting = progress.step;
+  InterimProbes probes(config, log);
   for (int repairs = 0;;) {
     raft::OpenAttempt attempt;
-    auto member = start_once(config, log, progress, stop, attempt);
+    auto member = start_once(config, log, progress, stop, probes, attempt);
     if (member || repairs == raft::kRepairsOfStartMax) return member;
-    ASSIGN_OR_RETURN(const bool is_ordered,
-                     order_repair_after_start(config, member.error(), attempt, log, progress, stop));
+    ASSIGN_OR_RETURN(const bool is_ordered, order_repair_after_start(config, member.error(), attempt, log,
+                                                                     probes.opened_by(progress), stop));
     if (is_ordered) ++repairs;
     if (!is_ordered) progress.step = progress.waiting;  // further attempts are no progress
   }

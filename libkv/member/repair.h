@@ -19,7 +19,7 @@ namespace kv::member {
 
 /// If damage has made a start fail with `error`, orders its repair, and the next start carries that out.
 /// Returns false if the start has to be repeated until more members respond, and otherwise the error. The
-/// ports and the files of the start must be closed.
+/// peer port and the files of the start must be closed.
 raft::Result<bool> order_repair_after_start(Config config, const raft::Error& error,
                                             const raft::OpenAttempt& attempt, const raft::LogSink& log,
                                             const StartProgress& progress, const std::stop_token& stop);

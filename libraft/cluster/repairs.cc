@@ -224,10 +224,14 @@ Result<void> order_repair(const ClusterConfig& config, const RepairRequest& requ
   ASSIGN_OR_RETURN(facts.last, read_repair_record(directory));
   Inquiry inquiry;
   ASSIGN_OR_RETURN(inquiry.urls, urls_to_ask(config, request, facts.last));
+  const Error& error = request.damage.error;  // it is logged without its remedy
+  const std::string fault = error.where + ": " + error.what.substr(0, error.what.find("; "));
   if (request.is_starting) {
     if (const auto alone = plan_repair(facts); alone.error().code != ErrorCode::kUnavailable)
       return fail(alone.error());
     RETURN_IF_ERROR(check_is_only_process(config, log));
+    log_event(log, LogLevel::kWarning, "waiting-for-members",
+              {{"msg", "asking the other members for sound data, to repair " + fault}});
   }
   ASSIGN_OR_RETURN(RepairRecord record, ask_for_plan(config, request, inquiry, facts));
   // The damaged files stay until the new ones are complete.
@@ -249,10 +253,9 @@ Result<void> order_repair(const ClusterConfig& config, const RepairRequest& requ
   while (directory.files().exists(directory.path(folder_name(record.number)))) ++record.number;
   if (request.prepare) RETURN_IF_ERROR(request.prepare(record));
   RETURN_IF_ERROR(write_order(directory, record));
-  const Error& error = request.damage.error;  // it is logged without its remedy
   log_event(log, LogLevel::kWarning, "repair-started",
             {{"part", record.part == DamagedPart::kLog ? "log" : "state"},
-             {"error", error.where + ": " + error.what.substr(0, error.what.find("; "))},
+             {"error", fault},
              {"action", record.part == DamagedPart::kLog
                             ? "this member sets its data aside, and joins again with a new ID"
                             : "this member sets its database aside, and gets a new one"},

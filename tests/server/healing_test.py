@@ -5,6 +5,7 @@ Sweep tries a sample of its cases. KVD_SWEEP=all tries every kind of file, place
 """
 
 import contextlib
+import http.client
 import itertools
 import mmap
 import os
@@ -23,6 +24,7 @@ from first_start_test import identity, kill, prepared_cluster, serve, start, tes
 from lost_data_test import DATA, grow, tool, wait_for_voters
 
 from api import Api, grpc
+from ports import free_port
 from watch_stream import Ended, WatchStream
 
 FLAGS = ("--snapshot-count=20", "--snapshot-catchup-entries=2")
@@ -110,6 +112,15 @@ def await_repair(server, kvctl, count=1):
 
 def files_in(directory):
     return {path: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
+
+
+def probe(port, path):
+    """Returns the HTTP status, or nothing if there is no response."""
+    with contextlib.suppress(OSError, http.client.HTTPException), contextlib.closing(
+            http.client.HTTPConnection("127.0.0.1", port, timeout=SECONDS)) as connection:
+        connection.request("GET", path)
+        return connection.getresponse().status
+    return None
 
 
 def restart(server):
@@ -317,7 +328,12 @@ class Refusals(unittest.TestCase):
             kill(victim, down)
             damage(victim, "SEGMENTS")
             before = files_in(victim.data_dir)
+            port = free_port()
+            victim.flags += (f"--listen-metrics-urls=http://127.0.0.1:{port}",)
             victim.start()
+            wait_until(lambda: "asking the other members for sound data" in victim.log(), victim.log_tail, SECONDS)
+            # The port is closed for a moment between two attempts, so single probes may fail.
+            wait_until(lambda: all((probe(port, "/livez"), probe(port, "/readyz")) == (200, 503) for _ in range(20)), victim.log_tail)
             wait_until(lambda: "waiting for other members, to repair" in victim.log(), victim.log_tail, SECONDS)
             self.assertIn("too few members with sound data respond", victim.log())
             self.assertEqual(files_in(victim.data_dir), before)

@@ -1,5 +1,6 @@
 #include "libkv/member/repair.h"
 
+#include <algorithm>
 #include <ranges>
 #include <utility>
 #include <vector>
@@ -48,7 +49,11 @@ raft::Result<bool> order_repair_after_start(Config config, const raft::Error& er
     return raft::fail(error);
   // Those in the settings were asked in case the record is outdated, but they may never respond.
   if (was_sole_member(config.directory())) return raft::fail(error);
-  const std::string text = "waiting for other members, to repair " + error.text();
+  // The remedy in the error is for a member that cannot repair itself, so it comes second.
+  raft::Error advised = error;
+  advised.what.insert(std::min(error.what.find("; "), error.what.size()),
+                      "; start the others first, and do nothing else unless that fails");
+  const std::string text = "waiting for other members, to repair " + advised.text();
   log_event(log, raft::LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
   progress.waiting(text);
   return false;

@@ -614,6 +614,7 @@ class LaggingMember(Snapshots):
                               env=testenv.environment())
         self.assertEqual(done.returncode, DATA, done.stdout + done.stderr)
         self.assertIn("kvctl member replace", done.stderr)
+        self.assertIn("If they have a quorum", done.stderr)
 
     def test_all_members_save_the_same_bytes(self):
         self.late.kill()

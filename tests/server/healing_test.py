@@ -336,6 +336,7 @@ class Refusals(unittest.TestCase):
             wait_until(lambda: all((probe(port, "/livez"), probe(port, "/readyz")) == (200, 503) for _ in range(20)), victim.log_tail)
             wait_until(lambda: "waiting for other members, to repair" in victim.log(), victim.log_tail, SECONDS)
             self.assertIn("too few members with sound data respond", victim.log())
+            self.assertRegex(victim.log(), "start the others first.*if a majority of the cluster works")
             self.assertEqual(files_in(victim.data_dir), before)
             start(down)
             await_repair(victim, kvctl)

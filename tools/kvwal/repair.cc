@@ -163,8 +163,9 @@ void print_plan(const RepairPlan& plan) {
 Outcome<void> check_only_voter(const RepairPlan& plan, const kv::Identity& identity) {
   if (plan.is_only_voter()) return {};
   return refuse(kExitData,
-                "the other members have everything that was committed (if all of them are lost, use kvsnap "
-                "restore), so replace this one instead of repairing it:\n"
+                "only the log of a single member can be repaired; start the other members first, because "
+                "this one then usually repairs itself. If they cannot regain a quorum, see MAJORITY LOST in "
+                "kvd-recovery(7). If they have a quorum and this one stays down, replace it:\n"
                 "  kvctl member replace " +
                     id_text(identity.member) + " " + (plan.name.empty() ? "NAME" : shell_word(plan.name)) +
                     " --peer-urls " +

@@ -26,9 +26,10 @@ CODES = {
     "etcdutl snapshot status": (USAGE, 128), "etcdutl snapshot status missing": (66, 1),
     "etcd --nonsense": (USAGE, 2), "etcd --election-timeout 1": (78, 1), "etcd --name a nonsense": (USAGE, 1),
     "etcd --election-timeout x": (78, 2), "etcd --pre-vote=x": (78, 2), "etcd --listen-peer-urls x": (78, 2),
+    "etcd nonsense": (USAGE, 1),
     # The switch leaves kvd's own names and commands alone.
     "kvctl get missing": (NO, NO), "etcdctl cas missing a b": (2, 2), "kvsnap info missing": (66, 66),
-    "kvd config check --election-timeout 1": (78, 78),
+    "kvd config check --election-timeout 1": (78, 78), "kvd join nonsense": (USAGE, USAGE),
 }
 
 

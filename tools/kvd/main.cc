@@ -518,7 +518,7 @@ int main_with_switch(const std::vector<std::string>& arguments) {
   const Outcome<bool> is_on = read_etcd_switch(process_environment);
   if (!is_on) return print_error(is_on.error());
   has_etcd_switch = *is_on;
-  follows_etcd = *is_on && (arguments.empty() || arguments.front().starts_with('-'));
+  follows_etcd = *is_on && (arguments.empty() || std::ranges::count(kCommandWords, arguments.front()) == 0);
   follows_etcd ? crash_as_etcd() : exit_on_lack_of_threads();
   const int code = main_with(arguments);
   return follows_etcd ? etcd_exit_code(code) : code;

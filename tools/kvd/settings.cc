@@ -57,9 +57,7 @@ raft::Result<Settings> parse_arguments(std::span<const std::string> arguments) {
   Settings settings;
   for (auto& [option, name, value] : *items) {
     if (option == nullptr) {
-      constexpr auto kCommands =
-          std::to_array<std::string_view>({"config", "join", "move", "recover", "help"});
-      std::string near(nearest(value, kCommands));
+      std::string near(nearest(value, kCommandWords));
       if (near == "config") near += " check";
       const std::string advice =
           near.empty() || near == value ? "see kvd --help" : "did you mean \"" + near + "\"?";

@@ -2,6 +2,7 @@
 // precedence over the environment, and the environment over the configuration file.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <span>
 #include <string>
@@ -12,6 +13,10 @@
 #include "tools/common/cli/options.h"
 
 namespace tools::kvd {
+
+/// The first words of the commands that take the options of the server.
+inline constexpr auto kCommandWords =
+    std::to_array<std::string_view>({"config", "join", "move", "recover", "help"});
 
 /// Parses `--name value` and `--name=value`, with one or two dashes. Returns an error that names the word if
 /// it is not an option.

@@ -143,7 +143,7 @@ raft::Result<std::string> as_yaml(const std::string_view file, const std::string
     if (equals_signs && !is_setting(line)) continue;
     if (equals_signs && separator == std::string_view::npos) {
       return fail(ErrorCode::kInvalidArgument, path + " line " + std::to_string(number),
-                  "is not of the form name = value");
+                  "is not of the form name = value; comments begin with #");
     }
     const std::string_view name = trim(line.substr(0, separator));
     const std::string_view value = trim(line.substr(separator + 1));
@@ -171,7 +171,7 @@ class FileReader {
 
   raft::Result<Settings> read(const YAML::Node& root) {
     if (root.IsNull()) return Settings();
-    if (!root.IsMap()) return refuse(root, "is not of the form name: value");
+    if (!root.IsMap()) return refuse(root, "is not of the form name: value; comments begin with #");
     for (const auto& entry : root) {
       const std::string& name = entry.first.Scalar();
       const bool section = std::ranges::find(kSections, name, &Section::name) != kSections.end();

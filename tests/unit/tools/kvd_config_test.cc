@@ -218,7 +218,8 @@ TEST(ConfigFile, AliasesCannotMakeItHuge) {
 
 TEST(ConfigFile, ErrorsNameTheLine) {
   EXPECT_EQ(fault_in_file("name = a\nnonsense = 1\n"), "kvd.conf line 2: 'nonsense' is not an option of kvd");
-  EXPECT_EQ(fault_in_file("name = a\njust words\n"), "kvd.conf line 2: is not of the form name = value");
+  EXPECT_EQ(fault_in_file("name = a\njust words\n"),
+            "kvd.conf line 2: is not of the form name = value; comments begin with #");
   for (const char* text : {"just words\n", "- a\n", "name: {a: b}\n", "name: !a\n", "name: 'a\n",
                            "name: a: b\n", "name: [[a]]\n", "name: *a\n"}) {
     EXPECT_EQ(fault_in_file(text).substr(0, 13), "kvd.conf line") << text;

@@ -26,7 +26,8 @@ std::string try_linearizable_read(Client& client, const Endpoint& /*endpoint*/) 
   return members ? "" : members.error().text;
 }
 
-/// Tries all voting members that respond, and asks one that serves whether the user has the role root.
+/// Tries all voting members that respond. If there are commands to advise, asks one that serves whether the
+/// user has the role root.
 void try_reads(const Client& client, ClusterStatus& status) {
   std::vector<Endpoint> endpoints;
   std::vector<std::uint64_t> ids;
@@ -45,6 +46,9 @@ void try_reads(const Client& client, ClusterStatus& status) {
   }
   const auto results = query_all<std::string>(client, endpoints, try_linearizable_read);
   for (std::size_t i = 0; i < ids.size(); ++i) status.now.reads[ids[i]] = results[i];
+  // The member logs a refusal, so it is only asked if the answer matters.
+  const auto has_commands = [](const Finding& finding) { return !finding.next.commands.empty(); };
+  if (std::ranges::none_of(find_problems(status.earlier, status.now, status.time), has_commands)) return;
   // At a member that has no quorum, this would take another timeout.
   if (const auto served = std::ranges::find(results, ""); served != results.end()) {
     Client member = client.at(endpoints[static_cast<std::size_t>(served - results.begin())]);

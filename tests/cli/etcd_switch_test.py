@@ -6,7 +6,6 @@ import os
 import signal
 import socket
 import subprocess
-import tempfile
 import unittest
 
 from cli_test import NO, NO_PERMISSION, OK, USAGE, KvctlTestCase, testenv
@@ -184,21 +183,24 @@ class Switch(KvctlTestCase):
         with Cluster("kvd", 1, environment={"KVD_AS_ETCD": "true"}) as cluster:
             cluster.servers[0].wait_for_log('"warn"', "older than one hour")
 
-    def test_a_member_starts_with_keys_that_etcd_ignores(self):
-        with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
-            print("force-new-cluster-bump-amount: 1000\npeer-transport-security:\n  cipher-suites: none", file=file, flush=True)
-            self.call(f"kvd config check --config-file={file.name}", switch=None, code=os.EX_CONFIG)
-            with Cluster("kvd", 1, (f"--config-file={file.name}",), {"KVD_AS_ETCD": "true"}) as cluster:
-                for key in ("line 1: 'force-new-cluster-bump-amount'", "line 3: 'cipher-suites'"):
-                    cluster.servers[0].wait_for_log('"warn"', key, "is ignored")
+    def test_a_member_starts_with_a_key_that_etcd_ignores(self):
+        file = self.directory / "etcd.yaml"
+        for text in ("client-transport-security:\n  allowed-cn: [a]", "Cipher-Suites: a", "discovery-config:\n  token: a"):
+            file.write_text(text)
+            self.call(f"kvd config check --config-file={file}", switch="true", code=os.EX_CONFIG)
+        file.write_text("force-new-cluster-bump-amount: 1000")
+        self.call(f"kvd config check --config-file={file}", code=os.EX_CONFIG)
+        with Cluster("kvd", 1, (f"--config-file={file}",), {"KVD_AS_ETCD": "true"}) as cluster:
+            cluster.servers[0].wait_for_log('"warn"', "line 1: 'force-new-cluster-bump-amount'", "is ignored")
 
-    def test_a_start_creates_only_the_folder_member(self):
-        for switch, names in (("true", ["member"]), ("false", ["identity", "member"])):
-            with Cluster("kvd", 1, environment={"KVD_AS_ETCD": switch}) as cluster:
-                server = cluster.servers[0]
-                server.terminate()
-                server.start().wait_healthy()
-                self.assertEqual(sorted(os.listdir(server.data_dir)), names)
+    def test_a_start_adds_nothing_beside_a_sole_folder_member(self):
+        with Cluster("kvd", 1, environment={"KVD_AS_ETCD": "true"}) as cluster:
+            server = cluster.servers[0]
+            server.terminate()
+            self.assertEqual(os.listdir(server.data_dir), ["member"])
+            (server.data_dir / "lost+found").mkdir()
+            server.start().wait_healthy()
+            self.assertEqual(sorted(os.listdir(server.data_dir)), ["identity", "lost+found", "member"])
 
     def test_the_log_is_json_unless_another_format_is_chosen(self):
         with Cluster("kvd", 1, ("--peer-auto-tls=false", "--enable-v2"), {"KVD_AS_ETCD": "true"}) as cluster:

@@ -6,6 +6,7 @@
 #include <cmath>
 #include <sstream>
 
+#include "libraft/base/text.h"
 #include "tools/common/cluster/url.h"
 #include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
@@ -188,8 +189,12 @@ class FileReader {
     return fail(ErrorCode::kInvalidArgument, place_of(path_, node.Mark()), printable(what));
   }
 
-  raft::Result<void> report_unknown(const YAML::Node& key, const std::string& what) {
-    if (unknown_ == UnknownKeys::kRefuse) return refuse(key, what);
+  /// etcd reads keys in any case, and has sections that kvd lacks. These could restrict the access, so they
+  /// are never ignored.
+  raft::Result<void> report_unknown(const std::string& name, const YAML::Node& key, const YAML::Node& node) {
+    const std::string what = "'" + name + "' is not an option of kvd";
+    if (unknown_ == UnknownKeys::kRefuse || node.IsMap() || name != raft::lower_case(name))
+      return refuse(key, what);
     warnings_.push_back(refuse(key, what + ", and is ignored").error().text());
     return count(key, key);
   }
@@ -209,16 +214,15 @@ class FileReader {
       const auto known = std::ranges::find_if(kSections, [&](const Section& one) {
         return one.name == section && std::ranges::count(split_list(one.keys, '|'), key) > 0;
       });
-      RETURN_IF_ERROR(known == kSections.end()
-                          ? report_unknown(entry.first, "'" + key + "' is not known in " + section)
-                          : read_option(std::string(known->prefix) + key, entry.first, entry.second));
+      if (known == kSections.end()) return refuse(entry.first, "'" + key + "' is not known in " + section);
+      RETURN_IF_ERROR(read_option(std::string(known->prefix) + key, entry.first, entry.second));
     }
     return {};
   }
 
   raft::Result<void> read_option(const std::string& name, const YAML::Node& key, const YAML::Node& node) {
     const OptionSpec* const option = option_tables().find(name);
-    if (option == nullptr) return report_unknown(key, "'" + name + "' is not an option of kvd");
+    if (option == nullptr) return report_unknown(name, key, node);
     if (option->only_on_command_line) return refuse(key, "'" + name + "' is only for the command line");
     // yaml-cpp gives quoted strings the tag "!". A longer tag means that an unquoted value begins with '!',
     // which YAML reads as a type.

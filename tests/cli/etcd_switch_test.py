@@ -185,7 +185,7 @@ class Switch(KvctlTestCase):
 
     def test_a_member_starts_with_a_key_that_etcd_ignores(self):
         file = self.directory / "etcd.yaml"
-        for text in ("client-transport-security:\n  allowed-cn: [a]", "Cipher-Suites: a", "discovery-config:\n  token: a"):
+        for text in ("client-transport-security:\n  allowed-cn: [a]", "Cipher-Suites: a", "data_dir: a", "discovery-config:\n  token: a"):
             file.write_text(text)
             self.call(f"kvd config check --config-file={file}", switch="true", code=os.EX_CONFIG)
         file.write_text("force-new-cluster-bump-amount: 1000")

@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "libraft/base/text.h"
+#include "tools/common/cli/help.h"
 #include "tools/common/cluster/url.h"
 #include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
@@ -189,12 +190,13 @@ class FileReader {
     return fail(ErrorCode::kInvalidArgument, place_of(path_, node.Mark()), printable(what));
   }
 
-  /// etcd reads keys in any case, and has sections that kvd lacks. These could restrict the access, so they
-  /// are never ignored.
+  /// It would be unsafe to ignore a misspelt option, or a section that kvd lacks. etcd reads keys in any
+  /// case.
   raft::Result<void> report_unknown(const std::string& name, const YAML::Node& key, const YAML::Node& node) {
     const std::string what = "'" + name + "' is not an option of kvd";
-    if (unknown_ == UnknownKeys::kRefuse || node.IsMap() || name != raft::lower_case(name))
-      return refuse(key, what);
+    const std::string near(nearest(raft::lower_case(name), option_tables().names()));
+    if (!near.empty()) return refuse(key, what + "; did you mean " + near + "?");
+    if (unknown_ == UnknownKeys::kRefuse || node.IsMap()) return refuse(key, what);
     warnings_.push_back(refuse(key, what + ", and is ignored").error().text());
     return count(key, key);
   }

@@ -57,7 +57,8 @@ std::string encode_header(const SnapshotHeader& header) {
 
 raft::Result<std::size_t> decode_prelude(std::string_view prelude) {
   if (!prelude.starts_with(kSnapshotMagic)) {
-    return raft::fail(ErrorCode::kCorruption, "byte 0", "this is not a kvd snapshot");
+    return raft::fail(ErrorCode::kCorruption, "byte 0",
+                      "this is not a kvd snapshot, or it is compressed or encrypted");
   }
   raft::ByteReader reader(prelude.substr(kSnapshotMagic.size()));
   if (const std::uint32_t format = reader.u32(); format != kSnapshotFormat) {

@@ -87,7 +87,8 @@ TEST_F(Damage, ANewerFormatIsAMismatch) {
 }
 
 TEST_F(Damage, AnotherFileIsNotASnapshot) {
-  EXPECT_EQ(refusal_of("SQLite format 3 and so on").what, "this is not a kvd snapshot");
+  EXPECT_EQ(refusal_of("SQLite format 3 and so on").what,
+            "this is not a kvd snapshot, or it is compressed or encrypted");
 }
 
 TEST_F(Damage, ASnapshotOfAnotherClusterIsRejectedBeforeAnythingIsWritten) {

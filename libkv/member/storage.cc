@@ -23,9 +23,12 @@ namespace {
 /// An error is only logged, so that a full disk does not prevent the start. Beside other files, the guard is
 /// always written, because it tells them from the flat data of an old release.
 void lock_out_etcd(const Config& config, const DataDirectory& directory, const raft::LogSink& log) {
-  const bool has_no_guard =
-      config.follows_etcd && directory.files().list(directory.root()).value_or(raft::Paths()).size() == 1;
-  const auto renamed = has_no_guard ? directory.take_places_of_etcd() : directory.lock_out_etcd();
+  const auto has_only_member = [&directory] {
+    const auto entries = directory.files().list(directory.root());
+    return entries && entries->size() == 1;
+  };
+  const auto renamed =
+      config.follows_etcd && has_only_member() ? directory.take_places_of_etcd() : directory.lock_out_etcd();
   if (!renamed) {
     log_event(log, raft::LogLevel::kWarning, "etcd-not-locked-out", {{"error", renamed.error().text()}});
   } else if (!renamed->empty()) {

@@ -3,13 +3,14 @@
 
 A reference is a released build, or etcd for etcdctl and etcdutl 3.7. What a release answered with 0, 1 or 2 must have the same
 exit code, output, keys, leases and files now; other failures must keep their exit code, or be accepted. Where 0.2.0 (4c9a7d4) and
-0.3.0 (019a5f7) disagree, 0.3.0 counts. With KVD_AS_ETCD, errors must be those of etcd's programs too; without it, what they accept
-must be accepted, and JSON must have their keys.
+0.3.0 (019a5f7) disagree, 0.3.0 counts; so does the next release for the code of a refusal. With KVD_AS_ETCD, errors must be those of
+etcd's programs too; without it, what they accept must be accepted, and JSON must have their keys.
 """
 
 import argparse
 import collections
 import dataclasses
+import itertools
 import re
 import sys
 import tempfile
@@ -28,6 +29,7 @@ from invocations import UNIT, Generator
 from sandbox import Build, Sandbox
 
 RELEASES = releases.NAMES[3:]  # from 0.2.0 on
+SUCCESSORS = dict(itertools.pairwise(RELEASES))
 SWITCH = {"KVD_AS_ETCD": "true"}
 # They load the cluster for a minute; tests/cli/as_etcdctl_test.py tests the one that kvctl has.
 LONG_COMMANDS_OF_ETCDCTL = ("check perf", "check datascale")
@@ -79,7 +81,7 @@ class Shard:
         if has_succeeded(invocation, actual, answers=(0,)):
             return "accepted now", []
         findings = [Finding(invocation, "exit", expected, actual, self.trial.comparison)]
-        if self.trial.later and self.observe(self.trial.later, invocation, seconds)["exit"] != expected["exit"]:
+        if self.trial.successor and self.observe(self.trial.successor, invocation, seconds)["exit"] != expected["exit"]:
             return "refused otherwise by the later release", findings * self.trial.is_strict
         return "refused alike", findings
 
@@ -143,7 +145,8 @@ class Trial:
         self.new, self.shared, self.is_strict = new, shared, is_strict
         etcd = Path(testenv.ROOT / "build/deps/etcd/bin") if name == "etcd" else None
         self.reference = Build(name, new.programs, etcd) if etcd else release(name)
-        self.later = release(RELEASES[1]) if name == RELEASES[0] else None
+        self.successor = release(SUCCESSORS[name]) if name in SUCCESSORS else None
+        self.later = self.successor if name == RELEASES[0] else None
         self.exceptions = exceptions.OF_ETCD if etcd else [one for one in exceptions.OF_RELEASES if name in one.references]
         self.stores = Path(tempfile.mkdtemp(dir=shared))
         with Sandbox(self.reference, shared, None) as sandbox:
@@ -192,7 +195,7 @@ def main():
     parser.add_argument("--needed-builds", action="store_true", help="print the commits whose programs this needs, and run nothing")
     options = parser.parse_args()
     if options.needed_builds:
-        needed = {*options.against, options.new, RELEASES[1] if RELEASES[0] in options.against else None}
+        needed = {*options.against, options.new, *map(SUCCESSORS.get, options.against)}
         print(*(commit for commit in releases.COMMITS if commit[:7] in needed))
         return
     new = release(options.new or str(testenv.bin_dir()))

@@ -80,6 +80,11 @@ def restores_same_keys(finding):
     return all(name.endswith(".wal") or name in actual and content in ("binary", actual[name]) for name, content in expected.items())
 
 
+def differs_only_in_files_of_leveldb(finding):
+    expected, actual = finding.expected["files"], finding.actual["files"]
+    return all(re.search(r"/(MANIFEST-\d+|\d+\.(log|ldb))$", name) or actual.get(name) == content for name, content in expected.items())
+
+
 def copies_same_values(finding):
     def copied(seen):
         return [(kv["key"], kv.get("value")) for kv in seen["store"][1].get("keys", [])]
@@ -132,6 +137,8 @@ OF_RELEASES = [
     Known("a relative `--remote`", "kvsnap upload", "lacks the name of a remote"),
     Known("the file `log/uploaded`", "kvsnap upload", aspects=("files",),
           holds=lambda finding: len(finding.actual["files"]) == len(finding.expected["files"]) - 1),
+    Known("converts the data directory and the log", "kvsnap restore.*--wal-dir", aspects=("files",),
+          holds=differs_only_in_files_of_leveldb),
     Known("its temporary directory", "kvsnap test", aspects=("output",), holds=differs_only_in(r"(?m)^.*/test-\w+/data: .*\n|last \w+")),
 ]
 

@@ -248,6 +248,7 @@ TEST(Volume, ThatReturnsAfterItsMemberWasReplacedIsSetAside) {
     await(s, "the others do not have the data", [&] { return servers.unmount(old); });
     await(s, "the member is not replaced", [&] { return servers.mount_again(); });
     await(s, "the server does not join again", [&] { return servers.complete(); });
+    s.cluster().run_for(10 * kSecond);  // with the old data, it would find out again and again
     EXPECT_EQ(count_of(s, CoverageEvent::kOldDataSetAside), 1U);
   });
 }

@@ -209,7 +209,7 @@ TEST(Findings, ASingleMemberIsNoProblemButMeansARisk) {
   const auto findings = examine(healthy_cluster(1));
   ASSERT_EQ(findings.size(), 1U) << describe(findings);
   EXPECT_EQ(findings[0].severity, kNote);
-  EXPECT_TRUE(next_of(findings[0]).starts_with("set up backups")) << describe(findings);
+  EXPECT_TRUE(next_of(findings[0]).starts_with("kvctl snapshot save")) << describe(findings);
 }
 
 TEST(Findings, SayHowManyMoreFailuresTheClusterTolerates) {

@@ -228,7 +228,7 @@ class Examination {
       const std::string advice = "membership.md explains how to add two members";
       add(Severity::kNote, "", has_backups ? text : text + ", and the data is lost with its disk",
           {has_backups ? "the guide " + advice
-                       : "set up backups, as the guide backups.md describes. The guide " + advice});
+                       : "kvctl snapshot save FILE saves a backup. The guide " + advice});
     } else if (voters > 0 && voters % 2 == 0 && !awaits_voter) {
       add(voters == 2 ? Severity::kWarning : Severity::kNote, "",
           "with " + std::to_string(voters) +

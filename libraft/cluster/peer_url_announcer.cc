@@ -60,8 +60,6 @@ std::optional<std::vector<std::string>> decode_peer_urls(std::string_view bytes)
 /// The transport must not be called while it delivers a message, so the URLs are used at the next tick.
 void PeerUrlAnnouncer::on_urls(NodeId from, std::vector<std::string> urls) {
   const std::lock_guard lock(mutex_);
-  if (reported_urls_.size() >= kMembersMax) reported_urls_.clear();
-  reported_urls_[from] = urls;
   if (new_urls_.size() < kMembersMax) new_urls_[from] = std::move(urls);
 }
 
@@ -72,7 +70,11 @@ void PeerUrlAnnouncer::on_tick(Clock::time_point now) {
   const auto received = std::exchange(new_urls_, {});
   lock.unlock();
   for (const auto& [member, urls] : received) {
-    if (!context_.connected(member)) callbacks_.urls_reported(member, urls);
+    // After a swap of addresses, this member reaches the other one at the URL that it is about to replace.
+    if (is_update_due_ || !context_.connected(member)) callbacks_.urls_reported(member, urls);
+    const std::lock_guard relock(mutex_);
+    if (reported_urls_.size() >= kMembersMax) reported_urls_.clear();
+    reported_urls_[member] = urls;
   }
   send_urls();
   if ((is_update_due_ || is_displaced()) && context_.has_leader() && !is_updating_.exchange(true)) announce();

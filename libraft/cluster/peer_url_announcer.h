@@ -26,7 +26,7 @@ RAFT_EXPORT std::optional<std::vector<std::string>> decode_peer_urls(std::string
 
 /// The functions of the member that this class uses, besides ClusterContext.
 struct PeerUrlAnnouncerCallbacks {
-  /// Another member listens at `urls`, and cannot be reached at the URLs in the member table.
+  /// Another member listens at `urls`, and perhaps not at the URLs in the member table.
   std::function<void(NodeId member, const std::vector<std::string>& urls)> urls_reported;
   /// The member table contains this member's new URLs, or others that an administrator has set.
   /// OwnPeerUrls::replaces can be cleared. May be null.
@@ -40,8 +40,9 @@ struct PeerUrlAnnouncerCallbacks {
 /// When the configured peer URLs of this member have changed, updates them in the member table, through the
 /// log. This requires a leader, but a member at a new address cannot be reached by the others, and so does
 /// not learn of the leader. Therefore every member also sends its URLs to all others once a second. They use
-/// them to reach members to which they have no connection. That includes members that are being removed:
-/// their votes may still be needed, but the state of an older version has lost their URLs.
+/// them while they have no connection to the sender, or have not yet announced a move of their own. Members
+/// that are being removed take part: their votes may still be needed, but the state of an older version has
+/// lost their URLs.
 /// Thread-safe.
 class RAFT_EXPORT PeerUrlAnnouncer {
  public:
@@ -72,7 +73,7 @@ class RAFT_EXPORT PeerUrlAnnouncer {
   std::atomic<bool> is_updating_ = false;  // an update is in progress
   std::atomic<bool> has_warned_ = false;
   mutable std::mutex mutex_;                                  // guards the following members
-  std::map<NodeId, std::vector<std::string>> reported_urls_;  // by the others
+  std::map<NodeId, std::vector<std::string>> reported_urls_;  // by the others, up to the last tick
   std::map<NodeId, std::vector<std::string>> new_urls_;       // those since the last tick
 };
 

@@ -159,7 +159,19 @@ TEST_F(PeerUrlAnnouncerTest, TakesTheUrlsOfAMemberThatHasMovedAwayOnceAllSupport
   EXPECT_EQ(proposals_after_report("old", true), 1U);
 }
 
-TEST_F(PeerUrlAnnouncerTest, ReportedUrlsAreOnlyUsedForUnreachableMembers) {
+TEST_F(PeerUrlAnnouncerTest, AfterASwapTheOthersAddressIsInUseBeforeItLeavesTheTable) {
+  PeerUrlAnnouncer announcer = make_announcer({.urls = {"two"}, .replaces = {{"old"}}});
+  announcer.on_tick(kBegan);
+  announcer.on_urls(NodeId(2), {"old"});
+  answer_reads();
+  EXPECT_TRUE(context_.proposed.empty()) << "only this member's entry has the address of member 2";
+  announcer.on_tick(kBegan + seconds(1));
+  EXPECT_EQ(reported_urls_, (std::vector<std::pair<NodeId, Urls>>{{NodeId(2), {"old"}}}));
+  answer_reads();
+  EXPECT_EQ(context_.proposed, std::vector{update_to("two")});
+}
+
+TEST_F(PeerUrlAnnouncerTest, AMemberThatHasNotMovedOnlyUsesTheReportsOfUnreachableMembers) {
   PeerUrlAnnouncer announcer = make_announcer({});
   const Urls urls{"elsewhere"};
   announcer.on_urls(NodeId(2), urls);

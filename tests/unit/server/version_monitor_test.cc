@@ -129,8 +129,7 @@ TEST_F(UpgradeTest, NeedsAConfirmationWhenAllMembersSupportTheNewCommands) {
   tick(kNow);
   const RaiseVersionOp expected{.version = 5, .members = {raft::NodeId(1), raft::NodeId(2)}};
   EXPECT_EQ(monitor_.unconfirmed(kNow), expected);
-  EXPECT_NE(monitor_.describe_missing_support(kNow, kTwo, 5).find("kvctl upgrade confirm"),
-            std::string::npos);
+  EXPECT_NE(monitor_.describe_missing_support(kNow, kTwo, 5).find("kvctl upgrade status"), std::string::npos);
 }
 
 TEST(VersionMessage, EncodesTheExampleInFormatMdAndRejectsOtherBytes) {

@@ -117,7 +117,8 @@ struct Config {
   /// certificates are only created where no files are named.
   bool uses_etcd_defaults = false;
   /// /health, /livez and /readyz leave out the checks that etcd does not have: for hangs and full disks.
-  /// A start writes nothing beside the folder `member`, and so does not keep release 0.2 from starting there.
+  /// If the data directory has only the folder `member`, a start writes nothing beside it, and so does not
+  /// keep release 0.2 from starting there.
   bool follows_etcd = false;
 };
 

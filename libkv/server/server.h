@@ -307,8 +307,8 @@ class ServerMaintenance {
 
   /// Transfers leadership to `target`. Completed when this member knows that `target` is the leader.
   virtual void move_leader(raft::NodeId target, TransferDone done) = 0;
-  /// If all members run a newer version, but the cluster does not use its commands yet, so that members can
-  /// still be rolled back: the operation that confirms the upgrade when it is written. Otherwise nullopt.
+  /// If all members run a newer version, but the cluster does not use its commands yet: the operation that
+  /// confirms the upgrade when it is written. Otherwise nullopt.
   [[nodiscard]] virtual std::optional<RaiseVersionOp> unconfirmed_upgrade() const = 0;
   /// The rows of this member's state as they are now, for a snapshot. Writes continue while they are read.
   /// Close them soon, because they keep replaced files on disk.

@@ -169,10 +169,10 @@ void serve(MaintenanceContext context, const rpc::CallPtr& call, etcdserverpb::H
   hash_later<HashKVResponse>(context, call, request.revision(), state.long_reads);
 }
 
-/// After an upgrade, members can be rolled back to the previous version until the upgrade is confirmed
-/// (libkv/server/membership/version_monitor.h). No request is needed to permit that. Until then, Status
-/// reports a downgrade as enabled, and the action CANCEL confirms the upgrade. A confirmed upgrade cannot be
-/// undone, so ENABLE and VALIDATE refuse every version.
+/// After an upgrade, the cluster uses the commands of the previous version until the upgrade is confirmed
+/// (libkv/server/membership/version_monitor.h). Until then, Status reports a downgrade as enabled, and the
+/// action CANCEL confirms the upgrade. A confirmed upgrade cannot be undone, so ENABLE and VALIDATE refuse
+/// every version.
 void serve(MaintenanceContext context, const rpc::CallPtr& call,
            const etcdserverpb::DowngradeRequest& request, const Caller& caller) {
   if (request.action() != etcdserverpb::DowngradeRequest::CANCEL) {

@@ -1,7 +1,7 @@
 // Exchanges the supported command versions with the other members, and raises the version of the cluster.
 //
 // A new cluster uses the highest version that all members support. After an upgrade, the new commands are
-// only used when the upgrade is confirmed, because members cannot be rolled back after that. An administrator
+// only used when the upgrade is confirmed, because the older release cannot apply them. An administrator
 // can confirm it (etcd's Downgrade request with CANCEL). Otherwise it is confirmed automatically when all
 // members have run the new version for kRollbackPeriod.
 #pragma once

@@ -10,7 +10,6 @@ etcd's programs too; without it, what they accept must be accepted, and JSON mus
 import argparse
 import collections
 import dataclasses
-import itertools
 import re
 import sys
 import tempfile
@@ -29,7 +28,7 @@ from invocations import UNIT, Generator
 from sandbox import Build, Sandbox
 
 RELEASES = releases.NAMES[3:]  # from 0.2.0 on
-SUCCESSORS = dict(itertools.pairwise(RELEASES))
+SUCCESSORS = {name: RELEASES[number + 1:] for number, name in enumerate(RELEASES)}
 SWITCH = {"KVD_AS_ETCD": "true"}
 # They load the cluster for a minute; tests/cli/as_etcdctl_test.py tests the one that kvctl has.
 LONG_COMMANDS_OF_ETCDCTL = ("check perf", "check datascale")
@@ -81,7 +80,7 @@ class Shard:
         if has_succeeded(invocation, actual, answers=(0,)):
             return "accepted now", []
         findings = [Finding(invocation, "exit", expected, actual, self.trial.comparison)]
-        if self.trial.successor and self.observe(self.trial.successor, invocation, seconds)["exit"] != expected["exit"]:
+        if any(self.observe(later, invocation, seconds)["exit"] != expected["exit"] for later in self.trial.successors):
             return "refused otherwise by the later release", findings * self.trial.is_strict
         return "refused alike", findings
 
@@ -145,8 +144,8 @@ class Trial:
         self.new, self.shared, self.is_strict = new, shared, is_strict
         etcd = Path(testenv.ROOT / "build/deps/etcd/bin") if name == "etcd" else None
         self.reference = Build(name, new.programs, etcd) if etcd else release(name)
-        self.successor = release(SUCCESSORS[name]) if name in SUCCESSORS else None
-        self.later = self.successor if name == RELEASES[0] else None
+        self.successors = [release(later) for later in SUCCESSORS.get(name, ())]
+        self.later = self.successors[0] if name == RELEASES[0] else None
         self.exceptions = exceptions.OF_ETCD if etcd else [one for one in exceptions.OF_RELEASES if name in one.references]
         self.stores = Path(tempfile.mkdtemp(dir=shared))
         with Sandbox(self.reference, shared, None) as sandbox:
@@ -195,7 +194,7 @@ def main():
     parser.add_argument("--needed-builds", action="store_true", help="print the commits whose programs this needs, and run nothing")
     options = parser.parse_args()
     if options.needed_builds:
-        needed = {*options.against, options.new, *map(SUCCESSORS.get, options.against)}
+        needed = {*options.against, options.new, *(later for name in options.against for later in SUCCESSORS.get(name, ()))}
         print(*(commit for commit in releases.COMMITS if commit[:7] in needed))
         return
     new = release(options.new or str(testenv.bin_dir()))

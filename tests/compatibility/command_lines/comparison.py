@@ -15,8 +15,8 @@ ANSWERS = (0, 1, 2)
 REPORTS = re.compile(r"^(help|completion|options|doctor|top|(cluster|upgrade) status)")
 REPORTS_AT_A_TERMINAL = re.compile(r"status")
 RUNNING_MEMBER = re.compile(r"http://|\.\./main")
-# A server prepares these in the background, after it has begun to serve.
-SEGMENTS = re.compile(r"/(segment-\d+/|SEGMENTS)")
+# A server prepares these in the background, after it has begun to serve. LevelDB decides when it writes a table.
+SEGMENTS = re.compile(r"/(segment-\d+/|SEGMENTS|\d+\.ldb$)")
 PROMPTS = re.compile(r"(((Destination |Type )?[Pp]assword|compares|\w+ requests).*: ?(\r?\n|$))*")
 
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <cerrno>
 #include <chrono>
 #include <csignal>
 #include <filesystem>
@@ -416,16 +417,6 @@ TEST(DiskEnv, ReadingATruncatedTableDoesNotCrash) {
   EXPECT_EQ(got.size(), 0U);
 }
 
-/// Runs `attempt` in a child process and returns its exit code.
-template <class Attempt>
-int in_child(Attempt attempt) {
-  const pid_t child = ::fork();
-  if (child == 0) ::_exit(attempt());
-  int status = 0;
-  EXPECT_EQ(::waitpid(child, &status, 0), child);
-  return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
-}
-
 TEST(DiskEnv, NoSpaceForTheDirectoryOfADatabaseIsNotDamage) {
   struct FullOnce final : leveldb::EnvWrapper {
     using EnvWrapper::EnvWrapper;
@@ -453,23 +444,46 @@ TEST(DiskEnv, ALockFileThatCannotBeOpenedIsNotInUse) {
   EXPECT_FALSE(status.ToString().contains("in use")) << status.ToString();
 }
 
+/// Only makes system calls in the child, because this process has threads.
+bool another_process_can_lock(const std::string& path) {
+  const pid_t child = ::fork();
+  if (child == 0) ::_exit(::lockf(::open(path.c_str(), O_RDWR), F_TLOCK, 0) == 0 ? 0 : errno);
+  int status = 0;
+  EXPECT_EQ(::waitpid(child, &status, 0), child);
+  EXPECT_TRUE(WIFEXITED(status) && (WEXITSTATUS(status) == 0 || WEXITSTATUS(status) == EAGAIN)) << status;
+  return status == 0;
+}
+
+void expect_in_use(const std::string& lock, const std::string& by) {
+  const auto env = make_disk_env({});
+  leveldb::FileLock* held = nullptr;
+  EXPECT_EQ(env->LockFile(lock, &held).ToString(), "IO error: " + lock + ": in use by " + by);
+  EXPECT_FALSE(env->failed());
+}
+
 TEST(DiskEnv, ASecondProcessIsRefused) {
   TemporaryDirectory directory;
-  const auto env = make_disk_env({});
-  auto database =
-      open_database(database_options(env.get()), directory.path(), LogRecoveryMode::kTolerateTornTail);
-  ASSERT_TRUE(database);
   const std::string lock = directory.path() + "/LOCK";
-  EXPECT_EQ(in_child([&] {
-              const auto other = make_disk_env({});
-              leveldb::FileLock* held = nullptr;
-              const leveldb::Status status = other->LockFile(lock, &held);
-              return !status.ok() && !other->failed() &&
-                             status.ToString().find("in use by another process") != std::string::npos
-                         ? 7
-                         : 1;
-            }),
-            7);
+  const auto env = make_disk_env({});
+  {
+    const auto database =
+        open_database(database_options(env.get()), directory.path(), LogRecoveryMode::kTolerateTornTail);
+    ASSERT_TRUE(database);
+    expect_in_use(lock, "another process, or by this one");
+    EXPECT_FALSE(another_process_can_lock(lock));  // the refused attempt has not released the lock
+  }
+  EXPECT_TRUE(another_process_can_lock(lock));
+}
+
+TEST(DiskEnv, TheLockOfAnotherOwnerIsRespected) {
+  TemporaryDirectory directory;
+  const std::string lock = directory.path() + "/LOCK";
+  const int fd = ::open(lock.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+  struct flock whole{};
+  whole.l_type = F_WRLCK;
+  ASSERT_EQ(::fcntl(fd, F_OFD_SETLK, &whole), 0);  // conflicts like the lock of another process
+  expect_in_use(lock, "another process");
+  ::close(fd);
 }
 
 }  // namespace

@@ -29,8 +29,9 @@ make_sysroot() (
 
 # configure_cross ARCHITECTURE [CMAKE ARGUMENT...]: configures a release build, whose programs run under qemu-user.
 configure_cross() {
-  local sysroot=$ROOT/build/$1/sysroot processor=x86_64
-  [[ $1 == amd64 ]] || processor=aarch64
+  local sysroot=$ROOT/build/$1/sysroot processor=x86_64 cpu=max
+  # With qemu's own hash for the authentication of pointers, the tests run several times faster than with Arm's.
+  [[ $1 == amd64 ]] || processor=aarch64 cpu=max,pauth-impdef=on
   install_packages build "$1"
   make_sysroot "$1" "$sysroot"
   cat >"$ROOT/build/$1/toolchain.cmake" <<END
@@ -40,7 +41,7 @@ set(CMAKE_CXX_COMPILER $processor-linux-gnu-g++)
 set(CMAKE_SYSROOT "$sysroot")
 set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
 set(CMAKE_FIND_ROOT_PATH_MODE_PACKAGE ONLY)
-set(CMAKE_CROSSCOMPILING_EMULATOR qemu-$processor -L "$sysroot")
+set(CMAKE_CROSSCOMPILING_EMULATOR qemu-$processor -cpu $cpu -L "$sysroot")
 set(ENV{PKG_CONFIG_SYSROOT_DIR} "$sysroot")
 set(ENV{PKG_CONFIG_LIBDIR} "$sysroot/usr/lib/$processor-linux-gnu/pkgconfig")
 set(CPACK_DEBIAN_PACKAGE_ARCHITECTURE $1)

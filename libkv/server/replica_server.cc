@@ -107,7 +107,8 @@ class Member final : public ReplicaServer,
                              .versions = versions_,
                              .members = membership_,
                              .leader = leader_,
-                             .space = space_}) {}
+                             .space = space_,
+                             .leases = leases_}) {}
 
   ~Member() override { Member::stop(); }
 

@@ -38,18 +38,19 @@ void Requests::write(Operation operation, WriteDone done, const WriteOptions& op
   if (needed > kBaseVersion && needed > parts_.machine.command_version()) {
     return refuse_for_version(needed, done);
   }
-  if (info_of(operation).access == CommandAccess::kAdmin) done = once_leader_knows(std::move(done));
+  if (info_of(operation).access == CommandAccess::kAdmin) done = once_leader_has_applied(std::move(done));
   propose(std::move(operation), std::move(done), options);
 }
 
 /// A follower can commit before the leader does, and members check permissions with their own state. So it
-/// answers a change of users or roles only after a read, whose request follows its acknowledgement. The
-/// change stands even if the read fails.
-WriteDone Requests::once_leader_knows(WriteDone done) {
+/// answers a change of users or roles only when the leader has applied it. To wait for that, it asks for the
+/// TTL of lease 0: unlike a read index, the leader sends that only after it has applied what is committed.
+/// The change stands even if this request fails.
+WriteDone Requests::once_leader_has_applied(WriteDone done) {
   return [this, done = std::move(done)](std::expected<Outcome, RequestFailure> outcome) {
     const bool leads = driver_->status().role == raft::RoleName::kLeader;
     if (leads || !outcome || !outcome->result) return done(std::move(outcome));
-    read([done, outcome = std::move(outcome)](const auto&) { done(outcome); });
+    parts_.leases.time_to_live(0, [done, outcome = std::move(outcome)](const auto&) { done(outcome); });
   };
 }
 

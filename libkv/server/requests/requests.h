@@ -22,6 +22,7 @@
 
 #include "libkv/machine/state_machine.h"
 #include "libkv/server/divergence/divergence_detector.h"
+#include "libkv/server/leases/lease_service.h"
 #include "libkv/server/member_component.h"
 #include "libkv/server/membership/version_monitor.h"
 #include "libkv/server/replica_server.h"
@@ -38,7 +39,8 @@ namespace kv {
 /// Thread-safe. Callbacks run without a lock.
 class Requests final : public MemberComponent {
  public:
-  /// The parts of the member that decide whether a request is admitted, and why it has timed out. Not owned.
+  /// The parts of the member that decide whether a request is admitted, when it is answered, and why it has
+  /// timed out. Not owned.
   struct Parts {
     const KvStateMachine& machine;
     const DivergenceDetector& divergence;
@@ -46,6 +48,7 @@ class Requests final : public MemberComponent {
     const raft::MembershipManager& members;
     const LeaderTracker& leader;
     SpaceMonitor& space;
+    LeaseService& leases;
   };
 
   /// Does not own `options`.
@@ -90,7 +93,7 @@ class Requests final : public MemberComponent {
  private:
   /// Returns the ticket of a new read, or nothing if it has been refused.
   std::optional<std::uint64_t> add_read(ReadDone done);
-  WriteDone once_leader_knows(WriteDone done);
+  WriteDone once_leader_has_applied(WriteDone done);
   void write_in_session(Operation operation, WriteDone done, const WriteOptions& options);
   void refuse_for_version(std::uint32_t needed, const WriteDone& done) const;
   template <class Change>

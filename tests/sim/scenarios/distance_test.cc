@@ -170,6 +170,25 @@ TEST(Distance, TheLeaderKnowsOfALeaseThatAFollowerHasJustGrantedOrRevoked) {
   });
 }
 
+TEST(Distance, TheLeaderHasAppliedAChangeOfRolesThatAFollowerHasAnswered) {
+  for (const Micros delay : {Micros{0}, 2 * kRoundTrip}) {
+    apart([delay](Cluster& cluster, Node& leader, Node& follower) {
+      const std::uint64_t before = leader.machine().auth()->revision();
+      leader.slow_down_state(delay);
+      const auto applied = std::make_shared<std::uint64_t>(0);
+      follower.write(kv::RoleAddOp{"reader"}, {}, [&leader, applied](const WriteResult& result) {
+        EXPECT_TRUE(result && result->result);
+        *applied = leader.machine().auth()->revision();
+      });
+      const double taken = round_trips(cluster, [&] { return *applied != 0; });
+      EXPECT_EQ(*applied, before + 1);
+      EXPECT_GT(taken, 2 - kSlack);
+      EXPECT_LT(taken, delay == 0 ? 2 + kSlack : 10);
+      leader.slow_down_state(0);
+    });
+  }
+}
+
 /// The index of the first answer is beyond the end of the next leader's log.
 TEST(Distance, AReadDoesNotWaitForAnnouncedEntriesThatAreLost) {
   apart([](Cluster& cluster, Node& leader, Node& follower) {

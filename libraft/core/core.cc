@@ -76,6 +76,9 @@ void Core::handle(Event&& event) {
                  [&](Persisted persisted) { shared_.persisted(persisted.sequence); },
                  [&](Applied applied) { shared_.last_applied = applied.index; },
                  [&](RoundTrip measured) { shared_.link_delay_ms = measured.ms / 2; },
+                 [&](StalledPeers& stalled) {
+                   if (leader != nullptr) leader->stalled = std::move(stalled.peers);
+                 },
                  [&](LogReadResult& read) {
                    if (leader != nullptr) on_log_read(*leader, shared_, std::move(read));
                  },

@@ -60,6 +60,12 @@ struct RoundTrip {
   std::uint64_t ms = 0;
 };
 
+/// The peers to which this member's data has not moved for a long time, although small messages may pass.
+/// Replaces the previous list. Ignored by members that are not the leader.
+struct StalledPeers {
+  std::vector<NodeId> peers;
+};
+
 /// The result of LogReadRequest: contiguous entries, starting with the first one requested.
 struct LogReadResult {
   NodeId peer;
@@ -104,7 +110,7 @@ struct SnapshotEnded {
 };
 
 using Event = std::variant<Tick, WallTime, Propose, ReadIndex, Received, Disconnected, Persisted, Applied,
-                           RoundTrip, LogReadResult, TransferLeadership, SetMembershipTarget, Paused, Compact,
-                           Restore, SnapshotEnded>;
+                           RoundTrip, StalledPeers, LogReadResult, TransferLeadership, SetMembershipTarget,
+                           Paused, Compact, Restore, SnapshotEnded>;
 
 }  // namespace raft

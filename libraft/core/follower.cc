@@ -98,6 +98,7 @@ RoleChange on_tick(Follower& follower, SharedState& shared) {
   const bool due =
       follower.elapsed_ticks >= follower.timeout_ticks + election_delay_ticks(shared, follower.leader) ||
       alone;
+  if (shared.tick < shared.sits_out_until) return std::nullopt;
   if (!shared.may_campaign() || !due || shared.granted_lease_ticks > 0) return std::nullopt;
   return campaign(shared, shared.options.pre_vote ? Campaign::kPreVote : Campaign::kElection);
 }

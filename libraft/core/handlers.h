@@ -79,6 +79,8 @@ void on_transfer(Leader& leader, SharedState& shared, const TransferLeadership& 
 void tick_transfer(Leader& leader, SharedState& shared);
 /// Tells the target of a transfer to start an election, once its log is complete.
 void send_timeout_now_if_caught_up(Leader& leader, SharedState& shared);
+/// Steps down if this leader's entries cannot reach a quorum, and the other voters can do without it.
+RoleChange step_down_if_stalled(Leader& leader, SharedState& shared);
 /// Whether a member with this delay should not lead if there is a faster one.
 bool is_slow(std::uint64_t delay_ms, const SharedState& shared);
 /// Whether the peer has responded within half an election timeout, and not closed its connection since.
@@ -98,9 +100,9 @@ void update_peers(Leader& leader, SharedState& shared);
 /// True if the current configuration is committed and this leader is not a voter in it. It must then step
 /// down.
 bool is_removed(const SharedState& shared);
-/// Called before a removed leader steps down: sends the commit index to all peers, and tells the most
+/// Called before a leader steps down for good: sends the commit index to all peers, and tells the most
 /// up-to-date voter to start an election.
-void hand_over_after_removal(Leader& leader, SharedState& shared);
+void hand_over_at_once(Leader& leader, SharedState& shared);
 
 // leader_replies.cc: responses from peers and from the disk
 void on_reply(Leader& leader, SharedState& shared, NodeId from, const AppendReply& reply);

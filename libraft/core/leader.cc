@@ -155,6 +155,7 @@ RoleChange on_tick(Leader& leader, SharedState& shared) {
     if (!check_quorum(leader, shared) && shared.options.check_quorum)
       return make_follower(shared, std::nullopt);
   }
+  if (RoleChange follower = step_down_if_stalled(leader, shared)) return follower;
   tick_transfer(leader, shared);
   if (awaits_fastest(leader, shared)) leader.round_due = true;
   leader.fastest.reset();
@@ -177,6 +178,7 @@ RoleChange on_tick(Leader& leader, SharedState& shared) {
 std::uint32_t quiet_ticks(const Leader& leader, const SharedState& shared) {
   const bool may_hand_over = leader.transfer || leader.preferred_leader || is_slow(shared.delay_ms(), shared);
   if (may_hand_over || leader.eager_ticks > 0 || awaits_fastest(leader, shared)) return 0;
+  if (!leader.stalled.empty() && shared.commit < shared.log.last().index) return 0;  // it may step down
   // While its entries are read from the disk, the next step tells such a peer the commit index.
   for (const auto& [id, peer] : leader.peers) {
     if (peer.reading_log && peer.lacks_commit(shared.commit)) return 0;
@@ -228,7 +230,7 @@ void on_snapshot_ended(Leader& leader, const SnapshotEnded& ended) {
 RoleChange flush(Leader& leader, SharedState& shared) {
   advance_commit(leader, shared);
   if (is_removed(shared)) {
-    hand_over_after_removal(leader, shared);
+    hand_over_at_once(leader, shared);
     return make_follower(shared, std::nullopt);
   }
   advance_membership(leader, shared);

@@ -130,7 +130,7 @@ bool is_removed(const SharedState& shared) {
   return shared.configurations.newest().index <= shared.commit && !shared.membership().is_voter(shared.self);
 }
 
-void hand_over_after_removal(Leader& leader, SharedState& shared) {
+void hand_over_at_once(Leader& leader, SharedState& shared) {
   for (auto& [peer, progress] : leader.peers) send_heartbeat(progress, shared, peer, leader.round);
   if (const auto successor = best_successor(leader, shared)) {
     shared.send(*successor, TimeoutNow{shared.term()}, When::kNow);

@@ -1,4 +1,5 @@
-// Transfers of the leadership (thesis 3.10): on request, to a preferred member, and away from a slow leader.
+// Transfers of the leadership (thesis 3.10): on request, to a preferred member, and away from a leader that
+// is slow or cannot replicate.
 #include <algorithm>
 
 #include "libraft/core/handlers.h"
@@ -9,6 +10,9 @@ namespace {
 
 /// A slow leader hands over to a member whose writes take at most this part of the time of its own.
 constexpr std::uint64_t kFasterFactor = 4;
+/// For so many election timeouts, a leader that could not replicate leaves elections to the others. That is
+/// enough for one of them with the longest timeout, after its first successor has failed.
+constexpr std::uint64_t kSitOutTimeouts = 3;
 
 bool is_clearly_faster(const Progress& peer, const SharedState& shared) {
   return peer.delay_ms <= shared.delay_ms() / kFasterFactor;
@@ -101,6 +105,35 @@ void tick_transfer(Leader& leader, SharedState& shared) {
   }
   if (const auto successor = preferred_successor(leader, shared))
     leader.transfer = Transfer{.target = successor};
+}
+
+/// Links that drop only large packets let heartbeats pass, so the leader keeps its quorum, but commits
+/// nothing. The acknowledgements cannot show this, because they are as late with a large entry on a slow
+/// link, or with slow disks, where another leader would do no better. So the transport reports the
+/// connections on which no byte moves.
+///
+/// A normal transfer would wait for a follower with the whole log, which never comes. Instead, the follower
+/// with the longest log starts an election at once. This member has a longer one, so it neither votes for it
+/// nor may it compete, as it would win. The others must therefore be a quorum by themselves. If they are not,
+/// it stays: it can still confirm reads and renew leases, which a new leader could not before its first
+/// commit.
+RoleChange step_down_if_stalled(Leader& leader, SharedState& shared) {
+  if (leader.stalled.empty() || shared.commit == shared.log.last().index) return std::nullopt;
+  const auto can_vote = [&](NodeId id) {
+    const auto peer = leader.peers.find(id);
+    return peer != leader.peers.end() && responds(peer->second, shared) &&
+           peer->second.delay_ms <= shared.to_ms(shared.options.election_ticks);
+  };
+  const auto is_reached = [&](NodeId id) {
+    return id == shared.self || (!is_in(leader.stalled, id) && can_vote(id));
+  };
+  if (quorum_of(shared.membership(), is_reached) || !quorum_of(shared.membership(), can_vote))
+    return std::nullopt;
+  leader.timeout_now_sent_in_term = true;
+  hand_over_at_once(leader, shared);
+  suspend_priority(shared);
+  shared.sits_out_until = shared.tick + (kSitOutTimeouts * shared.options.election_ticks);
+  return make_follower(shared, std::nullopt);
 }
 
 void send_timeout_now_if_caught_up(Leader& leader, SharedState& shared) {

@@ -94,6 +94,7 @@ struct Leader {
   /// The first peers to confirm the last round that all voters were asked in, up to a quorum. Until the next
   /// tick, only they are asked for a single read. Not set before the first such round of a tick.
   std::optional<std::vector<NodeId>> fastest;
+  std::vector<NodeId> stalled;  ///< see StalledPeers
 };
 
 using Role = std::variant<Follower, Candidate, Leader>;

@@ -119,6 +119,8 @@ struct SharedState {
   /// Set while there is no leader because the last one has closed its connection: the tick from which on this
   /// member may start an election, which is later than this event if the leader may rely on a lease.
   std::optional<std::uint64_t> early_elections_from;
+  /// Before this tick, the member starts no election by itself (step_down_if_stalled).
+  std::uint64_t sits_out_until = 0;
   FalseAlarms false_alarms{options.election_ticks};
   std::optional<Index> last_applied;  ///< see Applied
   DelayMeter log_delay;

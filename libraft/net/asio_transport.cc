@@ -295,6 +295,17 @@ std::chrono::milliseconds AsioTransport::round_trip(NodeId peer) const {
   return std::chrono::floor<std::chrono::milliseconds>(found->second.for_messages->delay());
 }
 
+std::chrono::milliseconds AsioTransport::stalled_for(NodeId peer) const {
+  std::lock_guard lock(impl_->mutex);
+  const auto found = impl_->peers.find(peer);
+  return found == impl_->peers.end() ? std::chrono::milliseconds()
+                                     : found->second.for_messages->stalled_for();
+}
+
+std::uint64_t AsioTransport::partial_reads() const {
+  return impl_->context.partial_reads;
+}
+
 std::vector<std::uint16_t> AsioTransport::bound_ports() const {
   return impl_->listener.bound_ports();
 }

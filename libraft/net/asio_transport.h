@@ -70,6 +70,8 @@ class RAFT_EXPORT AsioTransport final : public PeerTransport {
   void send(NodeId to, std::vector<Message> messages) override;
   [[nodiscard]] bool connected(NodeId peer) const override;
   [[nodiscard]] std::chrono::milliseconds round_trip(NodeId peer) const override;
+  [[nodiscard]] std::chrono::milliseconds stalled_for(NodeId peer) const override;
+  [[nodiscard]] std::uint64_t partial_reads() const override;
 
   /// Adds a peer, or changes its address. kInvalidArgument if the peer is this member itself, has the ID 0,
   /// or has no endpoint.

@@ -54,7 +54,7 @@ class DeduplicatedLog {
 };
 
 /// Outlives all connections. Constant after the transport has started, except `event_log` (I/O thread only),
-/// `stats`, `io_thread` and `sending` (any thread).
+/// `stats`, `partial_reads`, `io_thread` and `sending` (any thread).
 struct NetContext : AsioTransportOptions {
   std::optional<TlsContext> client_tls;  ///< for connections to https URLs
   std::uint64_t process = 0;             ///< see Hello
@@ -73,6 +73,7 @@ struct NetContext : AsioTransportOptions {
   std::map<NodeId, std::pair<std::uint64_t, std::uint64_t>> refused_processes = {};
   /// All connections count their intervals from this time, so one wake-up serves them all.
   std::chrono::steady_clock::time_point created = std::chrono::steady_clock::now();
+  Counter partial_reads = 0;  ///< see Transport
 
   /// Detects a dead peer within about tcp_user_timeout: probes begin after half of it without data, and four
   /// of them fit into the other half.

@@ -88,6 +88,9 @@ void OutgoingConnection::check_connection() {
     if (fell_silent_) return close_with_error("the connection is open, but the peer does not respond on it");
     const auto now = Clock::now();
     const auto delay = static_cast<std::uint64_t>(liveness_->delay(now) / std::chrono::microseconds(1));
+    if (target_.stalled_ms)
+      *target_.stalled_ms =
+          static_cast<std::uint64_t>(liveness_->stalled_for() / std::chrono::milliseconds(1));
     if (is_main) stats_->delay_us = delay;
     if (target_.kind == ConnectionKind::kEntries) stats_->entries_delay_us = delay;
     if (pings_to_skip_ > 0 && liveness_->delay(now) < check_interval()) {

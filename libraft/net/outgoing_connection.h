@@ -55,6 +55,10 @@ class Liveness {
   [[nodiscard]] bool is_dead(bool may_recover) const {
     return silence_ >= (may_recover ? limit_max_ : std::min(limit_max_, limit_ + 2 * round_trip_));
   }
+  /// The part of the silence that the round trip does not explain.
+  [[nodiscard]] Clock::duration stalled_for() const {
+    return silence_ - std::min({silence_, 2 * round_trip_, limit_});
+  }
   /// How long a response takes at present, including the time behind other data.
   [[nodiscard]] Clock::duration delay(Clock::time_point now) const {
     return std::max(round_trip_, now - ping_since_.value_or(now));
@@ -79,6 +83,8 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
     Addresses addresses;  ///< tried in turn; at least one
     ConnectionKind kind = ConnectionKind::kMessages;
     std::chrono::milliseconds silence_timeout{};  ///< see TransportLimits
+    /// Receives Liveness::stalled_for() in milliseconds. Shared with the threads that read it. May be null.
+    std::shared_ptr<Counter> stalled_ms = nullptr;
   };
 
   /// Called on the I/O thread, but never during a call of one of the methods, or after close().

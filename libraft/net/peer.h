@@ -79,7 +79,7 @@ class Peer : public std::enable_shared_from_this<Peer> {
  public:
   /// `urls` must not be empty. `kind` is kMessages or kSnapshots. Only a Peer for kMessages
   /// updates the counters. It also opens the connection for kEntries if the other member supports it. The two
-  /// fail together, because a leader whose heartbeats arrive without its entries would never be replaced.
+  /// fail together.
   Peer(boost::asio::io_context& io, NetContext& context, NodeId id, std::vector<Url> urls,
        ConnectionKind kind, Random random);
 
@@ -88,6 +88,10 @@ class Peer : public std::enable_shared_from_this<Peer> {
   [[nodiscard]] bool connected() const { return stats_->connected; }
   [[nodiscard]] std::chrono::microseconds delay() const {
     return std::chrono::microseconds(static_cast<std::uint64_t>(stats_->delay_us));
+  }
+  /// See Transport.
+  [[nodiscard]] std::chrono::milliseconds stalled_for() const {
+    return std::chrono::milliseconds(std::max<std::uint64_t>(*main_stalled_ms_, *entries_stalled_ms_));
   }
 
   // The following methods may only be called on the I/O thread.
@@ -131,6 +135,9 @@ class Peer : public std::enable_shared_from_this<Peer> {
   const std::shared_ptr<Sender> entries_;
   std::atomic<bool> separates_entries_ = false;  // the peer supports the connection for entries
   ProposalBypass bypass_;
+  const std::shared_ptr<Counter> main_stalled_ms_ =
+      std::make_shared<Counter>();  // shared with the connections
+  const std::shared_ptr<Counter> entries_stalled_ms_ = std::make_shared<Counter>();
 
   // Used only by the I/O thread.
   std::vector<Url> urls_;

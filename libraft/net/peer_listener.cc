@@ -103,6 +103,7 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
     reader_.commit(count);
     on_frames();
     if (listener_ == nullptr || closing_after_write_) return;
+    if (kind_ == ConnectionKind::kEntries && reader_.has_partial_frame()) context_.partial_reads += 1;
     respond();
     read();
   }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <span>
 #include <vector>
@@ -27,6 +28,13 @@ class Transport {
   /// How long `peer` takes at present to respond to a small message: 0 if this is not measured, and the
   /// highest value if there is no connection.
   [[nodiscard]] virtual std::chrono::milliseconds round_trip(NodeId /*peer*/) const { return {}; }
+
+  /// For how long data for `peer` has been under way on some connection, without a sign that any of it
+  /// arrives. Unlike the delay of a message, this does not grow on a slow link. 0 if it is not measured.
+  [[nodiscard]] virtual std::chrono::milliseconds stalled_for(NodeId /*peer*/) const { return {}; }
+
+  /// Increases while a large message with entries is arriving. 0 if this is not measured.
+  [[nodiscard]] virtual std::uint64_t partial_reads() const { return 0; }
 };
 
 /// Receives the messages that arrived from one peer in one read, in order. Called on the transport's I/O

@@ -44,6 +44,8 @@ using Clock = std::chrono::steady_clock;
 /// Maximum number of ticks that the replica receives at once after a pause, besides quiet ones. More could
 /// cause needless elections.
 constexpr std::uint32_t kTicksAtOnceMax = 3;
+/// A link counts as stalled after two election timeouts, but not before TCP has tried a few times.
+constexpr std::chrono::milliseconds kStallMin{2000};
 /// Interval at which the state machine is asked again for background work that was blocked.
 constexpr std::chrono::milliseconds kBlockedWorkInterval{50};
 /// While entries arrive, background work pauses for so many times as long as its last slice took, and as the
@@ -310,7 +312,10 @@ void Driver::Impl::step(ReplicaInput& input) {
   const bool ticked =
       input.ticks > 0 && (input.ticks > quiet_ticks || unreported_ticks >= options.core.heartbeat_ticks / 2);
   if (input.ticks > 0) {
-    if (replica.status().role == RoleName::kLeader) add_membership_target(input);
+    if (replica.status().role == RoleName::kLeader) {
+      add_membership_target(input);
+      input.stalled = stalled_peers();
+    }
     input.round_trip = round_trip_to_quorum();
   }
   ReplicaWork work = replica.step(std::move(input));
@@ -368,6 +373,13 @@ RoundTrip Driver::Impl::round_trip_to_quorum() const {
     return static_cast<std::uint64_t>((longest - std::min(parts.transport->round_trip(id), longest)).count());
   });
   return {longest_ms - std::min(time_left, longest_ms)};
+}
+
+StalledPeers Driver::Impl::stalled_peers() const {
+  const auto limit = std::max(kStallMin, 2 * options.core.election_ticks * options.tick);
+  StalledPeers stalled{replica.membership().peers_of(options.self)};
+  std::erase_if(stalled.peers, [&](NodeId id) { return parts.transport->stalled_for(id) < limit; });
+  return stalled;
 }
 
 /// Passes the work of a step on to the other threads and to the transport.

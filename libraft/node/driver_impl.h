@@ -47,6 +47,7 @@ struct Driver::Impl {
   void add_due_ticks(ReplicaInput& input, BootClock::time_point now);
   void add_membership_target(ReplicaInput& input);
   [[nodiscard]] RoundTrip round_trip_to_quorum() const;
+  [[nodiscard]] StalledPeers stalled_peers() const;
   bool dispatch(ReplicaWork& work);
   void publish_status();
   void publish_membership();

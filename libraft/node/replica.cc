@@ -199,6 +199,7 @@ void Replica::add_events(ReplicaInput& input, std::vector<Event>& events) {
   if (input.paused) events.emplace_back(Paused{});
   if (input.persisted) events.emplace_back(Persisted{*input.persisted});
   if (input.round_trip) events.emplace_back(*input.round_trip);
+  if (input.stalled) events.emplace_back(std::move(*input.stalled));
   if (input.target) events.emplace_back(std::move(*input.target));
   compact_log(input, events);
   process_snapshots(input, events);

@@ -46,6 +46,7 @@ struct ReplicaInput {
   std::optional<std::uint64_t> persisted;  ///< the newest write that is durable
   std::optional<Index> applied;            ///< the last entry that the state machine has applied
   std::optional<RoundTrip> round_trip;
+  std::optional<StalledPeers> stalled;
   std::optional<TransferLeadership> transfer;
   std::optional<SetMembershipTarget> target;
   /// The response to ReplicaWork::sync: the state machine is durable up to here.

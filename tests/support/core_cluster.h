@@ -55,6 +55,7 @@ class CoreCluster {
   /// Tells a member how far its state machine is. The cluster applies entries at once all the same.
   void report_applied(NodeId id, Index index) { step(id, {Applied{index}}); }
   void report_round_trip(NodeId id, std::uint64_t ms) { step(id, {RoundTrip{ms}}); }
+  void report_stalled(NodeId id, std::vector<NodeId> peers) { step(id, {StalledPeers{std::move(peers)}}); }
   /// Starts a new member, which knows no other members until `set_membership_target` adds it to the cluster.
   void add(NodeId id);
   /// Removes the entries up to `upto` from a member's log, but only those that are applied.

@@ -72,6 +72,25 @@ class Handover : public ::testing::Test {
     cluster_.tick_all(20);
     return ticks;
   }
+  /// Clients write at the leader, whose messages with entries do not reach the `stalled` peers.
+  void write_with_stalled(const std::vector<NodeId>& stalled, std::uint32_t ticks) {
+    cluster_.propose(kA, "large");
+    for (std::uint32_t tick = 0; tick < ticks; ++tick) {
+      cluster_.report_stalled(kA, stalled);
+      for (const NodeId id : cluster_.ids()) {
+        while (cluster_.complete_write(id)) {
+        }
+        cluster_.tick(id);
+      }
+      for (const NodeId id : stalled) {
+        std::erase_if(cluster_.link(kA, id), [](const Message& message) {
+          const auto* const append = std::get_if<AppendEntries>(&message);
+          return append != nullptr && !append->may_overtake;
+        });
+      }
+      deliver_all();
+    }
+  }
   [[nodiscard]] Term term() const { return cluster_.status(kB).term; }
 
   CoreCluster cluster_;
@@ -91,6 +110,34 @@ TEST_F(Handover, ASlowLeaderStaysIfTheFastMemberHasNoQuorumWithoutIt) {
   cluster_.isolate(kC, true);
   write_for(6 * kElectionTicks, {{kA, 30}});
   EXPECT_EQ(term(), Term(1));
+}
+
+TEST_F(Handover, ALeaderWhoseEntriesReachNoQuorumHandsOverAtOnce) {
+  write_with_stalled({kB, kC}, 10);
+  EXPECT_TRUE(cluster_.leads(kB) || cluster_.leads(kC));
+}
+
+TEST_F(Handover, ALeaderThatCouldNotReplicateLeavesTheNextElectionToTheOthers) {
+  cluster_.propose(kA, "large");
+  cluster_.report_stalled(kA, {kB, kC});
+  cluster_.tick(kA);
+  for (const NodeId id : {kB, kC}) cluster_.link(kA, id).clear();
+  for (std::uint32_t tick = 0; tick < 2 * kElectionTicks; ++tick) cluster_.tick(kA);
+  EXPECT_EQ(cluster_.status(kA).role, RoleName::kFollower);
+  cluster_.tick_all(2 * kElectionTicks);
+  EXPECT_TRUE(cluster_.await_leader());
+}
+
+TEST_F(Handover, ALeaderWithOneStalledLinkStays) {
+  write_with_stalled({kB}, 3 * kElectionTicks);
+  EXPECT_EQ(term(), Term(1));
+}
+
+TEST_F(Handover, AStalledLeaderStaysIfTheOthersAreNoQuorum) {
+  cluster_.isolate(kC, true);
+  cluster_.tick_all(kElectionTicks);
+  write_with_stalled({kB}, 3 * kElectionTicks);
+  EXPECT_TRUE(cluster_.leads(kA));
 }
 
 TEST_F(Handover, ALeaderWithASlowStateMachineHandsOver) {

@@ -3,8 +3,9 @@ kvd_module(kv_api HEADERS api
     audit_log.cc http_pages.cc metrics.cc
     auth/auth_service.cc auth/http_access.cc
     call/caller.cc call/election_gate.cc call/errors.cc call/methods.cc call/request_log.cc
+    call/rerouting.cc
     kv/decode.cc kv/encode.cc kv/history_service.cc kv/kv_service.cc kv/large_response.cc
-    kv/range_stream.cc kv/sessions.cc
+    kv/range_stream.cc kv/reads.cc kv/sessions.cc
     leases/keep_alive_stream.cc leases/lease_service.cc
     locks/election_service.cc locks/queue_waiter.cc locks/recipe.cc
     maintenance/cluster_service.cc maintenance/maintenance_service.cc maintenance/snapshot_service.cc

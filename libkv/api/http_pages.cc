@@ -52,6 +52,9 @@ void check_read(ProbeContext context, bool serializable,
     return std::nullopt;
   };
   if (serializable) return done(read(context.reads().local_view()));
+  for (const Condition& condition : context.health().conditions()) {
+    if (condition.kind == Condition::Kind::kCannotServe) return done(condition.text());
+  }
   context.reads().read([read, done = std::move(done)](std::expected<ReadView, RequestFailure> view) {
     done(view ? read(*view) : std::optional<std::string>(status_of(view.error()).message));
   });
@@ -68,13 +71,7 @@ HttpResponse health_page(const std::string& fault) {
   return response;
 }
 
-/// etcd's probes know no conditions.
-std::vector<Condition> probed_conditions(ProbeContext context, ProbeChecks probed) {
-  return probed == ProbeChecks::kAll ? context.health().conditions() : std::vector<Condition>();
-}
-
-void health(ProbeContext context, Metrics& metrics, ProbeChecks probed, const Target& target,
-            const Answer& answer) {
+void health(ProbeContext context, Metrics& metrics, const Target& target, const Answer& answer) {
   const auto count_and_answer = [&metrics, answer](const std::string& fault) {
     metrics.count_health(fault.empty());
     answer(health_page(fault));
@@ -83,7 +80,7 @@ void health(ProbeContext context, Metrics& metrics, ProbeChecks probed, const Ta
     const std::string_view name = name_of(alarm.type);
     if (!target.has("exclude", name)) return count_and_answer("ALARM " + std::string(name));
   }
-  for (const Condition& condition : probed_conditions(context, probed)) {
+  for (const Condition& condition : context.health().conditions()) {
     if (condition.kind == Condition::Kind::kDisksFull && !target.has("exclude", "NOSPACE"))
       return count_and_answer("NOSPACE: " + condition.text());
   }
@@ -146,11 +143,11 @@ void probe(ProbeContext context, Metrics& metrics, ProbeChecks probed, bool read
     });
   }
   // etcd does not have these checks, so they are listed only when they fail.
-  for (const Condition& condition :
-       probed_conditions(context, only.empty() ? probed : ProbeChecks::kOfEtcd)) {
+  for (const Condition& condition : only.empty() ? context.health().conditions() : std::vector<Condition>()) {
     if (condition.is_fatal() && !target.has("exclude", "progress"))
       checks.emplace_back("progress", condition.text());
-    if (condition.kind == Condition::Kind::kDisksFull && ready && !target.has("exclude", "disk_space"))
+    if (condition.kind == Condition::Kind::kDisksFull && ready && probed == ProbeChecks::kAll &&
+        !target.has("exclude", "disk_space"))
       checks.emplace_back("disk_space", condition.text());
   }
   const auto finish = [&metrics, ready, answer,
@@ -240,7 +237,7 @@ rpc::HttpHandler http_pages(const Context& context, Metrics& metrics,
     }
     if (live) return probe(context, metrics, checks, false, *live, target, answer);
     if (ready) return probe(context, metrics, checks, true, *ready, target, answer);
-    if (path == "/health") return health(context, metrics, checks, target, answer);
+    if (path == "/health") return health(context, metrics, target, answer);
     if (path == "/version") return answer(version_page());
     answer_with_metrics(*renderer, request, answer);
   };

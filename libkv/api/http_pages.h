@@ -15,7 +15,8 @@ namespace kv::api {
 /// --listen-metrics-urls.
 enum class Pages : std::uint8_t { kClient, kMetrics };
 
-/// Which checks /health, /livez and /readyz make: also those for hangs and full disks, or only etcd's.
+/// With kOfEtcd, /readyz passes on a full disk. It is kubeadm's startup probe, and a member that is killed
+/// again and again cannot be given the deletions that make room.
 enum class ProbeChecks : std::uint8_t { kAll, kOfEtcd };
 
 /// Creates the handler of the pages. `peers` returns the transport's statistics for /metrics. `context` and

@@ -9,6 +9,7 @@ kvd_module(kv_server
     leases/lease_service.cc leases/lease_timers.cc
     membership/membership_manager.cc membership/version_monitor.cc membership/voter_names.cc
     requests/leader_tracker.cc requests/proposed_writes.cc requests/requests.cc
+    serving/gate.cc serving/judge.cc
     space/auto_compaction.cc space/disk_monitor.cc space/history_compactor.cc
     space/shared_quota.cc space/space_monitor.cc space/space_policy.cc
   LINKS kv_auth kv_lease kv_machine kv_watch raft_node OpenSSL::Crypto Boost::json PkgConfig::CRYPT)

@@ -19,6 +19,7 @@
 #include "libkv/server/requests/leader_tracker.h"
 #include "libkv/server/requests/requests.h"
 #include "libkv/server/server_runner.h"
+#include "libkv/server/serving/gate.h"
 #include "libkv/server/space/space_monitor.h"
 #include "libkv/server/watch_service.h"
 #include "libraft/cluster/context.h"
@@ -81,9 +82,11 @@ class Member final : public ReplicaServer,
                      .election_timeout = election_timeout(options),
                      .resign = [this] { driver_->transfer_leadership(std::nullopt); },
                      .configuration = [this] { return machine().configuration().members; }}),
-        watches_(watch_options(options, parts.runner), {.view = [this] { return local_view(); },
-                                                        .has_leader = [this] { return has_leader(); },
-                                                        .has_diverged = [this] { return has_diverged(); }}),
+        watches_(watch_options(options, parts.runner),
+                 {.view = [this] { return local_view(); },
+                  .has_leader = [this] { return has_leader(); },
+                  .has_diverged = [this] { return has_diverged(); },
+                  .expects_comebacks = [this] { return gate_.expects_comebacks(); }}),
         leases_(lease_options(options), forwarding_options(options, kLeaseRequestsMax), *this,
                 machine().leases(), [this] { driver_->wake(); }),
         versions_(options.supported_version, *this, [this] { return machine().command_version(); }),
@@ -169,6 +172,7 @@ class Member final : public ReplicaServer,
   bool has_diverged() const override { return divergence_.has_diverged(); }
   bool has_state() const override { return has_state_.load(std::memory_order_acquire); }
   ServerStatus status() const override;
+  ServingGate* gate() override { return &gate_; }
   std::optional<RaiseVersionOp> unconfirmed_upgrade() const override {
     return versions_.unconfirmed(VersionMonitor::Clock::now());
   }
@@ -178,6 +182,7 @@ class Member final : public ReplicaServer,
     const auto now = MemberComponent::Clock::now();
     std::vector<Condition> all = health_.conditions(now);
     if (auto damaged = damage_.condition(now)) all.push_back(std::move(*damaged));
+    if (auto outage = gate_.condition(now)) all.push_back(std::move(*outage));
     return all;
   }
   void await_compaction(CompactionDone done) override { space_.await_compaction(std::move(done)); }
@@ -274,6 +279,7 @@ class Member final : public ReplicaServer,
     return started_driver_.load(std::memory_order_acquire);
   }
   [[nodiscard]] std::chrono::nanoseconds sleep_max() const;
+  [[nodiscard]] std::optional<ServingJudge::Observation> observe() const;
   void on_status_changed(const raft::CoreStatus& status);
   void on_diverged(const Divergence& found);
   void note_state();
@@ -286,6 +292,8 @@ class Member final : public ReplicaServer,
   std::atomic<std::uint64_t> term_ = 0;
   AppliedTerms applied_terms_{machine().applied().term, machine().view().revision()};
   std::atomic<bool> has_leader_ = false;
+  std::atomic<raft::Index> applied_index_ = machine().applied().index;
+  std::atomic<raft::Index> leader_commit_;  // in the last message of a leader
   std::atomic<bool> has_state_ = !machine().members().empty();
   const raft::Index committed_at_start_ = parts_.log->initial_state().commit;
   std::atomic<raft::Driver*> started_driver_ = nullptr;
@@ -319,6 +327,11 @@ class Member final : public ReplicaServer,
   LeaderTracker leader_;
   ElectionWaiters election_{election_timeout(options_)};
   Requests requests_;
+  ServingGate gate_{{.election_timeout = election_timeout(options_),
+                     .request_timeout = options_.request_timeout,
+                     .seed = options_.first_sequence,
+                     .observe = [this] { return observe(); },
+                     .changed = [this](const auto& change) { health_.report(change); }}};
   using enum ComponentMessageKind;
   /// All components, in the order in which they are notified, with the peer messages that they receive. The
   /// clients of writes are answered last, because they then rely on what the comments say. The order of the
@@ -336,6 +349,7 @@ class Member final : public ReplicaServer,
       {damage_},
       {leader_},
       {election_},
+      {gate_},
       {requests_},  // answers the clients, and moves the outcomes out of the batch
   };
 
@@ -393,8 +407,35 @@ raft::Result<void> Member::start() {
 std::chrono::nanoseconds Member::sleep_max() const {
   // A new cluster agrees on its version at the first tick after the last report.
   if (machine().command_version() == kBaseVersion) return {};
+  if (!gate_.verdict().serves()) return {};  // the gate holds calls
   return std::min<std::chrono::nanoseconds>(kTickDelayMax,
                                             leases_.time_to_deadline(MemberComponent::Clock::now()));
+}
+
+std::optional<ServingJudge::Observation> Member::observe() const {
+  const raft::Driver* const driver = started_driver();
+  if (driver == nullptr) return std::nullopt;
+  const raft::CoreStatus core = driver->status();
+  const auto awaits_promotion = [this](const MemberInfo& one) {
+    return one.id == self() && one.promote_when_caught_up;
+  };
+  ServingJudge::Observation seen{
+      .now = MemberComponent::Clock::now(),
+      .has_leader = core.leader && has_leader(),
+      .has_diverged = has_diverged(),
+      .is_joining = !has_state() || (is_learner() && std::ranges::any_of(members(), awaits_promotion)),
+      .commit = core.commit,
+      .last = core.last.index,
+      .durable = core.durable,
+      .applied = applied_index_.load(std::memory_order_relaxed),
+      .receive_work = parts_.transport->partial_reads()};
+  if (core.leader && core.leader != self()) {
+    seen.commit = std::max(core.commit, leader_commit_.load(std::memory_order_relaxed));
+    seen.link_stalled = parts_.transport->stalled_for(*core.leader);
+    if (!connected(*core.leader)) seen.link_stalled.reset();
+  }
+  if (seen.applied < seen.commit) seen.apply_work = static_cast<std::uint64_t>(health_.state_work().count());
+  return seen;
 }
 
 void Member::move_leader(raft::NodeId target, TransferDone done) {
@@ -419,6 +460,7 @@ void Member::on_status_changed(const raft::CoreStatus& status) {
   // In this order, requests wait whenever they find that the leader was just lost.
   if (!status.leader && has_leader()) election_.begin_election(MemberComponent::Clock::now());
   has_leader_.store(status.leader.has_value(), std::memory_order_relaxed);
+  gate_.update();
   if (status.leader) election_.end_election();
 }
 
@@ -429,6 +471,7 @@ void Member::on_diverged(const Divergence& found) {
 
 /// A state that replaces a damaged one is only served when it has all that clients may have seen of that one.
 void Member::note_state() {
+  applied_index_.store(applied().index, std::memory_order_relaxed);
   if (!has_state() && applied().index >= committed_at_start_)
     has_state_.store(true, std::memory_order_release);
 }
@@ -501,6 +544,9 @@ void Member::receive(raft::NodeId from, std::vector<raft::Message> messages) {
   raft::Driver* const driver = started_driver();
   if (driver == nullptr) return;
   for (const raft::Message& message : messages) {
+    const auto* append = std::get_if<raft::AppendEntries>(&message);
+    if (append != nullptr && append->term.value() >= term_.load(std::memory_order_relaxed))
+      leader_commit_.store(append->commit, std::memory_order_relaxed);
     const auto* peer_message = std::get_if<raft::PeerMessage>(&message);
     if (peer_message != nullptr && peer_message->bytes != nullptr)
       components_.on_message(from, membership_.peers().is_member(from), *peer_message->bytes, has_state(),

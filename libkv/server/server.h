@@ -22,6 +22,8 @@
 
 namespace kv {
 
+class ServingGate;
+
 /// Why a request has no outcome. api/errors maps each value to an error code and message of etcd
 /// (ETCD_API.md#timeouts-and-overload and #errors).
 enum class ServerError : std::uint8_t {
@@ -189,6 +191,8 @@ class ServerState {
   /// nothing must be served from it. As cheap as one atomic load.
   [[nodiscard]] virtual bool has_state() const { return true; }
   [[nodiscard]] virtual ServerStatus status() const = 0;
+  /// For the services of the API. If it is null, no client is ever sent to another member.
+  [[nodiscard]] virtual ServingGate* gate() { return nullptr; }
 };
 
 /// Identifies users, and has their permissions.

@@ -45,6 +45,13 @@ class WatchService::Stream final : public WatchStream {
   void await_requests(const std::function<void()>& done) override {
     service_.push([done](Hub&) { done(); });
   }
+  void prepare_move(const std::function<void()>& done) override {
+    service_.push([&service = service_, id = id_, done](Hub& hub) {
+      service.has_moved_streams_ = true;
+      hub.prepare_move(id);
+      done();
+    });
+  }
 
  private:
   template <class Run>
@@ -135,16 +142,32 @@ void WatchService::end_batch(const ReadView& view, CollectedChanges collected) {
   const ReadView before = *std::exchange(before_batch_, std::nullopt);
   add_changes({.revision = view.revision(), .collected = std::move(collected)});
   if (view.compacted_revision() == before.compacted_revision()) return;
-  push([this, before, revision = view.compacted_revision()](Hub& hub) {
-    hub.compacted(revision);
-    if (before_compaction_) return;
-    before_compaction_ = before;
-    compacted_at_ = Clock::now();
+  push([this, before, revision = view.compacted_revision()](Hub&) {
+    unannounced_ = revision;
+    if (!before_compaction_) {
+      before_compaction_ = before;
+      compacted_at_ = Clock::now();
+    }
+    announce_compaction(Clock::now());
   });
 }
 
+/// A client that was sent elsewhere may have no other endpoint. If it has to log in, it can only resume its
+/// watches once this member has caught up, and so has applied the compactions that it missed. Had the watches
+/// stayed, they would have passed those in time. So the hub goes on serving the compacted history until such
+/// clients have had their chance.
+void WatchService::announce_compaction(Clock::time_point now) {
+  if (!unannounced_) return;
+  const bool is_awaited =
+      has_moved_streams_ && callbacks_.expects_comebacks && callbacks_.expects_comebacks();
+  if (is_awaited && now < compacted_at_ + kCompactedHistoryTimeMax) return;
+  has_moved_streams_ = is_awaited;
+  hub_.compacted(*std::exchange(unannounced_, std::nullopt));
+}
+
 void WatchService::release_compacted_history(Clock::time_point now) {
-  if (!before_compaction_) return;
+  announce_compaction(now);
+  if (!before_compaction_ || unannounced_) return;
   if (hub_.needs_compacted_history() && now < compacted_at_ + kCompactedHistoryTimeMax) return;
   hub_.lose_compacted_history();
   before_compaction_.reset();
@@ -180,6 +203,7 @@ void WatchService::on_snapshot_installed() {
   const ReadView view = callbacks_.view();
   push([this, revision = view.revision(), compacted = view.compacted_revision()](Hub& hub) {
     hub.installed(revision, compacted);
+    unannounced_.reset();
     before_compaction_.reset();
   });
 }
@@ -192,9 +216,13 @@ bool WatchService::push(Message message) {
   return true;
 }
 
+WatchService::Clock::duration WatchService::sleep_max() const {
+  return unannounced_ ? std::chrono::seconds(1) : kSleepMax;
+}
+
 void WatchService::run_sender() {
   for (;;) {
-    const Clock::time_point tick_at = ticked_at_ + hub_.time_to_next_tick().value_or(kSleepMax);
+    const Clock::time_point tick_at = ticked_at_ + hub_.time_to_next_tick().value_or(sleep_max());
     process(take(has_more_history_ ? Clock::time_point()
                                    : std::min(tick_at, progress_due_at_.value_or(tick_at))));
     const std::lock_guard lock(mutex_);
@@ -220,7 +248,7 @@ void WatchService::process(std::deque<Message> messages) {
   for (Message& message : messages) handle(message);
   demand_.store(hub_.demand(), std::memory_order_relaxed);
   const Clock::time_point now = Clock::now();
-  const bool due = now >= ticked_at_ + hub_.time_to_next_tick().value_or(kSleepMax);
+  const bool due = now >= ticked_at_ + hub_.time_to_next_tick().value_or(sleep_max());
   if (due) {
     ticked_at_ = now;
     hub_.tick(now, callbacks_.has_leader());

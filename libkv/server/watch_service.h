@@ -27,6 +27,8 @@ struct WatchServiceCallbacks {
   std::function<bool()> has_leader;
   std::function<bool()>
       has_diverged;  ///< whether the state of this member has diverged; its changes are then not sent
+  /// Whether clients that were sent elsewhere may still come back (ServingGate). May be null.
+  std::function<bool()> expects_comebacks = nullptr;
 };
 
 /// The maximum size of the applied changes that wait to be sent, in bytes. Above it, changes are dropped, and
@@ -81,6 +83,7 @@ class WatchService final : public Watches, public MemberComponent {
   using Message = std::variant<AppliedChanges, Task>;
 
   void add_changes(AppliedChanges batch);
+  void announce_compaction(Hub::Clock::time_point now);
   void release_compacted_history(Hub::Clock::time_point now);
   /// Must be called before the changes are added that follow a change of permissions.
   void check_permissions();
@@ -88,17 +91,20 @@ class WatchService final : public Watches, public MemberComponent {
   bool push(Message message);
   [[nodiscard]] std::deque<Message> take(Hub::Clock::time_point until);
   void handle(Message& message);
+  [[nodiscard]] Clock::duration sleep_max() const;
   void run_sender();
   void process(std::deque<Message> messages);
 
   const WatchServiceCallbacks callbacks_;
-  Hub hub_;  // this and the next five members are only for the thread that sends events
+  Hub hub_;  // this and the next seven members are only for the thread that sends events
   Hub::Clock::time_point ticked_at_{};
   std::optional<Hub::Clock::time_point> progress_due_at_;
   bool has_more_history_ = false;              // there is more history to send
   std::optional<ReadView> before_compaction_;  // keeps the history that overtaken watches need
   Hub::Clock::time_point compacted_at_{};
-  std::optional<ReadView> before_batch_;  // only for the apply thread
+  std::optional<std::int64_t> unannounced_;  // a compacted revision of which the hub does not know yet
+  bool has_moved_streams_ = false;           // since the last announcement
+  std::optional<ReadView> before_batch_;     // only for the apply thread
   std::atomic<Collect> demand_ = Collect::kNothing;
   std::atomic<std::uint64_t> next_stream_ = 1;
 

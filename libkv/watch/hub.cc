@@ -190,11 +190,12 @@ void Hub::tick(Clock::time_point now, bool has_leader) {
     streams_visited_at_ = now;
     for (auto& [id, stream] : streams_) tick_progress(stream, now);
   }
-  if (now - leader_checked_at_ < options_.election_timeout) return;
-  leader_checked_at_ = now;
-  leaderless_ticks_ = has_leader ? 0 : leaderless_ticks_ + 1;
-  if (leaderless_ticks_ < kLeaderlessTicks) return;
-  leaderless_ticks_ = 0;
+  // A longer break means that there were no streams, or that the process was paused.
+  const auto passed =
+      std::min<Clock::duration>(now - std::exchange(leader_checked_at_, now), options_.election_timeout);
+  leaderless_for_ = has_leader ? Clock::duration() : leaderless_for_ + passed;
+  if (leaderless_for_ < options_.election_timeout * 5 / 2) return;
+  leaderless_for_ = {};
   for (auto next = streams_.begin(); next != streams_.end();) {
     const HubStream& stream = (next++)->second;
     if (stream.options.needs_leader) end(stream.id, WatchEnd::kNoLeader);

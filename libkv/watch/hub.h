@@ -57,11 +57,10 @@ struct HubOptions {
   WatchLimits limits;
   /// Time between two progress notifications of a stream. Up to a tenth of it is added at random.
   std::chrono::milliseconds progress_interval{600000};
-  /// A stream that requires a leader ends if there is none for kLeaderlessTicks election timeouts.
+  /// A stream that requires a leader ends if there is none for 2.5 election timeouts.
   std::chrono::milliseconds election_timeout{1000};
   std::uint64_t seed = 1;
 };
-inline constexpr int kLeaderlessTicks = 3;
 
 /// The result of an applied batch. All batches have to be passed, in order.
 struct AppliedChanges {
@@ -89,6 +88,7 @@ class Hub {
   /// Cancels the watches for which their sinks have a refusal.
   void check_permissions();
   void request_progress(StreamId id);
+  void prepare_move(StreamId id);
   void close(StreamId id);
 
   // Notifications from the store.
@@ -200,7 +200,7 @@ class Hub {
   std::vector<Watcher*> matched_watchers_;  // watchers that the current revision matches
   WatchCounts counts_;
   std::size_t watches_with_previous_ = 0;
-  int leaderless_ticks_ = 0;
+  Clock::duration leaderless_for_{};
   Clock::time_point leader_checked_at_{};
   Clock::time_point streams_visited_at_{};
 };

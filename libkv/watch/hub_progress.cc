@@ -72,6 +72,16 @@ void Hub::request_progress(StreamId id) {
   stream->progress_request = {.is_answered = can_answer, .reported = current_};
 }
 
+/// Each watch gets its own notification. Go clients before 3.5.8 resume at the revision of a notification
+/// instead of after it, so one for the whole stream would repeat the events of that revision.
+void Hub::prepare_move(StreamId id) {
+  const HubStream* const stream = find(id);
+  if (stream == nullptr) return;
+  for (const auto& [watch_id, watcher] : stream->watchers) {
+    if (is_up_to_date(*watcher) && watcher->told < current_) send_progress(*watcher);
+  }
+}
+
 /// Answers a request that has arrived while a watcher was behind, once those with progress_notify have caught
 /// up. Other watches get nothing, as in etcd.
 void Hub::answer_late(HubStream& stream) {

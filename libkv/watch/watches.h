@@ -66,7 +66,7 @@ struct WatchCanceled {
 
 /// Why a stream has ended without being closed by its owner.
 enum class WatchEnd : std::uint8_t {
-  kNoLeader,     ///< there was no leader for three election timeouts, and the stream was opened with
+  kNoLeader,     ///< there was no leader for 2.5 election timeouts, and the stream was opened with
                  ///< `needs_leader`
   kStopped,      ///< this member stops, or does not serve requests any more
   kStorageError  ///< the history cannot be read from disk
@@ -117,6 +117,9 @@ class WatchStream {
   [[nodiscard]] virtual bool request_progress() = 0;
   /// Calls `done`, on any thread, when the earlier requests no longer wait. Not if the member stops first.
   virtual void await_requests(const std::function<void()>& done) { done(); }
+  /// For a client that is about to resume its watches at another member. Tells each synced watch the current
+  /// revision, unless it knows it, so that it does not resume at a compacted one. Then calls `done` as above.
+  virtual void prepare_move(const std::function<void()>& done) { done(); }
 };
 
 struct WatchStreamOptions {

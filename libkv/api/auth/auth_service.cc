@@ -7,6 +7,7 @@
 
 #include "libkv/api/audit_log.h"
 #include "libkv/api/call/caller.h"
+#include "libkv/api/call/rerouting.h"
 #include "libkv/api/call/service_context.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
@@ -35,14 +36,15 @@ void change_auth(AuthContext context, const CallPtr& call, Operation operation) 
 /// was acknowledged before the request.
 template <class Answer>
 void read_auth(AuthContext context, const CallPtr& call, Answer answer) {
-  context.reads().read([context, call, answer](const std::expected<ReadView, RequestFailure>& view) {
+  const auto when_current = [context, call, answer](const std::expected<ReadView, RequestFailure>& view) {
     if (!view) return refuse(call, status_of(view.error()));
     call->post_urgent([context, call, answer, view = *view] {
       with_caller(context, call, [context, view, answer](const Caller& caller) {
         answer(view, *context.access().auth(), caller);
       });
     });
-  });
+  };
+  context.reads().read(unless_rerouted(context, call, when_current));
 }
 
 /// The same for what only administrators may do. Calls `answer(view, table)`.
@@ -53,6 +55,17 @@ void read_as_admin(AuthContext context, const CallPtr& call, Answer answer) {
               if (const auto error = table.check_admin(caller)) return refuse(call, status_of(*error));
               answer(view, table);
             });
+}
+
+/// The Go client logs in before it resumes a watch, and gives the watch up if its last attempt ends with one
+/// of etcd's errors, even a timeout. A token that nobody has received is no effect.
+rpc::Status status_of_failed_login(AuthContext context, const rpc::ServerCall& call,
+                                   const AuthRefusal& refusal) {
+  const rpc::Status status = status_of(refusal);
+  const ServingGate* const gate = gate_for(context, call);
+  const bool is_outage =
+      status.code == rpc::Code::kUnavailable && gate != nullptr && gate->verdict().cannot_serve();
+  return is_outage ? status_of(errors::kGoElsewhere) : status;
 }
 
 /// Hashes `password` and calls `ready(hash)` on the call's thread. Hashing is more expensive than any other
@@ -120,7 +133,7 @@ void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthenticateR
                           .deadline = call->deadline()};
   context.logins().authenticate(
       std::move(credentials), [context, call](const std::expected<std::string, AuthRefusal>& token) {
-        if (!token) return refuse(call, status_of(token.error()));
+        if (!token) return refuse(call, status_of_failed_login(context, *call, token.error()));
         auto response =
             response_at<etcdserverpb::AuthenticateResponse>(context, context.reads().local_view().revision());
         response.set_token(*token);

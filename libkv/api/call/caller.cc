@@ -3,7 +3,9 @@
 #include <string_view>
 
 #include "libkv/api/audit_log.h"
+#include "libkv/api/call/rerouting.h"
 #include "libkv/api/locks/recipe.h"
+#include "libkv/api/proto/methods.pb.h"
 #include "libkv/machine/command_version.h"
 
 namespace kv::api {
@@ -68,14 +70,16 @@ std::optional<CallerOrError> admit_caller(CallContext context, const rpc::Server
 void await_caller(CallContext context, const rpc::CallPtr& call, std::function<void(CallerOrError)> next,
                   HasKeys has_keys) {
   const std::string_view token = token_of(call->metadata()).value_or("");
-  context.access().await_principal(
-      token, call->peer(),
-      [context, call, next = std::move(next), has_keys = std::move(has_keys)](Caller principal) {
-        call->post_urgent([context, call, next, has_keys, principal = std::move(principal)] {
-          if (principal) return next(admit(context, *call, principal, has_keys));
-          next(std::unexpected(to_service_error(*call, status_of(ServerError::kUnknownToken))));
-        });
-      });
+  auto go_on = [context, call, next = std::move(next), has_keys = std::move(has_keys)](Caller principal) {
+    call->post_urgent([context, call, next, has_keys, principal = std::move(principal)] {
+      if (principal) return next(admit(context, *call, principal, has_keys));
+      next(std::unexpected(to_service_error(*call, status_of(ServerError::kUnknownToken))));
+    });
+  };
+  // A stream of watches has a wait of its own, which ends it so that it can be resumed.
+  if (call->path() == etcdserverpb::Watch::Watch.path)
+    return context.access().await_principal(token, call->peer(), std::move(go_on));
+  context.access().await_principal(token, call->peer(), unless_rerouted(context, call, std::move(go_on)));
 }
 
 HasKeys lease_has_keys(ReadContext context, std::int64_t lease) {

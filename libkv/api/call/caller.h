@@ -37,6 +37,7 @@ std::optional<CallerOrError> admit_caller(CallContext context, const rpc::Server
                                           const HasKeys& has_keys = {});
 
 /// Like admit_caller(), but waits until this member can verify the token. Calls `next` on the call's thread.
+/// The client may be sent to another member instead, so the call must not have had an effect.
 void await_caller(CallContext context, const rpc::CallPtr& call, std::function<void(CallerOrError)> next,
                   HasKeys has_keys = {});
 

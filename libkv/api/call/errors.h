@@ -32,6 +32,8 @@ inline constexpr ApiError kInvalidClientVersion{kInvalidArgument, "etcdserver: i
 inline constexpr ApiError kNotSupportedForLearner{kFailedPrecondition,
                                                   "etcdserver: rpc not supported for learner"};
 inline constexpr ApiError kNoLeader{kUnavailable, "etcdserver: no leader"};
+/// The one error after which etcd's Go client repeats a write. See rerouting.h.
+inline constexpr ApiError kGoElsewhere{kUnavailable, "there is no connection available"};
 inline constexpr ApiError kBadMessage{kInternal,
                                       "grpc: error unmarshalling request: the message is not valid protobuf"};
 inline constexpr ApiError kNestedTooDeeply{

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "libkv/api/call/election_gate.h"
+#include "libkv/api/call/rerouting.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
 #include "libkv/api/metrics.h"
@@ -87,7 +88,11 @@ void add_unary(const Method& method, rpc::Server& server, const Context& context
       }
     });
   };
-  server.add_unary(std::string(method.path), after_election(context, handler));
+  const auto after_admission = [&context, handler](const CallPtr& call, std::string_view bytes) {
+    if (!needs_admission(context, *call, bytes)) return handler(call, bytes);
+    admit(context, call, bytes, std::bind_front(handler, call));
+  };
+  server.add_unary(std::string(method.path), after_election(context, after_admission));
 }
 
 /// A streaming call with one request. Further requests end a call of serve_until_end(); others ignore them.
@@ -105,6 +110,21 @@ class ServerStream final : public rpc::StreamHandler {
   void on_message(std::string_view bytes) override {
     if (on_end_) return refuse(call_, {rpc::Code::kInternal, "grpc: more than one request message"});
     if (std::exchange(asked_, true)) return;
+    if (!needs_admission(context_, *call_, bytes)) return begin(bytes);
+    admit(context_, call_, bytes, [weak = std::weak_ptr(self_)](std::string_view held) {
+      if (const auto self = weak.lock()) (*self)->begin(held);
+    });
+  }
+  void on_half_close() override {
+    if (!asked_) refuse(call_, status_of(errors::kBadMessage));
+  }
+  void on_done() override {
+    self_.reset();
+    if (on_end_) on_end_();
+  }
+
+ private:
+  void begin(std::string_view bytes) {
     const auto start = [this](Request& request) {
       if constexpr (NeedsEnd<Request>) {
         on_end_ = serve_until_end(context_, call_, request);
@@ -115,14 +135,9 @@ class ServerStream final : public rpc::StreamHandler {
     const bool is_stream = definition_of(call_->path()).server_streaming();
     prepare<kSteps, Request>(context_, call_, bytes, find_method(call_->path())->learners, start, is_stream);
   }
-  void on_half_close() override {
-    if (!asked_) refuse(call_, status_of(errors::kBadMessage));
-  }
-  void on_done() override {
-    if (on_end_) on_end_();
-  }
 
- private:
+  std::shared_ptr<ServerStream*> self_ =
+      std::make_shared<ServerStream*>(this);  // the gate may outlive the call
   const Context& context_;
   SharedState& state_;
   const CallPtr call_;
@@ -161,70 +176,81 @@ constexpr Method stream(std::string_view name, Access access, std::string_view r
   return {name, access, route, learners, add_stream<kOpen>};
 }
 
+/// A member that cannot serve sends such a call elsewhere; see Rerouting.
+constexpr Method reading(Method method) {
+  method.rerouting = Rerouting::kWhileWaiting;
+  return method;
+}
+constexpr Method writing(Method method) {
+  method.rerouting = Rerouting::kBeforeStart;
+  return method;
+}
+
 /// To add a method, define it in a .proto file, add a line here, and declare its function in services.h.
 constexpr auto make_table() {
   using enum Access;
   using enum LearnerPolicy;
   using enum Steps;
   return std::to_array<Method>({
-      unary(etcdserverpb::KV::Range, kKeys, "/kv/range", kServeSerializable),
-      unary(etcdserverpb::KV::Put, kKeys, "/kv/put"),
-      unary(etcdserverpb::KV::DeleteRange, kKeys, "/kv/deleterange"),
-      unary(etcdserverpb::KV::Txn, kKeys, "/kv/txn"),
-      unary(etcdserverpb::KV::Compact, kAdmin, "/kv/compaction"),
+      reading(unary(etcdserverpb::KV::Range, kKeys, "/kv/range", kServeSerializable)),
+      writing(unary(etcdserverpb::KV::Put, kKeys, "/kv/put")),
+      writing(unary(etcdserverpb::KV::DeleteRange, kKeys, "/kv/deleterange")),
+      writing(unary(etcdserverpb::KV::Txn, kKeys, "/kv/txn")),
+      writing(unary(etcdserverpb::KV::Compact, kAdmin, "/kv/compaction")),
       server_stream(etcdserverpb::KV::RangeStream, kKeys),
 
-      unary(etcdserverpb::Lease::LeaseGrant, kLease, "/lease/grant"),
-      unary(etcdserverpb::Lease::LeaseRevoke, kLease, "/lease/revoke"),
-      unary(etcdserverpb::Lease::LeaseTimeToLive, kLease, "/lease/timetolive"),
-      unary(etcdserverpb::Lease::LeaseLeases, kLease, "/lease/leases"),
-      stream<open_keep_alive>(etcdserverpb::Lease::LeaseKeepAlive, kLease, "/lease/keepalive"),
+      writing(unary(etcdserverpb::Lease::LeaseGrant, kLease, "/lease/grant")),
+      writing(unary(etcdserverpb::Lease::LeaseRevoke, kLease, "/lease/revoke")),
+      reading(unary(etcdserverpb::Lease::LeaseTimeToLive, kLease, "/lease/timetolive")),
+      reading(unary(etcdserverpb::Lease::LeaseLeases, kLease, "/lease/leases")),
+      reading(stream<open_keep_alive>(etcdserverpb::Lease::LeaseKeepAlive, kLease, "/lease/keepalive")),
 
-      unary(kvd::Sessions::Open, kUser),
-      unary(kvd::History::RevisionAt, kUser),
+      reading(unary(kvd::Sessions::Open, kUser)),
+      reading(unary(kvd::History::RevisionAt, kUser)),
       unary(kvd::Load::Recent, kAdmin, {}, kServe),
-      stream<open_watch>(etcdserverpb::Watch::Watch, kKeys, "/watch"),
+      reading(stream<open_watch>(etcdserverpb::Watch::Watch, kKeys, "/watch")),
 
       // Only administrators may change users and roles. The state machine checks that when it applies the
       // command, because only then the caller's current roles are certain. Users may read their own entry and
       // the roles that they have.
-      unary(etcdserverpb::Auth::AuthEnable, kPerRequest, "/auth/enable"),
-      unary(etcdserverpb::Auth::AuthDisable, kPerRequest, "/auth/disable"),
-      unary(etcdserverpb::Auth::AuthStatus, kEveryone, "/auth/status"),
-      unary(etcdserverpb::Auth::Authenticate, kEveryone, "/auth/authenticate"),
-      unary(etcdserverpb::Auth::UserAdd, kPerRequest, "/auth/user/add"),
-      unary(etcdserverpb::Auth::UserGet, kPerRequest, "/auth/user/get"),
-      unary(etcdserverpb::Auth::UserList, kPerRequest, "/auth/user/list"),
-      unary(etcdserverpb::Auth::UserDelete, kPerRequest, "/auth/user/delete"),
-      unary(etcdserverpb::Auth::UserChangePassword, kPerRequest, "/auth/user/changepw"),
-      unary(etcdserverpb::Auth::UserGrantRole, kPerRequest, "/auth/user/grant"),
-      unary(etcdserverpb::Auth::UserRevokeRole, kPerRequest, "/auth/user/revoke"),
-      unary(etcdserverpb::Auth::RoleAdd, kPerRequest, "/auth/role/add"),
-      unary(etcdserverpb::Auth::RoleGet, kPerRequest, "/auth/role/get"),
-      unary(etcdserverpb::Auth::RoleList, kPerRequest, "/auth/role/list"),
-      unary(etcdserverpb::Auth::RoleDelete, kPerRequest, "/auth/role/delete"),
-      unary(etcdserverpb::Auth::RoleGrantPermission, kPerRequest, "/auth/role/grant"),
-      unary(etcdserverpb::Auth::RoleRevokePermission, kPerRequest, "/auth/role/revoke"),
+      writing(unary(etcdserverpb::Auth::AuthEnable, kPerRequest, "/auth/enable")),
+      writing(unary(etcdserverpb::Auth::AuthDisable, kPerRequest, "/auth/disable")),
+      reading(unary(etcdserverpb::Auth::AuthStatus, kEveryone, "/auth/status")),
+      writing(unary(etcdserverpb::Auth::Authenticate, kEveryone, "/auth/authenticate")),
+      writing(unary(etcdserverpb::Auth::UserAdd, kPerRequest, "/auth/user/add")),
+      reading(unary(etcdserverpb::Auth::UserGet, kPerRequest, "/auth/user/get")),
+      reading(unary(etcdserverpb::Auth::UserList, kPerRequest, "/auth/user/list")),
+      writing(unary(etcdserverpb::Auth::UserDelete, kPerRequest, "/auth/user/delete")),
+      writing(unary(etcdserverpb::Auth::UserChangePassword, kPerRequest, "/auth/user/changepw")),
+      writing(unary(etcdserverpb::Auth::UserGrantRole, kPerRequest, "/auth/user/grant")),
+      writing(unary(etcdserverpb::Auth::UserRevokeRole, kPerRequest, "/auth/user/revoke")),
+      writing(unary(etcdserverpb::Auth::RoleAdd, kPerRequest, "/auth/role/add")),
+      reading(unary(etcdserverpb::Auth::RoleGet, kPerRequest, "/auth/role/get")),
+      reading(unary(etcdserverpb::Auth::RoleList, kPerRequest, "/auth/role/list")),
+      writing(unary(etcdserverpb::Auth::RoleDelete, kPerRequest, "/auth/role/delete")),
+      writing(unary(etcdserverpb::Auth::RoleGrantPermission, kPerRequest, "/auth/role/grant")),
+      writing(unary(etcdserverpb::Auth::RoleRevokePermission, kPerRequest, "/auth/role/revoke")),
 
-      server_stream(v3lockpb::Lock::Lock, kKeys, "/lock/lock"),
-      unary(v3lockpb::Lock::Unlock, kKeys, "/lock/unlock"),
-      server_stream(v3electionpb::Election::Campaign, kKeys, "/election/campaign"),
-      unary(v3electionpb::Election::Proclaim, kKeys, "/election/proclaim"),
-      unary(v3electionpb::Election::Resign, kKeys, "/election/resign"),
-      unary(v3electionpb::Election::Leader, kKeys, "/election/leader"),
+      writing(server_stream(v3lockpb::Lock::Lock, kKeys, "/lock/lock")),
+      writing(unary(v3lockpb::Lock::Unlock, kKeys, "/lock/unlock")),
+      writing(server_stream(v3electionpb::Election::Campaign, kKeys, "/election/campaign")),
+      writing(unary(v3electionpb::Election::Proclaim, kKeys, "/election/proclaim")),
+      writing(unary(v3electionpb::Election::Resign, kKeys, "/election/resign")),
+      reading(unary(v3electionpb::Election::Leader, kKeys, "/election/leader")),
       server_stream<kDecodeAndCheck>(v3electionpb::Election::Observe, kKeys, "/election/observe"),
 
-      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberAdd, kAdmin, "/cluster/member/add"),
-      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberRemove, kAdmin, "/cluster/member/remove"),
-      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberUpdate, kAdmin, "/cluster/member/update"),
-      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberList, kUser, "/cluster/member/list"),
-      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberPromote, kAdmin, "/cluster/member/promote"),
+      writing(unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberAdd, kAdmin, "/cluster/member/add")),
+      writing(unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberRemove, kAdmin, "/cluster/member/remove")),
+      writing(unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberUpdate, kAdmin, "/cluster/member/update")),
+      reading(unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberList, kUser, "/cluster/member/list")),
+      writing(
+          unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberPromote, kAdmin, "/cluster/member/promote")),
 
       unary<kCheck>(etcdserverpb::Maintenance::Status, kUser, "/maintenance/status", kServe),
       unary<kCheckAndDecode>(etcdserverpb::Maintenance::MoveLeader, kAdmin,
                              "/maintenance/transfer-leadership"),
       // Every user may list alarms; only administrators may change them.
-      unary<kCheckAndDecode>(etcdserverpb::Maintenance::Alarm, kPerRequest, "/maintenance/alarm"),
+      writing(unary<kCheckAndDecode>(etcdserverpb::Maintenance::Alarm, kPerRequest, "/maintenance/alarm")),
       unary<kCheck>(etcdserverpb::Maintenance::Defragment, kAdmin, "/maintenance/defragment", kServe),
       unary<kCheckAndDecode>(etcdserverpb::Maintenance::Downgrade, kAdmin, "/maintenance/downgrade"),
       unary<kCheckAndDecode>(etcdserverpb::Maintenance::Hash, kAdmin, "/maintenance/hash", kServe),

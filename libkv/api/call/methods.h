@@ -37,6 +37,13 @@ enum class LearnerPolicy : std::uint8_t {
   kServeSerializable,  ///< only requests for a serializable range
 };
 
+/// When a member that cannot serve may send a call to another one (rerouting.h).
+enum class Rerouting : std::uint8_t {
+  kNever,         ///< it is meant for this member, or its clients do not repeat it
+  kWhileWaiting,  ///< whenever it waits, because it has no effect that a repetition would double
+  kBeforeStart,   ///< only before it has begun
+};
+
 struct Method {
   std::string_view path;  ///< "/package.Service/Method"
   Access access;
@@ -45,6 +52,7 @@ struct Method {
   /// Registers the method's handler.
   void (*add)(const Method& method, rpc::Server& server, const Context& context,
               const std::shared_ptr<SharedState>& state);
+  Rerouting rerouting = Rerouting::kNever;
 };
 
 std::span<const Method> methods();

@@ -1,13 +1,17 @@
 // Reads for the methods Range, RangeStream and Txn.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <expected>
+#include <functional>
 #include <optional>
+#include <string_view>
 #include <utility>
 
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/rerouting.h"
 #include "libkv/api/call/service_context.h"
 #include "libkv/api/call/unary.h"
 #include "libkv/machine/apply/authorize.h"
@@ -124,10 +128,42 @@ void answer_in_turn(ReadContext context, const rpc::CallPtr& call, const ReadVie
   });
 }
 
+/// Returns the highest revision that a read names, or 0.
+inline std::int64_t revision_named_by(const RangeOp& op) {
+  return op.revision;
+}
+
+inline std::int64_t revision_named_by(const TxnOp& txn) {
+  std::int64_t highest = 0;
+  for (const auto* branch : {&txn.success, &txn.failure}) {
+    for (const Op& op : *branch) highest = std::max(highest, std::get<RangeOp>(op.value).revision);
+  }
+  return highest;
+}
+
+/// Returns what tells a read from the others of its client.
+inline std::string_view subject_of(const RangeOp& op) {
+  return op.key;
+}
+
+inline std::string_view subject_of(const TxnOp& txn) {
+  if (!txn.compares.empty()) return txn.compares.front().key;
+  return txn.success.empty() ? std::string_view() : std::get<RangeOp>(txn.success.front().value).key;
+}
+
+/// A serializable read names a revision that this member has not applied, but another one may have
+/// acknowledged. Calls `answer` once this member is up to date, or when that is not to be expected.
+void await_revision(ReadContext context, const rpc::CallPtr& call, std::int64_t revision,
+                    std::function<void()> answer);
+
 /// Uses `answer`, a ReadAnswer, with the local view for serializable requests, or else with a linearizable
 /// one. If the caller may not read the keys of `op`, the call is answered with the error.
 template <class ReadOp>
 void read(ReadContext context, const rpc::CallPtr& call, bool serializable, ReadOp op, auto answer) {
+  const bool is_local = serializable || context.reads().may_read_at_once();
+  const std::int64_t revision = serializable ? revision_named_by(op) : 0;
+  CallWait wait =
+      is_local ? nullptr : reroute_while_waiting(context, call, ServingGate::Need::kState, subject_of(op));
   // By then, this member has applied all writes, and all changes of users and roles, that were acknowledged
   // before the request. The view is only taken when it is used: a client that does not read can delay that.
   auto when_current = [context, call, op = std::move(op), answer] {
@@ -140,9 +176,12 @@ void read(ReadContext context, const rpc::CallPtr& call, bool serializable, Read
       answer_in_turn(context, call, view, op, answer);
     });
   };
-  if (serializable || context.reads().may_read_at_once()) return when_current();
-  context.reads().read([call, when_current = std::move(when_current)](
+  if (revision > 0 && revision > context.reads().local_view().revision())
+    return await_revision(context, call, revision, std::move(when_current));
+  if (is_local) return when_current();
+  context.reads().read([call, wait = std::move(wait), when_current = std::move(when_current)](
                            const std::expected<ReadView, RequestFailure>& view) mutable {
+    if (wait && !wait->end()) return;
     if (!view) return refuse(call, status_of(view.error()));
     call->post_urgent([call, when_current = std::move(when_current)] {
       if (!call->cancelled()) when_current();  // the client may have gone away

@@ -9,6 +9,7 @@
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/election_gate.h"
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/rerouting.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
 #include "libkv/api/kv/encode.h"
@@ -58,6 +59,7 @@ class KeepAlives final : public rpc::StreamHandler, public std::enable_shared_fr
 
   void on_done() override {
     leader_watch_.reset();
+    wait_.reset();
     has_ended_ = true;
   }
 
@@ -77,9 +79,15 @@ class KeepAlives final : public rpc::StreamHandler, public std::enable_shared_fr
     if (auto status = lease_access_error(context_, caller, lease, may_change_lease)) {
       return complete(number, std::unexpected(std::move(*status)));
     }
+    if (!wait_) begin_wait(lease);
     context_.lease_times().keep_alive(lease, [self = shared_from_this(), number](const auto& answer) {
       self->complete(number, answer ? Answer(*answer) : std::unexpected(status_of(answer.error())));
     });
+  }
+
+  /// The client opens a new stream and renews its leases again, which does no harm.
+  void begin_wait(std::int64_t lease) {
+    wait_ = reroute_while_waiting(context_, call_, ServingGate::Need::kLeader, std::to_string(lease));
   }
 
   /// Called on any thread. Answers that arrive together are passed to the call's thread in one task.
@@ -109,7 +117,9 @@ class KeepAlives final : public rpc::StreamHandler, public std::enable_shared_fr
       const LeaseGrantResult renewed{.lease = next.lease, .ttl = (*next.answer)->ttl};
       call_->send(encode({context_.state().origin(), next.revision}, OperationResult(renewed)));
       waiting_.pop_front();
+      wait_.reset();
     }
+    if (!wait_ && !waiting_.empty()) begin_wait(waiting_.front().lease);
     call_->pause_requests(is_full());
     if (is_half_closed_ && waiting_.empty()) call_->finish({});
   }
@@ -118,6 +128,7 @@ class KeepAlives final : public rpc::StreamHandler, public std::enable_shared_fr
   const rpc::CallPtr call_;
   const std::shared_ptr<std::atomic<std::size_t>> all_waiting_;
   LeaderWatch leader_watch_ = end_without_leader(context_, call_);
+  CallWait wait_;  // for the next response
   std::deque<Waiting> waiting_;
   std::uint64_t first_ = 0;  // sequence number of the first element of waiting_
   bool is_open_ = false;

@@ -7,6 +7,7 @@
 
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/rerouting.h"
 #include "libkv/api/call/service_context.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
@@ -33,7 +34,8 @@ void propose_lease(LeaseContext context, const CallPtr& call, Operation operatio
 /// Adds the lease's keys to the response. They are read linearizably from this member's state.
 void reply_with_keys(LeaseContext context, const CallPtr& call,
                      etcdserverpb::LeaseTimeToLiveResponse response) {
-  context.reads().read([context, call, response = std::move(response)](const auto& view) {
+  const std::string subject = std::to_string(response.id());
+  auto when_current = [context, call, response = std::move(response)](const auto& view) {
     if (!view) return refuse(call, status_of(view.error()));
     const auto list_keys = [context, call, response = response](const Caller& caller) mutable {
       if (auto status = lease_access_error(context, caller, response.id(), may_list_lease)) {
@@ -53,7 +55,8 @@ void reply_with_keys(LeaseContext context, const CallPtr& call,
           response.id(), [&](const std::string& key) { return (bytes += key.size()) <= kSmallRead.bytes; });
     });
     is_small ? call->post_urgent(answer) : call->post(answer);
-  });
+  };
+  context.reads().read(unless_rerouted(context, call, std::move(when_current), subject));
 }
 
 }  // namespace
@@ -84,7 +87,7 @@ void serve(LeaseContext context, const CallPtr& call, const etcdserverpb::LeaseT
            const Caller& caller) {
   if (auto status = access_error(context, caller, Access::kUser)) return refuse(call, std::move(*status));
   const std::int64_t id = request.id();
-  context.lease_times().time_to_live(id, [context, call, id, keys = request.keys()](const auto& answer) {
+  const auto when_answered = [context, call, id, keys = request.keys()](const auto& answer) {
     if (!answer) return refuse(call, status_of(answer.error()));
     auto response =
         response_at<etcdserverpb::LeaseTimeToLiveResponse>(context, context.reads().local_view().revision());
@@ -93,7 +96,10 @@ void serve(LeaseContext context, const CallPtr& call, const etcdserverpb::LeaseT
     response.set_grantedttl(answer->granted);
     if (keys && answer->ttl >= 0) return reply_with_keys(context, call, std::move(response));
     reply(call, response);
-  });
+  };
+  const std::string subject = "TTL of " + std::to_string(id);
+  context.lease_times().time_to_live(
+      id, unless_rerouted(context, call, when_answered, subject, ServingGate::Need::kLeader));
 }
 
 void serve(LeaseContext context, const CallPtr& call, etcdserverpb::LeaseLeasesRequest&) {

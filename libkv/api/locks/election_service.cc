@@ -8,6 +8,7 @@
 
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/election_gate.h"
+#include "libkv/api/call/rerouting.h"
 #include "libkv/api/call/service_context.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
@@ -197,10 +198,11 @@ void serve(RecipeContext context, const CallPtr& call, v3electionpb::LeaderReque
   const auto answer = [context, call, name = request.name()](const Caller& caller) {
     answer_leader(context, call, caller, name, call->congested());
   };
-  context.reads().read([context, call, answer](const auto& view) {
+  const auto when_current = [context, call, answer](const auto& view) {
     if (!view) return refuse(call, recipe_error(status_of(view.error().error)));
     call->post_urgent([context, call, answer] { with_caller(context, call, answer); });
-  });
+  };
+  context.reads().read(unless_rerouted(context, call, when_current, request.name()));
 }
 
 }  // namespace kv::api

@@ -8,6 +8,7 @@
 #include "libkv/api/audit_log.h"
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/rerouting.h"
 #include "libkv/api/call/service_context.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
@@ -103,11 +104,12 @@ void serve(ClusterContext context, const CallPtr& call, etcdserverpb::MemberProm
 void serve(ClusterContext context, const CallPtr& call, etcdserverpb::MemberListRequest& request) {
   const auto answer = [context, call, linearizable = request.linearizable()](const Caller&) {
     if (!linearizable) return reply(call, list(context, context.membership().members()));
-    context.membership().read_members([context, call](const std::expected<ReadView, RequestFailure>& view) {
+    const auto when_current = [context, call](const std::expected<ReadView, RequestFailure>& view) {
       if (!view) return refuse(call, status_of(view.error()));
       call->post_urgent(
           [context, call, members = context.membership().members()] { reply(call, list(context, members)); });
-    });
+    };
+    context.membership().read_members(unless_rerouted(context, call, when_current));
   };
   if (context.options().open_member_list) return answer(Caller());
   with_caller(context, call, answer);

@@ -6,6 +6,7 @@
 #include "libkv/api/audit_log.h"
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/rerouting.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
 
@@ -27,7 +28,7 @@ void add_alarm(const Alarm& alarm, AlarmResponse& response) {
 void list_alarms(MaintenanceContext context, const rpc::CallPtr& call, etcdserverpb::AlarmType wanted,
                  const Caller& caller) {
   if (auto status = access_error(context, caller, Access::kUser)) return refuse(call, std::move(*status));
-  context.reads().read([context, call, wanted](std::expected<ReadView, RequestFailure> view) {
+  const auto list = [context, call, wanted](std::expected<ReadView, RequestFailure> view) {
     if (!view) return refuse(call, status_of(view.error()));
     auto response = response_at<AlarmResponse>(context, view->revision());
     for (const Alarm& alarm : context.health().alarms()) {
@@ -35,7 +36,8 @@ void list_alarms(MaintenanceContext context, const rpc::CallPtr& call, etcdserve
       if (listed) add_alarm(alarm, response);
     }
     reply(call, response);
-  });
+  };
+  context.reads().read(unless_rerouted(context, call, list));
 }
 
 void defragment(MaintenanceContext context, const rpc::CallPtr& call, bool is_up_to_date) {

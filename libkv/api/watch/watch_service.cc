@@ -7,6 +7,7 @@
 
 #include "libkv/api/call/caller.h"
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/rerouting.h"
 #include "libkv/api/call/service_context.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
@@ -270,21 +271,60 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
     stream_ = context.watches().open(sink_, {.needs_leader = needs_leader});
   }
 
+  /// The first request waits for admission. A watch that this member created from its outdated state would
+  /// resume at an old revision.
   void on_message(std::string_view bytes) override {
+    if (stream_ == nullptr) return;
+    if (std::exchange(has_request_, true)) return handle(bytes);
+    const ServingGate* const gate = gate_for(context_, *call_);
+    if (gate == nullptr || gate->verdict().serves()) return begin(bytes);
+    call_->pause_requests(true);
+    admit(context_, call_, bytes, [self = shared_from_this()](std::string_view held) {
+      self->call_->pause_requests(false);
+      self->begin(held);
+    });
+  }
+  /// The client can still receive responses.
+  void on_half_close() override {}
+  void on_done() override {
+    wait_.reset();
+    stream_.reset();
+  }
+
+ private:
+  /// After requests of this size, the stream is not read until they have been processed.
+  static constexpr std::size_t kBatchBytes = 128U << 10U;
+
+  void begin(std::string_view first_request) {
+    if (stream_ == nullptr) return;
+    const auto move_later = [call = call_, weak = weak_from_this()] {
+      call->post_urgent([weak] {
+        if (const auto self = weak.lock()) self->move_elsewhere();
+      });
+    };
+    wait_ = reroute_while_waiting(context_, call_, ServingGate::Need::kEvents, first_request, move_later);
+    handle(first_request);
+  }
+
+  /// A watch outlives its token. If the client would resume with one that has expired, the watch is better
+  /// off here, where it is stale but goes on after the outage.
+  void move_elsewhere() {
+    if (stream_ == nullptr) return;
+    if (context_.access().auth_enabled() && !renews_token_for_streams(*call_)) {
+      const auto caller = admit_caller(context_, *call_);
+      if (!caller || !*caller) return;
+    }
+    stream_->prepare_move([call = call_] { call->finish(status_of(errors::kGoElsewhere)); });
+  }
+
+  void handle(std::string_view bytes) {
     etcdserverpb::WatchRequest request;
-    if (stream_ == nullptr || !parse(call_, bytes, request)) return;
+    if (!parse(call_, bytes, request)) return;
     batch_bytes_ += bytes.size() + sizeof(WatchRequest);
     if (request.has_create_request()) return create(to_watch(*request.mutable_create_request()));
     if (request.has_cancel_request()) return passed(stream_->cancel(request.cancel_request().watch_id()));
     if (request.has_progress_request()) passed(stream_->request_progress());
   }
-  /// The client can still receive responses.
-  void on_half_close() override {}
-  void on_done() override { stream_.reset(); }
-
- private:
-  /// After requests of this size, the stream is not read until they have been processed.
-  static constexpr std::size_t kBatchBytes = 128U << 10U;
 
   void create(WatchRequest watch) {
     if (watch.start_revision < 0)
@@ -319,6 +359,8 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
   const CallPtr call_;
   const std::shared_ptr<CallSink> sink_;  // shared with the thread of the watches
   std::unique_ptr<WatchStream> stream_;   // null if the call was refused or has ended
+  CallWait wait_;
+  bool has_request_ = false;
   std::size_t batch_bytes_ = 0;
 };
 

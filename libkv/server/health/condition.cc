@@ -23,6 +23,8 @@ std::vector<std::pair<std::string_view, std::string>> Condition::labels() const 
       return {{"condition", "second-process"}, {"peer", raft::describe(member)}};
     case Kind::kDamaged:
       return {{"condition", "damaged"}};
+    case Kind::kCannotServe:
+      return {{"condition", "cannot-serve"}, {"reason", part}};
     case Kind::kPaused:
     case Kind::kRaftStalled:
       break;
@@ -52,6 +54,8 @@ std::string Condition::text() const {
       return "a second process runs as " + other + ", and is refused";
     case Kind::kDamaged:
       return "the data on its disk is damaged: " + part;
+    case Kind::kCannotServe:
+      return "this member cannot serve (" + part + "), and sends its clients to other members";
     case Kind::kPaused:
     case Kind::kRaftStalled:
       break;

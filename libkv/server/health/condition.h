@@ -25,6 +25,7 @@ struct KV_EXPORT Condition {
     kDisksFull,      ///< writes that add data are refused, because too few voters have space or inodes
     kSecondProcess,  ///< another process uses the ID of the peer `member`, and is refused
     kDamaged,        ///< a start would not accept the files of the member; `part` is the error
+    kCannotServe,    ///< clients are sent to other members; `part` is the reason
   };
 
   Kind kind = Kind::kAlarm;

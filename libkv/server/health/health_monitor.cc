@@ -14,8 +14,6 @@ ConditionTracker::Duration time_between(ConditionTracker::Time earlier, Conditio
   return std::chrono::duration_cast<ConditionTracker::Duration>(later - earlier);
 }
 
-/// A shorter election timeout does not lower the thresholds: ordinary disks and schedulers would exceed them.
-constexpr std::chrono::milliseconds kHealthTimeoutMin{1000};
 constexpr int kUpdatesPerTimeout = 10;
 /// A write or a thread counts as hung after this many request timeouts.
 constexpr int kHungAfterRequests = 3;
@@ -136,15 +134,19 @@ void HealthMonitor::on_apply_thread() {
     apply_clock_.store(clock, std::memory_order_relaxed);
 }
 
-ConditionTracker::Observation HealthMonitor::observe(Clock::time_point now) const {
-  const raft::DiskDelays disks = options_.disk_delays();
+std::chrono::nanoseconds HealthMonitor::state_work() const {
   timespec work{};
   clock_gettime(apply_clock_.load(std::memory_order_relaxed), &work);
+  return std::chrono::seconds(work.tv_sec) + std::chrono::nanoseconds(work.tv_nsec);
+}
+
+ConditionTracker::Observation HealthMonitor::observe(Clock::time_point now) const {
+  const raft::DiskDelays disks = options_.disk_delays();
   ConditionTracker::Observation observation{
       .now = now,
       .log_delay = disks.log,
       .state_delay = disks.state,
-      .state_work = std::chrono::seconds(work.tv_sec) + std::chrono::nanoseconds(work.tv_nsec),
+      .state_work = state_work(),
       .alarms = context_.alarms(),
       .disks_are_full = options_.disks_are_full && options_.disks_are_full()};
   const auto peers =
@@ -172,13 +174,11 @@ void HealthMonitor::on_tick(Clock::time_point now) {
   updated_ = now;
   const std::vector<ConditionTracker::Change> changes = tracker_.update(observation);
   lock.unlock();
-  for (const auto& change : changes) {
-    if (change.has_begun) count_.fetch_add(1, std::memory_order_relaxed);
-    log(change);
-  }
+  for (const auto& change : changes) report(change);
 }
 
-void HealthMonitor::log(const ConditionTracker::Change& change) const {
+void HealthMonitor::report(const ConditionTracker::Change& change) {
+  if (change.has_begun) count_.fetch_add(1, std::memory_order_relaxed);
   const Condition& condition = change.condition;
   raft::LogFields fields;
   for (auto& [name, value] : condition.labels()) fields.push_back({name, std::move(value)});

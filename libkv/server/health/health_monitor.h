@@ -20,6 +20,9 @@
 
 namespace kv {
 
+/// A shorter election timeout does not lower the thresholds: ordinary disks and schedulers would exceed them.
+inline constexpr std::chrono::milliseconds kHealthTimeoutMin{1000};
+
 /// Decides when a part of a member or of its network counts as slow or broken, and when it has recovered.
 /// Uses no clock: the caller passes the time and the measurements. Not thread-safe.
 class ConditionTracker {
@@ -107,7 +110,11 @@ class HealthMonitor final : public MemberComponent {
 
   /// Must be called by the apply thread before it does work.
   void on_apply_thread();
+  /// The CPU time of the apply thread.
+  [[nodiscard]] std::chrono::nanoseconds state_work() const;
   [[nodiscard]] std::vector<Condition> conditions(Clock::time_point now) const;
+  /// Logs and counts a change, also of a condition that another component has found.
+  void report(const ConditionTracker::Change& change);
   /// The number of conditions that have begun.
   [[nodiscard]] std::uint64_t count() const { return count_.load(std::memory_order_relaxed); }
 
@@ -116,7 +123,6 @@ class HealthMonitor final : public MemberComponent {
 
  private:
   [[nodiscard]] ConditionTracker::Observation observe(Clock::time_point now) const;
-  void log(const ConditionTracker::Change& change) const;
 
   const HealthMonitorOptions options_;
   const std::chrono::milliseconds timeout_;

@@ -98,13 +98,26 @@ TEST_F(HttpPagesTest, AMemberThatRefusesWritesForFullDisksIsAliveButNeitherHealt
   EXPECT_EQ(get("/readyz?exclude=disk_space").status, 200);
 }
 
-TEST_F(HttpPagesTest, EtcdsChecksIgnoreHangsAndFullDisks) {
+TEST_F(HttpPagesTest, AsEtcdOnlyTheStartupProbeIgnoresAFullDisk) {
   pages_ = http_pages(
       context_, *metrics_, [] { return std::vector<PeerMetrics>(); }, Pages::kMetrics, ProbeChecks::kOfEtcd);
-  member_.present_conditions = {{.kind = Condition::Kind::kDisksFull}, {.kind = Condition::Kind::kDiskHung}};
-  for (const char* page : {"/health", "/livez", "/readyz"}) EXPECT_EQ(get(page).status, 200) << page;
+  member_.present_conditions = {{.kind = Condition::Kind::kDisksFull}};
+  for (const char* page : {"/livez", "/readyz"}) EXPECT_EQ(get(page).status, 200) << page;
+  EXPECT_EQ(get("/health").status, 503);
+  member_.present_conditions = {{.kind = Condition::Kind::kDiskHung}};
+  for (const char* page : {"/livez", "/readyz"}) EXPECT_EQ(get(page).status, 503) << page;
+  member_.present_conditions = {};
   member_.learner = true;
   EXPECT_EQ(get("/readyz").status, 503);
+}
+
+TEST_F(HttpPagesTest, AMemberThatCannotServeIsAliveButNeitherHealthyNorReady) {
+  member_.present_conditions = {{.kind = Condition::Kind::kCannotServe, .part = "behind"}};
+  for (const char* page : {"/livez", "/health?serializable=true"}) EXPECT_EQ(get(page).status, 200) << page;
+  for (const char* page : {"/health", "/readyz"}) {
+    EXPECT_EQ(get(page).status, 503) << page;
+    EXPECT_TRUE(get(page).body.contains("cannot serve (behind)")) << page;
+  }
 }
 
 TEST_F(HttpPagesTest, OtherMethodsThanGetAreRefused) {

@@ -25,6 +25,7 @@ kvd_test(server_test
     promotion_test.cc
     proposed_writes_test.cc
     replica_server_test.cc
+    serving_test.cc
     session_server_test.cc
     space_monitor_test.cc
     space_policy_test.cc

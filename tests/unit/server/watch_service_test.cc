@@ -35,8 +35,12 @@ class Counter : public WatchSink {
       }
     });
   }
-  void canceled(const WatchCanceled&) override {}
-  void progress(std::int64_t, std::int64_t) override {}
+  void canceled(const WatchCanceled& canceled) override {
+    set([&] { compacted = canceled.compacted; });
+  }
+  void progress(std::int64_t, std::int64_t revision) override {
+    set([&] { notifications.push_back(revision); });
+  }
   void ended(WatchEnd why) override {
     set([&] { end = why; });
   }
@@ -50,6 +54,8 @@ class Counter : public WatchSink {
 
   std::int64_t created_at = 0;
   std::int64_t last = 0;
+  std::int64_t compacted = 0;
+  std::vector<std::int64_t> notifications;
   std::size_t count = 0;
   bool ordered = true;
   std::optional<WatchEnd> end;
@@ -90,18 +96,20 @@ class WatchServiceTest : public ::testing::Test {
   WatchServiceTest() : env_(leveldb::NewMemEnv(leveldb::Env::Default())) {
     machine_ = *KvStateMachine::open({.env = env_.get(), .path = "/snap"});
     service_ = std::make_unique<WatchService>(
-        HubOptions{}, WatchServiceCallbacks{.view = [this] { return machine_->view(); },
-                                            .has_leader = [] { return true; },
-                                            .has_diverged = [this] { return diverged_.load(); }});
+        HubOptions{},
+        WatchServiceCallbacks{.view = [this] { return machine_->view(); },
+                              .has_leader = [] { return true; },
+                              .has_diverged = [this] { return diverged_.load(); },
+                              .expects_comebacks = [this] { return expects_comebacks_.load(); }});
     EXPECT_TRUE(service_->start());
   }
 
-  /// Applies a put and passes the changes on, as a member does.
-  void put(const std::string& key) {
+  void put(const std::string& key) { apply(PutOp{.key = key, .value = "v"}); }
+  /// Applies an operation and passes the changes on, as a member does.
+  void apply(const Operation& operation) {
     const raft::Index next = machine_->applied().index.next();
     raft::Entry entry{next, raft::Term(1), raft::EntryType::kCommand, nullptr};
-    entry.payload = std::make_shared<const std::string>(
-        encode_command(raft::NodeId(1), 1, PutOp{.key = key, .value = "v"}));
+    entry.payload = std::make_shared<const std::string>(encode_command(raft::NodeId(1), 1, operation));
     machine_->collect(service_->begin_batch());
     auto applied = machine_->apply(std::span(&entry, 1));
     ASSERT_TRUE(applied);
@@ -112,6 +120,7 @@ class WatchServiceTest : public ::testing::Test {
   std::unique_ptr<leveldb::Env> env_;
   std::unique_ptr<KvStateMachine> machine_;
   std::atomic<bool> diverged_ = false;
+  std::atomic<bool> expects_comebacks_ = false;
   std::unique_ptr<WatchService> service_;
 };
 
@@ -125,6 +134,39 @@ TEST_F(WatchServiceTest, ANewWatchStartsAfterTheLastAppliedRevision) {
   put("a");
   ASSERT_TRUE(sink->wait([&] { return sink->count == 1; }));
   EXPECT_EQ(sink->last, 3);
+}
+
+TEST_F(WatchServiceTest, BeforeAMoveOnlyTheWatchesThatLackTheRevisionAreToldIt) {
+  const auto sink = std::make_shared<Counter>();
+  const auto stream = service_->open(sink, {});
+  for (const char* key : {"quiet", "busy"}) ASSERT_TRUE(stream->create({.key = key}));
+  ASSERT_TRUE(stream->create({.key = "ahead", .start_revision = 9}));
+  ASSERT_TRUE(becomes_true([&] { return service_->counts().watches == 3; }));
+  put("busy");
+  ASSERT_TRUE(sink->wait([&] { return sink->count == 1; }));
+  stream->prepare_move([sink] { sink->ended(WatchEnd::kStopped); });
+  ASSERT_TRUE(sink->wait([&] { return sink->end.has_value(); }));
+  EXPECT_EQ(sink->notifications, std::vector<std::int64_t>{2});
+}
+
+TEST_F(WatchServiceTest, AMovedWatchCanComeBackForAWhileAfterACompaction) {
+  const auto resume = [&](const std::shared_ptr<Counter>& sink) {
+    const auto stream = service_->open(sink, {});
+    return stream->create({.key = "a", .start_revision = 2}) &&
+           sink->wait([&] { return sink->count == 3 || sink->compacted != 0; });
+  };
+  expects_comebacks_ = true;
+  service_->open(std::make_shared<Counter>(), {})->prepare_move([] {});
+  for (int i = 0; i < 3; ++i) put("a");
+  apply(CompactOp{.revision = 4});
+  const auto in_time = std::make_shared<Counter>();
+  ASSERT_TRUE(resume(in_time));
+  EXPECT_EQ(in_time->compacted, 0);
+  expects_comebacks_ = false;
+  EXPECT_TRUE(becomes_true([&] {
+    const auto late = std::make_shared<Counter>();
+    return resume(late) && late->compacted == 4;
+  }));
 }
 
 TEST_F(WatchServiceTest, HistoryIsReadFromTheStore) {

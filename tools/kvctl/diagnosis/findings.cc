@@ -452,6 +452,20 @@ class Examination {
     return began > 0 && time_ - began < kDay;
   }
 
+  /// Joining is no fault, and a diverged state has a check of its own.
+  void check_outage(const MemberReport& member, const std::string& reason, const std::string& time) {
+    if (reason == "diverged") return;
+    std::string why = reason;
+    if (reason == "no-leader") why = "it has no leader";
+    if (reason == "leader-unreachable") why = "its messages do not reach the leader";
+    if (reason == "joining") why = "it is joining the cluster";
+    if (reason == "disk-hung") why = "the disk of its log hangs";
+    if (reason == "behind") why = "it is behind the leader";
+    add(reason == "joining" ? Severity::kNote : Severity::kWarning, member.name(),
+        "it has been sending its clients to other members for " + time + ", because " + why,
+        search_log_of(member, "condition-began"));
+  }
+
   /// Alarms and members that do not respond have checks of their own.
   void check_condition(const MemberReport& member, const MetricSeries& condition) {
     const std::string name = condition.label("condition");
@@ -476,6 +490,7 @@ class Examination {
                                     : ", so it may not start again") +
               "; see DAMAGED DATA in kvd-recovery(7)",
           search_log_of(member, "condition=damaged|repair-refused"));
+    if (name == "cannot-serve") check_outage(member, condition.label("reason"), time);
     if (name == "raft-stalled")
       add(Severity::kError, member.name(), "its raft thread has not run for " + time,
           run_on(member, {"systemctl", "restart", "kvd"}));

@@ -1,0 +1,100 @@
+#include "libkv/api/call/rerouting.h"
+
+#include <algorithm>
+
+#include "libkv/api/call/errors.h"
+#include "libkv/api/call/methods.h"
+#include "libkv/api/proto/methods.pb.h"
+#include "libkv/api/proto/rpc.pb.h"
+
+namespace kv::api {
+namespace {
+
+/// Only etcd's Go client sends its version.
+bool retries_elsewhere(const rpc::Metadata& metadata) {
+  return rpc::find(metadata, "client-api-version") || rpc::find(metadata, "kvd-retries") == "true";
+}
+
+CallAttempt attempt_of(const rpc::ServerCall& call, std::string_view subject) {
+  constexpr std::uint64_t kOddFactor = 0x9e3779b97f4a7c15;
+  std::uint64_t digest = 0;
+  for (const std::string_view part : {call.peer(), call.path(), subject})
+    digest = (digest * kOddFactor) + std::hash<std::string_view>()(part);
+  return {.digest = digest,
+          .deadline = call.deadline(),
+          .requires_leader = rpc::find(call.metadata(), "hasleader") == "true",
+          .bytes = subject.size()};
+}
+
+std::function<void()> answer_elsewhere(const rpc::CallPtr& call) {
+  return [call] { call->finish(status_of(errors::kGoElsewhere)); };
+}
+
+Rerouting rerouting_of(const etcdserverpb::TxnRequest& txn) {
+  bool is_serializable = true;
+  for (const auto* branch : {&txn.success(), &txn.failure()}) {
+    for (const auto& op : *branch) {
+      if (!op.has_request_range()) return Rerouting::kBeforeStart;
+      is_serializable = is_serializable && op.request_range().serializable();
+    }
+  }
+  return is_serializable ? Rerouting::kNever : Rerouting::kWhileWaiting;
+}
+
+/// What the table of methods says, unless the request shows that it needs less.
+Rerouting rerouting_of(std::string_view path, std::string_view request) {
+  const auto parse = [request](google::protobuf::Message& message) {
+    return message.ParseFromArray(request.data(), static_cast<int>(request.size()));
+  };
+  if (etcdserverpb::TxnRequest txn; path == etcdserverpb::KV::Txn.path && parse(txn))
+    return rerouting_of(txn);
+  if (etcdserverpb::RangeRequest range; path == etcdserverpb::KV::Range.path && parse(range))
+    return range.serializable() ? Rerouting::kNever : Rerouting::kWhileWaiting;
+  return find_method(path)->rerouting;
+}
+
+}  // namespace
+
+ServingGate* gate_for(CallContext context, const rpc::ServerCall& call) {
+  if (!retries_elsewhere(call.metadata())) return nullptr;
+  const Method* const method = find_method(call.path());
+  return method == nullptr || method->rerouting == Rerouting::kNever ? nullptr : context.state().gate();
+}
+
+/// A read normally begins at once. But a member that would refuse it gives it nothing to wait for.
+bool needs_admission(CallContext context, const rpc::ServerCall& call, std::string_view request) {
+  const ServerState& state = context.state();
+  const ServingGate* const gate = context.state().gate();
+  if (gate == nullptr || gate->verdict().serves() || gate_for(context, call) == nullptr) return false;
+  if (rpc::find(call.metadata(), "hasleader") == "true" && !state.has_leader()) return false;
+  const Rerouting rerouting = rerouting_of(call.path(), request);
+  const bool refuses_reads = !state.has_state() || state.has_diverged() || state.is_learner();
+  return rerouting == Rerouting::kBeforeStart || (rerouting == Rerouting::kWhileWaiting && refuses_reads);
+}
+
+void admit(CallContext context, const rpc::CallPtr& call, std::string_view request,
+           std::function<void(std::string_view)> begin) {
+  // Shared, because tasks are copied.
+  auto run = [call, held = std::make_shared<const std::string>(request), begin = std::move(begin)] {
+    if (!call->cancelled()) begin(*held);
+  };
+  context.state().gate()->admit(
+      attempt_of(*call, request), [call, run = std::move(run)] { call->post_urgent(run); },
+      answer_elsewhere(call));
+}
+
+CallWait reroute_while_waiting(CallContext context, const rpc::CallPtr& call, ServingGate::Need need,
+                               std::string_view subject, std::function<void()> send_elsewhere) {
+  ServingGate* const gate = gate_for(context, *call);
+  if (gate == nullptr) return nullptr;
+  return gate->while_waiting(attempt_of(*call, subject), need,
+                             send_elsewhere ? std::move(send_elsewhere) : answer_elsewhere(call));
+}
+
+/// The Go client does so since a patch release of 3.4, but it does not report its patch release.
+bool renews_token_for_streams(const rpc::ServerCall& call) {
+  const auto version = rpc::find(call.metadata(), "client-api-version");
+  return version != "3.3" && version != "3.4";
+}
+
+}  // namespace kv::api

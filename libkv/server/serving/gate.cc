@@ -1,0 +1,176 @@
+#include "libkv/server/serving/gate.h"
+
+#include <algorithm>
+#include <string>
+
+namespace kv {
+namespace {
+
+/// The number of waits that are added, at least, between two searches for those that have ended.
+constexpr std::size_t kWaitsPerSweep = 256;
+
+std::size_t bytes_of(const CallAttempt& attempt) {
+  return std::max(attempt.bytes, ServingGate::kCallBytesMin);
+}
+
+Condition condition_of(Obstacle obstacle, MemberComponent::Clock::duration lasted) {
+  return {.kind = Condition::Kind::kCannotServe,
+          .part = std::string(name_of(obstacle)),
+          .delay = std::chrono::duration_cast<std::chrono::milliseconds>(lasted)};
+}
+
+bool is_cut_off(Obstacle obstacle) {
+  return obstacle == Obstacle::kNoLeader || obstacle == Obstacle::kLeaderUnreachable;
+}
+
+}  // namespace
+
+ServingGate::ServingGate(ServingGateOptions options)
+    : options_(std::move(options)),
+      timeout_(std::max(options_.election_timeout, kHealthTimeoutMin)),
+      judge_(timeout_, std::max<Clock::duration>(options_.request_timeout, 2 * timeout_)),
+      random_(options_.seed) {}
+
+std::optional<Condition> ServingGate::condition(Clock::time_point now) const {
+  const std::lock_guard lock(mutex_);
+  if (!verdict().cannot_serve()) return std::nullopt;
+  return condition_of(verdict().obstacle, now - since_);
+}
+
+bool ServingGate::expects_comebacks() const {
+  const std::lock_guard lock(mutex_);
+  return verdict().cannot_serve() || options_.now() < ended_ + options_.request_timeout;
+}
+
+void ServingGate::listen(Listener listener) {
+  const std::lock_guard lock(mutex_);
+  listeners_.push_back(std::move(listener));
+}
+
+ServingGate::Call ServingGate::arrive(const CallAttempt& attempt) {
+  const Clock::time_point now = options_.now();
+  const Clock::duration jitter(random_.below(Clock::duration(kHoldJitter).count()));
+  return {.attempt = attempt, .history = comebacks_.arrive(attempt, now), .due = now + kHoldMin + jitter};
+}
+
+void ServingGate::admit(const CallAttempt& attempt, std::function<void()> begin,
+                        std::function<void()> send_elsewhere) {
+  std::unique_lock lock(mutex_);
+  if (verdict().serves() || has_stopped_ || held_bytes_ + bytes_of(attempt) > kHeldBytesMax) {
+    lock.unlock();
+    return begin();
+  }
+  held_bytes_ += bytes_of(attempt);
+  held_.push_back({arrive(attempt), std::move(begin), std::move(send_elsewhere)});
+}
+
+std::shared_ptr<ServingGate::Wait> ServingGate::while_waiting(const CallAttempt& attempt, Need need,
+                                                              std::function<void()> send_elsewhere) {
+  auto wait = std::make_shared<Wait>(std::move(send_elsewhere));
+  const std::lock_guard lock(mutex_);
+  if (waiting_.size() >= waiting_limit_) {
+    std::erase_if(waiting_, [](const Waiting& one) { return one.wait.expired(); });
+    waiting_limit_ = (2 * waiting_.size()) + kWaitsPerSweep;
+  }
+  Call call = arrive(attempt);
+  if (need == Need::kEvents && verdict().serves()) call.history = {};  // it waits for the next outage
+  waiting_.push_back({call, need, wait});
+  return wait;
+}
+
+void ServingGate::update() {
+  Actions actions;
+  {
+    const std::lock_guard lock(mutex_);
+    const std::optional<ServingJudge::Observation> observation = options_.observe();
+    if (!observation || has_stopped_) return;
+    const Clock::time_point now = observation->now;
+    note_verdict(judge_.update(*observation), now, actions);
+    release_held(now, actions);
+    if (verdict().cannot_serve()) end_waits(now, actions);
+    if (now >= next_cleanup_) {
+      next_cleanup_ = now + kComebackTime;
+      comebacks_.forget_overdue(now);
+      std::erase_if(listeners_, [](const Listener& one) { return one.expired(); });
+      std::erase_if(staying_, [](const Waiting& one) { return one.wait.expired(); });
+    }
+  }
+  for (const auto& action : actions) action();
+}
+
+void ServingGate::note_verdict(ServingVerdict next, Clock::time_point now, Actions& actions) {
+  const ServingVerdict before = verdict_.exchange(next, std::memory_order_relaxed);
+  if (before == next) return;
+  if (before.cannot_serve()) {
+    ended_ = now;
+    const Condition ended = condition_of(before.obstacle, now - since_);
+    options_.changed({.condition = ended, .lasted = ended.delay});
+  }
+  if (next.cannot_serve()) {
+    since_ = now;
+    options_.changed({.condition = condition_of(next.obstacle, {}), .has_begun = true});
+  }
+  if (before.cannot_serve() == next.cannot_serve()) return;
+  for (Waiting& one : std::exchange(staying_, {})) {
+    one.call.history = {};
+    waiting_.push_back(std::move(one));
+  }
+  for (const Listener& one : listeners_) {
+    if (auto listener = one.lock()) actions.emplace_back([listener = std::move(listener)] { (*listener)(); });
+  }
+}
+
+/// Requires that the member cannot serve. A client that has many endpoints, none of which serves, would use
+/// up its attempts before it has been here often enough, so the time counts too.
+ServingGate::Decision ServingGate::decide(const Call& call, Clock::time_point now) {
+  if (now < call.due) return Decision::kWait;
+  const Comebacks::History& history = call.history;
+  if (history.refusals >= kRefusalsMax ||
+      (history.refusals > 0 && call.due - history.began >= options_.request_timeout)) {
+    comebacks_.expect(call.attempt, history, now + options_.request_timeout + kComebackTime);
+    return Decision::kStay;
+  }
+  const Clock::time_point began = history.refusals == 0 ? now : history.began;
+  comebacks_.expect(call.attempt, {.refusals = history.refusals + 1, .began = began}, now + kComebackTime);
+  return Decision::kSendElsewhere;
+}
+
+void ServingGate::release_held(Clock::time_point now, Actions& actions) {
+  const ServingVerdict current = verdict();
+  if (!current.serves() && !current.cannot_serve()) return;
+  std::erase_if(held_, [&](const Held& one) {
+    const bool gets_error = one.call.attempt.requires_leader && current.obstacle == Obstacle::kNoLeader;
+    const Decision decision = current.serves() || gets_error ? Decision::kStay : decide(one.call, now);
+    if (decision == Decision::kWait) return false;
+    actions.push_back(decision == Decision::kStay ? one.begin : one.send_elsewhere);
+    held_bytes_ -= bytes_of(one.call.attempt);
+    return true;
+  });
+}
+
+void ServingGate::end_waits(Clock::time_point now, Actions& actions) {
+  const Obstacle obstacle = verdict().obstacle;
+  std::erase_if(waiting_, [&](const Waiting& one) {
+    if (one.wait.expired()) return true;
+    if (one.need == Need::kLeader && !is_cut_off(obstacle)) return false;
+    if (one.call.attempt.requires_leader && obstacle == Obstacle::kNoLeader) return false;
+    const Decision decision = decide(one.call, now);
+    if (decision == Decision::kStay && one.need == Need::kEvents) staying_.push_back(one);
+    if (decision == Decision::kSendElsewhere) {
+      actions.emplace_back([weak = one.wait] {
+        if (const auto wait = weak.lock(); wait && wait->end()) wait->send_elsewhere_();
+      });
+    }
+    return decision != Decision::kWait;
+  });
+}
+
+void ServingGate::fail_requests() {
+  std::unique_lock lock(mutex_);
+  has_stopped_ = true;
+  const std::vector<Held> held = std::exchange(held_, {});
+  lock.unlock();
+  for (const Held& one : held) one.send_elsewhere();
+}
+
+}  // namespace kv

@@ -1,0 +1,150 @@
+// Sends the clients of a member that cannot serve to other members.
+//
+// The answer "go elsewhere" makes a client repeat any call, even a write, so it must only be given to a call
+// that has had no effect and never will. Calls therefore meet the gate in one of two ways:
+//   admit()          A call with effects waits here before it begins, as long as the member has an obstacle.
+//                    Once it is admitted, the gate has forgotten it.
+//   while_waiting()  A call without effects begins at once, because it may well succeed: a member whose disk
+//                    hangs still renews leases. The gate only ends its wait.
+//
+// Nobody is sent away during a doubt (judge.h), nor before it has been held for about 100 ms. The pause keeps
+// clients from using up their attempts, and its random part keeps periodic ones from meeting this member
+// every time. A call that comes back too often stays, and fares like that of any other client (comebacks.h).
+#pragma once
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "libkv/server/health/condition.h"
+#include "libkv/server/health/health_monitor.h"
+#include "libkv/server/member_component.h"
+#include "libkv/server/serving/comebacks.h"
+#include "libkv/server/serving/judge.h"
+#include "libraft/base/random.h"
+
+namespace kv {
+
+struct ServingGateOptions {
+  std::chrono::milliseconds election_timeout{1000};
+  std::chrono::milliseconds request_timeout{7000};
+  std::uint64_t seed = 1;
+  std::function<std::chrono::steady_clock::time_point()> now = std::chrono::steady_clock::now;
+  /// Returns nothing while the member is starting. Called with the lock of the gate held.
+  std::function<std::optional<ServingJudge::Observation>()> observe;
+  /// The condition kCannotServe has begun or ended. Called with the same lock held.
+  std::function<void(const ConditionTracker::Change&)> changed;
+};
+
+/// Thread-safe. The callbacks of calls run without the lock, on any thread.
+class ServingGate final : public MemberComponent {
+ public:
+  /// What a call without effects waits for.
+  enum class Need : std::uint8_t {
+    kLeader,  ///< an answer of the leader, which does not depend on the state of this member
+    kState,   ///< the current state
+    kEvents,  ///< every new state; such a call never stops waiting
+  };
+
+  /// The gate leaves the call alone once this is destroyed.
+  class Wait {
+   public:
+    explicit Wait(std::function<void()> send_elsewhere) : send_elsewhere_(std::move(send_elsewhere)) {}
+    /// Returns true if the call may go on, and false if it has been sent elsewhere.
+    [[nodiscard]] bool end() { return !is_over_.exchange(true); }
+
+   private:
+    friend class ServingGate;
+    const std::function<void()> send_elsewhere_;
+    std::atomic<bool> is_over_ = false;
+  };
+  using Listener = std::weak_ptr<const std::function<void()>>;
+
+  /// A client that picks one of three endpoints at random comes back so often once in 40 million calls.
+  static constexpr std::uint32_t kRefusalsMax = 16;
+  static constexpr std::chrono::milliseconds kHoldMin{100};
+  static constexpr std::chrono::milliseconds kHoldJitter{50};
+  /// In this time, a client has been refused by six other members.
+  static constexpr std::chrono::milliseconds kComebackTime{1200};
+  /// Further calls are admitted at once. Each counts with at least kCallBytesMin.
+  static constexpr std::size_t kHeldBytesMax = 256U << 20U;
+  static constexpr std::size_t kCallBytesMin = 4096;
+
+  explicit ServingGate(ServingGateOptions options);
+
+  /// As cheap as one atomic load.
+  [[nodiscard]] ServingVerdict verdict() const { return verdict_.load(std::memory_order_relaxed); }
+  [[nodiscard]] std::optional<Condition> condition(Clock::time_point now) const;
+  /// True during an outage, and until the clients that have no other endpoint have had time to return.
+  [[nodiscard]] bool expects_comebacks() const;
+  /// Calls `listener`, as long as it exists, after each change of ServingVerdict::cannot_serve().
+  void listen(Listener listener);
+
+  /// Calls exactly one of the two functions.
+  void admit(const CallAttempt& attempt, std::function<void()> begin, std::function<void()> send_elsewhere);
+  [[nodiscard]] std::shared_ptr<Wait> while_waiting(const CallAttempt& attempt, Need need,
+                                                    std::function<void()> send_elsewhere);
+
+  /// Observes the member, and acts on the verdict. The end of an obstacle should not wait for a tick.
+  void update();
+
+  // MemberComponent
+  void on_tick(Clock::time_point /*now*/) override { update(); }
+  void on_applied(AppliedBatch& /*batch*/) override {
+    if (!verdict().serves()) update();
+  }
+  void fail_requests() override;
+
+ private:
+  using Actions = std::vector<std::function<void()>>;
+  struct Call {
+    CallAttempt attempt;
+    Comebacks::History history;
+    Clock::time_point due;
+  };
+  struct Held {
+    Call call;
+    std::function<void()> begin;
+    std::function<void()> send_elsewhere;
+  };
+  struct Waiting {
+    Call call;
+    Need need;
+    std::weak_ptr<Wait> wait;
+  };
+  enum class Decision : std::uint8_t { kWait, kSendElsewhere, kStay };
+
+  // These require the lock.
+  void note_verdict(ServingVerdict next, Clock::time_point now, Actions& actions);
+  Call arrive(const CallAttempt& attempt);
+  Decision decide(const Call& call, Clock::time_point now);
+  void release_held(Clock::time_point now, Actions& actions);
+  void end_waits(Clock::time_point now, Actions& actions);
+
+  const ServingGateOptions options_;
+  const Clock::duration timeout_;
+  std::atomic<ServingVerdict> verdict_{{.obstacle = Obstacle::kNoLeader}};
+  mutable std::mutex mutex_;  // guards the following members, and changes of verdict_
+  ServingJudge judge_;
+  Clock::time_point since_;  // of the condition
+  Clock::time_point ended_;  // the last one
+  raft::Random random_;
+  Comebacks comebacks_;
+  Clock::time_point next_cleanup_;
+  std::vector<Held> held_;
+  std::size_t held_bytes_ = 0;
+  std::vector<Waiting> waiting_;   // also some that have ended
+  std::size_t waiting_limit_ = 0;  // at this size, those are removed
+  std::vector<Waiting> staying_;   // calls for events, until the member serves again
+  std::vector<Listener> listeners_;
+  bool has_stopped_ = false;
+};
+
+}  // namespace kv

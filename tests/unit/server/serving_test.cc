@@ -1,0 +1,302 @@
+// When a member says that it cannot serve, and what happens to its calls then.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <functional>
+#include <vector>
+
+#include "libkv/server/serving/gate.h"
+
+namespace kv::serving_test {
+namespace {
+
+using namespace std::chrono_literals;
+using raft::Index;
+using std::chrono::milliseconds;
+using Seen = ServingJudge::Observation;
+
+constexpr milliseconds kStep{10};
+
+class Judge : public ::testing::Test {
+ protected:
+  Judge() { EXPECT_TRUE(run(kStep).serves()); }
+
+  /// Calls `change` with the time since the beginning before each step. Returns the last verdict.
+  ServingVerdict run(milliseconds time, const std::function<void(milliseconds)>& change = nullptr) {
+    ServingVerdict verdict;
+    for (milliseconds passed = kStep; passed <= time; passed += kStep) {
+      seen_.now += kStep;
+      if (change) change(passed);
+      verdict = judge_.update(seen_);
+      has_doubted_ = has_doubted_ || !verdict.serves();
+    }
+    return verdict;
+  }
+  void apply_up_to(std::uint64_t index) { seen_.last = seen_.durable = seen_.applied = Index(index); }
+  static ServingVerdict cannot_serve(Obstacle obstacle) { return {.obstacle = obstacle, .is_final = true}; }
+
+  ServingJudge judge_{1s, 7s};
+  Seen seen_{.now = {}, .has_leader = true};
+  bool has_doubted_ = false;
+};
+
+TEST_F(Judge, AnOrdinaryElectionIsOnlyADoubt) {
+  seen_.has_leader = false;
+  EXPECT_EQ(run(900ms), ServingVerdict{.obstacle = Obstacle::kNoLeader});
+  seen_.has_leader = true;
+  EXPECT_TRUE(run(kStep).serves());
+}
+
+TEST_F(Judge, AnObstacleBecomesTheVerdictAfterAnElectionTimeout) {
+  const Seen healthy = seen_;
+  const auto expect = [&](Obstacle obstacle, const std::function<void()>& impair) {
+    impair();
+    EXPECT_EQ(run(1s), cannot_serve(obstacle));
+    const auto now = seen_.now;
+    (seen_ = healthy).now = now;
+    EXPECT_TRUE(run(kStep).serves());
+  };
+  expect(Obstacle::kNoLeader, [&] { seen_.has_leader = false; });
+  expect(Obstacle::kLeaderUnreachable, [&] { seen_.link_stalled.reset(); });
+  expect(Obstacle::kLeaderUnreachable, [&] { seen_.link_stalled = 1s; });
+  expect(Obstacle::kJoining, [&] { seen_.is_joining = true; });
+  expect(Obstacle::kDiverged, [&] { seen_.has_diverged = true; });
+}
+
+TEST_F(Judge, AHungLogIsFoundAlthoughDataArrivesAndTheStateIsCompacted) {
+  const auto hang = [&](milliseconds) {
+    seen_.last = seen_.commit = seen_.commit.next();
+    ++seen_.receive_work;
+    ++seen_.apply_work;
+  };
+  EXPECT_TRUE(run(900ms, hang).serves());
+  EXPECT_EQ(run(1200ms, hang), cannot_serve(Obstacle::kBehind));
+  apply_up_to(seen_.commit.value());
+  EXPECT_TRUE(run(kStep).serves());
+}
+
+TEST_F(Judge, AStallOfTheWholeClusterCountsOnlyOnceRequestsTimeOut) {
+  seen_.last = Index(1);
+  EXPECT_TRUE(run(6900ms).serves());
+  EXPECT_EQ(run(1200ms), cannot_serve(Obstacle::kDiskHung));
+}
+
+TEST_F(Judge, AMemberThatLagsSteadilyServesUntilItsRequestsWouldTimeOut) {
+  run(20s, [&](milliseconds passed) {
+    seen_.commit = Index(passed / kStep);
+    apply_up_to(passed / kStep * 4 / 5);
+  });
+  EXPECT_FALSE(has_doubted_);
+  const auto fall_behind = [&](milliseconds passed) {
+    seen_.commit = seen_.commit.next();
+    if (passed % (2 * kStep) == 0ms) apply_up_to(seen_.applied.value() + 1);
+  };
+  EXPECT_EQ(run(10s, fall_behind), cannot_serve(Obstacle::kBehind));
+}
+
+TEST_F(Judge, OneLargeEntryIsProgressWhileItArrivesAndWhileItIsApplied) {
+  seen_.commit = Index(3);
+  run(3s, [&](milliseconds passed) {
+    if (passed == 100ms) apply_up_to(2);
+    ++seen_.receive_work;
+  });
+  seen_.last = seen_.durable = Index(3);
+  run(3s, [&](milliseconds) { ++seen_.apply_work; });
+  EXPECT_FALSE(has_doubted_);
+  EXPECT_EQ(run(2s), cannot_serve(Obstacle::kBehind));
+}
+
+TEST_F(Judge, AMemberThatCatchesUpCannotServeAlthoughItApplies) {
+  seen_.commit = Index(40);
+  const auto catch_up = [&](milliseconds passed) {
+    if (passed % 500ms == 0ms) apply_up_to(seen_.applied.value() + 1);
+    ++seen_.receive_work;
+  };
+  EXPECT_EQ(run(3s, catch_up), cannot_serve(Obstacle::kBehind));
+  EXPECT_EQ(run(16s, catch_up), cannot_serve(Obstacle::kBehind));
+  EXPECT_TRUE(run(1s, catch_up).serves());
+}
+
+TEST_F(Judge, ALeaderAloneDoesNotEndTheDoubt) {
+  seen_.has_leader = false;
+  run(100ms);
+  seen_.has_leader = true;
+  seen_.commit = Index(40);
+  EXPECT_EQ(run(kStep), ServingVerdict{.obstacle = Obstacle::kBehind});
+}
+
+TEST_F(Judge, APauseOfTheProcessIsNoLackOfProgress) {
+  seen_.commit = Index(5);
+  run(kStep);
+  seen_.now += 60s;
+  EXPECT_TRUE(run(kStep).serves());
+}
+
+TEST(Comebacks, OnlyTheSameCallWithTheSameDeadlineIsRecognisedAndOnlyOnce) {
+  const Comebacks::Time now(1h);
+  const CallAttempt call{.digest = 1, .deadline = now + 5s};
+  Comebacks comebacks;
+  comebacks.expect(call, {.refusals = 3, .began = now}, now + 1s);
+  EXPECT_EQ(comebacks.arrive({.digest = 2, .deadline = call.deadline}, now).refusals, 0);
+  EXPECT_EQ(comebacks.arrive({.digest = 1, .deadline = now + 5s + ServingGate::kHoldMin}, now).refusals, 0);
+  EXPECT_EQ(comebacks.arrive({.digest = 1}, now).refusals, 0);
+  EXPECT_EQ(comebacks.arrive({.digest = 1, .deadline = now + 5s + 20ms}, now).refusals, 3);
+  EXPECT_EQ(comebacks.arrive(call, now).refusals, 0);
+  comebacks.expect(call, {.refusals = 3, .began = now}, now + 1s);
+  EXPECT_EQ(comebacks.arrive(call, now + 2s).refusals, 0);
+}
+
+class Gate : public ::testing::Test {
+ protected:
+  using Need = ServingGate::Need;
+
+  void run(milliseconds time) {
+    for (milliseconds passed{}; passed < time; passed += kStep) {
+      seen_.now += kStep;
+      gate_.update();
+    }
+  }
+  void cut_off() {
+    seen_.has_leader = false;
+    run(1100ms);
+  }
+  void recover() {
+    seen_ = {.now = seen_.now, .has_leader = true};
+    run(kStep);
+  }
+  void write(const CallAttempt& attempt = {}) {
+    gate_.admit(attempt, [this] { ++begun_; }, [this] { ++refused_; });
+  }
+  std::shared_ptr<ServingGate::Wait> wait_for(Need need, const CallAttempt& attempt = {}) {
+    return gate_.while_waiting(attempt, need, [this] { ++refused_; });
+  }
+  /// Repeats a write as a client with one endpoint does, until it is admitted.
+  void write_until_admitted(milliseconds pause) {
+    const int before = begun_;
+    for (int attempts = 0; begun_ == before && attempts < 100; ++attempts) {
+      write();
+      run(160ms + pause);
+    }
+  }
+
+  Seen seen_{.now = ServingJudge::Time(1h), .has_leader = true};
+  std::vector<ConditionTracker::Change> changes_;
+  ServingGate gate_{{.now = [this] { return seen_.now; },
+                     .observe = [this] { return seen_; },
+                     .changed = [this](const auto& change) { changes_.push_back(change); }}};
+  int begun_ = 0;
+  int refused_ = 0;
+};
+
+TEST_F(Gate, AWriteWaitsOutADoubtAndIsNeverRefusedOnceItHasBegun) {
+  write();
+  EXPECT_EQ(begun_, 0);
+  recover();
+  EXPECT_EQ(begun_, 1);
+  write();
+  EXPECT_EQ(begun_, 2);
+  cut_off();
+  run(10s);
+  EXPECT_EQ(refused_, 0);
+}
+
+TEST_F(Gate, CallsAreHeldForDifferentTimesBeforeTheyAreSentElsewhere) {
+  cut_off();
+  for (std::uint64_t i = 0; i < 100; ++i) write({.digest = i});
+  run(90ms);
+  EXPECT_EQ(refused_, 0);
+  run(30ms);
+  EXPECT_TRUE(refused_ > 0 && refused_ < 100) << refused_;
+  run(30ms);
+  EXPECT_EQ(refused_, 100);
+  recover();
+  EXPECT_EQ(begun_, 0);
+}
+
+TEST_F(Gate, ACallThatKeepsComingBackStaysAlsoAfterItHasTimedOut) {
+  cut_off();
+  write_until_admitted(0ms);
+  EXPECT_EQ(refused_, ServingGate::kRefusalsMax);
+  run(7s);
+  write_until_admitted(0ms);
+  EXPECT_EQ(refused_, ServingGate::kRefusalsMax);
+  EXPECT_EQ(begun_, 2);
+}
+
+TEST_F(Gate, ACallThatSixOtherMembersRefuseStaysBeforeItsAttemptsAreUsedUp) {
+  cut_off();
+  write_until_admitted(900ms);
+  EXPECT_EQ(begun_, 1);
+  EXPECT_LT(7 * refused_, 70);
+}
+
+TEST_F(Gate, AWaitEndsInExactlyOneWay) {
+  recover();
+  const auto answered = wait_for(Need::kState, {.digest = 1});
+  const auto unanswered = wait_for(Need::kState, {.digest = 2});
+  static_cast<void>(wait_for(Need::kState, {.digest = 3}));
+  EXPECT_TRUE(answered->end());
+  cut_off();
+  EXPECT_EQ(refused_, 1);
+  EXPECT_FALSE(unanswered->end());
+}
+
+TEST_F(Gate, ARenewalStaysAtAMemberThatIsOnlyBehind) {
+  seen_.commit = Index(1);
+  const auto renewal = wait_for(Need::kLeader);
+  run(5s);
+  EXPECT_EQ(gate_.condition(seen_.now).value_or(Condition()).part, "behind");
+  EXPECT_EQ(refused_, 0);
+  cut_off();
+  EXPECT_EQ(refused_, 1);
+}
+
+TEST_F(Gate, CallsThatRequireALeaderAreLeftToTheirOwnError) {
+  const auto watch = wait_for(Need::kEvents, {.requires_leader = true});
+  write({.requires_leader = true});
+  cut_off();
+  EXPECT_EQ(begun_, 1);
+  EXPECT_EQ(refused_, 0);
+  seen_.has_leader = true;
+  seen_.commit = Index(1);
+  run(kStep);
+  EXPECT_EQ(refused_, 1);
+}
+
+TEST_F(Gate, AWatchThatHasStayedIsMovedInTheNextOutage) {
+  cut_off();
+  write_until_admitted(0ms);
+  refused_ = 0;
+  const auto watch = wait_for(Need::kEvents);
+  run(60s);
+  recover();
+  EXPECT_EQ(refused_, 0);
+  cut_off();
+  EXPECT_EQ(refused_, 1);
+}
+
+TEST_F(Gate, TheMemoryOfHeldCallsIsBounded) {
+  cut_off();
+  for (int i = 0; i < 5; ++i) write({.bytes = ServingGate::kHeldBytesMax / 4});
+  EXPECT_EQ(begun_, 1);
+}
+
+TEST_F(Gate, EachChangeIsReportedAndHeldCallsLeaveAMemberThatStops) {
+  int notified = 0;
+  const auto listener = std::make_shared<const std::function<void()>>([&] { ++notified; });
+  gate_.listen(listener);
+  cut_off();
+  recover();
+  ASSERT_EQ(changes_.size(), 2);
+  EXPECT_TRUE(changes_[0].has_begun && !changes_[1].has_begun);
+  EXPECT_EQ(changes_[0].condition.part, "no-leader");
+  EXPECT_EQ(notified, 2);
+  EXPECT_EQ(gate_.condition(seen_.now), std::nullopt);
+  cut_off();
+  write();
+  gate_.fail_requests();
+  EXPECT_EQ(refused_, 1);
+}
+
+}  // namespace
+}  // namespace kv::serving_test

@@ -43,6 +43,7 @@ void Clients::perform_next(std::size_t client) {
   Node* node = choose_(random_);
   if (node == nullptr) return schedule_next(client);
   const Micros timeout = context_.options.load.timeout;
+  clients_[client].deadline = context_.queue.now() + timeout;
   if (random_.percent(40)) {
     const bool all = random_.percent(25);
     clients_[client].operation =
@@ -119,9 +120,20 @@ std::uint64_t Clients::begin_write(Node& node, const kv::Operation& operation, M
     });
   }
   await_response(number, {client, node.self(), {}}, timeout);
-  node.write(
-      operation, options, [this, number](const WriteResult& result) { finish_write(number, result); },
-      number);
+  const auto write = [this, &node, operation, options, number] {
+    if (options.is_abandoned && options.is_abandoned()) return;
+    node.write(
+        operation, options, [this, number](const WriteResult& result) { finish_write(number, result); },
+        number);
+  };
+  if (!retries(client)) {
+    write();
+    return number;
+  }
+  const auto again = [this, operation, client](Node& next, Micros left) {
+    return begin_write(next, operation, left, client);
+  };
+  node.admit(attempt_of(client, clients_[client].deadline), write, retry_elsewhere(number, again));
   return number;
 }
 
@@ -132,9 +144,34 @@ std::uint64_t Clients::begin_read(Node& node, std::vector<std::string> keys, Mic
   const std::uint64_t number = begun.number;
   context_.trace.note(context_.queue.now(), "read", node.self().value(), number, client,
                       [&] { return "#" + std::to_string(number); });
-  await_response(number, {client, node.self(), std::move(keys)}, timeout);
-  node.read([this, &node, number](const ReadResult& response) { finish_read(node, number, response); });
+  await_response(number, {client, node.self(), keys}, timeout);
+  std::shared_ptr<kv::ServingGate::Wait> wait;
+  if (retries(client)) {
+    const auto again = [this, keys, client](Node& next, Micros left) {
+      return begin_read(next, keys, left, client);
+    };
+    wait = node.while_waiting(attempt_of(client, clients_[client].deadline), kv::ServingGate::Need::kState,
+                              retry_elsewhere(number, again));
+  }
+  node.read([this, &node, number, wait](const ReadResult& response) {
+    if (!wait || wait->end()) finish_read(node, number, response);
+  });
   return number;
+}
+
+/// Each attempt is an operation of its own, so the history shows if a refused one has had an effect.
+std::function<void()> Clients::retry_elsewhere(std::uint64_t number,
+                                               std::function<std::uint64_t(Node&, Micros)> begin) {
+  return [this, number, again = std::move(begin)] {
+    const auto found = waiting_.find(number);
+    if (found == waiting_.end()) return;
+    history_.refuse(number);
+    Client& client = clients_[found->second.client];
+    Node* const next = choose_(random_);
+    if (next == nullptr || stopped_ || context_.queue.now() >= client.deadline) return give_up(number);
+    waiting_.erase(found);
+    client.operation = again(*next, client.deadline - context_.queue.now());
+  };
 }
 
 void Clients::await_response(std::uint64_t number, Waiting waiting, Micros timeout) {

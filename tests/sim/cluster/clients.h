@@ -1,4 +1,5 @@
-// Clients that put, delete and read keys, and give up when they get no response in time.
+// Clients that put, delete and read keys, and give up when they get no response in time. Every other one
+// repeats a call when it is sent elsewhere, as etcd's Go client does.
 #pragma once
 
 #include <cstdint>
@@ -40,6 +41,7 @@ class Clients {
  private:
   struct Client {
     std::uint64_t operation = 0;                   // the current one; 0: none
+    Micros deadline = 0;                           // of all its attempts
     std::map<std::string, std::int64_t> versions;  // the versions that the client has seen last, by key
   };
   struct Waiting {
@@ -53,6 +55,10 @@ class Clients {
   void perform_next(std::size_t client);
   std::uint64_t begin_write(Node& node, const kv::Operation& operation, Micros timeout, std::size_t client);
   std::uint64_t begin_read(Node& node, std::vector<std::string> keys, Micros timeout, std::size_t client);
+  [[nodiscard]] static bool retries(std::size_t client) { return client != kNoClient && client % 2 == 0; }
+  /// Returns what a client does when its operation is sent elsewhere: it calls `begin` with another member.
+  std::function<void()> retry_elsewhere(std::uint64_t number,
+                                        std::function<std::uint64_t(Node&, Micros)> begin);
   void await_response(std::uint64_t number, Waiting waiting, Micros timeout);
   void give_up(std::uint64_t number);
   kv::Operation draw_operation(const Client& client);

@@ -149,7 +149,7 @@ void Faults::cut_ring(const std::vector<Node*>& all) {
 
 void Faults::partition() {
   const std::vector<Node*> all = cluster_.nodes();
-  const std::uint64_t kind = random_.below(4);
+  const std::uint64_t kind = random_.below(5);
   note("partition", nullptr);
   cluster_.coverage().hit(kind == 1 ? CoverageEvent::kOneWayPartition : CoverageEvent::kPartition);
   if (kind == 0) {
@@ -160,6 +160,9 @@ void Faults::partition() {
     }
   } else if (kind == 3) {
     cut_ring(all);
+  } else if (kind == 4) {
+    if (const Node* victim = choose_victim())
+      cluster_.network().drop_large_packets(victim->self(), random_.between(100, 300));
   } else {
     cut_groups(all, kind == 1);
   }

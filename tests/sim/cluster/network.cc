@@ -13,6 +13,7 @@ constexpr std::uint64_t kStaleReplyRandomStream = 6;
 constexpr std::size_t kSamplesMax = 64;
 constexpr std::size_t kAcknowledgementsMax = 128;
 constexpr Micros kReplayDelayMax = 20 * kSecond;
+constexpr Micros kStallTimeout = 10 * kSecond;
 
 }  // namespace
 
@@ -44,12 +45,55 @@ void Network::heal(raft::NodeId a, raft::NodeId b) {
   cut_.erase({b, a});
 }
 
+void Network::heal_all() {
+  cut_.clear();
+  packet_bytes_.clear();
+  for (auto& [link, connections] : connections_) {
+    for (auto& [kind, connection] : connections) connection.stalled_at.reset();
+  }
+}
+
+bool Network::stalls(Connection& connection, const Packet& packet) {
+  if (connection.stalled_at && queue_.now() - *connection.stalled_at < kStallTimeout) return true;
+  connection.stalled_at.reset();
+  for (const auto& [id, bytes] : packet_bytes_) {
+    const auto is_large = [bytes](const raft::Message& one) { return raft::encoded_size(one) > bytes; };
+    if ((id == packet.link.first || id == packet.link.second) &&
+        std::ranges::any_of(packet.messages, is_large))
+      connection.stalled_at = queue_.now();
+  }
+  if (connection.stalled_at) coverage_.hit(CoverageEvent::kConnectionStalled);
+  return connection.stalled_at.has_value();
+}
+
+Micros Network::stalled_for(raft::NodeId from, raft::NodeId to) const {
+  const auto link = connections_.find({from, to});
+  if (link == connections_.end()) return 0;
+  const auto entries = link->second.find(raft::ConnectionKind::kEntries);
+  if (entries == link->second.end()) return 0;
+  const Micros lasted = queue_.now() - entries->second.stalled_at.value_or(queue_.now());
+  return lasted < kStallTimeout ? lasted : 0;
+}
+
+/// Returns the time until which data has been arriving on a slow connection for entries.
+std::uint64_t Network::partial_reads(raft::NodeId to) const {
+  if (options_.bytes_per_second == 0) return 0;
+  Micros until = 0;
+  for (const auto& [link, connections] : connections_) {
+    const auto entries = connections.find(raft::ConnectionKind::kEntries);
+    if (link.second == to && entries != connections.end() && !is_cut(link.first, to))
+      until = std::max(until, std::min(entries->second.free_at, queue_.now()));
+  }
+  return until;
+}
+
 void Network::lose_connections(raft::NodeId id) {
   listening_.erase(id);
   for (auto& [link, connections] : connections_) {
     if (link.first != id && link.second != id) continue;
     for (auto& [kind, connection] : connections) {
       ++connection.number;
+      connection.stalled_at.reset();
       if (std::exchange(connection.free_at, 0) > queue_.now()) connection.last_arrival = 0;
     }
   }
@@ -77,6 +121,7 @@ void Network::send(raft::NodeId from, raft::NodeId to, std::vector<raft::Message
 void Network::send_on(raft::ConnectionKind kind, Packet packet) {
   const Link link = packet.link;
   Connection& connection = connections_[link][kind];
+  if (kind != raft::ConnectionKind::kMessages && stalls(connection, packet)) return;
   if (kind == raft::ConnectionKind::kSnapshots && options_.snapshot_bytes_per_second > 0) {
     if (!is_cut(link.first, link.second)) send_slowly(connection, packet, options_.snapshot_bytes_per_second);
     return;

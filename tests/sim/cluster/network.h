@@ -6,6 +6,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -18,6 +19,9 @@
 #include "tests/sim/run/options.h"
 
 namespace sim {
+
+/// What fits into a packet of an ordinary network.
+inline constexpr std::size_t kPacketBytes = 1400;
 
 /// Not thread-safe.
 class Network {
@@ -35,7 +39,14 @@ class Network {
   void cut(raft::NodeId from, raft::NodeId to) { cut_.insert({from, to}); }
   void cut_both(raft::NodeId a, raft::NodeId b);
   void heal(raft::NodeId a, raft::NodeId b);
-  void heal_all() { cut_.clear(); }
+  void heal_all();
+  /// Drops the packets of more than `bytes` from and to this member, as a wrong MTU does. A connection with
+  /// such a message stalls, and loses all later ones, until it is replaced ten seconds later.
+  void drop_large_packets(raft::NodeId id, std::size_t bytes) { packet_bytes_[id] = bytes; }
+  [[nodiscard]] bool drops_large_packets() const { return !packet_bytes_.empty(); }
+  /// See raft::Transport.
+  [[nodiscard]] Micros stalled_for(raft::NodeId from, raft::NodeId to) const;
+  [[nodiscard]] std::uint64_t partial_reads(raft::NodeId to) const;
   /// Whether the writes that followers forward to the leader are lost.
   void drop_proposals(bool drops) { drops_proposals_ = drops; }
   /// Delivers to `to` an acknowledgement that it was sent in an earlier term, even if it is disconnected:
@@ -82,10 +93,12 @@ class Network {
     std::uint64_t number = 0;  // changes when the connection is lost
     Micros free_at = 0;        // when everything that waits has been sent
     Micros last_arrival = 0;
+    std::optional<Micros> stalled_at;
   };
 
   static Packet without_proposals(Packet packet);
   void send_on(raft::ConnectionKind kind, Packet packet);
+  [[nodiscard]] bool stalls(Connection& connection, const Packet& packet);
   void send_slowly(Connection& connection, const Packet& packet, std::uint64_t bytes_per_second);
   void keep_acknowledgements(const Packet& packet);
   void deliver_after(Packet packet, Micros delay);
@@ -99,6 +112,7 @@ class Network {
   const Deliver deliver_;
   std::set<raft::NodeId> listening_;
   std::set<Link> cut_;
+  std::map<raft::NodeId, std::size_t> packet_bytes_;
   bool drops_proposals_ = false;
   std::map<raft::NodeId, Micros> distances_;
   std::map<Link, std::map<raft::ConnectionKind, Connection>> connections_;

@@ -30,6 +30,11 @@ std::vector<std::string> peer_urls_of(raft::NodeId id) {
   return {"http://" + name_of(id) + ":2380"};
 }
 
+kv::CallAttempt attempt_of(std::uint64_t call, Micros deadline) {
+  return {.digest = call,
+          .deadline = std::chrono::steady_clock::time_point(std::chrono::microseconds(deadline))};
+}
+
 Node::Node(raft::NodeId self, Server& host, std::function<void()> on_stopped)
     : self_(self),
       host_(host),
@@ -255,6 +260,28 @@ void Node::read(kv::ReadDone done) {
 
 void Node::keep_alive(std::int64_t lease, kv::LeaseDone done) {
   when_awake([this, lease, answer = unless_stopped(std::move(done))] { server_->keep_alive(lease, answer); });
+}
+
+std::function<void()> Node::later(std::function<void()> what, bool is_refusal) {
+  return [this, incarnation = incarnation_, act = std::move(what), is_refusal] {
+    if (incarnation != incarnation_) return;
+    if (is_refusal) context_.coverage.hit(CoverageEvent::kSentElsewhere);
+    schedule(0, act);
+  };
+}
+
+void Node::admit(const kv::CallAttempt& attempt, std::function<void()> begin,
+                 std::function<void()> send_elsewhere) {
+  when_awake([this, attempt, admitted = later(std::move(begin), false),
+              refused = later(std::move(send_elsewhere), true)] {
+    server_->gate()->admit(attempt, admitted, refused);
+  });
+}
+
+std::shared_ptr<kv::ServingGate::Wait> Node::while_waiting(const kv::CallAttempt& attempt,
+                                                           kv::ServingGate::Need need,
+                                                           std::function<void()> send_elsewhere) {
+  return server_->gate()->while_waiting(attempt, need, later(std::move(send_elsewhere), true));
 }
 
 void Node::transfer(std::optional<raft::NodeId> target) {

@@ -14,6 +14,7 @@
 #include "libkv/machine/state_machine.h"
 #include "libkv/server/replica_server.h"
 #include "libkv/server/server_runner.h"
+#include "libkv/server/serving/gate.h"
 #include "tests/sim/check/kv_checks.h"
 #include "tests/sim/check/raft_checks.h"
 #include "tests/sim/cluster/checked_log.h"
@@ -50,6 +51,9 @@ inline constexpr const char* kDataDirectory = "/simulated";
 std::string name_of(raft::NodeId id);
 /// The peer URLs of a member that is the first one at its address.
 std::vector<std::string> peer_urls_of(raft::NodeId id);
+
+/// An attempt of the call with this number, whose client gives up at that virtual time.
+kv::CallAttempt attempt_of(std::uint64_t call, Micros deadline);
 
 class Server;
 
@@ -124,6 +128,12 @@ class Node final : private kv::ServerRunner {
   void change_members(kv::Operation operation, kv::WriteDone done);
   void read(kv::ReadDone done);
   void keep_alive(std::int64_t lease, kv::LeaseDone done);
+  /// See kv::ServingGate. The callbacks run later, as they do on the thread of a client's connection.
+  void admit(const kv::CallAttempt& attempt, std::function<void()> begin,
+             std::function<void()> send_elsewhere);
+  [[nodiscard]] std::shared_ptr<kv::ServingGate::Wait> while_waiting(const kv::CallAttempt& attempt,
+                                                                     kv::ServingGate::Need need,
+                                                                     std::function<void()> send_elsewhere);
   void transfer(std::optional<raft::NodeId> target);
   /// Opens a stream with one watch. `stream` is unique in the simulation.
   void open_watch(std::uint64_t stream, std::shared_ptr<kv::WatchSink> sink,
@@ -148,6 +158,7 @@ class Node final : private kv::ServerRunner {
   [[nodiscard]] kv::WriteOptions as_root() const { return {.principal = principal_of("root")}; }
   /// Whether kvd would answer requests that need no leader.
   [[nodiscard]] bool serves() const;
+  [[nodiscard]] kv::ServingVerdict verdict() const { return server_->gate()->verdict(); }
   /// Whether the member is receiving a snapshot.
   [[nodiscard]] bool is_receiving_snapshot() const;
   [[nodiscard]] bool has_pending_writes() const { return server_->status().proposals_pending > 0; }
@@ -182,6 +193,7 @@ class Node final : private kv::ServerRunner {
   }
   template <class Done>
   Done unless_stopped(Done done);
+  std::function<void()> later(std::function<void()> what, bool is_refusal);
 
   void step();
   [[nodiscard]] std::chrono::nanoseconds time_to_tick() const;

@@ -64,6 +64,17 @@ bool PeerPort::connected(raft::NodeId peer) const {
   return is_connected(find(peer));
 }
 
+std::chrono::milliseconds PeerPort::stalled_for(raft::NodeId peer) const {
+  const Network& network = server_.context().network;
+  const Server* const other = network.drops_large_packets() ? find(peer) : nullptr;
+  if (other == nullptr) return {};
+  return std::chrono::milliseconds(network.stalled_for(server_.address(), other->address()) / kMillisecond);
+}
+
+std::uint64_t PeerPort::partial_reads() const {
+  return server_.context().network.partial_reads(server_.address());
+}
+
 bool PeerPort::accepts(raft::NodeId peer, raft::NodeId sender) const {
   const Server* const other = find(peer);
   if (other == nullptr) return true;

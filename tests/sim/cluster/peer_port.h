@@ -35,6 +35,8 @@ class PeerPort final : public raft::PeerTransport {
   [[nodiscard]] raft::TransportCounters counters() const override { return {}; }
   void send(raft::NodeId to, std::vector<raft::Message> messages) override;
   [[nodiscard]] bool connected(raft::NodeId peer) const override;
+  [[nodiscard]] std::chrono::milliseconds stalled_for(raft::NodeId peer) const override;
+  [[nodiscard]] std::uint64_t partial_reads() const override;
   void wait(std::chrono::nanoseconds /*limit*/) override {}
   void wake() override;
 

@@ -41,6 +41,7 @@ Micros ProcessClock::boot_time() const {
 }
 
 Micros ProcessClock::read(clockid_t clock) const {
+  if (clock < 0) return 0;  // the CPU time of a thread: work takes no time, only waiting for a disk does
   if (clock == CLOCK_REALTIME) return kWallTimeAtStart + skew_ + queue_.now();
   return kUptimeAtStart + (clock == CLOCK_BOOTTIME ? boot_time() : queue_.now());
 }

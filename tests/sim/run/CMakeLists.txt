@@ -5,5 +5,6 @@ target_sources(sim_lib PRIVATE
   lost_majority.cc
   options.cc
   recovery.cc
+  roaming_client.cc
   runner.cc
   seed.cc)

@@ -40,6 +40,10 @@ bool affects_all(Impairment kind) {
   return kind == Impairment::kFarMembers || kind == Impairment::kNarrowLinks || kind == Impairment::kSlowLogs;
 }
 
+bool is_broken_but_reachable(Impairment kind) {
+  return kind >= Impairment::kHungLog && kind <= Impairment::kSmallPackets;
+}
+
 }  // namespace
 
 AvailabilityTest::AvailabilityTest(Cluster& cluster)
@@ -62,12 +66,15 @@ void AvailabilityTest::run() {
   for (Node* member : cluster_.running()) {
     if (member != victim_) connect(*member);
   }
+  if (is_broken_but_reachable(options_.kind))
+    roaming_.start(cluster_.now() + kHealthyPeriod, (victim_ == leader ? 5 : 3) * kSecond);
   cluster_.run_for(kHealthyPeriod);
   impair();
   cluster_.run_for(cluster_.options().duration);
   end_impairment();
   cluster_.run_for(kHealthyPeriod);
   stopped_ = true;
+  roaming_.stop();
   if (victim_ != leader && leader->status().term != term)
     cluster_.fail("the leader was replaced, although it was as healthy as the others");
   for (const Client& client : clients_) {
@@ -105,6 +112,9 @@ void AvailabilityTest::send_requests(const Client& client) {
   cluster_.queue().after(random_.between(interval / 2, interval), [this, client] {
     if (stopped_) return;
     send_requests(client);
+    const bool may_lack_leader = cluster_.now() > failover_begin_ && cluster_.now() < failover_end_;
+    if (client.member->verdict().cannot_serve() && !may_lack_leader)
+      fail(client, "it says that it cannot serve");
     client.member->write(kv::PutOp{.key = "available", .value = "v"}, {},
                          [ok = expect_success(client, "write")](const WriteResult& result) {
                            *ok = result && result->result;
@@ -180,6 +190,8 @@ void AvailabilityTest::impair() {
     case Impairment::kCannotReceive:
       for (const Client& client : clients_) network.cut(client.member->self(), victim_->self());
       return;
+    case Impairment::kSmallPackets:
+      return network.drop_large_packets(victim_->self(), kPacketBytes);
     case Impairment::kPaused:
       return victim_->pause(duration);
     case Impairment::kCrashed:

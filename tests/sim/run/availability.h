@@ -7,12 +7,15 @@
 
 #include "tests/sim/cluster/cluster.h"
 #include "tests/sim/cluster/watch_connection.h"
+#include "tests/sim/run/roaming_client.h"
 
 namespace sim {
 
 /// Each healthy member has a client that writes, reads, renews a lease and has a watch that requires a
 /// leader. No lease and no watch may end. Each request must succeed within a bound at the first attempt,
-/// except while the leader is replaced. That may only happen if it is the impaired member. Not thread-safe.
+/// except while the leader is replaced. That may only happen if it is the impaired member. If all members
+/// are slow alike, none may say that it cannot serve. If one is broken but reachable, a client with all
+/// endpoints must not notice (RoamingClient). Not thread-safe.
 class AvailabilityTest {
  public:
   /// Must exist as long as the cluster runs.
@@ -45,6 +48,7 @@ class AvailabilityTest {
   Micros failover_begin_ = 0;  // requests that overlap this period may fail
   Micros failover_end_ = 0;
   std::vector<Client> clients_;
+  RoamingClient roaming_{cluster_};
   bool stopped_ = false;
 };
 

@@ -100,6 +100,10 @@ std::string_view name(CoverageEvent what) {
       return "slow logs and states";
     case CoverageEvent::kSendQueueFull:
       return "messages dropped from a full queue";
+    case CoverageEvent::kConnectionStalled:
+      return "connections stalled by a large packet";
+    case CoverageEvent::kSentElsewhere:
+      return "calls sent to another member";
     case CoverageEvent::kBoundedRequest:
       return "requests that had to succeed in time";
     case CoverageEvent::kTransfer:

@@ -58,6 +58,8 @@ enum class CoverageEvent : std::uint8_t {
   kStateStall,
   kSlowDisk,
   kSendQueueFull,
+  kConnectionStalled,
+  kSentElsewhere,
   kBoundedRequest,
   kTransfer,
   kClientTimeout,

@@ -16,9 +16,10 @@ constexpr std::uint64_t kImpairedEvery = 7;
 /// Of the others, those that follow a multiple of this have a careless operator.
 constexpr std::uint64_t kCarelessEvery = 3;
 
-constexpr std::array<std::string_view, 14> kImpairmentNames = {
-    "none",     "far-members", "narrow-links", "slow-logs",   "far-member",     "slow-log", "slow-state",
-    "hung-log", "hung-state",  "silent",       "cannot-send", "cannot-receive", "paused",   "crashed"};
+constexpr std::array<std::string_view, 15> kImpairmentNames = {
+    "none",        "far-members",    "narrow-links",  "slow-logs",  "far-member",
+    "slow-log",    "slow-state",     "hung-log",      "hung-state", "silent",
+    "cannot-send", "cannot-receive", "small-packets", "paused",     "crashed"};
 static_assert(kImpairmentNames.size() == static_cast<std::size_t>(Impairment::kCrashed) + 1);
 
 std::uint32_t narrow(std::uint64_t value) {

@@ -88,6 +88,7 @@ enum class Impairment : std::uint8_t {
   kSilent,
   kCannotSend,
   kCannotReceive,
+  kSmallPackets,  ///< its links drop larger ones
   kPaused,
   kCrashed,
 };

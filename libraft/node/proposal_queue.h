@@ -38,13 +38,13 @@ class ProposalQueue {
   explicit ProposalQueue(Time::duration timeout) : timeout_(timeout) {}
 
   /// Adds a write for release(). Numbers must increase with the time. Returns false if the write is refused:
-  /// writes have been waiting for half of the timeout without a break, and this one would wait as long.
+  /// its lane has been moving with a backlog for half of the timeout, and this one would wait as long.
   [[nodiscard]] bool add(std::uint64_t number, Write write, std::size_t bytes, ProposalLane its_lane,
                          Time now) {
     Lane& lane = lanes_.at(std::to_underlying(its_lane));
     if (is_overloaded(lane, now)) return false;
     bytes = std::max(bytes, kWriteBytesMin);
-    if (lane.waiting.empty()) lane.busy_since = now;
+    if (lane.waiting.empty()) lane.busy_since = lane.moved_at = now;
     lane.waiting.push_back({number, std::move(write), bytes, now, lane.waiting_bytes});
     lane.waiting_bytes += bytes;
     return true;
@@ -57,6 +57,8 @@ class ProposalQueue {
     for (Lane& lane : lanes_) {
       while (!is_paused_ && !lane.waiting.empty() &&
              lane.proposed_bytes < window_.bytes(lane.waiting.front().bytes, now)) {
+        if (is_stalled(lane, now)) lane.busy_since = now;
+        lane.moved_at = now;
         Waiting next = lane.pop();
         if (propose(next.write, next.arrived < now)) note_proposed(lane, std::move(next), now);
       }
@@ -68,7 +70,7 @@ class ProposalQueue {
   /// What was proposed before the pause may have been lost, so it takes no room afterwards.
   void set_paused(bool is_paused, Time now) {
     if (!std::exchange(is_paused_, is_paused) || is_paused) return;
-    resumed_ = now;
+    for (Lane& lane : lanes_) lane.busy_since = now;
     for (auto& [number, one] : proposed_) one.lane->proposed_bytes -= std::exchange(one.bytes, 0);
   }
 
@@ -116,7 +118,8 @@ class ProposalQueue {
     std::deque<Waiting> waiting;
     std::size_t waiting_bytes = 0;
     std::size_t proposed_bytes = 0;
-    Time busy_since;  // `waiting` has not been empty
+    Time busy_since;  // it has neither been empty nor stalled
+    Time moved_at;    // a write was released
 
     Waiting pop() {
       Waiting first = std::move(waiting.front());
@@ -135,13 +138,19 @@ class ProposalQueue {
   };
   using ProposedByNumber = std::map<std::uint64_t, Proposed>;
 
+  /// As during an election, or while a disk hangs. That says nothing about the rate of the lane afterwards.
+  [[nodiscard]] bool is_stalled(const Lane& lane, Time now) const {
+    return now - lane.moved_at > timeout_ / 8;
+  }
+
   /// The first write shows how fast the lane moves, once it has waited for some time.
   [[nodiscard]] bool is_overloaded(const Lane& lane, Time now) const {
     if (lane.waiting_bytes >= kWaitingBytesMax) return true;
-    if (lane.waiting.empty() || is_paused_) return false;
-    if (now - std::max(lane.busy_since, resumed_) < timeout_ / 2) return false;  // it may be a burst
+    if (lane.waiting.empty() || is_stalled(lane, now)) return false;
+    if (now - lane.busy_since < timeout_ / 2) return false;  // it may be a burst
     const Waiting& first = lane.waiting.front();
-    const double waited = std::chrono::duration<double>(now - std::max(first.arrived, resumed_)) / timeout_;
+    const double waited =
+        std::chrono::duration<double>(now - std::max(first.arrived, lane.busy_since)) / timeout_;
     return waited > 0.25 && waited * static_cast<double>(lane.waiting_bytes) >
                                 0.5 * static_cast<double>(first.bytes_ahead + first.bytes);
   }
@@ -166,7 +175,6 @@ class ProposalQueue {
   std::array<Lane, 3> lanes_;
   ProposedByNumber proposed_;
   bool is_paused_ = false;
-  Time resumed_;
 };
 
 }  // namespace raft

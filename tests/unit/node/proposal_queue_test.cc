@@ -32,6 +32,8 @@ class Member {
     }
     release();
   }
+  /// Later writes pass the link only after this time.
+  void stall(Duration time) { free_at_ = now + time; }
   /// Advances by a millisecond.
   void step() {
     now += 1ms;
@@ -182,6 +184,19 @@ TEST(ProposalQueue, AnElectionIsNoOverload) {
   queue.set_paused(false, start + 7s);
   EXPECT_EQ(release(queue, start + 7s), (Numbers{1, 2}));
   EXPECT_TRUE(queue.add(7, 7, kMegabyte, kLarge, start + 7s));
+}
+
+TEST(ProposalQueue, AStallIsNoOverloadNeitherWhileItLastsNorAfterwards) {
+  for (const int backlog : {0, 100}) {
+    Member member(50e6, 1ms);
+    for (int i = 0; i < backlog; ++i) member.write(100'000);
+    for (int millisecond = 0; millisecond < 7000; ++millisecond) {
+      if (millisecond == 20) member.stall(5s);
+      if (millisecond % 10 == 0) member.write(100'000);
+      member.step();
+    }
+    EXPECT_EQ(member.refused + member.refused_late, 0U) << backlog;
+  }
 }
 
 TEST(ProposalQueue, TheWaitingBytesAreLimited) {

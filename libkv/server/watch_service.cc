@@ -122,8 +122,14 @@ WatchCounts WatchService::counts() const {
   return counts;
 }
 
+/// A pass over all watches uses the newest permissions, so it also serves for the changes that wait behind
+/// it.
 void WatchService::check_permissions() {
-  push([](Hub& hub) { hub.check_permissions(); });
+  push([this, change = ++permission_changes_](Hub& hub) {
+    if (change <= checked_changes_) return;
+    checked_changes_ = permission_changes_;
+    hub.check_permissions();
+  });
 }
 
 void WatchService::on_applied(AppliedBatch& batch) {

@@ -96,7 +96,7 @@ class WatchService final : public Watches, public MemberComponent {
   void process(std::deque<Message> messages);
 
   const WatchServiceCallbacks callbacks_;
-  Hub hub_;  // this and the next seven members are only for the thread that sends events
+  Hub hub_;  // this and the next eight members are only for the thread that sends events
   Hub::Clock::time_point ticked_at_{};
   std::optional<Hub::Clock::time_point> progress_due_at_;
   bool has_more_history_ = false;              // there is more history to send
@@ -104,9 +104,11 @@ class WatchService final : public Watches, public MemberComponent {
   Hub::Clock::time_point compacted_at_{};
   std::optional<std::int64_t> unannounced_;  // a compacted revision of which the hub does not know yet
   bool has_moved_streams_ = false;           // since the last announcement
+  std::uint64_t checked_changes_ = 0;        // of permission_changes_
   std::optional<ReadView> before_batch_;     // only for the apply thread
   std::atomic<Collect> demand_ = Collect::kNothing;
   std::atomic<std::uint64_t> next_stream_ = 1;
+  std::atomic<std::uint64_t> permission_changes_ = 0;
 
   mutable std::mutex mutex_;  // guards the following members, except the threads
   std::condition_variable changed_;

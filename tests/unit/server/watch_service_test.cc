@@ -44,6 +44,10 @@ class Counter : public WatchSink {
   void ended(WatchEnd why) override {
     set([&] { end = why; });
   }
+  [[nodiscard]] std::optional<std::string> refusal(const WatchRequest&) const override {
+    ++permission_checks;
+    return std::nullopt;
+  }
   [[nodiscard]] std::size_t queued_bytes() const override { return 0; }
 
   template <class Condition>
@@ -52,6 +56,7 @@ class Counter : public WatchSink {
     return changed_.wait_for(lock, raft::testing::kWaitLimit, condition);
   }
 
+  mutable std::atomic<int> permission_checks = 0;
   std::int64_t created_at = 0;
   std::int64_t last = 0;
   std::int64_t compacted = 0;
@@ -167,6 +172,22 @@ TEST_F(WatchServiceTest, AMovedWatchCanComeBackForAWhileAfterACompaction) {
     const auto late = std::make_shared<Counter>();
     return resume(late) && late->compacted == 4;
   }));
+}
+
+TEST_F(WatchServiceTest, OnePassChecksThePermissionsForAllChangesThatWait) {
+  const auto sink = std::make_shared<HeldCounter>();
+  const auto stream = service_->open(sink, {});
+  ASSERT_TRUE(stream->create({.key = "a"}));
+  ASSERT_TRUE(becomes_true([&] { return service_->demand() == Collect::kChanges; }));
+  put("a");
+  sink->called.wait();
+  const int before = sink->permission_checks;
+  for (int i = 0; i < 20; ++i) apply(RoleAddOp{.name = "role" + std::to_string(i)});
+  std::latch is_processed(1);
+  stream->await_requests([&] { is_processed.count_down(); });
+  sink->released.count_down();
+  is_processed.wait();
+  EXPECT_EQ(sink->permission_checks, before + 1);
 }
 
 TEST_F(WatchServiceTest, HistoryIsReadFromTheStore) {

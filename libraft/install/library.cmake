@@ -1,6 +1,6 @@
 # The installation part of kvd_library(NAME [ON LIBRARY] DESCRIPTION ... HEADERS ... [PKGCONFIG ...] [PACKAGES ...]). It creates
 # two components:
-#   lib${NAME}      the library lib/lib${NAME}.so.0.5, and its client part
+#   lib${NAME}      the library lib/lib${NAME}.so.0.6, and its client part
 #   lib${NAME}-dev  HEADERS and the headers that they include, in include/kvd; the linker script lib/kvd/lib${NAME}.so;
 #                   kvd-${NAME}.pc for pkg-config; and for find_package kvd-${NAME}, with the target kvd::${NAME}
 # Everything except the library itself has kvd in its path, because other packages also contain a libraft.so and a raft.h.

@@ -16,7 +16,8 @@ kvd_python_test(chaos_raft_node SCRIPT raft_node_test.py LABELS chaos
 set(programs_of_fead8ac "kvd kvsnap kvwal")
 set(programs_of_4c9a7d4 "kvd kvctl kvsnap kvwal node_program")
 set(programs_of_019a5f7 "kvd kvctl kvsnap kvwal")
-set(programs_of_2d813b5 "kvd kvctl kvsnap kvwal register_node")
+set(programs_of_2d813b5 "kvd kvctl kvsnap kvwal")
+set(programs_of_c385ed5 "kvd kvctl kvsnap kvwal register_node")
 
 foreach(commit ${KVD_RELEASES})
   string(SUBSTRING ${commit} 0 7 short)

@@ -10,8 +10,8 @@ kvd_python_test(node_directories SCRIPT node_upgrade_test.py LABELS release ARGU
 list(GET KVD_RELEASES 3 release_0_2)
 kvd_release_test(node_upgrade_@RELEASE@ ${release_0_2} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/node_upgrade_test.py -k rolling_upgrade)
 
-list(GET KVD_RELEASES 4 release_0_3)
-foreach(commit ${release_0_3} ${KVD_LAST_RELEASE})
+list(SUBLIST KVD_RELEASES 4 -1 releases_since_0_3)
+foreach(commit ${releases_since_0_3})
   kvd_release_test(rollback_@RELEASE@ ${commit} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/rollback_test.py)
 endforeach()
 

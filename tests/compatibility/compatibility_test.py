@@ -22,7 +22,7 @@ RELEASES = Path(__file__).resolve().parent / "releases"
 class Interface(unittest.TestCase):
     def test_all_that_was_recorded_still_holds(self):
         facts = observe()
-        for release in (Of290e736, Of588fb1c, OfFead8ac, Of4c9a7d4, Of019a5f7, Of2d813b5):
+        for release in (Of290e736, Of588fb1c, OfFead8ac, Of4c9a7d4, Of019a5f7, Of2d813b5, OfC385ed5):
             with self.subTest(release.commit):
                 recorded = (RELEASES / f"{release.commit}.txt").read_text().splitlines()
                 if lost := [fact for fact in recorded if fact not in facts and not is_hidden_option(fact)]:
@@ -136,6 +136,10 @@ class Of019a5f7(Of4c9a7d4):
 
 class Of2d813b5(Of019a5f7):
     commit = "2d813b5"
+
+
+class OfC385ed5(Of2d813b5):
+    commit = "c385ed5"
 
 
 if __name__ == "__main__":

@@ -16,6 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
+        # .ci/run also runs the quick tests, but only this job shows that they need no more than their own packages.
         command: [.ci/run, tools/dev test, tools/dev release]
     runs-on: ubuntu-24.04
     timeout-minutes: 240

@@ -10,7 +10,16 @@ import tempfile
 import unittest
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+import testenv
+
+ROOT = testenv.ROOT
+
+
+def steps_in(output):
+    """Returns the names in the summary of a run of tests."""
+    return re.findall(r"(?m)^(\w[a-z ]*\w) {9,}\d+ s$", output)
 
 
 class Scripts(unittest.TestCase):
@@ -136,11 +145,16 @@ class Scripts(unittest.TestCase):
     def run_in_a_copy(self, script, *words):
         """Runs a script of a tree in which all packages are there, builds do nothing, and each build has three tests.
 
-        The file FAILS has patterns for the calls of ninja and ctest that fail. Also returns what was built and tested."""
+        The file FAILS has patterns for the calls of ninja, ctest and clang-format that fail. Also returns what was built and tested."""
         tree = Path(self.enterContext(tempfile.TemporaryDirectory(dir=self.work)))
         for name in (".ci", "tools/devkit", "tests/platforms", "tests/conformance/npm"):
             shutil.copytree(ROOT / name, tree / name)
         shutil.copy(ROOT / "tools/dev", tree / "tools")
+        for name in ("libraft", "libkv", "tests/tidy"):
+            (tree / name).mkdir()
+        (tree / "libraft/source.cc").touch()
+        (tree / "tests/tidy/tidy.py").touch()
+        (tree / "tools/devkit/lint.py").write_text(f"print('lint', file=open('{tree}/calls', 'a'))")
         ruff = re.search(r"RUFF=(\S+)", (ROOT / "tools/devkit/install.sh").read_text())[1]
         unpacked = re.findall(r"(?m)^\w+ (\S+) .* unpack$", (ROOT / "tools/devkit/packages").read_text())
         for name in (*(f"unpacked/{package}" for package in unpacked), f"ruff/ruff-{ruff}.dist-info"):
@@ -152,34 +166,60 @@ class Scripts(unittest.TestCase):
         self.imitate("dpkg-query", 'echo "ii "')
         self.imitate("npm", f"echo npm >>{tree}/calls; mkdir node_modules")
         self.imitate("ninja", f"{note}; {fails}")
+        self.imitate("clang-format-19", fails)
         self.imitate("ctest", f"""{note}; mkdir -p $2/Testing/Temporary; touch $2/Testing/Temporary/LastTest.log
             printf '%s\\n' ' 1/3 Test  #1: a ...   Passed  1 sec' ' 2/3 Test  #2: b ...***Skipped  1 sec'
             {fails} || {{ echo ' 3/3 Test  #3: c ...***Failed  1 sec'; echo 'the reason'; exit 8; }}
             echo ' 3/3 Test  #3: c ...   Passed  1 sec'""")
         code, said = self.run_script(tree / script, *words, PATH=f"{self.work}:{os.defpath}", KVD_KUBERNETES="/", TMPDIR=str(tree),
                                      HOME=str(tree))
-        return code, said, sorted((tree / "calls").read_text().splitlines())
+        return code, said, (tree / "calls").read_text().splitlines()
 
     def test_the_quick_tests_need_one_build_and_no_downloads(self):
         code, said, calls = self.run_in_a_copy("tools/dev", "test")
         self.assertEqual((code, said.splitlines()[-1]), (0, "2 passed, 0 failed, 1 skipped"), said)
-        self.assertEqual(calls, ["ctest release", "ninja release"])
+        self.assertEqual(calls, ["ninja release", "ctest release"])
 
-    def test_continuous_integration_runs_each_part_once_and_prints_its_time(self):
-        code, said, calls = self.run_in_a_copy(".ci/run")
+    def test_the_full_tests_run_each_part_once_and_print_its_time(self):
+        code, said, calls = self.run_in_a_copy("tools/dev", "test", "full")
         self.assertEqual((code, said.splitlines()[-1]), (0, "8 passed, 0 failed, 4 skipped"), said)
         builds = ("asan", "release", "release", "tsan")
-        self.assertEqual(calls, [f"{program} {build}" for program in ("ctest", "ninja") for build in builds] + ["npm"])
+        self.assertEqual(sorted(calls), [f"{program} {build}" for program in ("ctest", "ninja") for build in builds] + ["npm"])
         steps = [f"{part} {step}" for part in ("twin", "asan", "tsan", "release") for step in ("build", "tests")]
-        self.assertEqual(re.findall(r"(?m)^(\w[a-z ]*\w) {9,}\d+ s$", said)[-10:], ["packages and programs", *steps, "in all"], said)
+        self.assertEqual(steps_in(said)[-10:], ["packages and programs", *steps, "in all"], said)
+
+    def test_continuous_integration_begins_with_the_linters_and_the_quick_tests(self):
+        code, said, calls = self.run_in_a_copy(".ci/run")
+        self.assertEqual((code, said.splitlines()[-1]), (0, "12 passed, 0 failed, 6 skipped"), said)
+        self.assertEqual([call for call in calls if not call.startswith("ninja") and call != "ctest tests"],
+                         ["lint", "ctest release", "npm", "ctest release", "ctest asan", "ctest tsan", "ctest release"])
+        self.assertEqual(calls.count("ctest tests"), 1)
+        self.assertEqual(steps_in(said)[-14:], ["packages", "linters", "quick build", "quick tests", "programs", "twin tests",
+                                                *(f"{part} {step}" for part in ("asan", "tsan", "rest") for step in ("build", "tests")),
+                                                "spare tests", "in all"], said)
 
     def test_continuous_integration_reports_every_failure(self):
-        for failure, totals in (("ctest asan", "7 passed, 1 failed, 4 skipped"), ("ninja tsan", "6 passed, 1 failed, 3 skipped"),
-                                ("ctest .*twin", "7 passed, 1 failed, 4 skipped")):
-            (self.work / "FAILS").write_text(f"{failure}\n")
-            code, said, calls = self.run_in_a_copy(".ci/run")
-            self.assertEqual((code, said.splitlines()[-1]), (1, totals), said)
-            self.assertIn("ctest release", calls)
+        one_test = "11 passed, 1 failed, 6 skipped"
+        for failure, totals in (("ctest asan", one_test), ("ctest .*twin", one_test), ("ctest .* -L unit|quick", one_test),
+                                ("ctest tests", one_test), ("ninja tsan", "10 passed, 1 failed, 5 skipped"),
+                                ("ninja .*core_random_test", "8 passed, 1 failed, 4 skipped"),
+                                ("clang-format", "12 passed, 1 failed, 6 skipped")):
+            with self.subTest(failure):
+                (self.work / "FAILS").write_text(f"{failure}\n")
+                code, said, _ = self.run_in_a_copy(".ci/run")
+                self.assertEqual((code, said.splitlines()[-1]), (1, totals), said)
+                self.assertIn("rest tests", steps_in(said))
+
+    def test_continuous_integration_has_all_full_tests_and_repeats_none_in_the_release_build(self):
+        def tests_of(*parts):
+            script = 'source tools/dev; for part in "${@:2}"; do ctest --test-dir "$1" -N $(selection $part); done'
+            listed = subprocess.check_output(["bash", "-c", script, "bash", self.work, *parts], cwd=ROOT, text=True)
+            return re.findall(r"(?m)^ *Test +#\d+: (\S+)", listed)
+
+        (self.work / "CTestTestfile.cmake").write_text(f'subdirs("{testenv.bin_dir().parent}/tests")\n')
+        run = [*tests_of("quick", "twin", "rest", "spare"), "lint", "tidy"]  # tools/dev lint does what the last two do
+        self.assertEqual([name for name in set(run) if run.count(name) > 1], [])
+        self.assertEqual(set(run), set(tests_of("quick", "twin", "release")))
 
     def test_each_linter_finds_a_fault(self):
         faults = {"a.cc": "int* p = 0;\n", "e.cc": "int* r = nullptr;\n",

@@ -27,6 +27,6 @@ lint_sources() {
   install_ruff
   configure dev >/dev/null
   # The generated headers of the API must exist before clang-tidy reads the sources that include them.
-  compile dev kv_proto >/dev/null
-  /usr/bin/python3 -B "$ROOT/tools/devkit/lint.py" "$ROOT/build/dev" "$@"
+  compile dev kvd_proto_sources >/dev/null
+  "$FAST_MALLOC" /usr/bin/python3 -B "$ROOT/tools/devkit/lint.py" "$ROOT/build/dev" "$@"
 }

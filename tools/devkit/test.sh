@@ -118,8 +118,12 @@ check_changes() {
 # In `test full`, each test runs once, in the build that finds most mistakes with it: with AddressSanitizer if it parses
 # requests, with ThreadSanitizer if it has threads. The simulator, the crash tests and all measurements need an optimised build.
 # With --all, every build runs all tests that it can.
+#
+# In .ci/run, the linters and `tools/dev test` come first. Two parts then share what these have left of the part release: `spare`
+# has the tests that only compute, and `rest` has the others.
 EVERY=no
 RELEASE_LABELS='sim|crash|documents|packages|tidy|tools|differential|soak|release'
+QUICK_LABELS='unit|quick|tools' SPARE_LABELS='sim|crash'
 TOOLS='kvd kvctl kvsnap kvwal'
 
 # targets PART: prints what to compile for the part: only what its tests need, because compiling takes longer than testing.
@@ -129,7 +133,7 @@ targets() {
     asan-yes) echo "$TOOLS" alter_state embedded_member peer_frame fuzz_test unit_tests threaded_tests ;;
     quick-*) echo "$TOOLS" unit_tests threaded_tests sim log_sweep state_sweep core_random_test ;;
     tsan-*) echo kvd kvctl threaded_tests ;;
-    release-no) echo "$TOOLS" release_tests ;;
+    release-no | rest-*) echo "$TOOLS" release_tests ;;
     release-yes) echo all ;;
     upgrade-*) echo "$TOOLS" node_program register_node ;;
     twin-* | kubernetes-*) echo "$TOOLS" ;;
@@ -141,10 +145,12 @@ selection() {
   case $1-$EVERY in
     asan-no) echo -L 'unit|fuzz|conformance|server|backups|clients' -LE 'threads' ;;
     asan-yes) echo -L 'unit|fuzz|conformance|server|backups|clients|tools|differential' ;;
-    quick-*) echo -L 'unit|quick|tools' ;;
+    quick-*) echo -L "$QUICK_LABELS" ;;
     tsan-*) echo -L 'threads|chaos' ;;
     release-no) echo -L "$RELEASE_LABELS" ;;
     release-yes) echo -LE 'kubernetes|twin' ;;
+    rest-*) echo -L "$RELEASE_LABELS" -LE "$QUICK_LABELS|$SPARE_LABELS" -E '^(lint|tidy)$' ;;
+    spare-*) echo -L "$SPARE_LABELS" ;;
     twin-* | upgrade-* | kubernetes-*) echo -L "$1" ;;
   esac
 }
@@ -154,33 +160,57 @@ preset() {
   if [[ $1 == ?san ]]; then echo "$1"; else echo release; fi
 }
 
+# start_job NAME COMMAND...: runs a command in the background, after the jobs that were started before it.
+declare -A JOBS=()
+LAST_JOB=
+start_job() {
+  [[ $'\n'$(jobs -pr)$'\n' == *$'\n'$LAST_JOB$'\n'* ]] || LAST_JOB= # it has ended, and another process may have its ID
+  (
+    [[ -z $LAST_JOB ]] || tail --pid="$LAST_JOB" --sleep-interval=0.2 -f /dev/null
+    "${@:2}"
+  ) >"$LOGS/$1.log" 2>&1 &
+  JOBS[$1]=$! LAST_JOB=$!
+  trap 'kill $(jobs -pr) 2>/dev/null || true' EXIT
+}
+
+# end_job NAME: waits until the job has ended. Prints its output, and returns its status.
+end_job() {
+  local status=0
+  wait "${JOBS[$1]}" || status=$?
+  cat "$LOGS/$1.log"
+  return $status
+}
+
+# build_job PART
+build_job() {
+  local build
+  build=$(preset "$1")
+  # shellcheck disable=SC2046  # a list of words
+  configure "$build" && exec nice -n 19 "$FAST_MALLOC" ninja -C "$ROOT/build/$build" $(targets "$1")
+}
+
 # start_builds PART...: configures and compiles the builds of the parts in the background, one after the other. They get the time
 # that tests leave while they wait.
-declare -A BUILDS=()
 start_builds() {
-  local part build previous=
-  for part; do
-    build=$(preset "$part")
-    (
-      [[ -z $previous ]] || tail --pid="$previous" --sleep-interval=0.2 -f /dev/null
-      # shellcheck disable=SC2046  # a list of words
-      configure "$build" && exec nice -n 19 "$FAST_MALLOC" ninja -C "$ROOT/build/$build" $(targets "$part")
-    ) >"$LOGS/$part-compiler.log" 2>&1 &
-    BUILDS[$part]=$! previous=$!
-  done
-  trap 'kill "${BUILDS[@]}" 2>/dev/null || true' EXIT
+  local part
+  for part; do start_job "$part-compiler" build_job "$part"; done
 }
-# end_build PART: waits until its build has ended. If that has failed, prints its messages.
-end_build() {
-  local build=${BUILDS[$1]}
-  unset "BUILDS[$1]"
-  wait "$build" || { cat "$LOGS/$1-compiler.log" && return 1; }
+
+# spare_job: runs the tests of the part spare. Two runs of ctest in one directory would overwrite each other's records, so this one
+# starts in a subdirectory, which has the same tests.
+spare_job() {
+  # shellcheck disable=SC2046  # a list of words
+  exec ctest --test-dir "$ROOT/build/release/tests" --output-on-failure --no-tests=error -j "$(tests_at_once)" $(selection spare)
 }
 
 # tests_at_once [PART]: prints how many tests run in parallel. Most of them wait a lot, for timeouts and for each other. With a
 # sanitizer, even an idle server needs much processor time, so more tests at once would take longer in all.
 tests_at_once() {
-  if [[ ${1:-} == ?san ]]; then echo $(($(nproc) + 2)); else echo $((2 * $(nproc) + 2)); fi
+  case ${1:-} in
+    ?san) echo $(($(nproc) + 2)) ;;
+    rest) echo $((2 * $(nproc) + 1)) ;; # the part spare runs beside it
+    *) echo $((2 * $(nproc) + 2)) ;;
+  esac
 }
 
 # use_memory: tests flush data to disk all the time. As they simulate crashes of processes, and not of the machine, the data can
@@ -237,32 +267,73 @@ slowest_tests() {
   awk '/^ *[0-9]+\/[0-9]+ Test +#[0-9]+: / { printf "  %-32s %4d s\n", $4, $(NF - 1) }' /dev/null "$@" | sort -k 2,2nr | sed -n 1,10p
 }
 
-# test_parts PART...: builds and tests. Goes on after a failure, so that one run shows all of them.
+# The following steps go on after a failure, so that one run shows all of them. They keep their results here for report_tests.
+TEST_LOGS=() SKIPPED= BROKEN_STEPS=0 STATUS=0
+
+# counted_step NAME COMMAND...: a step that is no run of ctest. If it fails, it counts as one failed test.
+counted_step() {
+  try_step "$@" && return
+  STATUS=1 BROKEN_STEPS=$((BROKEN_STEPS + 1))
+  return 1
+}
+
+# test_step PART DIRECTORY COMMAND...: a step whose command runs ctest in build/DIRECTORY, and prints its output.
+test_step() {
+  try_step "$1 tests" "${@:3}" || STATUS=1
+  TEST_LOGS+=("$LOGS/$1-tests.log")
+  SKIPPED+=$(skipped_tests "$2") || true
+}
+
+# end_build PART: waits until the build of the part has ended.
+end_build() {
+  FOLLOW=$LOGS/$1-compiler.log counted_step "$1 build" end_job "$1-compiler"
+}
+
+# run_part PART: runs the tests of a part that has been built.
+run_part() {
+  local build
+  build=$(preset "$1")
+  # shellcheck disable=SC2046  # a list of words
+  test_step "$1" "$build" check "$build" -j "$(tests_at_once "$1")" $(selection "$1")
+}
+
+# test_parts PART...: waits for the build of each part, and runs its tests.
 test_parts() {
-  local part build logs=() broken=() skipped= status=0
+  local part
   for part; do
-    build=$(preset "$part")
-    if ! FOLLOW=$LOGS/$part-compiler.log try_step "$part build" end_build "$part"; then
-      broken+=("$part") status=1
-      continue
-    fi
-    # shellcheck disable=SC2046  # a list of words
-    try_step "$part tests" check "$build" -j "$(tests_at_once "$part")" $(selection "$part") || status=1
-    logs+=("$LOGS/$part-tests.log")
-    skipped+=$(skipped_tests "$build") || true
+    if end_build "$part"; then run_part "$part"; fi
   done
+}
+
+# quick_step COMMAND...: runs the quick tests as another process, which prints its own steps and judges its own skips.
+quick_step() {
+  local began=$SECONDS result=
+  rm -f "$LOGS/quick-tests.log"
+  "$@" || STATUS=1 result='  FAILED'
+  SUMMARY+=("$(printf '%-34s %4d s%s' "quick tests" $((SECONDS - began)) "$result")")
+  [[ ! -e $LOGS/quick-tests.log ]] || TEST_LOGS+=("$LOGS/quick-tests.log")
+}
+
+# report_tests [--brief]: prints the results of all steps. Fails if one of them has failed.
+report_tests() {
   echo
   printf '%s\n' "${SUMMARY[@]}"
-  [[ $* == quick ]] || slowest_tests "${logs[@]}"
-  [[ -z $skipped ]] || echo "skipped:$skipped"
-  if [[ ${CI:-} == true && -n $(undeclared_skips <<<"$skipped") ]]; then
+  [[ ${1:-} == --brief ]] || slowest_tests "${TEST_LOGS[@]}"
+  [[ -z $SKIPPED ]] || echo "skipped:$SKIPPED"
+  if [[ ${CI:-} == true && -n $(undeclared_skips <<<"$SKIPPED") ]]; then
     echo "FAILED: with CI=true, these must not be skipped, unless tests/declared_skips has the reason:"
-    undeclared_skips <<<"$skipped"
-    status=1
+    undeclared_skips <<<"$SKIPPED"
+    STATUS=1
   fi
   printf '%-34s %4d s\n' "in all" $SECONDS
-  count_tests ${#broken[@]} "${logs[@]}"
-  return $status
+  count_tests $BROKEN_STEPS "${TEST_LOGS[@]}"
+  return $STATUS
+}
+
+# make_test_directories: KVD_CACHE and its parents would otherwise be created by a test that runs as root.
+make_test_directories() {
+  use_memory
+  mkdir -p "$LOGS" ${KVD_CACHE:+"$KVD_CACHE"}
 }
 
 # test_all [--all] [PART...]: without parts, runs quick, or with --all, full. With --all, release includes the tests of upgrade.
@@ -286,15 +357,14 @@ test_all() {
     install_packages build test
     keep_sudo
   fi
-  use_memory
-  # KVD_CACHE and its parents would otherwise be created by a test that runs as root.
-  mkdir -p "$LOGS" ${KVD_CACHE:+"$KVD_CACHE"}
+  make_test_directories
   start_builds "${parts[@]}"
   if [[ ${parts[*]} != quick ]]; then
     provide_programs "${parts[@]}"
     SUMMARY+=("$(printf '%-34s %4d s' "packages and programs" $SECONDS)")
   fi
   test_parts "${parts[@]}"
+  if [[ ${parts[*]} == quick ]]; then report_tests --brief; else report_tests; fi
 }
 
 # test_previous [TEST...]: runs the Python tests of the last release against this build.

@@ -1,6 +1,11 @@
 # Nothing here measures time, so other tests may run beside these. Only seed 29 has old copies and clones.
-kvd_python_test(soak SCRIPT soak.py NEEDS root LABELS soak ARGUMENTS --seed 9 18 29 43 --seconds 30 --without no-descriptors)
+kvd_python_test(soak SCRIPT soak.py NEEDS root LABELS soak ARGUMENTS --seed 9 18 29 43 --seconds 30
+  --without no-descriptors broken-link drop-large-packets hung-disk fall-behind)
 set_tests_properties(soak PROPERTIES TIMEOUT 1800 COST 900)
+
+# These faults would leave the short runs above too few writes.
+kvd_python_test(soak_faulty_member SCRIPT soak.py NEEDS root LABELS soak ARGUMENTS --seed 19 --seconds 15
+  --only cut-link broken-link drop-large-packets hung-disk fall-behind --require sent-elsewhere=5)
 
 # An upgrade, without the operations that provoke faults of the release itself. That from 0.2.0 converts the data, and has no rollback.
 list(GET KVD_RELEASES 3 release_0_2)
@@ -11,7 +16,7 @@ endforeach()
 
 # Small enough for ThreadSanitizer.
 kvd_python_test(soak_users SCRIPT soak.py LABELS chaos ARGUMENTS --seed 19 --seconds 15 --only change-user kill
-  --without writer bulk-writer watcher lease-holder locker stranger application
+  --without writer bulk-writer watcher lease-holder locker stranger application retrying-locker retrying-watcher
   --require change-user=20 leader-crash=4 served=1 denied=1 login-again=1)
 
 kvd_python_test(soak_tls SCRIPT soak.py LABELS soak ARGUMENTS --peer-tls --seed 19 --seconds 10 --only change-scheme rotate-ca kill

@@ -5,6 +5,7 @@ import time
 from api import grpc, rpc_pb2 as pb
 from findings import Wrong
 from history import Call, fingerprint, row_of
+from retrying import NO_CONNECTION
 from user_api import TOKEN_REFUSED
 from world import CALL_SECONDS, MAX_LAG
 
@@ -12,7 +13,12 @@ DENIED = "etcdserver: permission denied"
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 # After these errors, a write has certainly not been applied.
 REFUSED = (DENIED, "etcdserver: requested lease not found", "etcdserver: mvcc: database space exceeded",
-           "etcdserver: too many requests", *TOKEN_REFUSED)
+           "etcdserver: too many requests", NO_CONNECTION, *TOKEN_REFUSED)
+
+
+def check_refusal(machine, error: grpc.RpcError) -> None:
+    if error.details() == NO_CONNECTION and not machine.retries:
+        raise Wrong("sent-elsewhere", f"{machine} answers '{NO_CONNECTION}' to a client that does not retry") from None
 
 
 def write(world, machine, puts=None, deletes=None, condition=None, reads=None, lease=0, api=None, seconds: float = CALL_SECONDS) -> Call:
@@ -50,6 +56,8 @@ def write(world, machine, puts=None, deletes=None, condition=None, reads=None, l
     except grpc.RpcError as error:
         call.is_refused = error.details() in REFUSED
         world.written_bytes -= size * call.is_refused
+        world.completed["write-given-up"] += error.details() == NO_CONNECTION
+        check_refusal(machine, error)
         raise
     call.revision, call.done = response.header.revision, time.monotonic()
     world.acknowledged = max(world.acknowledged, call.revision)
@@ -64,6 +72,7 @@ def read(world, machine, span: tuple, at: int = 0, is_serializable: bool = False
     except grpc.RpcError as error:
         if error.details() == COMPACTED and (at == 0 or at >= world.maybe_compacted()):
             raise Wrong("compacted", f"{machine} refuses revision {at}, which nobody has compacted") from None
+        check_refusal(machine, error)
         raise
     call.revision, call.done, call.rows = response.header.revision, time.monotonic(), rows_of(response)
     world.record.calls.append(call)

@@ -11,11 +11,11 @@ from api import kv_pb2  # noqa: E402
 from checkers.lists import check_sorted  # noqa: E402
 from checkers.losses import before_fork, check_losses, lost_writes  # noqa: E402
 from checkers.permissions import Account, check_attempt  # noqa: E402
-from checkers.record import check_calls, check_leases, check_lock, check_revision, difference, revisions_at  # noqa: E402
+from checkers.record import check_calls, check_leases, check_lock, check_lock_calls, check_revision, difference, revisions_at  # noqa: E402
 from checkers.reports import check_doctor, check_hashes  # noqa: E402
 from checkers.watches import Stream, check_watches  # noqa: E402
 from findings import Finding, classify, unexplained  # noqa: E402
-from history import EVERYTHING, Call, Lease, Record, Reversion, Row, fingerprint, only  # noqa: E402
+from history import EVERYTHING, Call, Lease, LockCall, Record, Reversion, Row, fingerprint, only  # noqa: E402
 from known_faults import KnownFault  # noqa: E402
 from watch_stream import WatchResponse  # noqa: E402
 
@@ -122,6 +122,44 @@ class Calls(RecordTest):
 
     def test_the_revisions_of_a_time(self):
         self.assertEqual([revisions_at(self.record, moment) for moment in (2.5, 3.5)], [range(2, 3), range(2, 4)])
+
+
+class Retries(RecordTest):
+    """A call stands for all its attempts, and has the answer to the last. The earlier ones were refused."""
+
+    def test_a_refused_attempt_is_applied_before_the_one_that_succeeds(self):
+        self.append({b"c": Row(b"c1", 5, 5, 1)})
+        self.append({b"c": Row(b"c1", 5, 6, 2)})
+        self.assertEqual(self.faults(Call(7, {b"c": b"c1"}, done=8, revision=6)), {"twice"})
+
+    def test_a_refused_attempt_is_applied_as_well_as_one_without_a_response(self):
+        self.append({b"c": Row(b"c1", 5, 5, 1)})
+        self.assertEqual(self.faults(Call(7, {b"c": b"c1"})), set())
+        self.append({b"c": Row(b"c1", 5, 6, 2)})
+        self.assertEqual(self.faults(), {"twice"})
+
+    def test_a_refused_attempt_makes_the_condition_of_the_next_one_fail(self):
+        self.swap.succeeded = False
+        self.assertEqual(self.faults(), {"refused-yet-written"})
+
+    def test_a_write_whose_attempts_were_all_refused(self):
+        self.assertEqual(self.faults(Call(7, {b"c": b"c1"}, is_refused=True), Call(7, deletes=only(b"a"), is_refused=True)), set())
+        self.append({b"c": Row(b"c1", 5, 5, 1)})
+        self.assertEqual(self.faults(), {"refused-yet-written"})
+        self.append({b"a": None})
+        self.assertEqual(self.faults(), {"refused-yet-written", "invented"})
+
+    def faults_of_lock(self, admitted: int) -> set:
+        self.record.locks = [LockCall(b"lock/1", admitted)]
+        return kinds(check_lock_calls(self.record))
+
+    def test_a_lock_that_has_begun_in_a_refused_attempt(self):
+        self.assertEqual(self.faults_of_lock(0) | self.faults_of_lock(1), set())
+        self.append({b"lock/1": Row(b"", 5, 5, 1, lease=1)})
+        self.append({b"lock/1": None})
+        self.assertEqual((self.faults_of_lock(0), self.faults_of_lock(1)), ({"refused-yet-written"}, set()))
+        self.append({b"lock/1": Row(b"", 7, 7, 1, lease=1)})
+        self.assertEqual((self.faults_of_lock(1), self.faults_of_lock(2)), ({"twice"}, set()))
 
 
 class Losses(RecordTest):

@@ -98,6 +98,13 @@ class Lease:
     revoked: float | None = None  # when its revocation was first requested
 
 
+class LockCall(NamedTuple):
+    """A call of Lock, with all its attempts. No other call has its key."""
+
+    key: bytes
+    admitted: int  # the attempts that were not refused with the promise of no effect
+
+
 @dataclass
 class Reversion:
     """A member has run on an old copy of its data, or as a clone. It may have forgotten what it confirmed between the two times."""
@@ -115,6 +122,7 @@ class Record:
     first_revision: int = 1  # every member had it by then
     calls: list = field(default_factory=list)
     leases: list = field(default_factory=list)
+    locks: list = field(default_factory=list)
     streams: list = field(default_factory=list)
     reversions: list = field(default_factory=list)
     survivors: Call | None = None  # a read of all keys, after a run with reversions was aborted

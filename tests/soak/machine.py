@@ -13,6 +13,7 @@ from pathlib import Path
 import testenv
 from disk import Ballast, LoopDisk
 from ports import free_port
+from retrying import go_channel
 from server import Server
 from user_api import UserApi
 
@@ -39,10 +40,13 @@ def end(process: subprocess.Popen) -> None:
 class Machine(Server):
     """Only the operation that has claimed a machine (World.claim) starts, stops or pauses its server, or changes its data."""
 
+    retries = False  # its `api` does not, unlike a RetryingClient
+
     def __init__(self, directory: Path, flags: tuple = (), has_loop_disk: bool = False):
         flags = ("--bcrypt-cost=4", "--max-txn-ops=1000", *flags)
         super().__init__("kvd", directory.name, directory, free_port(), free_port(), flags=flags)
         self.api = UserApi(self.endpoint, ROOT, PASSWORD)
+        self.go_channel = go_channel(self.endpoint)
         self.has_loop_disk, self.disk = has_loop_disk, None
         self.joins = False  # whether it was added to a running cluster
         self.scheme, self.certificates = "http", None  # for peers
@@ -170,6 +174,7 @@ class Machine(Server):
         self.switch_off()
         self._clean_up()
         self.api.close()
+        self.go_channel.close()
         if self.disk:
             self.disk.unmount()
 

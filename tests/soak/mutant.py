@@ -25,6 +25,10 @@ def seeds_of_ci() -> tuple:
     return list(map(int, seeds.split())), int(seconds)
 
 
+def left_out_in_ci() -> list:
+    return re.search(r"--without ([^)]+)", (ROOT / "tests/soak/CMakeLists.txt").read_text())[1].split()
+
+
 def broken_source() -> bytes:
     source = (ROOT / FILE).read_bytes()
     if source.count(CODE) != 1:
@@ -51,7 +55,7 @@ def main() -> int:
     seeds, seconds = seeds_of_ci()
     build()
     return subprocess.call([ROOT / "tools/dev", "soak", "--bin", COPY / "build/release/bin", "--seed", *map(str, seeds),
-                            "--seconds", str(seconds), "--keep-going", "--expect", "lost", *options])
+                            "--seconds", str(seconds), "--without", *left_out_in_ci(), "--keep-going", "--expect", "lost", *options])
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ import traceback
 from aftermath import cause_of_fork, examine, is_silent
 from api import grpc
 from checkers.losses import before_fork, check_losses, lost_writes
-from checkers.record import check_calls, check_leases
+from checkers.record import check_calls, check_leases, check_lock_calls
 from checkers.watches import check_watches
 from clients.keys import load
 from clients.watches import follow_history
@@ -202,6 +202,6 @@ class Run:
             record = before_fork(record, cause.revision)
             if is_silent(world, cause):
                 found.append(("servers", "silent-loss", f"no member reports the loss of {len(self.forgotten)} writes"))
-        found += [("record", *fault) for check in (check_losses, check_calls, check_leases, check_watches)
+        found += [("record", *fault) for check in (check_losses, check_calls, check_leases, check_lock_calls, check_watches)
                   for fault in list(check(record))[:MAX_FINDINGS_OF_A_CHECK]]
         self.findings += [Finding(world.now(), *one) for one in found]

@@ -26,7 +26,7 @@ class Settings:
 
 @dataclass(frozen=True)
 class Activity:
-    """A client or an operation. `needs` names what the run must have for it: logins, loops, faketime, old-build, peer-tls."""
+    """A client or an operation. `needs` names what the run must have for it: logins, loops, faketime, strace, old-build, peer-tls."""
 
     name: str
     function: Callable

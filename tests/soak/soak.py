@@ -21,6 +21,7 @@ sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("s
 import testenv  # noqa: E402
 from disk import has_loop_devices  # noqa: E402
 from faults.processes import FAKETIME  # noqa: E402
+from faults.stalls import can_trace  # noqa: E402
 from findings import classify  # noqa: E402
 from operators.tls import set_up_peer_tls  # noqa: E402
 from ports import release_ports  # noqa: E402
@@ -29,7 +30,7 @@ from schedule import CLIENTS, OPERATIONS, choose_settings, choose_steps, load_ac
 from world import World  # noqa: E402
 
 INSIDE = "KVD_SOAK_HAS_NAMESPACES"
-LACKS = {"loops": "needs root and loop devices", "faketime": "needs libfaketime"}
+LACKS = {"loops": "needs root and loop devices", "faketime": "needs libfaketime", "strace": "needs strace, and the right to attach"}
 
 
 def positive(text: str) -> float:
@@ -151,6 +152,9 @@ def passes(seed: int, options, available: set) -> bool:
     print(f"seed {seed}: {'FAILED' if has_failed else 'passed'} in {time.monotonic() - began:.0f} s; members: {settings.members}, "
           f"revisions: {world.history.revision}, calls: {len(calls)}, failed writes: {sum(one.done is None for one in calls)}")
     print("  completed of begun:", ", ".join(f"{name} {world.completed[name]}/{count}" for name, count in sorted(run.begun.items())))
+    if answers := world.completed["sent-elsewhere"]:
+        print(f"  sent elsewhere: {answers} attempts, {world.completed['watch-sent-elsewhere']} watches; "
+              f"writes that got no other answer: {world.completed['write-given-up']}")
     if options.expect:
         print(f"  the expected finding '{options.expect}' is {'MISSING' if has_failed else 'there'}")
     if run.forgotten is not None:
@@ -183,6 +187,7 @@ def main() -> int:
         return 0
     available |= {"loops"} if enter_namespaces() and has_loop_devices() else set()
     available |= {"faketime"} if FAKETIME else set()
+    available |= {"strace"} if can_trace() else set()
     for one in OPERATIONS.values():
         for need in set(one.needs) & LACKS.keys() - available if one.name in set(options.only or OPERATIONS) - set(options.without) else ():
             print(f"{one.name} is left out: it {LACKS[need]}")

@@ -19,7 +19,7 @@ from api import grpc
 from findings import Wrong
 from history import Record
 from machine import PASSWORD, ROOT, Machine, end, launch
-from peer_network import PeerNetwork
+from network import LossyNetwork
 from schedule import REVISIONS_KEPT, Settings
 
 MACHINES = 8
@@ -27,6 +27,7 @@ SANITIZER_EXIT = 99
 CALL_SECONDS = 3 * testenv.time_scale()
 # Writers wait if the history is more revisions than this behind, so that automatic compaction cannot overtake it.
 MAX_LAG = 200
+IMPAIRED = "is impaired"  # a trouble that may or may not keep the member from serving
 
 
 class Skipped(Exception):
@@ -67,7 +68,7 @@ class World:
     def __init__(self, settings: Settings, directory: Path, patience: float, has_loop_disks: bool, old_program: str):
         self.settings, self.directory, self.patience = settings, directory, patience
         self.servers = [Machine(directory / f"m{n + 1}", settings.flags, has_loop_disks) for n in range(MACHINES)]
-        self.network = PeerNetwork(self)
+        self.network = LossyNetwork(self)
         self.members = []  # replaced, never changed in place
         self.spares = collections.deque(self.servers)
         self.old_program = self.program = old_program  # `program` is for new members; empty for the build under test
@@ -79,6 +80,7 @@ class World:
         self.has_offline_tools = (testenv.bin_dir() / "kvsnap").exists()  # the build with ThreadSanitizer has none
         self.completed = collections.Counter()  # operations, and events of clients
         self.accounts = {}
+        self.go_token, self.first_turns = "", itertools.count()  # of the clients in retrying.py
         self.authorities = []  # of the certificates for peers; the last is the current one
         self.troubles = set()
         self.crashes = []  # times
@@ -180,7 +182,7 @@ class World:
 
     @contextmanager
     def trouble(self, machines: list, what: str):
-        """Marks a period in which `kvctl doctor` must not be clean."""
+        """Marks a period in which most clients avoid the machines. Unless these are only IMPAIRED, `kvctl doctor` must not be clean."""
         troubles = {Trouble(machine, what, time.monotonic()) for machine in machines}
         self.troubles.update(troubles)
         try:

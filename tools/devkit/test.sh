@@ -268,7 +268,7 @@ slowest_tests() {
 }
 
 # The following steps go on after a failure, so that one run shows all of them. They keep their results here for report_tests.
-TEST_LOGS=() SKIPPED= BROKEN_STEPS=0 STATUS=0
+TEST_LOGS=() SKIPPED='' BROKEN_STEPS=0 STATUS=0
 
 # counted_step NAME COMMAND...: a step that is no run of ctest. If it fails, it counts as one failed test.
 counted_step() {

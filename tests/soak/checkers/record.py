@@ -4,6 +4,8 @@ Every write has a revision, so linearizability needs no search: each response mu
 must agree with the order in time.
 """
 
+import collections
+
 from checks import check_real_time_order
 from history import LOCKS, Call, History, Record
 
@@ -118,6 +120,16 @@ def check_lock(key: bytes, queue: dict):
     """`queue` has the keys of the lock, read after it was granted to `key`."""
     if older := [other for other, row in queue.items() if key in queue and row.created < queue[key].created]:
         yield "lock", f"{key} was given the lock while {older[0]} is ahead of it"
+
+
+def check_lock_calls(record: Record):
+    """A lock has begun once its key exists. Each attempt that was admitted can create the key once, and no other attempt can."""
+    created = collections.Counter(key for changes in record.history.changes.values() for key, row in changes.items()
+                                  if row and row.version == 1)
+    for key, admitted in record.locks:
+        if created[key] > admitted:
+            kind = "twice" if admitted else "refused-yet-written"
+            yield kind, f"the key {key} of a lock was created {created[key]} times by {admitted} attempts that were not refused"
 
 
 def revisions_at(record: Record, moment: float) -> range:

@@ -34,10 +34,9 @@ def burst(world, numbers):
     load(world, numbers, 0.5)
 
 
-@client(threads=3)
-def writer(world, numbers):
-    """Competes with the others for a few keys."""
-    machine, (key, other) = world.some_member(numbers), numbers.sample(HOT_KEYS, 2)
+def compete(world, numbers, machine) -> None:
+    """Reads or changes some of the few keys that all writers share."""
+    key, other = numbers.sample(HOT_KEYS, 2)
     kind = numbers.choices(("put", "delete", "swap", "move", "read"), (4, 1, 2, 1, 3))[0]
     if kind == "put":
         write(world, machine, {key: world.value(numbers)})
@@ -50,6 +49,11 @@ def writer(world, numbers):
         write(world, machine, {key: world.value(numbers), other: world.value(numbers)}, condition=(key, row.modified if row else 0))
     else:
         write(world, machine, {key: world.value(numbers)}, deletes=only(other), reads=only(other))
+
+
+@client(threads=3)
+def writer(world, numbers):
+    compete(world, numbers, world.some_member(numbers))
     world.sleep(0.04)
 
 

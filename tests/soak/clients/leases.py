@@ -12,6 +12,8 @@ from history import LOCKS, Lease, below, only
 from schedule import client
 from world import CALL_SECONDS
 
+SHARED_LOCK = LOCKS + b"shared"
+
 
 def grant(world, numbers) -> tuple:
     """Returns the ID and the record of a new lease with one key."""
@@ -49,17 +51,22 @@ def lease_holder(world, numbers):
         revoke(world, numbers, number, lease)
 
 
+def use_lock(world, numbers, key: bytes) -> None:
+    """Checks that the lock that was granted to `key` has no other holder, and writes under its protection."""
+    queue = read(world, world.some_member(numbers), below(SHARED_LOCK + b"/")).rows
+    for kind, text in check_lock(key, queue):
+        raise Wrong(kind, text)
+    if key in queue:
+        write(world, world.some_member(numbers), {b"locked": world.value(numbers)}, condition=(key, queue[key].modified))
+    world.sleep(numbers.uniform(0, 0.5))
+
+
 @client(threads=2)
 def locker(world, numbers):
     """Takes a lock, and writes under its protection."""
     number, lease = grant(world, numbers)
     with suppress(grpc.RpcError):
-        request = wire.bytes_field(1, LOCKS.rstrip(b"/")) + wire.int_field(2, number)
+        request = wire.bytes_field(1, SHARED_LOCK) + wire.int_field(2, number)
         key = dict(wire.decode(world.some_member(numbers).api.raw("/v3lockpb.Lock/Lock", request, CALL_SECONDS)))[2]
-        queue = read(world, world.some_member(numbers), below(LOCKS)).rows
-        for kind, text in check_lock(key, queue):
-            raise Wrong(kind, text)
-        if key in queue:
-            write(world, world.some_member(numbers), {b"locked": world.value(numbers)}, condition=(key, queue[key].modified))
-        world.sleep(numbers.uniform(0, 0.5))
+        use_lock(world, numbers, key)
     revoke(world, numbers, number, lease)

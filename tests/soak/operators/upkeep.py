@@ -10,7 +10,7 @@ from checkers.reports import check_doctor, check_hashes
 from findings import Wrong
 from history import only
 from schedule import operation
-from world import CALL_SECONDS, Skipped
+from world import CALL_SECONDS, IMPAIRED, Skipped
 
 NOTICE_SECONDS = 5  # kvd(8): a link counts as down after three seconds
 
@@ -89,7 +89,7 @@ def doctor(world, numbers):
         """Until the leader has noticed a pause, doctor cannot tell it from a firewall, and only warns."""
         return "has just been paused" if trouble.what == "is paused" and began - trouble.since < NOTICE_SECONDS else trouble.what
 
-    lasting = [(one.machine.name, described(one)) for one in before & world.troubles
+    lasting = [(one.machine.name, described(one)) for one in before & world.troubles if one.what != IMPAIRED
                if one.machine.is_settled and (one.what != "is cut off" or len(members) > 1 and began - one.since > NOTICE_SECONDS)]
     for kind, text in check_doctor(done.returncode, done.stdout, lasting if members is world.members else []):
         raise Wrong(kind, text)

@@ -60,7 +60,7 @@ struct RoundTrip {
   std::uint64_t ms = 0;
 };
 
-/// The peers to which this member's data has not moved for a long time, although small messages may pass.
+/// The peers to or from which data has not moved for a long time, although small messages may pass.
 /// Replaces the previous list. Ignored by members that are not the leader.
 struct StalledPeers {
   std::vector<NodeId> peers;

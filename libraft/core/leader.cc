@@ -178,7 +178,7 @@ RoleChange on_tick(Leader& leader, SharedState& shared) {
 std::uint32_t quiet_ticks(const Leader& leader, const SharedState& shared) {
   const bool may_hand_over = leader.transfer || leader.preferred_leader || is_slow(shared.delay_ms(), shared);
   if (may_hand_over || leader.eager_ticks > 0 || awaits_fastest(leader, shared)) return 0;
-  if (!leader.stalled.empty() && shared.commit < shared.log.last().index) return 0;  // it may step down
+  if (!leader.stalled.empty()) return 0;  // it may step down
   // While its entries are read from the disk, the next step tells such a peer the commit index.
   for (const auto& [id, peer] : leader.peers) {
     if (peer.reading_log && peer.lacks_commit(shared.commit)) return 0;

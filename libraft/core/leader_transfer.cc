@@ -118,7 +118,7 @@ void tick_transfer(Leader& leader, SharedState& shared) {
 /// it stays: it can still confirm reads and renew leases, which a new leader could not before its first
 /// commit.
 RoleChange step_down_if_stalled(Leader& leader, SharedState& shared) {
-  if (leader.stalled.empty() || shared.commit == shared.log.last().index) return std::nullopt;
+  if (leader.stalled.empty()) return std::nullopt;
   const auto can_vote = [&](NodeId id) {
     const auto peer = leader.peers.find(id);
     return peer != leader.peers.end() && responds(peer->second, shared) &&

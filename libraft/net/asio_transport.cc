@@ -298,8 +298,8 @@ std::chrono::milliseconds AsioTransport::round_trip(NodeId peer) const {
 std::chrono::milliseconds AsioTransport::stalled_for(NodeId peer) const {
   std::lock_guard lock(impl_->mutex);
   const auto found = impl_->peers.find(peer);
-  return found == impl_->peers.end() ? std::chrono::milliseconds()
-                                     : found->second.for_messages->stalled_for();
+  if (found == impl_->peers.end()) return {};
+  return std::max(found->second.for_messages->stalled_for(), impl_->context.reported_stalls.of(peer));
 }
 
 std::uint64_t AsioTransport::partial_reads() const {

@@ -53,17 +53,20 @@ std::string make_frame(FrameType type, std::string_view body) {
   return frame;
 }
 
-std::string ping_frame(std::chrono::milliseconds interval) {
+std::string ping_frame(std::chrono::milliseconds interval, std::chrono::milliseconds stalled) {
   std::string body;
-  ByteWriter(body).u32(static_cast<std::uint32_t>(std::min<std::int64_t>(interval.count(), UINT32_MAX)));
+  ByteWriter to(body);
+  for (const std::chrono::milliseconds time : {interval, stalled})
+    to.u32(static_cast<std::uint32_t>(std::min<std::int64_t>(time.count(), UINT32_MAX)));
   return make_frame(FrameType::kPing, body);
 }
 
-Result<std::chrono::milliseconds> decode_ping(std::string_view body) {
+Result<Ping> decode_ping(std::string_view body) {
   ByteReader from(body);
   const std::chrono::milliseconds interval(from.u32());
   if (!from.ok()) return fail(ErrorCode::kCorruption, "ping", "it is truncated");
-  return interval;
+  const std::chrono::milliseconds stalled(from.u32());
+  return Ping{.interval = interval, .stalled = from.ok() ? stalled : std::chrono::milliseconds()};
 }
 
 std::span<char> FrameReader::prepare() {

@@ -49,9 +49,15 @@ void finish_frame(std::string& frame, FrameType type);
 /// Returns a complete frame.
 [[nodiscard]] std::string make_frame(FrameType type, std::string_view body = {});
 /// Returns a complete ping, which asks for a kProgress frame in each `interval` in which data arrives.
-[[nodiscard]] std::string ping_frame(std::chrono::milliseconds interval);
-/// Returns the interval in the body of a ping. kCorruption if it is too short.
-Result<std::chrono::milliseconds> decode_ping(std::string_view body);
+/// `stalled` is the time for which the sender's connection for entries has not moved.
+[[nodiscard]] std::string ping_frame(std::chrono::milliseconds interval,
+                                     std::chrono::milliseconds stalled = {});
+struct Ping {
+  std::chrono::milliseconds interval{};
+  std::chrono::milliseconds stalled{};
+};
+/// kCorruption if the body is too short.
+Result<Ping> decode_ping(std::string_view body);
 
 /// A complete frame that was received. `body` is valid until the next call of FrameReader::prepare.
 struct Frame {

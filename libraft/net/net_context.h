@@ -53,8 +53,28 @@ class DeduplicatedLog {
   std::map<std::string, std::string, std::less<>> last_;
 };
 
+/// For how long the connections for entries from the peers have been stalled, as their pings say.
+/// Thread-safe.
+class ReportedStalls {
+ public:
+  void set(NodeId peer, std::chrono::milliseconds stalled) {
+    const std::lock_guard lock(mutex_);
+    stalled_.erase(peer);
+    if (stalled > std::chrono::milliseconds()) stalled_.emplace(peer, stalled);
+  }
+  [[nodiscard]] std::chrono::milliseconds of(NodeId peer) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = stalled_.find(peer);
+    return found == stalled_.end() ? std::chrono::milliseconds() : found->second;
+  }
+
+ private:
+  mutable std::mutex mutex_;                             // guards stalled_
+  std::map<NodeId, std::chrono::milliseconds> stalled_;  // at most one for each open connection
+};
+
 /// Outlives all connections. Constant after the transport has started, except `event_log` (I/O thread only),
-/// `stats`, `partial_reads`, `io_thread` and `sending` (any thread).
+/// `stats`, `partial_reads`, `reported_stalls`, `io_thread` and `sending` (any thread).
 struct NetContext : AsioTransportOptions {
   std::optional<TlsContext> client_tls;  ///< for connections to https URLs
   std::uint64_t process = 0;             ///< see Hello
@@ -74,6 +94,7 @@ struct NetContext : AsioTransportOptions {
   /// All connections count their intervals from this time, so one wake-up serves them all.
   std::chrono::steady_clock::time_point created = std::chrono::steady_clock::now();
   Counter partial_reads = 0;  ///< see Transport
+  ReportedStalls reported_stalls = {};
 
   /// Detects a dead peer within about tcp_user_timeout: probes begin after half of it without data, and four
   /// of them fit into the other half.

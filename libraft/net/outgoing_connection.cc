@@ -88,9 +88,7 @@ void OutgoingConnection::check_connection() {
     if (fell_silent_) return close_with_error("the connection is open, but the peer does not respond on it");
     const auto now = Clock::now();
     const auto delay = static_cast<std::uint64_t>(liveness_->delay(now) / std::chrono::microseconds(1));
-    if (target_.stalled_ms)
-      *target_.stalled_ms =
-          static_cast<std::uint64_t>(liveness_->stalled_for() / std::chrono::milliseconds(1));
+    publish_stall();
     if (is_main) stats_->delay_us = delay;
     if (target_.kind == ConnectionKind::kEntries) stats_->entries_delay_us = delay;
     if (pings_to_skip_ > 0 && liveness_->delay(now) < check_interval()) {
@@ -105,10 +103,17 @@ void OutgoingConnection::check_connection() {
   start_timer((interval * 3 / 2) - ((Clock::now() - context_.created + (interval / 2)) % interval));
 }
 
+void OutgoingConnection::publish_stall() {
+  Counter& stalled =
+      target_.kind == ConnectionKind::kEntries ? target_.stalls->entries : target_.stalls->messages;
+  stalled = static_cast<std::uint64_t>(liveness_->stalled_for() / std::chrono::milliseconds(1));
+}
+
 void OutgoingConnection::ping() {
   ping_waits_ = is_writing();
   if (ping_waits_) return;
-  std::string frame = ping_frame(check_interval());
+  std::string frame = ping_frame(
+      check_interval(), std::chrono::milliseconds(static_cast<std::uint64_t>(target_.stalls->entries)));
   static_cast<void>(write(frame));
 }
 
@@ -207,9 +212,10 @@ void OutgoingConnection::on_frame(const Frame& frame) {
   if (frame.type == FrameType::kHello && !hello_received_) return on_hello(frame.body);
   stalled_ = {};
   if (frame.type == FrameType::kPong && target_.kind == ConnectionKind::kMessages) stats_->pongs += 1;
-  if (frame.type == FrameType::kPong && liveness_) return liveness_->on_pong(Clock::now());
-  if (frame.type == FrameType::kProgress && liveness_) return liveness_->on_progress();
-  close_with_error("unexpected type of frame");
+  if (!liveness_ || (frame.type != FrameType::kPong && frame.type != FrameType::kProgress))
+    return close_with_error("unexpected type of frame");
+  frame.type == FrameType::kPong ? liveness_->on_pong(Clock::now()) : liveness_->on_progress();
+  publish_stall();
 }
 
 void OutgoingConnection::on_hello(std::string_view body) {

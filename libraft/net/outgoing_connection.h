@@ -77,14 +77,19 @@ class Liveness {
 /// pending operations. All methods require NetContext::sending, which its handlers lock.
 class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnection> {
  public:
+  /// Liveness::stalled_for() in milliseconds. Any thread may read them.
+  struct Stalls {
+    Counter messages;
+    Counter entries;
+  };
+
   struct Target {
     NodeId peer;
     Url url;              ///< https requires NetContext::client_tls
     Addresses addresses;  ///< tried in turn; at least one
     ConnectionKind kind = ConnectionKind::kMessages;
-    std::chrono::milliseconds silence_timeout{};  ///< see TransportLimits
-    /// Receives Liveness::stalled_for() in milliseconds. Shared with the threads that read it. May be null.
-    std::shared_ptr<Counter> stalled_ms = nullptr;
+    std::chrono::milliseconds silence_timeout{};                  ///< see TransportLimits
+    std::shared_ptr<Stalls> stalls = std::make_shared<Stalls>();  ///< of all connections to the peer
   };
 
   /// Called on the I/O thread, but never during a call of one of the methods, or after close().
@@ -131,6 +136,7 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   void on_timer();
   [[nodiscard]] std::chrono::milliseconds check_interval() const;
   void check_connection();
+  void publish_stall();
   void ping();
   void connect_next(const std::string& why);
   void on_connected(std::size_t tried, const error_code& error);

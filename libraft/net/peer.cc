@@ -109,7 +109,7 @@ void Peer::open(Sender& sender, ConnectionKind kind, Addresses addresses, std::f
                   .addresses = std::move(addresses),
                   .kind = kind,
                   .silence_timeout = silence_timeout_,
-                  .stalled_ms = kind == ConnectionKind::kEntries ? entries_stalled_ms_ : main_stalled_ms_},
+                  .stalls = stalls_},
                  std::move(established), [this](const std::string& why) { on_lost(why); });
 }
 
@@ -164,7 +164,7 @@ void Peer::disconnect() {
   entries_->close();
   stats_->connected = false;
   stats_->round_trip_us = stats_->delay_us = stats_->entries_delay_us = 0;
-  *main_stalled_ms_ = *entries_stalled_ms_ = 0;
+  stalls_->messages = stalls_->entries = 0;
   attempting_ = established_ = false;
 }
 

@@ -91,7 +91,7 @@ class Peer : public std::enable_shared_from_this<Peer> {
   }
   /// See Transport.
   [[nodiscard]] std::chrono::milliseconds stalled_for() const {
-    return std::chrono::milliseconds(std::max<std::uint64_t>(*main_stalled_ms_, *entries_stalled_ms_));
+    return std::chrono::milliseconds(std::max<std::uint64_t>(stalls_->messages, stalls_->entries));
   }
 
   // The following methods may only be called on the I/O thread.
@@ -135,9 +135,7 @@ class Peer : public std::enable_shared_from_this<Peer> {
   const std::shared_ptr<Sender> entries_;
   std::atomic<bool> separates_entries_ = false;  // the peer supports the connection for entries
   ProposalBypass bypass_;
-  const std::shared_ptr<Counter> main_stalled_ms_ =
-      std::make_shared<Counter>();  // shared with the connections
-  const std::shared_ptr<Counter> entries_stalled_ms_ = std::make_shared<Counter>();
+  const std::shared_ptr<OutgoingConnection::Stalls> stalls_ = std::make_shared<OutgoingConnection::Stalls>();
 
   // Used only by the I/O thread.
   std::vector<Url> urls_;

@@ -45,6 +45,7 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
 
   /// Closes the connection. Afterwards, no events are reported and no messages are delivered.
   void close() {
+    if (peer_ && kind_ == ConnectionKind::kMessages) context_.reported_stalls.set(*peer_, {});
     listener_ = nullptr;
     timer_.cancel();
     stream_->close();
@@ -179,9 +180,10 @@ class IncomingConnection : public std::enable_shared_from_this<IncomingConnectio
   }
 
   void on_ping(std::string_view body) {
-    const auto interval = decode_ping(body);
-    if (!interval) return close_with_error(interval.error().text());
-    progress_interval_ = *interval;
+    const auto ping = decode_ping(body);
+    if (!ping) return close_with_error(ping.error().text());
+    if (kind_ == ConnectionKind::kMessages) context_.reported_stalls.set(*peer_, ping->stalled);
+    progress_interval_ = ping->interval;
     pong_due_ = true;
   }
 

@@ -29,7 +29,7 @@ class Transport {
   /// highest value if there is no connection.
   [[nodiscard]] virtual std::chrono::milliseconds round_trip(NodeId /*peer*/) const { return {}; }
 
-  /// For how long data for `peer` has been under way on some connection, without a sign that any of it
+  /// For how long data to or from `peer` has been under way on some connection, without a sign that any of it
   /// arrives. Unlike the delay of a message, this does not grow on a slow link. 0 if it is not measured.
   [[nodiscard]] virtual std::chrono::milliseconds stalled_for(NodeId /*peer*/) const { return {}; }
 

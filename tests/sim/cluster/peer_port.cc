@@ -68,7 +68,9 @@ std::chrono::milliseconds PeerPort::stalled_for(raft::NodeId peer) const {
   const Network& network = server_.context().network;
   const Server* const other = network.drops_large_packets() ? find(peer) : nullptr;
   if (other == nullptr) return {};
-  return std::chrono::milliseconds(network.stalled_for(server_.address(), other->address()) / kMillisecond);
+  return std::chrono::milliseconds(std::max(network.stalled_for(server_.address(), other->address()),
+                                            network.stalled_for(other->address(), server_.address())) /
+                                   kMillisecond);
 }
 
 std::uint64_t PeerPort::partial_reads() const {

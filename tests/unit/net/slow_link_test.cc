@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "libraft/base/bytes.h"
 #include "libraft/net/codec.h"
 #include "libraft/net/handshake.h"
 #include "libraft/net/outgoing_connection.h"
@@ -189,6 +190,36 @@ TEST(SlowLink, TheReceiverAnswersPingsAndConfirmsPartsOfAFrame) {
   EXPECT_TRUE(member.wait_logged("ping: it is truncated"));
 }
 
+TEST(SlowLink, AStalledConnectionForEntriesIsReportedToThePeer) {
+  AsioTransportOptions options = member_options(1);
+  options.limits.silence_timeout = 4s;
+  Member member(std::move(options));
+  RawListener listener;
+  member.add_peer(2, listener.port());
+  member.start();
+  RawSocket main = accept_connection(listener, ConnectionKind::kMessages);
+  const RawSocket entries = accept_connection(listener, ConnectionKind::kEntries);
+  while (decode_ping(main.receive().value().body).value().stalled == 0ms)
+    main.send(make_frame(FrameType::kPong));
+  EXPECT_GT(member.transport->stalled_for(kOther), 0ms);
+}
+
+TEST(SlowLink, AStallThatThePeerReportsLastsUntilItsNextPing) {
+  Member member(1);
+  const RawListener silent;
+  member.add_peer(2, silent.port());
+  member.start();
+  RawSocket socket = open_connection(member, ConnectionKind::kMessages);
+  std::string of_older_release;
+  ByteWriter(of_older_release).u32(250);
+  for (const auto& [ping, stalled] : {std::pair(ping_frame(250ms, 3s), 3s),
+                                      std::pair(make_frame(FrameType::kPing, of_older_release), 0s)}) {
+    socket.send(ping);
+    EXPECT_EQ(socket.receive().value().type, FrameType::kPong);
+    EXPECT_EQ(member.transport->stalled_for(kOther), stalled);
+  }
+}
+
 TEST(SlowLink, NoEntriesArriveAfterThePeerHasDisconnected) {
   Member member(1);
   member.start();
@@ -235,6 +266,7 @@ TEST(Liveness, AConnectionOnWhichDataArrivesLivesHoweverLongThePingWaits) {
     ASSERT_FALSE(liveness.is_dead(false));
     EXPECT_FALSE(liveness.begin_ping(kStart + second * 1s));
     liveness.on_progress();
+    EXPECT_EQ(liveness.stalled_for(), 0s);
   }
   EXPECT_EQ(liveness.delay(kStart + 100s), 100s);
 }

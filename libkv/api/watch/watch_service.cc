@@ -341,6 +341,11 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
   }
 
   void create_as(const CallerOrError& caller, WatchRequest watch) {
+    // The token may be from a login at another member, which this one cannot apply.
+    const ServingGate* const gate = gate_for(context_, *call_);
+    if (!caller && caller.error().code == rpc::Code::kUnauthenticated && gate != nullptr &&
+        gate->verdict().cannot_serve() && renews_token_for_streams(*call_))
+      return move_elsewhere();
     auto refusal = caller ? watch_refusal(context_, *caller, watch) : reason_of(caller.error());
     if (refusal) return passed(stream_->refuse(std::move(*refusal)));
     if (*caller) sink_->set_user((*caller)->user);

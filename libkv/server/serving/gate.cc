@@ -100,17 +100,15 @@ void ServingGate::update() {
 
 void ServingGate::note_verdict(ServingVerdict next, Clock::time_point now, Actions& actions) {
   const ServingVerdict before = verdict_.exchange(next, std::memory_order_relaxed);
-  if (before == next) return;
-  if (before.cannot_serve()) {
-    ended_ = now;
-    const Condition ended = condition_of(before.obstacle, now - since_);
-    options_.changed({.condition = ended, .lasted = ended.delay});
-  }
+  if (before.cannot_serve() == next.cannot_serve()) return;
   if (next.cannot_serve()) {
     since_ = now;
-    options_.changed({.condition = condition_of(next.obstacle, {}), .has_begun = true});
+    cause_ = next.obstacle;
+  } else {
+    ended_ = now;
   }
-  if (before.cannot_serve() == next.cannot_serve()) return;
+  const Condition outage = condition_of(cause_, now - since_);
+  options_.changed({.condition = outage, .has_begun = next.cannot_serve(), .lasted = outage.delay});
   for (Waiting& one : std::exchange(staying_, {})) {
     one.call.history = {};
     waiting_.push_back(std::move(one));

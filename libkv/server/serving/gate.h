@@ -133,8 +133,9 @@ class ServingGate final : public MemberComponent {
   std::atomic<ServingVerdict> verdict_{{.obstacle = Obstacle::kNoLeader}};
   mutable std::mutex mutex_;  // guards the following members, and changes of verdict_
   ServingJudge judge_;
-  Clock::time_point since_;  // of the condition
-  Clock::time_point ended_;  // the last one
+  Clock::time_point since_;           // of the condition
+  Clock::time_point ended_;           // the last one
+  Obstacle cause_ = Obstacle::kNone;  // its first one, which the log names
   raft::Random random_;
   Comebacks comebacks_;
   Clock::time_point next_cleanup_;

@@ -32,7 +32,7 @@ enum class Obstacle : std::uint8_t {
   kNone,
   kDiverged,
   kNoLeader,
-  kLeaderUnreachable,  ///< the leader is heard, but messages to it do not arrive
+  kLeaderUnreachable,  ///< the leader is heard, but other messages between the two do not arrive
   kJoining,            ///< it has no state yet, or is about to be promoted
   kDiskHung,           ///< its log has stored nothing for the time of a request
   kBehind,             ///< it does not reach the commit index of the leader
@@ -62,7 +62,7 @@ class ServingJudge {
     bool has_leader = false;
     bool has_diverged = false;
     bool is_joining = false;
-    /// For how long messages to the leader have not moved. Not set without a connection to it.
+    /// For how long the link to the leader has been stalled. Not set without a connection to it.
     std::optional<Duration> link_stalled = Duration();
     raft::Index commit;  ///< the highest that this member has heard of, even if it lacks these entries
     raft::Index last;    ///< of its log

@@ -457,7 +457,7 @@ class Examination {
     if (reason == "diverged") return;
     std::string why = reason;
     if (reason == "no-leader") why = "it has no leader";
-    if (reason == "leader-unreachable") why = "its messages do not reach the leader";
+    if (reason == "leader-unreachable") why = "its link to the leader is stalled";
     if (reason == "joining") why = "it is joining the cluster";
     if (reason == "disk-hung") why = "the disk of its log hangs";
     if (reason == "behind") why = "it is behind the leader";

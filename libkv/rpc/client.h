@@ -99,7 +99,7 @@ class Channel {
   virtual UnaryResult call(std::string_view path, std::string request, CallOptions options) = 0;
   virtual std::shared_ptr<ClientStream> stream(std::string_view path, CallOptions options,
                                                StreamEvents events) = 0;
-  /// False after the connection was lost. Channels do not reconnect.
+  /// False once the connection is lost, or accepts no more calls. Channels do not reconnect.
   [[nodiscard]] virtual bool connected() const = 0;
   /// Like call(), but cancels the call when `stop` is requested.
   virtual UnaryResult cancellable_call(std::string_view path, std::string request, CallOptions options,

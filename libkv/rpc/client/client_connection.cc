@@ -78,7 +78,12 @@ std::vector<Header>& ClientConnection::common_headers(std::string_view path) {
 }
 
 bool ClientConnection::submit(const std::shared_ptr<ClientCall>& call, std::span<const Header> headers) {
-  if (!connected() || !session_.request(*call, headers)) return false;
+  if (!connected()) return false;
+  if (!session_.request(*call, headers)) {
+    // The stream IDs are used up (RFC 9113 section 5.1.1). As after a GOAWAY, the open calls go on.
+    connected_.store(false, std::memory_order_release);
+    return false;
+  }
   calls_.add(call);
   loop_.flush_soon(*this);
   return true;

@@ -110,7 +110,8 @@ class ClientConnection final : public Flushable, private TransportEvents, privat
   void end_handshake() {
     if (ready_) disconnect({Code::kUnavailable, "the server did not respond in time"});
   }
-  /// False if the connection was lost, or if the server announced that it will close it.
+  /// False if the connection was lost, has no more stream IDs, or if the server announced that it will close
+  /// it.
   [[nodiscard]] bool connected() const { return connected_.load(std::memory_order_acquire); }
 
   void start();

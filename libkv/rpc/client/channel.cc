@@ -4,6 +4,7 @@
 
 #include "libkv/rpc/client/client_connection.h"
 #include "libkv/rpc/client/client_socket.h"
+#include "libkv/rpc/client/connect.h"
 #include "libkv/rpc/loop/transport.h"
 #include "libraft/socket/stream.h"
 
@@ -63,7 +64,8 @@ class ChannelImpl final : public Channel {
 
 raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, const ChannelOptions& options,
                                                   const std::optional<raft::TlsContext>& tls,
-                                                  raft::StreamSocket socket, SteadyClock::time_point limit) {
+                                                  raft::StreamSocket socket, SteadyClock::time_point limit,
+                                                  const std::stop_token& stop) {
   const std::string where = name_of(options);
   auto stream = std::make_unique<raft::Stream>(std::move(socket));
   if (tls) stream->use_tls(*tls, host_of(options));
@@ -77,8 +79,11 @@ raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, c
   if (!client_loop.loop().inbox()->post(start)) {
     return raft::fail(raft::ErrorCode::kCancelled, where, "the client loop has ended");
   }
-  const bool in_time = ready.wait_until(limit) == std::future_status::ready;
-  if (!in_time && !connection->inbox()->post([connection] { connection->end_handshake(); }))
+  const auto give_up = [&connection] {
+    return connection->inbox()->post([connection] { connection->end_handshake(); });
+  };
+  const std::stop_callback cancel(stop, give_up);
+  if (ready.wait_until(limit) != std::future_status::ready && !give_up())
     return raft::fail(raft::ErrorCode::kUnavailable, where, "the client loop has ended");
   const Status status = ready.get();
   if (!status.ok()) return raft::fail(raft::ErrorCode::kUnavailable, where, status.message);
@@ -92,6 +97,11 @@ std::unique_ptr<ClientLoop> ClientLoop::create() {
 }
 
 raft::Result<std::shared_ptr<Channel>> Channel::connect(ClientLoop& loop, ChannelOptions options) {
+  return connect_channel(loop, options, {});
+}
+
+raft::Result<std::shared_ptr<Channel>> connect_channel(ClientLoop& loop, const ChannelOptions& options,
+                                                       const ConnectControl& control) {
   const auto connect_limit = SteadyClock::now() + options.connect_timeout;
   auto& client_loop = static_cast<ClientLoopImpl&>(loop);
   RETURN_IF_ERROR(client_loop.loop().prepare());
@@ -100,17 +110,20 @@ raft::Result<std::shared_ptr<Channel>> Channel::connect(ClientLoop& loop, Channe
   if (options.open_socket) {
     ASSIGN_OR_RETURN(const int descriptor, options.open_socket());
     ASSIGN_OR_RETURN(auto socket, adopt_socket(context, descriptor));
-    return connect_to(client_loop, options, std::nullopt, std::move(socket), connect_limit);
+    return connect_to(client_loop, options, std::nullopt, std::move(socket), connect_limit, control.stop);
   }
   ASSIGN_OR_RETURN(const auto tls, client_loop.certificates().load(options, kClientProtocols));
   std::shared_ptr<Channel> channel;
-  RETURN_IF_ERROR(try_addresses(
-      options, connect_limit,
-      [&](const ServerAddress& address, SteadyClock::time_point limit) -> raft::Result<void> {
-        ASSIGN_OR_RETURN(auto socket, connect_socket(context, address, name_of(options), limit));
-        ASSIGN_OR_RETURN(channel, connect_to(client_loop, options, tls, std::move(socket), limit));
-        return {};
-      }));
+  const auto attempt = [&](const ServerAddress& address,
+                           SteadyClock::time_point limit) -> raft::Result<void> {
+    control.step();
+    ASSIGN_OR_RETURN(auto socket, connect_socket(context, address, name_of(options), limit, control.stop));
+    control.step();
+    ASSIGN_OR_RETURN(channel, connect_to(client_loop, options, tls, std::move(socket), limit, control.stop));
+    return {};
+  };
+  control.step();
+  RETURN_IF_ERROR(try_addresses(options, connect_limit, attempt, control.stop));
   return channel;
 }
 

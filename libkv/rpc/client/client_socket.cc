@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <boost/asio/local/stream_protocol.hpp>
+#include <boost/asio/post.hpp>
 
 #include "libkv/rpc/client/client_connection.h"
 #include "libraft/base/system_error.h"
@@ -17,6 +18,21 @@ namespace {
 using boost::system::error_code;
 
 constexpr std::chrono::milliseconds kUnacknowledgedMax{20000};
+
+raft::Result<raft::Addresses> resolve_host(const ChannelOptions& options, SteadyClock::time_point limit,
+                                           const std::stop_token& stop) {
+  const raft::Endpoint host{options.host, options.port};
+  const raft::Lookup lookup = raft::Lookups::of_process().begin(host);
+  bool has_ended = false;
+  do {
+    const auto pause_end = std::min(limit, SteadyClock::now() + raft::kLookupPollInterval);
+    has_ended = lookup.wait_until(pause_end) == std::future_status::ready;
+  } while (!has_ended && !stop.stop_requested() && SteadyClock::now() < limit);
+  const error_code error = has_ended ? lookup.get().error : boost::asio::error::timed_out;
+  if (!error) return lookup.get().addresses;
+  return raft::fail(raft::ErrorCode::kUnavailable, raft::describe(host), raft::describe_lookup_error(error),
+                    raft::cause_of(error));
+}
 
 }  // namespace
 
@@ -43,12 +59,18 @@ raft::Result<std::optional<raft::TlsContext>> ClientCertificates::load(const Cha
 
 raft::Result<raft::StreamSocket> connect_socket(boost::asio::io_context& context,
                                                 const ServerAddress& address, const std::string& where,
-                                                SteadyClock::time_point limit) {
+                                                SteadyClock::time_point limit, const std::stop_token& stop) {
   boost::asio::io_context connecting;
   RETURN_IF_ERROR(raft::open_event_loop(connecting));
   raft::StreamSocket socket(connecting);
   error_code error;
   socket.async_connect(address, [&error](const error_code& outcome) { error = outcome; });
+  const std::stop_callback cancel(stop, [&] {
+    boost::asio::post(connecting, [&socket] {
+      error_code ignored;
+      socket.close(ignored);
+    });
+  });
   if (!await_operation(connecting, socket, limit)) error = boost::asio::error::timed_out;
   if (error) return raft::fail(raft::socket_error(where, error));
   raft::set_tcp_options(socket, {.unacknowledged = kUnacknowledgedMax});
@@ -70,20 +92,20 @@ raft::Result<raft::StreamSocket> adopt_socket(boost::asio::io_context& context, 
 
 raft::Result<void> try_addresses(
     const ChannelOptions& options, SteadyClock::time_point limit,
-    const std::function<raft::Result<void>(const ServerAddress&, SteadyClock::time_point)>& attempt) {
+    const std::function<raft::Result<void>(const ServerAddress&, SteadyClock::time_point)>& attempt,
+    const std::stop_token& stop) {
   if (!options.unix_path.empty()) {
     if (options.unix_path.size() < sizeof(sockaddr_un::sun_path))
       return attempt(boost::asio::local::stream_protocol::endpoint(options.unix_path), limit);
     return raft::fail(raft::ErrorCode::kInvalidArgument, name_of(options),
                       "is too long for a Unix domain socket");
   }
-  ASSIGN_OR_RETURN(const raft::Addresses addresses,
-                   raft::Lookups::of_process().resolve({options.host, options.port}, limit));
+  ASSIGN_OR_RETURN(const raft::Addresses addresses, resolve_host(options, limit, stop));
   std::string reasons;
   raft::Cause cause = raft::Cause::kOther;
   for (std::size_t i = 0; i < addresses.size(); ++i) {
     auto outcome = attempt(addresses[i], raft::next_attempt_deadline(limit, addresses.size() - i));
-    if (outcome || addresses.size() == 1) return outcome;
+    if (outcome || addresses.size() == 1 || stop.stop_requested()) return outcome;
     reasons += (i == 0 ? "" : "; ") + raft::describe(addresses[i]) + ": " + outcome.error().what;
     cause = std::max(cause, outcome.error().cause);
   }

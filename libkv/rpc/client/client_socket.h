@@ -6,6 +6,7 @@
 #include <functional>
 #include <mutex>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <utility>
 
@@ -42,10 +43,11 @@ bool await_operation(boost::asio::io_context& context, Socket& socket, SteadyClo
   return false;
 }
 
-/// Connects on the calling thread until `limit`. Afterwards, the socket belongs to `context`.
+/// Connects on the calling thread until `limit` or a stop. Afterwards, the socket belongs to `context`.
 raft::Result<raft::StreamSocket> connect_socket(boost::asio::io_context& context,
                                                 const ServerAddress& address, const std::string& where,
-                                                SteadyClock::time_point limit);
+                                                SteadyClock::time_point limit,
+                                                const std::stop_token& stop = {});
 
 /// Takes over a connected Unix socket. It is closed if this fails.
 raft::Result<raft::StreamSocket> adopt_socket(boost::asio::io_context& context, int descriptor);
@@ -54,6 +56,7 @@ raft::Result<raft::StreamSocket> adopt_socket(boost::asio::io_context& context, 
 /// end of connect_timeout; each attempt gets its share of the time.
 raft::Result<void> try_addresses(
     const ChannelOptions& options, SteadyClock::time_point limit,
-    const std::function<raft::Result<void>(const ServerAddress&, SteadyClock::time_point)>& attempt);
+    const std::function<raft::Result<void>(const ServerAddress&, SteadyClock::time_point)>& attempt,
+    const std::stop_token& stop = {});
 
 }  // namespace kv::rpc

@@ -15,6 +15,7 @@
 #include "tools/common/process/signals.h"
 #include "tools/kvctl/advice.h"
 #include "tools/kvctl/bench/bench_driver.h"
+#include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 
 namespace tools::kvctl {
@@ -196,11 +197,17 @@ Outcome<ExitCode> run_check_perf(Context& context) {
   kv::client::Settings settings = context.client.settings();
   if (!context.options.is_set("timeout")) settings.timeout = kPerfTimeout;
   // A cluster can be checked while a member is down.
-  std::erase_if(settings.endpoints, [&](const Endpoint& endpoint) {
-    const auto reached = context.client.at(endpoint).call(any);
-    if (!reached) context.notify("not using " + endpoint.text + ": " + printable(reached.error().text));
-    return !reached;
-  });
+  const auto answers = query_all<Result<etcdserverpb::RangeResponse>>(
+      context.client, settings.endpoints, [&any](Client& one, const Endpoint&) { return one.call(any); });
+  std::vector<Endpoint> responding;
+  for (std::size_t i = 0; i < answers.size(); ++i) {
+    if (answers[i]) {
+      responding.push_back(settings.endpoints[i]);
+    } else {
+      context.notify("not using " + settings.endpoints[i].text + ": " + printable(answers[i].error().text));
+    }
+  }
+  settings.endpoints = std::move(responding);
   if (settings.endpoints.empty()) return refuse(kExitUnavailable, "no endpoint responds");
   Client client(context.client, settings);
   PerfRecord record;

@@ -5,8 +5,10 @@
 #include <utility>
 
 #include "libkv/api/proto/sessions.pb.h"
+#include "libkv/client/dialer.h"
 #include "libkv/client/error_class.h"
 #include "libkv/client/open_attempts.h"
+#include "libkv/client/probe.h"
 #include "libkv/client/token_cache.h"
 #include "libkv/client/write_session.h"
 #include "libraft/base/descriptors.h"
@@ -23,6 +25,8 @@ constexpr milliseconds kFirstPause{25};
 constexpr milliseconds kPauseMax{400};
 /// How long an endpoint is at least silent before the next one is tried as well.
 constexpr milliseconds kSilenceMin{1000};
+/// How long a member may keep a call before it redirects it, with a margin.
+constexpr milliseconds kRedirectDelayMax{250};
 
 /// Maximum number of sessions that are opened for one write, if each of them expires before the write is
 /// applied.
@@ -90,6 +94,9 @@ struct Client::CallState {
   std::string token;     // empty: none
   ErrorClass last{ErrorCode::kUnreachable};
   raft::Cause cause = raft::Cause::kOther;  // what this process has lacked in the last round
+  bool redirected = false;                  // in the last round, a member could not serve
+  std::optional<Dialer> dialer;             // once a connection is needed
+  std::optional<raft::Error> dial_error;    // of the endpoint that choose_endpoint() has returned
   OpenAttempts open;
   std::map<std::size_t, milliseconds> timeouts;  // of the last attempt at each endpoint
 };
@@ -105,6 +112,7 @@ Client::Client(Settings settings, std::ostream* log, ClientHooks hooks)
 
 Client::Client(const Client& other, Settings settings) : Client(std::move(settings), nullptr, other.hooks_) {
   token_ = other.token_;
+  if (settings_.endpoints == other.settings_.endpoints) preferred_ = other.preferred_.load();
 }
 
 Client::~Client() = default;
@@ -205,6 +213,8 @@ Result<std::string> Client::retry_until_deadline(CallState& state) {
   milliseconds pause = kFirstPause;
   for (std::size_t round = 0;; ++round) {
     if (auto outcome = try_endpoints(state, round)) return std::move(*outcome);
+    // A member waits before it redirects a call, and serves it if it recovers in that time.
+    if (state.redirected) pause = kFirstPause;
     const auto is_hopeless = [](const auto& one) { return is_tls_mismatch(one.second); };
     const bool waits = settings_.waits_for_servers && !std::ranges::all_of(state.descriptions, is_hopeless);
     const SteadyTime limit = state.reached || waits
@@ -220,26 +230,28 @@ Result<std::string> Client::retry_until_deadline(CallState& state) {
 
 std::optional<Result<std::string>> Client::try_endpoints(CallState& state, std::size_t round) {
   const std::size_t count = settings_.endpoints.size();
-  std::size_t first = 0;
-  {
-    const std::lock_guard lock(mutex_);
-    first = preferred_;
-  }
+  std::vector<std::size_t> candidates = endpoints_from(settings_, preferred_);
+  // If the deadline ended a write that a member is about to redirect, its outcome would be unknown.
+  const bool needs_margin =
+      std::exchange(state.redirected, false) && state.idempotency != Idempotency::kIdempotent;
+  const SteadyTime last_start = state.until.deadline - (needs_margin ? kRedirectDelayMax : milliseconds(0));
   std::size_t final_refusals = 0;
   for (std::size_t i = 0; i < count; ++i) {
-    const bool is_late =
-        round > 0 || i > 0 ? hooks_.now() >= state.until.deadline : state.began >= state.until.deadline;
+    const bool is_late = (round > 0 || i > 0 ? hooks_.now() : state.began) >= last_start;
     if (state.open.empty() && (is_late || state.until.stop.stop_requested()))
       return std::unexpected(describe(state));
-    ASSIGN_OR_RETURN(Attempt outcome, attempt_with_token(state, (first + i) % count, count - i));
+    const auto chosen = choose_endpoint(state, candidates);
+    if (!chosen) break;
+    ASSIGN_OR_RETURN(Attempt outcome, attempt_with_token(state, *chosen, count - i));
     const std::size_t index = outcome.endpoint;
     const Retry retry = outcome.error_class.retry;
     if (outcome.sent && (retry == Retry::kNever || retry == Retry::kLater)) {
-      const std::lock_guard lock(mutex_);
-      preferred_ = index;
+      // A write that cannot be repeated has waited in vain, and the next one must not do the same.
+      preferred_ = outcome.status.code == Code::kDeadlineExceeded ? (index + 1) % count : index;
     }
     if (outcome.status.ok()) return std::move(outcome.response);
     state.reached = state.reached || outcome.sent;
+    state.redirected = state.redirected || is_redirect(outcome.status);
     state.cause = i == 0 ? outcome.cause : std::max(state.cause, outcome.cause);
     // An attempt to connect that the deadline has cut short says less than the one before it.
     if (outcome.sent || !is_over(state) || !state.descriptions.contains(index))
@@ -255,6 +267,46 @@ std::optional<Result<std::string>> Client::try_endpoints(CallState& state, std::
   return std::nullopt;
 }
 
+std::optional<std::size_t> Client::choose_endpoint(CallState& state, std::vector<std::size_t>& candidates) {
+  state.dial_error.reset();
+  if (const std::size_t first = candidates.front();
+      only_waits(state, first) || open_channel(first, nullptr)) {
+    candidates.erase(candidates.begin());
+    return first;
+  }
+  // Members that have responded may be able to serve soon, so a silent one must not delay the next round.
+  const auto if_silent = state.reached ? Dialer::IfSilent::kReturn : Dialer::IfSilent::kWait;
+  auto dialed = dialer_of(state).next(candidates, if_silent, {.stop = state.until.stop});
+  if (!dialed) {
+    for (const std::size_t index : candidates)
+      state.descriptions.emplace(index, settings_.endpoints[index].text + ": could not connect: no response");
+    return std::nullopt;
+  }
+  if (dialed->channel) {
+    open_channel(dialed->endpoint, std::move(*dialed->channel));
+  } else {
+    state.dial_error = std::move(dialed->channel.error());
+  }
+  return dialed->endpoint;
+}
+
+Dialer& Client::dialer_of(CallState& state) {
+  if (state.dialer) return *state.dialer;
+  Dialer::Options options{.hook = hooks_.dial};
+  if (state.until.deadline != SteadyTime::max())
+    options.deadline = SteadyTime::clock::now() + attempt_timeout(state);
+  options.is_connected = [this, &state](std::size_t index) {
+    return only_waits(state, index) || open_channel(index, nullptr);
+  };
+  const std::lock_guard lock(mutex_);
+  if (!loop_) loop_ = rpc::ClientLoop::create();
+  return state.dialer.emplace(settings_, *loop_, std::move(options));
+}
+
+bool Client::only_waits(const CallState& state, std::size_t index) const {
+  return state.open.contains(index) || state.open.has_result() || (!state.open.empty() && is_over(state));
+}
+
 milliseconds Client::attempt_timeout(const CallState& state) const {
   return std::max(milliseconds(1), std::chrono::ceil<milliseconds>(state.until.deadline - hooks_.now()));
 }
@@ -267,6 +319,19 @@ void Client::wait(const CallState& state, SteadyTime::duration silence) const {
   if (!hooks_.pause) return state.open.wait(silence, state.until);
   if (state.open.has_result()) return;
   hooks_.pause(std::chrono::ceil<milliseconds>(std::min(silence, state.until.deadline - hooks_.now())));
+}
+
+void Client::wait_while_alive(const CallState& state, std::size_t index, SteadyTime::duration silence) {
+  const auto has_ended = [&] { return state.open.has_result() || is_over(state); };
+  for (; silence > kProbeInterval + kProbeTimeout; silence -= kProbeInterval + kProbeTimeout) {
+    wait(state, kProbeInterval);
+    if (has_ended()) return;
+    Probe probe;
+    if (const auto channel = open_channel(index, nullptr)) probe.send(*channel);
+    wait(state, kProbeTimeout);
+    if (has_ended() || probe.is_open()) return;
+  }
+  wait(state, silence);
 }
 
 Result<Client::Attempt> Client::attempt_with_token(CallState& state, std::size_t index,
@@ -294,8 +359,7 @@ Result<Client::Attempt> Client::attempt_with_token(CallState& state, std::size_t
 }
 
 Client::Attempt Client::attempt(CallState& state, std::size_t index, std::size_t endpoints_left) {
-  if (state.open.contains(index) || state.open.has_result() || (!state.open.empty() && is_over(state)))
-    return await_attempt(state, index, endpoints_left);
+  if (only_waits(state, index)) return await_attempt(state, index, endpoints_left);
   const Endpoint& endpoint = settings_.endpoints[index];
   auto channel = channel_to(index, state);
   if (!channel) {
@@ -324,16 +388,22 @@ void Client::send_to(rpc::Channel& channel, CallState& state, std::size_t index)
   // Makes a member without a leader refuse the write immediately. Otherwise it would keep the write until
   // there is a leader, and the outcome would be unknown when the time limit is reached.
   if (state.idempotency != Idempotency::kIdempotent) options.metadata.emplace_back("hasleader", "true");
+  accept_redirects(settings_, options.metadata);
   state.open.start(index, channel, state.path, state.request, std::move(options));
 }
 
 Client::Attempt Client::await_attempt(CallState& state, std::size_t index, std::size_t endpoints_left) {
   const SteadyTime::duration remaining = state.until.deadline - hooks_.now();
-  const bool can_move_on =
-      state.idempotency != Idempotency::kNotIdempotent && state.until.deadline != SteadyTime::max();
+  const bool probes = uses_probes(settings_);
+  const bool can_move_on = state.idempotency != Idempotency::kNotIdempotent &&
+                           (probes || state.until.deadline != SteadyTime::max());
   const auto share =
       std::max<SteadyTime::duration>(kSilenceMin, remaining / static_cast<std::int64_t>(endpoints_left));
-  wait(state, can_move_on ? share : remaining);
+  if (can_move_on && probes) {
+    wait_while_alive(state, index, share);
+  } else {
+    wait(state, can_move_on ? share : remaining);
+  }
   const bool ends = is_over(state);
   if (ends) state.open.cancel();
   const bool is_silent = can_move_on && !ends && !state.open.has_result();
@@ -347,7 +417,7 @@ Client::Attempt Client::await_attempt(CallState& state, std::size_t index, std::
                   .status = result.status,
                   .response = std::move(result.response),
                   .sent = result.sent,
-                  .description = result.status.message};
+                  .description = explain(result.status)};
   outcome.error_class = classify(outcome.status, outcome.sent, state.idempotency);
   outcome.uncertain =
       state.idempotency != Idempotency::kIdempotent && outcome.error_class.code == ErrorCode::kOutcomeUnknown;
@@ -361,24 +431,19 @@ Client::Attempt Client::await_attempt(CallState& state, std::size_t index, std::
   return outcome;
 }
 
-raft::Result<std::shared_ptr<rpc::Channel>> Client::channel_to(std::size_t index, const CallState& state) {
-  std::unique_lock lock(mutex_);
+std::shared_ptr<rpc::Channel> Client::open_channel(std::size_t index, std::shared_ptr<rpc::Channel> dialed) {
+  const std::lock_guard lock(mutex_);
   auto& channel = channels_[index];
-  if (channel && channel->connected()) return channel;
-  if (!loop_) loop_ = rpc::ClientLoop::create();
-  lock.unlock();  // other calls do not wait for this endpoint
-  milliseconds timeout = settings_.dial_timeout;
-  if (state.until.deadline != SteadyTime::max()) {
-    const auto remaining = std::chrono::ceil<milliseconds>(state.until.deadline - hooks_.now());
-    timeout = std::clamp(remaining, milliseconds(1), timeout);
-  }
-  const Endpoint& endpoint = settings_.endpoints[index];
-  ASSIGN_OR_RETURN(auto dialed, hooks_.dial ? hooks_.dial(endpoint)
-                                            : rpc::Channel::connect(
-                                                  *loop_, channel_options(settings_, endpoint, timeout)));
-  lock.lock();
   if (!channel || !channel->connected()) channel = std::move(dialed);
   return channel;
+}
+
+raft::Result<std::shared_ptr<rpc::Channel>> Client::channel_to(std::size_t index, CallState& state) {
+  if (auto error = std::exchange(state.dial_error, std::nullopt)) return raft::fail(std::move(*error));
+  if (auto channel = open_channel(index, nullptr)) return channel;
+  // The connection was lost after the endpoint was chosen.
+  ASSIGN_OR_RETURN(auto dialed, dialer_of(state).connect(index, state.until.stop));
+  return open_channel(index, std::move(dialed));
 }
 
 Error Client::describe(const CallState& state) const {

@@ -1,6 +1,7 @@
 // The client for clusters of kvd and etcd: requests, with failover, retries and authentication.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <memory>
@@ -17,6 +18,7 @@
 
 namespace kv::client {
 
+class Dialer;
 class TokenCache;
 class WriteSession;
 
@@ -43,15 +45,17 @@ struct ClientHooks {
   std::function<raft::Result<std::shared_ptr<rpc::Channel>>(const Endpoint&)> dial;
 };
 
-/// Makes calls to a cluster. A call goes first to the endpoint that responded last.
+/// Makes calls to a cluster. A call goes first to the endpoint that responded last. If an attempt to connect
+/// is silent for 100 ms, the next endpoint is tried as well, and the call goes to the first that connects.
 ///
 /// A call that certainly had no effect is retried, also at the other endpoints, until settings.timeout has
 /// passed, or settings.dial_timeout if no endpoint can be reached (but see waits_for_servers). A write whose
 /// outcome is unknown is sent again only in a session, where the server recognizes it by its sequence number.
 /// Without sessions, as with etcd, it fails with kOutcomeUnknown.
 ///
-/// Every attempt has the whole remaining time. If an endpoint is silent for its share of that time, a call
-/// that can be repeated is also sent to the next one, and the first response counts.
+/// Every attempt has the whole remaining time. If an endpoint is silent for its share of that time, or for
+/// 3.5 seconds and also to a health check, a call that can be repeated is also sent to the next one, and the
+/// first response counts.
 ///
 /// If settings.user is set, the client authenticates before the first call, and again when a server refuses
 /// the token.
@@ -111,6 +115,7 @@ class KV_EXPORT Client {
   [[nodiscard]] const Settings& settings() const { return settings_; }
 
  private:
+  friend struct PreferredEndpoint;
   struct Attempt;
   struct CallState;
 
@@ -125,16 +130,26 @@ class KV_EXPORT Client {
   /// Returns the next result of any open attempt, or the silence of the one at `index`, which stays open.
   Attempt await_attempt(CallState& state, std::size_t index, std::size_t endpoints_left);
   void wait(const CallState& state, SteadyTime::duration silence) const;
+  /// Like wait(), but returns early if the endpoint does not respond to a probe.
+  void wait_while_alive(const CallState& state, std::size_t index, SteadyTime::duration silence);
   /// Makes one attempt at each endpoint, but stops when the other endpoints would respond in the same way.
   /// Returns nothing if the call can be retried.
   std::optional<Result<std::string>> try_endpoints(CallState& state, std::size_t round);
+  /// Removes the endpoint for the next attempt from `candidates`. Returns nothing if all are still
+  /// connecting.
+  std::optional<std::size_t> choose_endpoint(CallState& state, std::vector<std::size_t>& candidates);
+  Dialer& dialer_of(CallState& state);
+  /// Whether the next attempt at this endpoint only waits for the result of an earlier one.
+  [[nodiscard]] bool only_waits(const CallState& state, std::size_t index) const;
+  /// Returns the connection to an endpoint, or null. If there is none, `dialed` becomes it.
+  std::shared_ptr<rpc::Channel> open_channel(std::size_t index, std::shared_ptr<rpc::Channel> dialed);
   Attempt attempt(CallState& state, std::size_t index, std::size_t endpoints_left);
   /// Makes one attempt. If the token is refused, requests a new one and repeats the attempt, at most
   /// kRefreshesMax times.
   Result<Attempt> attempt_with_token(CallState& state, std::size_t index, std::size_t endpoints_left);
   std::chrono::milliseconds attempt_timeout(const CallState& state) const;
   [[nodiscard]] bool is_over(const CallState& state) const;
-  raft::Result<std::shared_ptr<rpc::Channel>> channel_to(std::size_t index, const CallState& state);
+  raft::Result<std::shared_ptr<rpc::Channel>> channel_to(std::size_t index, CallState& state);
   Error describe(const CallState& state) const;
   Error describe_refusal(const CallState& state, const Attempt& attempt) const;
   void log_attempt(std::string_view path, const std::string& description);
@@ -145,11 +160,11 @@ class KV_EXPORT Client {
   std::shared_ptr<TokenCache> token_;  // shared with clients of the same cluster and user
   const std::unique_ptr<TokenCache> session_id_;
   const std::unique_ptr<WriteSession> session_;
+  std::atomic<std::size_t> preferred_ = 0;
 
   std::mutex mutex_;  // guards the members below
   std::unique_ptr<rpc::ClientLoop> loop_;
   std::vector<std::shared_ptr<rpc::Channel>> channels_;  // shared with calls on other threads
-  std::size_t preferred_ = 0;
 };
 
 }  // namespace kv::client

@@ -126,6 +126,10 @@ ErrorClass classify_by_code(const Status& status, Idempotency idempotency) {
 }  // namespace
 
 ErrorClass classify(const Status& status, bool sent, Idempotency idempotency) {
+  // The codes are those of a member that does not redirect: it keeps a read until the time limit, and refuses
+  // a write for lack of a leader.
+  if (is_redirect(status))
+    return {idempotency == Idempotency::kIdempotent ? kTimeout : kTemporary, Retry::kAnywhere};
   if (const auto known = find_known_error(status.message)) return *known;
   if (is_outcome_lost(status.message)) return {kOutcomeUnknown};
   if (status.message == "etcdserver: the store cannot be read")
@@ -134,6 +138,19 @@ ErrorClass classify(const Status& status, bool sent, Idempotency idempotency) {
   if (sent || status.ok()) return classify_by_code(status, idempotency);
   if (status.code == Code::kDeadlineExceeded) return {kTimeout, Retry::kAnywhere};
   return {kUnreachable, Retry::kAnywhere};
+}
+
+void accept_redirects(const Settings& settings, rpc::Metadata& metadata) {
+  if (settings.endpoints.size() > 1) metadata.emplace_back("kvd-retries", "true");
+}
+
+bool is_redirect(const Status& status) {
+  return status.code == Code::kUnavailable && status.message == "there is no connection available";
+}
+
+std::string explain(const Status& status) {
+  return is_redirect(status) ? "the member cannot serve now (it has no quorum, or has fallen behind)"
+                             : status.message;
 }
 
 bool determines_outcome(const Status& status, const ErrorClass& error_class) {

@@ -34,6 +34,16 @@ struct ErrorClass {
 /// kOutcomeUnknown; in a session, the write can be sent again. Source: ETCD_API.md#errors and #retries.
 ErrorClass classify(const rpc::Status& status, bool sent, Idempotency idempotency);
 
+/// Adds the metadata with which a member that cannot serve refuses the call instead of keeping it, if there
+/// is another endpoint to try.
+void accept_redirects(const Settings& settings, rpc::Metadata& metadata);
+
+/// Whether this is such a refusal, which promises that the attempt had no effect.
+bool is_redirect(const rpc::Status& status);
+
+/// Returns the message of a status for the user. That of a redirect is made for etcd's Go client.
+std::string explain(const rpc::Status& status);
+
 /// Whether an error also tells the outcome of earlier attempts of the same write. This is the case if the
 /// error is the result of applying the write, but not if a single member has refused the attempt.
 bool determines_outcome(const rpc::Status& status, const ErrorClass& error_class);

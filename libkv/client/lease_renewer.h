@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <thread>
@@ -26,14 +27,21 @@ class LeaseRenewer {
                                                                const Until& until);
 
  private:
+  struct Renewal;
   struct Route {
     std::optional<StreamConnection> connection;  // kept while the endpoint responds
-    std::jthread request;                        // the only user of the connection
+    std::jthread request;                        // the only user of the connection while it is awaited
   };
 
+  /// Asks each endpoint once, except those that have not answered yet, until one renews the lease.
+  void ask_endpoints(Renewal& renewal, Dialer& dialer, std::size_t first);
+  /// Sends the request, over `channel` unless it is null, and waits for the endpoint's share of the time.
+  void ask(Renewal& renewal, std::size_t index, std::shared_ptr<rpc::Channel> channel);
+
   Client& client_;
+  const std::unique_ptr<rpc::ClientLoop> loop_ = rpc::ClientLoop::create();
   std::vector<Route> routes_;  // one for each endpoint
-  std::size_t preferred_ = 0;
+  std::optional<std::size_t> preferred_;
 };
 
 }  // namespace kv::client

@@ -12,9 +12,7 @@ namespace kv::client {
 
 using SteadyTime = std::chrono::steady_clock::time_point;
 
-/// Ends an operation at a deadline, or when any thread requests a stop. Neither interrupts the lookup of a
-/// host name, and a stop does not interrupt an attempt to connect, which takes at most
-/// Settings::dial_timeout.
+/// Ends an operation at a deadline, or when any thread requests a stop.
 struct Until {
   SteadyTime deadline = SteadyTime::max();
   std::stop_token stop;
@@ -34,7 +32,9 @@ struct Settings {
   std::string token;  ///< sent if there is no user; the client cannot replace it when it expires
   /// Optional. Returns a text to append to the description of a fault, such as the option that helps.
   std::function<std::string_view(std::string_view fault)> advice;
-  std::chrono::milliseconds keepalive_interval = rpc::ChannelOptions().keepalive_interval;  ///< see there
+  /// See rpc::ChannelOptions. With several endpoints, a silent server is left sooner, unless one of these two
+  /// is raised.
+  std::chrono::milliseconds keepalive_interval = rpc::ChannelOptions().keepalive_interval;
   std::chrono::milliseconds keepalive_timeout = rpc::ChannelOptions().keepalive_timeout;
   std::size_t request_bytes_max = 0;   ///< larger requests fail with kLimit, and are not sent; 0: no limit
   std::size_t response_bytes_max = 0;  ///< larger responses fail with kLimit; 0: 2 GiB

@@ -9,7 +9,7 @@ namespace kv::client {
 SnapshotDownload::SnapshotDownload(Client& client, SnapshotOptions options)
     : settings_(client.settings()),
       options_(std::move(options)),
-      connection_(std::make_unique<StreamConnection>(client)) {}
+      connection_(std::make_unique<StreamConnection>(client, 0)) {}
 
 SnapshotDownload::~SnapshotDownload() = default;
 
@@ -23,8 +23,9 @@ Result<void> SnapshotDownload::open(const Until& until) {
       errors.clear();
       cause = raft::Cause::kOther;
     }
-    const auto connected = connection_->connect();
+    const auto connected = connection_->connect(until.stop);
     if (connected) {
+      connection_->settle();
       RETURN_IF_ERROR(connection_->open(etcdserverpb::Maintenance::Snapshot, {},
                                         {.metadata = {{"snapshot-format", options_.format}}}, until));
       connection_->half_close();
@@ -34,6 +35,7 @@ Result<void> SnapshotDownload::open(const Until& until) {
     cause = std::max(cause, connected.error().cause);
     connection_->next_endpoint();
   }
+  if (until.stop.stop_requested()) return fail(ErrorCode::kCancelled, "cancelled");
   return fail(ErrorCode::kUnreachable, "no endpoint could be reached: " + errors, cause);
 }
 

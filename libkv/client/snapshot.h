@@ -16,7 +16,7 @@ struct SnapshotOptions {
   std::chrono::seconds idle_timeout{60};  ///< the longest time without data; the total time is not limited
 };
 
-/// Reads a snapshot from the first endpoint that can be reached, without verifying it. Used by one thread.
+/// Reads a snapshot from the first endpoint that responds, without verifying it. Used by one thread.
 class KV_EXPORT SnapshotDownload {
  public:
   explicit SnapshotDownload(Client& client, SnapshotOptions options = {});

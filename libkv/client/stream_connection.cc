@@ -5,6 +5,16 @@
 #include "libkv/client/error_class.h"
 
 namespace kv::client {
+namespace {
+
+/// While a server is silent, the call and the attempts to connect elsewhere are checked in turns this long.
+constexpr std::chrono::milliseconds kSearchTurn{20};
+/// The pause after all other endpoints have failed too.
+constexpr std::chrono::milliseconds kSearchPause{500};
+/// The pause after the caller has refused another endpoint. Keepalive pings decide in the meantime.
+constexpr std::chrono::milliseconds kSearchPauseAfterRefusal{10000};
+
+}  // namespace
 
 StreamConnection::~StreamConnection() {
   close();
@@ -19,16 +29,45 @@ void StreamConnection::next_endpoint() {
   close();
   channel_.reset();
   ++endpoint_;
+  has_moved_ = true;
 }
 
-raft::Result<void> StreamConnection::connect(std::chrono::milliseconds timeout) {
-  close();
-  if (channel_ && channel_->connected()) return {};
+Dialer& StreamConnection::dialer() {
   if (!loop_) loop_ = rpc::ClientLoop::create();
-  const Settings& settings = client_.settings();
-  auto options = channel_options(settings, endpoint(), std::min(timeout, settings.dial_timeout));
-  ASSIGN_OR_RETURN(channel_, rpc::Channel::connect(*loop_, std::move(options)));
+  return dialer_ ? *dialer_ : dialer_.emplace(client_.settings(), *loop_, Dialer::Options());
+}
+
+void StreamConnection::stop_dialing() {
+  dialer_.reset();
+  candidates_.clear();
+  is_searching_ = false;
+}
+
+raft::Result<void> StreamConnection::connect(const std::stop_token& stop) {
+  close();
+  if (std::exchange(is_searching_, false)) candidates_.clear();
+  if (is_connected()) return {};
+  // Servers that have responded before may be back soon, so a silent one must not delay the next round.
+  const auto if_silent = has_connected_ ? Dialer::IfSilent::kReturn : Dialer::IfSilent::kWait;
+  auto dialed = std::exchange(replacement_, std::nullopt);
+  if (!dialed) dialed = dialer().next(candidates_, if_silent, {.stop = stop});
+  if (!dialed) {
+    candidates_ = endpoints_from(client_.settings(), endpoint_);
+    dialed = dialer().next(candidates_, Dialer::IfSilent::kWait, {.stop = stop});
+  }
+  if (!dialed) return raft::fail(raft::ErrorCode::kUnavailable, endpoint().text, "cancelled");
+  const std::size_t expected = endpoint_ % client_.settings().endpoints.size();
+  endpoint_ = dialed->endpoint;
+  ASSIGN_OR_RETURN(channel_, std::move(dialed->channel));
+  has_connected_ = true;
+  // Already now, because the login comes before the call.
+  if (endpoint_ != expected) PreferredEndpoint::set(client_, endpoint_);
   return {};
+}
+
+void StreamConnection::settle() {
+  stop_dialing();
+  if (std::exchange(has_moved_, false)) PreferredEndpoint::set(client_, endpoint_);
 }
 
 Result<void> StreamConnection::open(std::string_view path, std::string request, rpc::CallOptions options,
@@ -36,6 +75,8 @@ Result<void> StreamConnection::open(std::string_view path, std::string request, 
   close();
   ASSIGN_OR_RETURN(token_, client_.token(until));
   if (!token_.empty()) options.metadata.emplace_back("token", token_);
+  probe_ = {};
+  options.on_progress = probe_.listener();
   const auto on_done = [this](rpc::Status status) {
     const std::lock_guard lock(mutex_);
     status_ = std::move(status);
@@ -89,6 +130,58 @@ StreamConnection::Received StreamConnection::receive(const Until& until) {
   queue_bytes_ -= received.message->size();
   changed_.notify_all();
   return received;
+}
+
+StreamConnection::Received StreamConnection::receive_or_move(const Until& until,
+                                                             const std::function<bool(Client&)>& can_resume) {
+  if (!uses_probes(client_.settings())) return receive(until);
+  for (SteadyTime wake = SteadyTime::clock::now();;) {
+    Received received = receive({std::min(wake, until.deadline), until.stop});
+    if (received.message || received.end || until.stop.stop_requested()) return received;
+    if (const auto next_check = check_server()) {
+      wake = *next_check;
+    } else if (auto other = find_other_endpoint(until); other && !check_server()) {
+      stop_dialing();
+      Client member = client_.at(client_.settings().endpoints[other->endpoint]);
+      if (can_resume(member)) {
+        replacement_ = std::move(other);
+        return {.end = rpc::Status{rpc::Code::kUnavailable, "the server has stopped responding"}};
+      }
+      next_search_ = SteadyTime::clock::now() + kSearchPauseAfterRefusal;
+    } else {
+      wake = std::min(next_search_, SteadyTime::clock::now() + kSearchPause);
+    }
+    if (until.is_over()) return {};
+  }
+}
+
+std::optional<SteadyTime> StreamConnection::check_server() {
+  const SteadyTime now = SteadyTime::clock::now();
+  const bool is_probing = probe_.is_open();
+  const SteadyTime heard = probe_.heard();
+  // A response can queue behind a large message, whose parts show that the server is there.
+  const SteadyTime silent_at = std::max(probed_at_, heard) + kProbeTimeout;
+  if (is_probing && now >= silent_at) return std::nullopt;
+  if (is_searching_) stop_dialing();
+  if (is_probing) return silent_at;
+  if (now < heard + kProbeInterval) return heard + kProbeInterval;
+  probed_at_ = now;
+  probe_.send(*channel_);
+  return now + kProbeTimeout;
+}
+
+std::optional<Dialer::Dialed> StreamConnection::find_other_endpoint(const Until& until) {
+  const SteadyTime now = SteadyTime::clock::now();
+  if (now < next_search_) return std::nullopt;
+  if (!std::exchange(is_searching_, true) || candidates_.empty()) {
+    candidates_ = endpoints_from(client_.settings(), endpoint_ + 1);
+    candidates_.pop_back();
+  }
+  auto dialed = dialer().next(candidates_, Dialer::IfSilent::kWait,
+                              {std::min(until.deadline, now + kSearchTurn), until.stop});
+  if (dialed && dialed->channel) return dialed;
+  if (candidates_.empty()) next_search_ = SteadyTime::clock::now() + kSearchPause;
+  return std::nullopt;
 }
 
 void StreamConnection::identify_server() {

@@ -4,12 +4,16 @@
 #include <atomic>
 #include <condition_variable>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "libkv/client/client.h"
+#include "libkv/client/dialer.h"
+#include "libkv/client/probe.h"
 
 namespace kv::client {
 
@@ -23,16 +27,23 @@ inline constexpr std::size_t kStreamQueueBytesMax = 64 << 20;
 class StreamConnection {
  public:
   /// `client` provides the settings and the token, and must outlive this object.
-  explicit StreamConnection(Client& client, std::size_t first_endpoint = 0)
-      : client_(client), endpoint_(first_endpoint) {}
+  StreamConnection(Client& client, std::size_t first_endpoint) : client_(client), endpoint_(first_endpoint) {}
+  /// Uses a connection to `endpoint` that the caller has made, so connect() is not needed.
+  StreamConnection(Client& client, std::size_t endpoint, std::shared_ptr<rpc::Channel> channel)
+      : client_(client), endpoint_(endpoint), channel_(std::move(channel)) {}
   KV_EXPORT ~StreamConnection();
 
-  /// The endpoint that connect() uses.
+  /// The endpoint of the connection, or of the error of connect().
   [[nodiscard]] const Endpoint& endpoint() const;
+  [[nodiscard]] bool is_connected() const { return channel_ && channel_->connected(); }
   /// Closes the connection. The next one is made to the next endpoint, and after the last one to the first.
   void next_endpoint();
-  /// Connects to endpoint() within `timeout` and settings.dial_timeout, unless it is connected.
-  raft::Result<void> connect(std::chrono::milliseconds timeout = std::chrono::milliseconds::max());
+  /// Connects to endpoint(), or to a later one that responds sooner (see Dialer), unless it is connected.
+  /// Returns the error of the first endpoint that fails; call next_endpoint() and this again for the others.
+  raft::Result<void> connect(const std::stop_token& stop);
+  /// Call this when the server has accepted the call. Ends the other attempts to connect, and makes the
+  /// client prefer this endpoint if others have failed.
+  void settle();
   /// Starts a call after connect(), and sends its first message. `until` limits the request for a token.
   Result<void> open(std::string_view path, std::string request, rpc::CallOptions options, const Until& until);
   [[nodiscard]] bool is_open() const { return stream_ != nullptr; }
@@ -47,6 +58,14 @@ class StreamConnection {
   };
   Received receive(const Until& until);
 
+  /// Like receive(), but ends the call with Unavailable if its server is silent, another endpoint responds,
+  /// and `can_resume` agrees, which gets a client for that endpoint. The next connect() uses it.
+  ///
+  /// A late response to a probe does not prove that the server is gone: the link may be slow, or the whole
+  /// cluster may stall. So the call stays open while the other endpoints are tried, and ends only if one of
+  /// them completes a handshake while this one still says nothing.
+  Received receive_or_move(const Until& until, const std::function<bool(Client&)>& can_resume);
+
   /// Finds out in the background whether the server of the open call is kvd.
   void identify_server();
   [[nodiscard]] bool is_kvd() const { return *is_kvd_; }
@@ -58,9 +77,22 @@ class StreamConnection {
   /// Cancels the call and waits until it has ended.
   void close();
   void on_message(std::string bytes);
+  /// Sends a probe if one is due. Returns when to call this again, or nothing if the server is silent.
+  std::optional<SteadyTime> check_server();
+  /// Goes on connecting to the other endpoints, for a moment. Returns a connection once there is one.
+  std::optional<Dialer::Dialed> find_other_endpoint(const Until& until);
+  Dialer& dialer();
+  void stop_dialing();
 
   Client& client_;
   std::size_t endpoint_ = 0;
+  bool has_moved_ = false;  // since the last settle()
+  bool has_connected_ = false;
+  std::vector<std::size_t> candidates_;  // the endpoints that have not had their turn in this round
+  Probe probe_;
+  SteadyTime probed_at_;
+  SteadyTime next_search_;  // for another endpoint, while the server is silent
+  bool is_searching_ = false;
   std::string token_;
   std::shared_ptr<std::atomic<bool>> is_kvd_;  // shared with a callback
   std::mutex mutex_;                           // guards the members down to stream_
@@ -72,6 +104,8 @@ class StreamConnection {
   std::shared_ptr<rpc::ClientStream> stream_;  // shared with its channel
   std::unique_ptr<rpc::ClientLoop> loop_;
   std::shared_ptr<rpc::Channel> channel_;  // shared with its calls
+  std::optional<Dialer> dialer_;
+  std::optional<Dialer::Dialed> replacement_;  // for the connection to a silent server
 };
 
 }  // namespace kv::client

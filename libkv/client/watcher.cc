@@ -25,6 +25,8 @@ constexpr milliseconds kWatchRetryPauseMax{1000};
 constexpr milliseconds kReopenPause{100};
 /// Time limit for the creation of a watch if settings.timeout is 0.
 constexpr milliseconds kCreateTimeout{10000};
+/// Time limit for asking another member whether it has compacted a revision.
+constexpr milliseconds kCompactionCheckTimeout{1000};
 /// Maximum number of refused tokens in a row that are replaced.
 constexpr int kTokensRefusedMax = 3;
 
@@ -48,7 +50,7 @@ Watcher::Watcher(Client& client, WatchOptions options)
     : settings_(client.settings()),
       options_(std::move(options)),
       next_revision_(options_.revision),
-      connection_(std::make_unique<StreamConnection>(client)) {}
+      connection_(std::make_unique<StreamConnection>(client, PreferredEndpoint::of(client))) {}
 
 Watcher::~Watcher() = default;
 
@@ -106,8 +108,8 @@ Result<bool> Watcher::try_endpoints(const Until& until) {
 }
 
 Result<bool> Watcher::request_creation(const Until& until) {
+  const auto channel = connection_->connect(until.stop);
   const std::string& endpoint = connection_->endpoint().text;
-  const auto channel = connection_->connect();
   if (!channel) {
     errors_[endpoint] = "could not connect: " + channel.error().what;
     cause_ = std::max(cause_, channel.error().cause);
@@ -123,8 +125,10 @@ Result<bool> Watcher::request_creation(const Until& until) {
   request.set_prev_kv(options_.prev_kv);
   request.set_progress_notify(true);  // keeps next_revision_ ahead of compactions
   for (const auto filter : options_.filters) request.add_filters(filter);
-  auto call = connection_->open(etcdserverpb::Watch::Watch, message.SerializeAsString(),
-                                {.metadata = {{"hasleader", "true"}}}, {.stop = until.stop});
+  rpc::CallOptions options{.metadata = {{"hasleader", "true"}}};
+  accept_redirects(settings_, options.metadata);
+  auto call = connection_->open(etcdserverpb::Watch::Watch, message.SerializeAsString(), std::move(options),
+                                {.stop = until.stop});
   if (!call) {
     const bool passes = until.stop.stop_requested() || (was_created_ && call.error().is_temporary());
     if (!passes) return std::unexpected(std::move(call.error()));
@@ -163,6 +167,7 @@ Result<bool> Watcher::await_creation(const Until& until) {
     print_notice("continuing at " + endpoint + " from revision " + std::to_string(next_revision_));
   }
   creating_until_.reset();
+  connection_->settle();
   not_before_ = Clock::now() + kReopenPause;
   ask_at_ = Clock::now() + options_.progress_interval;
   connection_->identify_server();
@@ -172,7 +177,8 @@ Result<bool> Watcher::await_creation(const Until& until) {
 }
 
 Result<Watcher::Received> Watcher::receive(const Until& until, WatchResponse& response) {
-  const auto [bytes, end] = connection_->receive(until);
+  const auto [bytes, end] =
+      connection_->receive_or_move(until, [&](Client& member) { return can_resume_at(member, until.stop); });
   if (!bytes && !end) return Received::kStopped;
   if (end) {
     RETURN_IF_ERROR(handle_stream_end(*end));
@@ -182,12 +188,24 @@ Result<Watcher::Received> Watcher::receive(const Until& until, WatchResponse& re
   return Received::kResponse;
 }
 
+// If the revision is compacted, leaving would end the watch, whereas the silent server may yet recover.
+bool Watcher::can_resume_at(Client& member, const std::stop_token& stop) const {
+  if (next_revision_ == 0) return true;
+  etcdserverpb::RangeRequest request;
+  request.set_key(options_.range.key.empty() ? std::string(1, '\0') : options_.range.key);
+  request.set_revision(next_revision_);
+  request.set_serializable(true);
+  request.set_count_only(true);
+  const auto response = member.call(request, {Clock::now() + kCompactionCheckTimeout, stop});
+  return response || response.error().code != ErrorCode::kCompacted;
+}
+
 Result<void> Watcher::handle_stream_end(const rpc::Status& status) {
   const std::string& endpoint = connection_->endpoint().text;
   connection_->next_endpoint();
   const ErrorClass error_class = classify(status, true, Idempotency::kIdempotent);
-  errors_[endpoint] = status.ok() ? "the server ended the watch" : status.message;
-  last_code_ = status.ok() ? ErrorCode::kTemporary : error_class.code;
+  errors_[endpoint] = status.ok() ? "the server ended the watch" : explain(status);
+  last_code_ = status.ok() || is_redirect(status) ? ErrorCode::kTemporary : error_class.code;
   // Some servers report an internal error if they were interrupted while they handled the call.
   const bool again = error_class.retry != Retry::kNever || status.ok() || status.code == Code::kInternal ||
                      status.message == "etcdserver: the store cannot be read" ||

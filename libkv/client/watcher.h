@@ -34,6 +34,8 @@ struct WatchOptions {
 /// the first revision that was not received completely. This is repeated without a time limit once the watch
 /// has been created. Until then, the time limits of a request apply. Used by one thread. Each watcher has its
 /// own connection and internal thread, so one that is not read delays nothing else.
+///
+/// While next() waits, it also leaves a server that has been silent for 3.5 seconds, if another one responds.
 class KV_EXPORT Watcher {
  public:
   Watcher(Client& client, WatchOptions options);
@@ -71,6 +73,8 @@ class KV_EXPORT Watcher {
   Result<bool> request_creation(const Until& until);
   Result<bool> await_creation(const Until& until);
   Result<Received> receive(const Until& until, etcdserverpb::WatchResponse& response);
+  /// Whether `member` still has the revision from which the watch would continue.
+  [[nodiscard]] bool can_resume_at(Client& member, const std::stop_token& stop) const;
   void send_progress_request();
   Result<void> handle_stream_end(const rpc::Status& status);
   /// Whether the token was refused and the next stream will use a new one.

@@ -1,4 +1,5 @@
 kvd_test(client_test
-  SOURCES client_calls_test.cc client_test.cc error_class_test.cc fake_watch_server.cc watcher_test.cc ../tools/fake_etcd.cc
-  LINKS kvctl_lib
+  SOURCES client_calls_test.cc client_test.cc error_class_test.cc failover_test.cc fake_watch_server.cc watcher_test.cc
+          ../tools/fake_etcd.cc
+  LINKS kvctl_lib PkgConfig::NGHTTP2
   LABELS unit threads)

@@ -30,6 +30,7 @@ struct EndpointScript {
   std::deque<std::string>
       sessions;  // IDs of the sessions that it opens in turn; empty: it does not support sessions
   bool opens_in_time = true;
+  bool answers_probes = true;
   std::vector<milliseconds> timeouts;  // of the received calls
   std::vector<kv::rpc::Metadata> metadata;
   int dials = 0;
@@ -71,7 +72,7 @@ class ScriptedChannel final : public kv::rpc::Channel {
   }
   void unary(std::string_view, std::string, kv::rpc::CallOptions,
              std::function<void(UnaryResult)> done) override {
-    done({});
+    if (script_.answers_probes) done({});
   }
   std::shared_ptr<kv::rpc::ClientStream> stream(std::string_view, kv::rpc::CallOptions,
                                                 kv::rpc::StreamEvents) override {
@@ -132,6 +133,12 @@ UnaryResult failure(Code code, std::string text, bool sent = true) {
 UnaryResult no_response() {
   return failure(Code::kDeadlineExceeded, "context deadline exceeded");
 }
+
+UnaryResult redirect() {
+  return failure(Code::kUnavailable, "there is no connection available");
+}
+
+const std::pair<std::string, std::string> kRetries{"kvd-retries", "true"};
 
 /// Returns the response, or the error as kvctl reports it.
 Outcome<std::string> call_method(Client& client, const auto& method, const Until& until = {}) {
@@ -249,6 +256,33 @@ TEST_F(ClientTest, AReadLeavesTimeForTheNextEndpoint) {
   EXPECT_FALSE(dialer.scripts["a"].respond) << "the first attempt is cancelled";
 }
 
+TEST_F(ClientTest, WithoutATimeoutAReadStillLeavesAVanishedEndpoint) {
+  settings.timeout = milliseconds(0);
+  dialer.scripts["a"].answers = {no_response()};
+  dialer.scripts["a"].answers_probes = false;
+  dialer.scripts["b"].answers = {answer("yes")};
+  const auto began = time.now;
+  EXPECT_EQ(read().value(), "yes");
+  EXPECT_EQ(time.now - began, milliseconds(3500));
+}
+
+TEST_F(ClientTest, ABusyEndpointKeepsItsShareOfTheTime) {
+  settings.timeout = std::chrono::seconds(60);
+  dialer.scripts["a"].answers = {no_response()};
+  dialer.scripts["b"].answers = {answer("yes")};
+  EXPECT_EQ(read().value(), "yes");
+  EXPECT_EQ(dialer.scripts["b"].timeouts, (std::vector<milliseconds>{std::chrono::seconds(30)}));
+}
+
+TEST_F(ClientTest, AWriteWithoutASessionStaysAtAVanishedEndpoint) {
+  settings.timeout = std::chrono::seconds(60);
+  dialer.scripts["a"].answers = {no_response()};
+  dialer.scripts["a"].answers_probes = false;
+  dialer.scripts["b"].answers = {answer("never asked")};
+  EXPECT_EQ(write().error().exit, kExitUnknown);
+  EXPECT_EQ(dialer.scripts["b"].dials, 0);
+}
+
 TEST_F(ClientTest, ALateResponseCountsAlthoughTheNextEndpointWasTried) {
   dialer.scripts["a"].answers = {no_response()};
   dialer.scripts["b"].answers = {failure(Code::kUnavailable, "etcdserver: no leader")};
@@ -323,8 +357,48 @@ TEST_F(ClientTest, WritesRequireALeader) {
   ASSERT_TRUE(write());
   ASSERT_TRUE(read());
   const auto& metadata = dialer.scripts["a"].metadata;
-  EXPECT_EQ(metadata[0], (kv::rpc::Metadata{{"hasleader", "true"}}));
-  EXPECT_EQ(metadata[1], kv::rpc::Metadata());
+  EXPECT_EQ(metadata[0], (kv::rpc::Metadata{{"hasleader", "true"}, kRetries}));
+  EXPECT_EQ(metadata[1], kv::rpc::Metadata{kRetries});
+}
+
+TEST_F(ClientTest, WithOneEndpointItAsksForNoRedirects) {
+  settings.endpoints.resize(1);
+  dialer.scripts["a"].answers = {answer("yes")};
+  ASSERT_TRUE(read());
+  EXPECT_EQ(dialer.scripts["a"].metadata.at(0), kv::rpc::Metadata());
+}
+
+TEST_F(ClientTest, ARedirectedWriteGoesToTheNextEndpointAndLaterCallsBeginThere) {
+  dialer.scripts["a"].answers = {redirect()};
+  dialer.scripts["b"].answers = {answer("yes")};
+  EXPECT_EQ(write().value(), "yes");
+  EXPECT_EQ(read().value(), "yes");
+  EXPECT_EQ(dialer.scripts["a"].metadata.size(), 1U);
+}
+
+TEST_F(ClientTest, IfNoMemberCanServeAReadTimesOutAndAWriteFailsTemporarily) {
+  for (const char* name : {"a", "b"}) {
+    EndpointScript& script = dialer.scripts[name];
+    script.answers = {redirect()};
+    script.on_response = [this] { time.now += milliseconds(110); };
+  }
+  const auto began = time.now;
+  const Failure of_read = read().error();
+  EXPECT_EQ(of_read.exit, kExitTimeout);
+  EXPECT_TRUE(of_read.text.starts_with("timed out after 5s: a: the member cannot serve now")) << of_read.text;
+  EXPECT_GT(time.now - began, settings.timeout - milliseconds(50));
+
+  EXPECT_EQ(write().error().exit, kExitTemporary);
+  for (const char* name : {"a", "b"})
+    EXPECT_GT(dialer.scripts[name].timeouts.back(), milliseconds(150)) << "no time to wait for the redirect";
+}
+
+TEST_F(ClientTest, AfterAWriteWithoutAResponseTheNextOneGoesElsewhere) {
+  dialer.scripts["a"].answers = {no_response()};
+  dialer.scripts["b"].answers = {answer("yes")};
+  EXPECT_EQ(write().error().exit, kExitUnknown);
+  EXPECT_TRUE(dialer.scripts["b"].metadata.empty());
+  EXPECT_EQ(write().value(), "yes");
 }
 
 TEST_F(ClientTest, ReturnsTheErrorMessageOfTheServer) {
@@ -393,8 +467,8 @@ TEST_F(ClientAuthentication, AuthenticatesOnceAndSendsTheToken) {
   ASSERT_TRUE(read());
   const auto& metadata = dialer.scripts["a"].metadata;
   ASSERT_EQ(metadata.size(), 3U);
-  EXPECT_TRUE(metadata[0].empty());
-  EXPECT_EQ(metadata[2], (kv::rpc::Metadata{{"token", "t1"}}));
+  EXPECT_EQ(metadata[0], kv::rpc::Metadata{kRetries});
+  EXPECT_EQ(metadata[2], (kv::rpc::Metadata{{"token", "t1"}, kRetries}));
 }
 
 TEST_F(ClientAuthentication, ReplacesARefusedToken) {
@@ -403,7 +477,7 @@ TEST_F(ClientAuthentication, ReplacesARefusedToken) {
       token("t2"), failure(Code::kInvalidArgument, "etcdserver: revision of auth store is old"),
       token("t3"), answer("yes")};
   EXPECT_EQ(read().value(), "yes");
-  EXPECT_EQ(dialer.scripts["a"].metadata.back(), (kv::rpc::Metadata{{"token", "t3"}}));
+  EXPECT_EQ(dialer.scripts["a"].metadata.back(), (kv::rpc::Metadata{{"token", "t3"}, kRetries}));
 }
 
 TEST_F(ClientAuthentication, FailsIfEveryTokenIsRefused) {
@@ -419,6 +493,13 @@ TEST_F(ClientAuthentication, AuthenticatesWhenAuthenticationIsEnabledLater) {
   EXPECT_EQ(read().value(), "yes");
 }
 
+TEST_F(ClientAuthentication, LogsInAtTheNextEndpointAfterARedirect) {
+  dialer.scripts["a"].answers = {redirect()};
+  dialer.scripts["b"].answers = {token("t"), answer("yes")};
+  EXPECT_EQ(read().value(), "yes");
+  EXPECT_EQ(dialer.scripts["a"].metadata.size(), 1U);
+}
+
 TEST_F(ClientAuthentication, FailsWithTheWrongPassword) {
   const std::string text = "etcdserver: authentication failed, invalid user ID or password";
   dialer.scripts["a"].answers = {failure(Code::kInvalidArgument, text)};
@@ -431,7 +512,7 @@ TEST_F(ClientAuthentication, SharesTheTokenWithAnotherClient) {
   ASSERT_TRUE(read());
   Client other(client(), settings);
   ASSERT_TRUE(call_method(other, etcdserverpb::KV::Range));
-  EXPECT_EQ(dialer.scripts["a"].metadata.back(), (kv::rpc::Metadata{{"token", "t"}}));
+  EXPECT_EQ(dialer.scripts["a"].metadata.back(), (kv::rpc::Metadata{{"token", "t"}, kRetries}));
 }
 
 TEST_F(ClientAuthentication, IgnoresTheUserIfAuthenticationIsDisabled) {
@@ -446,7 +527,8 @@ class ClientInSession : public ClientTest {
     return {{"kvd-session", session},
             {"kvd-sequence", std::to_string(sequence)},
             {"kvd-acknowledged", std::to_string(acknowledged)},
-            {"hasleader", "true"}};
+            {"hasleader", "true"},
+            kRetries};
   }
   static UnaryResult connection_lost() { return failure(Code::kUnavailable, "connection lost"); }
 
@@ -474,6 +556,14 @@ TEST_F(ClientInSession, RetriesAWriteUntilTheTimeout) {
   EXPECT_EQ(write().error().exit, kExitUnknown);
   EXPECT_GT(time.now - began, milliseconds(4000));
   EXPECT_GT(b.metadata.size(), 5U);
+}
+
+TEST_F(ClientInSession, ARedirectSaysNothingAboutAnEarlierAttempt) {
+  a.sessions = {"s"};
+  a.answers = {connection_lost(), redirect()};
+  b.answers = {redirect()};
+  EXPECT_EQ(write().error().exit, kExitUnknown);
+  EXPECT_EQ(b.metadata.back(), a.metadata.front());
 }
 
 TEST_F(ClientInSession, AnUnresponsiveEndpointLeavesTimeForTheOthers) {

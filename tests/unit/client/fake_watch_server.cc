@@ -15,7 +15,8 @@ class ScriptedStream final : public kv::rpc::StreamHandler {
     const auto& metadata = call_->metadata();
     const bool needs_leader = std::ranges::any_of(
         metadata, [](const auto& entry) { return entry.first == "hasleader" && entry.second == "true"; });
-    auto script = server_.take({request.create_request(), needs_leader});
+    auto script = server_.take(
+        {request.create_request(), needs_leader, kv::rpc::find(metadata, "kvd-retries") == "true"});
     if (!script) return call_->finish({kv::rpc::Code::kUnimplemented, "no more scripts"});
     for (const auto& response : script->responses) call_->send(response.SerializeAsString());
     if (script->end) call_->finish(*script->end);
@@ -28,13 +29,21 @@ class ScriptedStream final : public kv::rpc::StreamHandler {
   const kv::rpc::CallPtr call_;
 };
 
-FakeWatchServer::FakeWatchServer(std::vector<StreamScript> scripts)
+FakeWatchServer::FakeWatchServer(std::vector<StreamScript> scripts, Start when)
     : scripts_(std::move(scripts)), server_(kv::rpc::Server::create({.io_threads = 1}, {}, {})) {
   server_->add_stream("/etcdserverpb.Watch/Watch", [this](const kv::rpc::CallPtr& call) {
     return std::make_unique<ScriptedStream>(*this, call);
   });
+  server_->add_unary("/grpc.health.v1.Health/Check", [this](const kv::rpc::CallPtr& call, std::string_view) {
+    if (ignores_probes_) return probes_.push_back(call);
+    call->reply({});
+  });
+  server_->add_unary("/etcdserverpb.KV/Range", [this](const kv::rpc::CallPtr& call, std::string_view) {
+    if (!is_compacted_) return call->finish({kv::rpc::Code::kUnimplemented, "only watches"});
+    call->finish({kv::rpc::Code::kOutOfRange, "etcdserver: mvcc: required revision has been compacted"});
+  });
   port_ = server_->listen("127.0.0.1", 0, std::nullopt).value();
-  server_->start();
+  if (when == Start::kNow) start();
 }
 
 std::optional<StreamScript> FakeWatchServer::take(ReceivedWatchRequest received) {

@@ -1,6 +1,8 @@
 // A fake Watch service that sends the responses a test has specified.
 #pragma once
 
+#include <atomic>
+#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -23,21 +25,33 @@ struct StreamScript {
 struct ReceivedWatchRequest {
   etcdserverpb::WatchCreateRequest request;
   bool needs_leader = false;
+  bool accepts_redirects = false;
 };
 
 /// Thread-safe.
 class FakeWatchServer {
  public:
-  explicit FakeWatchServer(std::vector<StreamScript> scripts);
+  /// A server that starts later cannot overtake an earlier endpoint, however slow the machine is.
+  enum class Start : std::uint8_t { kNow, kLater };
+
+  explicit FakeWatchServer(std::vector<StreamScript> scripts, Start when = Start::kNow);
+  void start() { server_->start(); }
 
   [[nodiscard]] std::string endpoint() const { return "127.0.0.1:" + std::to_string(port_); }
   [[nodiscard]] std::vector<ReceivedWatchRequest> received() const;
+  /// From now on, health checks get no response, as if the machine had vanished.
+  void ignore_probes() { ignores_probes_ = true; }
+  /// From now on, reads fail because their revision is compacted.
+  void compact() { is_compacted_ = true; }
 
  private:
   friend class ScriptedStream;
   std::optional<StreamScript> take(ReceivedWatchRequest received);
 
-  mutable std::mutex mutex_;  // guards the members below
+  std::atomic<bool> ignores_probes_ = false;
+  std::atomic<bool> is_compacted_ = false;
+  std::vector<kv::rpc::CallPtr> probes_;  // used by the server's thread
+  mutable std::mutex mutex_;              // guards the members below
   std::vector<StreamScript> scripts_;
   std::vector<ReceivedWatchRequest> received_;
 

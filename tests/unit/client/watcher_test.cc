@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
+#include <future>
 #include <sstream>
 #include <thread>
 
@@ -17,6 +19,7 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
+constexpr auto kLater = FakeWatchServer::Start::kLater;
 const kv::rpc::Status kNoLeader{kv::rpc::Code::kUnavailable, "etcdserver: no leader"};
 const kv::rpc::Status kStopped{kv::rpc::Code::kUnavailable, "etcdserver: server stopped"};
 
@@ -120,11 +123,57 @@ TEST(Watcher, ReturnsRequestedProgressNotifications) {
 
 TEST(Watcher, LeavesAnIsolatedMember) {
   const FakeWatchServer isolated({{{created_at(5)}, kNoLeader}, {{}, kNoLeader}, {{}, kNoLeader}});
-  const FakeWatchServer other({{{created_at(7), puts_at({6, 7})}, {}}});
+  FakeWatchServer other({{{created_at(7), puts_at({6, 7})}, {}}}, kLater);
   TestWatcher watch({&isolated, &other});
+  ASSERT_TRUE((*watch).open().value());
+  other.start();
   EXPECT_EQ(watch.next(), "6 7");
   EXPECT_EQ(other.received()[0].request.start_revision(), 6);
   EXPECT_NE(watch.notices().find("no leader"), std::string::npos) << watch.notices();
+}
+
+TEST(Watcher, FollowsARedirectFromTheRevisionOfTheLastNotification) {
+  const kv::rpc::Status redirect{kv::rpc::Code::kUnavailable, "there is no connection available"};
+  const FakeWatchServer stalled({{{created_at(5), progress_at(8)}, redirect}});
+  FakeWatchServer other({{{created_at(9), puts_at({9})}, {}}}, kLater);
+  TestWatcher watch({&stalled, &other});
+  ASSERT_TRUE((*watch).open().value());
+  other.start();
+  EXPECT_EQ(watch.next(), "9");
+  EXPECT_TRUE(stalled.received().at(0).accepts_redirects);
+  EXPECT_EQ(other.received().at(0).request.start_revision(), 9);
+  EXPECT_TRUE(watch.notices().contains("cannot serve")) << watch.notices();
+}
+
+// The cases run at the same time, because each takes some seconds.
+TEST(Watcher, LeavesASilentServerOnlyIfItCanContinueElsewhere) {
+  const StreamScript quiet{{created_at(5), puts_at({6})}, {}};
+  const StreamScript later{{created_at(9), puts_at({7})}, {}};
+  FakeWatchServer silent({quiet, quiet, quiet});
+  silent.ignore_probes();
+  const FakeWatchServer idle({quiet});
+  FakeWatchServer other({later}, kLater);
+  FakeWatchServer unneeded({later}, kLater);
+  FakeWatchServer compacted({later}, kLater);
+  compacted.compact();
+  const auto stays = [](const FakeWatchServer* first, FakeWatchServer* second) {
+    TestWatcher watch({first, second});
+    EXPECT_EQ(watch.next(), "6");
+    if (second != nullptr) second->start();
+    EXPECT_EQ(watch.next(kProbeInterval + kProbeTimeout + milliseconds(500)), "nothing");
+    EXPECT_EQ(watch.notices(), "");
+  };
+  const std::array cases = {std::async(std::launch::async, stays, &idle, &unneeded),
+                            std::async(std::launch::async, stays, &silent, nullptr),
+                            std::async(std::launch::async, stays, &silent, &compacted)};
+
+  TestWatcher watch({&silent, nullptr, &other});
+  EXPECT_EQ(watch.next(), "6");
+  other.start();
+  EXPECT_EQ(watch.next(), "7");
+  EXPECT_EQ(other.received().at(0).request.start_revision(), 7);
+  EXPECT_TRUE(watch.notices().contains("stopped responding")) << watch.notices();
+  for (const auto& one : cases) one.wait();
 }
 
 TEST(Watcher, SkipsUnreachableEndpoints) {

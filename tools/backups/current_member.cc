@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/client/dialer.h"
 #include "libkv/rpc/http/http_get.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/base/checksum.h"
@@ -61,7 +62,7 @@ MemberState ask_member(const kv::client::Client& cluster, const kv::client::Endp
 }
 
 /// Returns the state at each endpoint. Those after the first confirmation stay unknown.
-std::vector<MemberState> ask_members(const kv::client::Client& cluster) {
+std::vector<MemberState> ask_members(kv::client::Client& cluster) {
   const auto& endpoints = cluster.settings().endpoints;
   std::mutex mutex;  // guards the next two
   std::vector<MemberState> states(endpoints.size());
@@ -71,7 +72,9 @@ std::vector<MemberState> ask_members(const kv::client::Client& cluster) {
   std::unique_lock lock(mutex);  // released before the threads are stopped and joined
   const auto has_proof = [&] { return std::ranges::any_of(states, &MemberState::is_confirmed); };
   const auto is_decided = [&] { return has_proof() || answers == threads.size(); };
-  for (std::size_t i = 0; i < endpoints.size() && !has_proof(); ++i) {
+  const std::size_t first = kv::client::PreferredEndpoint::of(cluster);
+  for (std::size_t turn = 0; turn < endpoints.size() && !has_proof(); ++turn) {
+    const std::size_t i = (first + turn) % endpoints.size();
     threads.emplace_back([&, i](const std::stop_token& stop) {
       const MemberState state = ask_member(cluster, endpoints[i], stop);
       const std::lock_guard guard(mutex);

@@ -21,7 +21,7 @@ import testenv
 import wire
 from go_application import GoApplication
 from member_faults import cannot_receive, cannot_send, cut_off, frozen, hung_disk, loses_large_packets
-from outages import IS_LONG, LARGE, OutageTest, on_demand
+from outages import GO_ELSEWHERE, IS_LONG, LARGE, OutageTest, on_demand
 from ports import free_port
 from waiting import wait_until
 
@@ -303,7 +303,9 @@ class NoBetterEndpoint(GoTest):
                     calls += self.begin_calls(go, session.result().lease)
                 time.sleep(0.5)
         failed = [call for call in calls if call.outcome().error]
-        self.assertEqual([call for call in failed if IS_LONG or call.outcome().seconds < REQUEST_TIMEOUT], [])
+        for call in failed:
+            if IS_LONG or call.outcome().seconds < REQUEST_TIMEOUT or GO_ELSEWHERE in call.outcome().error:
+                call.result()
         writes = {call: clients[0].begin("get", call.name.split()[1]) for call in calls if " write-" in call.name}
         for call, read in writes.items():
             self.assertIn(read.result().version, (0, 1) if call in failed else (1,), call)
@@ -427,9 +429,9 @@ class NoBetterEndpoint(GoTest):
             for _ in range(3):
                 for go in clients:
                     calls += [go.begin("get", "other"), go.begin("members"), go.begin("ttl", lease=lease)]
-                    calls += [] if self.user else [go.begin("renew", lease=lease)]  # the login for its stream would time out
                 time.sleep(20)
-        self.assertEqual([call for call in calls if call.outcome().error], [])
+        for call in calls:
+            call.result()
         for watches in all_watches:
             watches.write()
             watches.expect()

@@ -254,12 +254,12 @@ class LeaderWithoutLargePackets(ServingTest):
                 self.assertIsNot(self.leader(), leader)
         wait_until(lambda: write(leader), "the old leader accepts writes again", 60)
 
-    def test_both_links_fail_at_once(self):
-        self.is_replaced(0)
-
-    @on_demand
     def test_one_link_fails_after_the_other(self):
         self.is_replaced(3)
+
+    @on_demand
+    def test_both_links_fail_at_once(self):
+        self.is_replaced(0)
 
 
 class ProbesAsEtcd(ServingTest):

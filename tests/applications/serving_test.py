@@ -67,7 +67,8 @@ class Reports(ServingTest):
         config = {"loadBalancingConfig": [{"round_robin": {}}], "healthCheckConfig": {"serviceName": "kvd.Serving"}}
         api = self.api(self.members[0])
         api.channel.close()
-        api.use_channel(grpc.insecure_channel(f"ipv4:{self.cluster.endpoints}", [*CHANNEL_OPTIONS, ("grpc.service_config", json.dumps(config))]))
+        options = [*CHANNEL_OPTIONS, ("grpc.service_config", json.dumps(config))]
+        api.use_channel(grpc.insecure_channel(f"ipv4:{self.cluster.endpoints}", options))
         return api
 
     @staticmethod

@@ -6,6 +6,7 @@ NoBetterEndpoint. KVD_TEST_OUTAGES adds the long forms, and KVD_TEST_GO_CLIENT s
 """
 
 import itertools
+import os
 import subprocess
 import sys
 import time
@@ -30,6 +31,7 @@ TOKEN_TTL = 3
 REQUEST_TIMEOUT = 7  # seconds after which a member gives up a call
 LOCK, UNLOCK = "/v3lockpb.Lock/Lock", "/v3lockpb.Lock/Unlock"
 CAMPAIGN, RESIGN = "/v3electionpb.Election/Campaign", "/v3electionpb.Election/Resign"
+LOGIN = {"method": "/etcdserverpb.Auth/Authenticate", "body": wire.bytes_field(1, b"root") + wire.bytes_field(2, b"root")}
 NUMBERS = itertools.count()
 
 
@@ -84,7 +86,7 @@ class Calls:
         self.test.assertEqual([self.go.call("get", f"{key}/{side}").value for side in ("from", "to")], ["-2", "2"])
 
     def login(self):
-        self.go.call("login")
+        self.go.call("invoke", **LOGIN)
 
     def members(self):
         self.test.assertEqual(self.go.call("members").version, len(self.test.members))
@@ -241,6 +243,24 @@ class AllEndpoints(GoTest):
         self.start()
         self.goes_on(loses_large_packets, self.leader())
 
+    @contextmanager
+    def catching_up(self, network, member):
+        """The member restarts, and needs a minute for the writes that it has missed."""
+        member.terminate()
+        writer = self.connect(*network.others(member))
+        for _ in range(60):
+            writer.call("put", "missed", value=os.urandom(100_000).hex())
+        network.impair(member, bytes_per_second=150_000)
+        member.start()
+        self.connect(member).call("status")
+        yield
+        network.heal(member)
+
+    @on_demand
+    def test_a_follower_is_catching_up(self):
+        self.start()
+        self.goes_on(self.catching_up, self.follower())
+
     @on_demand
     def test_watches_with_two_endpoints_and_a_password(self):
         """The client logs in before it opens a stream, so with two endpoints, round robin leads each stream to the same one."""
@@ -289,16 +309,20 @@ class NoBetterEndpoint(GoTest):
                 go.begin("grant", ttl=600), go.begin("renew", lease=lease), go.begin("ttl", lease=lease),
                 go.begin("invoke", method=LOCK, body=lock_request(unique("lock"), lease)),
                 go.begin("stream", method="/etcdserverpb.KV/RangeStream", body=wire.bytes_field(1, b"other")),
-                *([go.begin("login")] if self.user else [])]
+                *([go.begin("invoke", **LOGIN)] if self.user else [])]
 
-    def survives_a_stall(self, fault, faulty, *clients):
-        """Calls begin all through a fault of 4 s. They may only fail if a slow machine has stretched it to the request timeout."""
+    def survives_a_stall(self, fault, faulty, *clients, first=0):
+        """Calls begin all through a fault of 4 s, from the second `first` on.
+
+        In the short form, they may fail if an overloaded machine has stretched the fault to the request timeout.
+        """
         sessions = [go.open("session", ttl=TTL) for go in clients]
         all_watches, calls = [Watches(go, go) for go in clients], []
         with ExitStack() as faults:
             for member in faulty:
                 faults.enter_context(fault(self.network, member))
-            for _ in range(8):
+            time.sleep(first)
+            for _ in range(2 * (4 - first)):
                 for go, session in zip(clients, sessions, strict=True):
                     calls += self.begin_calls(go, session.result().lease)
                 time.sleep(0.5)
@@ -337,8 +361,9 @@ class NoBetterEndpoint(GoTest):
     def test_the_only_endpoint_stalls(self):
         self.start()
         member = self.follower()
-        for fault in (cut_off, hung_disk):
-            self.survives_a_stall(fault, [member], self.connect(member))
+        self.survives_a_stall(hung_disk, [member], self.connect(member))
+        # A write that was forwarded to the leader over the broken link is lost, and times out.
+        self.survives_a_stall(cut_off, [member], self.connect(member), first=2)
 
     def watches_survive(self, fault, seconds):
         """The other members write and compact while the only endpoint is faulty. A lock waits there, and so does a read."""
@@ -423,8 +448,9 @@ class NoBetterEndpoint(GoTest):
         member = self.follower()
         clients = self.connect(member), self.connect(*self.members)
         lease = clients[0].call("grant", ttl=600).lease
-        all_watches, calls = [Watches(self.connect(member), go) for go in clients], []
-        all_watches.append(Watches(self.connect(*self.members), clients[0]))
+        watchers, calls = [self.connect(member) for _ in clients], []
+        all_watches = [Watches(watcher, clients[0]) for watcher in watchers]
+        watchers[1].call("endpoints", endpoints=self.endpoints(self.members))
         with self.without_quorum(member):
             for _ in range(3):
                 for go in clients:

@@ -149,8 +149,6 @@ func call(ctx context.Context, r request, send func(reply)) (result reply) {
 		must(concurrency.NewSTM(client, func(stm concurrency.STM) error { return transfer(stm, r.Key) }))
 	case "compact":
 		must(client.Compact(ctx, r.Revision))
-	case "login":
-		must(client.Authenticate(ctx, os.Args[2], os.Args[2]))
 	case "members":
 		result.Version = int64(len(must(client.MemberList(ctx)).Members))
 	case "status":

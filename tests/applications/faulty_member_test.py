@@ -245,14 +245,14 @@ class AllEndpoints(GoTest):
 
     @contextmanager
     def catching_up(self, network, member):
-        """The member restarts, and needs a minute for the writes that it has missed."""
-        member.terminate()
+        """The member returns from a partition, and needs a minute for the writes that it has missed."""
         writer = self.connect(*network.others(member))
+        network.impair(member, is_cut=True)
+        self.let_notice(member)
         for _ in range(60):
             writer.call("put", "missed", value=os.urandom(100_000).hex())
         network.impair(member, bytes_per_second=150_000)
-        member.start()
-        self.connect(member).call("status")
+        wait_until(lambda: member.metric("etcd_server_has_leader"), "the member is back")
         yield
         network.heal(member)
 
@@ -279,37 +279,20 @@ class AllEndpoints(GoTest):
                 watches.write()
                 watches.expect()
 
-    @on_demand
-    def test_behind_grpc_proxy(self):
-        """The proxy chooses the members for its streams, so each member is cut off in turn."""
-        self.start()
-        endpoint, log = f"127.0.0.1:{free_port()}", self.cluster.directory / "proxy.log"
-        etcd = testenv.ROOT / "build/deps/etcd/bin/etcd"
-        command = [etcd, "grpc-proxy", "start", f"--endpoints={self.cluster.endpoints}", f"--listen-addr={endpoint}",
-                   f"--data-dir={self.cluster.directory / 'proxy'}"]
-        with open(log, "ab") as output:
-            proxy = self.running.enter_context(subprocess.Popen(command, stdout=output, stderr=output, env=testenv.environment()))
-        self.running.callback(proxy.kill)
-        go = self.running.enter_context(GoApplication([endpoint], log))
-        session, watches = go.open("session", ttl=TTL), Watches(go, go)
-        for member in self.members:
-            with cut_off(self.network, member):
-                self.let_notice(member)
-                Calls(self, go, session.result().lease).run(rounds=4)
-                watches.write()
-                watches.expect()
-                session.wait_for_another()
-            member.wait_healthy(60)
-
 
 class NoBetterEndpoint(GoTest):
+    has_range_stream = True
+
     def begin_calls(self, go, lease):
         key = unique("write")
-        return [go.begin("put", key), go.begin("create", unique("write")), go.begin("get", key), go.begin("members"),
-                go.begin("grant", ttl=600), go.begin("renew", lease=lease), go.begin("ttl", lease=lease),
-                go.begin("invoke", method=LOCK, body=lock_request(unique("lock"), lease)),
-                go.begin("stream", method="/etcdserverpb.KV/RangeStream", body=wire.bytes_field(1, b"other")),
-                *([go.begin("invoke", **LOGIN)] if self.user else [])]
+        calls = [go.begin("put", key), go.begin("create", unique("write")), go.begin("get", key), go.begin("members"),
+                 go.begin("grant", ttl=600), go.begin("renew", lease=lease), go.begin("ttl", lease=lease),
+                 go.begin("invoke", method=LOCK, body=lock_request(unique("lock"), lease))]
+        if self.has_range_stream:  # the client does not retry it
+            calls.append(go.begin("stream", method="/etcdserverpb.KV/RangeStream", body=wire.bytes_field(1, b"other")))
+        if self.user:
+            calls.append(go.begin("invoke", **LOGIN))
+        return calls
 
     def survives_a_stall(self, fault, faulty, *clients, first=0):
         """Calls begin all through a fault of 4 s, from the second `first` on.
@@ -364,6 +347,33 @@ class NoBetterEndpoint(GoTest):
         self.survives_a_stall(hung_disk, [member], self.connect(member))
         # A write that was forwarded to the leader over the broken link is lost, and times out.
         self.survives_a_stall(cut_off, [member], self.connect(member), first=2)
+
+    @on_demand
+    def test_behind_grpc_proxy(self):
+        """The proxy uses the Go client without its retries. So it must not be sent elsewhere: it would pass that on to any client."""
+        self.start()
+        self.has_range_stream = False
+        endpoint, log = f"127.0.0.1:{free_port()}", self.cluster.directory / "proxy.log"
+        command = [testenv.ROOT / "build/deps/etcd/bin/etcd", "grpc-proxy", "start", f"--endpoints={self.cluster.endpoints}",
+                   f"--listen-addr={endpoint}", f"--data-dir={self.cluster.directory / 'proxy'}"]
+        with open(log, "ab") as output:
+            proxy = self.running.enter_context(subprocess.Popen(command, stdout=output, stderr=output, env=testenv.environment()))
+        self.running.callback(proxy.kill)
+        go = self.running.enter_context(GoApplication([endpoint], log))
+        self.survives_a_stall(cut_off, self.members, go)
+        member, watches = self.follower(), Watches(go, go)
+        with cut_off(self.network, member):
+            self.let_notice(member)
+            writes = {key: go.begin("put", key) for key in map(unique, ["write"] * 6)}
+            errors = [write.outcome().error for write in writes.values()]
+        self.assertEqual([error for error in errors if error and "request timed out" not in error], [])
+        self.assertIn("", errors)
+        for key, write in writes.items():
+            self.assertIn(go.call("get", key).version, (0, 1) if write.outcome().error else (1,))
+        member.wait_healthy(60)
+        watches.write()
+        watches.expect()
+        self.assertNotIn(GO_ELSEWHERE, log.read_text())
 
     def watches_survive(self, fault, seconds):
         """The other members write and compact while the only endpoint is faulty. A lock waits there, and so does a read."""

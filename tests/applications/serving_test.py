@@ -32,6 +32,7 @@ from watch_stream import WatchStream
 SERVICE = wire.bytes_field(1, b"kvd.Serving")
 SERVING, NOT_SERVING = wire.int_field(1, 1), wire.int_field(1, 2)
 BEGAN, ENDED = (f"event=condition-{change} condition=cannot-serve reason=" for change in ("began", "ended"))
+DOCTOR = "it has been sending its clients to other members"
 HELD = 1  # seconds; far longer than a member holds a call before it sends the client elsewhere
 
 
@@ -101,13 +102,13 @@ class Reports(ServingTest):
             wait_until(lambda: self.members_used(balanced) == sound, "round robin avoids the member")
             self.assertLessEqual({balanced.put(b"k", b"", 60).header.member_id for _ in range(6)}, sound)
             doctor = self.doctor()
-            self.assertRegex(doctor.stdout, f"{member.name}.*cannot serve")
+            self.assertRegex(doctor.stdout, f"{member.name}: {DOCTOR}")
             self.assertNotEqual(doctor.returncode, 0)
         wait_until(lambda: not cannot_serve(member) and member.log().count(ENDED) > ended, "the condition ends")
         self.assertIn(SERVING, changes)
         wait_until(lambda: all(status_of(member, path) == 200 for path in pages), "all probes pass")
         wait_until(lambda: self.members_used(balanced) == set(ids.values()), "round robin uses the member again")
-        wait_until(lambda: "cannot serve" not in self.doctor().stdout, "doctor is content")
+        wait_until(lambda: DOCTOR not in self.doctor().stdout, "doctor is content")
 
     def test_a_member_that_is_cut_off(self):
         self.is_reported(cut_off)
@@ -133,10 +134,10 @@ class OtherCalls(ServingTest):
         with cut_off(self.network, member), closing(http.client.HTTPConnection(member.endpoint, timeout=HELD)) as gateway:
             self.let_notice(member)
             wait_until(lambda: not member.metric("etcd_server_has_leader"), "the member has no leader")
-            waiting = [put(b"k"), put(b"k", ("client-api-version", "3.7")), api.kv.Range.future(rpc_pb2.RangeRequest(key=b"k"), HELD)]
+            waiting = [put(b"k"), api.kv.Range.future(rpc_pb2.RangeRequest(key=b"k"), HELD)]
             gateway.request("POST", "/v3/kv/put", '{"key": "aw=="}')
             self.assertRaises(TimeoutError, gateway.getresponse)
-            self.assertEqual([call.code() for call in waiting], [grpc.StatusCode.DEADLINE_EXCEEDED] * 3)
+            self.assertEqual([call.code() for call in waiting], [grpc.StatusCode.DEADLINE_EXCEEDED] * 2)
 
             self.assertEqual(go.call("get", "k", serializable=True, revision=revision).value, "before")
             self.assertEqual(go.call("status").member, api.status(60).header.member_id)

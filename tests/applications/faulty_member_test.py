@@ -204,6 +204,7 @@ class AllEndpoints(GoTest):
         self.goes_on(cut_off, self.follower())
 
     @on_demand
+    @unittest.skipIf(go_application.VERSION == "3.4.13", "this client does not log in when it resumes a watch, so its watches must stay")
     def test_a_follower_is_cut_off_after_tokens_have_expired(self):
         self.start(user="root", flags=(f"--auth-token-ttl={TOKEN_TTL}",))
         self.goes_on(cut_off, self.follower(), idle=TOKEN_TTL + 2)

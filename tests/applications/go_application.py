@@ -1,6 +1,7 @@
 """Builds and directs go/main.go, an application with etcd's Go client. KVD_TEST_GO_CLIENT selects another version of the client."""
 
 import base64
+import fcntl
 import functools
 import json
 import os
@@ -23,6 +24,13 @@ PATIENCE = 60  # seconds; the calls themselves have no deadline
 
 @functools.cache
 def program() -> Path:
+    BUILT.mkdir(parents=True, exist_ok=True)
+    with open(BUILT / "application.lock", "wb") as lock:  # several tests may build it at the same time
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        return build()
+
+
+def build() -> Path:
     go, path = testenv.tool("go", "golang"), BUILT / f"application{VERSION}"
     if not VERSION:
         subprocess.run([go, "build", "-buildvcs=false", "-o", path, SOURCE], cwd=testenv.ROOT / "tests/twin/clients/go", check=True)
@@ -32,7 +40,7 @@ def program() -> Path:
     if VERSION in PSEUDO_VERSIONS:
         required = f"go.etcd.io/etcd {PSEUDO_VERSIONS[VERSION]}"
         source = source.replace("etcd/client/v3", "etcd/clientv3")
-    module.mkdir(parents=True, exist_ok=True)
+    module.mkdir(exist_ok=True)
     (module / "main.go").write_text(source, encoding="utf-8")
     (module / "go.mod").write_text(f"module application\n\ngo 1.26.0\n\nrequire {required}\n", encoding="utf-8")
     subprocess.run([go, "build", "-mod=mod", "-buildvcs=false", "-o", path], cwd=module, check=True)

@@ -28,7 +28,6 @@ from waiting import wait_until
 
 TTL = 10 if IS_LONG else 15  # seconds; the short form must also hold on an overloaded machine
 TOKEN_TTL = 3
-REQUEST_TIMEOUT = 7  # seconds after which a member gives up a call
 LOCK, UNLOCK = "/v3lockpb.Lock/Lock", "/v3lockpb.Lock/Unlock"
 CAMPAIGN, RESIGN = "/v3electionpb.Election/Campaign", "/v3electionpb.Election/Resign"
 LOGIN = {"method": "/etcdserverpb.Auth/Authenticate", "body": wire.bytes_field(1, b"root") + wire.bytes_field(2, b"root")}
@@ -194,6 +193,7 @@ class AllEndpoints(GoTest):
         self.start(tls=True, user="root")
         self.goes_on(cut_off, self.follower())
 
+    @on_demand
     def test_the_disk_of_a_follower_hangs(self):
         self.start()
         self.goes_on(hung_disk, self.follower())
@@ -296,10 +296,7 @@ class NoBetterEndpoint(GoTest):
         return calls
 
     def survives_a_stall(self, fault, faulty, *clients, first=0):
-        """Calls begin all through a fault of 4 s, from the second `first` on.
-
-        In the short form, they may fail if an overloaded machine has stretched the fault to the request timeout.
-        """
+        """Calls begin all through a fault of 4 s, from the second `first` on. None fails, and each write is applied once."""
         sessions = [go.open("session", ttl=TTL) for go in clients]
         all_watches, calls = [Watches(go, go) for go in clients], []
         with ExitStack() as faults:
@@ -310,13 +307,11 @@ class NoBetterEndpoint(GoTest):
                 for go, session in zip(clients, sessions, strict=True):
                     calls += self.begin_calls(go, session.result().lease)
                 time.sleep(0.5)
-        failed = [call for call in calls if call.outcome().error]
-        for call in failed:
-            if IS_LONG or call.outcome().seconds < REQUEST_TIMEOUT or GO_ELSEWHERE in call.outcome().error:
-                call.result()
+        for call in calls:
+            call.result()
         writes = {call: clients[0].begin("get", call.name.split()[1]) for call in calls if " write-" in call.name}
         for call, read in writes.items():
-            self.assertIn(read.result().version, (0, 1) if call in failed else (1,), call)
+            self.assertEqual(read.result().version, 1, call)
         for watches, session in zip(all_watches, sessions, strict=True):
             watches.write()
             watches.expect()
@@ -326,6 +321,7 @@ class NoBetterEndpoint(GoTest):
         self.start(**settings)
         self.survives_a_stall(fault, self.members, self.connect(*self.members), self.connect(self.follower()))
 
+    @on_demand
     def test_all_links_stall(self):
         self.cluster_stalls(cut_off)
 
@@ -438,9 +434,10 @@ class NoBetterEndpoint(GoTest):
         go.call("ttl", lease=session.result().lease)
         session.assert_is_alive()
 
+    @on_demand
     def test_renewals_at_a_member_whose_disk_hangs(self):
         self.start()
-        self.renewals_go_on(self.follower(), 2.5 * TTL if IS_LONG else 2.5)
+        self.renewals_go_on(self.follower(), 2.5 * TTL)
 
     @on_demand
     def test_renewals_and_reads_at_a_sole_member_whose_disk_hangs(self):

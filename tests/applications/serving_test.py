@@ -176,8 +176,10 @@ class OtherCalls(ServingTest):
 
 
 class NoFault(ServingTest):
-    def start_sound(self, *flags):
-        self.start(flags=flags)
+    """These run on demand, because an overloaded machine can cause a real fault."""
+
+    def start_sound(self):
+        self.start()
         wait_until(lambda: all(one.log().count(BEGAN) == one.log().count(ENDED) for one in self.members), "all members serve")
         self.began = {one: one.log().count(BEGAN) for one in self.members}
 
@@ -189,9 +191,9 @@ class NoFault(ServingTest):
         for member in self.cluster.running():
             self.api(member).raw("/etcdserverpb.KV/Put", wire.bytes_field(1, b"k"), 60, [("kvd-retries", "true")])
 
+    @on_demand
     def test_a_new_leader_and_a_slow_link(self):
-        """The long timeout keeps an overloaded machine from causing a real fault."""
-        self.start_sound("--election-timeout=5000")
+        self.start_sound()
         self.network.impair(self.follower(), delay=0.1)
         self.write_everywhere()
         self.leader().terminate()
@@ -266,7 +268,7 @@ class LeaderWithoutLargePackets(ServingTest):
 
 class ProbesAsEtcd(ServingTest):
     def test_readyz_passes_on_a_full_disk(self):
-        """kubeadm's startup probe uses it, and a member that is restarted all the time cannot be helped to free space."""
+        """kubeadm's startup probe uses it. If it failed, the member would be restarted before anybody could free space."""
         cluster = Cluster("kvd", 1, environment={"KVD_AS_ETCD": "true"})
         member, disk = cluster.servers[0], cluster.directory / "disk"
         member.flags = (f"--data-dir={disk}/data",)

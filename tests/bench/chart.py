@@ -24,7 +24,7 @@ class Pair:
 PAIRS = (
     Pair("apiserver", "100 writes/s: list, median", "A list through the Kubernetes API server", "median, in a busy cluster", "ms"),
     Pair("distance", "100 ms apart: put at a follower", "A write at a follower", "median, members 100 ms apart", "ms", 100),
-    Pair("impaired", "leader: kill -9: longest pause", "The pause when the leader crashes", "including the client's retries", "ms"),
+    Pair("outages", "follower, cut off, plain: stale watch", "A stale watch while a member is cut off", "the partition lasts 15 s", "s"),
     Pair("objects", "pods: updates", "Updates of pods", "128 writers", "per second"),
     Pair("objects", "pods: peak memory of a member", "Peak memory with 20,000 pods", "etcd's includes its mapped file", "MiB"),
     Pair("objects", "pods: full list", "Reading all 20,000 pods from the store", "etcd is about as fast", "s"),

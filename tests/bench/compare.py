@@ -17,6 +17,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import chart  # noqa: E402
+import outages  # noqa: E402
 import results  # noqa: E402
 import testenv  # noqa: E402
 from load import TURN, Figure  # noqa: E402
@@ -123,7 +124,7 @@ def main() -> int:
                         + "\nall; default: those that are not long")
     parser.add_argument("--cases", nargs="+", default=Settings.cases, metavar="PATTERN",
                         help="only these of objects, updates, requests, single, apiserver, distance, capacity, application,\n"
-                        "neighbours and impaired, such as '4 KiB', 'get, *', writes or frozen")
+                        "neighbours and outages, such as '4 KiB', 'get, *', writes or 'leader, cut off, *'")
     parser.add_argument("--closest", action="store_true", help="only the cases in which etcd is ahead or close, apart from the table join")
     parser.add_argument("--results", type=Path, default=testenv.ROOT / "build/bench.jsonl", metavar="FILE",
                         help="merge the medians into this file, unless with --alone (default: build/bench.jsonl)")
@@ -138,6 +139,7 @@ def main() -> int:
     parser.add_argument("--joins", type=int, default=Settings.joins, help="new members in join, size and size3 (default: %(default)s)")
     parser.add_argument("--minutes", type=float, default=Settings.minutes, help="of the table long (default: %(default)s)")
     parser.add_argument("--rate", type=int, default=Settings.rate, help="updates per second in the table capacity (default: %(default)s)")
+    outages.add_options(parser)
     parser.add_argument("--alone", action="store_true", help="measure only kvd")
     parser.add_argument("--members", type=int, nargs="+", default=Settings.sizes, help="in the table requests (default: 1 3)")
     parser.add_argument("--rounds", type=int, default=1, help="measure several times in turns, and print medians and ranges")
@@ -156,7 +158,7 @@ def main() -> int:
         os.environ["KVD_BIN_DIR"] = str(Path(options.bin).resolve())
     settings = Settings(seconds=options.seconds, keys=options.keys, gigabytes=options.gigabytes, sizes=tuple(options.members),
                         objects=options.objects, minutes=options.minutes, etcd=options.etcd, joins=options.joins,
-                        rate=options.rate, cases=tuple(options.cases))
+                        rate=options.rate, outage=outages.options_of(parser, options), cases=tuple(options.cases))
     kinds = ("kvd",) if options.alone else KINDS
     etcd = options.etcd or testenv.tool("etcd", "etcd-server")
     print(subprocess.check_output([etcd, "--version"], text=True).splitlines()[0])

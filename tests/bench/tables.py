@@ -19,10 +19,10 @@ import failover
 import fairness
 import floods
 import growth
-import impaired
 import leases
 import neighbours
 import objects
+import outages
 import scale
 import single
 import testenv
@@ -51,6 +51,7 @@ class Settings:
     etcd: str = ""  # path of another etcd than Debian's
     joins: int = 3  # of the tables "join", "size" and "size3"
     rate: int = 10000  # updates per second in the table "capacity"
+    outage: outages.Options = outages.Options()
     cases: tuple = ("*",)  # patterns
 
     def wants(self, case: str) -> bool:
@@ -196,8 +197,8 @@ def lease_capacity(kind: str, settings: Settings) -> Iterator[Figure]:
                             filter(settings.wants, capacity.CASES))
 
 
-def impaired_member(kind: str, settings: Settings) -> Iterator[Figure]:
-    return impaired.measure(kind, settings.etcd if kind == "etcd" else "", filter(settings.wants, impaired.FAULTS))
+def faulty_member(kind: str, settings: Settings) -> Iterator[Figure]:
+    return outages.measure(kind, settings.etcd, settings.cases, settings.outage)
 
 
 def greedy_neighbour(kind: str, settings: Settings) -> Iterator[Figure]:
@@ -350,12 +351,12 @@ TABLES = {
     "large": Table("A store with many keys", large,
                    {f"page of {PAGE} keys, older revision": 300, f"range of {RANGE} keys": 5, "memory after the writes": 4, "start": 10}),
     "failures": Table("Failures of the leader of three members", leader_failures),
-    "impaired": Table("Clients of the other two members while one is slow or broken", impaired_member, show=impaired.show),
     "disturbances": Table("Three members at half of the highest rate of puts of etcd", disturbances,
                           faster(2, "p99 of puts, during compactions", "p99 of puts, during snapshots",
                                  "p99 of puts, while a member catches up")),
     "neighbours": Table("A modest client beside a greedy one with 32 calls at once; one member, etcd's Go client", greedy_neighbour,
                         neighbours.TARGETS),
+    "outages": Table("Clients with all endpoints while one member is faulty", faulty_member, is_long=True, show=outages.show),
     "size": Table("One member with many objects", partial(growth.large_store, 1),
                   JOIN_TARGETS | {"start with 5 GB after kill -9": 10, "restore of 5 GB": 1.1}, is_long=True),
     "join": Table("The row of the table size with a new member", growth.only_joins, JOIN_TARGETS, is_long=True, part_of="size"),

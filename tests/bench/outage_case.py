@@ -1,0 +1,155 @@
+"""One case of the table `outages`. outages.py runs this program as the first process of new network, mount and PID namespaces.
+
+Its argument is a Job in JSON. It prints a line when its clients are ready, and waits for a line of input before it begins the fault.
+Then it prints the figures and their details in JSON.
+"""
+
+import json
+import random
+import shutil
+import subprocess
+import sys
+import tempfile
+import time
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+import commands  # noqa: E402
+import failover  # noqa: E402
+import outage_records  # noqa: E402
+import testenv  # noqa: E402
+from api import Api, grpc  # noqa: E402
+from certificates import LOOPBACK, Authority  # noqa: E402
+from cluster import Cluster  # noqa: E402
+from outage_clients import HELD_PREFIX, TTL_SECONDS, Clients  # noqa: E402
+from outage_faults import FAULTS, VANISHED, Scene  # noqa: E402
+from outage_records import COMMAND, Record, Timeline  # noqa: E402
+from user_api import UserApi  # noqa: E402
+from waiting import wait_until  # noqa: E402
+
+SETTLING_SECONDS = {"follower": 3, "leader": 5}  # calls that begin earlier after the fault may fail
+AFTERMATH_SECONDS = 2  # the clients go on for this long once all members serve again
+RECOVERY_SECONDS_MAX = 120
+READ_SECONDS = 0.25  # for each attempt to read from a member that may not serve yet
+USER, PASSWORD = "root", "benchmark"
+
+
+@dataclass(frozen=True)
+class Setup:
+    members: int = 3
+    has_passwords: bool = False  # and TLS
+    has_kubernetes: bool = False  # and TLS between the members
+
+
+SETUPS = {"plain": Setup(), "TLS and passwords": Setup(has_passwords=True), "five members": Setup(members=5),
+          "Kubernetes": Setup(has_kubernetes=True)}
+
+
+@dataclass(frozen=True)
+class Job:
+    kind: str
+    role: str
+    fault: str
+    setup: str
+    seconds: float  # of the fault
+    go_client: str
+    etcd: str  # path of another etcd than the usual one
+    logs: str  # the directory to which the logs are copied, if any
+
+
+def create_cluster(job: Job) -> Cluster:
+    """The data is in memory, so that cases that run side by side do not wait for each other's syncs."""
+    subprocess.run([testenv.tool("mount", "mount"), "-t", "tmpfs", "tmpfs", "/run"], check=True)  # `ip netns` also writes there
+    tempfile.tempdir = "/run"
+    setup = SETUPS[job.setup]
+    hosts, has_tls = failover.create_hosts(setup.members), setup.has_passwords or setup.has_kubernetes
+    flags = ("--watch-progress-notify-interval=5s",) if setup.has_kubernetes else ()  # as kubeadm sets it
+    cluster = Cluster(job.kind, setup.members, flags=flags, tls=has_tls, hosts=hosts, program=job.etcd if job.kind == "etcd" else "")
+    if has_tls:  # the cluster's own certificate is only valid for loopback
+        path = cluster.servers[0].tls.certificate
+        Authority(path.parent).issue(path.stem, ",".join([LOOPBACK, *(f"IP:{address}" for address in hosts.values())]))
+    return cluster
+
+
+def start_clients(job: Job, cluster: Cluster, processes: ExitStack) -> Clients:
+    setup, control = SETUPS[job.setup], commands.client_of(job.kind, job.etcd)
+    endpoints, options = [f"http://{server.endpoint}" for server in cluster.servers], []
+    if setup.has_passwords:
+        for step in (f"user add {USER}:{PASSWORD}", "role add root", f"user grant-role {USER} root", "auth enable"):
+            commands.run([control, *step.split(), "--endpoints", cluster.endpoints], testenv.environment())
+        files = cluster.servers[0].tls
+        endpoints = [f"https://{server.ip_address}:{server.tls_port}" for server in cluster.servers]
+        options = [f"--cacert={files.authority}", f"--cert={files.certificate}", f"--key={files.key}", f"--user={USER}:{PASSWORD}"]
+    clients = Clients(cluster, processes)
+    if setup.has_kubernetes:
+        clients.start_kubernetes()
+    clients.start_go(Path(job.go_client), endpoints, options)
+    clients.start_commands(control, endpoints, options)
+    clients.await_events()
+    return clients
+
+
+def await_service(apis: list[Api]) -> None:
+    """Waits until each member has answered a linearizable read."""
+    def serves(api: Api) -> bool:
+        with suppress(grpc.RpcError):
+            return bool(api.range(b"any", timeout=READ_SECONDS))
+        return False
+
+    for api in apis:
+        wait_until(partial(serves, api), f"{api.endpoint} serves", RECOVERY_SECONDS_MAX)
+
+
+def observe(job: Job, cluster: Cluster, processes: ExitStack) -> tuple[list[Record], Timeline]:
+    clients = start_clients(job, cluster, processes)
+    connect = partial(UserApi, user=USER, password=PASSWORD) if SETUPS[job.setup].has_passwords else Api
+    apis = {server: processes.enter_context(connect(server.endpoint)) for server in cluster.servers}
+    await_service(list(apis.values()))
+    print("ready", flush=True)
+    input()
+    time.sleep(random.uniform(0, TTL_SECONDS / 3))  # the fault may come at any time between two renewals
+
+    leader = cluster.leader(connect=connect)
+    members = [leader, *(server for server in cluster.servers if server is not leader)]
+    victim = members.pop(0 if job.role == "leader" else random.randrange(1, len(members)))
+    began = time.time()
+    with FAULTS[job.fault](Scene(victim, members, apis[members[0]], job.seconds)):
+        time.sleep(max(0, began + job.seconds - time.time()))
+    healed = time.time()
+    await_service(list(apis.values()))
+    served = time.time()
+    time.sleep(AFTERMATH_SECONDS)
+    times = Timeline(began, began + SETTLING_SECONDS[job.role], healed, served, time.time())
+
+    clients.stop()
+    held = apis[members[0]].range(HELD_PREFIX.encode(), range_end=HELD_PREFIX.encode() + b"\xff", keys_only=True)
+    clients.check_held([one.key.decode() for one in held.kvs])
+    (cluster.directory / "fault.log").write_text(f"{job.role} {victim.name} at {victim.ip_address}: {job.fault}\n{times}\n")
+    return list(clients.records), times
+
+
+def copy_logs(cluster: Cluster, target: Path) -> None:
+    target.mkdir(parents=True, exist_ok=True)
+    for server in cluster.servers:
+        shutil.copy(server.log_path, target / f"{server.name}.log")
+    for path in cluster.directory.rglob("*.log"):
+        if "data" not in path.parts:
+            shutil.copy(path, target)
+
+
+def main(job: Job) -> None:
+    with create_cluster(job) as cluster, ExitStack() as processes:
+        if job.logs:
+            processes.callback(copy_logs, cluster, Path(job.logs))
+        records, times = observe(job, cluster, processes)
+    # No server can help the clients of a machine that has vanished, so that case only compares the two command-line clients.
+    counted = [one for one in records if job.fault != VANISHED or one.name.startswith(COMMAND)]
+    print(json.dumps({"figures": outage_records.figures(counted, times), "details": outage_records.details(records, times)}))
+
+
+if __name__ == "__main__":
+    main(Job(**json.loads(sys.argv[1])))

@@ -33,8 +33,8 @@ from waiting import wait_until  # noqa: E402
 
 SETTLING_SECONDS = {"follower": 3, "leader": 5}  # calls that begin earlier after the fault may fail
 AFTERMATH_SECONDS = 2  # the clients go on for this long once all members serve again
-RECOVERY_SECONDS_MAX = 120
-READ_SECONDS = 0.25  # for each attempt to read from a member that may not serve yet
+RECOVERY_SECONDS_MAX = 90
+READ_SECONDS = 1  # for each attempt to read from a member that may not serve yet
 USER, PASSWORD = "root", "benchmark"
 
 
@@ -43,10 +43,16 @@ class Setup:
     members: int = 3
     has_passwords: bool = False  # and TLS
     has_kubernetes: bool = False  # and TLS between the members
+    flags: tuple[str, ...] = ()
 
 
-SETUPS = {"plain": Setup(), "TLS and passwords": Setup(has_passwords=True), "five members": Setup(members=5),
-          "Kubernetes": Setup(has_kubernetes=True)}
+SETUPS = {
+    "plain": Setup(),
+    # Each command logs in. At the default cost, the hashes of a few clusters would use up a small machine.
+    "TLS and passwords": Setup(has_passwords=True, flags=("--bcrypt-cost=4",)),
+    "five members": Setup(members=5),
+    "Kubernetes": Setup(has_kubernetes=True, flags=("--watch-progress-notify-interval=5s",)),  # as kubeadm sets it
+}
 
 
 @dataclass(frozen=True)
@@ -67,8 +73,8 @@ def create_cluster(job: Job) -> Cluster:
     tempfile.tempdir = "/run"
     setup = SETUPS[job.setup]
     hosts, has_tls = failover.create_hosts(setup.members), setup.has_passwords or setup.has_kubernetes
-    flags = ("--watch-progress-notify-interval=5s",) if setup.has_kubernetes else ()  # as kubeadm sets it
-    cluster = Cluster(job.kind, setup.members, flags=flags, tls=has_tls, hosts=hosts, program=job.etcd if job.kind == "etcd" else "")
+    cluster = Cluster(job.kind, setup.members, flags=setup.flags, tls=has_tls, hosts=hosts,
+                      program=job.etcd if job.kind == "etcd" else "")
     if has_tls:  # the cluster's own certificate is only valid for loopback
         path = cluster.servers[0].tls.certificate
         Authority(path.parent).issue(path.stem, ",".join([LOOPBACK, *(f"IP:{address}" for address in hosts.values())]))

@@ -61,7 +61,7 @@ def figures(records: list[Record], times: Timeline) -> dict[str, float]:
     return {FAILED: sum(bool(call.error) for call in calls),
             LOST: len(by_name(records, "lost")),
             STALE: max(staleness(events, times) for events in by_name(records, "event").values()),
-            SLOWEST: max(call.ended - call.began for call in calls if call.name.startswith(COMMAND)),
+            SLOWEST: max(call.ended - call.began for call in calls if call.name.startswith(COMMAND) and call.began < times.healed),
             BACK: times.served - times.healed}
 
 

@@ -71,7 +71,8 @@ HttpResponse health_page(const std::string& fault) {
   return response;
 }
 
-void health(ProbeContext context, Metrics& metrics, const Target& target, const Answer& answer) {
+void health(ProbeContext context, Metrics& metrics, ProbeChecks probed, const Target& target,
+            const Answer& answer) {
   const auto count_and_answer = [&metrics, answer](const std::string& fault) {
     metrics.count_health(fault.empty());
     answer(health_page(fault));
@@ -80,8 +81,10 @@ void health(ProbeContext context, Metrics& metrics, const Target& target, const 
     const std::string_view name = name_of(alarm.type);
     if (!target.has("exclude", name)) return count_and_answer("ALARM " + std::string(name));
   }
+  const bool is_startup_probe = probed == ProbeChecks::kOfEtcd && target.has("serializable", "false");
   for (const Condition& condition : context.health().conditions()) {
-    if (condition.kind == Condition::Kind::kDisksFull && !target.has("exclude", "NOSPACE"))
+    if (condition.kind == Condition::Kind::kDisksFull && !target.has("exclude", "NOSPACE") &&
+        !is_startup_probe)
       return count_and_answer("NOSPACE: " + condition.text());
   }
   const bool serializable = target.has("serializable", "true");
@@ -237,7 +240,7 @@ rpc::HttpHandler http_pages(const Context& context, Metrics& metrics,
     }
     if (live) return probe(context, metrics, checks, false, *live, target, answer);
     if (ready) return probe(context, metrics, checks, true, *ready, target, answer);
-    if (path == "/health") return health(context, metrics, target, answer);
+    if (path == "/health") return health(context, metrics, checks, target, answer);
     if (path == "/version") return answer(version_page());
     answer_with_metrics(*renderer, request, answer);
   };

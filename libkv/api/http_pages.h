@@ -15,8 +15,8 @@ namespace kv::api {
 /// --listen-metrics-urls.
 enum class Pages : std::uint8_t { kClient, kMetrics };
 
-/// With kOfEtcd, /readyz passes on a full disk. It is kubeadm's startup probe, and a member that is killed
-/// again and again cannot be given the deletions that make room.
+/// With kOfEtcd, kubeadm's startup probe passes on a full disk: /readyz, or /health?serializable=false in its
+/// older versions. A member that is killed again and again cannot be given the deletions that make room.
 enum class ProbeChecks : std::uint8_t { kAll, kOfEtcd };
 
 /// Creates the handler of the pages. `peers` returns the transport's statistics for /metrics. `context` and

@@ -116,7 +116,7 @@ struct Config {
   /// Empty URLs and an empty `data_dir` get the defaults of kvd(8), such as a client port on localhost, and
   /// certificates are only created where no files are named.
   bool uses_etcd_defaults = false;
-  /// /readyz passes on a full disk.
+  /// kubeadm's startup probe passes on a full disk.
   /// If the data directory has only the folder `member`, a start writes nothing beside it, and so does not
   /// keep release 0.2 from starting there.
   bool follows_etcd = false;

@@ -283,6 +283,7 @@ class Member final : public ReplicaServer,
   void on_status_changed(const raft::CoreStatus& status);
   void on_diverged(const Divergence& found);
   void note_state();
+  void note_leader_commit(const raft::AppendEntries& append);
 
   const ReplicaServerOptions options_;
   const ReplicaServerParts parts_;
@@ -293,7 +294,8 @@ class Member final : public ReplicaServer,
   AppliedTerms applied_terms_{machine().applied().term, machine().view().revision()};
   std::atomic<bool> has_leader_ = false;
   std::atomic<raft::Index> applied_index_ = machine().applied().index;
-  std::atomic<raft::Index> leader_commit_;  // in the last message of a leader
+  std::atomic<raft::Index> leader_commit_;  // the highest that a leader has reported in this term:
+  std::atomic<raft::Term> leader_commit_term_;
   std::atomic<bool> has_state_ = !machine().members().empty();
   const raft::Index committed_at_start_ = parts_.log->initial_state().commit;
   std::atomic<raft::Driver*> started_driver_ = nullptr;
@@ -331,7 +333,8 @@ class Member final : public ReplicaServer,
                      .request_timeout = options_.request_timeout,
                      .seed = options_.first_sequence,
                      .observe = [this] { return observe(); },
-                     .changed = [this](const auto& change) { health_.report(change); }}};
+                     .changed = [this](const auto& change) { health_.report(change); },
+                     .is_alone = [this] { return members().size() == 1; }}};
   using enum ComponentMessageKind;
   /// All components, in the order in which they are notified, with the peer messages that they receive. The
   /// clients of writes are answered last, because they then rely on what the comments say. The order of the
@@ -544,9 +547,7 @@ void Member::receive(raft::NodeId from, std::vector<raft::Message> messages) {
   raft::Driver* const driver = started_driver();
   if (driver == nullptr) return;
   for (const raft::Message& message : messages) {
-    const auto* append = std::get_if<raft::AppendEntries>(&message);
-    if (append != nullptr && append->term.value() >= term_.load(std::memory_order_relaxed))
-      leader_commit_.store(append->commit, std::memory_order_relaxed);
+    if (const auto* append = std::get_if<raft::AppendEntries>(&message)) note_leader_commit(*append);
     const auto* peer_message = std::get_if<raft::PeerMessage>(&message);
     if (peer_message != nullptr && peer_message->bytes != nullptr)
       components_.on_message(from, membership_.peers().is_member(from), *peer_message->bytes, has_state(),
@@ -555,6 +556,15 @@ void Member::receive(raft::NodeId from, std::vector<raft::Message> messages) {
   std::erase_if(messages,
                 [](const raft::Message& one) { return std::holds_alternative<raft::PeerMessage>(one); });
   if (!messages.empty()) driver->receive(from, std::move(messages));
+}
+
+/// Entries that have waited on a slow link carry an older commit index than the heartbeats that passed them.
+void Member::note_leader_commit(const raft::AppendEntries& append) {
+  if (append.term.value() < term_.load(std::memory_order_relaxed)) return;
+  const bool is_new_term =
+      leader_commit_term_.exchange(append.term, std::memory_order_relaxed) != append.term;
+  if (is_new_term || append.commit > leader_commit_.load(std::memory_order_relaxed))
+    leader_commit_.store(append.commit, std::memory_order_relaxed);
 }
 
 bool Member::alive() {

@@ -131,14 +131,15 @@ void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthenticateR
                           .client = std::string(call->peer()),
                           .is_abandoned = [call] { return call->cancelled(); },
                           .deadline = call->deadline()};
-  context.logins().authenticate(
-      std::move(credentials), [context, call](const std::expected<std::string, AuthRefusal>& token) {
-        if (!token) return refuse(call, status_of_failed_login(context, *call, token.error()));
-        auto response =
-            response_at<etcdserverpb::AuthenticateResponse>(context, context.reads().local_view().revision());
-        response.set_token(*token);
-        reply(call, response);
-      });
+  const auto answer = [context, call](const std::expected<std::string, AuthRefusal>& token) {
+    if (!token) return refuse(call, status_of_failed_login(context, *call, token.error()));
+    auto response =
+        response_at<etcdserverpb::AuthenticateResponse>(context, context.reads().local_view().revision());
+    response.set_token(*token);
+    reply(call, response);
+  };
+  context.logins().authenticate(std::move(credentials),
+                                unless_rerouted(context, call, answer, request.name()));
 }
 
 void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthUserAddRequest& request) {

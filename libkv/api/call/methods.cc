@@ -216,7 +216,7 @@ constexpr auto make_table() {
       writing(unary(etcdserverpb::Auth::AuthEnable, kPerRequest, "/auth/enable")),
       writing(unary(etcdserverpb::Auth::AuthDisable, kPerRequest, "/auth/disable")),
       reading(unary(etcdserverpb::Auth::AuthStatus, kEveryone, "/auth/status")),
-      writing(unary(etcdserverpb::Auth::Authenticate, kEveryone, "/auth/authenticate")),
+      reading(unary(etcdserverpb::Auth::Authenticate, kEveryone, "/auth/authenticate")),
       writing(unary(etcdserverpb::Auth::UserAdd, kPerRequest, "/auth/user/add")),
       reading(unary(etcdserverpb::Auth::UserGet, kPerRequest, "/auth/user/get")),
       reading(unary(etcdserverpb::Auth::UserList, kPerRequest, "/auth/user/list")),

@@ -23,6 +23,8 @@ CallAttempt attempt_of(const rpc::ServerCall& call, std::string_view subject) {
   return {.digest = digest,
           .deadline = call.deadline(),
           .requires_leader = rpc::find(call.metadata(), "hasleader") == "true",
+          .ends_at_timeout = find_method(call.path())->rerouting == Rerouting::kBeforeStart &&
+                             !call.path().starts_with("/etcdserverpb.Lease/"),
           .bytes = subject.size()};
 }
 
@@ -61,12 +63,14 @@ ServingGate* gate_for(CallContext context, const rpc::ServerCall& call) {
   return method == nullptr || method->rerouting == Rerouting::kNever ? nullptr : context.state().gate();
 }
 
-/// A read normally begins at once. But a member that would refuse it gives it nothing to wait for.
+/// A read normally begins at once. But a member that would refuse it gives it nothing to wait for, and a
+/// watch that it created from its outdated state would resume at an old revision.
 bool needs_admission(CallContext context, const rpc::ServerCall& call, std::string_view request) {
   const ServerState& state = context.state();
   const ServingGate* const gate = context.state().gate();
   if (gate == nullptr || gate->verdict().serves() || gate_for(context, call) == nullptr) return false;
   if (rpc::find(call.metadata(), "hasleader") == "true" && !state.has_leader()) return false;
+  if (call.path() == etcdserverpb::Watch::Watch.path) return true;
   const Rerouting rerouting = rerouting_of(call.path(), request);
   const bool refuses_reads = !state.has_state() || state.has_diverged() || state.is_learner();
   return rerouting == Rerouting::kBeforeStart || (rerouting == Rerouting::kWhileWaiting && refuses_reads);

@@ -261,32 +261,26 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
       : context_(context),
         call_(std::move(call)),
         sink_(std::make_shared<CallSink>(context, call_, state.watch_parts)) {
-    auto refusal = intercept(context, *call_);
-    if (!refusal && context.state().has_diverged()) refusal = status_of(ServerError::kCorrupt);
-    if (refusal) {
-      refuse(call_, std::move(*refusal));
-      return;
-    }
-    const bool needs_leader = rpc::find(call_->metadata(), "hasleader") == "true";
-    stream_ = context.watches().open(sink_, {.needs_leader = needs_leader});
+    awaits_admission_ = needs_admission(context, *call_, {});
+    if (!awaits_admission_) open();
   }
 
-  /// The first request waits for admission. A watch that this member created from its outdated state would
-  /// resume at an old revision.
+  /// The first request tells the stream from the others of its client.
   void on_message(std::string_view bytes) override {
-    if (stream_ == nullptr) return;
     if (std::exchange(has_request_, true)) return handle(bytes);
-    const ServingGate* const gate = gate_for(context_, *call_);
-    if (gate == nullptr || gate->verdict().serves()) return begin(bytes);
+    if (!awaits_admission_) return begin(bytes);
     call_->pause_requests(true);
     admit(context_, call_, bytes, [self = shared_from_this()](std::string_view held) {
+      if (!std::exchange(self->awaits_admission_, false)) return;
       self->call_->pause_requests(false);
+      self->open();
       self->begin(held);
     });
   }
   /// The client can still receive responses.
   void on_half_close() override {}
   void on_done() override {
+    awaits_admission_ = false;
     wait_.reset();
     stream_.reset();
   }
@@ -294,6 +288,14 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
  private:
   /// After requests of this size, the stream is not read until they have been processed.
   static constexpr std::size_t kBatchBytes = 128U << 10U;
+
+  void open() {
+    auto refusal = intercept(context_, *call_);
+    if (!refusal && context_.state().has_diverged()) refusal = status_of(ServerError::kCorrupt);
+    if (refusal) return refuse(call_, std::move(*refusal));
+    const bool needs_leader = rpc::find(call_->metadata(), "hasleader") == "true";
+    stream_ = context_.watches().open(sink_, {.needs_leader = needs_leader});
+  }
 
   void begin(std::string_view first_request) {
     if (stream_ == nullptr) return;
@@ -319,7 +321,7 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
 
   void handle(std::string_view bytes) {
     etcdserverpb::WatchRequest request;
-    if (!parse(call_, bytes, request)) return;
+    if (stream_ == nullptr || !parse(call_, bytes, request)) return;
     batch_bytes_ += bytes.size() + sizeof(WatchRequest);
     if (request.has_create_request()) return create(to_watch(*request.mutable_create_request()));
     if (request.has_cancel_request()) return passed(stream_->cancel(request.cancel_request().watch_id()));
@@ -365,6 +367,7 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
   const std::shared_ptr<CallSink> sink_;  // shared with the thread of the watches
   std::unique_ptr<WatchStream> stream_;   // null if the call was refused or has ended
   CallWait wait_;
+  bool awaits_admission_ = false;  // and is not open yet
   bool has_request_ = false;
   std::size_t batch_bytes_ = 0;
 };

@@ -4,9 +4,10 @@
 // gives up after 100 attempts, so it would fail within seconds where it could have waited for a lost quorum
 // to return. A call that keeps coming back has shown that it has no better endpoint, and may stay.
 //
-// Attempts carry no ID. Those of one call have the same connection, method and request, and their deadlines
+// Attempts carry no ID. Those of one call have the same connection, method and subject, and their deadlines
 // are the same point in time. A new call with the same timeout has a later deadline, by at least the time for
-// which the earlier one was held. Only identical calls without a deadline can be taken for each other.
+// which the earlier one was held. But calls with the same subject that share a deadline, or have none, can be
+// taken for each other if one arrives just when the other is expected.
 #pragma once
 
 #include <chrono>
@@ -20,10 +21,12 @@ namespace kv {
 
 /// One attempt of a call whose client repeats it at its next endpoint if it is told to.
 struct CallAttempt {
-  std::uint64_t digest = 0;  ///< of the client's address, the method and the request
+  std::uint64_t digest = 0;  ///< of the client's address, the method and the subject, such as a key
   std::optional<std::chrono::steady_clock::time_point> deadline = std::nullopt;
   /// If there is no leader, the call gets etcd's error for that, and is not sent elsewhere.
   bool requires_leader = false;
+  /// Its client gives up after a timeout, as for most writes. Its 100 attempts then outlast that timeout.
+  bool ends_at_timeout = false;
   std::size_t bytes = 0;  ///< that it keeps in memory while it is held
 };
 
@@ -43,9 +46,9 @@ class Comebacks {
   /// Deadlines are transmitted as timeouts, so they vary with the delay of the network.
   static constexpr std::chrono::milliseconds kDeadlineTolerance{75};
 
-  /// The next attempt of this call may arrive until `until`.
-  void expect(const CallAttempt& attempt, History history, Time until) {
-    if (expected_.size() < kCallsMax) expected_.emplace(key_of(attempt, {}), Expected{history, until});
+  /// The next attempt of this call may arrive between `from` and `until`.
+  void expect(const CallAttempt& attempt, History history, Time from, Time until) {
+    if (expected_.size() < kCallsMax) expected_.emplace(key_of(attempt, {}), Expected{history, from, until});
   }
 
   /// Returns the history of the call to which this attempt belongs, which is empty for a new one.
@@ -53,7 +56,7 @@ class Comebacks {
     const auto found = expected_.lower_bound(key_of(attempt, -kDeadlineTolerance));
     if (found == expected_.end() || found->first > key_of(attempt, kDeadlineTolerance)) return {.began = now};
     const Expected expected = expected_.extract(found).mapped();
-    return now <= expected.until ? expected.history : History{.began = now};
+    return expected.from <= now && now <= expected.until ? expected.history : History{.began = now};
   }
 
   void forget_overdue(Time now) {
@@ -64,6 +67,7 @@ class Comebacks {
   using Key = std::pair<std::uint64_t, Time>;
   struct Expected {
     History history;
+    Time from;
     Time until;
   };
 

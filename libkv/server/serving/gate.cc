@@ -86,16 +86,26 @@ void ServingGate::update() {
     if (!observation || has_stopped_) return;
     const Clock::time_point now = observation->now;
     note_verdict(judge_.update(*observation), now, actions);
+    is_alone_ = verdict().cannot_serve() && options_.is_alone && options_.is_alone();
+    if (now >= next_recall_) recall_staying(now);
     release_held(now, actions);
     if (verdict().cannot_serve()) end_waits(now, actions);
     if (now >= next_cleanup_) {
       next_cleanup_ = now + kComebackTime;
       comebacks_.forget_overdue(now);
       std::erase_if(listeners_, [](const Listener& one) { return one.expired(); });
-      std::erase_if(staying_, [](const Waiting& one) { return one.wait.expired(); });
     }
   }
   for (const auto& action : actions) action();
+}
+
+/// Other members may have recovered since these calls found no better one.
+void ServingGate::recall_staying(Clock::time_point now) {
+  next_recall_ = now + options_.request_timeout;
+  for (Waiting& one : std::exchange(staying_, {})) {
+    one.call.history = {};
+    waiting_.push_back(std::move(one));
+  }
 }
 
 void ServingGate::note_verdict(ServingVerdict next, Clock::time_point now, Actions& actions) {
@@ -109,10 +119,7 @@ void ServingGate::note_verdict(ServingVerdict next, Clock::time_point now, Actio
   }
   const Condition outage = condition_of(cause_, now - since_);
   options_.changed({.condition = outage, .has_begun = next.cannot_serve(), .lasted = outage.delay});
-  for (Waiting& one : std::exchange(staying_, {})) {
-    one.call.history = {};
-    waiting_.push_back(std::move(one));
-  }
+  recall_staying(now);
   for (const Listener& one : listeners_) {
     if (auto listener = one.lock()) actions.emplace_back([listener = std::move(listener)] { (*listener)(); });
   }
@@ -120,16 +127,27 @@ void ServingGate::note_verdict(ServingVerdict next, Clock::time_point now, Actio
 
 /// Requires that the member cannot serve. A client that has many endpoints, none of which serves, would use
 /// up its attempts before it has been here often enough, so the time counts too.
+///
+/// A write that stays by mistake fails, while a read is only late. So a write counts as a comeback only after
+/// the pause of a client with one endpoint, and is forgotten when it has stayed.
 ServingGate::Decision ServingGate::decide(const Call& call, Clock::time_point now) {
+  if (is_alone_) return Decision::kStay;
   if (now < call.due) return Decision::kWait;
+  const CallAttempt& attempt = call.attempt;
   const Comebacks::History& history = call.history;
   if (history.refusals >= kRefusalsMax ||
       (history.refusals > 0 && call.due - history.began >= options_.request_timeout)) {
-    comebacks_.expect(call.attempt, history, now + options_.request_timeout + kComebackTime);
+    if (!attempt.ends_at_timeout)
+      comebacks_.expect(attempt, history, now, now + options_.request_timeout + kComebackTime);
     return Decision::kStay;
   }
-  const Clock::time_point began = history.refusals == 0 ? now : history.began;
-  comebacks_.expect(call.attempt, {.refusals = history.refusals + 1, .began = began}, now + kComebackTime);
+  const Comebacks::History next{.refusals = history.refusals + 1,
+                                .began = history.refusals == 0 ? now : history.began};
+  if (attempt.ends_at_timeout) {
+    comebacks_.expect(attempt, next, now + kClientPauseMin, now + kClientPauseMax);
+  } else {
+    comebacks_.expect(attempt, next, now, now + kComebackTime);
+  }
   return Decision::kSendElsewhere;
 }
 

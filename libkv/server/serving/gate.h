@@ -41,6 +41,8 @@ struct ServingGateOptions {
   std::function<std::optional<ServingJudge::Observation>()> observe;
   /// The condition kCannotServe has begun or ended. Called with the same lock held.
   std::function<void(const ConditionTracker::Change&)> changed;
+  /// Whether the cluster has no other member to which clients could go. The same lock is held. May be null.
+  std::function<bool()> is_alone = nullptr;
 };
 
 /// Thread-safe. The callbacks of calls run without the lock, on any thread.
@@ -73,6 +75,9 @@ class ServingGate final : public MemberComponent {
   static constexpr std::chrono::milliseconds kHoldJitter{50};
   /// In this time, a client has been refused by six other members.
   static constexpr std::chrono::milliseconds kComebackTime{1200};
+  /// The Go client pauses for 22.5 to 27.5 ms before it tries its only endpoint again.
+  static constexpr std::chrono::milliseconds kClientPauseMin{20};
+  static constexpr std::chrono::milliseconds kClientPauseMax{100};
   /// Further calls are admitted at once. Each counts with at least kCallBytesMin.
   static constexpr std::size_t kHeldBytesMax = 256U << 20U;
   static constexpr std::size_t kCallBytesMin = 4096;
@@ -123,6 +128,7 @@ class ServingGate final : public MemberComponent {
 
   // These require the lock.
   void note_verdict(ServingVerdict next, Clock::time_point now, Actions& actions);
+  void recall_staying(Clock::time_point now);
   Call arrive(const CallAttempt& attempt);
   Decision decide(const Call& call, Clock::time_point now);
   void release_held(Clock::time_point now, Actions& actions);
@@ -143,7 +149,9 @@ class ServingGate final : public MemberComponent {
   std::size_t held_bytes_ = 0;
   std::vector<Waiting> waiting_;   // also some that have ended
   std::size_t waiting_limit_ = 0;  // at this size, those are removed
-  std::vector<Waiting> staying_;   // calls for events, until the member serves again
+  std::vector<Waiting> staying_;   // calls for events that have found no better member
+  Clock::time_point next_recall_;
+  bool is_alone_ = false;
   std::vector<Listener> listeners_;
   bool has_stopped_ = false;
 };

@@ -28,7 +28,8 @@ std::string_view name_of(Obstacle obstacle) {
 ServingVerdict ServingJudge::update(const Observation& observation) {
   const Observation previous = std::exchange(previous_, observation).value_or(observation);
   now_ += std::clamp(observation.now - previous.now, Duration(), timeout_ / 4);
-  if (observation.durable != previous.durable || observation.durable >= observation.last) stored_at_ = now_;
+  if (observation.durable != previous.durable) stored_at_ = now_;
+  if (observation.durable >= observation.last) log_idle_at_ = now_;
   follow_progress(observation, previous);
   const Obstacle obstacle = find_obstacle(observation);
   if (obstacle == Obstacle::kNone) served_at_ = now_;
@@ -51,36 +52,47 @@ bool ServingJudge::reach_goals(const Observation& observation) {
   return has_reached;
 }
 
-/// Without a leader, a member does not know how much it misses, so it counts as behind until it reaches a
-/// goal of the next one.
+/// While it is cut off, a member does not know how much it misses, so it counts as behind until it reaches a
+/// new goal.
 void ServingJudge::follow_progress(const Observation& observation, const Observation& previous) {
-  if (!observation.has_leader) {
+  if (!observation.has_leader || is_link_stalled(observation)) {
     goals_.clear();
     is_behind_ = true;
     return;
   }
   if (observation.applied != previous.applied) applied_at_ = now_;
-  const bool is_applying = observation.applied < std::min(observation.durable, observation.commit) &&
-                           observation.apply_work != previous.apply_work;
+  const auto has_work = [](const Observation& one) {
+    return one.applied < std::min(one.durable, one.commit);
+  };
+  const bool is_applying =
+      has_work(previous) && has_work(observation) && observation.apply_work != previous.apply_work;
   const bool is_receiving =
       observation.applied == observation.last && observation.receive_work != previous.receive_work;
+  if (is_applying) computed_at_ = now_;
+  if (is_receiving) received_at_ = now_;
+  const bool has_reached = reach_goals(observation);
+  if (has_reached) reached_at_ = now_;
   const bool is_at_first_entry = applied_at_ - reached_at_ < timeout_ / 2;  // small ones may precede it
-  if (reach_goals(observation)) {
-    progress_at_ = reached_at_ = now_;
-    is_behind_ = false;
-  } else if ((is_applying || is_receiving) && is_at_first_entry) {
-    progress_at_ = now_;
-  }
-  const bool is_too_late = !goals_.empty() && now_ - goals_.front().noted_at >= request_timeout_;
-  if (is_too_late || now_ - progress_at_ >= timeout_) is_behind_ = true;
+  const Duration progress_at =
+      std::max({reached_at_, computed_at_, is_at_first_entry ? received_at_ : Duration()});
+  const Duration lag = goals_.empty() ? Duration() : now_ - goals_.front().noted_at;
+  // The others have had these entries for a long time, and it is not the log that keeps them from arriving.
+  const bool catches_up =
+      lag >= timeout_ && goals_.front().index > observation.last && now_ - log_idle_at_ < timeout_ / 2;
+  if (has_reached) is_behind_ = catches_up || (is_behind_ && lag >= request_timeout_ / 2);
+  if (lag >= request_timeout_ || now_ - progress_at >= timeout_) is_behind_ = true;
+}
+
+bool ServingJudge::is_link_stalled(const Observation& observation) const {
+  return observation.link_stalled.value_or(timeout_) >= timeout_;
 }
 
 Obstacle ServingJudge::find_obstacle(const Observation& observation) const {
   if (observation.has_diverged) return Obstacle::kDiverged;
   if (!observation.has_leader) return Obstacle::kNoLeader;
-  if (observation.link_stalled.value_or(timeout_) >= timeout_) return Obstacle::kLeaderUnreachable;
+  if (is_link_stalled(observation)) return Obstacle::kLeaderUnreachable;
   if (observation.is_joining) return Obstacle::kJoining;
-  if (now_ - stored_at_ >= request_timeout_) return Obstacle::kDiskHung;
+  if (now_ - std::max(stored_at_, log_idle_at_) >= request_timeout_) return Obstacle::kDiskHung;
   return is_behind_ ? Obstacle::kBehind : Obstacle::kNone;
 }
 

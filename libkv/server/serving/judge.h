@@ -5,16 +5,15 @@
 // to that leader, and a state that follows the commit index which the leader reports in every heartbeat.
 //
 // Being slow is no obstacle, because the clients of a slow member still get their answers, and the others may
-// be as slow. So the judge looks for a lack of progress. It notes the leader's commit index from time to
-// time, as a goal, just as a linearizable read would. Reaching any goal is progress, however old that goal
-// is. So is work on a single large entry, which arrives slowly or takes long to apply. A member that applies
-// entries without reaching a goal is catching up, and would answer no read.
+// be as slow. So the judge looks for a lack of progress. From time to time it notes the leader's commit index
+// as a goal, just as a linearizable read would. Reaching a goal is progress. So is a state machine that
+// computes, as under overload, and a single large entry that arrives slowly. A member that receives one entry
+// after the other, and still lacks those that were committed an election timeout ago, is catching up.
 //
 // An obstacle first casts a doubt, which is all that an ordinary election does. It becomes the verdict once
 // it has lasted for an election timeout. For example, a follower's disk hangs at second 0, while the others
 // go on committing. At second 1 it has made no progress for an election timeout, and is in doubt. At second 2
-// it cannot serve. It serves again when it reaches a goal and has no other that is older than a request can
-// get.
+// it cannot serve. It serves again when it reaches a goal, and lags by less than half of the request timeout.
 #pragma once
 
 #include <chrono>
@@ -90,6 +89,7 @@ class ServingJudge {
 
   bool reach_goals(const Observation& observation);
   void follow_progress(const Observation& observation, const Observation& previous);
+  [[nodiscard]] bool is_link_stalled(const Observation& observation) const;
   [[nodiscard]] Obstacle find_obstacle(const Observation& observation) const;
 
   const Duration timeout_;
@@ -100,10 +100,12 @@ class ServingJudge {
   // These are times for which the process has run, as of the last observation.
   Duration now_{};
   Duration served_at_{};
-  Duration stored_at_{};  // the log has made progress, or had nothing to do
+  Duration stored_at_{};
+  Duration log_idle_at_{};
   Duration reached_at_{};
   Duration applied_at_{};
-  Duration progress_at_{};
+  Duration computed_at_{};
+  Duration received_at_{};
 };
 
 }  // namespace kv

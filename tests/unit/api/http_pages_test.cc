@@ -102,7 +102,8 @@ TEST_F(HttpPagesTest, AsEtcdOnlyTheStartupProbeIgnoresAFullDisk) {
   pages_ = http_pages(
       context_, *metrics_, [] { return std::vector<PeerMetrics>(); }, Pages::kMetrics, ProbeChecks::kOfEtcd);
   member_.present_conditions = {{.kind = Condition::Kind::kDisksFull}};
-  for (const char* page : {"/livez", "/readyz"}) EXPECT_EQ(get(page).status, 200) << page;
+  for (const char* page : {"/livez", "/readyz", "/health?serializable=false"})
+    EXPECT_EQ(get(page).status, 200) << page;
   EXPECT_EQ(get("/health").status, 503);
   member_.present_conditions = {{.kind = Condition::Kind::kDiskHung}};
   for (const char* page : {"/livez", "/readyz"}) EXPECT_EQ(get(page).status, 503) << page;

@@ -81,15 +81,17 @@ TEST_F(Judge, AStallOfTheWholeClusterCountsOnlyOnceRequestsTimeOut) {
   EXPECT_EQ(run(1200ms), cannot_serve(Obstacle::kDiskHung));
 }
 
-TEST_F(Judge, AMemberThatLagsSteadilyServesUntilItsRequestsWouldTimeOut) {
+TEST_F(Judge, AMemberWithASlowLogServesUntilItsRequestsWouldTimeOut) {
   run(20s, [&](milliseconds passed) {
     seen_.commit = Index(passed / kStep);
     apply_up_to(passed / kStep * 4 / 5);
+    seen_.last = seen_.commit;
   });
   EXPECT_FALSE(has_doubted_);
   const auto fall_behind = [&](milliseconds passed) {
     seen_.commit = seen_.commit.next();
     if (passed % (2 * kStep) == 0ms) apply_up_to(seen_.applied.value() + 1);
+    seen_.last = seen_.commit;
   };
   EXPECT_EQ(run(10s, fall_behind), cannot_serve(Obstacle::kBehind));
 }
@@ -106,14 +108,23 @@ TEST_F(Judge, OneLargeEntryIsProgressWhileItArrivesAndWhileItIsApplied) {
   EXPECT_EQ(run(2s), cannot_serve(Obstacle::kBehind));
 }
 
+TEST_F(Judge, AStateMachineThatWorksOffABurstMakesProgress) {
+  seen_.commit = seen_.last = seen_.durable = Index(1000);
+  run(5s, [&](milliseconds) {
+    seen_.applied = seen_.applied.next();
+    ++seen_.apply_work;
+  });
+  EXPECT_FALSE(has_doubted_);
+}
+
 TEST_F(Judge, AMemberThatCatchesUpCannotServeAlthoughItApplies) {
   seen_.commit = Index(40);
   const auto catch_up = [&](milliseconds passed) {
     if (passed % 500ms == 0ms) apply_up_to(seen_.applied.value() + 1);
     ++seen_.receive_work;
   };
-  EXPECT_EQ(run(3s, catch_up), cannot_serve(Obstacle::kBehind));
-  EXPECT_EQ(run(16s, catch_up), cannot_serve(Obstacle::kBehind));
+  EXPECT_EQ(run(2s, catch_up), cannot_serve(Obstacle::kBehind));
+  EXPECT_EQ(run(17s, catch_up), cannot_serve(Obstacle::kBehind));
   EXPECT_TRUE(run(1s, catch_up).serves());
 }
 
@@ -123,6 +134,16 @@ TEST_F(Judge, ALeaderAloneDoesNotEndTheDoubt) {
   seen_.has_leader = true;
   seen_.commit = Index(40);
   EXPECT_EQ(run(kStep), ServingVerdict{.obstacle = Obstacle::kBehind});
+}
+
+TEST_F(Judge, AMemberThatIsBehindDoesNotServeJustBecauseItReachesAnOldGoal) {
+  run(5s, [&](milliseconds) { seen_.commit = seen_.commit.next(); });
+  for (const std::uint64_t index : {20U, 300U}) {
+    apply_up_to(index);
+    EXPECT_EQ(run(kStep), cannot_serve(Obstacle::kBehind));
+  }
+  apply_up_to(450);
+  EXPECT_TRUE(run(kStep).serves());
 }
 
 TEST_F(Judge, APauseOfTheProcessIsNoLackOfProgress) {
@@ -136,13 +157,13 @@ TEST(Comebacks, OnlyTheSameCallWithTheSameDeadlineIsRecognisedAndOnlyOnce) {
   const Comebacks::Time now(1h);
   const CallAttempt call{.digest = 1, .deadline = now + 5s};
   Comebacks comebacks;
-  comebacks.expect(call, {.refusals = 3, .began = now}, now + 1s);
+  comebacks.expect(call, {.refusals = 3, .began = now}, now, now + 1s);
   EXPECT_EQ(comebacks.arrive({.digest = 2, .deadline = call.deadline}, now).refusals, 0);
   EXPECT_EQ(comebacks.arrive({.digest = 1, .deadline = now + 5s + ServingGate::kHoldMin}, now).refusals, 0);
   EXPECT_EQ(comebacks.arrive({.digest = 1}, now).refusals, 0);
   EXPECT_EQ(comebacks.arrive({.digest = 1, .deadline = now + 5s + 20ms}, now).refusals, 3);
   EXPECT_EQ(comebacks.arrive(call, now).refusals, 0);
-  comebacks.expect(call, {.refusals = 3, .began = now}, now + 1s);
+  comebacks.expect(call, {.refusals = 3, .began = now}, now, now + 1s);
   EXPECT_EQ(comebacks.arrive(call, now + 2s).refusals, 0);
 }
 
@@ -183,7 +204,9 @@ class Gate : public ::testing::Test {
   std::vector<ConditionTracker::Change> changes_;
   ServingGate gate_{{.now = [this] { return seen_.now; },
                      .observe = [this] { return seen_; },
-                     .changed = [this](const auto& change) { changes_.push_back(change); }}};
+                     .changed = [this](const auto& change) { changes_.push_back(change); },
+                     .is_alone = [this] { return is_alone_; }}};
+  bool is_alone_ = false;
   int begun_ = 0;
   int refused_ = 0;
 };
@@ -263,16 +286,40 @@ TEST_F(Gate, CallsThatRequireALeaderAreLeftToTheirOwnError) {
   EXPECT_EQ(refused_, 1);
 }
 
-TEST_F(Gate, AWatchThatHasStayedIsMovedInTheNextOutage) {
+TEST_F(Gate, AWatchThatHasStayedIsSentAwayAgainLater) {
   cut_off();
   write_until_admitted(0ms);
   refused_ = 0;
   const auto watch = wait_for(Need::kEvents);
-  run(60s);
-  recover();
+  run(3s);
   EXPECT_EQ(refused_, 0);
-  cut_off();
+  run(4s);
   EXPECT_EQ(refused_, 1);
+}
+
+TEST_F(Gate, OnlyAWriteThatComesBackAfterThePauseOfAClientWithOneEndpointStays) {
+  cut_off();
+  std::uint64_t digest = 0;
+  for (const auto& [pause, stays] : {std::pair(10ms, 0), std::pair(300ms, 0), std::pair(30ms, 1)}) {
+    ++digest;
+    for (std::uint32_t attempts = 0; attempts < 2 * ServingGate::kRefusalsMax; ++attempts) {
+      const int ended = begun_ + refused_;
+      write({.digest = digest, .ends_at_timeout = true});
+      while (begun_ + refused_ == ended) run(kStep);
+      run(pause);
+    }
+    EXPECT_EQ(begun_, stays) << pause;
+  }
+}
+
+TEST_F(Gate, TheOnlyMemberSendsNobodyAway) {
+  is_alone_ = true;
+  const auto watch = wait_for(Need::kEvents);
+  write();
+  cut_off();
+  run(20s);
+  EXPECT_EQ(begun_, 1);
+  EXPECT_EQ(refused_, 0);
 }
 
 TEST_F(Gate, TheMemoryOfHeldCallsIsBounded) {

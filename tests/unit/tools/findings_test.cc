@@ -80,6 +80,18 @@ const std::vector<Case> kCases = {
        set_metric(cluster, 0, R"(etcd_network_active_peers{Local="1",Remote="3"})", "1");
      },
      kWarning, "c", "it is replacing damaged data", "repair-started"},
+    {"a member that cannot serve",
+     [](auto& cluster) {
+       set_metric(cluster, 1, R"(kvd_condition_seconds{condition="cannot-serve",reason="behind"})", "9");
+     },
+     kWarning, "b", "to other members for 9s, because it is behind", "condition-began"},
+    {"a member that cannot serve, and so does not learn the token",
+     [](auto& cluster) {
+       stop(cluster, 2);
+       cluster.members[2].outage = "behind";
+       set_metric(cluster, 0, R"(etcd_network_active_peers{Local="1",Remote="3"})", "1");
+     },
+     kWarning, "c", "it runs, but sends its clients to other members", "condition-began"},
     {"a remote copy that is behind",
      [](auto& cluster) {
        const std::string name = "\nkvd_backup_complete_timestamp_seconds";

@@ -20,15 +20,28 @@ using etcdserverpb::Member;
 
 constexpr std::string_view kNoneReached = "no endpoint could be reached: ";
 
+/// A member without data rejects all calls, and one that is cut off waits for a token that was issued
+/// elsewhere. Both serve their metrics.
+MemberReport explain_missing_status(const Client& client, const Endpoint& endpoint,
+                                    const kv::client::Error& error) {
+  MemberReport report{.problem = error.text};
+  if (error.code == ErrorCode::kTemporary) {
+    report.is_repairing =
+        read_metrics(client, endpoint).metrics.sum("kvd_repair_in_progress").value_or(0) > 0;
+  } else if (error.code == ErrorCode::kTimeout && !client.settings().user.empty()) {
+    auto brief = client.settings();
+    brief.timeout = brief.dial_timeout = std::chrono::seconds(1);
+    const MetricValues metrics = read_metrics(Client(client, std::move(brief)), endpoint).metrics;
+    for (const MetricSeries& one : metrics.series("kvd_condition_seconds")) {
+      if (one.label("condition") == "cannot-serve") report.outage = one.label("reason");
+    }
+  }
+  return report;
+}
+
 MemberReport read_endpoint(Client& client, const Endpoint& endpoint) {
   const auto status = client.call(etcdserverpb::StatusRequest());
-  if (!status) {
-    // A member without data rejects all calls, but serves its metrics.
-    const bool is_repairing =
-        status.error().code == ErrorCode::kTemporary &&
-        read_metrics(client, endpoint).metrics.sum("kvd_repair_in_progress").value_or(0) > 0;
-    return {.problem = status.error().text, .is_repairing = is_repairing};
-  }
+  if (!status) return explain_missing_status(client, endpoint, status.error());
   MemberReport report = read_metrics(client, endpoint);
   report.status = *status;
   return report;
@@ -257,8 +270,11 @@ Outcome<ClusterReport> read_cluster(Client& client) {
     if (one.status) continue;
     if (member.clienturls_size() > 0) one.endpoint = member.clienturls(0);
     one.problem = describe_problem(member, endpoints, reports);
-    for (std::size_t i = 0; i < endpoints.size(); ++i)
-      one.is_repairing = one.is_repairing || (reports[i].is_repairing && has_endpoint(member, endpoints[i]));
+    for (std::size_t i = 0; i < endpoints.size(); ++i) {
+      if (!has_endpoint(member, endpoints[i])) continue;
+      one.is_repairing = one.is_repairing || reports[i].is_repairing;
+      if (one.outage.empty()) one.outage = reports[i].outage;
+    }
   }
   for (std::size_t i = 0; i < endpoints.size(); ++i) {
     if (reports[i].status && reports[i].status->header().cluster_id() != members.header().cluster_id())

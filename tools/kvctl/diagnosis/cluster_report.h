@@ -33,6 +33,7 @@ struct MemberReport {
   MetricValues metrics;  ///< empty if the member does not serve them to this client
   std::optional<ClockOffset> clock;
   bool is_repairing = false;  ///< it gives no status because a repair has set its data aside
+  std::string outage = {};    ///< if it gives no status because it cannot serve: the reason in its metrics
 
   /// The name; the ID if the member has not started yet, so that its name is not known.
   [[nodiscard]] std::string name() const;

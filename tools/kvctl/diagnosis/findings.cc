@@ -213,7 +213,7 @@ class Examination {
       add(Severity::kError, "",
           "if one more voting member fails, the cluster has no quorum: only " + std::to_string(alive) +
               " of " + std::to_string(voters) + " respond",
-          {"start the member that does not respond. If its disk is lost, see ONE DISK LOST in "
+          {"start or reconnect the member that does not respond. If its disk is lost, see ONE DISK LOST in "
            "kvd-recovery(7)"});
     }
     // Such a member votes already or soon will, so there is no need to add one.
@@ -397,6 +397,10 @@ class Examination {
       add(Severity::kWarning, member.name(),
           "it is replacing damaged data, and serves no requests until it has a new copy; check its disk",
           search_log_of(member, "repair-started"));
+    } else if (!member.outage.empty()) {
+      add(leader_reaches(member) ? Severity::kWarning : Severity::kError, member.name(),
+          "it runs, but sends its clients to other members, because " + explain_outage(member.outage),
+          search_log_of(member, "condition-began"));
     } else if (leader_reaches(member)) {
       add(Severity::kWarning, member.name(),
           "this machine cannot reach it, although the leader is connected to it: " + member.problem,
@@ -452,17 +456,21 @@ class Examination {
     return began > 0 && time_ - began < kDay;
   }
 
+  static std::string explain_outage(const std::string& reason) {
+    if (reason == "no-leader") return "it has no leader";
+    if (reason == "leader-unreachable") return "its link to the leader is stalled";
+    if (reason == "joining") return "it is joining the cluster";
+    if (reason == "disk-hung") return "the disk of its log hangs";
+    if (reason == "behind") return "it is behind the leader; its disk or its link may be slow, or hang";
+    return reason;
+  }
+
   /// Joining is no fault, and a diverged state has a check of its own.
   void check_outage(const MemberReport& member, const std::string& reason, const std::string& time) {
     if (reason == "diverged") return;
-    std::string why = reason;
-    if (reason == "no-leader") why = "it has no leader";
-    if (reason == "leader-unreachable") why = "its link to the leader is stalled";
-    if (reason == "joining") why = "it is joining the cluster";
-    if (reason == "disk-hung") why = "the disk of its log hangs";
-    if (reason == "behind") why = "it is behind the leader";
     add(reason == "joining" ? Severity::kNote : Severity::kWarning, member.name(),
-        "it has been sending its clients to other members for " + time + ", because " + why,
+        "it has been sending its clients to other members for " + time + ", because " +
+            explain_outage(reason),
         search_log_of(member, "condition-began"));
   }
 

@@ -210,7 +210,7 @@ class Scripts(unittest.TestCase):
                 self.assertEqual((code, said.splitlines()[-1]), (1, totals), said)
                 self.assertIn("rest tests", steps_in(said))
 
-    def test_continuous_integration_has_all_full_tests_and_repeats_none_in_the_release_build(self):
+    def test_continuous_integration_has_the_full_tests_but_the_whole_sweeps_and_repeats_none_in_the_release_build(self):
         def tests_of(*parts):
             script = 'source tools/dev; for part in "${@:2}"; do ctest --test-dir "$1" -N $(selection $part); done'
             listed = subprocess.check_output(["bash", "-c", script, "bash", self.work, *parts], cwd=ROOT, text=True)
@@ -219,7 +219,8 @@ class Scripts(unittest.TestCase):
         (self.work / "CTestTestfile.cmake").write_text(f'subdirs("{testenv.bin_dir().parent}/tests")\n')
         run = [*tests_of("quick", "twin", "rest", "spare"), "lint", "tidy"]  # tools/dev lint does what the last two do
         self.assertEqual([name for name in set(run) if run.count(name) > 1], [])
-        self.assertEqual(set(run), set(tests_of("quick", "twin", "release")))
+        self.assertEqual(set(run), set(tests_of("quick", "twin", "release")) - {"log_sweep", "state_sweep", "generation_sweep"})
+        self.assertLessEqual({"log_sweep_quick", "state_sweep_quick"}, set(run))
 
     def test_each_linter_finds_a_fault(self):
         faults = {"a.cc": "int* p = 0;\n", "e.cc": "int* r = nullptr;\n",

@@ -120,10 +120,10 @@ check_changes() {
 # With --all, every build runs all tests that it can.
 #
 # In .ci/run, the linters and `tools/dev test` come first. Two parts then share what these have left of the part release: `spare`
-# has the tests that only compute, and `rest` has the others.
+# has the simulator, which only computes, and `rest` has the others. Of the crash sweeps, CI runs only the sample in the quick tests.
 EVERY=no
 RELEASE_LABELS='sim|crash|documents|packages|tidy|tools|differential|soak|release'
-QUICK_LABELS='unit|quick|tools' SPARE_LABELS='sim|crash'
+QUICK_LABELS='unit|quick|tools' SPARE_LABELS='sim'
 TOOLS='kvd kvctl kvsnap kvwal'
 
 # targets PART: prints what to compile for the part: only what its tests need, because compiling takes longer than testing.
@@ -149,7 +149,7 @@ selection() {
     tsan-*) echo -L 'threads|chaos' ;;
     release-no) echo -L "$RELEASE_LABELS" ;;
     release-yes) echo -LE 'kubernetes|twin' ;;
-    rest-*) echo -L "$RELEASE_LABELS" -LE "$QUICK_LABELS|$SPARE_LABELS" -E '^(lint|tidy)$' ;;
+    rest-*) echo -L "$RELEASE_LABELS" -LE "$QUICK_LABELS|$SPARE_LABELS|crash" -E '^(lint|tidy)$' ;;
     spare-*) echo -L "$SPARE_LABELS" ;;
     twin-* | upgrade-* | kubernetes-*) echo -L "$1" ;;
   esac

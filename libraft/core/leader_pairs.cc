@@ -26,9 +26,16 @@ bool keeps_pace(const Progress& peer, const SharedState& shared, NodeId id) {
   return !is_behind && peer.delay_ms <= (kPaceFactor * shared.link_delay_ms) + shared.to_ms(1);
 }
 
+/// Besides, one voter must be as fast as the leader. If the near one has a slower disk, a read would wait for
+/// that disk or for the far voter, whereas it otherwise needs only the response of the near one.
 bool voters_keep_pace(const Leader& leader, const SharedState& shared) {
-  return std::ranges::all_of(leader.peers,
-                             [&](const auto& one) { return keeps_pace(one.second, shared, one.first); });
+  const std::uint64_t own_ms = std::max(shared.to_ms(shared.log_delay.ticks()), shared.link_delay_ms);
+  bool has_fast_voter = false;
+  for (const auto& [id, peer] : leader.peers) {
+    if (!keeps_pace(peer, shared, id)) return false;
+    has_fast_voter |= shared.membership().is_voter(id) && peer.delay_ms <= own_ms + shared.to_ms(1);
+  }
+  return has_fast_voter;
 }
 
 bool needs_announcement(const Progress& peer, const SharedState& shared, NodeId id, Index index) {

@@ -135,6 +135,21 @@ TEST_F(Pairs, BesideAVoterThatIsMuchFartherAwayOnlyCommittedEntriesAreAnnounced)
   EXPECT_TRUE(has_committed(kFar)) << "before the leader has its response";
 }
 
+TEST_F(Pairs, AReadAtTheLeaderDoesNotWaitForASlowDiskOfTheNearFollower) {
+  for (const NodeId id : {kLeader, kNear}) cluster_.report_round_trip(id, 20);
+  cluster_.report_round_trip(kFar, 100);
+  cluster_.propose(kLeader, "takes 60 ms at the near one");
+  deliver_all(kLeader, kNear);
+  for (int tick = 0; tick < 6; ++tick) cluster_.tick(kNear);
+  cluster_.tick_all(10);
+  const Index committed = cluster_.status(kLeader).commit;
+  write_and_tell(kNear);
+  cluster_.read(kLeader, 1);
+  deliver_all(kLeader, kNear);
+  deliver_all(kNear, kLeader);
+  EXPECT_EQ(cluster_.reads_ready.at(1), committed);
+}
+
 TEST_F(Pairs, ReadsGoOnIfOneFollowerFailsWhileTheDiskOfTheOtherHangs) {
   cluster_.propose(kLeader, "not written by the near one");
   for (int tick = 0; tick < 30; ++tick) {

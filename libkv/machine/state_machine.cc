@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "libkv/machine/apply/apply_entry.h"
+#include "libkv/machine/encoding/command_effects.h"
 #include "libkv/machine/states/received_state.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/machine/tables/replicated_state.h"
@@ -44,6 +45,16 @@ class OperationTimer {
 raft::Result<void> upgrade_storage(const ReplicatedState& state) {
   if (*state.command_version < kGenerationsVersion) return {};
   return state.store->core()->database->use_generations();
+}
+
+/// Does work on files at once, or leaves it to the other thread while the disk is slow.
+raft::Result<void> do_chore(raft::WriteBehind& writes, raft::WriteBehind::Write work) {
+  if (!writes.is_deferring()) return work();
+  writes.add_chore([step = std::move(work)]() -> raft::Result<bool> {
+    RETURN_IF_ERROR(step());
+    return false;
+  });
+  return {};
 }
 
 }  // namespace
@@ -131,7 +142,13 @@ CollectedChanges KvStateMachine::take_changes() {
 raft::Result<bool> KvStateMachine::compact_some(bool /*may_postpone*/) {
   if (fault_) return raft::fail(*fault_);
   Store& store = *state_->store;
-  state_->abandoned.remove_if_outdated(*options_.env, options_.path, store.applied().index);
+  if (state_->write_behind.is_full()) return false;
+  if (state_->abandoned.claim_if_outdated(stored())) {
+    static_cast<void>(do_chore(state_->write_behind, [this] {
+      state_->abandoned.remove_if_outdated(*options_.env, options_.path, stored());
+      return raft::Result<void>();
+    }));
+  }
   // The index comes first: until it is saved, the compaction waits for its view.
   auto more = options_.use_saved_index ? store.save_index_some(*options_.env) : false;
   if (more && !*more) more = store.compact_some();
@@ -151,9 +168,12 @@ raft::Result<void> KvStateMachine::delete_retired_states() {
       ++i;
       continue;
     }
-    const std::string path = retired_[i]->database->path();
+    auto close_and_remove = [this, core = std::move(retired_[i])]() mutable {
+      const std::string path = std::exchange(core, nullptr)->database->path();
+      return remove_database(*options_.env, path);
+    };
     retired_.erase(retired_.begin() + static_cast<std::ptrdiff_t>(i));
-    RETURN_IF_ERROR(remove_database(*options_.env, path));
+    RETURN_IF_ERROR(do_chore(state_->write_behind, std::move(close_and_remove)));
     publish_retired_bytes();
   }
   return {};
@@ -248,9 +268,24 @@ raft::Result<void> KvStateMachine::install(std::unique_ptr<raft::SnapshotSink> s
   state_->publish_auth();
   store->publish_to(state_->view);
   state_->store = std::move(store);
+  state_->store->write_through(state_->write_behind);
+  state_->write_behind.note_stored(last.index);
   state_hashes_.clear();
   state_->publish_tables();
   return {};
+}
+
+raft::WriteBehind* KvStateMachine::write_behind() const {
+  return options_.applies_early ? &state_->write_behind : nullptr;
+}
+
+raft::Index KvStateMachine::stored() const {
+  return state_->write_behind.stored();
+}
+
+bool KvStateMachine::may_apply_early(const raft::Entry& entry) const {
+  if (command_version() < kGenerationsVersion || entry.type == raft::EntryType::kConfiguration) return false;
+  return entry.type != raft::EntryType::kCommand || acts_only_on_state(entry.bytes());
 }
 
 ReadView KvStateMachine::view() const {

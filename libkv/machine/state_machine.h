@@ -31,6 +31,10 @@ namespace leveldb {
 class Env;
 }
 
+namespace raft {
+class WriteBehind;
+}
+
 namespace kv {
 
 class AuthTable;
@@ -79,6 +83,9 @@ struct KvStateMachineOptions {
   SessionLimits sessions;
   StateMachineObserver observer;
   std::uint64_t postpone_deletion_from_bytes = UINT64_MAX;  ///< deprecated: has no effect
+  /// Lets a ReplicaServer with a slow disk apply entries before its log has them. Another thread then writes
+  /// them to `env` later, and until then they are missing from open_rows(), snapshots and sync().
+  bool applies_early = false;
 };
 
 /// The outcome of an applied command, for the member that proposed it.
@@ -182,6 +189,13 @@ class KV_EXPORT KvStateMachine {
   /// kInvalidArgument, without any effect, if the current state already contains the last entry of the new
   /// one.
   [[nodiscard]] raft::Result<void> install(std::unique_ptr<raft::SnapshotSink> sink);
+
+  /// Internal: the writes that wait for the log. Null unless KvStateMachineOptions::applies_early is set.
+  [[nodiscard]] raft::WriteBehind* write_behind() const;
+  /// The last entry that is in the files. Only with applies_early can it be before the last applied one.
+  [[nodiscard]] raft::Index stored() const;
+  /// Whether all effects of a command are in this state, so that it can be applied before the log has it.
+  [[nodiscard]] bool may_apply_early(const raft::Entry& entry) const;
 
   [[nodiscard]] ReadView view() const;
   /// Sorted by id.

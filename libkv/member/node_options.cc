@@ -18,6 +18,10 @@ constexpr int kTicksPerHeartbeat = 10;
 /// A member that restarts within this time continues to receive a snapshot.
 constexpr std::chrono::minutes kRestartMax{5};
 
+/// A member with a slow disk acknowledges late, but needs the entries in time for its own clients. This is
+/// half of what the queue to a peer holds; the limit in bytes stays.
+constexpr std::size_t kInflightMessagesMax = 8192;
+
 constexpr std::size_t kMonitoringFiles = 16;
 constexpr std::size_t kPeerFilesMin = 32;
 /// Enough for the maximum number of connections from other members, and for those to them.
@@ -41,6 +45,7 @@ raft::ReplicaOptions replica_options(const Config& config, const MemberList& mem
   options.core.lease_reads = config.lease_reads;
   options.core.election_priority = config.election_priority;
   options.core.disk_stall_ticks = 2 * options.core.election_ticks;
+  options.core.inflight_messages_max = kInflightMessagesMax;
   options.held_ticks_max = ticks(request_timeout(config));
   options.read_retry_ticks = options.core.election_ticks / 2;
   options.seed = config.environment.random();

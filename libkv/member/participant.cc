@@ -135,7 +135,7 @@ raft::Soundness Participant::soundness() const {
   const auto damaged = damage_.part();
   const bool has_state = !damaged && server_->has_state() && !server_->has_diverged();
   return {.has_sound_log = damaged != raft::DamagedPart::kLog,
-          .sound_state = has_state ? std::optional(machine().state_hash().index) : std::nullopt};
+          .sound_state = has_state ? std::optional(machine().stored()) : std::nullopt};
 }
 
 bool Participant::is_whole() const {

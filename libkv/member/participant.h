@@ -95,7 +95,8 @@ class Participant final : public raft::Participant {
   std::atomic<bool> have_peers_changed_ = false;
   std::atomic<bool> has_diverged_ = false;  // until on_diverged() has run
 
-  KnownDamage damage_{config_, directory_, std::bind_front(&Participant::verify_log, this), log()};
+  KnownDamage damage_{config_, directory_, std::bind_front(&Participant::verify_log, this),
+                      [this] { return machine().stored(); }, log()};
 
   std::unique_ptr<Storage> storage_;
   std::unique_ptr<ReplicaServer> server_;

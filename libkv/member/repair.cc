@@ -100,7 +100,7 @@ raft::Result<void> KnownDamage::order_repair_instead_of(const raft::Error& error
   // that the log has lost its end.
   const bool waits = ordered.error().code == raft::ErrorCode::kUnavailable &&
                      part == raft::DamagedPart::kState && server.members().size() > 1 &&
-                     verify_log_(server.status().applied);
+                     verify_log_(stored_());
   return waits ? raft::Result<void>() : raft::fail(error);
 }
 
@@ -112,7 +112,7 @@ raft::Result<void> KnownDamage::order(const raft::Error& error, std::optional<ra
   auto damage = raft::find_damage(*cluster.directory, error, {.opening = suspect, .opened = std::nullopt});
   if (!damage) return raft::fail(raft::ErrorCode::kNotFound, config_.data_dir, "is not damaged");
   const ServerStatus status = server.status();
-  damage->needed = status.applied;  // not before the base of the log
+  damage->needed = stored_();  // not before the base of the log
   {
     const std::lock_guard lock(mutex_);
     if (damage_ || !suspect) damage_ = damage;
@@ -123,7 +123,7 @@ raft::Result<void> KnownDamage::order(const raft::Error& error, std::optional<ra
   const auto prepare = [&](const raft::RepairRecord& repair) -> raft::Result<void> {
     RETURN_IF_ERROR(prepare_repair(directory_, repair));
     if (repair.part == raft::DamagedPart::kLog) return {};
-    auto verified = verify_log_(status.applied);
+    auto verified = verify_log_(damage->needed);
     if (!verified && verified.error().code == raft::ErrorCode::kCorruption) of_log = verified.error();
     return verified;
   };

@@ -32,11 +32,16 @@ class KnownDamage {
   /// Reads the log, which must reach the given entry.
   using VerifyLog = std::function<raft::Result<void>(raft::Index applied)>;
 
+  /// Returns the last entry in the files of the state. The log may lack later ones that were applied.
+  using Stored = std::function<raft::Index()>;
+
   /// Does not own `config`.
-  KnownDamage(const Config& config, DataDirectory directory, VerifyLog verify_log, raft::LogSink log)
+  KnownDamage(const Config& config, DataDirectory directory, VerifyLog verify_log, Stored stored,
+              raft::LogSink log)
       : config_(config),
         directory_(std::move(directory)),
         verify_log_(std::move(verify_log)),
+        stored_(std::move(stored)),
         log_(std::move(log)) {}
 
   // These two are thread-safe.
@@ -58,6 +63,7 @@ class KnownDamage {
   const Config& config_;
   const DataDirectory directory_;
   const VerifyLog verify_log_;
+  const Stored stored_;
   const raft::LogSink log_;
   Clock::time_point next_attempt_;
   std::string refusal_;                       // as last logged

@@ -110,7 +110,8 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
                               .use_saved_index = true,
                               .cluster_id = list.cluster,
                               .log_base = self.log_->initial_state().base.index,
-                              .first = first};
+                              .first = first,
+                              .applies_early = config.environment.disk == nullptr};
   state.observer.receiving = [&self](std::uint64_t bytes) {
     self.received_bytes_.store(bytes, std::memory_order_relaxed);
   };

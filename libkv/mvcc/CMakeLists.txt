@@ -15,6 +15,6 @@ kvd_module(kv_mvcc
     rows/dictionary.cc ${CMAKE_CURRENT_BINARY_DIR}/dictionary_bytes.cc
     storage/catalog.cc storage/copy_plan.cc storage/database.cc storage/database_reclaim.cc storage/generations.cc
     storage/generations_copy.cc storage/generations_open.cc storage/generations_transfer.cc
-    storage/sealed_generation.cc storage/state_iterator.cc
+    storage/held_batches.cc storage/sealed_generation.cc storage/state_iterator.cc
   LINKS raft_base raft_core raft_disk Boost::headers leveldb::leveldb PkgConfig::LZ4 PkgConfig::ZSTD)
 kvd_optimise(thread kv_mvcc)

@@ -41,7 +41,8 @@ std::uint64_t Store::take_owed_steps() {
 }
 
 raft::Result<bool> Store::verify_some() {
-  if (!unverified_) return false;
+  // It reads from the disk, and would take a record whose deletion is held for one that has come back.
+  if (!unverified_ || is_deferring()) return false;
   RecordCheck::Returned returned;
   ASSIGN_OR_RETURN(const bool more, unverified_->step(*core_->database, metadata_.mark.compacted,
                                                       core_->index.view(), returned));

@@ -4,6 +4,7 @@
 
 #include "libkv/mvcc/storage/row_batch.h"
 #include "libraft/base/check.h"
+#include "libraft/disk/write_behind.h"
 
 namespace kv {
 namespace {
@@ -194,11 +195,35 @@ raft::Result<void> Store::write_batch() {
   }
   metadata_.marks.push_back(next);
   const std::uint64_t bytes = batch_->bytes();
-  RETURN_IF_ERROR(core_->database->write(*batch_));
+  RETURN_IF_ERROR(write_or_hold());
   move_values_to_changes();
   pending_.clear();
   measure(bytes);
   return {};
+}
+
+/// Every batch passes here. The tables, the root database and the copies only get what this has written. A
+/// state without generations holds nothing, because beginning them writes to the root directly; no entry is
+/// applied to it early.
+raft::Result<void> Store::write_or_hold() {
+  const raft::Index index = metadata_.mark.applied.index;
+  const bool must_wait = writes_behind_ != nullptr && writes_behind_->must_wait(index);
+  if (!must_wait || core_->database->format() != kGenerationsFormat) {
+    RETURN_IF_ERROR(core_->database->write(*batch_));
+    if (writes_behind_ != nullptr) writes_behind_->note_stored(index);
+    return {};
+  }
+  const std::uint64_t memory = batch_->history.ApproximateSize() + batch_->changes.size();
+  core_->database->hold(*batch_);
+  // LevelDB keeps the readers of a database waiting while it creates a log file. That only concerns the
+  // newest generation, which usually fits into the cache.
+  for (const PendingRecord& one : pending_) core_->cache.insert(one.revision, one.record);
+  writes_behind_->add(index, memory, [core = core_] { return core->database->write_held(); });
+  return {};
+}
+
+bool Store::is_deferring() const {
+  return writes_behind_ != nullptr && writes_behind_->is_deferring();
 }
 
 void Store::publish() {
@@ -225,7 +250,7 @@ void Store::measure(std::uint64_t bytes_written) {
   bytes_written_ += bytes_written;
   bytes_unsaved_ += bytes_written;
   if (bytes_unmeasured_ < std::max(kMeasureEveryBytes, bytes_on_disk_ / kMeasureEveryShare)) return;
-  bytes_on_disk_ = core_->database->bytes_on_disk();
+  bytes_on_disk_ = is_deferring() ? core_->database->last_bytes_on_disk() : core_->database->bytes_on_disk();
   bytes_unmeasured_ = 0;
 }
 

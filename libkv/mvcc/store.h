@@ -27,6 +27,10 @@ namespace leveldb {
 class Env;
 }
 
+namespace raft {
+class WriteBehind;
+}
+
 namespace kv {
 
 struct StoreOptions {
@@ -73,6 +77,8 @@ class Store {
   Store(const Store&) = delete;
   Store& operator=(const Store&) = delete;
 
+  /// From now on, `writes` decides when the files are written. It must outlive the store.
+  void write_through(raft::WriteBehind& writes) { writes_behind_ = &writes; }
   /// Sets the time of the following changes (raft::Entry::time). If it is earlier than that of the newest
   /// change, they get the same time as this one.
   void set_time(std::uint64_t time) { time_ = time; }
@@ -172,12 +178,17 @@ class Store {
   std::uint32_t append_record(const Revision& revision, const Record& record);
   /// Ends the batch with its end mark, writes it and starts the next one.
   [[nodiscard]] raft::Result<void> write_batch();
+  [[nodiscard]] raft::Result<void> write_or_hold();
+  /// Whether this thread should leave the disk alone.
+  [[nodiscard]] bool is_deferring() const;
   void publish();
   void measure(std::uint64_t bytes_written);
   /// Removes compacted versions from the index, for a limited number of keys.
   void compact_index();
   [[nodiscard]] raft::Result<void> delete_records();
   [[nodiscard]] raft::Result<bool> verify_some();
+  /// Writes the next part of the saved index. Returns true if another one follows.
+  [[nodiscard]] raft::Result<bool> continue_index();
 
   const std::shared_ptr<StoreCore> core_;  // shared with all views
   StoreMetadata metadata_;
@@ -206,7 +217,9 @@ class Store {
   std::uint64_t bytes_unsaved_ = 0;    // that a start would read, besides the saved index
   std::int64_t saved_revision_ = 0;    // of that index
   bool is_saved_index_stale_ = false;  // a later tombstone was deleted, so a start cannot bring it up to date
-  std::optional<IndexWriter> index_writer_;
+  std::shared_ptr<IndexWriter> index_writer_;
+  std::weak_ptr<IndexWriter> deferred_index_writer_;  // until writes_behind_ has made its last step
+  raft::WriteBehind* writes_behind_ = nullptr;
   PublishedView published_ = std::make_shared<Published<ReadView::Impl>>();
 };
 

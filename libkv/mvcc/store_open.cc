@@ -5,6 +5,7 @@
 #include "libkv/mvcc/store.h"
 #include "libraft/disk/budget.h"
 #include "libraft/disk/space.h"
+#include "libraft/disk/write_behind.h"
 
 namespace kv {
 namespace {
@@ -14,6 +15,10 @@ constexpr std::uint64_t kSavedKeyBytes = 64;
 constexpr std::uint64_t kSavedVersionBytes = 8;
 /// Limits the share of the saved index in all that is written.
 constexpr std::uint64_t kWrittenPerSavedByte = 16;
+
+bool has_room_for_index(const std::string& path) {
+  return raft::check_room(path, raft::budget::kRoomForCaches).has_value();
+}
 
 /// Writes the format version, the first rows of the other tables and the first end mark in one batch.
 raft::Result<StoreMetadata> create(const StoreOptions& options, Database& database) {
@@ -96,30 +101,41 @@ raft::Result<std::unique_ptr<Store>> Store::open_recovered(std::shared_ptr<Store
 }
 
 raft::Result<void> Store::save_index(leveldb::Env& env) {
-  if (!compaction_.has_work()) index_writer_.emplace(env, metadata_, published_->load());
-  while (index_writer_) RETURN_IF_ERROR(save_index_some(env));
+  if (writes_behind_ != nullptr && !writes_behind_->is_empty()) return {};  // a write has failed
+  if (!compaction_.has_work())
+    index_writer_ = std::make_shared<IndexWriter>(env, metadata_, published_->load());
+  while (index_writer_) RETURN_IF_ERROR(continue_index());
   return {};
 }
 
 raft::Result<bool> Store::save_index_some(leveldb::Env& env, std::uint64_t interval_bytes) {
-  const auto has_room = [this] {
-    return raft::check_room(core_->database->path(), raft::budget::kRoomForCaches).has_value();
-  };
   if (!index_writer_) {
     const EndMark& mark = metadata_.mark;
     const std::uint64_t index_bytes = mark.live_keys * kSavedKeyBytes + mark.records * kSavedVersionBytes;
     const std::uint64_t bytes_to_read = is_saved_index_stale_ ? metadata_.bytes_in_use : bytes_unsaved_;
     const bool is_due = std::max(bytes_to_read, bytes_unsaved_) >=
                         std::max(interval_bytes, kWrittenPerSavedByte * index_bytes);
-    if (!is_due || compaction_.has_work() || !has_room()) return false;
-    index_writer_.emplace(env, metadata_, published_->load());
+    if (!is_due || compaction_.has_work() || !deferred_index_writer_.expired()) return false;
+    if (!has_room_for_index(core_->database->path())) return false;
+    index_writer_ = std::make_shared<IndexWriter>(env, metadata_, published_->load());
     bytes_unsaved_ = 0;
     saved_revision_ = mark.revision;
     is_saved_index_stale_ = false;
-  } else if (!has_room()) {
+  }
+  if (!is_deferring()) return continue_index();
+  deferred_index_writer_ = index_writer_;
+  writes_behind_->add_chore([writer = std::move(index_writer_), path = core_->database->path()] {
+    if (has_room_for_index(path)) return writer->step();
+    writer->discard();
+    return raft::Result<bool>(false);
+  });
+  return false;
+}
+
+raft::Result<bool> Store::continue_index() {
+  if (!has_room_for_index(core_->database->path())) {
     is_saved_index_stale_ = true;  // so that it is due again
-    index_writer_->discard();
-    index_writer_.reset();
+    std::exchange(index_writer_, nullptr)->discard();
     return false;
   }
   const auto more = index_writer_->step();

@@ -1,6 +1,6 @@
 kvd_module(kv_server
   SOURCES
-    component_message.cc replica_server.cc watch_service.cc
+    component_message.cc replica_server.cc waiting_writes.cc watch_service.cc
     authentication/auth_failure_log.cc authentication/authenticator.cc authentication/jwt.cc
     authentication/login_attempt_limiter.cc authentication/password_thread.cc authentication/passwords.cc
     authentication/password_cache.cc authentication/token_table.cc

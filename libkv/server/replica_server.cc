@@ -21,12 +21,13 @@
 #include "libkv/server/server_runner.h"
 #include "libkv/server/serving/gate.h"
 #include "libkv/server/space/space_monitor.h"
+#include "libkv/server/waiting_writes.h"
 #include "libkv/server/watch_service.h"
 #include "libraft/cluster/context.h"
 #include "libraft/cluster/membership_manager.h"
 #include "libraft/membership/reconfiguration.h"
 #include "libraft/node/driver.h"
-#include "libraft/node/state_machine.h"
+#include "libraft/node/early_state_machine.h"
 
 namespace kv {
 namespace {
@@ -68,7 +69,7 @@ AuthenticatorOptions auth_options(const ReplicaServerOptions& options) {
 class Member final : public ReplicaServer,
                      public raft::RunningReplica,
                      private MemberContext,
-                     private raft::StateMachine {
+                     private raft::EarlyStateMachine {
  public:
   Member(const ReplicaServerOptions& options, ReplicaServerParts parts, raft::LogSink log,
          ReplicaServerEvents events)
@@ -158,7 +159,9 @@ class Member final : public ReplicaServer,
   AuthCounts auth_counts() const override { return auth_.counts(); }
   Watches& watches() override { return watches_; }
   ReadView local_view() const override { return machine().view(); }
-  std::unique_ptr<DatabaseSnapshot> open_rows() const override { return machine().open_rows(); }
+  std::unique_ptr<DatabaseSnapshot> open_rows() const override {
+    return open_applied_rows(machine(), [this] { return !failed_; });
+  }
   Origin origin() const override { return {options_.cluster_id, self(), applied_terms_.newest()}; }
   Origin origin_at(std::int64_t revision) const override {
     return {options_.cluster_id, self(), applied_terms_.at(revision)};
@@ -272,6 +275,8 @@ class Member final : public ReplicaServer,
     return machine().receive_snapshot(snapshot);
   }
   raft::Result<void> install(std::unique_ptr<raft::SnapshotSink> received) override;
+  raft::WriteBehind* write_behind() override { return machine().write_behind(); }
+  bool may_apply_early(const raft::Entry& entry) const override { return machine().may_apply_early(entry); }
 
   [[nodiscard]] KvStateMachine& machine() const { return *parts_.machine; }
   /// Null before the driver has started, because its threads already call this member while it starts.
@@ -313,7 +318,8 @@ class Member final : public ReplicaServer,
                          .request_timeout = options_.request_timeout,
                          .disk_delays = [this] { return started_driver()->disk_delays(); },
                          .peer_counters = options_.peer_counters,
-                         .disks_are_full = [this] { return space_.disks_are_full(); }},
+                         .disks_are_full = [this] { return space_.disks_are_full(); },
+                         .write_behind = machine().write_behind()},
                         *this};
   DamageMonitor damage_{
       {.verify_files = options_.verify_files,
@@ -431,7 +437,9 @@ std::optional<ServingJudge::Observation> Member::observe() const {
       .last = core.last.index,
       .durable = core.durable,
       .applied = applied_index_.load(std::memory_order_relaxed),
-      .receive_work = parts_.transport->partial_reads()};
+      .receive_work = parts_.transport->partial_reads(),
+      .stored = machine().stored(),
+      .is_short_of_memory = is_short_of_memory(machine(), options_.replica.core)};
   if (core.leader && core.leader != self()) {
     seen.commit = std::max(core.commit, leader_commit_.load(std::memory_order_relaxed));
     seen.link_stalled = parts_.transport->stalled_for(*core.leader);

@@ -50,7 +50,8 @@ struct Persisted {
   std::uint64_t sequence = 0;
 };
 
-/// The state machine has applied the entries up to `index`. Without this event, its speed is not measured.
+/// The state machine has applied and stored the entries up to `index`. Without this event, its speed is not
+/// measured.
 struct Applied {
   Index index;
 };

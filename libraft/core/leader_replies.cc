@@ -23,7 +23,7 @@ void send_entries(Progress& progress, SharedState& shared, NodeId peer, std::vec
                        .commit = shared.commit,
                        .round = round,
                        .entries = std::move(entries)};
-  progress.commit_sent = shared.commit;
+  progress.commit_sent = progress.commit_followed = shared.commit;
   if (append.entries.empty()) {
     progress.on_probe_sent();
   } else {
@@ -61,6 +61,14 @@ void on_acknowledged_entry_rejected(Leader& leader, Progress& progress, SharedSt
   progress.on_acknowledged_entries_lost(last.next());
   progress.loss_proof.reset();
   progress.first_valid_round = leader.round + 1;
+}
+
+/// A heartbeat commits only what the peer has acknowledged. A peer with a slow disk applies more than that,
+/// so it is told the commit index in a message that follows the entries.
+bool awaits_commit_of_unacknowledged(const Progress& progress, const SharedState& shared) {
+  const Index sent = progress.next().previous();
+  return shared.exceeds_patience(progress.delay_ms) && !progress.probing() && !progress.idle() &&
+         progress.commit_followed < std::min(shared.commit, sent) && shared.log.term_at(sent);
 }
 
 }  // namespace
@@ -103,6 +111,7 @@ void replicate(Progress& progress, SharedState& shared, NodeId peer, std::uint64
   }
   // No message to the peer would tell it the new commit index, and its clients may be waiting for this.
   if (progress.lacks_commit(shared.commit)) send_heartbeat(progress, shared, peer, round);
+  if (awaits_commit_of_unacknowledged(progress, shared)) send_entries(progress, shared, peer, {}, round);
 }
 
 void on_reply(Leader& leader, SharedState& shared, NodeId from, const AppendReply& reply) {

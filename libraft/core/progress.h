@@ -80,6 +80,8 @@ class Progress {
   std::optional<LossProof> loss_proof;
   /// The newest commit index that was sent to this peer.
   Index commit_sent;
+  /// The same without heartbeats, which do not follow the entries.
+  Index commit_followed;
   /// The newest index that was announced to it as durable (leader_pairs.cc).
   Index announced;
   /// Its last successful response has shown that it understands such announcements.

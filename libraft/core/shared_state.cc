@@ -9,6 +9,13 @@
 namespace raft {
 namespace {
 
+/// For so long, a committed entry waits for the disk of this member. Healthy disks differ by less, so their
+/// members have everything in their files when they answer.
+constexpr std::uint64_t kPatienceMs = 20;
+/// A slow disk delays only some writes of a state, because they are not synced. So the state counts as slow
+/// for so many election timeouts after each of them.
+constexpr std::uint64_t kSlowStateTimeouts = 60;
+
 /// Merges two successive acknowledgements to the same leader into `earlier`. Returns false if this is not
 /// possible.
 bool merge_replies(Message& earlier, const Message& later) {
@@ -141,6 +148,20 @@ void SharedState::measure_delays() {
   const std::uint32_t forget_ticks = 5 * options.election_ticks;
   log_delay.tick(persisted_sequence_, !pending_writes_.empty(), forget_ticks);
   if (last_applied) state_delay.tick(last_applied->value(), *last_applied < out.apply, forget_ticks);
+  log_lag.tick(durable.value(), commit > durable, UINT32_MAX);
+  if (state_delay.ticks() > options.heartbeat_ticks)
+    slow_state_until = tick + (kSlowStateTimeouts * options.election_ticks);
+}
+
+/// A delay is counted in ticks, so it can be up to one tick too high.
+bool SharedState::exceeds_patience(std::uint64_t delay_ms) const {
+  return delay_ms >= kPatienceMs + to_ms(1);
+}
+
+/// The files of a single member are the only copy, so it always writes them before it answers.
+bool SharedState::has_slow_disk() const {
+  if (exceeds_patience(to_ms(log_lag.ticks()))) return true;
+  return tick < slow_state_until && membership().voters.size() > 1;
 }
 
 /// Without a state, a member counts as slow, so that a leader prefers other successors.

@@ -125,7 +125,9 @@ struct SharedState {
   std::optional<Index> last_applied;  ///< see Applied
   DelayMeter log_delay;
   DelayMeter state_delay;
-  std::uint64_t link_delay_ms = 0;  ///< one way, to a quorum
+  DelayMeter log_lag;  ///< how long entries that the others have committed wait for this member's log
+  std::uint64_t slow_state_until = 0;  ///< a tick; see has_slow_disk()
+  std::uint64_t link_delay_ms = 0;     ///< one way, to a quorum
   /// The delay because of which this member has last handed over. It reports at least this one while its
   /// priority is suspended, so that a load that slows down whoever leads does not move the leader in a
   /// circle.
@@ -173,8 +175,12 @@ struct SharedState {
   }
   /// Whether a write to the log is not durable yet.
   [[nodiscard]] bool is_writing() const { return !pending_writes_.empty(); }
-  /// Counts a tick for log_delay and state_delay.
+  /// Counts a tick for the meters.
   void measure_delays();
+  /// Whether a disk that was measured with this delay is not worth waiting for.
+  [[nodiscard]] bool exceeds_patience(std::uint64_t delay_ms) const;
+  /// Whether committed entries should be applied without waiting for this member's disk.
+  [[nodiscard]] bool has_slow_disk() const;
   /// The delay of this member's slowest part: the log, the state machine or the links.
   [[nodiscard]] std::uint64_t delay_ms() const;
   /// Returns a random election timeout in ticks. With early_elections_from it is short, and grows with the

@@ -121,9 +121,14 @@ Result<std::unique_ptr<Driver>> Driver::start(const ReplicaOptions& options, Dri
   auto driver = std::make_unique<Driver>(
       std::make_unique<Impl>(options, parts, std::move(events), std::move(log), std::move(replica)));
   Impl& impl = *driver->impl_;
+  if (auto* const early = dynamic_cast<EarlyStateMachine*>(parts.machine)) impl.apply_early_with(*early);
   if (!impl.parts.has_threads) {
     impl.begin_steps();
     return driver;
+  }
+  if (impl.write_behind != nullptr) {
+    ASSIGN_OR_RETURN(impl.write_behind_thread,
+                     start_thread("write-behind", [&impl] { impl.run_write_behind(); }));
   }
   ASSIGN_OR_RETURN(impl.snapshot_thread, start_thread("snapshots", [&impl] { impl.run_snapshots(); }));
   ASSIGN_OR_RETURN(impl.apply_thread, start_thread("apply", [&impl] { impl.run_apply(); }));
@@ -165,6 +170,10 @@ void Driver::stop() {
   if (impl_->log_thread.joinable()) impl_->log_thread.join();
   impl_->apply_items.close();
   if (impl_->apply_thread.joinable()) impl_->apply_thread.join();
+  if (impl_->write_behind_thread.joinable()) {
+    impl_->write_behind->close();
+    impl_->write_behind_thread.join();
+  }
   impl_->snapshot_jobs.close();
   if (impl_->snapshot_thread.joinable()) impl_->snapshot_thread.join();
   if (wait != nullptr) wait->resume();
@@ -295,6 +304,17 @@ StandIn Driver::Impl::stand_in() {
               }};
 }
 
+void Driver::Impl::apply_early_with(EarlyStateMachine& machine) {
+  write_behind = machine.write_behind();
+  if (write_behind == nullptr) return;
+  write_behind->set_log(replica.logged(), false);
+  replica.allow_early_apply([&machine](const Entry& entry) { return machine.may_apply_early(entry); });
+}
+
+Index Driver::Impl::stored() const {
+  return write_behind != nullptr ? std::min(applier.applied(), write_behind->stored()) : applier.applied();
+}
+
 void Driver::Impl::begin_steps() {
   next_tick = parts.now() + options.tick;
   events.membership_changed(replica.membership());
@@ -304,6 +324,8 @@ void Driver::Impl::step(ReplicaInput& input) {
   add_due_ticks(input, parts.now());
   if (failed.load(std::memory_order_relaxed)) return;
   input.applied = applier.applied();
+  input.stored = stored();
+  input.is_state_full = write_behind != nullptr && write_behind->is_full();
   input.wall_time = parts.wall_time();
   if (input.synced && parts.retained) input.retained = parts.retained();
   if (parts.log_room) input.log_room = parts.log_room();
@@ -321,6 +343,8 @@ void Driver::Impl::step(ReplicaInput& input) {
   ReplicaWork work = replica.step(std::move(input));
   if (work.lost_history) return fail_stop(lost_history_error(*work.lost_history));
   publish_status();
+  if (write_behind != nullptr)
+    write_behind->set_log(replica.logged(), replica.core().shared().has_slow_disk());
   // Late, because the threads that continue the work may interrupt this one.
   if (!dispatch(work)) return;
   // With learners, publish after every step, so that a learner can be promoted as soon as it has caught up.
@@ -470,30 +494,30 @@ void Driver::Impl::run_log() {
     report_writes();
     if (!taken_writes.empty()) last.persisted = taken_writes.back().sequence;
   }
-  store_commit();
-  // The raft thread has ended, maybe before it learned that the log has accepted a snapshot. Unless that is
-  // installed, a program's own sink may remove it, and no state fits the log any more.
+  // The raft thread has ended, and all its writes are durable, including the entries that were applied early.
+  store_commit(applier.applied());
+  // It may not have learned that, nor that the log has accepted a snapshot. Unless that is installed, a
+  // program's own sink may remove it, and no state fits the log any more.
   if (!last.persisted || failed.load(std::memory_order_relaxed)) return;
   const auto accepted = replica.step(std::move(last)).install;
+  if (write_behind != nullptr) write_behind->set_log(replica.logged(), false);
   if (accepted && !apply_items.push(InstallState{*accepted}))
     fail_stop({ErrorCode::kLimit, "log thread", "the queue to the state machine is full"});
 }
 
-void Driver::Impl::store_commit() {
-  // Applied entries are committed, and durable in this log.
-  const Index applied = applier.applied();
-  if (applied <= stored_commit || failed.load(std::memory_order_relaxed)) return;
-  if (const auto written = parts.log->append({.commit = applied, .commit_alone = true}); !written) {
+void Driver::Impl::store_commit(Index committed_in_log) {
+  if (committed_in_log <= stored_commit || failed.load(std::memory_order_relaxed)) return;
+  if (const auto written = parts.log->append({.commit = committed_in_log, .commit_alone = true}); !written) {
     fail_stop(written.error());
   }
-  stored_commit = applied;
+  stored_commit = committed_in_log;
 }
 
 /// Reads first, because a later write may remove the entries. A read needs none of the earlier writes, since
 /// it only asks for durable entries.
 void Driver::Impl::read_and_write() {
   taken_writes.clear();
-  if (taken_jobs.empty()) return store_commit();
+  if (taken_jobs.empty()) return store_commit(stored());
   for (LogJob& job : taken_jobs) {
     if (failed.load(std::memory_order_relaxed)) return;
     if (const auto* const read = std::get_if<LogReadRequest>(&job)) {
@@ -561,6 +585,14 @@ BackgroundWork Driver::Impl::apply(std::vector<ApplyItem>& items) {
   return remaining.value_or(BackgroundWork::kNone);
 }
 
+void Driver::Impl::run_write_behind() {
+  while (write_behind->await_work() && !failed.load(std::memory_order_relaxed)) write_waiting();
+}
+
+void Driver::Impl::write_waiting() {
+  if (const auto written = write_behind->work(); !written) fail_stop(written.error());
+}
+
 void Driver::Impl::run_snapshots() {
   for (std::vector<StateJob> jobs; snapshot_jobs.pop_all(jobs);) run_jobs(jobs);
 }
@@ -574,7 +606,7 @@ void Driver::Impl::run_jobs(std::vector<StateJob>& jobs) {
 }
 
 void Driver::Impl::sync_state() {
-  const Index applied = applier.applied();  // first, because later entries may miss the sync
+  const Index applied = stored();  // first, because later entries may miss the sync
   if (const auto synced = parts.machine->sync(); !synced) return fail_stop(synced.error());
   inbox->add([&](ReplicaInput& input) { input.synced = applied; });
 }

@@ -10,6 +10,7 @@
 #include "libraft/base/queue.h"
 #include "libraft/node/applier.h"
 #include "libraft/node/driver.h"
+#include "libraft/node/early_state_machine.h"
 #include "libraft/node/inbox.h"
 
 namespace raft {
@@ -27,6 +28,7 @@ struct Driver::Impl {
   void run_log();
   void run_apply();
   void run_snapshots();
+  void run_write_behind();
 
   // What the threads do with one batch of input.
   void step(ReplicaInput& input);
@@ -34,12 +36,16 @@ struct Driver::Impl {
   void report_writes();
   BackgroundWork apply(std::vector<ApplyItem>& items);
   void run_jobs(std::vector<StateJob>& jobs);
+  void write_waiting();
 
   [[nodiscard]] bool meets_no_queue(const ReplicaInput& input) const;
   [[nodiscard]] StandIn stand_in();
+  void apply_early_with(EarlyStateMachine& machine);
   void begin_steps();
   void write();
-  void store_commit();
+  void store_commit(Index committed_in_log);
+  /// The last entry in the files of the state. The log has it too.
+  [[nodiscard]] Index stored() const;
   void sync_state();
   void run_job(SnapshotJob job);
   [[nodiscard]] std::chrono::nanoseconds wait_limit() const;
@@ -71,7 +77,8 @@ struct Driver::Impl {
   Index stored_commit = parts.log->initial_state().commit;
   Index last_written;
 
-  std::atomic<bool> failed = false;  // after a fatal error, the threads discard their input
+  WriteBehind* write_behind = nullptr;  // of an EarlyStateMachine
+  std::atomic<bool> failed = false;     // after a fatal error, the threads discard their input
   SleepingWaiter sleeping_waiter;
   const std::shared_ptr<Inbox> inbox = std::make_shared<Inbox>(
       options.inbox_items_max, parts.waiter != nullptr ? *parts.waiter : sleeping_waiter, stand_in());
@@ -98,6 +105,7 @@ struct Driver::Impl {
   std::jthread log_thread;
   std::jthread apply_thread;
   std::jthread snapshot_thread;
+  std::jthread write_behind_thread;
 };
 
 }  // namespace raft

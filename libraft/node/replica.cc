@@ -74,6 +74,7 @@ Replica::Replica(const ReplicaOptions& options, const LogStore& log, Index appli
       to_apply_(applied),
       scheduled_(applied),
       applied_(applied),
+      stored_(applied),
       compaction_(options.compaction, core_.log().base().index, scheduled_,
                   log.initial_state().payload_bytes),
       senders_(options.snapshots, options.seed | 1U),
@@ -86,7 +87,7 @@ bool Replica::is_caught_up(NodeId peer) const {
 
 std::uint32_t Replica::quiet_ticks() const {
   const bool is_waiting = !reads_.empty() || !held_proposals_.empty() || !senders_.empty() ||
-                          scheduled_ < to_apply_ || lacks_state();
+                          scheduled_ < last_to_apply() || lacks_state();
   return is_waiting ? 0 : core_.quiet_ticks();
 }
 
@@ -101,7 +102,7 @@ DiskDelays Replica::disk_delays() const {
 }
 
 void Replica::on_transfer_request(NodeId from, Index needed) {
-  if (!lacks_state() && applied_ >= needed && membership().has(from))
+  if (!lacks_state() && stored_ >= needed && membership().has(from))
     senders_.begin(from, snapshot_output_, true);
 }
 
@@ -193,7 +194,7 @@ void Replica::answer_forwarded_reads(ReplicaInput& input, ReplicaWork& work) con
 
 void Replica::add_events(ReplicaInput& input, std::vector<Event>& events) {
   events.emplace_back(WallTime{input.wall_time});
-  if (input.ticks > 0 && !lacks_state()) events.emplace_back(Applied{applied_});
+  if (input.ticks > 0 && !lacks_state()) events.emplace_back(Applied{stored_});
   // After a heartbeat, these would shorten the election timeout and the promise for lease reads.
   for (std::uint32_t i = 0; i < input.slept_ticks; ++i) events.emplace_back(Tick{});
   if (input.paused) events.emplace_back(Paused{});
@@ -251,6 +252,8 @@ ReplicaWork Replica::step(ReplicaInput input) {
   }
   if (input.applied) {
     applied_ = *input.applied;
+    stored_ = std::min(applied_, input.stored.value_or(applied_));
+    is_state_full_ = input.is_state_full;
     receiver_.applied(applied_);
     while (!applying_.empty() && applying_.front().first <= *input.applied) {
       applying_bytes_ -= applying_.front().second;
@@ -266,7 +269,8 @@ ReplicaWork Replica::step(ReplicaInput input) {
   handle_restore_result(effects);
   handle_effects(std::move(effects), work);
   schedule_entries(work);
-  work.sync = compaction_.is_due(applied_);
+  reads_.take_ready(std::max(to_apply_, scheduled_), work.reads);
+  work.sync = compaction_.is_due(stored_);
   work.transfers = senders_.take_verdicts();
   work.jobs = std::exchange(snapshot_output_.jobs, {});
   for (auto& [to, messages] : snapshot_output_.outgoing) {
@@ -302,7 +306,6 @@ void Replica::handle_effects(Effects effects, ReplicaWork& work) {
   work.log_reads = std::move(effects.log_reads);
   hold_proposals(std::move(effects.rejected_proposals));
   to_apply_ = std::max(to_apply_, effects.apply);
-  reads_.take_ready(to_apply_, work.reads);
 }
 
 /// The core checks whether the entries for a peer are still those of its log, and still needed.
@@ -319,14 +322,31 @@ void Replica::process_entries_read(ReplicaInput& input, std::vector<Event>& even
   }
 }
 
+Index Replica::last_to_apply() const {
+  const bool goes_ahead = may_apply_early_ && core_.shared().has_slow_disk() && awaits_log_ <= to_apply_;
+  return goes_ahead ? core_.shared().commit : to_apply_;
+}
+
+/// Removes the first entry that has to wait for the log, and all after it.
+void Replica::keep_appliable(std::vector<Entry>& entries) {
+  const auto waits = std::ranges::find_if(
+      entries, [this](const Entry& entry) { return entry.index > to_apply_ && !may_apply_early_(entry); });
+  if (waits == entries.end()) return;
+  awaits_log_ = waits->index;
+  entries.erase(waits, entries.end());
+}
+
+/// Entries that are not durable are always in memory, so only the others are ever read from the log.
 void Replica::schedule_entries(ReplicaWork& work) {
-  while (!lacks_state() && !is_reading_ && !receiver_.installing() && scheduled_ < to_apply_ &&
-         applying_bytes_ < options_.applying_bytes_max) {
+  while (!lacks_state() && !is_reading_ && !receiver_.installing() && scheduled_ < last_to_apply() &&
+         applying_bytes_ < options_.applying_bytes_max && !is_state_full_) {
     const std::size_t room = options_.applying_bytes_max - applying_bytes_;
-    if (auto entries = core_.log().cached(scheduled_.next(), to_apply_, room)) {
-      schedule(std::move(*entries), work);
+    if (auto entries = core_.log().cached(scheduled_.next(), last_to_apply(), room)) {
+      keep_appliable(*entries);
+      if (!entries->empty()) schedule(std::move(*entries), work);
       continue;
     }
+    RAFT_CHECK(scheduled_ < to_apply_);
     is_reading_ = true;
     work.log_reads.push_back({.peer = options_.self,
                               .first = scheduled_.next(),

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -59,6 +60,8 @@ struct ReplicaInput {
   /// How many of `ticks` had passed before the other input arrived. At most Replica::quiet_ticks().
   std::uint32_t slept_ticks = 0;
   std::vector<ForwardedRead> forwarded_reads;
+  std::optional<Index> stored;  ///< the last entry in the files of the state, if it can differ from `applied`
+  bool is_state_full = false;   ///< it has no memory for more entries that are not in its files
 };
 
 /// The work that a step requests. Its parts are independent of each other: the replica holds back whatever
@@ -92,7 +95,14 @@ class Replica {
   static Result<Replica> create(const ReplicaOptions& options, const LogStore& log, SnapshotInfo state,
                                 std::vector<NodeId> state_sources = {});
 
+  /// While the disk is slow, committed entries for which `may_apply_early` is true do not wait for the log.
+  void allow_early_apply(std::function<bool(const Entry&)> may_apply_early) {
+    may_apply_early_ = std::move(may_apply_early);
+  }
+
   ReplicaWork step(ReplicaInput input);
+  /// The last entry that is committed, and durable in this log.
+  [[nodiscard]] Index logged() const { return to_apply_; }
   /// The number of coming ticks that cause no work, unless there is other input. They need no step of their
   /// own.
   [[nodiscard]] std::uint32_t quiet_ticks() const;
@@ -124,6 +134,8 @@ class Replica {
   void handle_restore_result(const Effects& effects);
   std::optional<Index> match_of_late_peer(NodeId peer) const;
   void process_entries_read(ReplicaInput& input, std::vector<Event>& events, ReplicaWork& work);
+  [[nodiscard]] Index last_to_apply() const;
+  void keep_appliable(std::vector<Entry>& entries);
   void schedule_entries(ReplicaWork& work);
   void schedule(std::vector<Entry> entries, ReplicaWork& work);
 
@@ -144,6 +156,10 @@ class Replica {
   std::deque<std::pair<Index, std::size_t>> applying_;  // batches that are not applied yet: last index, bytes
   std::size_t applying_bytes_ = 0;
   Index applied_;  // the last entry that is known to be applied
+  Index stored_;   // the same for the files of the state
+  bool is_state_full_ = false;
+  std::function<bool(const Entry&)> may_apply_early_;  // may be null
+  Index awaits_log_;                                   // the last entry that could not be applied early
 
   CompactionPolicy compaction_;
   SnapshotSenders senders_;

@@ -5,6 +5,7 @@
 #include "libkv/machine/command.h"
 #include "libkv/machine/command_table.h"
 #include "libkv/machine/command_version.h"
+#include "libkv/machine/encoding/command_effects.h"
 #include "libkv/machine/encoding/fields.h"
 #include "libkv/mvcc/read/wire_sink.h"
 #include "libkv/mvcc/rows/compressed_value.h"
@@ -217,6 +218,34 @@ raft::Result<std::uint8_t> read_header(ByteReader& reader, CommandHeader& header
   return kind;
 }
 
+/// Reads everything before the operation, and returns the kind of that.
+raft::Result<std::uint8_t> read_wrappers(ByteReader& reader, Command& command) {
+  CommandHeader header;
+  ASSIGN_OR_RETURN(std::uint8_t kind, read_header(reader, header));
+  command.origin = header.origin;
+  command.sequence = header.sequence;
+  if (kind == kInTerm) {
+    command.term = raft::Term(reader.u64());
+    kind = reader.u8();
+    if (!reader.ok()) return raft::fail(ErrorCode::kCorruption, kPlace, "malformed term");
+  }
+  if (kind == kAsUser) {
+    command.principal = Principal{.user = std::string(reader.bytes()), .revision = reader.varint()};
+    kind = reader.u8();
+    if (!reader.ok()) return raft::fail(ErrorCode::kCorruption, kPlace, "malformed user");
+  }
+  if (kind == kInSession) {
+    command.session = SessionTag{.session = {.opened_index = reader.u64(), .nonce = reader.u64()},
+                                 .sequence = reader.varint(),
+                                 .acknowledged = reader.varint()};
+    kind = reader.u8();
+    if (!reader.ok() || command.session->acknowledged >= command.session->sequence) {
+      return raft::fail(ErrorCode::kCorruption, kPlace, "malformed session");
+    }
+  }
+  return kind;
+}
+
 }  // namespace
 
 bool is_allowed_in_session(const Operation& operation) {
@@ -281,30 +310,21 @@ std::optional<CommandHeader> peek_header(std::string_view payload) {
   return read_header(reader, header) ? std::optional(header) : std::nullopt;
 }
 
+bool acts_only_on_state(std::string_view payload) {
+  constexpr std::array kWithOtherEffects{
+      PublishMemberOp::kKind, AddMemberOp::kKind,    RemoveMemberOp::kKind, UpdateMemberOp::kKind,
+      PromoteMemberOp::kKind, RaiseVersionOp::kKind, AlarmOp::kKind};
+  ByteReader reader(payload);
+  Command command;
+  const auto kind = read_wrappers(reader, command);
+  return kind && std::ranges::count(kCommands, *kind, &CommandInfo::kind) > 0 &&
+         std::ranges::count(kWithOtherEffects, *kind) == 0;
+}
+
 raft::Result<Command> decode_command(std::string_view payload) {
   ByteReader reader(payload);
-  CommandHeader header;
-  ASSIGN_OR_RETURN(std::uint8_t kind, read_header(reader, header));
-  Command command{.origin = header.origin, .sequence = header.sequence};
-  if (kind == kInTerm) {
-    command.term = raft::Term(reader.u64());
-    kind = reader.u8();
-    if (!reader.ok()) return raft::fail(ErrorCode::kCorruption, kPlace, "malformed term");
-  }
-  if (kind == kAsUser) {
-    command.principal = Principal{.user = std::string(reader.bytes()), .revision = reader.varint()};
-    kind = reader.u8();
-    if (!reader.ok()) return raft::fail(ErrorCode::kCorruption, kPlace, "malformed user");
-  }
-  if (kind == kInSession) {
-    command.session = SessionTag{.session = {.opened_index = reader.u64(), .nonce = reader.u64()},
-                                 .sequence = reader.varint(),
-                                 .acknowledged = reader.varint()};
-    kind = reader.u8();
-    if (!reader.ok() || command.session->acknowledged >= command.session->sequence) {
-      return raft::fail(ErrorCode::kCorruption, kPlace, "malformed session");
-    }
-  }
+  Command command;
+  ASSIGN_OR_RETURN(const std::uint8_t kind, read_wrappers(reader, command));
   ASSIGN_OR_RETURN(command.operation, decode_operation(kind, reader.rest()));
   if (command.session && !is_allowed_in_session(command.operation)) {
     return raft::fail(ErrorCode::kMismatch, kPlace, "a session around another kind of command");

@@ -115,6 +115,7 @@ raft::Result<void> AbandonedTransfer::find(leveldb::Env& env, const std::string&
   const std::lock_guard lock(mutex_);
   ASSIGN_OR_RETURN(last_, PartialSnapshot(env, directory).remove_if_outdated(applied));
   if (!last_) return {};
+  outdated_at_ = *last_;
   std::vector<std::string> names;
   RETURN_IF_ERROR(raft::to_result(env.GetChildren(directory, &names), directory));
   for (const std::string& name : names) {
@@ -122,6 +123,10 @@ raft::Result<void> AbandonedTransfer::find(leveldb::Env& env, const std::string&
     if (name.starts_with("partial") && env.GetFileSize(directory + "/" + name, &size).ok()) bytes_ += size;
   }
   return {};
+}
+
+bool AbandonedTransfer::claim_if_outdated(raft::Index applied) {
+  return applied >= outdated_at_.load() && outdated_at_.exchange(kNever) != kNever;
 }
 
 void AbandonedTransfer::remove_if_outdated(leveldb::Env& env, const std::string& directory,

@@ -63,13 +63,18 @@ class AbandonedTransfer {
  public:
   /// Looks for them in the directory of the states. `applied` is the last entry of the state.
   [[nodiscard]] raft::Result<void> find(leveldb::Env& env, const std::string& directory, raft::Index applied);
+  /// Returns true once, when remove_if_outdated() is due. Never waits for the disk.
+  [[nodiscard]] bool claim_if_outdated(raft::Index applied);
   void remove_if_outdated(leveldb::Env& env, const std::string& directory, raft::Index applied);
   /// Must be called before a PartialSnapshot is opened.
   void hand_over();
   [[nodiscard]] std::uint64_t bytes() const { return bytes_; }
 
  private:
+  static constexpr raft::Index kNever{UINT64_MAX};
+
   std::atomic<std::uint64_t> bytes_ = 0;
+  std::atomic<raft::Index> outdated_at_ = kNever;
   std::mutex mutex_;                 // guards the following member, and the files while that is set
   std::optional<raft::Index> last_;  // of the snapshot
 };

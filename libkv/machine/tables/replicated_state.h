@@ -20,6 +20,7 @@
 #include "libkv/session/session_table.h"
 #include "libraft/base/check.h"
 #include "libraft/base/result.h"
+#include "libraft/disk/write_behind.h"
 
 namespace kv {
 
@@ -106,7 +107,10 @@ struct ReplicatedState {
       : store(std::move(opened)),
         view(store->published()),
         supported_version(newest_supported_version),
-        sessions(session_limits) {}
+        sessions(session_limits),
+        write_behind(store->applied().index) {
+    store->write_through(write_behind);
+  }
 
   /// Loads all tables. Fails with kCorruption at the first damaged row, and with kMismatch if the cluster
   /// uses commands that this program does not support.
@@ -147,6 +151,7 @@ struct ReplicatedState {
   PublishedFlag auth_enabled = false;      ///< auth.published()->enabled(), for every request
   Published<std::uint64_t> retired_bytes;  ///< of the states that were replaced, but are not deleted yet
   AbandonedTransfer abandoned;
+  raft::WriteBehind write_behind;  ///< last, because what waits in it uses the other members
 };
 
 }  // namespace kv

@@ -55,6 +55,7 @@ raft::Result<std::optional<std::string>> Database::get(std::string_view key) con
     auto value = snapshot()->get(key);
     return value ? value : raft::fail(explain(value.error()));
   }
+  if (auto held = held_.get(key)) return held;
   const auto generations = generations_->list();
   const Generation& generation = (*generations)[generation_of(*generations, key)];
   std::string value;
@@ -65,6 +66,7 @@ raft::Result<std::optional<std::string>> Database::get(std::string_view key) con
 }
 
 std::optional<std::string> Database::get_unverified(std::string_view key) const {
+  if (auto held = held_.get(key)) return held;
   leveldb::ReadOptions options = raft::scan_options();
   options.verify_checksums = false;
   const auto generations = generations_->list();
@@ -106,6 +108,18 @@ raft::Result<void> Database::check_status(const leveldb::Status& status, std::st
 raft::Result<void> Database::write(RowBatch& batch) {
   RETURN_IF_ERROR(generations_->write(batch));
   batch.clear();
+  return {};
+}
+
+void Database::hold(RowBatch& batch) {
+  held_.add(batch);
+  batch.clear();
+}
+
+raft::Result<void> Database::write_held() {
+  RowBatch batch = held_.oldest();
+  RETURN_IF_ERROR(generations_->write(batch));
+  held_.remove_oldest();
   return {};
 }
 
@@ -152,6 +166,7 @@ Database::Size Database::size() const {
     if (env_->GetFileSize(path_ + "/" + file, &bytes).ok()) (table ? size.unused : size.used) += bytes;
   }
   size.used -= std::min(size.used, generations_->replaced_bytes(Generation::kRoot));
+  last_bytes_on_disk_ = size.used;
   return size;
 }
 
@@ -167,6 +182,7 @@ RowCursor::RowCursor(const Database& database, std::string_view prefix, std::str
     : database_(database),
       prefix_(prefix),
       from_(from),
+      held_(is_history(prefix) ? database.held_.read() : nullptr),
       rows_(is_history(prefix) ? database.generations_->read_history() : database.generations_->read_all()) {
   seek(std::max(prefix, from));
 }
@@ -177,21 +193,25 @@ RowCursor::~RowCursor() {
 }
 
 std::string_view RowCursor::value() const {
-  return view(rows_->value());
+  return is_in_held_ ? held_->row()->value : view(rows_->value());
 }
 
 void RowCursor::next() {
-  rows_->Next();
+  is_in_held_ ? held_->next() : rows_->Next();
   read_key();
 }
 
 void RowCursor::seek(std::string_view target) {
-  rows_->Seek(slice(target));
+  if (held_) held_->seek(target);
+  is_in_held_ = held_ && held_->covers(target);
+  if (!is_in_held_) rows_->Seek(slice(target));
   read_key();
 }
 
 void RowCursor::read_key() {
-  key_ = rows_->Valid() ? std::optional(view(rows_->key())) : std::nullopt;
+  if (!is_in_held_) key_ = rows_->Valid() ? std::optional(view(rows_->key())) : std::nullopt;
+  is_in_held_ = is_in_held_ || (held_ && (!key_ || held_->covers(*key_)));
+  if (is_in_held_) key_ = held_->row() != nullptr ? std::optional(held_->row()->key) : std::nullopt;
   if (key_ && !key_->starts_with(prefix_)) key_.reset();
 }
 

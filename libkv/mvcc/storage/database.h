@@ -2,6 +2,7 @@
 // the project's.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -12,6 +13,7 @@
 
 #include "libkv/export.h"
 #include "libkv/mvcc/database_snapshot.h"
+#include "libkv/mvcc/storage/held_batches.h"
 #include "libraft/base/result.h"
 
 namespace leveldb {
@@ -29,7 +31,6 @@ class OverlayEnv;
 namespace kv {
 
 class Generations;
-struct RowBatch;
 
 /// The command version from which on a state has generations, which older programs cannot read.
 inline constexpr std::uint32_t kGenerationsVersion = 7;
@@ -69,11 +70,16 @@ class KV_EXPORT Database {
   /// as long, and its cache. Returns nothing for any failure; get() then tells why.
   [[nodiscard]] std::optional<std::string> get_unverified(std::string_view key) const;
 
-  /// All rows as they are now. `owner` keeps this object alive.
+  /// All rows as they are now, without those that are held. `owner` keeps this object alive.
   [[nodiscard]] std::unique_ptr<DatabaseSnapshot> snapshot(std::shared_ptr<const void> owner = nullptr) const;
 
   /// Writes the batch, atomically if it has an end mark, and clears it. It is durable after the next sync().
   [[nodiscard]] raft::Result<void> write(RowBatch& batch);
+  /// Like write(), but only in memory: reads of the history find its rows, and nothing else changes. Only the
+  /// thread of write_held() may write until all such batches are written.
+  void hold(RowBatch& batch);
+  /// Writes the oldest batch that is held.
+  [[nodiscard]] raft::Result<void> write_held();
   [[nodiscard]] raft::Result<void> sync();
   /// From now on, the history is written to generations (libkv/mvcc/FORMAT.md#generations). There is no way
   /// back.
@@ -104,6 +110,8 @@ class KV_EXPORT Database {
   };
   [[nodiscard]] Size size() const;
   [[nodiscard]] std::uint64_t bytes_on_disk() const { return size().used; }
+  /// As of the last measurement, by any thread. Does not use the disk.
+  [[nodiscard]] std::uint64_t last_bytes_on_disk() const { return last_bytes_on_disk_; }
   [[nodiscard]] const std::string& path() const { return path_; }
   /// Those of the root and of the generations.
   [[nodiscard]] std::vector<std::string> directories() const;
@@ -129,6 +137,8 @@ class KV_EXPORT Database {
   const std::string path_;
   std::shared_ptr<leveldb::DB> root_;  // shared with generations_
   std::unique_ptr<Generations> generations_;
+  HeldBatches held_;
+  mutable std::atomic<std::uint64_t> last_bytes_on_disk_ = 0;
 };
 
 /// Reads the rows whose keys start with `prefix` in key order, from the key `from` on. It may or may not see
@@ -154,7 +164,9 @@ class KV_EXPORT RowCursor {
   const Database& database_;
   const std::string_view prefix_;
   const std::string from_;
+  const std::unique_ptr<HeldBatches::Cursor> held_;  // may be null; created before rows_
   const std::unique_ptr<leveldb::Iterator> rows_;
+  bool is_in_held_ = false;
   std::optional<std::string_view> key_;
 };
 

@@ -67,7 +67,7 @@ bool DamageMonitor::request_check(std::uint64_t nonce) {
 raft::Result<void> DamageMonitor::verify_files() const {
   if (!options_.verify_files) return {};
   const std::vector<std::string> state = machine_.directories();
-  auto verified = options_.verify_files(state, machine_.state_hash().index);
+  auto verified = options_.verify_files(state, machine_.stored());
   const std::vector<std::string> now = machine_.directories();
   const auto explains_error = [&](const std::string& path) {
     return std::ranges::find(now, path) == now.end() &&

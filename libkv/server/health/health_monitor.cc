@@ -44,7 +44,8 @@ std::vector<Condition> ConditionTracker::find_symptoms(const Observation& observ
       state_work_.unchanged_for(static_cast<std::uint64_t>(observation.state_work.count()), now);
   check_disk("log", observation.log_delay, observation.log_delay > previous.log_delay);
   check_disk("state", observation.state_delay,
-             observation.state_delay > previous.state_delay && state_idle >= hung_after_);
+             observation.state_delay > previous.state_delay &&
+                 (state_idle >= hung_after_ || observation.writes_wait));
   std::erase_if(received_, [&](const auto& one) {
     return std::ranges::count(observation.links, one.first, &Link::peer) == 0;
   });
@@ -148,7 +149,8 @@ ConditionTracker::Observation HealthMonitor::observe(Clock::time_point now) cons
       .state_delay = disks.state,
       .state_work = state_work(),
       .alarms = context_.alarms(),
-      .disks_are_full = options_.disks_are_full && options_.disks_are_full()};
+      .disks_are_full = options_.disks_are_full && options_.disks_are_full(),
+      .writes_wait = options_.write_behind != nullptr && !options_.write_behind->is_empty()};
   const auto peers =
       options_.peer_counters ? options_.peer_counters().peers : std::vector<raft::PeerCounters>();
   for (const MemberInfo& member : context_.members()) {

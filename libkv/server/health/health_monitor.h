@@ -16,6 +16,7 @@
 #include "libkv/server/health/condition.h"
 #include "libkv/server/member_component.h"
 #include "libkv/server/member_context.h"
+#include "libraft/disk/write_behind.h"
 #include "libraft/net/counters.h"
 
 namespace kv {
@@ -49,6 +50,7 @@ class ConditionTracker {
     std::vector<Link> links;
     std::vector<Alarm> alarms;
     bool disks_are_full = false;  ///< see SpaceMonitor
+    bool writes_wait = false;     ///< the state is written by another thread than the apply thread
   };
   struct Change {
     Condition condition;  ///< at its end: with its highest delay
@@ -100,6 +102,7 @@ struct HealthMonitorOptions {
   std::function<raft::DiskDelays()> disk_delays;
   std::function<raft::TransportCounters()> peer_counters;  ///< may be null
   std::function<bool()> disks_are_full = nullptr;          ///< see SpaceMonitor; may be null
+  const raft::WriteBehind* write_behind = nullptr;         ///< may be null
 };
 
 /// Works in the steps of the replica, which wait for no disk. Thread-safe.

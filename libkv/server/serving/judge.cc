@@ -30,6 +30,9 @@ ServingVerdict ServingJudge::update(const Observation& observation) {
   now_ += std::clamp(observation.now - previous.now, Duration(), timeout_ / 4);
   if (observation.durable != previous.durable) stored_at_ = now_;
   if (observation.durable >= observation.last) log_idle_at_ = now_;
+  if (observation.stored != previous.stored ||
+      observation.stored.value_or(observation.applied) >= observation.applied)
+    state_followed_at_ = now_;
   follow_progress(observation, previous);
   const Obstacle obstacle = find_obstacle(observation);
   if (obstacle == Obstacle::kNone) served_at_ = now_;
@@ -87,12 +90,23 @@ bool ServingJudge::is_link_stalled(const Observation& observation) const {
   return observation.link_stalled.value_or(timeout_) >= timeout_;
 }
 
+/// A member that is ahead of its log knows that the disks of the others work, and its reads may need the disk
+/// at any moment. The writes of the state can wait much longer on a disk that works, for LevelDB's tables.
+bool ServingJudge::is_disk_hung(const Observation& observation) const {
+  const Duration log_silence = now_ - std::max(stored_at_, log_idle_at_);
+  const Duration state_silence = now_ - state_followed_at_;
+  if (observation.is_short_of_memory) return std::max(log_silence, state_silence) >= timeout_;
+  const bool is_ahead = observation.applied > observation.durable;
+  return log_silence >= (is_ahead ? kLogTimeoutsAhead * timeout_ : request_timeout_) ||
+         state_silence >= kStateRequestTimeouts * request_timeout_;
+}
+
 Obstacle ServingJudge::find_obstacle(const Observation& observation) const {
   if (observation.has_diverged) return Obstacle::kDiverged;
   if (!observation.has_leader) return Obstacle::kNoLeader;
   if (is_link_stalled(observation)) return Obstacle::kLeaderUnreachable;
   if (observation.is_joining) return Obstacle::kJoining;
-  if (now_ - std::max(stored_at_, log_idle_at_) >= request_timeout_) return Obstacle::kDiskHung;
+  if (is_disk_hung(observation)) return Obstacle::kDiskHung;
   return is_behind_ ? Obstacle::kBehind : Obstacle::kNone;
 }
 

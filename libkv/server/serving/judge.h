@@ -11,9 +11,13 @@
 // after the other, and still lacks those that were committed an election timeout ago, is catching up.
 //
 // An obstacle first casts a doubt, which is all that an ordinary election does. It becomes the verdict once
-// it has lasted for an election timeout. For example, a follower's disk hangs at second 0, while the others
-// go on committing. At second 1 it has made no progress for an election timeout, and is in doubt. At second 2
-// it cannot serve. It serves again when it reaches a goal, and lags by less than half of the request timeout.
+// it has lasted for an election timeout. For example, a follower stops applying at second 0, while the
+// others go on committing. At second 1 it has made no progress for an election timeout, and is in doubt. At
+// second 2 it cannot serve. It serves again when it reaches a goal, and lags by less than half of the request
+// timeout.
+//
+// A slow disk is no obstacle either, because the member applies entries ahead of it. A hung one becomes an
+// obstacle while the member still does so, so that the calls which it has accepted are answered.
 #pragma once
 
 #include <chrono>
@@ -33,7 +37,7 @@ enum class Obstacle : std::uint8_t {
   kNoLeader,
   kLeaderUnreachable,  ///< the leader is heard, but other messages between the two do not arrive
   kJoining,            ///< it has no state yet, or is about to be promoted
-  kDiskHung,           ///< its log has stored nothing for the time of a request
+  kDiskHung,           ///< its disk has stored nothing for a long time
   kBehind,             ///< it does not reach the commit index of the leader
 };
 
@@ -69,6 +73,9 @@ class ServingJudge {
     raft::Index applied;
     std::uint64_t receive_work = 0;  ///< changes while a large message is arriving
     std::uint64_t apply_work = 0;    ///< changes while the state machine computes
+    /// The last entry in the files of the state, if that can be before `applied`.
+    std::optional<raft::Index> stored = std::nullopt;
+    bool is_short_of_memory = false;  ///< for entries that are applied but not stored
   };
 
   /// `timeout` is the election timeout.
@@ -86,10 +93,13 @@ class ServingJudge {
   };
   static constexpr int kGoalsPerTimeout = 10;
   static constexpr std::size_t kGoalsMax = 128;
+  static constexpr int kLogTimeoutsAhead = 3;      // see is_disk_hung()
+  static constexpr int kStateRequestTimeouts = 3;  // as for the condition disk-hung
 
   bool reach_goals(const Observation& observation);
   void follow_progress(const Observation& observation, const Observation& previous);
   [[nodiscard]] bool is_link_stalled(const Observation& observation) const;
+  [[nodiscard]] bool is_disk_hung(const Observation& observation) const;
   [[nodiscard]] Obstacle find_obstacle(const Observation& observation) const;
 
   const Duration timeout_;
@@ -102,6 +112,7 @@ class ServingJudge {
   Duration served_at_{};
   Duration stored_at_{};
   Duration log_idle_at_{};
+  Duration state_followed_at_{};
   Duration reached_at_{};
   Duration applied_at_{};
   Duration computed_at_{};

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "libkv/machine/tables/alarm_table.h"
+#include "libkv/server/waiting_writes.h"
 #include "libraft/base/thread.h"
 #include "libraft/base/units.h"
 #include "libraft/base/wall_clock.h"
@@ -310,7 +311,8 @@ raft::Result<void> SpaceMonitor::delete_and_rewrite(
   raft::Result<void> result =
       raft::fail(raft::ErrorCode::kUnavailable, "the compacted records",
                  "are not deleted yet: they are many, or a long read still needs them");
-  if (is_deleted()) result = (machine_.*rewrite)(should_continue);
+  if (is_deleted() && await_waiting_writes(machine_, should_continue))
+    result = (machine_.*rewrite)(should_continue);
   is_rewriting_ = false;
   settled_until_ = {};
   note_change();

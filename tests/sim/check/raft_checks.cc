@@ -112,6 +112,13 @@ void RaftChecks::check_opened_log(NodeId node, const raft::LogState& found) {
   disks_[node] = Disk{.image = now, .possible_after_crash = {}, .after_write = {}};
 }
 
+void RaftChecks::check_stored(NodeId node, Index stored) {
+  const Index logged = disks_[node].image.last();
+  if (stored > logged)
+    fail(node, "has written entry " + std::to_string(stored.value()) +
+                   " to its state, but its log on disk ends at " + std::to_string(logged.value()));
+}
+
 void RaftChecks::begin_append(NodeId node, const raft::LogBatch& batch) {
   Disk& disk = disks_[node];
   if (!batch.entries.empty() && batch.entries.front().index <= disk.image.last())

@@ -29,6 +29,8 @@ class RaftChecks {
   /// A member has opened its log. It must contain everything that was written. The write that a crash
   /// interrupted may be missing.
   void check_opened_log(raft::NodeId node, const raft::LogState& found);
+  /// The files of the state of `node` have the entries up to `stored`, so its log must have them too.
+  void check_stored(raft::NodeId node, raft::Index stored);
   /// A member's log is written: the first two are called before a write, the third after its completion.
   void begin_append(raft::NodeId node, const raft::LogBatch& batch);
   void begin_truncation(raft::NodeId node, raft::EntryId base);

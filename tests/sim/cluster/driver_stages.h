@@ -64,6 +64,12 @@ class DriverStages {
     impl_->run_jobs(jobs);
   }
 
+  // The write-behind thread.
+  [[nodiscard]] bool has_waiting_writes() const {
+    return impl_->write_behind != nullptr && impl_->write_behind->has_work();
+  }
+  void write_waiting() { impl_->write_waiting(); }
+
  private:
   Driver::Impl* impl_;
 };

@@ -115,6 +115,8 @@ void Node::detach() {
 
 void Node::stop(const char* how, std::uint64_t kind) {
   if (running() && is_receiving_snapshot()) context_.coverage.hit(CoverageEvent::kSnapshotInterrupted);
+  if (running() && machine_->applied().index > status().durable)
+    context_.coverage.hit(CoverageEvent::kCrashAheadOfLog);
   context_.coverage.hit(CoverageEvent::kCrash);
   context_.trace.note(context_.queue.now(), "crash", self_.value(), kind, disk().steps(),
                       [&] { return how; });

@@ -212,6 +212,8 @@ class Node final : private kv::ServerRunner {
   void work_in_background();
   void count_events(const kv::AppliedCommand& applied);
   void check_state_hashes();
+  void begin_waiting_writes();
+  void check_stored();
   void begin_snapshot_jobs();
 
   void schedule_watches();
@@ -256,6 +258,7 @@ class Node final : private kv::ServerRunner {
     bool commit = false;
     bool apply = false;
     bool background = false;
+    bool waiting_writes = false;
     bool jobs = false;
     bool watches = false;
     bool watch_tick = false;

@@ -80,6 +80,7 @@ void Node::step() {
   if (after.role == raft::RoleName::kLeader && before.status.role != after.role) raise_command_version();
   begin_write();
   begin_apply();
+  begin_waiting_writes();
   begin_snapshot_jobs();
   schedule_tick();
 }
@@ -177,6 +178,8 @@ void Node::end_apply() {
   driver_->apply();
   if (!survives()) return;
   due_.apply = false;
+  check_stored();
+  begin_waiting_writes();
   if (std::exchange(due_.background, true)) return;
   schedule(kBackgroundPause, [this] { work_in_background(); });
 }
@@ -188,7 +191,9 @@ void Node::work_in_background() {
   const auto collected = machine_->collect_garbage([] { return true; });
   RAFT_CHECK(collected || collected.error().code != raft::ErrorCode::kCorruption);
   const raft::BackgroundWork remaining = driver_->apply();
-  if (!survives() || remaining == raft::BackgroundWork::kNone) return;
+  if (!survives()) return;
+  begin_waiting_writes();
+  if (remaining == raft::BackgroundWork::kNone) return;
   due_.background = true;
   schedule(kBackgroundPause, [this] { work_in_background(); });
 }
@@ -242,6 +247,27 @@ void Node::check_state_hashes() {
   context_.kv.check_state_hashes(self_, machine_->state_hashes());
   const kv::StateHash now = machine_->state_hash();
   context_.kv.check_state_hashes(self_, {&now, 1});
+}
+
+// The write-behind thread.
+
+/// Every second member has its log and its state on one disk.
+void Node::begin_waiting_writes() {
+  if (due_.waiting_writes || !driver_->has_waiting_writes()) return;
+  due_.waiting_writes = true;
+  const Micros of_log = self_.value() % 2 == 0 ? log_speed_.delay : 0;
+  schedule(draw_duration(context_.options.apply_typical, state_speed_) + of_log, [this] {
+    due_.waiting_writes = false;
+    driver_->write_waiting();
+    if (!survives()) return;
+    check_stored();
+    begin_waiting_writes();
+  });
+}
+
+void Node::check_stored() {
+  context_.raft.check_stored(self_, machine_->stored());
+  if (machine_->applied().index > status().durable) context_.coverage.hit(CoverageEvent::kAppliedAheadOfLog);
 }
 
 // The snapshot thread.

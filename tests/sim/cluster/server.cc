@@ -96,6 +96,8 @@ kv::member::Adjustments Server::adjustments() {
                 if (address_.value() % 3 == 0) options.write_buffer_bytes = 1024;
                 options.value_cache_bytes = kValueCacheBytes;
                 options.sessions = all.sessions;
+                // The others are like members that a program runs on an Env of its own.
+                options.applies_early = all.default_limits || (all.seed + address_.value()) % 8 != 0;
               },
           .server = [this](auto& options, auto& parts) { adjust(options, parts); }};
 }

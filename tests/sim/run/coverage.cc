@@ -18,6 +18,10 @@ std::string_view name(CoverageEvent what) {
       return "restarts with unsynced bytes lost or torn";
     case CoverageEvent::kStateBehindLog:
       return "restarts with a state behind the log";
+    case CoverageEvent::kAppliedAheadOfLog:
+      return "batches applied before the own log had them";
+    case CoverageEvent::kCrashAheadOfLog:
+      return "crashes of members that were ahead of their log";
     case CoverageEvent::kDiskError:
       return "write errors";
     case CoverageEvent::kDiskFull:

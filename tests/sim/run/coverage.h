@@ -17,6 +17,8 @@ enum class CoverageEvent : std::uint8_t {
   kCrashInRecovery,
   kUnsyncedBytesLost,
   kStateBehindLog,
+  kAppliedAheadOfLog,
+  kCrashAheadOfLog,
   kDiskError,
   kDiskFull,
   kSyncError,

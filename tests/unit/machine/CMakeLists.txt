@@ -8,6 +8,7 @@ kvd_test(machine_test
     command_version_test.cc
     complete_state_test.cc
     copy_test.cc
+    early_apply_test.cc
     fault_test.cc
     ids_test.cc
     install_crash_test.cc

@@ -27,6 +27,7 @@ kvd_test(server_test
     replica_server_test.cc
     serving_test.cc
     session_server_test.cc
+    slow_disk_test.cc
     space_monitor_test.cc
     space_policy_test.cc
     state_comparison_test.cc

@@ -47,7 +47,8 @@ class TestMember {
                                           .members = members_,
                                           .log_base = log.initial_state().base.index,
                                           .first = kFirst,
-                                          .supported_version = options_.supported_version};
+                                          .supported_version = options_.supported_version,
+                                          .applies_early = applies_early};
     machine_ = *KvStateMachine::open(machine_options);
     transport_ = network_.transport(self());
     options_.first_sequence += 1U << 20U;
@@ -127,7 +128,10 @@ class TestMember {
     return found && found->kvs.size() == 1 ? found->kvs[0].value : "nothing";
   }
 
+  [[nodiscard]] const KvStateMachine& machine() const { return *machine_; }
+
   raft::testing::MemoryLog log;
+  bool applies_early = false;
   std::unique_ptr<ReplicaServer> server;
   std::atomic<bool> failed = false;
   std::atomic<raft::ErrorCode> failed_with{};  ///< set before `failed`

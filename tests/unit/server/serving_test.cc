@@ -75,6 +75,31 @@ TEST_F(Judge, AHungLogIsFoundAlthoughDataArrivesAndTheStateIsCompacted) {
   EXPECT_TRUE(run(kStep).serves());
 }
 
+TEST_F(Judge, AMemberThatIsAheadOfItsDiskServesUntilThatHangs) {
+  const auto go_ahead = [&](milliseconds) {
+    seen_.last = seen_.commit = seen_.applied = seen_.commit.next();
+  };
+  run(20s, [&](milliseconds passed) {
+    if (passed % 2s == 0ms) seen_.stored = seen_.durable = seen_.applied;
+    go_ahead(passed);
+  });
+  run(2900ms, go_ahead);
+  EXPECT_FALSE(has_doubted_);
+  EXPECT_EQ(run(1200ms, go_ahead), cannot_serve(Obstacle::kDiskHung));
+}
+
+TEST_F(Judge, AHungStateIsFoundBeforeTheMemoryRunsOut) {
+  seen_.stored = Index();
+  const auto go_ahead = [&](milliseconds) { apply_up_to((seen_.commit = seen_.commit.next()).value()); };
+  EXPECT_TRUE(run(15s, go_ahead).serves());
+  seen_.is_short_of_memory = true;
+  EXPECT_EQ(run(1s, go_ahead), cannot_serve(Obstacle::kDiskHung));
+  seen_.stored = Index(1);
+  EXPECT_TRUE(run(kStep, go_ahead).serves());
+  seen_.is_short_of_memory = false;
+  EXPECT_EQ(run(22s, go_ahead), cannot_serve(Obstacle::kDiskHung));
+}
+
 TEST_F(Judge, AStallOfTheWholeClusterCountsOnlyOnceRequestsTimeOut) {
   seen_.last = Index(1);
   EXPECT_TRUE(run(6900ms).serves());

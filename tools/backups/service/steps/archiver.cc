@@ -50,6 +50,10 @@ class Archiver {
       host_.sleep_for(std::chrono::milliseconds(kArchiveInterval) / 4);
       TRY(copier_.copy());
     }
+    if (confirmed && confirmed->index > copier_.last_seen()) {
+      host_.warn("the entries up to " + std::to_string(confirmed->index) +
+                 " are committed, but the log of this member does not show that yet; its disk may be slow");
+    }
     host_.print_result(link_.places.archive + ": " + std::to_string(copier_.count()) +
                        " new entries of cluster " + id_text(link_.identity.cluster) + ", up to entry " +
                        std::to_string(copier_.last()));

@@ -1,0 +1,44 @@
+#include "libkv/server/waiting_writes.h"
+
+#include <leveldb/iterator.h>
+
+#include <chrono>
+#include <thread>
+
+#include "libraft/disk/write_behind.h"
+
+namespace kv {
+namespace {
+
+constexpr std::chrono::milliseconds kPollInterval{10};
+/// The rest of each limit must last until the clients have moved to other members.
+constexpr std::uint64_t kShareOfWindow = 4;
+constexpr std::uint64_t kShareOfMemory = 2;
+
+}  // namespace
+
+bool await_waiting_writes(const KvStateMachine& machine, const std::function<bool()>& go_on) {
+  const raft::WriteBehind* const writes = machine.write_behind();
+  if (writes == nullptr) return true;
+  const auto are_made = writes->barrier();
+  while (!are_made() && go_on()) std::this_thread::sleep_for(kPollInterval);
+  return are_made();
+}
+
+std::unique_ptr<DatabaseSnapshot> open_applied_rows(const KvStateMachine& machine,
+                                                    const std::function<bool()>& go_on) {
+  if (await_waiting_writes(machine, go_on)) return machine.open_rows();
+  std::unique_ptr<leveldb::Iterator> none(
+      leveldb::NewErrorIterator(leveldb::Status::IOError("the last writes were not stored")));
+  return std::make_unique<DatabaseSnapshot>(std::move(none), machine.directories().front(), nullptr);
+}
+
+bool is_short_of_memory(const KvStateMachine& machine, const raft::CoreOptions& options) {
+  const raft::WriteBehind* const writes = machine.write_behind();
+  if (writes == nullptr || writes->is_empty()) return false;
+  const raft::WriteBehind::Backlog backlog = writes->backlog();
+  return backlog.unlogged_bytes >= options.inflight_bytes_max / kShareOfWindow ||
+         backlog.bytes >= raft::WriteBehind::kBytesMax / kShareOfMemory;
+}
+
+}  // namespace kv

@@ -1,0 +1,24 @@
+// What the components of a member need to know about writes that wait for a slow disk
+// (libraft/disk/write_behind.h). Thread: any.
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "libkv/machine/state_machine.h"
+#include "libraft/core/options.h"
+
+namespace kv {
+
+/// Waits until the files of the state have everything that is applied now. Returns false if `go_on` has.
+bool await_waiting_writes(const KvStateMachine& machine, const std::function<bool()>& go_on);
+
+/// The rows of all that is applied now, for a backup. If `go_on` ends the wait for them, reading fails.
+std::unique_ptr<DatabaseSnapshot> open_applied_rows(const KvStateMachine& machine,
+                                                    const std::function<bool()>& go_on);
+
+/// Whether the member will soon have to stop applying, unless its disk makes progress. Either its own memory
+/// runs out, or the leader stops sending entries because too many are not acknowledged.
+bool is_short_of_memory(const KvStateMachine& machine, const raft::CoreOptions& options);
+
+}  // namespace kv

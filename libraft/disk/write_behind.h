@@ -1,0 +1,106 @@
+// Keeps the files of a state behind its log, while its memory is ahead
+// (libraft/README.md#applying-ahead-of-a-slow-disk).
+//
+// A member with a slow disk applies entries that are committed, but not yet in its own log. If their effects
+// reached its files, a crash could leave a state that is newer than the log. So the state machine asks this
+// class before each write. Usually the answer is "write now". Otherwise the write waits here, and another
+// thread makes it once the log has the entry. The state machine must let its readers see it meanwhile.
+//
+// Two invariants hold: no write begins before the log has its entry durably, and the writes are made one at a
+// time, in their order. The files therefore pass through the same states as those of a member that waits for
+// its disk, only later. For example, the entries 7 to 9 are applied while the log ends at 6. When it reaches
+// 8, the writes of 7 and 8 are made. After a crash, the member starts at 8 or before, and gets 9 again.
+#pragma once
+
+#include <atomic>
+#include <condition_variable>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <mutex>
+
+#include "libraft/base/result.h"
+#include "libraft/core/types.h"
+#include "libraft/export.h"
+
+namespace raft {
+
+/// Without a call of set_log(), no write ever waits. Thread: any, except where noted.
+class RAFT_EXPORT WriteBehind {
+ public:
+  using Write = std::function<Result<void>()>;
+  /// One step of housekeeping. Returns true if another one follows.
+  using Chore = std::function<Result<bool>()>;
+
+  /// The memory for waiting writes. It is exceeded by the entries that were being applied when it ran out.
+  static constexpr std::uint64_t kBytesMax = 64U << 20U;
+
+  /// The files have the entries up to `stored`.
+  explicit WriteBehind(Index stored) : stored_(stored) {}
+
+  // For the apply thread.
+
+  /// Whether a write that follows from the entries up to `index` must be passed to add().
+  [[nodiscard]] bool must_wait(Index index) const { return is_deferring() || index > logged_.load(); }
+  /// Whether the apply thread should leave the disk alone, because it is slow or writes are waiting.
+  [[nodiscard]] bool is_deferring() const { return is_disk_slow_.load() || !is_empty(); }
+  /// `write` keeps `bytes` of memory until it is made.
+  void add(Index index, std::uint64_t bytes, Write write);
+  /// The apply thread itself has stored the entries up to `index`. That counts after the writes that wait.
+  void note_stored(Index index);
+  /// Runs `chore` after the writes that wait now. Its steps take turns with later writes.
+  void add_chore(Chore chore);
+
+  // For the driver.
+
+  /// The log has the entries up to `logged` durably, and they are committed.
+  void set_log(Index logged, bool is_disk_slow);
+  [[nodiscard]] bool has_work() const;
+  /// Waits until has_work(). Returns false if there is none, and close() was called. Thread: one.
+  [[nodiscard]] bool await_work();
+  /// Makes the writes whose entries the log has, and then one step of a chore. An error is final. Thread:
+  /// one.
+  [[nodiscard]] Result<void> work();
+  void close();
+
+  /// The last entry whose effects are in the files. They need not be synced.
+  [[nodiscard]] Index stored() const { return stored_.load(); }
+  [[nodiscard]] bool is_empty() const { return done_.load() == added_.load(); }
+  [[nodiscard]] bool is_full() const { return done_.load() + kBytesMax <= added_.load(); }
+  /// The memory of the writes that wait for the log, and of all that wait.
+  struct Backlog {
+    std::uint64_t unlogged_bytes = 0;
+    std::uint64_t bytes = 0;
+  };
+  [[nodiscard]] Backlog backlog() const;
+  /// Returns a function that tells whether the writes that wait now have been made.
+  [[nodiscard]] std::function<bool()> barrier() const {
+    return [this, end = added_.load()] { return done_.load() >= end; };
+  }
+
+ private:
+  struct Waiting {
+    Index index;
+    std::uint64_t end = 0;  // added_, with this one
+    Write write;
+  };
+
+  [[nodiscard]] bool is_due() const;  // requires mutex_
+  [[nodiscard]] Result<void> write_logged();
+
+  std::atomic<Index> logged_ = Index(UINT64_MAX);
+  std::atomic<bool> is_disk_slow_ = false;
+  std::atomic<Index> stored_;
+  // The bytes of all writes that were ever added, and of those that were made.
+  std::atomic<std::uint64_t> added_ = 0;
+  std::atomic<std::uint64_t> done_ = 0;
+
+  mutable std::mutex mutex_;  // guards the following members; never held while the disk is used
+  std::condition_variable has_work_;
+  std::deque<Waiting> writes_;  // the first one stays while it is being made
+  std::deque<Chore> chores_;    // whose turn has come
+  bool is_closed_ = false;
+};
+
+}  // namespace raft

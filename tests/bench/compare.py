@@ -124,7 +124,7 @@ def main() -> int:
                         + "\nall; default: those that are not long")
     parser.add_argument("--cases", nargs="+", default=Settings.cases, metavar="PATTERN",
                         help="only these of objects, updates, requests, single, apiserver, distance, capacity, application,\n"
-                        "neighbours and outages, such as '4 KiB', 'get, *', writes or 'leader, cut off, *'")
+                        "neighbours, outages and disks, such as '4 KiB', 'get, *', writes or 'leader, cut off, *'")
     parser.add_argument("--closest", action="store_true", help="only the cases in which etcd is ahead or close, apart from the table join")
     parser.add_argument("--results", type=Path, default=testenv.ROOT / "build/bench.jsonl", metavar="FILE",
                         help="merge the medians into this file, unless with --alone (default: build/bench.jsonl)")

@@ -14,6 +14,7 @@ from typing import Callable, Iterator
 import apiserver
 import capacity
 import commands
+import disks
 import distance
 import failover
 import fairness
@@ -201,6 +202,10 @@ def faulty_member(kind: str, settings: Settings) -> Iterator[Figure]:
     return outages.measure(kind, settings.etcd, settings.cases, settings.outage)
 
 
+def on_disks(kind: str, settings: Settings) -> Iterator[Figure]:
+    return disks.measure(kind, settings.etcd, settings.cases)
+
+
 def greedy_neighbour(kind: str, settings: Settings) -> Iterator[Figure]:
     return neighbours.measure(kind, settings.etcd if kind == "etcd" else "", 2 * settings.seconds, filter(settings.wants, neighbours.LOADS))
 
@@ -357,6 +362,7 @@ TABLES = {
     "neighbours": Table("A modest client beside a greedy one with 32 calls at once; one member, etcd's Go client", greedy_neighbour,
                         neighbours.TARGETS),
     "outages": Table("Clients with all endpoints while one member is faulty", faulty_member, is_long=True, show=outages.show),
+    "disks": Table("Three members on models of block devices, of which one may be slow", on_disks, is_long=True, show=disks.show),
     "size": Table("One member with many objects", partial(growth.large_store, 1),
                   JOIN_TARGETS | {"start with 5 GB after kill -9": 10, "restore of 5 GB": 1.1}, is_long=True),
     "join": Table("The row of the table size with a new member", growth.only_joins, JOIN_TARGETS, is_long=True, part_of="size"),

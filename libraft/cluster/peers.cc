@@ -115,8 +115,10 @@ void Peers::connect(const std::vector<MemberInfo>& members) {
   for (const MemberInfo& member : members) {
     if (member.id == self_) continue;
     current_peers.insert(member.id);
-    const auto urls = urls_to_dial(
-        config_, config_.urls_of(urls_changed_ ? with_configured_urls(member, members) : member));
+    // A copy of the member may have announced its URLs, while the original is still where the settings say.
+    const bool is_in_doubt = urls_changed_ || member.has_announced_urls;
+    const auto urls =
+        urls_to_dial(config_, config_.urls_of(is_in_doubt ? with_configured_urls(member, members) : member));
     const auto known = urls ? transport_.set_peer_urls(member.id, *urls) : fail(urls.error());
     if (!known) {
       log_event(log_, LogLevel::kWarning, "peer-address-invalid",

@@ -344,6 +344,27 @@ TEST(Clone, DoesNotKeepTheAddressOfItsMember) {
   });
 }
 
+/// The original knows only the former addresses of the others, and their table has that of the clone.
+TEST(Clone, DoesNotHideItsMemberFromOthersThatHaveMoved) {
+  for_seeds(3, [](Scenario& s) {
+    Cluster& cluster = s.cluster();
+    start_serving(s);
+    Node& original = s.follower();
+    original.crash(false);
+    cluster.servers().clone(original);
+    reach(s, "the clone takes the address", [&] { return !is_at_its_address(s, &original); });
+    for (Node* other : cluster.running()) {
+      cluster.servers().rotate_addresses({other});
+      cluster.run_for(10 * kSecond);
+    }
+    cluster.servers().stop_clones();
+    for (Node* other : cluster.running()) other->crash(false);  // or they would try every URL anyway
+    s.start_all();
+    reach(
+        s, "the member has its address again", [&] { return is_at_its_address(s, &original); }, 30 * kSecond);
+  });
+}
+
 TEST(Membership, ASlowLeaderStaysIfTheOthersAreNoMajority) {
   const auto hands_over = [](SimOptions& options) {
     options.replica.core.disk_stall_ticks = 2 * options.replica.core.election_ticks;

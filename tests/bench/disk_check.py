@@ -37,7 +37,8 @@ def main() -> None:
     with block_devices(1, speed) as (device,):
         print(header("", "model", "fio"))
         for direction in ("write", "read"):
-            show(f"one {direction} of 4 KiB at a time: median, ms", 1000 * speed.latency_seconds, median_ms(fio(device, direction, SMALL, 1)))
+            show(f"one {direction} of 4 KiB at a time: median, ms", 1000 * speed.latency_seconds,
+                 median_ms(fio(device, direction, SMALL, 1)))
         show(f"{DEEP} writes of 4 KiB at a time: requests per second", speed.requests_per_second, fio(device, "write", SMALL, DEEP)["iops"])
         show("4 writes of 1 MiB at a time: MB per second", speed.bytes_per_second / 1e6, fio(device, "write", LARGE, 4)["bw_bytes"] / 1e6)
         device.delay(DELAY_SECONDS)

@@ -8,12 +8,17 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log"
 	"net/http"
 	"os"
 	"sync/atomic"
+	"time"
 )
 
-const configMaps = "/api/v1/namespaces/default/configmaps"
+const (
+	configMaps   = "/api/v1/namespaces/default/configmaps"
+	listAttempts = 300
+)
 
 // apiServer is a store with one reader. A put creates a ConfigMap, and a get reads the one that was created last.
 type apiServer struct {
@@ -81,17 +86,39 @@ func (server *apiServer) get(ctx context.Context) error {
 	return server.call(ctx, http.MethodGet, fmt.Sprint("/map-", server.ended.Load()), nil)
 }
 
+// watch lists and then watches, as an informer does, and goes on from the last event if the watch ends.
 func (server *apiServer) watch(deliver func([]byte)) {
-	events := json.NewDecoder(must(server.send(background, http.MethodGet, "?watch=true", nil)).Body)
+	var list configMap
+	for attempt := 1; list.Metadata["resourceVersion"] == nil; attempt++ { // it answers 429 until its cache is filled
+		response := must(server.send(background, http.MethodGet, "", nil))
+		must(0, json.NewDecoder(response.Body).Decode(&list))
+		response.Body.Close()
+		if attempt == listAttempts {
+			log.Fatal("cannot list ConfigMaps: ", response.Status)
+		}
+		time.Sleep(retryPause)
+	}
 	go func() {
-		for {
-			var event struct{ Object configMap }
-			if events.Decode(&event) != nil {
-				return
-			}
-			if value := event.Object.BinaryData["value"]; len(value) > 0 {
-				deliver(value)
-			}
+		for version := list.Metadata["resourceVersion"]; ; time.Sleep(retryPause) {
+			version = server.follow(version, deliver)
 		}
 	}()
+}
+
+// follow returns the resource version of the last event when the watch ends.
+func (server *apiServer) follow(version any, deliver func([]byte)) any {
+	response := must(server.send(background, http.MethodGet, fmt.Sprint("?watch=true&resourceVersion=", version), nil))
+	defer response.Body.Close()
+	for events := json.NewDecoder(response.Body); ; {
+		var event struct {
+			Type   string
+			Object configMap
+		}
+		if err := events.Decode(&event); err != nil || event.Type != "ADDED" {
+			log.Printf("the watch has ended: %s, event %q, error %v", response.Status, event.Type, err)
+			return version
+		}
+		version = event.Object.Metadata["resourceVersion"]
+		deliver(event.Object.BinaryData["value"])
+	}
 }

@@ -22,6 +22,7 @@ import (
 const (
 	valueBytes  = 4000
 	callTimeout = 15 * time.Second // also for the last events
+	retryPause  = 100 * time.Millisecond
 )
 
 var (
@@ -121,7 +122,7 @@ func (seen *observations) awaitEvents(readers []reader) {
 	deadline := time.Now().Add(callTimeout)
 	for _, one := range readers {
 		for len(seen.undelivered(one.name())) > 0 && time.Now().Before(deadline) {
-			time.Sleep(50 * time.Millisecond)
+			time.Sleep(retryPause)
 		}
 		for _, began := range seen.undelivered(one.name()) {
 			seen.report("event", one.name(), time.Unix(0, began), errors.New("the event has not arrived"))

@@ -96,7 +96,7 @@ func (one member) watch(deliver func([]byte)) {
 					next = event.Kv.ModRevision + 1
 				}
 			}
-			time.Sleep(100 * time.Millisecond)
+			time.Sleep(retryPause)
 			responses = one.client.Watch(background, prefix, clientv3.WithPrefix(), clientv3.WithRev(next))
 		}
 	}()

@@ -40,7 +40,7 @@ class Probe {
 
   /// When the server has last responded, or listener() was called.
   [[nodiscard]] SteadyTime heard() const { return state_->heard; }
-  /// For rpc::CallOptions::on_progress.
+  /// For rpc::CallOptions::on_received.
   [[nodiscard]] std::function<void()> listener() const {
     return [state = state_] { state->heard = SteadyTime::clock::now(); };
   }

@@ -76,7 +76,7 @@ Result<void> StreamConnection::open(std::string_view path, std::string request, 
   ASSIGN_OR_RETURN(token_, client_.token(until));
   if (!token_.empty()) options.metadata.emplace_back("token", token_);
   probe_ = {};
-  options.on_progress = probe_.listener();
+  options.on_received = probe_.listener();
   const auto on_done = [this](rpc::Status status) {
     const std::lock_guard lock(mutex_);
     status_ = std::move(status);

@@ -52,6 +52,8 @@ struct CallOptions {
   Metadata metadata;
   /// Optional. Called on the event loop's thread whenever a part of a message is sent or received.
   std::function<void()> on_progress = nullptr;
+  /// The same only for parts that are received. Sending succeeds even if the server has vanished.
+  std::function<void()> on_received = nullptr;
 };
 
 struct UnaryResult {

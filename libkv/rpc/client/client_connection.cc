@@ -254,6 +254,7 @@ void ClientCall::on_headers_end() {
 void ClientCall::on_data(std::string_view bytes) {
   connection_->consume(*this, bytes.size());
   report_progress();
+  if (!finished_ && request_.options.on_received) request_.options.on_received();
   while (!finished_) {
     const FrameReader::Frame frame = reader_.next(bytes);
     switch (frame.kind) {

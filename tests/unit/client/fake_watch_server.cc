@@ -12,6 +12,7 @@ class ScriptedStream final : public kv::rpc::StreamHandler {
   void on_message(std::string_view bytes) override {
     etcdserverpb::WatchRequest request;
     if (!request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return;
+    if (request.has_progress_request()) return;
     const auto& metadata = call_->metadata();
     const bool needs_leader = std::ranges::any_of(
         metadata, [](const auto& entry) { return entry.first == "hasleader" && entry.second == "true"; });

@@ -176,6 +176,22 @@ TEST(Watcher, LeavesASilentServerOnlyIfItCanContinueElsewhere) {
   for (const auto& one : cases) one.wait();
 }
 
+TEST(Watcher, DoesNotTakeItsOwnRequestsForSignsOfLife) {
+  FakeWatchServer silent({{{created_at(5), puts_at({6})}, {}}});
+  silent.ignore_probes();
+  FakeWatchServer other({{{created_at(9), puts_at({7})}, {}}}, kLater);
+  TestWatcher watch({&silent, &other});
+  EXPECT_EQ(watch.next(), "6");
+  other.start();
+  std::string events = "nothing";
+  const auto limit = std::chrono::steady_clock::now() + raft::testing::kWaitLimit;
+  while (events == "nothing" && std::chrono::steady_clock::now() < limit) {
+    (*watch).request_progress();
+    events = watch.next(kProbeTimeout / 3);
+  }
+  EXPECT_EQ(events, "7");
+}
+
 TEST(Watcher, SkipsUnreachableEndpoints) {
   const FakeWatchServer server({{{created_at(5), puts_at({6})}, {}}});
   TestWatcher watch({nullptr, &server});

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 import testenv
 from api import Api, grpc
 from server import Server
+from slow_syncs import delayed_syncs
 from waiting import wait_until
 
 LARGE_PACKET_BYTES = 1400
@@ -60,20 +61,6 @@ def vanished(scene: Scene) -> AbstractContextManager[None]:
     return dropped({scene.victim.namespace: "iifname != lo", "": from_victim} | one_way([scene.victim], scene.others))
 
 
-@contextmanager
-def hung_disk(scene: Scene) -> Iterator[None]:
-    """No sync returns until strace ends."""
-    command = [testenv.tool("strace", "strace"), "-f", "-o", "/dev/null", "-p", str(scene.victim.process.pid), "--trace=fsync,fdatasync",
-               f"--inject=fsync,fdatasync:delay_enter={2 * scene.seconds:.0f}s"]
-    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as strace:
-        try:
-            if "attached" not in (line := strace.stderr.readline()):
-                raise testenv.MissingTool(f"strace cannot delay the syncs: {line}")
-            yield
-        finally:
-            strace.kill()
-
-
 def write_backlog(scene: Scene) -> None:
     """Writes as much as the slow link carries during the whole fault. The first put may have to wait for an election."""
     def put() -> bool:
@@ -119,7 +106,7 @@ FAULTS: dict[str, Callable[[Scene], AbstractContextManager[None]]] = {
     "cannot send": lambda scene: dropped(one_way([scene.victim], scene.others)),
     "cannot receive": lambda scene: dropped(one_way(scene.others, [scene.victim])),
     "no large packets": lambda scene: dropped(both_ways(scene.victim, scene.others, f"meta length > {LARGE_PACKET_BYTES}")),
-    "hung disk": hung_disk,
+    "hung disk": lambda scene: delayed_syncs(scene.victim, 2 * scene.seconds),
     "catching up": catching_up,
     "restarted": restarted,
     VANISHED: vanished,

@@ -2,7 +2,6 @@
 
 import json
 import os
-import subprocess
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
@@ -11,10 +10,10 @@ from pathlib import Path
 
 import grpc
 import promtool
-import testenv
 from api import Api
 from cluster import Cluster
 from expectations import FAILED, PASSED, Results
+from slow_syncs import delayed_syncs
 from waiting import wait_until
 
 SECONDS = 15  # between the scrapes
@@ -23,17 +22,8 @@ QUOTA_BYTES, VALUE_BYTES = 16 << 20, 64 << 10
 FLAGS = ("--metrics=extensive", f"--quota-backend-bytes={QUOTA_BYTES}", "--election-timeout=3000")
 
 
-@contextmanager
-def slow_disk(cluster: Cluster) -> Iterator[None]:
-    command = [testenv.tool("strace", "strace"), "-f", "-o", "/dev/null", "-p", str(cluster.servers[0].process.pid),
-               "--trace=fsync,fdatasync", "--inject=fsync,fdatasync:delay_enter=1100ms"]
-    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as strace:
-        try:
-            if "attached" not in (line := strace.stderr.readline()):
-                raise testenv.MissingTool(f"strace cannot delay the disk: {line}")
-            yield
-        finally:
-            strace.kill()
+def slow_disk(cluster: Cluster) -> AbstractContextManager[None]:
+    return delayed_syncs(cluster.servers[0], 1.1)
 
 
 @contextmanager

@@ -1,16 +1,14 @@
 """Faults that leave a member reachable for its clients. Each is a context manager that takes the network and the member."""
 
 import asyncio
-import os
-import subprocess
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from typing import Any
 
-import testenv
 from cluster import Cluster
 from peer_network import Direction, PeerNetwork
 from server import Server
+from slow_syncs import delayed_syncs
 
 SMALL_PACKET_BYTES = 1400
 
@@ -89,17 +87,5 @@ def frozen(_network: Links, member: Server) -> Iterator[None]:
     member.resume()
 
 
-@contextmanager
-def hung_disk(_network: Links, member: Server) -> Iterator[None]:
-    """Holds the member's syncs. strace must be allowed to attach to other processes."""
-    assert member.process
-    command = [testenv.tool("strace", "strace"), "-f", "-o", os.devnull, "-p", str(member.process.pid),
-               "--trace=fsync,fdatasync", "--inject=fsync,fdatasync:delay_enter=600s"]
-    with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as strace:
-        try:
-            assert strace.stderr
-            if "attached" not in (line := strace.stderr.readline()):
-                raise testenv.MissingTool(f"strace cannot hold the syncs: {line}")
-            yield
-        finally:
-            strace.kill()
+def hung_disk(_network: Links, member: Server) -> AbstractContextManager[None]:
+    return delayed_syncs(member, 600)

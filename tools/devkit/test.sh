@@ -391,3 +391,19 @@ test_machine() {
   [[ " $* " =~ \ --(images|reuse)[\ =] ]] || make_image
   exec "$ROOT/tests/support/needs.sh" kubernetes "${program[@]}"
 }
+
+# test_disks [OPTION...]
+test_disks() {
+  local program=(/usr/bin/python3 -B "$ROOT/tests/disks/slow_member_test.py" "$@") needs=$ROOT/tests/support/needs.sh release
+  [[ " $* " != *" --help "* ]] || exec "${program[@]}"
+  if [[ " $* " =~ \ --bin[\ =] ]]; then install_packages test; else build_tools test >&2; fi
+  if [[ ! " $* " =~ \ --release[\ =] ]]; then
+    install_packages baseline
+    release=$(tail -n 1 "$ROOT/tests/compatibility/releases/commits")
+    export KVD_RELEASE_DIR=$ROOT/build/baseline-${release:0:7}
+    BASELINE_PROGRAMS=$TOOLS "$ROOT/tests/chaos/baseline.sh" "$release" "$KVD_RELEASE_DIR" >&2
+  fi
+  keep_sudo
+  "$needs" root /usr/bin/python3 -B "$ROOT/tests/disks/block_devices_test.py"
+  exec "$needs" root "${program[@]}"
+}

@@ -1,11 +1,14 @@
 # Nothing here measures time, so other tests may run beside these. Only seed 29 has old copies and clones.
 kvd_python_test(soak SCRIPT soak.py NEEDS root LABELS soak ARGUMENTS --seed 9 18 29 43 --seconds 30
-  --without no-descriptors broken-link drop-large-packets hung-disk fall-behind)
+  --without no-descriptors broken-link drop-large-packets hung-disk slow-disk fall-behind)
 set_tests_properties(soak PROPERTIES TIMEOUT 1800 COST 900)
 
 # These faults would leave the short runs above too few writes.
 kvd_python_test(soak_faulty_member SCRIPT soak.py NEEDS root LABELS soak ARGUMENTS --seed 19 --seconds 15
   --only cut-link broken-link drop-large-packets hung-disk fall-behind --require sent-elsewhere=5)
+
+kvd_python_test(soak_slow_disk SCRIPT soak.py NEEDS root LABELS soak ARGUMENTS --seed 19 --seconds 12
+  --only slow-disk compact defrag hashes local-backup)
 
 # An upgrade, without the operations that provoke faults of the release itself. That from 0.2.0 converts the data, and has no rollback.
 list(GET KVD_RELEASES 3 release_0_2)

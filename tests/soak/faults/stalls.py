@@ -1,4 +1,4 @@
-"""A member stays reachable for its clients, but makes no progress: its disk hangs, or it has much to catch up with."""
+"""A member stays reachable for its clients, but is held up: its disk is slow or hangs, or it has much to catch up with."""
 
 import shutil
 import subprocess
@@ -8,6 +8,7 @@ from contextlib import contextmanager, suppress
 
 from api import grpc
 from clients.keys import write_batch
+from faults.processes import verify_directory
 from machine import end, launch
 from schedule import operation
 from world import IMPAIRED, Skipped
@@ -18,9 +19,9 @@ MISSED_BATCHES = 12
 
 
 @contextmanager
-def hanging(process: int, calls: str) -> Iterator[None]:
-    """These system calls of the process do not return until the block ends."""
-    command = ["strace", "-f", "-o/dev/null", "-p", process, f"--trace={calls}", f"--inject={calls}:delay_enter={HANG_MICROSECONDS}"]
+def hanging(process: int, calls: str, microseconds: int = HANG_MICROSECONDS) -> Iterator[None]:
+    """These system calls of the process wait for so long, or until the block ends."""
+    command = ["strace", "-f", "-o/dev/null", "-p", process, f"--trace={calls}", f"--inject={calls}:delay_enter={microseconds}"]
     strace = launch(command, stderr=subprocess.PIPE, text=True)
     with strace.stderr:
         try:
@@ -51,6 +52,24 @@ def hung_disk(world, numbers):
             raise Skipped("its server has ended")
         with hanging(machine.process.pid, numbers.choice((SYNCS, WRITES, f"{SYNCS},{WRITES}"))), world.trouble([machine], IMPAIRED):
             world.linger(numbers.uniform(2, 12))
+
+
+@operation(every=25, needs=("strace",))
+def slow_disk(world, numbers):
+    """A member is ahead of its log for a while. Half of the time, it is killed then."""
+    with world.claim(numbers) as (machine,):
+        if not machine.is_running():
+            raise Skipped("its server has ended")
+        with hanging(machine.process.pid, SYNCS, numbers.randrange(50_000, 600_000)), world.trouble([machine], IMPAIRED):
+            world.linger(numbers.uniform(2, 10))
+            if numbers.random() < 0.5:
+                return
+            world.crashes.append(time.monotonic())
+            machine.stop()
+        with world.trouble([machine], "is down"):
+            if world.has_offline_tools and machine.is_settled:
+                verify_directory(world, machine)
+        world.start(machine)
 
 
 @operation(every=40)

@@ -87,7 +87,7 @@ raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, c
     return raft::fail(raft::ErrorCode::kUnavailable, where, "the client loop has ended");
   const Status status = ready.get();
   if (!status.ok()) return raft::fail(raft::ErrorCode::kUnavailable, where, status.message);
-  return std::make_shared<ChannelImpl>(std::move(connection));
+  return std::make_shared<ChannelImpl>(connection);  // not moved, because `cancel` may still use it
 }
 
 }  // namespace

@@ -136,6 +136,10 @@ class ServerCall {
   /// This stream ends by itself, so Server::drain() waits for it as for a unary call. Must be called on the
   /// connection's thread.
   virtual void delay_stop() {}
+  /// Like finish(), for a call that may be repeated. A streaming call that has had no response is reset with
+  /// HTTP/2's REFUSED_STREAM instead. gRPC libraries then repeat it once by themselves, and report a second
+  /// refusal as Unavailable, with a text of their own.
+  virtual void finish_for_retry(Status status) { finish(std::move(status)); }
 
   /// Optional. The handler can set it, and it is called when the call ends, both on the connection's thread.
   std::function<void(const ServerCall&, const CallEnd&)> on_end;

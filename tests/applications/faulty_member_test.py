@@ -264,7 +264,7 @@ class AllEndpoints(GoTest):
 
     @on_demand
     def test_watches_with_two_endpoints_and_a_password(self):
-        """The client logs in before it opens a stream, so with two endpoints, round robin leads each stream to the same one."""
+        """The client logs in before it opens a stream, so with two endpoints, round robin alone leads each stream to the same one."""
         self.start(user="root")
         member = self.follower()
         writer, all_watches = self.connect(*self.network.others(member)), []

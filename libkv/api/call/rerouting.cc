@@ -11,8 +11,12 @@ namespace kv::api {
 namespace {
 
 /// Only etcd's Go client sends its version.
+bool is_go_client(const rpc::Metadata& metadata) {
+  return rpc::find(metadata, "client-api-version").has_value();
+}
+
 bool retries_elsewhere(const rpc::Metadata& metadata) {
-  return rpc::find(metadata, "client-api-version") || rpc::find(metadata, "kvd-retries") == "true";
+  return is_go_client(metadata) || rpc::find(metadata, "kvd-retries") == "true";
 }
 
 CallAttempt attempt_of(const rpc::ServerCall& call, std::string_view subject) {
@@ -26,10 +30,6 @@ CallAttempt attempt_of(const rpc::ServerCall& call, std::string_view subject) {
           .ends_at_timeout = find_method(call.path())->rerouting == Rerouting::kBeforeStart &&
                              !call.path().starts_with("/etcdserverpb.Lease/"),
           .bytes = subject.size()};
-}
-
-std::function<void()> answer_elsewhere(const rpc::CallPtr& call) {
-  return [call] { call->finish(status_of(errors::kGoElsewhere)); };
 }
 
 Rerouting rerouting_of(const etcdserverpb::TxnRequest& txn) {
@@ -61,6 +61,19 @@ ServingGate* gate_for(CallContext context, const rpc::ServerCall& call) {
   if (!retries_elsewhere(call.metadata())) return nullptr;
   const Method* const method = find_method(call.path());
   return method == nullptr || method->rerouting == Rerouting::kNever ? nullptr : context.state().gate();
+}
+
+/// The Go client takes its endpoints in turn, and with a password it logs in before each stream. With two
+/// endpoints, every login would go to the sound member, and every stream would come back here. A refused
+/// stream is repeated by the gRPC library below that client, without a login, and so at the next endpoint.
+/// Other calls need the text, or the client does not repeat them. Some of those are streams for the server.
+std::function<void()> answer_elsewhere(const rpc::CallPtr& call) {
+  return [call] {
+    const rpc::Status status = status_of(errors::kGoElsewhere);
+    const bool is_reopened = call->path() == etcdserverpb::Watch::Watch.path ||
+                             call->path() == etcdserverpb::Lease::LeaseKeepAlive.path;
+    is_reopened&& is_go_client(call->metadata()) ? call->finish_for_retry(status) : call->finish(status);
+  };
 }
 
 /// A read normally begins at once. But a member that would refuse it gives it nothing to wait for, and a

@@ -20,6 +20,10 @@ using CallWait = std::shared_ptr<ServingGate::Wait>;
 /// Returns the gate if this call may be sent elsewhere, and otherwise null.
 ServingGate* gate_for(CallContext context, const rpc::ServerCall& call);
 
+/// Returns a function that ends the call so that its client repeats it at another member. Any thread may call
+/// it.
+std::function<void()> answer_elsewhere(const rpc::CallPtr& call);
+
 /// Whether a call has to pass admit() before it begins. Cheap while the member serves.
 bool needs_admission(CallContext context, const rpc::ServerCall& call, std::string_view request);
 

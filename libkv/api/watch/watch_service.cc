@@ -316,7 +316,7 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
       const auto caller = admit_caller(context_, *call_);
       if (!caller || !*caller) return;
     }
-    stream_->prepare_move([call = call_] { call->finish(status_of(errors::kGoElsewhere)); });
+    stream_->prepare_move(answer_elsewhere(call_));
   }
 
   void handle(std::string_view bytes) {

@@ -120,6 +120,15 @@ void GrpcCall::finish_at_limit(std::string_view limit, Status status) {
   finish_on_loop(std::move(status));
 }
 
+void GrpcCall::finish_for_retry(Status status) {
+  on_loop([this, status = std::move(status)] {
+    if (method_.unary || headers_sent_) return finish_on_loop(status);
+    mark_finished(status.code);
+    server_->session().reset(id, H2Error::kRefusedStream);
+    server_->flush();
+  });
+}
+
 void GrpcCall::post_urgent(std::function<void()> work) {
   connection_info_->inbox->push(shared_from_this(), UrgentWork{std::move(work)});
 }

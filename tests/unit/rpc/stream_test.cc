@@ -50,6 +50,41 @@ TEST(Stream, SupportsClientStreaming) {
   EXPECT_EQ(log.messages, std::vector<std::string>{"7"});
 }
 
+TEST(Stream, IsRefusedForARetryOnlyBeforeItsFirstResponse) {
+  class Refuser final : public StreamHandler {
+   public:
+    explicit Refuser(CallPtr call) : call_(std::move(call)) {}
+    void on_message(std::string_view message) override {
+      if (!message.empty()) call_->send(std::string(message));
+      call_->finish_for_retry({Code::kAborted, "again"});
+    }
+    void on_half_close() override {}
+    void on_done() override {}
+
+   private:
+    const CallPtr call_;
+  };
+  const auto server = Server::create({.io_threads = 1}, {}, {});
+  server->add_stream("/test.Echo/Refuse",
+                     [](const CallPtr& call) { return std::make_unique<Refuser>(call); });
+  server->add_unary("/test.Echo/Unary", [](const CallPtr& call, std::string_view) {
+    call->finish_for_retry({Code::kAborted, "again"});
+  });
+  const std::uint16_t port = server->listen("127.0.0.1", 0, std::nullopt).value();
+  server->start();
+  TestClient client(port);
+  const auto end_after = [&](const std::string& response) {
+    StreamLog log;
+    const auto stream = client.channel->stream("/test.Echo/Refuse", {}, log.events());
+    stream->send(response);
+    EXPECT_TRUE(log.done.wait());
+    return log.status;
+  };
+  EXPECT_EQ(end_after("").code, Code::kUnavailable);
+  EXPECT_EQ(end_after("response"), (Status{Code::kAborted, "again"}));
+  EXPECT_EQ(client.call("Unary", "").status, (Status{Code::kAborted, "again"}));
+}
+
 TEST(Stream, CanLimitItsQueueWithQueuedBytes) {
   TestServer server;
   TestClient client(server.port);

@@ -2,6 +2,7 @@
 """Starts that must fail: kvd names the cause, exits with the documented code, and changes nothing."""
 
 import hashlib
+import re
 import shutil
 import subprocess
 import sys
@@ -18,7 +19,7 @@ from ports import free_port  # noqa: E402
 from server import Server  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
-USAGE, DATA, NO_INPUT, UNAVAILABLE, OS, IO, CONFIG = 64, 65, 66, 69, 71, 74, 78
+USAGE, DATA, NO_INPUT, UNAVAILABLE, OS, IO, NO_PERMISSION, CONFIG = 64, 65, 66, 69, 71, 74, 77, 78
 
 
 def fingerprint(directory: Path) -> str:
@@ -87,6 +88,13 @@ class WrongOptions(unittest.TestCase):
     def test_config_file_that_is_missing(self):
         self.refused(NO_INPUT, "--config-file=/no/such/file", names=["/no/such/file"])
         self.refused(NO_INPUT, "--config-file=/tmp", names=["/tmp"])
+
+    def test_the_unit_tries_again_while_a_certificate_is_missing(self):
+        self.refused(NO_INPUT, "--cert-file=late.crt", "--key-file=late.key", f"--listen-client-urls=https://127.0.0.1:{free_port()}",
+                     "--advertise-client-urls=https://127.0.0.1:2379", names=["late."])
+        unit = (testenv.ROOT / "tools/systemd/kvd.service").read_text()
+        final = re.search(r"(?m)^RestartPreventExitStatus=(.*)", unit)[1].split()
+        self.assertEqual([str(code) in final for code in (NO_INPUT, NO_PERMISSION, CONFIG, DATA)], [False, False, True, True])
 
     def test_config_file_that_is_too_large(self):
         self.refused(CONFIG, "--config-file=/dev/zero", names=["/dev/zero", "1 MiB"])

@@ -101,6 +101,20 @@ class CertCreate(unittest.TestCase):
         subject = [testenv.tool("openssl", "openssl"), "x509", "-noout", "-subject", "-in", str(self.certs / "client-bob/client.crt")]
         self.assertRegex(subprocess.check_output(subject, text=True), r"CN ?= ?bob$")
 
+    def test_the_commands_of_a_renewal_leave_the_settings_alone(self):
+        members = ",".join(f"n{number}=https://10.0.0.{number}:2380" for number in (1, 2, 3))
+        self.create(members)
+        # One member after the other, until no kvd.conf of the first run is left, and then all at once.
+        for names in (("n1",), ("n2",), ("n3",), (*NAMES, "client")):
+            for name in names:
+                shutil.rmtree(self.certs / name)
+            printed = self.create(members)
+            patterns = [word for line in printed.splitlines() if line.startswith("  scp ") for word in line.split()[1:-1]]
+            copied = {path for pattern in patterns for path in Path(pattern).parent.glob(Path(pattern).name)}
+            self.assertEqual(copied, {self.certs / name / file for name in names if name != "client"
+                                      for file in ("ca.crt", "member.crt", "member.key")})
+            self.assertNotIn("member add", printed)
+
     def test_existing_files_are_kept_and_the_authority_signs_for_further_members(self):
         self.create("n1=https://10.0.0.1:2380")
         files = {path: path.read_bytes() for path in self.certs.rglob("*") if path.is_file()}

@@ -38,6 +38,13 @@ constexpr std::string_view kUsersSetting = "client-cert-auth = true";
 constexpr std::string_view kClient = "client";
 /// Where the members expect their files.
 constexpr std::string_view kInstalled = "/etc/kvd/";
+constexpr const char* kSettingsAreReplaced =
+    "note: the following commands replace kvd.conf; to a machine that is a member already, copy only the "
+    ".crt "
+    "and .key files";
+constexpr const char* kSettingsAreKept =
+    "This keeps the settings on the machines. A member that has never run also needs its .conf files,\n"
+    "before the chown, and then systemctl enable --now kvd.\n";
 
 /// Creates a file that only its owner can read. Never replaces one.
 Outcome<void> create_file(const fs::path& path, std::string_view text) {
@@ -223,14 +230,16 @@ std::string initial_cluster_of(const std::vector<CertifiedMember>& members) {
   });
 }
 
-/// Returns the commands that install the files of a member.
-std::string setup_commands(const Identity& identity) {
+/// Returns the commands that install the files of a member. Without `with_settings`, they leave its kvd.conf
+/// and kvctl.conf alone, which the operator may have changed.
+std::string setup_commands(const Identity& identity, bool with_settings) {
   const std::string& host = identity.subject.hosts.front();
   const std::string target = (host.contains(':') ? "root@[" + host + "]" : "root@" + host) + ':';
   const std::string installed(kInstalled);
-  return "  scp " + shell_word(identity.directory.string()) + "/* " + shell_word(target) + installed +
-         "\n  ssh " + shell_word("root@" + host) + " 'chown kvd: " + installed + "*" +
-         (identity.server_settings.empty() ? "'\n" : " && systemctl enable --now kvd'\n");
+  const std::string from = shell_word(identity.directory.string());
+  const std::string files = with_settings ? from + "/*" : from + "/*.crt " + from + "/*.key";
+  return "  scp " + files + " " + shell_word(target) + installed + "\n  ssh " + shell_word("root@" + host) +
+         " 'chown kvd: " + installed + "*" + (with_settings ? " && systemctl enable --now kvd'\n" : "'\n");
 }
 
 void print_client_steps(std::ostream& out, const fs::path& directory, const std::string& endpoints) {
@@ -333,9 +342,12 @@ Outcome<ExitCode> run_create(Context& context) {
       (fs::absolute(context.options.text("output-dir"), error) / "").lexically_normal().parent_path();
   if (error) return refuse_usage("--output-dir: " + error.message());
   const bool is_new_ca = !fs::exists(directory / "ca.crt", error);
-  // With a CA of the user's, or if all members are renewed at once, there is no other member to join.
-  const bool is_new_cluster = is_new_ca || (members.size() > 1 && member_directories(directory).empty());
   const auto known = known_members(directory);
+  // Without any kvd.conf, there is no other member to join. If the CA exists, it is either the user's own,
+  // for a new cluster, or the members have been renewed. The directory does not show which, and a new
+  // kvd.conf would cost a running member its settings, perhaps its data-dir. So the commands then do not
+  // install one.
+  const bool is_new_cluster = is_new_ca || (members.size() > 1 && known.empty());
   if (members.empty() && (known.empty() || !context.options.is_set("client")))
     return refuse_usage(
         "--initial-cluster is missing: list the members, for example n1=https://10.0.0.1:2380");
@@ -356,14 +368,15 @@ Outcome<ExitCode> run_create(Context& context) {
     const std::string urls = comma_list(texts(member.peer_urls));
     const bool is_renewal =
         known.contains(member.name) && known.at(member.name).peer_urls == member.peer_urls;
+    const bool joins = !is_new_cluster && !is_renewal && cluster.size() > 1;
     if (is_new_cluster) {
       identity.server_settings = configuration(member, list);
-    } else if (!is_renewal && cluster.size() > 1) {
+    } else if (joins) {
       identity.server_settings =
           configuration(member, initial_cluster_of(cluster) + "\ninitial-cluster-state = existing");
       steps += "  kvctl member add " + shell_word(member.name) + " --peer-urls " + shell_word(urls) + ending;
     }
-    steps += setup_commands(identity);
+    steps += setup_commands(identity, is_new_ca || joins);
   }
   identities.emplace_back(directory / kClient, "client",
                           raft::CertificateSubject{.common_name = "client", .hosts = {}});
@@ -400,7 +413,11 @@ Outcome<ExitCode> run_create(Context& context) {
         "one, or add "
         "--expect-cluster");
   }
-  if (!steps.empty()) context.io.out << "To set up the machines, run:\n" << steps;
+  if (!steps.empty()) {
+    if (is_new_ca || adds_members) context.notify(kSettingsAreReplaced);
+    context.io.out << "To set up the machines, run:\n" << steps;
+    if (is_new_cluster && !is_new_ca) context.io.out << kSettingsAreKept;
+  }
   if (adds_members)
     context.io.out
         << "If a new member takes the place of another, use member replace instead of member add.\n";

@@ -101,8 +101,31 @@ bool is_restore(const std::vector<std::string>& names) {
   return names.size() >= 2 && names[0] == "snapshot" && names[1] == "restore";
 }
 
-/// etcdctl can restore snapshots. Here this is done by kvsnap, which has the same options.
-std::unexpected<Failure> restore_with_kvsnap(const std::vector<std::string>& rest) {
+/// Leaves out the options that every command of kvctl has, such as --endpoints and --password.
+std::vector<std::string> without_common_options(const std::vector<std::string>& words) {
+  const OptionTables tables{{}, common_options()};
+  std::vector<std::string> rest;
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    const std::string_view word = words[i];
+    const bool is_long = word.starts_with("--");
+    const bool is_short = !is_long && word.size() > 1 && word.front() == '-';
+    const std::size_t name_end = is_long ? std::min(word.find('='), word.size()) : 2;
+    const OptionSpec* option = nullptr;
+    if (is_long) option = tables.find(word.substr(2, name_end - 2));
+    if (is_short) option = tables.find(word[1]);
+    if (option == nullptr || option->name == "help") {
+      rest.emplace_back(word);
+    } else if (name_end == word.size() && tables.resolve(*option).kind != ValueKind::kSwitch) {
+      ++i;  // its value
+    }
+  }
+  return rest;
+}
+
+/// etcdctl can restore snapshots. Here this is done by kvsnap, which has the same options for it, but not
+/// those for the connection.
+std::unexpected<Failure> restore_with_kvsnap(const std::vector<std::string>& words) {
+  const std::vector<std::string> rest = without_common_options(words);
   std::string command = "kvsnap restore";
   for (const std::string& word : rest) command += " " + shell_word(word);
   if (rest.empty()) command += " FILE";

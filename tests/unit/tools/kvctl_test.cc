@@ -215,6 +215,9 @@ TEST_F(Kvctl, RestoreRefersToKvsnap) {
       "Error: kvctl cannot restore snapshots; use kvsnap instead: kvsnap restore FILE --data-dir DIR\n";
   EXPECT_EQ(run({"snapshot", "restore"}), (RunResult{kExitUsage, "", general}));
   EXPECT_EQ(run({"help", "snapshot", "restore"}), (RunResult{kExitUsage, "", general}));
+  EXPECT_EQ(run({"--endpoints", "a:1", "--debug", "snapshot", "restore", "--user=root:secret", "FILE", "-w",
+                 "json", "--command-timeout", "9s"}),
+            (RunResult{kExitUsage, "", general}));
 }
 
 TEST_F(Kvctl, EveryCommandHasHelp) {

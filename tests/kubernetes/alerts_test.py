@@ -43,6 +43,7 @@ HEALTHY = {
     'kvd_backup_step_state{step="save",state="ok"}': "1+0x30",
     'kvd_backup_step_state{step="prune",state="pending"}': "1+0x30",
 }
+ARCHIVE = 'kvd_backup_complete_timestamp_seconds{place="archive"}'
 REMOTE = 'kvd_backup_complete_timestamp_seconds{place="remote"}'
 TEST_STEP = 'kvd_backup_step_state{{step="test",state="{}"}}'
 # How the series of the members a, b and c differ from those, and the alerts that must fire after 30 minutes. No others may.
@@ -80,6 +81,11 @@ CASES = [
     ({"a": {REMOTE: "0+0x29 stale"}}, []),  # no longer configured
     ({"a": {TEST_STEP.format("failed"): "1+0x29 stale", TEST_STEP.format("hung"): "_x30 1"}}, ["KvdBackupStepFailing"]),
     ({"a": {TEST_STEP.format("failed"): "_x30 1"}}, []),
+    (dict.fromkeys("abc", {ARCHIVE: "0+60x9 stale"}), ["KvdBackupsEnded"]),
+    (dict.fromkeys("ab", {ARCHIVE: "0+60x9 stale"}), []),  # one member is enough
+    (dict.fromkeys("abc", {ARCHIVE: "_x31"}), []),  # it never had any
+    (dict.fromkeys("abc", {ARCHIVE: "0+60x9 stale", "up": "1+0x9 stale"}), ["KvdNoTargets"]),
+    ({"a": {REMOTE: "0+60x9 stale"}}, ["KvdBackupsEnded"]),
 ]
 
 

@@ -126,3 +126,14 @@ groups:
         annotations:
           summary: "The backups of {{ $labels.instance }} have a problem in the step {{ $labels.step }}. Run kvsnap status."
           runbook_url: "file:///usr/share/doc/kvd/guides/monitoring.md#kvdbackupstepfailing"
+      # Only the member beside a backup service reports on it. If that machine is lost, the two rules above have no series left.
+      - alert: KvdBackupsEnded
+        expr: >-
+          group by (cluster, namespace, job, place) (max_over_time(kvd_backup_complete_timestamp_seconds[7d]))
+          unless group by (cluster, namespace, job, place) (kvd_backup_complete_timestamp_seconds)
+          and on (cluster, namespace, job) up == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "No member of {{ $labels.job }} reports its {{ $labels.place }} any more. Run kvsnap setup on a member's machine."
+          runbook_url: "file:///usr/share/doc/kvd/guides/monitoring.md#kvdbackupsended"

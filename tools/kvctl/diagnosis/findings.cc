@@ -116,6 +116,7 @@ class Examination {
     check_clocks();
     check_settings();
     check_addresses();
+    check_any_backups();
     for (const MemberReport& member : cluster_.members) {
       if (member.status) {
         check_member(member);
@@ -572,6 +573,21 @@ class Examination {
           {"replace the file, which needs no restart. kvctl can create a new one",
            {local_command({"kvctl", "help", "cert", "create"})}});
     }
+  }
+
+  /// Only the member beside a backup service knows of it, so backups end unnoticed if that machine is
+  /// replaced. This is a note, because a cluster may have other backups, or need none. A single member gets
+  /// its note from check_quorum().
+  void check_any_backups() {
+    const auto is_known_to_have_none = [](const MemberReport& member) {
+      return member.metrics.sum("kvd_build_info") &&
+             !member.metrics.sum("kvd_backup_complete_timestamp_seconds");
+    };
+    const auto voters =
+        std::ranges::count_if(cluster_.members, [this](const MemberReport& one) { return votes(one); });
+    if (voters < 2 || !std::ranges::all_of(cluster_.members, is_known_to_have_none)) return;
+    add(Severity::kNote, "", "no member makes continuous backups",
+        {"kvsnap setup turns them on; a machine that was replaced needs it again. See the guide backups.md"});
   }
 
   void check_backups(const MemberReport& member) {

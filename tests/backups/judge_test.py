@@ -275,6 +275,30 @@ class Judge(BackupTest):
         self.run_tool("kvsnap", "setup", "--keep-days=90")
         self.assertGreaterEqual(len(list(self.storage.glob("*.snap.*"))), 3)
 
+    def test_setup_asks_before_the_default_retention_deletes_backups_in_the_directory(self):
+        def configure(days):
+            self.file.write_text(f"DATA_DIR={self.server.data_dir}\nBACKUP_DIR={self.backups}\nKEEP_DAYS={days}\n")
+
+        self.run_tool("kvsnap", "backup")
+        [newest] = self.backups.glob("*.snap")
+        copies = [self.backups / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(time.time() - days * 86400)) for days in (40, 20, 1)]
+        for copy in copies:
+            copy.write_bytes(newest.read_bytes())
+        configure(14)
+        self.run_tool("kvsnap", "setup", code=USAGE)
+        configure(90)
+        self.run_tool("kvsnap", "serve", "--once")
+        configure(14)  # the package was installed again
+        self.run_tool("kvsnap", "setup", code=USAGE)
+        self.assertRegex(self.said, "has 1 backup that .* --keep-days")
+        self.assertTrue(copies[0].exists())
+        # Once the default was chosen, a backup that has just expired is no reason to ask again.
+        self.run_tool("kvsnap", "setup", "--keep-days=14")
+        self.run_tool("kvsnap", "serve", "--once")
+        self.assertFalse(copies[0].exists())
+        copies[0].write_bytes(newest.read_bytes())
+        self.run_tool("kvsnap", "setup")
+
     def test_setup_asks_for_the_retention_if_it_cannot_list_the_remote(self):
         self.run_tool("kvsnap", "setup", "--remote=nowhere:bucket", code=os.EX_UNAVAILABLE)
         self.assertIn("--keep-days", self.said)

@@ -136,15 +136,34 @@ Outcome<void> check_key_pair(const std::string& encrypt_to, const std::string& i
                 "--identity does not open what is encrypted to ENCRYPT_TO: " + opened.error().text);
 }
 
-/// The settings of a new machine have the default retention, which must not delete what another machine has
-/// kept on the remote for longer.
+/// Fails if the default retention of `days` would delete any of the backups in `place`.
+Outcome<void> check_none_expires(const std::string& place, const kv::backup::Catalog& files,
+                                 std::uint64_t days) {
+  using namespace kv::backup;
+  const auto expired = expired_files(files, expiry_cutoff({.now = files.now}, days));
+  const auto count = std::ranges::count_if(
+      files.backups, [&](const Backup& one) { return std::ranges::count(expired, one.path) != 0; });
+  if (count == 0) return {};
+  return refuse_usage(place + ": has " + std::to_string(count) + (count == 1 ? " backup" : " backups") +
+                      " that the default retention of " + std::to_string(days) +
+                      " days would delete; choose the retention with --keep-days DAYS");
+}
+
+/// The settings of a new or reinstalled machine have the default retention, which must not delete what has
+/// been kept for longer. A place is only exempt if the service has applied the default to it already. In the
+/// directory, the backups of all clusters count, because a full disk and kvsnap prune affect them all.
 Outcome<void> check_default_retention(const std::string& path, const kv::backup::Settings& settings) {
   using namespace kv::backup;
-  if (settings.remote.empty() || days_to_keep(settings) != BackupSettings().keep_days) return {};
+  const std::uint64_t days = BackupSettings().keep_days;
+  if (days_to_keep(settings) != days) return {};
   const kv::DataDirectory member(settings.data_dir);
-  const auto old = read_settings(path);
   const auto record = read_service_record(member.home());
-  if (old && old->remote == settings.remote && record && record->remote == remote_id(*old)) return {};
+  const bool had_default = record && record->keep_days == days;
+  if (!had_default || record->archive != archive_id(settings))
+    TRY(check_none_expires(settings.backup_dir, BackupDirectory(settings.backup_dir).read_backups(), days));
+  if (settings.remote.empty()) return {};
+  const auto old = read_settings(path);
+  if (had_default && old && old->remote == settings.remote && record->remote == remote_id(*old)) return {};
   TRY_ASSIGN(const auto identity, member.identity());
   // The PATH of the settings is meant for rclone, and may lack the programs that run later.
   const char* const programs = std::getenv("PATH");
@@ -158,15 +177,7 @@ Outcome<void> check_default_retention(const std::string& path, const kv::backup:
                                             "backups there; correct that, or specify --keep-days DAYS; " +
                                             path + " is unchanged");
   }
-  const Catalog own = part_of(*listing, identity.cluster);
-  const auto expired = expired_files(own, expiry_cutoff({.now = own.now}, settings.keep_days));
-  const auto count = std::ranges::count_if(
-      own.backups, [&](const Backup& one) { return std::ranges::count(expired, one.path) != 0; });
-  if (count == 0) return {};
-  return refuse_usage(settings.remote + ": has " + std::to_string(count) +
-                      (count == 1 ? " backup" : " backups") + " that the default retention of " +
-                      std::to_string(settings.keep_days) +
-                      " days would delete; choose the retention with --keep-days DAYS");
+  return check_none_expires(settings.remote, part_of(*listing, identity.cluster), days);
 }
 
 /// What a trial changes outside of the backups themselves. It is undone at the end, unless keep() was called.

@@ -116,6 +116,33 @@ class Judge(BackupTest):
         self.run_tool("kvsnap", "test", "--max-loss=1h")
         self.assertIn("a restore needs --history", self.said)
 
+    def test_another_cluster_in_the_directory_is_not_uploaded(self):
+        """Not even one that looks like a predecessor, because it has been quiet since this one was restored."""
+        [stranger] = self.members("b")
+        start([stranger])
+        self.put(stranger, "stranger")
+        self.run_tool("kvsnap", "backup", stranger.data_dir, "--to", self.backups)
+        self.run_tool("kvsnap", "convert", self.server.data_dir, self.directory / "own.snap")
+        self.server.kill()
+        shutil.rmtree(self.server.data_dir)
+        self.restore_member(self.server, self.directory / "own.snap")
+        self.run_tool("kvsnap", "backup")
+        self.run_tool("kvsnap", "upload")
+        self.run_tool("kvsnap", "serve", "--once")
+        self.assertEqual({period["cluster"] for period in self.status(self.remote)["periods"]}, {self.report()["cluster"]})
+
+    def test_the_last_writes_before_a_restore_are_uploaded_afterwards(self):
+        self.run_tool("kvsnap", "serve", "--once")
+        earlier = self.report()["cluster"]
+        self.put(self.server, "last")
+        self.run_tool("kvsnap", "backup")
+        self.server.kill()
+        shutil.rmtree(self.server.data_dir)
+        self.restore_member(self.server, self.backups)
+        self.run_tool("kvsnap", "backup")
+        self.run_tool("kvsnap", "upload")
+        self.assertEqual(self.restored_elsewhere("--history", earlier), {"owner": "last"})
+
     def test_a_service_that_is_stopped_uploads_the_last_writes(self):
         self.run_tool("kvsnap", "serve", "--once")
         self.file.write_text(self.file.read_text() + "UPLOAD_INTERVAL=1h\nMAX_LOSS=2h\n")

@@ -82,6 +82,7 @@ class Uploader {
   Outcome<Catalog> look_into_failure(Outcome<Catalog> sent);
   void add_sent(const Catalog& files);
   Outcome<void> send_newest(const std::function<void()>& after_piece = [] {});
+  [[nodiscard]] bool may_send_other(std::uint64_t cluster) const;
   /// Returns false if the remote lacks no backup and no older entry.
   bool start_older();
   Outcome<void> finish_older();
@@ -388,6 +389,21 @@ Outcome<void> Uploader::send_newest(const std::function<void()>& after_piece) {
   }
 }
 
+/// The directory may be shared with clusters whose data must not reach this remote, or not with this key. But
+/// it can also have the last writes of the cluster from which this one was restored. No file names that
+/// cluster, so two things must hold: this one has succeeded it, and the remote has its files already. The
+/// first alone would also be true of a stranger that was quiet when this cluster was restored. An upload
+/// without a member is meant for the whole directory.
+bool Uploader::may_send_other(std::uint64_t cluster) const {
+  if (job_.data_dir.empty()) return true;
+  const Catalog stored = part_of(view_.stored(), cluster);
+  if (stored.backups.empty() && stored.pieces.empty()) return false;
+  Catalog both = local_;
+  std::erase_if(both.backups,
+                [&](const Backup& one) { return one.cluster != cluster && one.cluster != cluster_; });
+  return std::ranges::count(succeeded_histories(both), folder_->current(cluster), history_of<EndMarker>) != 0;
+}
+
 bool Uploader::start_older() {
   if (!listed_ && listing_.is_started() && host_.now() < resumed_until_) return false;
   std::vector<std::uint64_t> clusters = {cluster_};
@@ -399,6 +415,7 @@ bool Uploader::start_older() {
     Missing missing = missing_files(sender.local, sender.stored, cutoff_for(cluster));
     if (cluster != cluster_ && missing.newest) missing.older = missing.newest;
     if (missing.backups.empty() && !missing.older) continue;
+    if (cluster != cluster_ && !may_send_other(cluster)) continue;
     sending_ = missing.backups.empty() ? "" : missing.backups.front().path;
     older_.start([from = std::move(sender), next = std::move(missing)] {
       return next.backups.empty() ? from.send(*next.older) : from.send(next.backups.front());

@@ -237,8 +237,7 @@ raft::Result<std::optional<std::int64_t>> revision_at(const ReadView& view, cons
   if (!oldest || !newest) return raft::fail(*(oldest ? newest : oldest).error().storage_error);
   const std::uint64_t from = oldest->after ? oldest->after->time : evidence.from;
   const std::uint64_t until = std::max(evidence.until, newest->before ? newest->before->time : 0);
-  const bool has_begun = around->before || view.revision() == kRevisionOfEmptyStore ||
-                         (evidence.from != 0 && evidence.from <= time);
+  const bool has_begun = around->before || (evidence.from != 0 && evidence.from <= time);
   if (!around->after && has_begun && time <= until) return std::optional<std::int64_t>();
   std::string text = "the state at " + raft::format_timestamp(time) + " is not known; ";
   if (from == 0 || until == 0)

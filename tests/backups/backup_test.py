@@ -82,6 +82,19 @@ class Backups(BackupTest):
         self.run_tool("kvctl", "compaction", revision, "--endpoints", server.endpoint)
         self.restored(server.data_dir, "--at", wanted, code=LIMIT)
 
+    def test_a_time_before_the_backup_of_an_empty_store_is_refused(self):
+        too_early = moment()
+        time.sleep(1)  # the name of a backup has whole seconds
+        server = self.one_member()
+        self.back_up(server)
+        empty = moment()
+        self.restored(self.backups, "--at", too_early, code=LIMIT)
+        self.archive_keys(server, "k")
+        self.restored(self.backups, "--at", too_early, code=LIMIT)
+        self.assertIn("these can be restored", self.said)
+        self.run_tool("kvsnap", "get", self.backups, "k", "--at", too_early, code=LIMIT)
+        self.assertEqual(self.restored(self.backups, "--at", empty), {})
+
     def test_the_edges_of_periods_are_restored_although_backups_cannot_go_back(self):
         server = self.one_member()
 

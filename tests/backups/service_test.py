@@ -226,8 +226,8 @@ class Service(BackupTest):
         [foreign] = (disk / "backups").glob("*.snap")
         for days in (30, 20, 10):
             shutil.copy(foreign, foreign.with_name(self.backup_of(days).name))
-        # The member refuses writes below about 25 MiB, and warns 40 MiB earlier.
-        leave_free(62)
+        # The member refuses writes below about 28 MiB, and warns 40 MiB earlier.
+        leave_free(48)
         self.run_tool(*backup)
         leave_free(42)
         kept = set((disk / "backups").glob("*.snap*"))

@@ -59,7 +59,7 @@ Outcome<void> RoomCheck::allows(std::uint64_t bytes) const {
 
 Outcome<void> RoomCheck::allows(std::uint64_t bytes, const raft::DiskSpace& space,
                                 const std::string& member) const {
-  const std::uint64_t spare = is_archive ? raft::budget::kMarginBytes : space.required;
+  const std::uint64_t spare = (is_archive ? 1 : 2) * raft::budget::kMarginBytes;
   const std::uint64_t kept = std::min(space.low, space.required + spare);
   if (space.free >= kept + bytes) return {};
   return refuse(Failure{.exit = kExitIo,

@@ -15,7 +15,7 @@ struct RoomCheck {
   std::string directory;  ///< in which files are written
   std::string data_dir;   ///< of the member; empty: DATA_DIR of the settings
   /// The archive leaves only a margin above the member's reserve, because a member that is short of space
-  /// keeps no log for it. Other files leave twice the reserve. Neither stops before the member would warn.
+  /// keeps no log for it. Other files leave twice the margin. Neither stops before the member would warn.
   bool is_archive = false;
 
   /// Fails like a write to a full disk, but with the cause kNoRoom, if `bytes` more would leave too little

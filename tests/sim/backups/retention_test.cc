@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "libraft/disk/budget.h"
 #include "tests/sim/backups/scripted_life.h"
 
 namespace sim::backups {
@@ -18,7 +19,8 @@ TEST(Backups, BackupsLeaveTheMemberItsSpaceAndGoOnWithAShorterRetention) {
   Machine& machine = life.first_machine();
   life.keep_days(6);
   // There is room for two more backups.
-  machine.faults.shared_bytes = machine.folder.bytes() + 2 * kReserveBytes + 5 * kBackupBytes / 2;
+  machine.faults.shared_bytes =
+      machine.folder.bytes() + kReserveBytes + 2 * raft::budget::kMarginBytes + 5 * kBackupBytes / 2;
   life.live(5);
   life.stop_writing();
   life.run_for(30 * kSecond);

@@ -66,7 +66,8 @@ class JoinAnswers {
     if (token && list->cluster != token->cluster) {
       return fail(ErrorCode::kMismatch, config_.wording.join_token,
                   "is for cluster " + format_hex(token->cluster) + ", but " + url + " belongs to cluster " +
-                      format_hex(list->cluster));
+                      format_hex(list->cluster) +
+                      "; after a restore or a recovery, add this member again, and use the new token");
     }
     cluster_ = list->cluster;
     const MemberInfo* const at_own_urls = find_lost_member(list->members, config_.is_own);

@@ -133,10 +133,10 @@ class BackupGuide(unittest.TestCase):
         self.a.run(f"{KVCTL} put cfg/x last; systemctl stop kvd-archive")  # as at a poweroff
         self.lose_data(self.a)
         self.c.run("mv .config/rclone/rclone.conf /etc/kvd")
-        self.enter(self.c, "export RCLONE_CONFIG", "kvsnap restore s3:", "systemctl start kvd")
+        self.enter(self.c, "export RCLONE_CONFIG", "kvsnap restore s3:", "systemctl enable --now kvd")
         self.assert_value(self.c, "last")
         self.enter(self.c, "kvctl member add")
-        self.enter(self.b, "systemctl start kvd")
+        self.enter(self.b, "systemctl enable --now kvd")
         self.enter(self.c, "kvctl wait member")
         self.assert_value(self.b, "last", "--endpoints 10.0.0.2:2379")
         self.lose_data(self.b)
@@ -144,11 +144,11 @@ class BackupGuide(unittest.TestCase):
 
     def test_7_the_member_is_restored_from_its_own_machine(self):
         self.a.run("systemctl start kvd-archive")
-        self.enter(self.a, "kvsnap restore --name", "systemctl start kvd")
+        self.enter(self.a, "kvsnap restore --name", "systemctl enable --now kvd")
         self.assert_value(self.a, "last")
         self.a.wait_for("kvsnap status")
         self.lose_data(self.a)
-        self.enter(self.a, "kvsnap restore backup.kvsnap --data-dir /var", "systemctl start kvd")
+        self.enter(self.a, "kvsnap restore backup.kvsnap --data-dir /var", "systemctl enable --now kvd")
         self.assert_value(self.a, "first")
 
     def test_8_no_command_was_left_out(self):

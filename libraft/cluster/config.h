@@ -90,7 +90,8 @@ struct ClusterConfig {
   bool late_members_join = false;
   /// Whether a member that bootstraps alone on localhost gives former peers on this machine time to connect.
   bool awaits_local_peers = false;
-  /// If not empty, a cluster is another one unless one of these IDs is or was that of a member.
+  /// If not empty, a cluster is another one unless one of these IDs is or was that of a member, or it reports
+  /// the same token.
   std::vector<NodeId> expected_ids;
 
   bool joins = false;                  ///< this member is added to a running cluster

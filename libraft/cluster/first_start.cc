@@ -35,6 +35,26 @@ std::uint64_t ready_for(const Founders& founders) {
   return founders.empty() ? 0 : founded_cluster(founders);
 }
 
+/// Whether the response comes from a cluster that the settings of this initial member do not mean.
+///
+/// The IDs of the initial members follow from their URLs and the token, so finding one of them in the cluster
+/// shows that the token is the same. That fails once they have all changed their addresses, as a single
+/// server does before it grows. So it is also enough that the responding member has this `token` in its
+/// settings. Either way, this member only enters the cluster if that has a member with its peer URLs, and
+/// with a new ID.
+bool is_of_other_cluster(const ClusterConfig& config, const std::string& token,
+                         const FoundingResponse& response) {
+  const Founders& founders = response.report.founders;
+  // The members of a restored cluster have other IDs, and no founders.
+  if (config.joins || founders.empty() || config.expected_ids.empty()) return false;
+  if (!response.token.empty() && response.token == token) return false;
+  const auto list = decode_member_list(config.codec, response.member_list);
+  return list && std::ranges::none_of(config.expected_ids, [&](NodeId id) {
+           return find_member(list->members, id) != nullptr ||
+                  std::ranges::count(founders, id, &Founder::member) != 0;
+         });
+}
+
 }  // namespace
 
 std::string describe_former_cluster(const ClusterConfig& config, std::uint64_t cluster) {
@@ -253,6 +273,9 @@ void FirstStart::on_response(Peer& peer, const Result<std::string>& bytes) {
   if (peer.member) founding_->on_report(*peer.member, report);
   if (!config_.joins && !founding_->excluded()) {
     cluster_.reset();
+  } else if (report.cluster && is_of_other_cluster(config_, token_, *response)) {
+    peer.problem = "it belongs to cluster " + describe(NodeId(*report.cluster)) + ", which has another " +
+                   config_.wording.token + " or " + config_.wording.initial_cluster;
   } else if (report.cluster) {
     peer.problem = on_cluster(report, response->member_list);
   }
@@ -298,18 +321,7 @@ std::string FirstStart::on_cluster(const FoundingReport& report, const std::stri
   const std::uint64_t cluster = *report.cluster;
   const auto member_list = decode_member_list(config_.codec, bytes);
   if (!member_list) return member_list.error().text();
-  // The members of a restored cluster have other IDs, and no founders.
-  const auto is_known = [&](NodeId id) {
-    return find_member(member_list->members, id) != nullptr ||
-           std::ranges::count(report.founders, id, &Founder::member) != 0;
-  };
-  const bool is_expected =
-      config_.expected_ids.empty() || std::ranges::any_of(config_.expected_ids, is_known);
   if (config_.join_token && config_.join_token->cluster != cluster) return "it belongs to another cluster";
-  if (!config_.joins && !report.founders.empty() && !is_expected) {
-    return "it belongs to cluster " + describe(NodeId(cluster)) + ", which has another " +
-           config_.wording.token + " or " + config_.wording.initial_cluster;
-  }
   cluster_ = cluster;
   founders_ = report.founders;
   replaces_.reset();

@@ -122,9 +122,9 @@ std::optional<FoundingRequest> decode_founding_request(std::string_view bytes);
 
 struct FoundingResponse {
   FoundingReport report;
-  /// See ClusterConfig; only if the member belongs to no cluster.
+  /// See ClusterConfig. Empty if the member was added to its cluster, or runs release 0.5 or older in it.
   std::string token;
-  std::string initial_cluster;
+  std::string initial_cluster;  ///< only if the member belongs to no cluster
   /// See encode_member_list(); only if the member belongs to a cluster.
   std::string member_list;
   /// Why the sender of the request was not replaced, or that this is in progress; for its operator. Empty if

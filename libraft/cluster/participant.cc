@@ -204,6 +204,7 @@ std::string Participant::respond_to_member_list_request(std::string_view bytes) 
   if (!request) return respond(bytes) + listed;
   return encode_founding_response(
       {.report = {.cluster = list_.cluster, .sender = {.member = list_.self}, .founders = founders_},
+       .token = config_.joins ? "" : config_.token,  // a member that has joined may only have the default
        .member_list = std::move(listed),
        .replacement = request->replaces
                           ? replica_->membership().replace_lost(*request->replaces, request->sender.nonce)

@@ -17,6 +17,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 import testenv  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from member_test import Kvctl  # noqa: E402
+from ports import free_port  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
 CONFIG = 78
@@ -231,6 +232,30 @@ class FirstStart(unittest.TestCase):
             start(first)
             first.wait_for_log(f"has no member with the peer URLs http://127.0.0.1:{first.peer_port}")
             self.assertEqual(identity(first), {})
+
+    def test_a_server_that_has_changed_its_address_grows_and_heals_with_one_list_of_members(self):
+        """No ID in the cluster then follows from the URLs in the list."""
+        with prepared_cluster(3) as (cluster, kvctl):
+            first, *others = cluster.servers
+            final = first.peer_port, first.initial_cluster
+            first.peer_port = free_port()
+            first.initial_cluster = f"{first.name}=http://127.0.0.1:{first.peer_port}"
+            serve(first)
+            kvctl("put", "k", "v", endpoints=first.endpoint)
+            kill(first)
+            first.peer_port, first.initial_cluster = final
+            serve(first)
+            first.wait_for_log("event=peer-urls-announced")
+            for server in others:
+                start(server)
+                server.wait_for_log(f"has no member with the peer URLs http://127.0.0.1:{server.peer_port}")
+                kvctl("member", "add", server.name, f"--peer-urls=http://127.0.0.1:{server.peer_port}", endpoints=first.endpoint)
+                kvctl("wait", "member", server.name, "voter", endpoints=first.endpoint)
+                server.wait_healthy(HEAL_SECONDS)
+            lose_disk(first)
+            serve(first)
+            for server in cluster.servers:
+                self.assertEqual(kvctl("get", "k", "--print-value-only", endpoints=server.endpoint), "v\n")
 
     def test_a_majority_is_enough_if_that_was_requested(self):
         with prepared_cluster(3, ("--bootstrap-expect=2",)) as (cluster, kvctl):

@@ -90,6 +90,7 @@ void Peers::look_up(bool has_leader, const Found& found, const std::vector<Membe
   const bool is_lost = known.empty() || now - led_at_ >= kLookupInterval;
   if (!lookup_ && now >= next_lookup_ && (must_ask_.exchange(false) || is_lost)) {
     next_lookup_ = now + kLookupInterval;
+    sought_.clear();
     std::vector<std::string> urls = without_outdated_http(config_, peer_urls_in_settings(config_));
     for (const MemberInfo& member : known) {
       if (const auto dialled = urls_to_dial(config_, config_.urls_of(member)))
@@ -98,10 +99,15 @@ void Peers::look_up(bool has_leader, const Found& found, const std::vector<Membe
     std::erase_if(urls, [this](const std::string& url) { return share_url({url}, texts(config_.own_urls)); });
     static_cast<void>(lookup_.emplace(config_).ask(urls));  // those before an error are enough
   }
+  if (!lookup_ && now >= next_search_) seek_displaced(known, now);
   while (lookup_ && !lookup_->is_done()) {
     const auto response = lookup_->next(kLookupTime);
     if (!response) return;
     if (!response->list || response->list->cluster != cluster_) continue;
+    if (const auto displaced = sought_.find(response->url); displaced != sought_.end()) {
+      found(displaced->second, {response->url});
+      continue;
+    }
     const std::vector<MemberInfo>& listed = response->list->members;
     for (const MemberInfo& member : listed) {
       if (member.id != self_) found(member.id, with_configured_urls(member, listed).peer_urls);
@@ -110,15 +116,34 @@ void Peers::look_up(bool has_leader, const Found& found, const std::vector<Membe
   lookup_.reset();
 }
 
+/// A copy of a member may have announced its own URLs and gone, while the original is still where the
+/// settings say. That address is only dialled once this cluster has answered there. After an ordinary move it
+/// is dead, and would delay every reconnect.
+void Peers::seek_displaced(const std::vector<MemberInfo>& known, Clock::time_point now) {
+  next_search_ = now + kLookupInterval;
+  sought_.clear();
+  std::vector<std::string> urls;
+  for (const MemberInfo& member : known) {
+    const auto configured = config_.initial_cluster.find(member.name);
+    const bool is_missed =
+        member.has_announced_urls && member.id != self_ && !transport_.connected(member.id);
+    if (!is_missed || configured == config_.initial_cluster.end()) continue;
+    for (const std::string& url : without_outdated_http(config_, configured->second)) {
+      const auto lists_it = [&url](const MemberInfo& one) { return share_url({url}, one.peer_urls); };
+      if (std::ranges::none_of(known, lists_it) && sought_.emplace(url, member.id).second)
+        urls.push_back(url);
+    }
+  }
+  if (!urls.empty() && !lookup_.emplace(config_).ask(urls)) lookup_.reset();
+}
+
 void Peers::connect(const std::vector<MemberInfo>& members) {
   std::set<NodeId> current_peers;
   for (const MemberInfo& member : members) {
     if (member.id == self_) continue;
     current_peers.insert(member.id);
-    // A copy of the member may have announced its URLs, while the original is still where the settings say.
-    const bool is_in_doubt = urls_changed_ || member.has_announced_urls;
-    const auto urls =
-        urls_to_dial(config_, config_.urls_of(is_in_doubt ? with_configured_urls(member, members) : member));
+    const auto urls = urls_to_dial(
+        config_, config_.urls_of(urls_changed_ ? with_configured_urls(member, members) : member));
     const auto known = urls ? transport_.set_peer_urls(member.id, *urls) : fail(urls.error());
     if (!known) {
       log_event(log_, LogLevel::kWarning, "peer-address-invalid",

@@ -61,6 +61,7 @@ class RAFT_EXPORT Peers {
   void log_names(const std::vector<MemberInfo>& members);
 
  private:
+  void seek_displaced(const std::vector<MemberInfo>& known, Clock::time_point now);
   MemberInfo with_configured_urls(MemberInfo member, const std::vector<MemberInfo>& table) const;
 
   const ClusterConfig& config_;
@@ -74,6 +75,8 @@ class RAFT_EXPORT Peers {
   std::atomic<bool> must_ask_ = false;
   Clock::time_point led_at_ = config_.now();  // when there last was a leader
   Clock::time_point next_lookup_;
+  Clock::time_point next_search_ = config_.now() + kLookupInterval;
+  std::map<std::string, NodeId> sought_;   // by URL, if the lookup is that of seek_displaced()
   std::optional<MemberListQuery> lookup_;  // while requests are in progress
 };
 

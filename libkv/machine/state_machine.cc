@@ -199,8 +199,9 @@ raft::Result<void> KvStateMachine::sync_published() const {
 }
 
 raft::Result<std::optional<raft::Index>> KvStateMachine::try_sync() {
+  const raft::Index durable = stored();
   RETURN_IF_ERROR(sync());
-  return applied().index;
+  return durable;
 }
 
 raft::Result<void> KvStateMachine::skip_log(bool /*skips*/) {

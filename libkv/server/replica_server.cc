@@ -159,9 +159,7 @@ class Member final : public ReplicaServer,
   AuthCounts auth_counts() const override { return auth_.counts(); }
   Watches& watches() override { return watches_; }
   ReadView local_view() const override { return machine().view(); }
-  std::unique_ptr<DatabaseSnapshot> open_rows() const override {
-    return open_applied_rows(machine(), [this] { return !failed_; });
-  }
+  std::unique_ptr<DatabaseSnapshot> open_rows() const override;
   Origin origin() const override { return {options_.cluster_id, self(), applied_terms_.newest()}; }
   Origin origin_at(std::int64_t revision) const override {
     return {options_.cluster_id, self(), applied_terms_.at(revision)};
@@ -268,6 +266,7 @@ class Member final : public ReplicaServer,
   bool syncs_while_applying() const override { return true; }
   raft::Result<std::unique_ptr<raft::SnapshotSource>> open_snapshot() override {
     if (has_diverged()) return raft::fail(raft::ErrorCode::kUnavailable, "state", "has diverged");
+    if (parts_.runner == nullptr) await_files();  // so that a new member finds itself in it
     return machine().open_snapshot_for_member();
   }
   raft::Result<std::unique_ptr<raft::SnapshotSink>> receive_snapshot(
@@ -287,6 +286,7 @@ class Member final : public ReplicaServer,
   [[nodiscard]] std::optional<ServingJudge::Observation> observe() const;
   void on_status_changed(const raft::CoreStatus& status);
   void on_diverged(const Divergence& found);
+  bool await_files() const;
   void note_state();
   void note_leader_commit(const raft::AppendEntries& append);
 
@@ -523,6 +523,18 @@ raft::Result<void> Member::install(std::unique_ptr<raft::SnapshotSink> received)
   components_.notify(&MemberComponent::on_snapshot_installed);
   note_state();
   return {};
+}
+
+/// Waits until the files have what is applied now. Returns false if the disk fails or counts as hung.
+bool Member::await_files() const {
+  return await_waiting_writes(
+      machine(), [this] { return !failed_ && gate_.verdict() != ServingVerdict{Obstacle::kDiskHung, true}; });
+}
+
+/// Rows that lack answered writes would make a backup that looks complete.
+std::unique_ptr<DatabaseSnapshot> Member::open_rows() const {
+  if (await_files()) return machine().open_rows();
+  return unreadable_rows(machine());
 }
 
 ServerStatus Member::status() const {

@@ -25,12 +25,15 @@ bool await_waiting_writes(const KvStateMachine& machine, const std::function<boo
   return are_made();
 }
 
-std::unique_ptr<DatabaseSnapshot> open_applied_rows(const KvStateMachine& machine,
-                                                    const std::function<bool()>& go_on) {
-  if (await_waiting_writes(machine, go_on)) return machine.open_rows();
-  std::unique_ptr<leveldb::Iterator> none(
-      leveldb::NewErrorIterator(leveldb::Status::IOError("the last writes were not stored")));
+std::unique_ptr<DatabaseSnapshot> unreadable_rows(const KvStateMachine& machine) {
+  std::unique_ptr<leveldb::Iterator> none(leveldb::NewErrorIterator(leveldb::Status::IOError(
+      "the disk hangs or has failed, and lacks the last writes; take the backup from another member")));
   return std::make_unique<DatabaseSnapshot>(std::move(none), machine.directories().front(), nullptr);
+}
+
+std::uint64_t waiting_bytes(const KvStateMachine& machine) {
+  const raft::WriteBehind* const writes = machine.write_behind();
+  return writes == nullptr ? 0 : writes->backlog().bytes;
 }
 
 bool is_short_of_memory(const KvStateMachine& machine, const raft::CoreOptions& options) {

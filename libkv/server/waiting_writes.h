@@ -2,6 +2,7 @@
 // (libraft/disk/write_behind.h). Thread: any.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 
@@ -13,9 +14,11 @@ namespace kv {
 /// Waits until the files of the state have everything that is applied now. Returns false if `go_on` has.
 bool await_waiting_writes(const KvStateMachine& machine, const std::function<bool()>& go_on);
 
-/// The rows of all that is applied now, for a backup. If `go_on` ends the wait for them, reading fails.
-std::unique_ptr<DatabaseSnapshot> open_applied_rows(const KvStateMachine& machine,
-                                                    const std::function<bool()>& go_on);
+/// Rows whose reading fails with kIo, for a caller that has given up that wait.
+std::unique_ptr<DatabaseSnapshot> unreadable_rows(const KvStateMachine& machine);
+
+/// The bytes that are applied, but take no space in the files of the state yet.
+std::uint64_t waiting_bytes(const KvStateMachine& machine);
 
 /// Whether the member will soon have to stop applying, unless its disk makes progress. Either its own memory
 /// runs out, or the leader stops sending entries because too many are not acknowledged.

@@ -160,8 +160,7 @@ bool SharedState::exceeds_patience(std::uint64_t delay_ms) const {
 
 /// The files of a single member are the only copy, so it always writes them before it answers.
 bool SharedState::has_slow_disk() const {
-  if (exceeds_patience(to_ms(log_lag.ticks()))) return true;
-  return tick < slow_state_until && membership().voters.size() > 1;
+  return has_slow_log() || (tick < slow_state_until && membership().voters.size() > 1);
 }
 
 /// Without a state, a member counts as slow, so that a leader prefers other successors.

@@ -179,7 +179,9 @@ struct SharedState {
   void measure_delays();
   /// Whether a disk that was measured with this delay is not worth waiting for.
   [[nodiscard]] bool exceeds_patience(std::uint64_t delay_ms) const;
-  /// Whether committed entries should be applied without waiting for this member's disk.
+  /// Whether committed entries should be applied without waiting for this member's log.
+  [[nodiscard]] bool has_slow_log() const { return exceeds_patience(to_ms(log_lag.ticks())); }
+  /// Whether the apply thread should leave the writes of the state to another one.
   [[nodiscard]] bool has_slow_disk() const;
   /// The delay of this member's slowest part: the log, the state machine or the links.
   [[nodiscard]] std::uint64_t delay_ms() const;

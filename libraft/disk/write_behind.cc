@@ -56,6 +56,11 @@ bool WriteBehind::has_work() const {
   return is_due();
 }
 
+bool WriteBehind::awaits_log() const {
+  const std::lock_guard lock(mutex_);
+  return !writes_.empty() && writes_.front().index > logged_.load();
+}
+
 bool WriteBehind::await_work() {
   std::unique_lock lock(mutex_);
   has_work_.wait(lock, [this] { return is_closed_ || is_due(); });

@@ -66,6 +66,9 @@ class RAFT_EXPORT WriteBehind {
 
   /// The last entry whose effects are in the files. They need not be synced.
   [[nodiscard]] Index stored() const { return stored_.load(); }
+  [[nodiscard]] Index logged() const { return logged_.load(); }
+  /// Whether the next write waits for the log.
+  [[nodiscard]] bool awaits_log() const;
   [[nodiscard]] bool is_empty() const { return done_.load() == added_.load(); }
   [[nodiscard]] bool is_full() const { return done_.load() + kBytesMax <= added_.load(); }
   /// The memory of the writes that wait for the log, and of all that wait.

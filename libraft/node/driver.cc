@@ -325,6 +325,7 @@ void Driver::Impl::step(ReplicaInput& input) {
   if (failed.load(std::memory_order_relaxed)) return;
   input.applied = applier.applied();
   input.stored = stored();
+  input.state_awaits_log = write_behind != nullptr && input.ticks > 0 && write_behind->awaits_log();
   input.is_state_full = write_behind != nullptr && write_behind->is_full();
   input.wall_time = parts.wall_time();
   if (input.synced && parts.retained) input.retained = parts.retained();
@@ -517,7 +518,9 @@ void Driver::Impl::store_commit(Index committed_in_log) {
 /// it only asks for durable entries.
 void Driver::Impl::read_and_write() {
   taken_writes.clear();
-  if (taken_jobs.empty()) return store_commit(stored());
+  if (taken_jobs.empty())
+    return store_commit(
+        std::min(applier.applied(), write_behind ? write_behind->logged() : Index(UINT64_MAX)));
   for (LogJob& job : taken_jobs) {
     if (failed.load(std::memory_order_relaxed)) return;
     if (const auto* const read = std::get_if<LogReadRequest>(&job)) {

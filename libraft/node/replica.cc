@@ -194,7 +194,9 @@ void Replica::answer_forwarded_reads(ReplicaInput& input, ReplicaWork& work) con
 
 void Replica::add_events(ReplicaInput& input, std::vector<Event>& events) {
   events.emplace_back(WallTime{input.wall_time});
-  if (input.ticks > 0 && !lacks_state()) events.emplace_back(Applied{stored_});
+  // A batch whose last entry the log lacks is no delay of the state.
+  if (input.ticks > 0 && !lacks_state())
+    events.emplace_back(Applied{input.state_awaits_log ? std::max(stored_, to_apply_) : stored_});
   // After a heartbeat, these would shorten the election timeout and the promise for lease reads.
   for (std::uint32_t i = 0; i < input.slept_ticks; ++i) events.emplace_back(Tick{});
   if (input.paused) events.emplace_back(Paused{});
@@ -323,7 +325,7 @@ void Replica::process_entries_read(ReplicaInput& input, std::vector<Event>& even
 }
 
 Index Replica::last_to_apply() const {
-  const bool goes_ahead = may_apply_early_ && core_.shared().has_slow_disk() && awaits_log_ <= to_apply_;
+  const bool goes_ahead = may_apply_early_ && core_.shared().has_slow_log() && awaits_log_ <= to_apply_;
   return goes_ahead ? core_.shared().commit : to_apply_;
 }
 

@@ -61,7 +61,8 @@ struct ReplicaInput {
   std::uint32_t slept_ticks = 0;
   std::vector<ForwardedRead> forwarded_reads;
   std::optional<Index> stored;  ///< the last entry in the files of the state, if it can differ from `applied`
-  bool is_state_full = false;   ///< it has no memory for more entries that are not in its files
+  bool state_awaits_log = false;  ///< its next write waits for the log
+  bool is_state_full = false;     ///< it has no memory for more entries that are not in its files
 };
 
 /// The work that a step requests. Its parts are independent of each other: the replica holds back whatever

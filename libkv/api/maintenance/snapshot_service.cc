@@ -88,10 +88,15 @@ class SnapshotSender : private SnapshotCall {
  private:
   raft::Result<void> open() {
     const ServerMaintenance& server = context.maintenance();
+    auto rows = server.open_rows();
+    if (auto readable = rows->status(); !readable && readable.error().code == raft::ErrorCode::kIo) {
+      readable.error().code = raft::ErrorCode::kUnavailable;
+      return readable;
+    }
     if (has_etcd_format) {
-      ASSIGN_OR_RETURN(etcd_, EtcdSnapshotStream::open(server.open_rows()));
+      ASSIGN_OR_RETURN(etcd_, EtcdSnapshotStream::open(std::move(rows)));
     } else {
-      ASSIGN_OR_RETURN(own_, open_state_source(server.open_rows(), context.state().origin().cluster_id,
+      ASSIGN_OR_RETURN(own_, open_state_source(std::move(rows), context.state().origin().cluster_id,
                                                newest_encoding_for(*call)));
       own_bytes_left_ = std::max<std::uint64_t>(server.bytes_in_use(), 1);
     }
@@ -118,7 +123,9 @@ class SnapshotSender : private SnapshotCall {
   }
 
   static rpc::Status status_of_failed_read(const raft::Error& error) {
-    if (error.cause != raft::Cause::kNoDescriptor) return {rpc::Code::kDataLoss, error.text()};
+    const auto code =
+        error.code == raft::ErrorCode::kUnavailable ? rpc::Code::kUnavailable : rpc::Code::kDataLoss;
+    if (error.cause != raft::Cause::kNoDescriptor) return {code, error.text()};
     // Not in the words of the system, which a released client would take for its own shortage.
     return {rpc::Code::kUnavailable, "kvd: this member has no free file descriptor to read " + error.where};
   }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "libkv/machine/tables/alarm_table.h"
+#include "libkv/server/waiting_writes.h"
 #include "libraft/base/thread.h"
 #include "libraft/base/units.h"
 #include "libraft/disk/budget.h"
@@ -11,6 +12,9 @@
 
 namespace kv {
 namespace {
+
+/// A write that waits for a slow disk may have yet to take space in the log and in the state.
+constexpr std::uint64_t kCopiesOfWrite = 2;
 
 constexpr std::chrono::milliseconds kDiskCheckInterval{500};
 constexpr std::chrono::milliseconds kIdleDiskCheckIntervalMax{5000};
@@ -198,7 +202,9 @@ void DiskMonitor::check() {
     return free_ < raft::budget::kPlentyBytes ? machine_.measure_unused_bytes() : 0;
   };
   const std::uint64_t lent_before = lent();
-  const auto disk = measure_ ? measure_() : std::nullopt;
+  const std::uint64_t waiting = kCopiesOfWrite * waiting_bytes(machine_);
+  auto disk = measure_ ? measure_() : std::nullopt;
+  if (disk) disk->free -= std::min(disk->free, waiting);
   free_ = disk ? disk->free : UINT64_MAX;
   headroom_ =
       disk ? raft::budget::headroom(disk->free, disk->required, std::max(lent_before, lent())) : UINT64_MAX;

@@ -90,10 +90,11 @@ std::uint64_t SpaceMonitor::live_bytes() const {
 
 void SpaceMonitor::measure() {
   const std::int64_t growth = machine_.growth();
-  live_bytes_before_.store(static_cast<std::int64_t>(machine_.measure_live_bytes()) - growth,
+  const std::uint64_t waiting = waiting_bytes(machine_);
+  live_bytes_before_.store(static_cast<std::int64_t>(machine_.measure_live_bytes() + waiting) - growth,
                            std::memory_order_relaxed);
   const auto written = static_cast<std::int64_t>(machine_.bytes_written());
-  const auto measured = static_cast<std::int64_t>(machine_.measure_bytes_on_disk());
+  const auto measured = static_cast<std::int64_t>(machine_.measure_bytes_on_disk() + waiting);
   written_at_measurement_ = static_cast<std::uint64_t>(written);
   bytes_before_.store(measured - written, std::memory_order_relaxed);
 }

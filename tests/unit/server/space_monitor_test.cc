@@ -7,6 +7,7 @@
 #include <future>
 #include <thread>
 
+#include "libraft/disk/write_behind.h"
 #include "tests/support/fault_env.h"
 #include "tests/support/wait_limit.h"
 #include "tests/unit/server/fake_member_context.h"
@@ -161,6 +162,22 @@ TEST_F(FullDisks, UnansweredRequestsCountAgainstTheFreeSpace) {
   EXPECT_TRUE(disk.admit(large, second));
   second = nullptr;
   EXPECT_TRUE(disk.admit(large, first)) << "an abandoned request needs no space";
+}
+
+TEST_F(FullDisks, WritesThatWaitForASlowDiskCountAsStored) {
+  constexpr std::uint64_t kWaiting = 100'000;
+  const auto early = *KvStateMachine::open({.env = &env_, .path = "/early", .applies_early = true});
+  DiskMonitor disk([] { return raft::DiskSpace{.free = 500'000}; }, {}, context_, *early);
+  const Operation large = PutOp{.key = "k", .value = std::string(100'000, 'v')};
+  const auto admits = [&] {
+    disk.check();
+    WriteDone done = [](const auto&) {};
+    return disk.admit(large, done);
+  };
+  EXPECT_TRUE(admits());
+  early->write_behind()->add(early->stored(), kWaiting, [] { return raft::Result<void>(); });
+  EXPECT_FALSE(admits());
+  EXPECT_GE(SpaceMonitor({}, context_, *early).bytes_on_disk(), kWaiting);
 }
 
 TEST_F(FullDisks, VotersThatAreDownHaveNoHeadroomOnceADiskIsFull) {

@@ -40,9 +40,10 @@ Outcome<std::unique_ptr<Input>> open_current_state(const std::string& data_dir,
     if (header.cluster_id == confirmed.cluster && header.last.index.value() >= confirmed.index) return input;
     std::this_thread::sleep_for(kReadAgainAfter);
   }
-  return refuse(kExitTemporary, data_dir + ": its files lack entry " + std::to_string(confirmed.index) +
-                                    ", which the cluster has committed; run: kvsnap verify " +
-                                    shell_word(data_dir));
+  return refuse(kExitTemporary,
+                data_dir + ": its files lack entry " + std::to_string(confirmed.index) +
+                    ", which the cluster has committed; unless its disk is slow, run: kvsnap verify " +
+                    shell_word(data_dir));
 }
 
 /// Sets `confirmed` as soon as the member has answered.

@@ -5,6 +5,7 @@ usage: debian.sh /usr/bin/python3 -B disasters_test.py
 
 The page is the script. A line `a# COMMAND` is a command on machine a. The lines after it must be in its output, in this order;
 `...` stands for any text, and a time for any time. The actual time then takes its place in later commands.
+Likewise, 4712 stands for any revision, and 4711 for the one before it.
 """
 
 import json
@@ -31,6 +32,7 @@ MEMBERS = ",".join(f"{name}=https://10.0.0.{number}:2380" for number, name in en
 BACKUPS = "/var/lib/kvd-backup"
 BACKUP = f"{BACKUPS}/2026-12-23T020000Z.snap"
 TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d"
+REVISION, PREVIOUS_REVISION = "4712", "4711"
 # The state that these show may change for a while, so they are repeated until they print what the page says.
 OBSERVATIONS = ("kvctl doctor", "journalctl")
 # The log is compacted early, so that a member needs a snapshot after few writes.
@@ -78,9 +80,11 @@ def pattern_of(line: str) -> str:
     def pattern(word: str) -> str:
         if re.fullmatch(TIME, word):
             return f"({TIME})"
+        if word == REVISION:
+            return r"(\d+)"
         return ".*" if word == "..." else re.escape(word)
 
-    return "".join(map(pattern, re.split(rf"({TIME}|\.\.\.)", line)))
+    return "".join(map(pattern, re.split(rf"({TIME}|{REVISION}|\.\.\.)", line)))
 
 
 class Disasters(unittest.TestCase):
@@ -127,6 +131,7 @@ class Disasters(unittest.TestCase):
         for step in self.page[title][begin:end]:
             self.seen.add((title, step.command))
             command = re.sub(TIME, lambda time: self.times.get(time[0], time[0]), step.command)
+            command = re.sub(PREVIOUS_REVISION, lambda _: str(int(self.times[REVISION]) - 1), command)
             print(f"{step.machine}# {command}", flush=True)
             until = time.monotonic() + SECONDS
             while not self.shows(output := self.on(step.machine, command, None if step.output else 0), step.output):
@@ -135,10 +140,10 @@ class Disasters(unittest.TestCase):
                 time.sleep(0.2)
 
     def shows(self, output: str, lines: list) -> bool:
-        """Whether the output contains the lines of the page. Remembers the times in them."""
+        """Whether the output contains the lines of the page. Remembers the times and revisions in them."""
         found = re.search(r".*\n(?:.*\n)*?.*".join(map(pattern_of, lines)), output)
         if found:
-            self.times.update(zip(re.findall(TIME, "\n".join(lines)), found.groups()))
+            self.times.update(zip(re.findall(f"{TIME}|{REVISION}", "\n".join(lines)), found.groups()))
         return found is not None
 
     def write(self, *keys: str) -> None:
@@ -189,7 +194,6 @@ class Disasters(unittest.TestCase):
     def test_4_keys_deleted(self):
         self.write("later")
         self.back_up()
-        time.sleep(1)  # the page restores the state at the beginning of the second in which the keys were deleted
         self.on("a", "kvctl del app/ --prefix")
         self.follow("KEYS DELETED", end=4)
         self.assert_lost()

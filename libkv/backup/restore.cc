@@ -95,20 +95,16 @@ struct Evidence {
 /// the last write shows whether a snapshot is from the same log: one of its entries must have it.
 raft::Result<void> check_last_write(const Archive& archive, const std::string& directory,
                                     const WorkingState& state, const Evidence& evidence) {
-  const ReadView view = state.machine.view();
-  const auto newest = view.revisions_around(std::numeric_limits<std::uint64_t>::max());
-  if (!newest || !newest->before || evidence.is_wrong(newest->before->time)) return {};
-  const std::uint64_t written = newest->before->time;
-  // The oldest revisions may be from before a restore, and pass their time on to later ones.
-  if (const auto earlier = view.revisions_around(written - 1); !earlier || !earlier->before) return {};
+  const StateEnd end = end_of(state.machine);
+  const std::uint64_t written = end.written;
+  if (written == 0 || evidence.is_wrong(written)) return {};
   const std::uint64_t last = state.last.index.value();
   const raft::Index first(last - std::min(last - 1, kComparedEntries));
   std::uint64_t previous = 0;
   bool is_skipped = false;
   RETURN_IF_ERROR(archive.read(
       std::max(first, archive.segments().front().id.first).previous(), [&](const raft::Entry& entry) {
-        is_skipped =
-            previous != 0 && previous < written && (entry.time > written || entry.index.value() > last);
+        is_skipped = skips_last_write(end, previous, {.index = entry.index.value(), .time = entry.time});
         previous = entry.time;
         return !is_skipped && entry.index.value() <= last;
       }));
@@ -269,6 +265,22 @@ raft::Result<std::optional<std::int64_t>> earlier_revision(const KvStateMachine&
 }
 
 }  // namespace
+
+StateEnd end_of(const KvStateMachine& machine) {
+  StateEnd end{.last = machine.applied()};
+  const ReadView view = machine.view();
+  const auto newest = view.revisions_around(std::numeric_limits<std::uint64_t>::max());
+  if (!newest || !newest->before) return end;
+  // The oldest revisions may be from before a restore, and pass their time on to later ones.
+  if (const auto earlier = view.revisions_around(newest->before->time - 1); earlier && earlier->before)
+    end.written = newest->before->time;
+  return end;
+}
+
+bool skips_last_write(const StateEnd& state, std::uint64_t previous, const Mark& entry) {
+  return previous != 0 && previous < state.written &&
+         (entry.time > state.written || entry.index > state.last.index.value());
+}
 
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_target_state(KvStateMachine& machine,
                                                                       std::uint64_t cluster,

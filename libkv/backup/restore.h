@@ -33,6 +33,16 @@ struct Target {
   }
 };
 
+/// What shows to which log a state belongs.
+struct StateEnd {
+  raft::EntryId last;
+  std::uint64_t written = 0;  ///< the time of its last write; 0 if no entry of this cluster need have it
+};
+KV_EXPORT StateEnd end_of(const KvStateMachine& machine);
+/// Whether a log has no entry for the last write of a state, because `entry` follows one of the time
+/// `previous`. The two are then from different histories.
+bool skips_last_write(const StateEnd& state, std::uint64_t previous, const Mark& entry);
+
 struct Observer {
   std::function<void(const std::string&)> warning;
   std::function<void(const std::string&)> notice;

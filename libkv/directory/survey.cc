@@ -30,6 +30,12 @@ std::string and_separate_log(const Survey& survey) {
   return survey.has_separate_log ? " and the contents of " + survey.log : "";
 }
 
+/// Whatever is damaged, this command loses least, because it also uses the backups.
+std::string run_salvage(const Survey& survey) {
+  return "run: kvsnap salvage " + raft::shell_word(survey.root) +
+         (survey.has_separate_log ? " --wal-dir " + raft::shell_word(survey.log) : "") + " salvaged.snap";
+}
+
 Refusal data_of_etcd(const Survey& survey) {
   return wrong_files(survey.root, "contains data of etcd",
                      "to take it over, run kvd move with the same options, and start kvd again; after "
@@ -57,12 +63,14 @@ Refusal no_identity(const Survey& survey) {
                        (copy ? "if only " + identity_file(survey) + " is lost, replace it with a copy of " +
                                    *copy + "; otherwise "
                              : "") +
-                           "put the missing parts back, or follow DAMAGED DATA in kvd-recovery(7)");
+                           "put the missing parts back, or follow DAMAGED DATA in kvd-recovery(7); first " +
+                           run_salvage(survey));
   }
   if (survey.has_usual_log) {
     return wrong_files(survey.root, what + ", so parts of it are missing",
                        "put them back, or, if a majority of the cluster works without this member, start it "
-                       "with an empty data directory");
+                       "with an empty data directory; otherwise " +
+                           run_salvage(survey));
   }
   return wrong_files(
       survey.log, "contains a log, but " + survey.root + " belongs to no member",
@@ -81,7 +89,7 @@ Refusal bad_identity(const Survey& survey) {
   return wrong_files(identity_file(survey),
                      "is damaged: it names no cluster and member; the data directory was not changed",
                      copy ? "replace this file with a copy of " + raft::shell_word(*copy)
-                          : "see DAMAGED DATA in kvd-recovery(7)");
+                          : "see DAMAGED DATA in kvd-recovery(7); first " + run_salvage(survey));
 }
 
 /// Whether a restore without --wal-dir seems to have put the log into the data directory.
@@ -150,24 +158,26 @@ Refusal lost_log(const Survey& survey) {
       survey.log, what,
       "check --wal-dir, and that its disk is mounted; if the log is lost and a majority works without this "
       "member, empty the data directory, and with --replace-lost-members=false also run kvctl member "
-      "replace; otherwise kvsnap restore can read the database" +
+      "replace; " +
           (has_restored_log(survey)
-               ? "; after a restore without --wal-dir, move the contents of " + survey.usual_log + " here"
-               : ""));
+               ? "after a restore without --wal-dir, move the contents of " + survey.usual_log + " here; "
+               : "") +
+          "otherwise " + run_salvage(survey));
 }
 
-Refusal unknown_order(const raft::Error& error) {
+Refusal unknown_order(const Survey& survey) {
+  const raft::Error& error = survey.pending.error();
   const bool is_damaged = error.code == raft::ErrorCode::kCorruption;
-  return {
-      .fault = error,
-      .remedy = is_damaged ? "see DAMAGED DATA in kvd-recovery(7)" : "the data directory was not changed"};
+  return {.fault = error,
+          .remedy = is_damaged ? "see DAMAGED DATA in kvd-recovery(7); first " + run_salvage(survey)
+                               : "the data directory was not changed"};
 }
 
 }  // namespace
 
 Verdict judge(const Survey& survey) {
   if (auto refusal = judge_options(survey)) return std::move(*refusal);
-  if (!survey.pending) return unknown_order(survey.pending.error());
+  if (!survey.pending) return unknown_order(survey);
   if (*survey.pending) return **survey.pending;
   if (survey.is_moving || survey.has_etcd_database) return ResumeMove();
   if (auto refusal = judge_layout(survey)) return std::move(*refusal);
@@ -250,14 +260,10 @@ Refusal explain(PartFault fault, const Survey& survey) {
 }
 
 std::string remedy_for_damage(const Survey& survey, bool is_in_log) {
-  const std::string directory = raft::shell_word(survey.root);
-  const std::string log = survey.has_separate_log ? " --wal-dir " + raft::shell_word(survey.log) : "";
   return check_earlier_place(survey) +
          (is_in_log ? "" : "if the database was moved or replaced, put it back; ") +
          "if a majority of the cluster works without this member, start it with an empty data directory" +
-         (survey.has_separate_log ? " and an empty --wal-dir" : "") + "; otherwise run: " +
-         (is_in_log ? "kvwal repair " + directory + log
-                    : "kvsnap salvage " + directory + log + " salvaged.snap");
+         (survey.has_separate_log ? " and an empty --wal-dir" : "") + "; otherwise " + run_salvage(survey);
 }
 
 }  // namespace kv

@@ -1,5 +1,6 @@
 # Tests of snapshots, backups and the archive of the log, with real servers. They run under AddressSanitizer.
 kvd_python_test(damaged_data SCRIPT damaged_data_test.py LABELS backups)
+kvd_python_test(salvage SCRIPT salvage_test.py LABELS backups)
 kvd_python_test(snapshot SCRIPT snapshot_test.py LABELS backups)
 kvd_python_test(archive SCRIPT archive_test.py LABELS backups)
 kvd_python_test(backups SCRIPT backup_test.py LABELS backups)

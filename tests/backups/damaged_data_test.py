@@ -115,6 +115,10 @@ class Damage(OneMember):
         (self.state() / "index").unlink()
         self.assertEqual(self.server.start().wait_exit(), 65)
         self.assertIn("DAMAGED DATA", self.server.log())
+        exact = self.cluster.directory / "exact"
+        self.assertIn("Nothing was lost", self.run_program("kvsnap", "salvage", self.server.data_dir, exact).stdout)
+        self.assertEqual(self.run_program("kvsnap", "ls", exact).stdout.split(), ["kept", "last", "replaced"])
+        (self.server.home / "founding").unlink()  # so that the log cannot be replayed from its beginning
         report = self.run_program("kvsnap", "salvage", self.server.data_dir, self.backup).stdout
         self.assertIn("1 deleted keys have come back", report)
         shutil.rmtree(self.server.data_dir)
@@ -128,7 +132,8 @@ class Damage(OneMember):
             time.sleep(0.2)
             return ('condition="damaged"' in self.server.http("/metrics", SECONDS)[1]) == is_damaged
         wait_until(has_noticed, self.server.log_tail, 120)
-        self.assertEqual("is damaged" in self.kvctl("doctor", exits=None).stdout, is_damaged)
+        said = self.kvctl("doctor", exits=None).stdout
+        self.assertEqual(("is damaged" in said, "kvsnap salvage" in said), (is_damaged, is_damaged))
 
     def test_a_running_member_notices_a_damaged_table_and_gives_no_backup(self):
         self.kvctl("put", "k", "old value")

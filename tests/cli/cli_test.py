@@ -451,7 +451,7 @@ class Log(unittest.TestCase):
         os.truncate(log, log.stat().st_size // 2)
         directory = str(self.server.data_dir)
         self.kvwal("verify", directory, code=DATA)
-        self.assertRegex(self.stderr, r"entry \d+: is missing at the end of the log; .* kvwal repair")
+        self.assertRegex(self.stderr, r"entry \d+: is missing at the end of the log; .* kvsnap salvage")
 
         before = log.read_bytes()
         self.assertIn("Lost: possibly an unknown number of entries", self.kvwal("repair", directory, code=DATA))

@@ -286,6 +286,23 @@ class Moves(unittest.TestCase):
         self.etcd.terminate()
         self.assertEqual(run("kvsnap", "get", self.etcd.data_dir, "last", "--print-value-only"), "199\n")
 
+    def test_a_wrong_checksum_is_accepted_only_on_request(self):
+        self.start(self.etcd)
+        with Api(self.etcd.endpoint) as api:
+            api.put(b"key", b"to-be-damaged")
+        self.save(self.etcd)
+        intact = self.file.read_bytes()
+        damaged, bare, restored = (self.directory / name for name in ("damaged.db", "bare.db", "restored"))
+        damaged.write_bytes(intact.replace(b"to-be-damaged", b"To-be-damaged"))
+        self.assertIn("--skip-hash-check", run("kvsnap", "restore", damaged, "--data-dir", restored, code=DATA))
+        run("kvctl", "snapshot", "status", damaged, code=DATA)
+        run("kvsnap", "restore", damaged, "--data-dir", restored, "--skip-hash-check")
+        self.assertEqual(run("kvsnap", "get", restored, "key", "--print-value-only"), "To-be-damaged\n")
+        bare.write_bytes(intact[:-32])
+        run("kvctl", "snapshot", "status", bare)
+        bare.write_bytes(intact[:2 * 4096 + 512])
+        run("kvctl", "snapshot", "status", bare, code=DATA)
+
     def test_authentication_stays_enabled(self):
         self.start(self.etcd)
         with Api(self.etcd.endpoint) as api:

@@ -4,7 +4,6 @@
 import gzip
 import http.client
 import json
-import shlex
 import shutil
 import subprocess
 import sys
@@ -84,8 +83,8 @@ class InPlaceOfEtcd(unittest.TestCase):
             log.rename(server.log_dir)
             self.assertEqual(server.start().wait_exit(), DATA)
             advice = server.log().splitlines()[-1]
-            self.assertIn("kvwal repair", advice)
-            run(*shlex.split(advice[advice.rindex("kvwal repair"):]), "--yes")
+            self.assertIn(f"run: kvsnap salvage {server.data_dir} ", advice)
+            run("kvwal", "repair", server.data_dir, "--yes")
             serve(server)
             self.assertEqual(kvctl("get", "k"), "k\nv\n")
 

@@ -208,7 +208,7 @@ class WrongDirectories(unittest.TestCase):
             self.server.terminate()
             max(self.server.log_dir.glob(pattern)).write_bytes(b"")
             self.assert_exits_with(self.server, DATA)
-            self.assertIn("kvwal repair", self.server.log_tail(1))
+            self.assertIn("kvsnap salvage", self.server.log_tail(1))
             subprocess.run([testenv.binary("kvwal"), "repair", "--yes", self.server.data_dir], check=True, stdout=subprocess.DEVNULL)
             self.server.start().wait_healthy()
             self.assert_keys_exist()
@@ -225,9 +225,9 @@ class WrongDirectories(unittest.TestCase):
             older.rename(self.server.states_dir)
             damage()
             self.assert_exits_with(self.server, DATA)
-            self.assertRegex(self.server.log_tail(1), "CURRENT.*run: kvwal repair")
+            self.assertRegex(self.server.log_tail(1), "CURRENT.*run: kvsnap salvage")
             status = subprocess.run([testenv.binary("kvsnap"), "verify", self.server.data_dir], capture_output=True, text=True, check=False)
-            self.assertIn("kvwal repair may save them", status.stderr)
+            self.assertIn("to save them, run: kvsnap salvage", status.stderr)
             subprocess.run([testenv.binary("kvwal"), "repair", "--yes", self.server.data_dir], check=True, stdout=subprocess.DEVNULL)
             with Api(self.server.start().wait_healthy().endpoint) as api:
                 self.assertEqual(api.range(b"late/", range_end=b"late0", timeout=30).count, number + 1)
@@ -351,7 +351,7 @@ class WrongDirectories(unittest.TestCase):
     def test_a_separate_log_without_its_current_file_is_found_and_repaired(self):
         log, data = self.move_log_outside(), self.server.data_dir
         (log / "CURRENT").unlink()
-        self.assert_exits_with(self.server, DATA, names=[f"kvwal repair {data} --wal-dir {log}"])
+        self.assert_exits_with(self.server, DATA, names=[f"kvsnap salvage {data} --wal-dir {log}"])
         tried = subprocess.run([testenv.binary("kvwal"), "repair", data, "--wal-dir", log], capture_output=True, text=True, check=False)
         self.assertIn(f"kvwal repair --yes {data} --wal-dir {log}", tried.stderr)
         subprocess.run([testenv.binary("kvwal"), "repair", "--yes", data], check=True, stdout=subprocess.DEVNULL)

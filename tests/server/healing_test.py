@@ -395,7 +395,7 @@ class Refusals(unittest.TestCase):
             kill(victim, other)
             damage(victim, "SEGMENTS")
             self.assertEqual(victim.start().wait_exit(SECONDS), DATA, victim.log_tail())
-            self.assertIn("kvwal repair", victim.log())
+            self.assertIn("kvsnap salvage", victim.log())
 
     def test_a_member_keeps_its_damaged_log_if_the_others_would_not_replace_it(self):
         with prepared_cluster(3, FLAGS) as (cluster, kvctl):

@@ -119,8 +119,9 @@ class Histories(Base):
         self.assertIn("do not belong together", refusal)
         self.assert_tools_leave_out_the_log("base", "one")
         self.assertIn("do not belong together", self.tool("kvd", "recover", "--data-dir", self.data, code=DATA) + self.said)
-        for code, text in ((DATA, lambda: refusal), (0, lambda: self.said)):
-            self.tool(*shlex.split(text().rpartition("run: ")[2]), code=code)
+        self.assertIn("run: kvsnap salvage", refusal)
+        self.tool("kvwal", "repair", self.data, "--wal-dir", self.log, code=DATA)
+        self.tool(*shlex.split(self.said.rpartition("run: ")[2]))
         self.assert_serves("base", "one")
 
     def test_an_old_log_is_refused_although_the_database_has_lost_all_that_followed(self):

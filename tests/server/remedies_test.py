@@ -423,24 +423,13 @@ def move_and_copy(m):
     shell("cp", "-a", m.work / "restored/member", m.subject)
 
 
-def restore_database(m, command):
-    m.lose(m.data)
-    m.run(command, m.originals[m.data], *m.restore_options())
-
-
-def repair(m, command):
-    """The command shows what it would lose, and prints the one that does it."""
-    m.run(m.run(command, code=DATA).rpartition("run: ")[2])
-
-
 def salvage(m, command):
-    """The command prints the next one, and where the password of root is if it has set one."""
+    """The command prints the next ones, and where the password of root is if it has set one."""
     printed = m.run(command)
-    m.lose(m.log, m.data)
-    m.run(re.search(r"run: (.*) --data-dir DIR", printed)[1], *m.restore_options())
+    m.run(" && ".join(printed.partition("stop kvd and run:\n")[2].partition("Then start kvd")[0].splitlines()))
     if file := re.search(r"with the password in (\S+);", printed):
         serve(m.server)
-        m.run("kvctl auth disable", f"--endpoints={m.server.endpoint}", f"--user=root:{(m.work / file[1]).read_text().strip()}")
+        m.run("kvctl auth disable --timeout=60s", f"--endpoints={m.server.endpoint}", f"--user=root:{(m.work / file[1]).read_text().strip()}")
         m.server.terminate()
 
 
@@ -520,6 +509,7 @@ CASES = (
     (power_cut, identities_lost, "follow {} in {}(7)", follow_manual),
     (power_cut, identity_damaged, "replace this file with a copy of {}", overwrite_it),
     (power_cut, identities_damaged, "see {} in {}(7)", follow_manual),
+    (power_cut, identities_damaged, "first run: {}", salvage),
     (plain, later_release_has_run, "does not support; the data directory was not changed", put_back),
     (plain, home_lost, "put them back", put_back),
     (plain_of_three, home_lost, IF_MAJORITY, empty_data),
@@ -538,17 +528,17 @@ CASES = (
     (plain, log_outdated, "put back the part that was replaced", put_back),
     (plain_of_three, log_outdated, IF_MAJORITY + ";", empty_data),
     (one_of_three, log_outdated, IF_MAJORITY + " and an empty --wal-dir", empty_both),
-    (two_disks, log_outdated, "otherwise run: {}", repair),
-    (flat, old_log_outdated, "otherwise run: {}", repair),
+    (two_disks, log_outdated, "otherwise run: {}", salvage),
+    (flat, old_log_outdated, "otherwise run: {}", salvage),
     (plain, database_outdated, "if the database was moved or replaced, put it back", put_back),
 
     (power_cut, wal_dir_forgotten, "had one in {}; check --wal-dir", use_log),
     (two_disks, log_lost, "and that its disk is mounted", put_back),
     (one_of_three, log_lost, "a majority works without this member, empty the data directory", empty_data),
     (one_of_three, log_lost, "empty the data directory, and with {} also run {}", replace_member),
-    (two_disks, log_lost, "otherwise {} can read the database", restore_database),
+    (two_disks, log_lost, "otherwise run: {}", salvage),
     (power_cut, log_nested, "there is one in {}; move its contents up", move_up),
-    (power_cut, log_file_lost, "otherwise run: {}", repair),
+    (power_cut, log_file_lost, "otherwise run: {}", salvage),
     (power_cut, database_file_lost, "otherwise run: {}", salvage),
 )
 

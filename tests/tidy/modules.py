@@ -28,7 +28,7 @@ MODULES = {
     "libkv/session": ("kv_session", ["raft_base", "kv_mvcc"]),
     "libkv/auth": ("kv_auth", ["raft_base", "kv_mvcc"]),
     "libkv/machine": ("kv_machine", ["raft_base", "raft_core", "raft_disk", "raft_log", "raft_membership", "kv_auth", "kv_lease", "kv_mvcc", "kv_session", "kv_snapshot"]),
-    "libkv/salvage": ("kv_salvage", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_auth", "kv_lease", "kv_machine", "kv_mvcc", "kv_snapshot"]),
+    "libkv/salvage": ("kv_salvage", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_auth", "kv_backup", "kv_lease", "kv_machine", "kv_mvcc", "kv_snapshot"]),
     "libkv/etcd": ("kv_etcd", ["raft_base", "raft_core", "raft_disk", "kv_auth", "kv_bbolt", "kv_lease", "kv_machine", "kv_mvcc", "kv_proto", "kv_snapshot"]),
     "libkv/server": ("kv_server", ["raft_base", "raft_core", "raft_node", "kv_mvcc", "kv_auth", "kv_lease", "kv_session", "kv_machine", "kv_watch"]),
     "libkv/rpc": ("kv_rpc", ["raft_base", "raft_socket"]),

@@ -12,16 +12,13 @@
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/member/cluster_config.h"
 #include "libkv/mvcc/storage/database.h"
-#include "libkv/salvage/member_salvager.h"
 #include "libraft/cluster/founding_file.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/overlay_env.h"
 #include "libraft/disk/read_only.h"
-#include "libraft/log/inspect.h"
 #include "libraft/node/snapshot.h"
 #include "tools/backups/input.h"
 #include "tools/common/cli/outcome.h"
-#include "tools/common/files/scratch_directory.h"
 
 namespace tools {
 namespace {
@@ -29,11 +26,6 @@ namespace {
 /// A running member can delete entries from its log between the moments at which its state and its log are
 /// pinned. This is so rare that a second attempt succeeds.
 constexpr int kAttempts = 3;
-
-kv::DataDirectory find_directory(const std::string& root, const std::string& log) {
-  kv::DataDirectory found = kv::DataDirectory::find(root);
-  return log.empty() ? std::move(found) : kv::DataDirectory(found.root(), log);
-}
 
 /// The files of a member and its complete state. The fields are in the order of creation, as each needs those
 /// before it.
@@ -95,9 +87,8 @@ struct DirectoryInput final : Input {
 
   /// Fails, and sets `foreign_log`, if the entries of the log must not be applied.
   raft::Result<void> check_log_is_own(const std::optional<raft::OpenedParts>& opened) {
-    const bool is_known = identity != kv::Identity();
-    auto survey = kv::MemberFiles(directory).survey(is_known ? std::optional(identity) : std::nullopt);
-    if (!survey) return is_damaged ? raft::Result<void>() : raft::fail(survey.error());
+    auto survey = kv::MemberFiles(directory).survey(identity);
+    if (!survey) return raft::fail(survey.error());
     survey->parts.opened = opened;
     const auto fault = raft::find_foreign_log(survey->parts);
     if (!fault) return {};
@@ -114,14 +105,11 @@ struct DirectoryInput final : Input {
   std::unique_ptr<leveldb::Env> disk = raft::make_posix_env({});
   raft::OverlayEnv files{disk.get(), raft::OverlayWork::kRun};  // as they were at one moment
   raft::OverlayEnv applied{&files, raft::OverlayWork::kRun};    // with the entries of the log
-  ScratchDirectory work;                                        // for a state that is built again
-  std::unique_ptr<leveldb::Env> work_disk = raft::make_disk_env({});
   std::unique_ptr<kv::KvStateMachine> machine;
   std::unique_ptr<raft::SnapshotSource> source;  // opened by rewind()
   std::string warning;
   std::optional<raft::Error> log_fault;  // why the log could not be applied
   std::optional<kv::Refusal> foreign_log;
-  bool is_damaged = false;  // so a small file that cannot be read must not cost the log
 };
 
 std::string describe_rest(const kv::CompleteState& state) {
@@ -159,7 +147,7 @@ raft::Result<void> open_machine(DirectoryInput& state) {
                   " are included, because the log cannot be used: " + state.log_fault->text() +
                   "; if there were later changes of keys, users, roles and authentication, they are missing";
   if (state.log_fault->code == raft::ErrorCode::kCorruption && !state.foreign_log)
-    state.warning += "; kvwal repair may save them";
+    state.warning += "; to save them, run: " + salvage_command(state.name());
   if (state.log_fault->code == raft::ErrorCode::kNotFound || state.foreign_log)
     state.warning +=
         "; if the log is elsewhere, name it with --wal-dir, or for a restore with --source-wal-dir";
@@ -167,10 +155,9 @@ raft::Result<void> open_machine(DirectoryInput& state) {
 }
 
 raft::Result<std::unique_ptr<DirectoryInput>> open_state(const std::string& directory, const std::string& log,
-                                                         const kv::Identity& identity, bool is_damaged) {
+                                                         const kv::Identity& identity) {
   for (int attempt = 1;; ++attempt) {
     auto state = std::make_unique<DirectoryInput>(directory, log, identity);
-    state->is_damaged = is_damaged;
     const auto opened = open_machine(*state);
     const auto fault = opened ? state->log_fault : std::optional(opened.error());
     if (fault && fault->code == raft::ErrorCode::kCorruption && attempt < kAttempts) continue;
@@ -179,83 +166,18 @@ raft::Result<std::unique_ptr<DirectoryInput>> open_state(const std::string& dire
   }
 }
 
-/// Says what is lost of a log whose entries up to `applied` are in the saved state.
-std::string describe_log_loss(DirectoryInput& state, raft::Index applied) {
-  if (state.foreign_log)
-    return "the log is left out, so an unknown number of writes after entry " +
-           std::to_string(applied.value()) + " may be lost";
-  const auto log = raft::inspect_log(state.files, state.paths.log);
-  if (log && log->end_is_known && log->log.state.last == applied) return "";
-  return "the log is included up to entry " + std::to_string(applied.value()) +
-         (log && log->log.state.last > applied
-              ? "; the writes in later entries, at least up to entry " +
-                    std::to_string(log->log.state.last.value()) + ", are lost"
-              : "; an unknown number of later writes may be lost");
-}
-
-/// Builds a new state in `state.work`.
-Outcome<void> rebuild(DirectoryInput& state, SalvagedDirectory& salvaged) {
-  TRY(kv::pin_member(state.files, state.paths));
-  const kv::MemberPaths paths{.states = state.paths.states, .log = state.foreign_log ? "" : state.paths.log};
-  auto rebuilt =
-      kv::rebuild_state(state.files, paths, state.identity.cluster, *state.work_disk, state.work.path());
-  if (rebuilt) {
-    state.machine = std::move(rebuilt->machine);
-    salvaged.rebuilt = std::move(rebuilt->content);
-    return {};
-  }
-  if (state.initial_members.empty() || state.foreign_log) return refuse(failure_of(rebuilt.error()));
-  // The log may still begin with the first entry of the cluster.
-  TRY_ASSIGN(state.machine, kv::open_state_for_log({.env = state.work_disk.get(),
-                                                    .paths = {.states = state.work.path() + "/first"},
-                                                    .cluster_id = state.identity.cluster,
-                                                    .initial_members = state.initial_members},
-                                                   kv::kBootstrapEntry.index));
-  TRY(kv::apply_damaged_log(*state.machine, state.files, state.paths.log));
-  if (state.machine->applied() == kv::kBootstrapEntry) return refuse(failure_of(rebuilt.error()));
-  return {};
-}
-
-/// Whether the files of the databases are intact, so that no row was lost or replaced by an older one.
-bool has_intact_files(DirectoryInput& state) {
-  const auto numbers = kv::state_directories(state.files, state.paths.states);
-  return numbers && std::ranges::all_of(*numbers, [&](raft::Index number) {
-           return state.verify_files(kv::state_path(state.paths.states, number)).has_value();
-         });
-}
-
-/// `stored` is the last entry that the database had.
-std::vector<std::string> auth_doubts_of(DirectoryInput& state, const SalvagedDirectory& salvaged,
-                                        raft::Index stored) {
-  std::vector<std::string> doubts;
-  const raft::Index last = state.machine->applied().index;
-  const auto& rebuilt = salvaged.rebuilt;
-  if (rebuilt && (rebuilt->has_auth || !rebuilt->missing.empty() || !has_intact_files(state))) {
-    doubts.emplace_back("it is not certain whether authentication was enabled");
-    doubts.emplace_back(
-        "users and roles may be missing, and deleted users, old passwords and revoked permissions may be "
-        "back");
-    if (last > stored) {
-      doubts.push_back(
-          "the log entries " + std::to_string(stored.next().value()) + " to " + std::to_string(last.value()) +
-          " were applied with these, so denied writes may be included, and permitted ones left out");
-    }
-  }
-  if (!salvaged.log_loss.empty()) {
-    doubts.push_back(
-        "after entry " + std::to_string(last.value()) +
-        ", authentication may have been enabled, users deleted, passwords changed or permissions revoked");
-  }
-  return doubts;
-}
-
 }  // namespace
+
+kv::DataDirectory find_directory(const std::string& root, const std::string& log) {
+  kv::DataDirectory found = kv::DataDirectory::find(root);
+  return log.empty() ? std::move(found) : kv::DataDirectory(found.root(), log);
+}
 
 Outcome<std::unique_ptr<Input>> open_directory(const std::string& directory, const std::string& log) {
   TRY(check_readable(directory));
   const auto identity = kv::DataDirectory(directory).identity();
   if (!identity) return refuse(damage_in(directory, identity.error()));
-  auto state = open_state(directory, log, *identity, false);
+  auto state = open_state(directory, log, *identity);
   if (!state) return refuse(damage_in(directory, state.error()));
   if (!log.empty() && (*state)->foreign_log) return refuse(kExitData, (*state)->foreign_log->fault.text());
   if (!log.empty() && (*state)->log_fault) return refuse(failure_of(*(*state)->log_fault));
@@ -275,43 +197,6 @@ Outcome<void> with_verdict_of_start(Outcome<void> verified, const std::string& p
   if (refusal != nullptr && (verified || verified.error().text != refusal->error().text()))
     print_warning("kvd would not start here: " + refusal->error().text());
   return verified;
-}
-
-Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, const std::string& log,
-                                                  const std::string& work) {
-  TRY(check_readable(directory));
-  SalvagedDirectory salvaged;
-  const auto identity = kv::DataDirectory(directory).identity();
-  if (!identity) salvaged.damage.push_back(identity.error().text());
-  const kv::Identity known = identity ? *identity : kv::Identity();
-  auto state = open_state(directory, log, known, true);
-  if (!state) {
-    salvaged.damage.push_back(state.error().text());
-    state = std::make_unique<DirectoryInput>(directory, log, known);
-    (*state)->is_damaged = true;
-    if (const auto own = (*state)->check_log_is_own(std::nullopt);
-        !own && own.error().text() != salvaged.damage.back())
-      salvaged.damage.push_back(own.error().text());
-    TRY((*state)->work.create_in(work, "salvage"));
-    TRY(rebuild(**state, salvaged));
-  } else if ((*state)->log_fault) {
-    salvaged.damage.push_back((*state)->log_fault->text());
-  }
-  DirectoryInput& open = **state;
-  const raft::Index before = open.machine->applied().index;
-  if ((open.log_fault || salvaged.rebuilt) && !open.foreign_log) {
-    // A log that is damaged was not compared with the state before.
-    if (const auto own = open.check_log_is_own(raft::OpenedParts{.applied = open.machine->applied()}); !own)
-      salvaged.damage.push_back(own.error().text());
-  }
-  if (!salvaged.damage.empty() && before.value() > 0 && !open.foreign_log)
-    TRY(kv::apply_damaged_log(*open.machine, open.files, open.paths.log));
-  salvaged.log_loss =
-      salvaged.damage.empty() ? open.warning : describe_log_loss(open, open.machine->applied().index);
-  salvaged.auth_doubts = auth_doubts_of(open, salvaged, before);
-  TRY(open.rewind());
-  salvaged.input = std::move(*state);
-  return salvaged;
 }
 
 }  // namespace tools

@@ -157,7 +157,8 @@ Outcome<void> check_etcd_log(const std::string& directory, const kv::bbolt::Data
 }
 
 /// Opens the database and verifies it.
-Outcome<std::unique_ptr<raft::SnapshotSource>> open_etcd_source(const std::string& path) {
+Outcome<std::unique_ptr<raft::SnapshotSource>> open_etcd_source(const std::string& path,
+                                                                WrongChecksum wrong_checksum) {
   std::error_code ignored;
   const bool is_directory = fs::is_directory(path, ignored);
   auto file = kv::bbolt::open_file(is_directory ? path + kEtcdDatabase : path);
@@ -168,41 +169,51 @@ Outcome<std::unique_ptr<raft::SnapshotSource>> open_etcd_source(const std::strin
   }
   if (!file) return refuse(file.error());
   const bool has_checksum = (*file)->size() % kv::kFileChecksumAlignment == kv::kDigestBytes;
-  TRY(kv::verify_etcd_checksum(**file));
+  const auto verified = kv::verify_etcd_checksum(**file);
+  if (!verified && verified.error().code != raft::ErrorCode::kCorruption) return refuse(verified.error());
+  if (!verified && wrong_checksum == WrongChecksum::kRefuse) {
+    return refuse(
+        kExitData,
+        verified.error().text() +
+            "; if there is no other backup, restore it with --skip-hash-check, and check its values");
+  }
+  if (!verified) print_warning(verified.error().text() + "; keys and values may be wrong or missing");
   TRY_ASSIGN(auto database, kv::bbolt::Database::open(std::move(*file)));
   if (const std::string directory = etcd_directory_of(path); !directory.empty())
     TRY(check_etcd_log(directory, database));
-  if (!has_checksum) TRY(kv::bbolt::check_pages(database));
+  if (!has_checksum || !verified) TRY(kv::bbolt::check_pages(database));
   return outcome_of(kv::open_etcd_database(std::move(database)));
 }
 
 class EtcdInput final : public Input {
  public:
-  using Input::Input;
+  EtcdInput(std::string path, WrongChecksum wrong_checksum)
+      : Input(std::move(path)), wrong_checksum_(wrong_checksum) {}
 
   Outcome<std::string> next() override { return outcome_of(source_->read(kReadBytes)); }
   Outcome<void> rewind() override {
-    TRY_ASSIGN(source_, open_etcd_source(name()));
+    TRY_ASSIGN(source_, open_etcd_source(name(), wrong_checksum_));
     return {};
   }
   [[nodiscard]] bool is_unconfirmed() const override { return has_unconfirmed_mark(name()); }
 
  private:
+  const WrongChecksum wrong_checksum_;
   std::unique_ptr<raft::SnapshotSource> source_;
 };
 
+}  // namespace
+
 /// Changes no file. Exit codes of failures: 65 if it is damaged or if the log of the
 /// member has requests that its database may lack, 69 if etcd is running.
-Outcome<std::unique_ptr<Input>> open_etcd(const std::string& path) {
-  auto input = std::make_unique<EtcdInput>(path);
+Outcome<std::unique_ptr<Input>> open_etcd(const std::string& path, WrongChecksum wrong_checksum) {
+  auto input = std::make_unique<EtcdInput>(path, wrong_checksum);
   TRY(input->rewind());
   if (is_copied_etcd_database(path))
     print_warning(
         path + ": has no checksum, so it is not a snapshot; if etcd was killed, it may lack the last writes");
   return input;
 }
-
-}  // namespace
 
 Outcome<kv::SnapshotHeader> Input::header() {
   for (kv::StreamReader reader({}, kv::FileChecksum::kAllowed); !header_; header_ = reader.header()) {
@@ -267,7 +278,7 @@ Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const std::s
                   path + ": is no local snapshot; to read a remote, use kvsnap ls, get, dump or restore");
   if (std::error_code ignored; fs::is_regular_file(path, ignored) && has_unconfirmed_mark(path))
     print_warning(path + kUnconfirmedText);
-  if (is_from_etcd(path)) return open_etcd(path);
+  if (is_from_etcd(path)) return open_etcd(path, WrongChecksum::kRefuse);
   if (std::error_code ignored; fs::is_directory(path, ignored)) {
     if (!is_unused_directory(path)) return open_directory(path, log);
     return refuse(

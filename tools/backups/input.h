@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "libkv/salvage/state_salvager.h"
+#include "libkv/directory/data_directory.h"
 #include "libkv/snapshot/state_sink.h"
 #include "libraft/base/error.h"
 #include "tools/common/cli/options.h"
@@ -73,12 +73,18 @@ class Input {
   std::optional<kv::SnapshotHeader> header_;
 };
 
+/// Returns the first command for a damaged snapshot or data directory. `log` is as for open_input().
+inline std::string salvage_command(const std::string& path, const std::string& log = "") {
+  return "kvsnap salvage " + shell_word(path) + (log.empty() ? "" : " --wal-dir " + shell_word(log)) +
+         " salvaged.snap";
+}
+
 /// Returns the failure for an error in the content of a snapshot. If it is damaged, the message says how to
 /// save the rest.
 inline Failure damage_in(const std::string& path, const raft::Error& error) {
   Failure failure = failure_of(error);
   if (error.code == raft::ErrorCode::kCorruption)
-    failure.text += "; to save what is readable, run: kvsnap salvage " + shell_word(path) + " NEW-FILE";
+    failure.text += "; to save what is readable, run: " + salvage_command(path);
   return failure;
 }
 
@@ -133,29 +139,21 @@ Outcome<void> with_verdict_of_start(Outcome<void> verified, const std::string& p
 /// Whether `path` is a data directory of etcd, or a file with a database of etcd.
 bool is_from_etcd(const std::string& path);
 
+/// Opens such a file or directory. With kWarn, a wrong checksum is only a warning, if the structure is
+/// intact.
+enum class WrongChecksum : std::uint8_t { kRefuse, kWarn };
+Outcome<std::unique_ptr<Input>> open_etcd(const std::string& path, WrongChecksum wrong_checksum);
+
 /// Whether `path` is a database of etcd without a checksum and without its log, so that it may be incomplete.
 bool is_copied_etcd_database(const std::string& path);
+
+/// Returns the data directory `root`. `log` is as for open_input().
+kv::DataDirectory find_directory(const std::string& root, const std::string& log);
 
 /// Opens the state in a data directory, and applies the committed entries of its log in memory. Changes no
 /// file and takes no lock, so the member can be running, and can start and stop at any time. Writes a warning
 /// to standard error if the log has more entries, or cannot be used, unless that is a given `log`: this is an
 /// error. Exit codes of failures: 65 if the state is damaged, 66 if there is none, 77 without permission.
 Outcome<std::unique_ptr<Input>> open_directory(const std::string& directory, const std::string& log);
-
-/// What is left of a damaged data directory.
-struct SalvagedDirectory {
-  std::unique_ptr<Input> input;
-  std::vector<std::string> damage;  ///< what is damaged; empty if open_directory() can read everything
-  std::optional<kv::SalvagedState> rebuilt;  ///< set if the database is damaged, and a new one was built
-  std::string log_loss;  ///< what is not included of the log; empty if all of it is known to be
-  std::vector<std::string> auth_doubts;  ///< what may be lost or out of date of authentication
-};
-
-/// Reads everything that is readable in a data directory, and changes no file in it. If the database is
-/// damaged, builds a new one in a temporary directory in `work`. Then applies the log as far as
-/// it can be read, including entries that are not known to be committed. Fails with kExitData if there is
-/// nothing to salvage.
-Outcome<SalvagedDirectory> open_damaged_directory(const std::string& directory, const std::string& log,
-                                                  const std::string& work);
 
 }  // namespace tools

@@ -5,6 +5,7 @@
 #include <sstream>
 #include <system_error>
 
+#include "libkv/etcd/bbolt/database.h"
 #include "libkv/etcd/database_reader.h"
 #include "libraft/base/durable_file.h"
 #include "tools/backups/input.h"
@@ -45,8 +46,8 @@ Outcome<kv::EndMark> verify_stream(std::istream& in, SnapshotVerifier& verifier)
 Outcome<void> print_snapshot_status(const std::string& path, std::istream& in, std::ostream& out,
                                     Format format, bool follows_etcd) {
   std::ifstream file;
+  std::error_code ignored;
   if (path != "-") {
-    std::error_code ignored;
     if (std::filesystem::is_directory(path, ignored)) {
       return refuse(
           kExitNoInput,
@@ -55,6 +56,14 @@ Outcome<void> print_snapshot_status(const std::string& path, std::istream& in, s
     }
     file.open(path, std::ios::binary);
     if (!file) return refuse(kExitNoInput, path + ": cannot be read");
+  }
+  if (path != "-" && std::filesystem::is_regular_file(path, ignored) && is_from_etcd(path)) {
+    // A copy of the database has no checksum. read_etcd_status() verifies its structure.
+    TRY_ASSIGN(const auto bytes, kv::bbolt::open_file(path));
+    TRY(kv::verify_etcd_checksum(*bytes));
+    TRY_ASSIGN(const kv::EtcdStatus status, kv::read_etcd_status(path));
+    print_etcd_status(out, format, status, follows_etcd);
+    return {};
   }
   SnapshotVerifier verifier;
   const std::string name = path == "-" ? "standard input" : path;

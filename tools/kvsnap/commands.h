@@ -18,7 +18,7 @@ namespace tools::kvsnap {
 inline constexpr auto kSourceOptions = std::to_array<OptionSpec>({
     kIdentityOption,
     kHistoryOption,
-    {.name = "skip-hash-check", .help = "accept a copy of etcd's database, which may lack its last writes"},
+    {.name = "skip-hash-check", .help = "accept a file of etcd whose checksum is missing or wrong"},
     text_option("source-wal-dir", "DIR", "log of the data directory that is read, if it has moved"),
 });
 inline constexpr auto kNewClusterOptions = std::to_array<OptionSpec>({

@@ -2,10 +2,12 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <iostream>
 #include <utility>
 
 #include "tools/backups/input.h"
+#include "tools/backups/salvaged_member.h"
 #include "tools/backups/summary.h"
 #include "tools/common/keys/key_diff.h"
 #include "tools/common/keys/key_usage.h"
@@ -59,11 +61,35 @@ void print_keys(const ParsedOptions& parsed, const kv::LiveKeyMap& keys, bool wi
   if (format == kTable) std::cout << draw_table({"key", "version", "mod revision", "value size"}, rows);
 }
 
-Outcome<kv::LiveKeyMap> keys_in(const ParsedOptions& parsed, kv::LiveKeyOptions options,
+/// Reads a member whose database is damaged as a salvage would. If that may lack something, a list of keys
+/// would mislead, and so would the absence of a key: `failure` stays the result then.
+Outcome<kv::LiveKeyMap> salvaged_keys(const std::string& path, const ParsedOptions& parsed,
+                                      std::int64_t revision, const kv::LiveKeyOptions& options,
+                                      const Failure& failure) {
+  const auto member = salvage_member(path, parsed.exists("wal-dir") ? parsed.text("wal-dir") : "");
+  if (!member) return refuse(failure);
+  const bool is_complete = member->report.has_all_of_member;
+  if (!is_complete && !options.exact) return refuse(failure);
+  auto keys = read_keys_at(*member->input, revision, options);
+  if (!is_complete && (!keys || keys->empty())) return refuse(failure);
+  print_warning((is_complete ? "the keys are read from other sources: " : "the value may be out of date: ") +
+                failure.text);
+  return keys;
+}
+
+Outcome<kv::LiveKeyMap> keys_in(const ParsedOptions& parsed, const kv::LiveKeyOptions& options,
                                 std::size_t argument = 0, bool is_beside_backups = false) {
-  TRY_ASSIGN(const auto input, open_state(parsed.arguments()[argument], parsed, is_beside_backups));
+  const std::string& path = parsed.arguments()[argument];
   // In a comparison with backups, those are opened at --rev or --at, and the other side is read as it is.
-  return read_keys_at(*input, is_beside_backups ? 0 : parsed.number("rev"), std::move(options));
+  const std::int64_t revision = is_beside_backups ? 0 : parsed.number("rev");
+  const auto input = open_state(path, parsed, is_beside_backups);
+  if (input) return read_keys_at(**input, revision, options);
+  std::error_code ignored;
+  const bool is_damaged_member = input.error().exit == kExitData &&
+                                 std::filesystem::is_directory(path, ignored) && !reads_backups(path) &&
+                                 !is_from_etcd(path);
+  if (!is_damaged_member || (parsed.is_set("at") && !is_beside_backups)) return refuse(input.error());
+  return salvaged_keys(path, parsed, revision, options, input.error());
 }
 
 }  // namespace

@@ -204,7 +204,8 @@ constexpr auto kCommands = std::to_array<Command>({
       .arguments = "DAMAGED NEW-FILE",
       .summary = "Save what is readable of a damaged snapshot or data directory",
       .details = "Writes a new snapshot, from which a cluster can be restored, and lists what is missing.\n"
-                 "DAMAGED is a file or the data directory of a member, and is not modified.",
+                 "DAMAGED is a file or the data directory of a member, and is not modified. For a member,\n"
+                 "it combines the database, the log and the backups that are configured for it.",
       .options = kSalvage,
       .examples = "kvsnap salvage damaged.snap salvaged.snap\n"
                   "kvsnap salvage /var/lib/kvd salvaged.snap"},

@@ -240,6 +240,8 @@ Outcome<std::unique_ptr<Input>> open_snapshot(const ParsedOptions& parsed, const
             ": has no checksum, so it is a copy of etcd's database, which lacks the last writes if etcd "
             "was killed; restore the data directory or a snapshot instead, or add --skip-hash-check");
   }
+  if (parsed.is_on("skip-hash-check") && parsed.text("source-wal-dir").empty() && is_from_etcd(path))
+    return open_etcd(path, WrongChecksum::kWarn);
   return open_input(path, parsed, "source-wal-dir");
 }
 

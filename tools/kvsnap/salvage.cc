@@ -1,4 +1,4 @@
-// kvsnap salvage: saves what is readable of a damaged snapshot or data directory.
+// kvsnap salvage: saves what is left of a damaged snapshot or member.
 #include <leveldb/env.h>
 #include <unistd.h>
 
@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "libkv/backup/archive.h"
+#include "libkv/backup/settings.h"
 #include "libkv/directory/data_directory.h"
 #include "libkv/salvage/auth_rewriter.h"
 #include "libkv/salvage/state_salvager.h"
@@ -19,6 +20,7 @@
 #include "libraft/disk/database.h"
 #include "libraft/disk/disk_env.h"
 #include "tools/backups/input.h"
+#include "tools/backups/salvaged_member.h"
 #include "tools/backups/summary.h"
 #include "tools/common/files/atomic_file.h"
 #include "tools/common/output/progress.h"
@@ -65,9 +67,10 @@ class SalvageOutput {
 
   Outcome<void> open() { return file_.open(); }
 
-  Outcome<void> begin(const std::vector<std::string>& doubts) {
+  /// Unless `is_affected`, the doubts are only about writes that are lost, and nothing changes by default.
+  Outcome<void> begin(const std::vector<std::string>& doubts, bool is_affected = true) {
     doubts_ = doubts;
-    if (doubts.empty()) return {};
+    if (doubts.empty() || (!is_affected && choice_.empty())) return {};
     is_default_ = choice_.empty();
     if (is_default_) choice_ = "reset";
     kv::AuthChoice choice{.is_enabled = choice_ != "off", .new_root = {}};
@@ -89,6 +92,7 @@ class SalvageOutput {
   Outcome<void> finish(std::ostream& report) {
     if (!rewriter_) {
       if (!choice_.empty()) report << "  authentication is intact, so --auth has no effect\n";
+      for (const std::string& doubt : doubts_) report << "  " << doubt << "; if so, repeat that\n";
       return file_.finish();
     }
     TRY_ASSIGN(const std::string rest, rewriter_->finish());
@@ -179,16 +183,53 @@ Outcome<void> salvage_file(const std::string& path, SalvageOutput& output, std::
   return {};
 }
 
-Outcome<void> salvage_directory(const std::string& path, const std::string& log, const std::string& work,
-                                SalvageOutput& output, std::ostream& report) {
-  TRY_ASSIGN(const SalvagedDirectory salvaged, open_damaged_directory(path, log, work));
-  TRY(output.begin(salvaged.auth_doubts));
-  TRY(read_pieces(*salvaged.input, "salvaging", [&](std::string_view bytes) { return output.write(bytes); }));
-  for (const std::string& damage : salvaged.damage) report << path << ": " << damage << '\n';
-  if (salvaged.damage.empty()) report << path << ": can be read without salvage\n";
-  if (salvaged.rebuilt) print_losses(report, *salvaged.rebuilt);
-  if (!salvaged.log_loss.empty()) report << "  " << salvaged.log_loss << '\n';
-  return {};
+/// Returns the commands that replace the data of a single server by the snapshot `file`. The contents of the
+/// directories are moved, because these may be mount points.
+std::string restore_commands(const SalvagedMember& member, const std::string& file) {
+  const auto plain = [](const std::string& path) {
+    std::error_code ignored;
+    return (std::filesystem::weakly_canonical(std::filesystem::absolute(path, ignored), ignored) / "")
+        .parent_path()
+        .string();
+  };
+  const std::string root = plain(member.root);
+  const std::string log = member.separate_log.empty() ? "" : plain(member.separate_log);
+  std::vector<std::string> places = {root};
+  if (!log.empty() && !log.starts_with(root + "/")) places.push_back(log);
+  const bool is_packaged = root == plain(kv::backup::Settings().data_dir);
+  std::string text =
+      is_packaged
+          ? "To bring this server back with it, and keep the damaged files, run:\n  systemctl stop kvd\n"
+          : "To bring this server back with it, and keep the damaged files, stop kvd and run:\n";
+  for (const std::string& place : places) {
+    if (plain(file).starts_with(place + "/")) return "";  // it would be moved away too
+    if (std::error_code ignored; !std::filesystem::exists(place, ignored)) continue;
+    text += "  find " + shell_word(place + "/") + " -mindepth 1 -maxdepth 1 -exec mv -t \"$(mktemp -d " +
+            shell_word(place + ".damaged-XXXX") + ")\" {} +\n";
+  }
+  text += "  kvsnap restore " + shell_word(plain(file)) + " --data-dir " + shell_word(root) +
+          (log.empty() ? "" : " --wal-dir " + shell_word(log)) + "\n";
+  return text + (is_packaged ? "  systemctl start kvd\n" : "Then start kvd with its usual settings.\n");
+}
+
+/// Returns the next steps for a single server that has stopped, and otherwise an empty text.
+Outcome<std::string> salvage_directory(const std::string& path, const std::string& log,
+                                       const std::string& new_path, SalvageOutput& output,
+                                       std::ostream& report) {
+  std::error_code ignored;
+  TRY_ASSIGN(const SalvagedMember member,
+             salvage_member(path, log, std::filesystem::absolute(new_path, ignored).parent_path()));
+  const SalvageReport& found = member.report;
+  TRY(output.begin(found.auth_doubts, found.is_auth_affected));
+  TRY(read_pieces(*member.input, "salvaging", [&](std::string_view bytes) { return output.write(bytes); }));
+  for (const std::string& damage : found.damage) report << path << ": " << damage << '\n';
+  if (found.damage.empty() && found.has_all_of_member) report << path << ": can be read without salvage\n";
+  for (const std::string& line : found.origin) report << "  " << line << '\n';
+  report << (found.losses.empty() ? "Nothing was lost.\n" : "What is or may be lost:\n");
+  if (found.rebuilt) print_losses(report, *found.rebuilt);
+  for (const std::string& loss : found.losses) report << "  " << loss << '\n';
+  const bool has_others = member.machine->configuration().members.voters.size() > 1;
+  return has_others || found.is_running ? "" : restore_commands(member, new_path);
 }
 
 }  // namespace
@@ -206,9 +247,9 @@ Outcome<void> salvage_to(const std::string& path, const std::string& new_path, s
   TRY(check_takes_log(path, log));
   SalvageOutput output(new_path, auth);
   TRY(output.open());
+  std::string next_steps;
   if (std::filesystem::is_directory(path, ignored)) {
-    TRY(salvage_directory(path, log, std::filesystem::absolute(new_path, ignored).parent_path(), output,
-                          report));
+    TRY_ASSIGN(next_steps, salvage_directory(path, log, new_path, output, report));
   } else {
     TRY(salvage_file(path, output, report));
   }
@@ -216,7 +257,8 @@ Outcome<void> salvage_to(const std::string& path, const std::string& new_path, s
   TRY_ASSIGN(const SnapshotSummary found, verify_path(new_path));
   report << new_path << ": saved and verified, revision " << found.header.revision << ", "
          << found.mark.live_keys << " keys\nTo create a new cluster from it, run: kvsnap restore "
-         << shell_word(new_path) << " --data-dir DIR\n";
+         << shell_word(new_path) << " --data-dir DIR\n"
+         << next_steps;
   return {};
 }
 

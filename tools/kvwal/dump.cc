@@ -24,6 +24,7 @@
 #include "libkv/mvcc/storage/database.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/follower.h"
+#include "tools/backups/salvaged_member.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/layout.h"
 #include "tools/kvwal/commands.h"
@@ -79,31 +80,54 @@ bool writes_keys(const kv::Operation& operation) {
 /// changes. Nothing is known of entries that the member has not applied yet, and of compacted revisions.
 class RevisionFinder {
  public:
-  /// Opens the newest database in `states`, which belongs to a log that begins after `log_base`. Returns null
-  /// if there is none, or if it cannot be read.
-  static std::unique_ptr<RevisionFinder> open(const std::string& states, raft::Index log_base) {
-    auto env = raft::make_posix_env({});
-    const auto stored = kv::stored_states(*env, states);
-    if (!stored) return nullptr;
+  /// Opens the newest database of `directory` that belongs to a log that begins after `log_base`.
+  RevisionFinder(kv::DataDirectory directory, raft::Index log_base) : directory_(std::move(directory)) {
+    const auto stored =
+        kv::stored_states(*env_, directory_.states()).value_or(std::vector<kv::StoredState>());
     const auto usable =
-        std::ranges::find_if(stored->rbegin(), stored->rend(), [&](const kv::StoredState& state) {
+        std::ranges::find_if(stored.rbegin(), stored.rend(), [&](const kv::StoredState& state) {
           return state.installed_at <= log_base && state.applied.index >= log_base;
         });
-    if (usable == stored->rend()) return nullptr;
-    auto database = kv::Database::open(env.get(), usable->path, kv::Database::Access::kRead);
-    if (!database) return nullptr;
-    const auto mark = kv::last_mark(*(*database)->snapshot());
-    if (!mark) return nullptr;
-    return std::make_unique<RevisionFinder>(std::move(env), std::move(*database), *mark);
+    if (usable != stored.rend())
+      database_ = kv::Database::open(env_.get(), usable->path, kv::Database::Access::kRead).value_or(nullptr);
+    if (database_) use(database_->snapshot());
+    if (!rows_) use_salvaged();
   }
-  RevisionFinder(std::unique_ptr<leveldb::Env> env, std::unique_ptr<kv::Database> database,
-                 const kv::EndMark& mark)
-      : env_(std::move(env)), database_(std::move(database)), mark_(mark), rows_(database_->snapshot()) {}
 
   /// Has to be called for every entry of the log, in order.
   Effect find(const LogEntry& entry) {
+    Effect effect = find_in_rows(entry);
+    if (rows_ && (is_damaged_ || !rows_->status())) {
+      use_salvaged();
+      effect = find_in_rows(entry);
+    }
+    if (effect.revision) found_ = *effect.revision;
+    return effect;
+  }
+
+ private:
+  void use(std::unique_ptr<kv::DatabaseSnapshot> rows) {
+    const auto mark = kv::last_mark(*rows);
+    if (!mark) return;
+    mark_ = *mark;
+    oldest_ = std::max(mark_.compacted, kv::kRevisionOfEmptyStore) + 1;
+    rows_ = std::move(rows);
+    began_ = is_damaged_ = false;
+  }
+
+  /// Replaces a damaged database by the state that a salvage would save. Only the first call does.
+  void use_salvaged() {
+    rows_.reset();
+    if (std::exchange(has_salvaged_, true) || !directory_.is_in_use()) return;
+    auto member = salvage_member(directory_.root(), directory_.log());
+    if (!member) return;
+    salvaged_ = std::move(member->input);
+    use(member->machine->open_rows());
+  }
+
+  Effect find_in_rows(const LogEntry& entry) {
     const std::uint64_t time = entry.entry.time;
-    if (time == 0 || !entry.command || !writes_keys(entry.command->operation) ||
+    if (!rows_ || time == 0 || !entry.command || !writes_keys(entry.command->operation) ||
         entry.entry.index > mark_.applied.index) {
       return {};
     }
@@ -126,7 +150,6 @@ class RevisionFinder {
     return effect;
   }
 
- private:
   /// All changes of one revision.
   struct Group {
     std::int64_t revision = 0;
@@ -140,13 +163,15 @@ class RevisionFinder {
     const auto revisions = std::views::iota(oldest_, end);
     const auto is_earlier = [&](std::int64_t revision) { return time_of(revision) < time; };
     const auto first = std::ranges::partition_point(revisions, is_earlier);
-    rows_->seek(kv::record_key({.main = first == revisions.end() ? end : *first, .sub = 0}));
+    rows_->seek(
+        kv::record_key({.main = std::max(found_ + 1, first == revisions.end() ? end : *first), .sub = 0}));
     read_next();
   }
 
   std::uint64_t time_of(std::int64_t revision) {
     const kv::Revision first{.main = revision, .sub = 0};
     const auto bytes = rows_->get(kv::record_key(first));
+    is_damaged_ = is_damaged_ || !bytes;
     if (!bytes || !*bytes) return 0;
     const auto decoded = kv::decode_record(first, **bytes);
     return decoded ? decoded->record.time : 0;
@@ -160,6 +185,7 @@ class RevisionFinder {
       if (parsed->is_mark) continue;
       if (next_ && next_->revision != parsed->revision.main) return;
       const auto decoded = kv::decode_record(parsed->revision, rows_->value());
+      is_damaged_ = is_damaged_ || !decoded;
       if (!decoded) return next_.reset();
       const kv::Record& record = decoded->record;
       if (!next_) next_ = Group{.revision = parsed->revision.main, .time = record.time, .changes = {}};
@@ -168,11 +194,16 @@ class RevisionFinder {
     }
   }
 
-  const std::unique_ptr<leveldb::Env> env_;
-  const std::unique_ptr<kv::Database> database_;
-  const kv::EndMark mark_;
-  const std::int64_t oldest_ = std::max(mark_.compacted, kv::kRevisionOfEmptyStore) + 1;  // not compacted
-  const std::unique_ptr<kv::DatabaseSnapshot> rows_;
+  const kv::DataDirectory directory_;
+  const std::unique_ptr<leveldb::Env> env_ = raft::make_posix_env({});
+  std::unique_ptr<kv::Database> database_;
+  std::unique_ptr<Input> salvaged_;
+  std::unique_ptr<kv::DatabaseSnapshot> rows_;  // of one of those two; null if neither can be read
+  kv::EndMark mark_;
+  std::int64_t oldest_ = 0;  // not compacted
+  std::int64_t found_ = 0;   // the last revision that belongs to an entry
+  bool is_damaged_ = false;
+  bool has_salvaged_ = false;
   std::optional<Group> next_;  // the oldest revision that belongs to no entry yet; empty at the end
   bool began_ = false;
 };
@@ -275,7 +306,7 @@ std::unique_ptr<RevisionFinder> open_revisions(const Source& given) {
   if (const auto survey = kv::MemberFiles(directory).survey();
       survey && raft::find_foreign_log(survey->parts))
     return nullptr;
-  return RevisionFinder::open(directory.states(), log->log.state.base.index);
+  return std::make_unique<RevisionFinder>(directory, log->log.state.base.index);
 }
 
 /// Prints the selected entries, and returns how many there are.

@@ -23,6 +23,7 @@
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/overlay_env.h"
 #include "libraft/log/log_store.h"
+#include "tools/backups/input.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/text.h"
 #include "tools/kvwal/commands.h"
@@ -70,7 +71,8 @@ Outcome<RepairPlan> read_database(const std::string& data_dir, const kv::Identit
     return refuse(failure_of(machine.error()).exit,
                   machine.error().text() +
                       "; without its database, the log cannot be repaired; replace this member with "
-                      "kvctl member replace, or restore a backup or the database with kvsnap restore");
+                      "kvctl member replace, or run: " +
+                      salvage_command(data_dir));
   }
   RepairPlan plan{.base = (*machine)->applied(), .members = (*machine)->configuration().members};
   for (const kv::MemberInfo& member : (*machine)->members()) {
@@ -277,12 +279,16 @@ Outcome<void> repair(const ParsedOptions& parsed) {
   std::fflush(stdout);
   TRY(check_only_voter(plan, identity));
   if (*lock == nullptr) {
-    return refuse(
-        kExitData,
-        "nothing was changed; to repair the log, and keep a copy of the old one, stop kvd and run: \n"
-        "  kvwal repair --yes " +
-            shell_word(parsed.arguments().front()) +
-            (parsed.text("wal-dir").empty() ? "" : " --wal-dir " + shell_word(wal)));
+    const std::string first = plan.end_is_known && plan.lost.empty()
+                                  ? ""
+                                  : "the backups may have what a repair would lose, so first try:\n  " +
+                                        salvage_command(parsed.arguments().front(), parsed.text("wal-dir")) +
+                                        "\nOtherwise, ";
+    return refuse(kExitData, "nothing was changed; " + first +
+                                 "to repair the log, and keep a copy of the old one, stop kvd and run: \n"
+                                 "  kvwal repair --yes " +
+                                 shell_word(parsed.arguments().front()) +
+                                 (parsed.text("wal-dir").empty() ? "" : " --wal-dir " + shell_word(wal)));
   }
   std::error_code error;
   const std::string place = fs::canonical(wal, error).string();

@@ -8,6 +8,7 @@
 #include "libkv/backup/archive.h"
 #include "libkv/directory/member_files.h"
 #include "libraft/disk/disk_env.h"
+#include "tools/backups/input.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/text.h"
 
@@ -37,8 +38,13 @@ Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, 
   return problems.empty() ? Outcome<void>() : refuse(kExitData, problems);
 }
 
-std::string Source::words() const {
-  return shell_word(path) + (log.empty() ? "" : " --wal-dir " + shell_word(log));
+std::string Source::advice() const {
+  // The path may be that of the log.
+  const auto wal = wal_directory(*this);
+  const bool is_log = wal && *wal == path;
+  return "; to save what is left, run: " +
+         salvage_command(is_log ? kv::DataDirectory::find(data_directory(*this, path).root()).root() : path,
+                         log);
 }
 
 Source source_of(const std::string& argument, const ParsedOptions& parsed) {
@@ -83,7 +89,7 @@ Outcome<raft::InspectedLog> inspect(const std::string& path, const raft::EntryVi
 Failure damage_failure(const Source& source, const raft::InspectedLog& log) {
   std::string text = log.damage->text();
   if (!log.missing.empty()) text += "; missing: " + describe(log.missing);
-  return {kExitData, text + "; to see what can be saved, run: kvwal repair " + source.words()};
+  return {kExitData, text + source.advice()};
 }
 
 Outcome<void> read_entries(const Source& source, raft::Index from, const raft::EntryVisitor& visit) {

@@ -17,8 +17,8 @@ struct Source {
   std::string path;  ///< a data directory, the directory of a log, or an archive
   std::string log;   ///< --wal-dir; may be empty
 
-  /// As arguments of a command.
-  [[nodiscard]] std::string words() const;
+  /// Returns the end of a message about damage, with the next command.
+  [[nodiscard]] std::string advice() const;
 };
 
 /// If `argument` names the place that the log had in a data directory up to 0.2, the result is that

@@ -68,8 +68,7 @@ Outcome<raft::InspectedLog> inspect_with_states(leveldb::Env& env, const Source&
     if (compared) return inspected;
     if (attempt == kAttempts) {
       Failure failure = failure_of(compared.error());
-      failure.text =
-          directory + ": " + failure.text + "; to see what can be saved, run: kvwal repair " + source.words();
+      failure.text = directory + ": " + failure.text + source.advice();
       return refuse(std::move(failure));
     }
   }
@@ -141,7 +140,10 @@ Outcome<void> verify(const ParsedOptions& parsed) {
   TRY_ASSIGN(const raft::InspectedLog inspected,
              inspect_with_states(*env, source, data_directory(source, directory)));
   if (inspected.damage) return refuse(damage_failure(source, inspected));
-  TRY(verify_files(*env, directory));
+  if (auto whole = verify_files(*env, directory); !whole) {
+    if (whole.error().exit == kExitData) whole.error().text += source.advice();
+    return whole;
+  }
   if (is_json) {
     print_log_json(inspected);
     return {};

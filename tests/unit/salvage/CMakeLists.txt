@@ -1,4 +1,4 @@
 kvd_test(salvage_test
-  SOURCES salvage_test.cc
+  SOURCES plan_test.cc salvage_test.cc
   LINKS kvsnap_lib test_support
   LABELS unit)

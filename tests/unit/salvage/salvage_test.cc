@@ -292,7 +292,10 @@ class SalvageDirectory : public Salvage {
       const auto same = found.find(key);
       lost += same == found.end() || same->second != value ? 1 : 0;
     }
-    EXPECT_TRUE(lost == 0 || report_.contains(" lost") || report_.contains("\n  revision")) << report_;
+    EXPECT_TRUE(lost == 0 || report_.contains("writes may be lost") || report_.contains(" are lost") ||
+                report_.contains("\n  revision"))
+        << report_;
+    EXPECT_TRUE(lost == 0 || !report_.contains("Nothing was lost")) << report_;
     // Some bytes have no meaning, and nothing is lost with them.
     EXPECT_TRUE(!verified || lost == 0) << "verify did not find the damage";
     if (!verified) {

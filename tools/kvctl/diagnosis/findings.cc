@@ -498,7 +498,10 @@ class Examination {
               (was_repaired(member) ? " again after a repair, so the disk has to be replaced"
                                     : ", so it may not start again") +
               "; see DAMAGED DATA in kvd-recovery(7)",
-          search_log_of(member, "condition=damaged|repair-refused"));
+          cluster_.members.size() > 1
+              ? search_log_of(member, "condition=damaged|repair-refused")
+              : run_on(member, {"kvsnap", "salvage", "/var/lib/kvd", "salvaged.snap"},
+                       "stop it, and salvage its data directory, which may have another path"));
     if (name == "cannot-serve") check_outage(member, condition.label("reason"), time);
     if (name == "raft-stalled")
       add(Severity::kError, member.name(), "its raft thread has not run for " + time,

@@ -1,0 +1,145 @@
+#include "libkv/salvage/plan.h"
+
+#include <algorithm>
+#include <ranges>
+#include <tuple>
+#include <utility>
+
+namespace kv {
+namespace {
+
+using backup::Mark;
+using Kind = SourceState::Kind;
+using Run = backup::IndexSet::Range;
+
+std::vector<Run> runs_of(const StoredEntries& entries) {
+  std::vector<Run> runs;
+  while (const auto run = entries.indexes.first_not_in({}, runs.empty() ? 0 : runs.back().second))
+    runs.push_back(*run);
+  return runs;
+}
+
+/// An entry that cannot be read after all has no hash, term or time, and so contradicts nothing.
+Mark mark_at(const StoredEntries& entries, std::uint64_t index) {
+  return entries.mark_at(index).value_or(Mark{.index = index});
+}
+
+/// Whether `later`, whose index is not lower, cannot be in one history with `earlier`.
+bool cannot_follow(const Mark& earlier, Mark later) {
+  if (earlier.hash == 0) later.hash = 0;
+  return backup::contradicts(earlier, later) || (later.term != 0 && earlier.term > later.term);
+}
+
+/// Hashes cover the times, so two logs that have diverged never have an entry in common again. It is enough
+/// to compare the last entry that both runs have, or else the two that are closest.
+bool differ(const StoredEntries& log, const StoredEntries& archive) {
+  for (const Run& own : runs_of(log)) {
+    for (const Run& archived : runs_of(archive)) {
+      const std::uint64_t last = std::min(own.second, archived.second);
+      const Mark one = mark_at(log, std::max(last, own.first));
+      const Mark other = mark_at(archive, std::max(last, archived.first));
+      if (one.hash == 0 || other.hash == 0) continue;
+      if (one.index <= other.index ? cannot_follow(one, other) : cannot_follow(other, one)) return true;
+    }
+  }
+  return false;
+}
+
+/// A state has no hash of its last entry, but only its term and the time of its last write.
+Mark mark_of(const SourceState& state) {
+  return {
+      .index = state.end.last.index.value(), .time = state.end.written, .term = state.end.last.term.value()};
+}
+
+bool differ(const SourceState& one, const SourceState& other) {
+  const Mark first = mark_of(one);
+  const Mark second = mark_of(other);
+  return (first.index <= second.index && cannot_follow(first, second)) ||
+         (second.index <= first.index && cannot_follow(second, first));
+}
+
+bool differ_in_run(const SourceState& state, const StoredEntries& entries, const Run& run) {
+  const Mark end = mark_of(state);
+  if (run.first > end.index) return cannot_follow(end, mark_at(entries, run.first));
+  const Mark nearest = mark_at(entries, std::min(run.second, end.index));
+  if (end.term != 0 && nearest.term > end.term) return true;
+  if (nearest.index == end.index && cannot_follow(end, nearest)) return true;
+  if (end.time == 0) return false;
+  const auto indexes = std::views::iota(run.first, nearest.index + 1);
+  const auto write = std::ranges::partition_point(
+      indexes, [&](std::uint64_t index) { return mark_at(entries, index).time < end.time; });
+  if (write == indexes.end()) return false;
+  const Mark entry = mark_at(entries, *write);
+  if (*write > run.first)
+    return backup::skips_last_write(state.end, mark_at(entries, *write - 1).time, entry);
+  // The run begins after the last write. A backup cannot have entries that were made after it was saved.
+  return entry.time > end.time && state.saved != 0 && nearest.time > state.saved + backup::kClockSlack;
+}
+
+bool differ(const SourceState& state, const StoredEntries& entries) {
+  return std::ranges::any_of(runs_of(entries),
+                             [&](const Run& run) { return differ_in_run(state, entries, run); });
+}
+
+bool has(const StoredEntries& entries, std::uint64_t index) {
+  return entries.indexes.reach(index - 1) >= index;
+}
+
+Replay replay_from(const SalvageSources& sources, std::size_t state, const StoredEntries& archive) {
+  Replay replay{.state = state, .spans = {}, .last = sources.states[state].end.last.index.value()};
+  for (;;) {
+    const bool is_archived = !has(sources.log, replay.last + 1);
+    const std::uint64_t last = (is_archived ? archive : sources.log).indexes.reach(replay.last);
+    if (last == replay.last) return replay;
+    replay.spans.push_back({.is_archived = is_archived, .last = last});
+    replay.last = last;
+  }
+}
+
+}  // namespace
+
+// The member's own files define the history; judge_parts() has decided whether they belong together. The
+// archive and the backups are only used if they do not contradict them. Among the intact states, the one from
+// which the entries lead furthest is best, because replaying them gives exactly what the member had. Of
+// several, the newest one needs the least work.
+SalvagePlan plan_salvage(const SalvageSources& sources) {
+  const auto& states = sources.states;
+  const auto database = std::ranges::find(states, Kind::kDatabase, &SourceState::kind);
+  const bool has_database = database != states.end();
+  SalvagePlan plan;
+  plan.is_archive_foreign =
+      differ(sources.log, sources.archive) || (has_database && differ(*database, sources.archive));
+  const StoredEntries none;
+  const StoredEntries& archive = plan.is_archive_foreign ? none : sources.archive;
+  plan.known_last = std::max(sources.log.last, archive.last);
+
+  const auto is_foreign = [&](const SourceState& one) {
+    // Backups beside a foreign archive are probably of its history, unless the log can be compared with them.
+    if (plan.is_archive_foreign && !has(sources.log, one.end.last.index.value())) return true;
+    return differ(one, sources.log) || differ(one, archive) || (has_database && differ(one, *database));
+  };
+  const auto rank = [&](const Replay& replay) {
+    return std::tuple(replay.last, states[replay.state].end.last.index, states[replay.state].kind);
+  };
+  for (std::size_t i = 0; i < states.size(); ++i) {
+    if (states[i].kind == Kind::kBackup && is_foreign(states[i])) {
+      plan.foreign_backups.push_back(i);
+      continue;
+    }
+    plan.known_last = std::max(plan.known_last, states[i].end.last.index.value());
+    Replay replay = replay_from(sources, i, archive);
+    if (!states[i].is_damaged) {
+      if (!plan.exact || rank(replay) > rank(*plan.exact)) plan.exact = std::move(replay);
+    } else if (states[i].kind == Kind::kDatabase) {
+      plan.last_resort = std::move(replay);
+    }
+  }
+
+  // If another source is ahead of the log or has another history, the log may be an outdated copy.
+  plan.is_end_known = sources.is_log_end_known && plan.known_last == sources.log.last &&
+                      !plan.is_archive_foreign && plan.foreign_backups.empty();
+  if (sources.is_log_end_known && plan.exact && plan.exact->last == plan.known_last) plan.last_resort.reset();
+  return plan;
+}
+
+}  // namespace kv

@@ -125,8 +125,8 @@ bool Servers::is_on(const Machine& machine) const {
 }
 
 bool Servers::complete() const {
-  return std::ranges::all_of(machines_, [](const Machine& one) {
-    return one.is_off || (one.server->member() != nullptr && one.data == Data::kUsual);
+  return std::ranges::all_of(machines_, [this](const Machine& one) {
+    return !is_on(one) || (one.server->member() != nullptr && one.data == Data::kUsual);
   });
 }
 

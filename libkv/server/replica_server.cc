@@ -527,8 +527,7 @@ raft::Result<void> Member::install(std::unique_ptr<raft::SnapshotSink> received)
 
 /// Waits until the files have what is applied now. Returns false if the disk fails or counts as hung.
 bool Member::await_files() const {
-  return await_waiting_writes(
-      machine(), [this] { return !failed_ && gate_.verdict() != ServingVerdict{Obstacle::kDiskHung, true}; });
+  return await_waiting_writes(machine(), [this] { return !failed_ && gate_.verdict() != kAheadOfHungDisk; });
 }
 
 /// Rows that lack answered writes would make a backup that looks complete.

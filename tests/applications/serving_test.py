@@ -117,6 +117,25 @@ class Reports(ServingTest):
     def test_a_member_whose_disk_hangs(self):
         self.is_reported(hung_disk)
 
+    @on_demand
+    def test_a_backup_passes_over_a_member_that_is_ahead_of_its_hung_disk(self):
+        self.start()
+        member = self.follower()
+        backup, sound = self.cluster.directory / "backup", self.network.others(member)[0]
+
+        def save(*members):
+            command = [testenv.binary("kvctl"), "snapshot", "save", backup, "--endpoints", ",".join(one.endpoint for one in members)]
+            return subprocess.run(command, capture_output=True, text=True, timeout=120, env=testenv.environment(), check=False)
+
+        with hung_disk(self.network, member):
+            revision = self.api(member).put(b"k", b"", 60).header.revision
+            wait_until(lambda: cannot_serve(member), "the member cannot serve")
+            alone, with_other = save(member), save(member, sound)
+        self.assertEqual(alone.returncode, 75, alone.stderr)
+        self.assertIn("take the backup from another member", alone.stderr)
+        self.assertEqual(with_other.returncode, 0, with_other.stderr)
+        self.assertIn(f"revision {revision}", with_other.stdout + with_other.stderr)
+
 
 class OtherCalls(ServingTest):
     def test_only_clients_that_retry_are_sent_elsewhere(self):

@@ -77,7 +77,8 @@ std::function<void()> answer_elsewhere(const rpc::CallPtr& call) {
 }
 
 /// A read normally begins at once. But a member that would refuse it gives it nothing to wait for, and a
-/// watch that it created from its outdated state would resume at an old revision.
+/// watch that it created from its outdated state would resume at an old revision. A member that is ahead of
+/// its hung disk would begin the read too, and then might wait for that disk.
 bool needs_admission(CallContext context, const rpc::ServerCall& call, std::string_view request) {
   const ServerState& state = context.state();
   const ServingGate* const gate = context.state().gate();
@@ -85,8 +86,9 @@ bool needs_admission(CallContext context, const rpc::ServerCall& call, std::stri
   if (rpc::find(call.metadata(), "hasleader") == "true" && !state.has_leader()) return false;
   if (call.path() == etcdserverpb::Watch::Watch.path) return true;
   const Rerouting rerouting = rerouting_of(call.path(), request);
-  const bool refuses_reads = !state.has_state() || state.has_diverged() || state.is_learner();
-  return rerouting == Rerouting::kBeforeStart || (rerouting == Rerouting::kWhileWaiting && refuses_reads);
+  const bool holds_reads = !state.has_state() || state.has_diverged() || state.is_learner() ||
+                           gate->verdict().obstacle == Obstacle::kAheadOfHungDisk;
+  return rerouting == Rerouting::kBeforeStart || (rerouting == Rerouting::kWhileWaiting && holds_reads);
 }
 
 void admit(CallContext context, const rpc::CallPtr& call, std::string_view request,

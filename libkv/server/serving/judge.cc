@@ -18,6 +18,7 @@ std::string_view name_of(Obstacle obstacle) {
     case Obstacle::kJoining:
       return "joining";
     case Obstacle::kDiskHung:
+    case Obstacle::kAheadOfHungDisk:
       return "disk-hung";
     case Obstacle::kBehind:
       return "behind";
@@ -106,7 +107,9 @@ Obstacle ServingJudge::find_obstacle(const Observation& observation) const {
   if (!observation.has_leader) return Obstacle::kNoLeader;
   if (is_link_stalled(observation)) return Obstacle::kLeaderUnreachable;
   if (observation.is_joining) return Obstacle::kJoining;
-  if (is_disk_hung(observation)) return Obstacle::kDiskHung;
+  if (is_disk_hung(observation))
+    return observation.stored.value_or(observation.applied) < observation.applied ? Obstacle::kAheadOfHungDisk
+                                                                                  : Obstacle::kDiskHung;
   return is_behind_ ? Obstacle::kBehind : Obstacle::kNone;
 }
 

@@ -38,6 +38,7 @@ enum class Obstacle : std::uint8_t {
   kLeaderUnreachable,  ///< the leader is heard, but other messages between the two do not arrive
   kJoining,            ///< it has no state yet, or is about to be promoted
   kDiskHung,           ///< its disk has stored nothing for a long time
+  kAheadOfHungDisk,    ///< the same, while its files lack entries that it has applied
   kBehind,             ///< it does not reach the commit index of the leader
 };
 
@@ -53,6 +54,8 @@ struct alignas(2) ServingVerdict {
   [[nodiscard]] bool serves() const { return obstacle == Obstacle::kNone; }
   [[nodiscard]] bool cannot_serve() const { return is_final; }
 };
+
+inline constexpr ServingVerdict kAheadOfHungDisk{.obstacle = Obstacle::kAheadOfHungDisk, .is_final = true};
 
 /// Uses no clock: the caller passes the time and the measurements. Not thread-safe.
 class ServingJudge {

@@ -85,7 +85,7 @@ TEST_F(Judge, AMemberThatIsAheadOfItsDiskServesUntilThatHangs) {
   });
   run(2900ms, go_ahead);
   EXPECT_FALSE(has_doubted_);
-  EXPECT_EQ(run(1200ms, go_ahead), cannot_serve(Obstacle::kDiskHung));
+  EXPECT_EQ(run(1200ms, go_ahead), kAheadOfHungDisk);
 }
 
 TEST_F(Judge, AHungStateIsFoundBeforeTheMemoryRunsOut) {
@@ -93,11 +93,11 @@ TEST_F(Judge, AHungStateIsFoundBeforeTheMemoryRunsOut) {
   const auto go_ahead = [&](milliseconds) { apply_up_to((seen_.commit = seen_.commit.next()).value()); };
   EXPECT_TRUE(run(15s, go_ahead).serves());
   seen_.is_short_of_memory = true;
-  EXPECT_EQ(run(1s, go_ahead), cannot_serve(Obstacle::kDiskHung));
+  EXPECT_EQ(run(1s, go_ahead), kAheadOfHungDisk);
   seen_.stored = Index(1);
   EXPECT_TRUE(run(kStep, go_ahead).serves());
   seen_.is_short_of_memory = false;
-  EXPECT_EQ(run(22s, go_ahead), cannot_serve(Obstacle::kDiskHung));
+  EXPECT_EQ(run(22s, go_ahead), kAheadOfHungDisk);
 }
 
 TEST_F(Judge, AStallOfTheWholeClusterCountsOnlyOnceRequestsTimeOut) {

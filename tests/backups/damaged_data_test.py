@@ -116,7 +116,7 @@ class Damage(OneMember):
         self.assertEqual(self.server.start().wait_exit(), 65)
         self.assertIn("DAMAGED DATA", self.server.log())
         exact = self.cluster.directory / "exact"
-        self.assertIn("Nothing was lost", self.run_program("kvsnap", "salvage", self.server.data_dir, exact).stdout)
+        self.assertIn("Nothing was lost", self.run_program("kvsnap", "salvage", self.server.data_dir, exact).stderr)
         self.assertEqual(self.run_program("kvsnap", "ls", exact).stdout.split(), ["kept", "last", "replaced"])
         (self.server.home / "founding").unlink()  # so that the log cannot be replayed from its beginning
         report = self.run_program("kvsnap", "salvage", self.server.data_dir, self.backup).stdout

@@ -116,9 +116,9 @@ class SingleServer(BackupTest):
         return {key for key in {*found, *self.values} if found.get(key) != self.values.get(key)}
 
     def paste(self, commands: str) -> str:
-        done = subprocess.run(["sh", "-ec", commands], cwd=self.directory, text=True, capture_output=True, check=False,
-                              env=testenv.environment(PATH=testenv.shell_path(), **self.environment), timeout=2 * SECONDS)
-        self.assertEqual(done.returncode, 0, f"{commands}\n{done.stdout}{done.stderr}")
+        done = subprocess.run(["sh", "-ec", commands], cwd=self.directory, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              env=testenv.environment(PATH=testenv.shell_path(), **self.environment), timeout=2 * SECONDS, check=False)
+        self.assertEqual(done.returncode, 0, f"{commands}\n{done.stdout}")
         return done.stdout
 
     def salvage(self, command: str = "") -> str:

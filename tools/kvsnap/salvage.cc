@@ -224,10 +224,12 @@ Outcome<std::string> salvage_directory(const std::string& path, const std::strin
   TRY(read_pieces(*member.input, "salvaging", [&](std::string_view bytes) { return output.write(bytes); }));
   for (const std::string& damage : found.damage) report << path << ": " << damage << '\n';
   if (found.damage.empty() && found.has_all_of_member) report << path << ": can be read without salvage\n";
-  for (const std::string& line : found.origin) report << "  " << line << '\n';
-  report << (found.losses.empty() ? "Nothing was lost.\n" : "What is or may be lost:\n");
+  // Scripts read the damage and the losses from `report`. What explains them goes to standard error.
+  for (const std::string& line : found.origin) std::cerr << "  " << line << '\n';
+  std::cerr << (found.losses.empty() ? "Nothing was lost.\n" : "What is or may be lost:\n");
   if (found.rebuilt) print_losses(report, *found.rebuilt);
-  for (const std::string& loss : found.losses) report << "  " << loss << '\n';
+  for (const std::string& loss : found.losses)
+    (found.has_all_of_member ? std::cerr : report) << "  " << loss << '\n';
   const bool has_others = member.machine->configuration().members.voters.size() > 1;
   return has_others || found.is_running ? "" : restore_commands(member, new_path);
 }
@@ -257,8 +259,8 @@ Outcome<void> salvage_to(const std::string& path, const std::string& new_path, s
   TRY_ASSIGN(const SnapshotSummary found, verify_path(new_path));
   report << new_path << ": saved and verified, revision " << found.header.revision << ", "
          << found.mark.live_keys << " keys\nTo create a new cluster from it, run: kvsnap restore "
-         << shell_word(new_path) << " --data-dir DIR\n"
-         << next_steps;
+         << shell_word(new_path) << " --data-dir DIR\n";
+  std::cerr << next_steps;
   return {};
 }
 

@@ -11,7 +11,7 @@ MODULES = {
     "libraft/founding": ("raft_founding", ["raft_base", "raft_core"]),
     "libraft/membership": ("raft_membership", ["raft_base", "raft_core"]),
     "libraft/socket": ("raft_socket", ["raft_base"]),
-    "libraft/disk": ("raft_disk", ["raft_base"]),
+    "libraft/disk": ("raft_disk", ["raft_base", "raft_core"]),
     "libraft/directory": ("raft_directory", ["raft_disk", "raft_membership"]),
     "libraft/legacy": ("raft_legacy", ["raft_directory"]),
     "libraft/repair": ("raft_repair", ["raft_directory"]),
@@ -51,7 +51,7 @@ MODULES = {
 PARTS = {"raft_socket_plain", "kv_rpc_tls_loader"}
 # These modules use the data types of core, but not the algorithm.
 CORE_TYPE_HEADERS = {f"libraft/core/{name}.h" for name in ("types", "message", "membership", "status", "describe")}
-CORE_TYPES_ONLY = ("libraft/founding", "libraft/log", "libraft/membership", "libraft/net")
+CORE_TYPES_ONLY = ("libraft/disk", "libraft/founding", "libraft/log", "libraft/membership", "libraft/net")
 # Only these starts may include what converts the data of older releases.
 STARTS = {"libkv/member/member.cc", "libkv/member/participant.cc", "libraft/node/node_participant.cc"}
 # Headers with interfaces that other modules implement without linking the module, and the module that they count as.

@@ -44,14 +44,16 @@ MemberState ask_member(const kv::client::Client& cluster, const kv::client::Endp
   etcdserverpb::RangeRequest read;
   read.set_key(std::string(1, '\0'));
   read.set_count_only(true);
-  if (const auto proof = member.call(read, {std::chrono::steady_clock::now() + kProofTimeMax, stop}))
-    return {.is_confirmed = true, .revision = proof->header().revision()};
+  const auto proof = member.call(read, {std::chrono::steady_clock::now() + kProofTimeMax, stop});
   if (stop.stop_requested()) return {};
   const auto ask_status = [&] {
     return member.call(etcdserverpb::StatusRequest(),
                        {std::chrono::steady_clock::now() + kRevisionTimeMax, stop});
   };
   const auto status = ask_status();
+  // Such a member can be current in memory, but a snapshot is made from its files.
+  if (status && std::ranges::count(status->errors(), "kvd: the disk hangs") > 0) return {.revision = 0};
+  if (proof) return {.is_confirmed = true, .revision = proof->header().revision()};
   if (!status) return {};
   if (!status->islearner()) return {.revision = status->header().revision()};
   // A learner refuses the linearizable reads of clients, but makes one for this health check.

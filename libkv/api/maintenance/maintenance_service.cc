@@ -9,6 +9,7 @@
 #include "libkv/api/call/rerouting.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
+#include "libkv/server/serving/gate.h"
 
 namespace kv::api {
 namespace {
@@ -113,6 +114,9 @@ void serve(MaintenanceContext context, const rpc::CallPtr& call, const etcdserve
   response.set_islearner(now.learner);
   response.mutable_downgradeinfo()->set_enabled(context.maintenance().unconfirmed_upgrade().has_value());
   if (!now.leader) response.add_errors("etcdserver: no leader");
+  if (const ServingGate* const gate = context.state().gate();
+      gate != nullptr && gate->verdict() == kAheadOfHungDisk)
+    response.add_errors("kvd: the disk hangs");
   for (const Alarm& alarm : context.health().alarms()) {
     response.add_errors("memberID:" + std::to_string(alarm.member.value()) +
                         " alarm:" + std::string(name_of(alarm.type)) + " ");

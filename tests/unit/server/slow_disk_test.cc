@@ -30,7 +30,7 @@ class SlowDisk : public testing::Members {
     const auto deadline = std::chrono::steady_clock::now() + raft::testing::kWaitLimit;
     while (follower.server->status().command_version != kSupportedVersion &&
            std::chrono::steady_clock::now() < deadline)
-      std::this_thread::sleep_for(1ms);
+      std::this_thread::yield();
     EXPECT_TRUE(follower.write(PutOp{.key = "k", .value = "before"}));
     return follower;
   }

@@ -115,6 +115,6 @@ Outcome<SnapshotHash> hash_snapshot(Input& input, std::int64_t revision);
 /// `new_path`, which is valid, and writes to `report` what is missing. Fails with kExitData if nothing can be
 /// read, and with kExitCantCreate if `new_path` exists. `auth` is the value of --auth; empty means reset.
 Outcome<void> salvage_to(const std::string& path, const std::string& new_path, std::ostream& report,
-                         const std::string& auth = "", const std::string& log = "");
+                         std::ostream& notes, const std::string& auth = "", const std::string& log = "");
 
 }  // namespace tools::kvsnap

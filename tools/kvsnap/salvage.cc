@@ -215,7 +215,7 @@ std::string restore_commands(const SalvagedMember& member, const std::string& fi
 /// Returns the next steps for a single server that has stopped, and otherwise an empty text.
 Outcome<std::string> salvage_directory(const std::string& path, const std::string& log,
                                        const std::string& new_path, SalvageOutput& output,
-                                       std::ostream& report) {
+                                       std::ostream& report, std::ostream& notes) {
   std::error_code ignored;
   TRY_ASSIGN(const SalvagedMember member,
              salvage_member(path, log, std::filesystem::absolute(new_path, ignored).parent_path()));
@@ -224,12 +224,12 @@ Outcome<std::string> salvage_directory(const std::string& path, const std::strin
   TRY(read_pieces(*member.input, "salvaging", [&](std::string_view bytes) { return output.write(bytes); }));
   for (const std::string& damage : found.damage) report << path << ": " << damage << '\n';
   if (found.damage.empty() && found.has_all_of_member) report << path << ": can be read without salvage\n";
-  // Scripts read the damage and the losses from `report`. What explains them goes to standard error.
-  for (const std::string& line : found.origin) std::cerr << "  " << line << '\n';
-  std::cerr << (found.losses.empty() ? "Nothing was lost.\n" : "What is or may be lost:\n");
+  // Scripts read the damage and the losses from `report`. What explains them goes to `notes`.
+  for (const std::string& line : found.origin) notes << "  " << line << '\n';
+  notes << (found.losses.empty() ? "Nothing was lost.\n" : "What is or may be lost:\n");
   if (found.rebuilt) print_losses(report, *found.rebuilt);
   for (const std::string& loss : found.losses)
-    (found.has_all_of_member ? std::cerr : report) << "  " << loss << '\n';
+    (found.has_all_of_member ? notes : report) << "  " << loss << '\n';
   const bool has_others = member.machine->configuration().members.voters.size() > 1;
   return has_others || found.is_running ? "" : restore_commands(member, new_path);
 }
@@ -237,7 +237,7 @@ Outcome<std::string> salvage_directory(const std::string& path, const std::strin
 }  // namespace
 
 Outcome<void> salvage_to(const std::string& path, const std::string& new_path, std::ostream& report,
-                         const std::string& auth, const std::string& log) {
+                         std::ostream& notes, const std::string& auth, const std::string& log) {
   std::error_code ignored;
   if (path == "-" || new_path == "-")
     return refuse_usage("kvsnap salvage needs files, as it reads the snapshot twice");
@@ -251,7 +251,7 @@ Outcome<void> salvage_to(const std::string& path, const std::string& new_path, s
   TRY(output.open());
   std::string next_steps;
   if (std::filesystem::is_directory(path, ignored)) {
-    TRY_ASSIGN(next_steps, salvage_directory(path, log, new_path, output, report));
+    TRY_ASSIGN(next_steps, salvage_directory(path, log, new_path, output, report, notes));
   } else {
     TRY(salvage_file(path, output, report));
   }
@@ -260,12 +260,12 @@ Outcome<void> salvage_to(const std::string& path, const std::string& new_path, s
   report << new_path << ": saved and verified, revision " << found.header.revision << ", "
          << found.mark.live_keys << " keys\nTo create a new cluster from it, run: kvsnap restore "
          << shell_word(new_path) << " --data-dir DIR\n";
-  std::cerr << next_steps;
+  notes << next_steps;
   return {};
 }
 
 Outcome<void> salvage(const ParsedOptions& parsed) {
-  return salvage_to(parsed.arguments()[0], parsed.arguments()[1], std::cout, parsed.text("auth"),
+  return salvage_to(parsed.arguments()[0], parsed.arguments()[1], std::cout, std::cerr, parsed.text("auth"),
                     parsed.text("wal-dir"));
 }
 

@@ -119,7 +119,7 @@ class Salvage : public ::testing::Test {
     const std::string output = directory_.path() + "/salvaged.snap";
     fs::remove(output);
     std::ostringstream report;
-    const auto done = salvage_to(path, output, report, auth);
+    const auto done = salvage_to(path, output, report, report, auth);
     report_ = report.str();
     EXPECT_TRUE(done) << done.error().text << '\n' << report_;
     if (const auto found = verify_path(output); found && has_users_) {
@@ -217,7 +217,7 @@ TEST_F(SalvageFile, TheOperatorChoosesIfEitherEndIsLost) {
     for (const std::string auth : {"", "keep", "reset", "off"}) {
       std::ostringstream report;
       fs::remove(output);
-      const auto done = salvage_to(path, output, report, auth);
+      const auto done = salvage_to(path, output, report, report, auth);
       SCOPED_TRACE(auth + ": " + report.str());
       ASSERT_EQ(!done, lacks_users && auth == "keep");
       ASSERT_EQ(fs::exists(output), done.has_value());

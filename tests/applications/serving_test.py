@@ -128,13 +128,13 @@ class Reports(ServingTest):
             return subprocess.run(command, capture_output=True, text=True, timeout=120, env=testenv.environment(), check=False)
 
         with hung_disk(self.network, member):
-            revision = self.api(member).put(b"k", b"", 60).header.revision
+            self.api(member).put(b"k", b"last write", 60)
             wait_until(lambda: cannot_serve(member), "the member cannot serve")
             alone, with_other = save(member), save(member, sound)
         self.assertEqual(alone.returncode, 75, alone.stderr)
         self.assertIn("take the backup from another member", alone.stderr)
         self.assertEqual(with_other.returncode, 0, with_other.stderr)
-        self.assertIn(f"revision {revision}", with_other.stdout + with_other.stderr)
+        self.assertIn("last write", subprocess.check_output([testenv.binary("kvsnap"), "get", backup, "k"], text=True))
 
 
 class OtherCalls(ServingTest):

@@ -429,7 +429,8 @@ def salvage(m, command):
     m.run(" && ".join(printed.partition("stop kvd and run:\n")[2].partition("Then start kvd")[0].splitlines()))
     if file := re.search(r"with the password in (\S+);", printed):
         serve(m.server)
-        m.run("kvctl auth disable --timeout=60s", f"--endpoints={m.server.endpoint}", f"--user=root:{(m.work / file[1]).read_text().strip()}")
+        m.run("kvctl auth disable --timeout=60s", f"--endpoints={m.server.endpoint}",
+              f"--user=root:{(m.work / file[1]).read_text().strip()}")
         m.server.terminate()
 
 

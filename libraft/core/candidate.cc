@@ -15,7 +15,8 @@ RoleChange count_votes(Candidate& candidate, SharedState& shared) {
     return vote != candidate.votes.end() && vote->second == wanted;
   };
   if (quorum_of(shared.membership(), [&](NodeId id) { return voted(id, true); })) {
-    return candidate.pre_vote ? campaign(shared, Campaign::kElection) : make_leader(shared);
+    return candidate.pre_vote ? campaign(shared, Campaign::kElection)
+                              : make_leader(shared, candidate.predecessor);
   }
   // The election is lost if the missing votes are not enough to win it.
   if (!quorum_of(shared.membership(), [&](NodeId id) { return !voted(id, false); })) {

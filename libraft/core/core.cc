@@ -136,7 +136,7 @@ void Core::receive(NodeId from, Message&& message) {
             on_reply(*leader, shared_, from, reply);
           },
           [&](TimeoutNow& now) {
-            if (follower != nullptr && now.term == shared_.term()) change_role(on_timeout_now(shared_));
+            if (follower != nullptr && now.term == shared_.term()) change_role(on_timeout_now(shared_, from));
           },
           [&](ForwardProposals& forward) {
             if (leader != nullptr) return on_propose(*leader, shared_, std::move(forward.payloads));

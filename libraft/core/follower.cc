@@ -129,17 +129,19 @@ RoleChange on_leader_disconnected(Follower& follower, SharedState& shared) {
 
 void on_propose(Follower& follower, SharedState& shared, std::vector<SharedBytes> payloads) {
   if (follower.leader) {
-    shared.send(*follower.leader, ForwardProposals{shared.term(), std::move(payloads)}, When::kNow);
+    shared.send(*follower.leader, ForwardProposals{shared.term(), std::move(payloads)}, When::kAtOnce);
   } else {
     shared.reject_proposals(std::move(payloads));
   }
 }
 
+/// The term in the request only tells the leader that this member has not voted in a later one so far. That
+/// stays true if a crash makes it forget the term.
 void on_read(Follower& follower, SharedState& shared, std::uint64_t id) {
   if (follower.leader) {
     if (!follower.sent_reads) follower.sent_reads = {.first_id = id, .last_id = id, .commit = shared.commit};
     follower.sent_reads->last_id = id;
-    shared.send(*follower.leader, ReadIndexRequest{shared.term(), id}, When::kNow);
+    shared.send(*follower.leader, ReadIndexRequest{shared.term(), id}, When::kAtOnce);
   } else {
     shared.out.reads_failed.push_back(id);
   }
@@ -210,9 +212,11 @@ void commit_announced(const Follower& follower, SharedState& shared) {
   if (shared.log.term_at(on_both_disks) == shared.term()) shared.commit_to(on_both_disks);
 }
 
-RoleChange on_timeout_now(SharedState& shared) {
+RoleChange on_timeout_now(SharedState& shared, NodeId from) {
   if (!shared.may_campaign()) return std::nullopt;
-  return campaign(shared, Campaign::kTransfer);
+  Role next = campaign(shared, Campaign::kTransfer);
+  if (auto* candidate = std::get_if<Candidate>(&next)) candidate->predecessor = from;
+  return next;
 }
 
 }  // namespace raft

@@ -26,7 +26,7 @@ void on_announcement(Follower& follower, const SharedState& shared, NodeId from,
                      const ReadIndexReply& announcement);
 /// Called at the end of each step: commits the entries that are on the disks of this member and its leader.
 void commit_announced(const Follower& follower, SharedState& shared);
-RoleChange on_timeout_now(SharedState& shared);
+RoleChange on_timeout_now(SharedState& shared, NodeId from);
 /// The leader has closed its connection to this member. If its process has ended, the others notice this at
 /// the same time, and there can be a new leader long before an election timeout has passed.
 RoleChange on_leader_disconnected(Follower& follower, SharedState& shared);
@@ -46,7 +46,7 @@ RoleChange on_vote(Candidate& candidate, SharedState& shared, NodeId from, const
 RoleChange answer_vote(SharedState& shared, NodeId from, const RequestVote& request, bool sticks_to_leader);
 
 // leader.cc
-Role make_leader(SharedState& shared);
+Role make_leader(SharedState& shared, std::optional<NodeId> predecessor);
 RoleChange on_tick(Leader& leader, SharedState& shared);
 std::uint32_t quiet_ticks(const Leader& leader, const SharedState& shared);
 void on_propose(Leader& leader, SharedState& shared, std::vector<SharedBytes> payloads);

@@ -140,9 +140,15 @@ bool check_quorum(Leader& leader, SharedState& shared) {
 
 }  // namespace
 
-Role make_leader(SharedState& shared) {
+/// A leader often hands over because its disk is slow. It could answer a probe only after it has stored the
+/// new term, and its clients would see no new entry until then. But this member has its log from there, so
+/// there is no need to probe.
+Role make_leader(SharedState& shared, std::optional<NodeId> predecessor) {
   Leader leader;
   update_peers(leader, shared);
+  for (auto& [id, progress] : leader.peers) {
+    if (id == predecessor) progress.skip_probing();
+  }
   leader.first_of_term = shared.log.last().index.next();
   shared.append_new(EntryType::kNoop, nullptr);
   return leader;

@@ -64,10 +64,12 @@ void on_acknowledged_entry_rejected(Leader& leader, Progress& progress, SharedSt
 }
 
 /// A heartbeat commits only what the peer has acknowledged. A peer with a slow disk applies more than that,
-/// so it is told the commit index in a message that follows the entries.
+/// so it is told the commit index in a message that follows the entries. The same goes for a predecessor
+/// (make_leader) until its first acknowledgement, as its delay is not known yet.
 bool awaits_commit_of_unacknowledged(const Progress& progress, const SharedState& shared) {
   const Index sent = progress.next().previous();
-  return shared.exceeds_patience(progress.delay_ms) && !progress.probing() && !progress.idle() &&
+  const bool may_be_slow = shared.exceeds_patience(progress.delay_ms) || progress.match() == Index();
+  return may_be_slow && !progress.probing() && !progress.idle() &&
          progress.commit_followed < std::min(shared.commit, sent) && shared.log.term_at(sent);
 }
 

@@ -37,6 +37,8 @@ class Progress {
   /// True if another AppendEntries message with entries may be sent now.
   [[nodiscard]] bool may_send(const CoreOptions& options) const;
 
+  /// The entry before next() is expected to match. If it does not, the rejection starts the probing.
+  void skip_probing() { probing_ = false; }
   /// Entries up to `last` with `bytes` payload bytes were sent.
   void on_entries_sent(Index last, std::size_t bytes);
   /// A message without entries was sent, to find out whether the entry before `next` matches.

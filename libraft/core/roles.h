@@ -37,6 +37,7 @@ struct Follower {
 struct Candidate {
   bool pre_vote = false;
   std::map<NodeId, bool> votes;
+  std::optional<NodeId> predecessor;  ///< the leader that has asked for this election
   std::uint32_t elapsed_ticks = 0;
   std::uint32_t timeout_ticks = 0;
 };

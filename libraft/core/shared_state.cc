@@ -194,10 +194,10 @@ Effects SharedState::finish_step() {
     }
     out.persist = std::move(persist);
   }
-  // A member must not send a message of a term, or with a vote, that it could forget in a crash.
+  // A member must not answer in a term, or with a vote, that it could forget in a crash.
   for (QueuedMessage& queued : queued_messages_) {
     const std::uint64_t after = queued.when == When::kDurable ? sequence_ : hard_state_sequence_;
-    queued.send.after = after > persisted_sequence_ ? after : 0;
+    queued.send.after = queued.when != When::kAtOnce && after > persisted_sequence_ ? after : 0;
     out.sends.push_back(std::move(queued.send));
   }
   queued_messages_.clear();

@@ -71,6 +71,7 @@ class FalseAlarms {
 
 /// When a message may be sent.
 enum class When : std::uint8_t {
+  kAtOnce,   ///< for a follower's requests, which promise nothing that it would have to remember
   kNow,      ///< as soon as the current term and vote are durable
   kDurable,  ///< after all writes so far are durable; for votes and acknowledgements
 };

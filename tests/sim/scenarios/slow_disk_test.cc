@@ -1,5 +1,6 @@
 // A member whose disk is much slower than those of the majority
 // (libraft/README.md#applying-ahead-of-a-slow-disk).
+#include <algorithm>
 #include <functional>
 
 #include "tests/sim/scenarios/scenario.h"
@@ -52,6 +53,27 @@ TEST(SlowDisk, ItsMemberAnswersWritesAndReadsPromptly) {
     }
     EXPECT_TRUE(is_ahead(slow));
     EXPECT_TRUE(slow.verdict().serves());
+  });
+}
+
+/// It needs two slow writes to store the new term: the one that is under way, and the next.
+TEST(SlowDisk, ALeaderAnswersPromptlyWhileItHandsOver) {
+  for_seeds_with(like_kvd, [](Scenario& s) {
+    Cluster& cluster = s.cluster();
+    s.put_to_leader();
+    s.wait_election_timeouts(2);
+    Node& slow = s.leader();
+    const raft::Term led = slow.status().term;
+    slow.slow_down_log(kSlowWrite);
+    s.put(slow);
+    const Micros limit = cluster.now() + (30 * kSecond);
+    for (Micros end = limit; cluster.now() < end; cluster.run_for(10 * kMillisecond)) {
+      ASSERT_TRUE(succeeds_within(cluster, 4 * kPrompt, cluster.clients().put(slow, 5 * kSecond)));
+      ASSERT_TRUE(succeeds_within(cluster, 4 * kPrompt, cluster.clients().read(slow, 5 * kSecond)));
+      if (slow.status().term > led) end = std::min(end, cluster.now() + (3 * kSlowWrite));
+    }
+    EXPECT_NE(&s.leader(), &slow);
+    slow.slow_down_log(0);
   });
 }
 

@@ -3,6 +3,7 @@
 
 #include <map>
 
+#include "libraft/core/handlers.h"
 #include "tests/support/core_cluster.h"
 
 namespace raft::handover_test {
@@ -197,6 +198,21 @@ TEST_F(HandoverOfFive, TriesTheNextMemberIfTheFirstOneFails) {
   cluster_.crash(kB);
   cluster_.tick_all(kElectionTicks / 3);
   EXPECT_TRUE(cluster_.leads(kC));
+}
+
+TEST_F(Handover, APredecessorIsSentEntriesAtOnceButCountsAsCaughtUpOnlyWhenItAnswers) {
+  cluster_.transfer(kA, kB);
+  cluster_.cut(kB, kA, true);
+  cluster_.settle();
+  ASSERT_TRUE(cluster_.leads(kB));
+  const Core& core = cluster_.core(kB);
+  const auto& leader = std::get<Leader>(core.role());
+  EXPECT_FALSE(leader.peers.at(kA).probing());
+  EXPECT_FALSE(in_sync(leader, core.shared(), kA));
+  cluster_.heal();
+  cluster_.tick_all(kElectionTicks / 2);
+  ASSERT_TRUE(cluster_.leads(kB));
+  EXPECT_TRUE(in_sync(leader, core.shared(), kA));
 }
 
 TEST_F(Handover, RepeatedResetsOfTheLeadersConnectionsCostOneElection) {

@@ -64,8 +64,7 @@ void AvailabilityTest::run() {
     failover_end_ = failover_begin_ + (kFailoverTimeouts * cluster_.options().election_timeout());
   }
   for (Node* member : cluster_.running()) {
-    // A leader with a slow log pauses after its hand-over, until it has stored the new term.
-    if (member != victim_ || (options_.kind == Impairment::kSlowLog && member != leader)) connect(*member);
+    if (member != victim_ || options_.kind == Impairment::kSlowLog) connect(*member);
   }
   if (is_broken_but_reachable(options_.kind))
     roaming_.start(cluster_.now() + kHealthyPeriod, (victim_ == leader ? 5 : 3) * kSecond);

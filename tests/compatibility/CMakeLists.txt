@@ -19,7 +19,8 @@ set(needs ${KVD_ROOT}/tests/support/needs.sh)
 set(compare ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/command_lines/compare.py --jobs 2)
 kvd_release_test(command_lines ${KVD_LAST_RELEASE} ${needs} networks ${compare} --against @RELEASE@ --seeds 150)
 kvd_python_test(command_lines_of_etcd SCRIPT command_lines/compare.py NEEDS twin LABELS release ARGUMENTS --jobs 2 --against etcd --seeds 150)
-set_tests_properties(command_lines_of_etcd PROPERTIES TIMEOUT 3000)
+kvd_python_test(slips_of_etcd SCRIPT command_lines/compare.py NEEDS twin LABELS release ARGUMENTS --jobs 2 --against etcd --slips)
+set_tests_properties(command_lines_of_etcd slips_of_etcd PROPERTIES TIMEOUT 3000)
 # The comparison finds breaks of 019a5f7.
 kvd_release_test(command_lines_that_broke ${release_0_2} ${needs} networks ${compare} --against 4c9a7d4 --new 019a5f7
   --seeds 3000 --only "HEALTHCHECK_URL.*'.$|history(=| '') |restore 2026" --must-find "unknown setting" "--history is empty")

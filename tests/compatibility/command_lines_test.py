@@ -9,11 +9,11 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 sys.path.insert(0, str(Path(__file__).resolve().parent / "command_lines"))
 
 import exceptions
-from comparison import Comparison, Finding
+from comparison import Comparison, Finding, lacks_warning
 from invocations import Invocation
 
 FACTS = {"cluster": "1111aaaa1111aaaa", "member": "2222bbbb2222bbbb", "learner": "3333cccc3333cccc"}
-SEEN = {"exit": 0, "output": "", "errors": "", "store": [{}, {}], "files": {}}
+SEEN = {"exit": 0, "output": "", "errors": "", "warns": False, "store": [{}, {}], "files": {}}
 GET = Invocation(1, "kvctl", "get", ["get", "a"])
 
 
@@ -67,6 +67,12 @@ class Comparisons(unittest.TestCase):
                                  (SEEN | {"exit": 128}, SEEN | {"exit": 64})):
             finding = Finding(GET, "exit", expected, actual, Comparison(FACTS))
             self.assertEqual([one.row for one in exceptions.OF_RELEASES + exceptions.OF_ETCD if one.applies(finding)], [], finding)
+
+    def test_silence_is_noticed_where_etcdctl_warns_or_refuses_a_change(self):
+        warned, refused, changed = SEEN | {"warns": True}, SEEN | {"exit": 128}, SEEN | {"store": [{"keys": []}, {}]}
+        for of_etcdctl, ours, is_lacking in ((warned, SEEN, True), (refused, changed, True), (warned, warned, False), (SEEN, changed, False),
+                                             (refused, changed | {"warns": True}, False), (refused, SEEN | {"exit": 64}, False)):
+            self.assertEqual(lacks_warning(of_etcdctl, ours), is_lacking, (of_etcdctl, ours))
 
     def test_each_exception_has_its_row(self):
         self.assertEqual(exceptions.rows_that_are_missing(), [])

@@ -19,6 +19,9 @@ const Target kConfigurationFiles{
           return std::vector<std::string>{
               "name = a\ndata-dir = /var/lib/kvd\nlisten-client-urls = http://10.0.0.1:2379\n"
               "initial-cluster = a=http://10.0.0.1:2380\n",
+              "name = a\nclient-transport-security: &tls\n  cert-file: "
+              "c.crt\npeer-transport-security:\n\t<<: *tls\n",
+              "x-all: &all {name: a}\nx-more: &more {<<: *all, data-dir: d}\n<<: [*more, *all]\n",
               "log-outputs: [kvd.log]\nenable-log-rotation: true\n"
               "log-rotation-config-json: '{\"maxsize\": 100, \"maxbackups\": 3}'\n",
               "name: 'a'\nheartbeat-interval: 100\nelection-timeout: 1000\nauto-compaction-retention: "

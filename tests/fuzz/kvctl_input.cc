@@ -55,6 +55,8 @@ const Target kKvctlInput{
                  {"key":"b","value":"","lease":"1f","ttl":"1m"})",
               R"({"header":{"revision":3},"kvs":[{"key":"YQ==","create_revision":2,"version":1,"value":"MQ=="}],"count":1})",
               R"({"key":"YQ==","create_revision":2,"version":1,"value":"MQ==","lease":7})",
+              R"({"key":"app/port","create_revision":2,"version":1,"value":"5432"}
+                 {"create_revision":2,"key":"a.b","value":"true","version":1})",
               R"([{"key":"a","flags":1,"value":"MQ=="},
                   {"key":"b/","flags":0,"value":null}])",
               "context = b\n# text\nuser = 'u'\n[b]\r\ntimeout=3s\ncert = c.crt\n",

@@ -253,6 +253,12 @@ Outcome<kv::SnapshotHeader> write_state(Input& input, const std::string& activit
   return *header;
 }
 
+Failure snapshot_from_terminal() {
+  return {kExitData,
+          "standard input: is a terminal, which would damage a snapshot; read from a file or a pipe, "
+          "and run ssh, docker exec or kubectl exec without -t"};
+}
+
 Outcome<int> open_for_reading(const std::string& path) {
   const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd >= 0) return fd;
@@ -271,6 +277,7 @@ Outcome<void> check_takes_log(const std::string& path, const std::string& log) {
 Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const std::string& log) {
   TRY(check_takes_log(path, log));
   if (path.empty()) return refuse(kExitNoInput, "the path is an empty string");
+  if (path == "-" && ::isatty(STDIN_FILENO) == 1) return refuse(snapshot_from_terminal());
   if (path == "-") return std::make_unique<FileInput>(STDIN_FILENO, "standard input");
   if (names_member(path)) return open_member(path, std::nullopt);
   if (is_remote(path))

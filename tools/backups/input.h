@@ -108,6 +108,9 @@ Outcome<void> read_pieces(Input& input, const std::string& activity,
 Outcome<kv::SnapshotHeader> write_state(Input& input, const std::string& activity,
                                         const kv::StateSinkOptions& options);
 
+/// The failure of a command that is to read a snapshot from standard input, if that is a terminal.
+Failure snapshot_from_terminal();
+
 /// Returns a file descriptor, which the caller closes. Exit codes of failures: 66, 74 and 77.
 Outcome<int> open_for_reading(const std::string& path);
 

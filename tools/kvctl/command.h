@@ -25,7 +25,8 @@ struct Io {
   AskSecret ask_secret;  ///< empty if kvctl cannot prompt
   bool in_is_terminal = false;
   bool out_is_terminal = false;
-  bool is_called_etcdctl = false;  ///< the program was started under this name
+  bool is_called_etcdctl = false;   ///< the program was started under this name
+  bool has_warned_of_slip = false;  ///< set by warn_of_slip()
   bool follows_etcd =
       false;  ///< set by run(): it is, the command is etcdctl's, and the switch in etcd_switch.h is on
 };

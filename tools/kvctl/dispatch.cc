@@ -20,6 +20,7 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/etcdctl.h"
 #include "tools/kvctl/keys/hints.h"
+#include "tools/kvctl/keys/slips.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
@@ -242,7 +243,7 @@ Outcome<ClientOptions> parse_command(const CommandSpec& command, std::span<const
 }
 
 Outcome<ClientOptions> options_of(const CommandSpec& command, const std::vector<std::string>& words,
-                                  const Environment& environment, const Io& io) {
+                                  const Environment& environment, Io& io) {
   if (!io.is_called_etcdctl || !etcdctl::has_command(command.name))
     return parse_command(command, command.options, words, environment, io.is_called_etcdctl);
   const std::vector<OptionSpec> own = etcdctl::loosened(command.options);
@@ -359,6 +360,8 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   context.arguments_before_separator =
       find_arguments(words, {command.spec.options, common_options()}, words.size()).size();
   context.cluster_options = cluster_options_in(command.spec, words);
+  if (!command.spec.offline && !only_reads(command.spec, parsed))
+    warn_of_odd_arguments(context, command.spec);
   note_cluster_of_child(context, environment);
   auto outcome = io.follows_etcd ? etcdctl::run_with_its_exit_codes(command, context) : command.run(context);
   if (!outcome && outcome.error().text.contains("etcdserver: permission denied") &&

@@ -10,6 +10,7 @@
 
 #include "tools/common/output/text.h"
 #include "tools/common/process/signals.h"
+#include "tools/kvctl/keys/slips.h"
 
 namespace tools::kvctl::etcdctl {
 namespace {
@@ -113,12 +114,12 @@ void unset_blank_values(std::span<const OptionSpec> options, ParsedOptions& pars
   }
 }
 
-void drop_further_arguments(const Habits& habits, ParsedOptions& parsed, std::ostream& err) {
+void drop_further_arguments(const Habits& habits, ParsedOptions& parsed, Io& io) {
   const std::size_t count = parsed.arguments().size();
   if (count <= habits.arguments_used.value_or(count)) return;
-  err << "warning: " << habits.name << " ignores the argument "
-      << quote(parsed.arguments()[*habits.arguments_used])
-      << " and all that follow; put a value with spaces in quotes\n";
+  warn_of_slip(io, std::string(habits.name) + " ignores the argument " +
+                       quote(parsed.arguments()[*habits.arguments_used]) +
+                       " and all that follow; put a value with spaces in quotes");
   parsed.keep_arguments(*habits.arguments_used);
 }
 
@@ -178,14 +179,13 @@ std::vector<std::string> with_joined_endpoints(const std::vector<std::string>& w
   return write_command_line(*items);  // the last one counts
 }
 
-void translate(std::string_view command, std::span<const OptionSpec> options, ParsedOptions& parsed,
-               const Io& io) {
+void translate(std::string_view command, std::span<const OptionSpec> options, ParsedOptions& parsed, Io& io) {
   const auto set = [&](std::string_view name, std::string value) {
     if (parsed.exists(name)) parsed.set(name, {std::move(value), "--" + std::string(name)});
   };
   const auto unset = [&](std::string_view name) { parsed.set(name, {}); };
   if (command != "watch") unset_blank_values(options, parsed);  // whose negative revision is an error
-  drop_further_arguments(*find_habits(command), parsed, io.err);
+  drop_further_arguments(*find_habits(command), parsed, io);
   if (parsed.exists("auth-jwt-token") && !parsed.text("auth-jwt-token").empty()) {
     unset("user");
     unset("password");

@@ -32,8 +32,7 @@ std::vector<std::string> with_joined_endpoints(const std::vector<std::string>& w
 
 /// Gives the options and arguments of `command`, or of a request in a transaction, the meaning that they have
 /// in etcdctl. Warns of those that it ignores.
-void translate(std::string_view command, std::span<const OptionSpec> options, ParsedOptions& parsed,
-               const Io& io);
+void translate(std::string_view command, std::span<const OptionSpec> options, ParsedOptions& parsed, Io& io);
 
 /// Returns a prompt for `command` that also reads a password from standard input, unless that has the value
 /// of a key. It refers to `io`.

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <optional>
+#include <set>
 #include <sstream>
 
 #include "libraft/base/text.h"
@@ -26,6 +28,8 @@ constexpr std::size_t kExpandedBytesMax = 4U << 20U;
 /// Of one value. An error can be reported for each item of a list, and repeats the whole list.
 constexpr std::size_t kValueBytesMax = 128U << 10U;
 constexpr std::ptrdiff_t kListItemsMax = 2048;
+/// A mapping can merge itself, or another one several times.
+constexpr int kMergesMax = 256;
 
 /// Options in a section of etcd's configuration file. Their names there lack the prefix that they have on the
 /// command line.
@@ -52,6 +56,32 @@ constexpr auto kSections = std::to_array<Section>({
     {kPeers, "", "peer-client-cert-auth"},
     {"socket-options", "socket-", "reuse-port|reuse-address"},
 });
+
+bool is_section(std::string_view name) {
+  return std::ranges::count(kSections, name, &Section::name) > 0;
+}
+
+/// Returns the option that `key` stands for in `section`, or an empty string.
+std::string option_in(std::string_view section, const std::string& key) {
+  const auto known = std::ranges::find_if(kSections, [&](const Section& one) {
+    return one.name == section && std::ranges::count(split_list(one.keys, '|'), key) > 0;
+  });
+  return known == kSections.end() ? "" : std::string(known->prefix) + key;
+}
+
+/// Returns the name of an option that is assigned in the middle of a value, or an empty string. That is the
+/// result of a lost line break, or of a line `name = value` that YAML takes for the rest of the line above.
+std::string_view option_assigned_in(std::string_view value) {
+  for (std::size_t blank = value.find(' '); blank != std::string_view::npos; blank = value.find(' ')) {
+    value.remove_prefix(blank + 1);
+    const std::string_view word = value.substr(0, value.find_first_of(" =:"));
+    const std::string_view rest = value.substr(word.size());
+    const bool is_assigned =
+        rest.starts_with(" =") || rest.starts_with(": ") || (rest.starts_with('=') && word.contains('-'));
+    if (is_assigned && option_tables().find(word) != nullptr) return word;
+  }
+  return {};
+}
 
 std::string_view trim(std::string_view text) {
   const auto first = text.find_first_not_of(kBlanks);
@@ -133,11 +163,13 @@ bool is_yaml_value(std::string_view value) try {
 }
 
 /// Converts the text to YAML with the same line numbers, so that comments, quotes and white space have the
-/// same meaning in both forms. Quotes values like `*` that YAML cannot read.
+/// same meaning in both forms. Quotes values like `*` that YAML cannot read. In the form `name = value`,
+/// indentation only has a meaning below the heading of a section.
 raft::Result<std::string> as_yaml(const std::string_view file, const std::string& path) {
   const bool equals_signs = has_equals_signs(file);
   std::string yaml;
   std::string_view text = file;
+  std::optional<std::size_t> heading;  // the indentation of the current section
   for (int number = 1; !text.empty(); ++number, yaml += '\n') {
     const std::string_view whole = text.substr(0, text.find('\n'));
     const std::string_view line = take_line(text);
@@ -151,8 +183,15 @@ raft::Result<std::string> as_yaml(const std::string_view file, const std::string
     const std::string_view value = trim(line.substr(separator + 1));
     const std::string bare(trim(value.substr(0, std::min(value.find(" #"), value.find("\t#")))));
     const bool is_alias = bare.size() > 1 && bare[0] == '*' && file.contains('&' + bare.substr(1));
-    const bool literal =
-        equals_signs ? !is_alias && !is_yaml_value(value) : bare == "*" && whole.starts_with(name);
+    const bool literal = equals_signs ? !is_alias && !is_section(name) && !is_yaml_value(value)
+                                      : bare == "*" && whole.starts_with(name);
+    if (const std::size_t indentation = whole.find_first_not_of(kBlanks); equals_signs && is_section(name)) {
+      heading = bare.empty() || bare.starts_with('&') ? std::optional(indentation) : std::nullopt;
+    } else if (heading && indentation > *heading) {
+      yaml += "  ";
+    } else {
+      heading.reset();
+    }
     if (literal && separator != std::string_view::npos) {
       yaml.append(name).append(": '");
       for (const char c : bare) yaml.append(c == '\'' ? 2 : 1, c);
@@ -169,23 +208,38 @@ raft::Result<std::string> as_yaml(const std::string_view file, const std::string
 /// Reads the settings of one file.
 class FileReader {
  public:
-  FileReader(const std::string& path, UnknownKeys unknown) : path_(path), unknown_(unknown) {}
+  FileReader(const std::string& path, UnknownKeys unknown, bool equals_signs)
+      : path_(path), unknown_(unknown), equals_signs_(equals_signs) {}
 
   raft::Result<Settings> read(const YAML::Node& root) {
     if (root.IsNull()) return Settings();
     if (!root.IsMap()) return refuse(root, "is not of the form name: value; comments begin with #");
-    for (const auto& entry : root) {
-      const std::string& name = entry.first.Scalar();
-      const bool section = std::ranges::find(kSections, name, &Section::name) != kSections.end();
-      RETURN_IF_ERROR(section ? read_section(name, entry.second)
-                              : read_option(name, entry.first, entry.second));
+    ASSIGN_OR_RETURN(const Entries entries, entries_of(root));
+    Entries templates;
+    for (const auto& [key, node] : entries) {
+      const std::string& name = key.Scalar();
+      if (is_section(name)) {
+        RETURN_IF_ERROR(read_section(name, node));
+      } else if (node.IsMap() && option_tables().find(name) == nullptr) {
+        templates.emplace_back(key, node);
+      } else {
+        RETURN_IF_ERROR(read_option(name, key, node));
+      }
     }
+    // A mapping of any name can hold an anchor for the others.
+    for (const auto& [key, node] : templates) {
+      if (std::ranges::none_of(used_, [&node](const YAML::Node& one) { return one.is(node); }))
+        RETURN_IF_ERROR(report_unknown(key.Scalar(), key, node));
+    }
+    check_indentation(entries);
     return std::move(settings_);
   }
 
   [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
 
  private:
+  using Entries = std::vector<std::pair<YAML::Node, YAML::Node>>;
+
   std::unexpected<raft::Error> refuse(const YAML::Node& node, const std::string& what) const {
     return fail(ErrorCode::kInvalidArgument, place_of(path_, node.Mark()), printable(what));
   }
@@ -211,15 +265,65 @@ class FileReader {
   raft::Result<void> read_section(const std::string& section, const YAML::Node& keys) {
     if (keys.IsNull()) return {};
     if (!keys.IsMap()) return refuse(keys, "'" + section + "' must be a section, with its options below it");
-    for (const auto& entry : keys) {
-      const std::string& key = entry.first.Scalar();
-      const auto known = std::ranges::find_if(kSections, [&](const Section& one) {
-        return one.name == section && std::ranges::count(split_list(one.keys, '|'), key) > 0;
-      });
-      if (known == kSections.end()) return refuse(entry.first, "'" + key + "' is not known in " + section);
-      RETURN_IF_ERROR(read_option(std::string(known->prefix) + key, entry.first, entry.second));
+    ASSIGN_OR_RETURN(const Entries entries, entries_of(keys));
+    for (const auto& [key, node] : entries) {
+      std::string name = option_in(section, key.Scalar());
+      // In that form, options have always had their full names, wherever they stand.
+      if (name.empty() && equals_signs_) name = key.Scalar();
+      if (name.empty()) return refuse(key, "'" + key.Scalar() + "' is not known in " + section);
+      RETURN_IF_ERROR(read_option(name, key, node));
     }
     return {};
+  }
+
+  /// Warns of keys that directly follow a section and may have lost their indentation: in the section, they
+  /// would be other options, which nothing sets. The settings for peers would then apply to clients.
+  void check_indentation(const Entries& entries) {
+    std::string section;
+    for (const auto& [key, node] : entries) {
+      const std::string& name = key.Scalar();
+      const std::string inside = option_in(section, name);
+      if (inside.empty()) {
+        section = name;
+      } else if (inside != name && !node.IsNull() && !settings_.contains(inside)) {
+        warnings_.push_back(place_of(path_, key.Mark()) + ": '" + name + "' follows " + section +
+                            ", but is not indented; indent it to set " + inside +
+                            ", or else move it above that section");
+      }
+    }
+  }
+
+  /// Returns the entries of a mapping, with those that its merge keys stand for (yaml.org/type/merge.html).
+  /// Its own keys override merged ones, and in a list of merged mappings, the earlier ones override the
+  /// later.
+  raft::Result<Entries> entries_of(const YAML::Node& mapping) {
+    used_.push_back(mapping);
+    Entries entries;
+    Entries merged;  // each mapping with its merge key
+    for (const auto& entry : mapping) {
+      const YAML::Node key = entry.first;
+      const YAML::Node node = entry.second;
+      RETURN_IF_ERROR(count(key, key));
+      if (key.Scalar() != "<<" || key.Tag() == "!") {
+        entries.emplace_back(key, node);
+      } else if (node.IsSequence()) {
+        for (const YAML::Node& item : node) merged.emplace_back(key, item);
+      } else {
+        merged.emplace_back(key, node);
+      }
+    }
+    std::set<std::string> names;
+    for (const auto& entry : entries) names.insert(entry.first.Scalar());
+    for (const auto& [key, source] : merged) {
+      if (!source.IsMap()) return refuse(key, "'<<' must be followed by a mapping, or a list of mappings");
+      if (++merges_ > kMergesMax) return refuse(key, "more than the limit of 256 mappings are merged");
+      ASSIGN_OR_RETURN(const Entries more, entries_of(source));
+      for (const auto& entry : more) {
+        if (!names.contains(entry.first.Scalar())) entries.push_back(entry);
+      }
+      for (const auto& entry : more) names.insert(entry.first.Scalar());
+    }
+    return entries;
   }
 
   raft::Result<void> read_option(const std::string& name, const YAML::Node& key, const YAML::Node& node) {
@@ -256,6 +360,9 @@ class FileReader {
     const bool is_quoted = node.Tag() == "!";
     if (!is_quoted && (value.contains(" ;") || value.contains("\t;")))
       warnings_.push_back(origin + ": the text from ; on is part of the value; comments begin with #");
+    if (const std::string_view other = is_quoted ? "" : option_assigned_in(value); !other.empty())
+      warnings_.push_back(origin + ": the text from " + std::string(other) +
+                          " on is part of the value; each setting needs its own line, without indentation");
     settings_.erase(setting);
     if (!value.empty()) settings_.emplace(setting, Setting{std::move(value), origin});
     return {};
@@ -281,6 +388,9 @@ class FileReader {
 
   const std::string& path_;
   const UnknownKeys unknown_;
+  const bool equals_signs_;
+  std::vector<YAML::Node> used_;  // the mappings that are sections, or were merged
+  int merges_ = 0;
   Settings settings_;
   std::vector<std::string> warnings_;
   std::size_t bytes_ = 0;
@@ -309,7 +419,7 @@ raft::Result<void> add_file(Settings& settings, std::string_view text, const std
   ASSIGN_OR_RETURN(std::string yaml, as_yaml(plain, path));
   // yaml-cpp misses a quote that is not closed if the text ends with a newline.
   yaml.erase(yaml.find_last_not_of(" \t\r\n") + 1);
-  FileReader reader(path, unknown);
+  FileReader reader(path, unknown, has_equals_signs(plain));
   ASSIGN_OR_RETURN(Settings found, reader.read(YAML::Load(yaml)));
   settings.merge(found);  // keeps the settings that are already there
   if (warnings == nullptr) return {};

@@ -4,7 +4,8 @@
 A reference is a released build, or etcd for etcdctl and etcdutl 3.7. What a release answered with 0, 1 or 2 must have the same
 exit code, output, keys, leases and files now; other failures must keep their exit code, or be accepted. Where 0.2.0 (4c9a7d4) and
 0.3.0 (019a5f7) disagree, 0.3.0 counts; so does the next release for the code of a refusal. With KVD_AS_ETCD, errors must be those of
-etcd's programs too; without it, what they accept must be accepted, and JSON must have their keys.
+etcd's programs too; without it, what they accept must be accepted, and JSON must have their keys. Where etcdctl warns, or
+refuses a change, kvctl must at least warn under both of its names.
 """
 
 import argparse
@@ -21,9 +22,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "support"))
 
 import exceptions
 import releases
+import slips
 import tables
 import testenv
-from comparison import Comparison, Finding, documents, has_succeeded
+from comparison import ERRORS_OF_ETCD, Comparison, Finding, documents, has_succeeded, lacks_warning
 from invocations import UNIT, Generator
 from sandbox import Build, Sandbox
 
@@ -104,12 +106,20 @@ class Shard:
                 findings = [dataclasses.replace(finding, is_refused_by_later_release=True) for finding in findings]
         return "same", findings
 
+    def missing_warnings(self, invocation, seconds, expected):
+        if invocation.program != "etcdctl" or not (expected["warns"] or expected["exit"] in ERRORS_OF_ETCD):
+            return []
+        ours = {name: self.observe(self.trial.new, dataclasses.replace(invocation, program=name), seconds) for name in ("kvctl", "etcdctl")}
+        return [Finding(invocation, "warns", expected, seen, self.trial.comparison, f" as {name} without the switch")
+                for name, seen in ours.items() if lacks_warning(expected, seen)]
+
     def against_etcd(self, invocation, seconds):
         trial = self.trial
         expected = self.observe(trial.reference, invocation, seconds)
         actual = self.observe(trial.new, invocation, seconds, SWITCH)
         aspects = trial.comparison.aspects_that_differ(invocation, expected, actual)
         findings = [Finding(invocation, aspect, expected, actual, trial.comparison) for aspect in aspects]
+        findings += self.missing_warnings(invocation, seconds, expected)
         if not has_succeeded(invocation, expected, answers=(0,)):
             return "refused alike", findings
         if "exit" in aspects:
@@ -152,14 +162,16 @@ class Trial:
             self.facts = sandbox.call("make_fixture", self.stores, etcd)
         self.comparison = Comparison(self.facts)
 
-    def run(self, seeds, only, jobs):
+    def generated(self, seeds):
         programs = programs_of(self.reference)
-        made = (Generator(f"{self.reference.name} {seed}", programs, self.facts).invocation() for seed in seeds)
-        chosen = []
-        for seed, invocation in zip(seeds, made, strict=True):
-            invocation.seed = seed
-            if re.search(only, str(invocation)):
-                chosen.append(invocation)
+        return [dataclasses.replace(Generator(f"{self.reference.name} {seed}", programs, self.facts).invocation(), seed=seed)
+                for seed in seeds]
+
+    def slips(self):
+        return slips.invocations("etcdctl" if self.reference.etcd else "kvctl", self.facts)
+
+    def run(self, invocations, only, jobs):
+        chosen = [invocation for invocation in invocations if re.search(only, str(invocation))]
         waiting = collections.deque(sorted(chosen, key=lambda one: one.store))  # a member restarts for each other store
 
         def work(_):
@@ -186,6 +198,7 @@ def main():
     parser.add_argument("--seeds", type=int, default=500, metavar="N", help="number of invocations for each reference (default: 500)")
     parser.add_argument("--first", type=int, default=1, metavar="M", help="the first seed (default: 1)")
     parser.add_argument("--seed", type=int, nargs="+", metavar="S", help="only these seeds")
+    parser.add_argument("--slips", action="store_true", help="instead of seeds, try the slips in slips.py")
     parser.add_argument("--only", default="", metavar="REGEX", help="only the invocations whose text matches")
     parser.add_argument("--new", metavar="BUILD", help="judge this release, or the programs in this directory")
     parser.add_argument("--strict", action="store_true", help="also report where the later release counts")
@@ -203,10 +216,11 @@ def main():
         (Path(shared) / "here").mkdir()
         for name in options.against:
             trial = Trial(name, new, Path(shared), options.strict)
-            results = trial.run(options.seed or range(options.first, options.first + options.seeds), options.only, options.jobs)
+            seeds = options.seed or range(options.first, options.first + options.seeds)
+            results = trial.run(trial.slips() if options.slips else trial.generated(seeds), options.only, options.jobs)
             verdicts = collections.Counter(verdict for verdict, _ in results)
             print(f"against {name}: {len(results)} invocations", *(f"  {count:5} {one}" for one, count in verdicts.most_common()), sep="\n")
-            if len(results) >= 100 and not options.only and verdicts["same"] < len(results) / 4:
+            if len(results) >= 100 and not options.only and not options.slips and verdicts["same"] < len(results) / 4:
                 sys.exit("too few invocations have succeeded for this to prove anything")
             findings += [str(finding) for _, found in results for finding in found]
     if missed := [pattern for pattern in options.must_find if not any(re.search(pattern, finding) for finding in findings)]:

@@ -11,6 +11,7 @@ from measurements import without_measurements
 
 # The exit codes with which a release answers: yes, no, and conflict.
 ANSWERS = (0, 1, 2)
+ERRORS_OF_ETCD = (1, 2, 3, 4, 5, 128)
 # Text for people, which may be reworded; JSON is compared all the same.
 REPORTS = re.compile(r"^(help|completion|options|doctor|top|(cluster|upgrade) status)")
 REPORTS_AT_A_TERMINAL = re.compile(r"status")
@@ -23,7 +24,7 @@ PROMPTS = re.compile(r"(((Destination |Type )?[Pp]assword|compares|\w+ requests)
 @dataclass
 class Finding:
     invocation: Invocation
-    aspect: str  # exit, output, store or files
+    aspect: str  # exit, output, store, files or warns
     expected: dict
     actual: dict
     comparison: "Comparison"
@@ -48,6 +49,13 @@ class Finding:
 def has_succeeded(invocation, seen, answers=ANSWERS):
     code = seen["exit"]
     return code in answers or code == "serves" or (isinstance(code, str) and invocation.may_go_on() and invocation.command != "")
+
+
+def lacks_warning(of_etcdctl, ours):
+    """Whether we go on in silence where etcdctl warns, or change something in silence where it refuses."""
+    has_changed = ours["store"] != [{}, {}] or ours["files"]
+    is_due = of_etcdctl["warns"] or has_changed and of_etcdctl["exit"] in ERRORS_OF_ETCD
+    return bool(is_due) and ours["exit"] == 0 and not ours["warns"]
 
 
 def documents(text):

@@ -6,11 +6,10 @@ from dataclasses import dataclass
 
 import releases
 import testenv
-from comparison import PROMPTS, Finding, has_succeeded, with_sorted_endpoints
+from comparison import ERRORS_OF_ETCD, PROMPTS, Finding, has_succeeded, with_sorted_endpoints
 from invocations import CONTEXTS
 
 DIFFERENCES = testenv.ROOT / "man/guides/differences-from-etcd.md"
-ERRORS_OF_ETCD = (1, 2, 3, 4, 5, 128)
 
 
 @dataclass(frozen=True)

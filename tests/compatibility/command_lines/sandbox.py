@@ -223,7 +223,8 @@ class Inside:
             self.members[0].store = None
         self.prepare(invocation, stores)
         code, output = self.execute(invocation, seconds, more_variables)
-        seen = {"exit": code, "output": output, "errors": (self.here / "errors").read_text(errors="replace")[-600:],
+        errors = (self.here / "errors").read_text(errors="replace")
+        seen = {"exit": code, "output": output, "errors": errors[-600:], "warns": bool(re.search(r"(?im)^warning", errors)),
                 "store": [member.changes() for member in self.members], "files": self.changed_files()}
         if invocation.copies or invocation.files or invocation.command == "setup":
             self.pristine = None

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <pty.h>
 #include <sys/stat.h>
+#include <termios.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -104,6 +105,11 @@ TEST_F(AtomicFileTest, WritesIntoADevice) {
   int terminal = -1;
   ASSERT_EQ(::openpty(&ours, &terminal, nullptr, nullptr, nullptr), 0);
   fs::create_symlink(::ttyname(terminal), path_);
+  EXPECT_EQ(save(path_, "line\n").error().exit, kExitCantCreate) << "it would translate the line end";
+  termios modes{};
+  ASSERT_EQ(::tcgetattr(terminal, &modes), 0);
+  ::cfmakeraw(&modes);
+  ASSERT_EQ(::tcsetattr(terminal, TCSANOW, &modes), 0);
   ASSERT_TRUE(save(path_, "shown"));
   std::string seen(5, ' ');
   EXPECT_EQ(::read(ours, seen.data(), seen.size()), 5);

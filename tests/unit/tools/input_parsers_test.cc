@@ -11,6 +11,7 @@
 #include "tools/common/cluster/contexts.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvctl/output/output.h"
+#include "tools/kvctl/transfer/import_decoder.h"
 #include "tools/kvctl/transfer/import_line.h"
 
 namespace tools::kvctl {
@@ -65,6 +66,63 @@ TEST(ImportFormats, AllGiveTheSameKeysAndNoDocumentIsReadInPart) {
       EXPECT_FALSE(imported(cut)) << cut;
     }
   }
+}
+
+std::string in_etcdctls_order(const std::string& key, const std::string& value) {
+  return R"({"key":")" + key + R"(","create_revision":2,"mod_revision":2,"version":1,"value":")" + value +
+         "\"}\n";
+}
+
+TEST(ImportFormats, DecodedOutputOfEtcdctlIsNeverMisreadInSilence) {
+  // Most of these words are valid base64.
+  const std::vector<std::string> words = {"app/", "port", "5432", "true", "root",
+                                          "db/",  "user", "INFO", "a.b",  "host"};
+  unsigned read_right = 0;
+  for (unsigned seed = 0; seed < 10 * kParserSeeds; ++seed) {
+    std::mt19937 random(seed);
+    const auto word = [&] { return words[random() % words.size()]; };
+    const bool has_plain_keys = random() % 2 == 0;
+    const bool has_plain_values = random() % 2 == 0;
+    std::vector<ImportLine> wanted;
+    std::string text;
+    for (auto count = 1 + random() % 4; count > 0; --count) {
+      const ImportLine& line = wanted.emplace_back(ImportLine{.key = word() + word(), .value = word()});
+      text += in_etcdctls_order(has_plain_keys ? line.key : raft::base64_encode(line.key),
+                                has_plain_values ? line.value : raft::base64_encode(line.value));
+    }
+    SCOPED_TRACE("seed " + std::to_string(seed) + "\n" + text);
+    std::istringstream in(text);
+    std::vector<ImportLine> lines;
+    const auto read = read_import(in, [&lines](ImportLine line, std::size_t) {
+      lines.push_back(std::move(line));
+      return Outcome<void>();
+    });
+    if (!read) {
+      EXPECT_TRUE((has_plain_keys || has_plain_values) && lines.empty() &&
+                  read.error().text.starts_with("line "));
+    } else if (has_plain_keys == has_plain_values) {
+      EXPECT_EQ(lines, wanted);
+      EXPECT_EQ(read->doubts, std::vector<std::string>());
+      ++read_right;
+    } else {
+      EXPECT_FALSE(read->doubts.empty());
+    }
+  }
+  EXPECT_GT(read_right, 4 * kParserSeeds);
+}
+
+TEST(ImportFormats, AMarkedValueIsReadBelowAHeaderToo) {
+  const auto lines =
+      imported(R"({"header":{},"kvs":[{"key":"YQ==","value":"MQ=="},{"key":"Yg==","value_b64":"Mg=="}]})");
+  EXPECT_EQ(lines.value(), (std::vector<ImportLine>{{"a", "1"}, {"b", "2"}}));
+}
+
+TEST(ImportFormats, TheDecisionAlsoHoldsAfterTheSample) {
+  const std::string large(ImportDecoder::kSampleBytesMax, 'A');
+  const auto plain = imported(in_etcdctls_order("a.b", large) + in_etcdctls_order("app/port", "5432"));
+  EXPECT_EQ(plain.value().back(), (ImportLine{"app/port", "5432"}));
+  const auto encoded = imported(in_etcdctls_order("YQ==", large) + in_etcdctls_order("a.b", "5432"));
+  EXPECT_TRUE(encoded.error().text.starts_with("line 2: the key \"a.b\" is not base64"));
 }
 
 TEST(SavedSettingsFile, IsReadOrRefusedWithTheNumberOfALine) {

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <random>
 
 #include "tools/kvd/config.h"
 #include "tools/kvd/options.h"
@@ -135,6 +136,11 @@ TEST(ConfigFile, NoPartIsIgnoredInSilence) {
   EXPECT_EQ(warnings_of("name = a\nname = b\n"), "f line 1: name is ignored, because f line 2 sets it again");
   EXPECT_TRUE(warnings_of("name: a\n---\n# more\ndata-dir: d\n").starts_with("f line 4: the rest"));
   EXPECT_TRUE(warnings_of("name = a ; me\n").contains("from ; on"));
+  for (const char* const text :
+       {"name: a\n  data-dir = d\n", "name = a data-dir=d\n", "name = a data-dir: d\n"})
+    EXPECT_TRUE(warnings_of(text).contains("from data-dir on")) << text;
+  EXPECT_TRUE(warnings_of("peer-transport-security:\n  cert-file: c\nkey-file: k\n")
+                  .starts_with("f line 3: 'key-file' follows"));
   for (const char* const text : {"name = a\nname = a\n", "name = 'a ; me'\n", "---\nname: a\n...\n# end\n"})
     EXPECT_EQ(warnings_of(text), "") << text;
 }
@@ -175,6 +181,65 @@ TEST(ConfigFile, SectionsOfEtcdSetOptions) {
   EXPECT_EQ(fault_in_file("client-transport-security:\n  cert-fiel: c.pem\n"),
             "kvd.conf line 2: 'cert-fiel' is not known in client-transport-security");
   EXPECT_EQ(fault_in_file("client-transport-security: yes\n").substr(0, 15), "kvd.conf line 1");
+}
+
+TEST(ConfigFile, SectionsMeanTheSameInBothFormsAndWithMergeKeys) {
+  for (unsigned seed = 0; seed < 300; ++seed) {
+    std::mt19937 random(seed);
+    const bool equals_signs = random() % 2 == 0;
+    const std::string indent =
+        std::vector<std::string>{"  ", "    ", equals_signs ? "\t" : " "}[random() % 3];
+    std::string text = equals_signs ? "name = a\n" : "name: a\n";
+    std::map<std::string, std::string> wanted{{"name", "a"}};
+    const bool merges = random() % 2 == 0;
+    for (const std::string prefix : {"", "peer-"}) {
+      text += prefix.empty() ? "client-transport-security: &tls\n" : "peer-transport-security:  # TLS\n";
+      if (merges && !prefix.empty()) text += indent + "<<: *tls\n";
+      for (const std::string key : {"cert-file", "key-file", "trusted-ca-file"}) {
+        if (key == "cert-file" || random() % 2 == 0) {
+          wanted[prefix + key] = "/" + std::to_string(random());
+          text +=
+              indent + key + (equals_signs && random() % 2 == 0 ? " = " : ": ") + wanted[prefix + key] + "\n";
+          if (random() % 4 == 0) text += "\n# comment\n";
+        } else if (merges && wanted.contains(key)) {
+          wanted[prefix + key] = wanted[key];
+        }
+      }
+    }
+    text += equals_signs ? "data-dir = d\n" : "data-dir: d\n";
+    wanted["data-dir"] = "d";
+    EXPECT_EQ(in_file(text), wanted) << "seed " << seed << "\n" << text;
+  }
+}
+
+TEST(ConfigFile, FullNamesBelowAHeadingKeepTheirMeaning) {
+  EXPECT_EQ(in_file("name = a\npeer-transport-security:\n  peer-cert-file = p\n  data-dir = d\n"),
+            (std::map<std::string, std::string>{{"name", "a"}, {"peer-cert-file", "p"}, {"data-dir", "d"}}));
+}
+
+TEST(ConfigFile, ASectionThatHasLostItsIndentationCausesAWarning) {
+  const auto warnings_of = [](const std::string& text) {
+    Settings settings;
+    std::vector<std::string> warnings;
+    EXPECT_TRUE(add_file(settings, text, "f", &warnings));
+    return warnings;
+  };
+  for (const std::string first : {"name = a\n", "name: a\n"}) {
+    const auto warnings = warnings_of(first + "peer-transport-security:\ncert-file:\ntrusted-ca-file: ca\n");
+    ASSERT_EQ(warnings.size(), 1U);
+    EXPECT_TRUE(warnings[0].starts_with("f line 4: 'trusted-ca-file' follows peer-transport-security"));
+    EXPECT_TRUE(warnings_of(first + "peer-transport-security:\ncert-file: c\npeer-cert-file: p\n").empty());
+  }
+}
+
+TEST(ConfigFile, MergeKeysTakeTheFirstValueAndAreBounded) {
+  EXPECT_EQ(in_file("x-one: &one {name: a, wal-dir: w}\nx-two: &two {<<: *one, name: b, data-dir: d}\n"
+                    "<<: [*two, {name: c, log-level: warn}]\ndata-dir: own\n"),
+            (std::map<std::string, std::string>{
+                {"name", "b"}, {"wal-dir", "w"}, {"data-dir", "own"}, {"log-level", "warn"}}));
+  EXPECT_TRUE(fault_in_file("x-unused: &one {name: a}\n").contains("'x-unused' is not an option"));
+  EXPECT_TRUE(fault_in_file("<<: text\n").starts_with("kvd.conf line 1: '<<' must be followed by a mapping"));
+  EXPECT_TRUE(fault_in_file("<<: &self {<<: *self}\n").contains("limit of 256"));
 }
 
 TEST(ConfigFile, ValuesAreReadAsInEtcd) {

@@ -1,7 +1,9 @@
 #include "tools/common/files/atomic_file.h"
 
 #include <fcntl.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <termios.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -42,6 +44,21 @@ std::optional<int> own_descriptor(const fs::path& path) {
   return parse_number<int>(path.filename().string());
 }
 
+/// Returns the device of the terminal behind `fd`, also if that was opened as /dev/tty.
+std::optional<unsigned> terminal_of(int fd) {
+  unsigned device = 0;
+  return ::isatty(fd) == 1 && ::ioctl(fd, TIOCGDEV, &device) == 0 ? std::optional(device) : std::nullopt;
+}
+
+bool is_damaging_terminal(int fd, bool is_quiet) {
+  termios modes{};
+  if (::tcgetattr(fd, &modes) != 0) return false;
+  const bool translates =
+      (modes.c_oflag & OPOST) != 0 && (modes.c_oflag & (ONLCR | OCRNL | ONOCR | OLCUC | TABDLY)) != 0;
+  const auto messages = terminal_of(STDERR_FILENO);
+  return translates || (!is_quiet && messages && messages == terminal_of(fd));
+}
+
 }  // namespace
 
 AtomicFile::~AtomicFile() {
@@ -53,7 +70,7 @@ AtomicFile::~AtomicFile() {
   }
 }
 
-Outcome<void> AtomicFile::open() {
+Outcome<void> AtomicFile::open(bool is_quiet) {
   const fs::path target = follow_links(path_);
   const auto open = path_ == "-" ? std::optional<int>(STDOUT_FILENO) : own_descriptor(target);
   if (open) {
@@ -65,6 +82,12 @@ Outcome<void> AtomicFile::open() {
     return open_partial();
   }
   if (fd_ < 0) return refuse_errno(kExitCantCreate, name_);
+  if (is_damaging_terminal(fd_, is_quiet)) {
+    return refuse(kExitCantCreate,
+                  name_ +
+                      ": is a terminal, which would damage the data; write to a file or a pipe, "
+                      "and run ssh, docker exec or kubectl exec without -t");
+  }
   return {};
 }
 

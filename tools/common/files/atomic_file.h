@@ -24,8 +24,9 @@ class AtomicFile {
   AtomicFile(const AtomicFile&) = delete;
   AtomicFile& operator=(const AtomicFile&) = delete;
 
-  /// Fails with kExitCantCreate.
-  Outcome<void> open();
+  /// Fails with kExitCantCreate, also for a terminal that would damage the data: one that translates line
+  /// ends, or one that shows standard error too, unless the program `is_quiet` there.
+  Outcome<void> open(bool is_quiet = false);
   /// write() and finish() fail with kExitIo.
   Outcome<void> write(std::string_view bytes);
   Outcome<void> finish();

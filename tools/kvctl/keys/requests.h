@@ -47,7 +47,7 @@ inline constexpr std::array kPutOptions = {
 inline constexpr std::array kDeleteOptions = {
     OptionSpec{.name = "prev-kv", .help = "also print the deleted keys and values"},
     OptionSpec{.name = "all", .help = "confirm that all keys in the store are to be deleted"},
-    OptionSpec{.name = "range", .help = "accepted for compatibility with etcdctl; has no effect"},
+    OptionSpec{.name = "range", .help = "confirm that the keys from KEY up to RANGE_END are to be deleted"},
 };
 
 /// Conditions on the key of a put or a del (see conditions()).

@@ -9,7 +9,9 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/etcdctl.h"
 #include "tools/kvctl/keys/dropped_ttl.h"
+#include "tools/kvctl/keys/slips.h"
 #include "tools/kvctl/keys/txn_parser.h"
+#include "tools/kvctl/keys/undo.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
@@ -31,6 +33,26 @@ bool is_read_only(const TxnRequest& request) {
   return std::ranges::all_of(request.success(), reads) && std::ranges::all_of(request.failure(), reads);
 }
 
+Outcome<ParsedOptions> parse_request_words(Io& io, std::string_view verb, std::span<const OptionSpec> options,
+                                           const std::vector<std::string>& words) {
+  if (!io.is_called_etcdctl) return parse_options({options, {}}, words);
+  auto parsed = parse_options({etcdctl::loosened_in_transaction(verb, options), {}}, words);
+  if (parsed) etcdctl::translate(verb, options, *parsed, io);
+  return parsed;
+}
+
+ChangedKeys changed_by(const TxnRequest& request, const TxnResponse& response) {
+  const auto& operations = response.succeeded() ? request.success() : request.failure();
+  ChangedKeys changed;
+  for (int i = 0; i < std::min(operations.size(), response.responses_size()); ++i) {
+    if (operations[i].has_request_put()) changed.add(operations[i].request_put());
+    if (!operations[i].has_request_delete_range()) continue;
+    const auto& deletion = operations[i].request_delete_range();
+    changed.add({deletion.key(), deletion.range_end()}, response.responses(i).response_delete_range());
+  }
+  return changed;
+}
+
 Outcome<ExitCode> run_txn(Context& context) {
   const bool interactive = context.options.is_on("interactive");
   const auto prompt = [&](std::string_view text) {
@@ -42,15 +64,22 @@ Outcome<ExitCode> run_txn(Context& context) {
     return context.io.in.rdbuf()->in_avail() > 0 ||
            (&context.io.in == &std::cin && !context.io.in_is_terminal && poll(&input, 1, kLateInputMs) > 0);
   };
-  const ParseWords as_etcdctl = [&](std::string_view verb, std::span<const OptionSpec> options,
-                                    const std::vector<std::string>& words) {
-    auto parsed = parse_options({etcdctl::loosened_in_transaction(verb, options), {}}, words);
-    if (parsed) etcdctl::translate(verb, options, *parsed, context.io);
+  bool implies_range = false;
+  const ParseWords parse_words = [&](std::string_view verb, std::span<const OptionSpec> options,
+                                     const std::vector<std::string>& words) {
+    auto parsed = parse_request_words(context.io, verb, options, words);
+    if (parsed && verb == "del" && warn_of_implied_range(context.io, *parsed)) implies_range = true;
     return parsed;
   };
+  bool has_ended_early = false;
   TRY_ASSIGN(const TxnRequest request,
-             parse_transaction(interactive ? context.io.in : context.input(), prompt, has_input,
-                               context.io.is_called_etcdctl ? as_etcdctl : nullptr, context.io.follows_etcd));
+             parse_transaction(interactive ? context.io.in : context.input(), prompt, has_input, parse_words,
+                               context.io.follows_etcd, &has_ended_early));
+  // The program that writes the transaction may have failed halfway.
+  if (has_ended_early)
+    warn_of_slip(context.io,
+                 "the input ends too early; each of the three sections should end with an empty line");
+  if (implies_range) pause_before_deletion(context);
   const auto idempotency =
       is_read_only(request) ? kv::Idempotency::kIdempotent : kv::Idempotency::kDeduplicated;
   TRY_ASSIGN(const TxnResponse response, context.client.call(request, {}, idempotency));
@@ -61,6 +90,7 @@ Outcome<ExitCode> run_txn(Context& context) {
       permanent.push_back(op.request_put().key());
   }
   report_dropped_ttls(context, permanent, response.header().revision());
+  offer_undo(context, changed_by(request, response), response.header());
   return context.options.is_on("require") && !response.succeeded() ? kExitConflict : kExitOk;
 }
 

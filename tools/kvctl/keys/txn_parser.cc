@@ -250,7 +250,7 @@ Outcome<RequestOp> parse_operation(std::string_view line, const ParseWords& pars
 
 Outcome<TxnRequest> parse_transaction(std::istream& in, const std::function<void(std::string_view)>& prompt,
                                       const std::function<bool()>& has_input, const ParseWords& parse_words,
-                                      bool must_be_complete) {
+                                      bool must_be_complete, bool* has_ended_early) {
   const auto parse_request = [&](std::string_view line) { return parse_operation(line, parse_words); };
   TxnRequest request;
   LineReader reader(in, kInputLineBytesMax);
@@ -267,6 +267,7 @@ Outcome<TxnRequest> parse_transaction(std::istream& in, const std::function<void
     return with_line_number(reader.number(),
                             {kExitData, "text after the third section; each empty line ends a section"});
   }
+  if (has_ended_early != nullptr) *has_ended_early = !is_complete;
   return request;
 }
 

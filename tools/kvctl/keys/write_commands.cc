@@ -12,6 +12,8 @@
 #include "tools/kvctl/keys/dropped_ttl.h"
 #include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/keys/slips.h"
+#include "tools/kvctl/keys/undo.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
@@ -43,10 +45,14 @@ bool names_input(const Context& context, std::size_t position) {
          position != context.arguments_before_separator;
 }
 
-/// If no data arrives, the user may have meant the dash itself.
-Outcome<std::string> read_input_for_dash(const Context& context) {
-  TRY_ASSIGN(std::string value, read_stream(context.input(), "standard input"));
-  if (value.empty()) context.notify("- stands for standard input, which is empty; for a dash, add --literal");
+/// Reads a value that another program has produced. If there is none, that program has probably failed.
+Outcome<std::string> read_produced_value(const Context& context, std::istream& in, const std::string& where,
+                                         const std::string& otherwise = "") {
+  TRY_ASSIGN(std::string value, read_stream(in, where));
+  if (value.empty())
+    warn_of_slip(
+        context.io,
+        printable(where) + " is empty, so the value is empty; if you mean that, write \"\"" + otherwise);
   return value;
 }
 
@@ -56,14 +62,15 @@ Outcome<std::string> read_input_for_dash(const Context& context) {
 Outcome<std::string> read_value(const Context& context, std::size_t position) {
   const std::string& argument = context.options.arguments()[position];
   if (context.options.is_on("literal")) return argument;
-  if (names_input(context, position)) return read_input_for_dash(context);
+  if (names_input(context, position))
+    return read_produced_value(context, context.input(), "standard input", "; for a dash, add --literal");
   if (argument.starts_with("@@")) return argument.substr(1);
   if (!argument.starts_with('@')) return argument;
   const std::string path = argument.substr(1);
   errno = 0;
   std::ifstream file(path, std::ios::binary);
   if (!file) return refuse(kExitNoInput, path + ": " + std::strerror(errno == 0 ? ENOENT : errno));
-  return read_stream(file, path);
+  return read_produced_value(context, file, path);
 }
 
 constexpr std::array kOwnPutOptions = {
@@ -80,8 +87,9 @@ Outcome<std::string> value_to_put(const Context& context) {
     return std::string();
   }
   if (arguments.size() > 1) return context.io.is_called_etcdctl ? arguments[1] : read_value(context, 1);
+  if (!context.io.is_called_etcdctl) return read_produced_value(context, context.input(), "standard input");
   TRY_ASSIGN(std::string value, read_stream(context.input(), "standard input"));
-  if (value.empty() && context.io.is_called_etcdctl)
+  if (value.empty())
     return refuse_usage("VALUE is missing, and standard input is empty; for an empty value, write \"\"");
   return value;
 }
@@ -91,6 +99,8 @@ Outcome<ExitCode> send_put(Context& context, std::vector<etcdserverpb::Compare> 
                            PutRequest request) {
   const std::string key = request.key();
   const bool may_drop_ttl = leaves_no_lease(request) && !context.options.is_set("lease");
+  ChangedKeys changed;
+  changed.add(request);
   TRY_ASSIGN(const auto response, write_if(context.client, std::move(compares), std::move(request)));
   if (context.options.is_on("print-rev")) {
     context.io.out << response.header().revision() << '\n';
@@ -98,6 +108,7 @@ Outcome<ExitCode> send_put(Context& context, std::vector<etcdserverpb::Compare> 
     print(context.io.out, style_of(context.settings), response);
   }
   if (may_drop_ttl) report_dropped_ttls(context, {key}, response.header().revision());
+  offer_undo(context, changed, response.header());
   return kExitOk;
 }
 
@@ -187,8 +198,12 @@ Outcome<ExitCode> run_del(Context& context) {
     return refuse_usage("the --if options can only be used with a single key");
   const KeyRange range{request.key(), request.range_end()};
   if (context.options.is_on("dry-run")) return preview_deletion(context, std::move(compares), range);
+  if (warn_of_implied_range(context.io, context.options)) pause_before_deletion(context);
   TRY_ASSIGN(const auto response, write_if(context.client, std::move(compares), std::move(request)));
   print(context.io.out, style_of(context.settings), response);
+  ChangedKeys changed;
+  changed.add(range, response);
+  offer_undo(context, changed, response.header());
   if (response.deleted() == 0) hint_at_similar_keys(context, range, 0);
   return kExitOk;
 }
@@ -231,6 +246,7 @@ extern const CommandList kWriteCommands = {
              .summary = "Delete a key, or the keys in a range",
              .details = "Prints the number of deleted keys. It is not an error if that number is 0.\n"
                         "With RANGE_END, all keys from KEY up to, but not including, RANGE_END are deleted.\n"
+                        "Unless --range confirms that, kvctl warns, and prints the command that undoes it.\n"
                         "\n"
                         "With one of the --if options, the command is an atomic compare-and-swap: if a\n"
                         "condition does not hold, nothing is deleted, the key's current version and\n"

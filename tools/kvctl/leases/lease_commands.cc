@@ -12,6 +12,7 @@
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/keys/undo.h"
 #include "tools/kvctl/output/output.h"
 #include "tools/kvctl/retries.h"
 
@@ -19,6 +20,8 @@ namespace tools::kvctl {
 namespace {
 
 using std::chrono::milliseconds;
+
+constexpr std::chrono::seconds kKeysLookUpTimeout{2};
 
 constexpr std::array kLeaseGrantOptions = {
     text_option("id", "ID", "ID of the lease, in hexadecimal (default: chosen by the server)"),
@@ -133,11 +136,25 @@ Outcome<ExitCode> run_lease_revoke(Context& context) {
   etcdserverpb::LeaseRevokeRequest request;
   TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.arguments()[0]));
   request.set_id(id);
-  auto outcome = call_and_show(context, request, "lease " + lease_text(id) + " revoked\n");
-  if (outcome || outcome.error().exit != kExitNo) return outcome;
-  TRY(check_not_rounded(context, id));
-  suggest_decimal(context, id);
-  return outcome;
+  // Afterwards, nothing tells which keys the lease had.
+  etcdserverpb::LeaseTimeToLiveResponse before;
+  if (context.io.err_is_terminal && !context.settings.quiet) {
+    etcdserverpb::LeaseTimeToLiveRequest with_keys;
+    with_keys.set_id(id);
+    with_keys.set_keys(true);
+    before = context.client.call(with_keys, {SteadyTime::clock::now() + kKeysLookUpTimeout}).value_or(before);
+  }
+  const auto response = outcome_of(context.client.call(request));
+  if (response) {
+    show_response(context, *response, "lease " + lease_text(id) + " revoked\n");
+    offer_undo(context, before, response->header());
+    return kExitOk;
+  }
+  if (response.error().exit == kExitNo) {
+    TRY(check_not_rounded(context, id));
+    suggest_decimal(context, id);
+  }
+  return refuse(response.error());
 }
 
 Outcome<ExitCode> run_lease_time(Context& context) {

@@ -57,11 +57,13 @@ Outcome<Tally> read_lines(ImportLeases& leases, std::istream& in, Progress& prog
 void warn_of_mixed_values(std::ostream& err, const ValueEncodings& encodings) {
   if (encodings.decoded == 0 || encodings.literal == 0) return;
   err << "warning: values that are taken as plain text, although others are base64 from Consul or etcdctl: "
-      << encodings.literal << " (the first: " << quote(encodings.first_literal)
+      << encodings.literal << " (the first: " << encodings.first_literal
       << "); if they are base64, rename \"value\" to \"value_b64\" and import again\n";
 }
 
 void warn_of_misreadings(std::ostream& err, const ValueEncodings& encodings) {
+  if (!encodings.has_input) err << "warning: the input is empty\n";
+  for (const std::string& doubt : encodings.doubts) err << "warning: " << doubt << '\n';
   warn_of_mixed_values(err, encodings);
   if (encodings.ignored.empty()) return;
   const auto quoted_name = [](const std::string& name) { return quote(name); };
@@ -162,9 +164,8 @@ Outcome<ExitCode> import_from(Context& context, std::istream& in) {
 Outcome<ExitCode> run_import(Context& context) {
   const auto import_stream = context.options.is_on("dry-run") ? check_only : import_from;
   const auto& arguments = context.options.arguments();
-  if (arguments.empty()) return import_stream(context, context.input());
+  if (arguments.empty() || arguments[0] == "-") return import_stream(context, context.input());
   if (arguments[0].empty()) return refuse(kExitNoInput, "the path is an empty string");
-  if (arguments[0] == "-") return import_stream(context, context.io.in);
   if (std::error_code ignored; std::filesystem::is_directory(arguments[0], ignored))
     return refuse(kExitNoInput,
                   arguments[0] + ": is a directory; specify a file that kvctl export has written");

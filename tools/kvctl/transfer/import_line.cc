@@ -12,6 +12,7 @@
 #include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/transfer/import_decoder.h"
 
 namespace tools::kvctl {
 namespace {
@@ -26,7 +27,7 @@ std::unexpected<Failure> bad_line(std::string text) {
 }
 
 /// Returns the string `name` of the object, or the decoded base64 string `name`_b64.
-Outcome<std::string> take_bytes(const json::object& object, const std::string& name, bool is_base64) {
+Outcome<std::string> take_bytes(const json::object& object, const std::string& name) {
   const auto* plain = object.if_contains(name);
   const auto* encoded = object.if_contains(name + "_b64");
   if (plain == nullptr && encoded == nullptr)
@@ -35,9 +36,9 @@ Outcome<std::string> take_bytes(const json::object& object, const std::string& n
     return bad_line("\"" + name + "\" and \"" + name + "_b64\" cannot be used together");
   const auto* text = (plain != nullptr ? plain : encoded)->if_string();
   if (text == nullptr) return bad_line("the " + name + " is not a string");
-  if (plain != nullptr && !is_base64) return std::string(text->data(), text->size());
+  if (plain != nullptr) return std::string(text->data(), text->size());
   auto bytes = raft::base64_decode({text->data(), text->size()});
-  if (!bytes) return bad_line("\"" + name + (plain != nullptr ? "" : "_b64") + "\" is not base64");
+  if (!bytes) return bad_line("\"" + name + "_b64\" is not base64");
   return std::move(*bytes);
 }
 
@@ -58,17 +59,17 @@ std::int64_t lease_number(const json::value& value) {
   return error ? 0 : number;
 }
 
-/// Whether an object is a key of `etcdctl get -w json`, which has base64 where kvctl has text. Both have
-/// revisions, but only kvctl puts the value right after the key. As jq may have sorted them, the key has to
-/// tell as well.
-bool is_from_etcdctl(const json::object& object) {
+/// Both etcdctl and kvctl write revisions, but only kvctl puts the value right after the key. jq may have
+/// sorted them.
+ImportShape shape_of(const json::object& object) {
+  if (const auto* const flags = object.if_contains("flags"); flags != nullptr && flags->is_number())
+    return ImportShape::kConsul;
   const auto* const key = object.find("key");
   const auto* const value = object.find("value");
   if (key == object.end() || value == object.end() || value == key + 1 || !object.contains("create_revision"))
-    return false;
-  const auto decoded = take_bytes(object, "key", true);
+    return ImportShape::kKvctl;
   const bool has_its_order = object.contains("version") && value > object.find("version");
-  return decoded && (has_its_order || (printable(*decoded) == *decoded && take_bytes(object, "value", true)));
+  return has_its_order ? ImportShape::kEtcdOrder : ImportShape::kReordered;
 }
 
 void note_ignored_members(const json::object& object, std::set<std::string>& ignored) {
@@ -91,19 +92,17 @@ Outcome<ImportLine> read_object(const json::value& value, bool of_etcd, ValueEnc
     return object->contains(name) ? object->at(name) : json::value();
   };
   note_ignored_members(*object, encodings.ignored);
-  const bool is_etcds = of_etcd || is_from_etcdctl(*object);
   const bool is_consuls = member("flags").is_number();
   ImportLine result{.key = {}, .value = {}, .had_flags = is_consuls && member("flags") != 0};
-  TRY_ASSIGN(result.key, take_bytes(*object, "key", is_etcds));
-  if (object->contains("value") ? !is_consuls || !object->at("value").is_null() : !of_etcd) {
-    TRY_ASSIGN(result.value, take_bytes(*object, "value", is_etcds || is_consuls));
+  result.form = {.shape = of_etcd ? ImportShape::kEtcdDocument : shape_of(*object),
+                 .has_raw_key = object->contains("key"),
+                 .has_raw_value = object->contains("value")};
+  TRY_ASSIGN(result.key, take_bytes(*object, "key"));
+  if (object->contains("value") ? !is_consuls || !object->at("value").is_null()
+                                : !of_etcd || object->contains("value_b64")) {
+    TRY_ASSIGN(result.value, take_bytes(*object, "value"));
   }
   if (result.key.empty()) return bad_line("the key is empty");
-  if (is_etcds || is_consuls) {
-    ++encodings.decoded;
-  } else if (object->contains("value") && !result.value.empty()) {
-    if (encodings.literal++ == 0) encodings.first_literal = result.key;
-  }
   const auto is_set = [](const json::value& one) { return !one.is_null() && one != 0 && one != "0"; };
   result.had_lease = is_set(member("lease")) || is_set(member("ttl"));
   result.lease_ended = member("lease_ended") == true;
@@ -114,7 +113,8 @@ Outcome<ImportLine> read_object(const json::value& value, bool of_etcd, ValueEnc
     result.ttl = seconds->count();
   }
   if (const json::value lease = member("lease"); lease.is_string()) {
-    read_lease_text(std::string(lease.get_string()), is_etcds || member("lease_is_hex") == true,
+    result.form.lease_of_etcdctl = parse_lease_id(std::string(lease.get_string())).value_or(0);
+    read_lease_text(std::string(lease.get_string()), member("lease_is_hex") == true,
                     object->contains("create_revision"), result);
   } else {
     result.lease = lease_number(lease);
@@ -142,6 +142,7 @@ Outcome<void> read_document(const json::value& document, std::size_t line, const
   const json::value* list = of_etcd ? object->if_contains("kvs") : &document;
   if (list == nullptr || !list->is_array()) {
     auto one = read_object(document, false, encodings);
+    if (one) one->form.is_whole_line = true;
     return one ? visit(std::move(*one), line) : at_position("line", line, one.error());
   }
   const auto has_value = [](const json::value& item) {
@@ -159,9 +160,8 @@ Outcome<void> read_document(const json::value& document, std::size_t line, const
   return {};
 }
 
-}  // namespace
-
-Outcome<ValueEncodings> read_import(std::istream& in, const ImportVisitor& visit) {
+/// Visits the objects before they are decoded.
+Outcome<ValueEncodings> read_objects(std::istream& in, const ImportVisitor& visit) {
   using enum LineReader::Next;
   LineReader reader(in, kInputLineBytesMax);
   json::stream_parser parser;
@@ -194,10 +194,25 @@ Outcome<ValueEncodings> read_import(std::istream& in, const ImportVisitor& visit
     TRY(read_document(parser.release(), reader.number(), visit, encodings));
     parser.reset();
     bytes = 0;
+    encodings.has_input = true;
   }
   if (bytes > 0)
     return at_position("line", reader.number() - 1,
                        {kExitData, "not JSON: the input ends inside a document"});
+  return encodings;
+}
+
+}  // namespace
+
+Outcome<ValueEncodings> read_import(std::istream& in, const ImportVisitor& visit) {
+  ImportDecoder decoder(visit);
+  const auto read = read_objects(
+      in, [&decoder](ImportLine line, std::size_t number) { return decoder.add(std::move(line), number); });
+  TRY_ASSIGN(ValueEncodings encodings,
+             decoder.finish());  // also after a malformed line, for the keys before it
+  TRY(read);
+  encodings.ignored = read->ignored;
+  encodings.has_input = read->has_input;
   return encodings;
 }
 

@@ -4,12 +4,34 @@
 #include <cstdint>
 #include <functional>
 #include <istream>
+#include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "tools/common/cli/outcome.h"
 
 namespace tools::kvctl {
+
+/// What the structure of an object says about the program that has written it.
+enum class ImportShape : std::uint8_t {
+  kKvctl,         ///< plain text
+  kConsul,        ///< has "flags": the value is base64
+  kEtcdDocument,  ///< is in a response with a header: the key and the value are base64
+  kEtcdOrder,     ///< has no header, but the members are in etcdctl's order
+  kReordered,     ///< has revisions, in an order that neither etcdctl nor kvctl writes
+};
+
+/// How an object was written. Only ImportDecoder needs it, and resets it.
+struct ImportForm {
+  ImportShape shape = ImportShape::kKvctl;
+  bool has_raw_key = false;  ///< it is from "key", and may still be base64
+  bool has_raw_value = false;
+  bool is_whole_line = false;                    ///< and not an element of a list
+  std::optional<std::int64_t> lease_of_etcdctl;  ///< an ID in a string, read as etcdctl means it
+
+  bool operator==(const ImportForm&) const = default;
+};
 
 struct ImportLine {
   std::string key;
@@ -20,6 +42,7 @@ struct ImportLine {
   bool had_flags = false;        ///< Consul has stored a number with the key
   bool lease_ended = false;      ///< before the key was exported
   std::int64_t other_lease = 0;  ///< the less likely meaning of an ID that can be decimal or hexadecimal
+  ImportForm form{};
 
   bool operator==(const ImportLine&) const = default;
 };
@@ -29,7 +52,9 @@ struct ImportLine {
 struct ValueEncodings {
   std::uint64_t decoded = 0;
   std::uint64_t literal = 0;
-  std::string first_literal;      ///< its key
+  std::string first_literal;        ///< its key and its place
+  std::vector<std::string> doubts;  ///< warnings about texts that may have been decoded wrongly
+  bool has_input = false;
   std::set<std::string> ignored;  ///< the first few names of members that have no meaning for an import
 };
 
@@ -37,7 +62,7 @@ struct ValueEncodings {
 using ImportVisitor = std::function<Outcome<void>(ImportLine, std::size_t)>;
 
 /// Reads JSON Lines, arrays of the same objects, and the output of `etcdctl get -w json`. The objects of
-/// etcdctl and Consul, which have base64 in "key" or "value", are recognized by their other members. Ignores
+/// etcdctl and Consul, which have base64 in "key" or "value", are recognized by ImportDecoder. Ignores
 /// revisions and the like. The text of a failure says where the input is wrong.
 Outcome<ValueEncodings> read_import(std::istream& in, const ImportVisitor& visit);
 

@@ -22,6 +22,9 @@
 #include "tools/common/output/timestamp.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/history.h"
+#include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/keys/slips.h"
+#include "tools/kvctl/keys/undo.h"
 #include "tools/kvctl/output/output.h"
 #include "tools/kvctl/transfer/key_restorer.h"
 
@@ -36,6 +39,12 @@ bool matches_pattern(const std::string& pattern, std::string key) {
   return ::fnmatch(pattern.c_str(), key.c_str(), 0) == 0;
 }
 
+/// Returns what all keys of a range start with.
+std::string common_start(const KeyRange& range) {
+  if (range.range_end == std::string(1, '\0')) return "";
+  return {range.key.begin(), std::ranges::mismatch(range.key, range.range_end).in1};
+}
+
 /// The keys that the arguments select.
 class KeySelection {
  public:
@@ -43,13 +52,14 @@ class KeySelection {
     kPrefixes,
     kKeys,
     kPatterns,  ///< as in glob(7), but wildcards also match slashes
+    kRange,
   };
 
   /// `arguments` must not be empty.
   KeySelection(Kind kind, std::vector<std::string> arguments) : kind_(kind) {
     for (std::string& text : arguments) {
       std::string literal = kind == Kind::kPatterns ? text.substr(0, text.find_first_of("*?[\\")) : text;
-      const bool is_exact = kind != Kind::kPrefixes && literal == text;
+      const bool is_exact = (kind == Kind::kKeys || kind == Kind::kPatterns) && literal == text;
       arguments_.push_back({.text = std::move(text), .literal = std::move(literal), .is_exact = is_exact});
     }
     // In this order, a prefix comes directly before everything that it covers.
@@ -66,6 +76,10 @@ class KeySelection {
     }
   }
 
+  explicit KeySelection(const KeyRange& range) : KeySelection(Kind::kRange, {common_start(range)}) {
+    ranges_ = {range};
+  }
+
   /// Ranges that contain all selected keys, in ascending order and without overlap.
   [[nodiscard]] const std::vector<KeyRange>& ranges() const { return ranges_; }
   /// What all selected keys start with.
@@ -76,6 +90,9 @@ class KeySelection {
 
   /// Returns whether a key is selected, and remembers the arguments that match it.
   bool match(const std::string& key) {
+    if (const auto& [first, end] = ranges_.front();
+        kind_ == Kind::kRange && (key < first || (key >= end && end != std::string(1, '\0'))))
+      return false;
     bool any = false;
     for (Argument& argument : arguments_) {
       if (argument.is_exact ? key != argument.literal : !key.starts_with(argument.literal)) continue;
@@ -108,13 +125,13 @@ class KeySelection {
 
   /// Warns of prefixes such as app that have changed keys beside the directory app/, which is all that `ls
   /// app` shows. `now` is the copy that has matched the current keys.
-  void warn_of_neighbours(std::ostream& err, const KeySelection& now) const {
+  void warn_of_neighbours(Io& io, const KeySelection& now) const {
     for (std::size_t i = 0; i < arguments_.size(); ++i) {
       const Argument& one = arguments_[i];
       if (one.neighbours == 0 || !(one.is_directory || now.arguments_[i].is_directory)) continue;
-      err << "warning: the prefix " << quote(one.text) << " also restores keys outside of "
-          << quote(one.text + '/') << ": " << one.neighbours << " (the first: " << quote(one.first_neighbour)
-          << ")\n";
+      warn_of_slip(io, "the prefix " + quote(one.text) + " also restores keys outside of " +
+                           quote(one.text + '/') + ": " + std::to_string(one.neighbours) +
+                           " (the first: " + quote(one.first_neighbour) + ")");
     }
   }
 
@@ -162,6 +179,10 @@ constexpr std::array kRestoreOptions = {
     kHistoryOption,
     OptionSpec{.name = "exact", .help = "the arguments are keys, not prefixes"},
     OptionSpec{.name = "glob", .help = "the arguments are patterns with *, ? and [...]"},
+    OptionSpec{.name = "range", .help = "the arguments are KEY and RANGE_END, as for del"},
+    OptionSpec{.name = "from-key", .help = "restore all keys greater than or equal to the argument"},
+    kKeyOptions[0],
+    kKeyOptions[1],
     duration_option("ttl", "restore keys whose lease has ended with a new lease of this TTL"),
     OptionSpec{.name = "permanent", .help = "restore keys whose lease has ended without a lease"},
     OptionSpec{.name = "delete-new", .help = "also delete the keys that did not exist then"},
@@ -171,14 +192,29 @@ constexpr std::array kRestoreOptions = {
 
 Outcome<KeySelection> read_selection(const ParsedOptions& options) {
   using enum KeySelection::Kind;
-  if (options.is_on("exact") && options.is_on("glob"))
-    return refuse_usage("--exact and --glob cannot be used together");
-  const auto kind = options.is_on("exact") ? kKeys : options.is_on("glob") ? kPatterns : kPrefixes;
-  if (kind != kPrefixes && std::ranges::count(options.arguments(), "") > 0)
+  std::string chosen;
+  for (const char* const name : {"exact", "glob", "range", "from-key"}) {
+    if (!options.is_on(name)) continue;
+    if (!chosen.empty()) return refuse_usage("--" + chosen + " and --" + name + " cannot be used together");
+    chosen = name;
+  }
+  std::vector<std::string> keys;
+  for (const std::string& argument : options.arguments()) {
+    TRY_ASSIGN(keys.emplace_back(), read_key(options, argument));
+  }
+  if (!chosen.empty() && std::ranges::count(keys, "") > 0)
     return refuse_usage("a key or a pattern must not be empty");
-  if (std::ranges::count(options.arguments(), "") > 0 && !options.is_on("all") && !options.is_on("dry-run"))
+  if (std::ranges::count(keys, "") > 0 && !options.is_on("all") && !options.is_on("dry-run"))
     return refuse_usage("an empty prefix would restore all keys in the store; add --all to confirm");
-  return KeySelection(kind, options.arguments());
+  if (chosen == "range") {
+    if (keys.size() != 2) return refuse_usage("--range needs two arguments, KEY and RANGE_END");
+    return KeySelection(KeyRange{keys[0], keys[1]});
+  }
+  if (chosen == "from-key") {
+    if (keys.size() != 1) return refuse_usage("--from-key needs one argument");
+    return KeySelection(KeyRange{keys[0], std::string(1, '\0')});
+  }
+  return KeySelection(chosen == "exact" ? kKeys : chosen == "glob" ? kPatterns : kPrefixes, std::move(keys));
 }
 
 Outcome<LostLeases> read_lost_leases(const ParsedOptions& options) {
@@ -271,6 +307,23 @@ std::string hint_at_earlier_revision(const ParsedOptions& options) {
          std::to_string(revision - 1);
 }
 
+/// A restore is undone by another one of the same keys, to the revision before its first write.
+void offer_undo_of_restore(const Context& context, const KeyRestorer& restorer) {
+  const RestoreCounts& counts = restorer.counts();
+  if (counts.total() == 0 || !offers_undo(context, static_cast<std::int64_t>(counts.deleted))) return;
+  CommandWords name{"restore-keys", "--rev=" + std::to_string(restorer.first_write().revision() - 1)};
+  if (counts.created > 0) name.emplace_back("--delete-new");
+  for (const char* const option : {"exact", "glob", "range", "from-key", "key-hex", "key-b64", "all"}) {
+    if (context.options.is_on(option)) name.push_back(std::string("--") + option);
+  }
+  // After --, an argument that has caused a warning is taken as meant.
+  name.emplace_back("--");
+  AdvisedCommand command = guarded_command(name);
+  const auto& arguments = context.options.arguments();
+  command.words.insert(command.words.end(), arguments.begin(), arguments.end());
+  print_undo(context, restorer.first_write().cluster_id(), {std::move(command)});
+}
+
 Outcome<ExitCode> run_restore_keys(Context& context) {
   const ParsedOptions& options = context.options;
   const bool deletes_new = options.is_on("delete-new");
@@ -306,13 +359,17 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
                                hint_at_earlier_revision(options));
   if (std::ostream* const notices = context.notices()) {
     report_restore(*notices, options, source.name, restorer.counts(), kept);
-    for (const std::string& argument : unmatched)
-      *notices << "no key matched " << quote(argument) << " then\n";
     if (const std::string hint = hint_at_earlier_revision(options);
         restorer.counts().total() == 0 && !hint.empty())
       *notices << "hint: nothing has changed" << hint << '\n';
   }
-  then.warn_of_neighbours(context.io.err, now);
+  then.warn_of_neighbours(context.io, now);
+  // With --delete-new, an argument also has a purpose if it only matches keys of today.
+  const std::vector<std::string> unmatched_now = now.unmatched();
+  for (const std::string& argument : unmatched) {
+    if (!deletes_new || std::ranges::count(unmatched_now, argument) > 0)
+      warn_of_slip(context.io, "no key matched " + quote(argument) + " then");
+  }
   const RestoreCounts& counts = restorer.counts();
   if (counts.other_lease > 0) {
     context.io.err << "warning: keys whose TTL changes, because they had another lease or none then: "
@@ -324,6 +381,7 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
                          {"kept", kept},
                          {"lost_lease", counts.lost_lease},
                          {"conflicts", counts.conflicts}});
+  if (!dry_run) offer_undo_of_restore(context, restorer);
   return counts.conflicts > 0 ? kExitConflict : kExitOk;
 }
 

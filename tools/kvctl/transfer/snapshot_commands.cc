@@ -6,6 +6,7 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/snapshot.h"
 #include "tools/backups/current_member.h"
+#include "tools/backups/input.h"
 #include "tools/backups/snapshot_status.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/atomic_file.h"
@@ -28,7 +29,7 @@ Outcome<ExitCode> run_save(Context& context) {
   const bool is_chosen = context.options.is_set("format") || !context.io.is_called_etcdctl;
   const std::string format = is_chosen ? context.options.text("format") : "etcd";
   AtomicFile file(path);
-  TRY(file.open());
+  TRY(file.open(context.settings.quiet));
   TRY_ASSIGN(const SnapshotSourceChoice source, choose_snapshot_source(context.client));
   SnapshotVerifier verifier;
   std::string version;
@@ -69,6 +70,7 @@ Outcome<ExitCode> run_save(Context& context) {
 
 Outcome<ExitCode> run_snapshot_status(Context& context) {
   const std::string& path = context.options.arguments()[0];
+  if (path == "-" && context.io.in_is_terminal) return refuse(snapshot_from_terminal());
   TRY(print_snapshot_status(path, context.io.in, context.io.out, context.settings.format,
                             context.io.follows_etcd));
   return kExitOk;

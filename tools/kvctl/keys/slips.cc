@@ -1,0 +1,87 @@
+#include "tools/kvctl/keys/slips.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <string_view>
+#include <thread>
+
+#include "tools/common/output/text.h"
+#include "tools/kvctl/keys/requests.h"
+
+namespace tools::kvctl {
+namespace {
+
+constexpr std::chrono::seconds kDeletionPause{2};
+
+/// What word processors and web pages make of the dashes of an option.
+constexpr auto kTypographicDashes =
+    std::to_array<std::string_view>({"\u2010", "\u2011", "\u2013", "\u2014", "\u2212"});
+constexpr auto kWhiteSpace = std::to_array<std::string_view>({" ", "\t", "\r", "\n", "\u00a0"});
+
+/// Returns the switch that `word` would be with two dashes, or null.
+const OptionSpec* switch_named_by(std::string_view word, const CommandSpec& command) {
+  for (const std::string_view dash : kTypographicDashes) {
+    while (word.starts_with(dash)) word.remove_prefix(dash.size());
+  }
+  const OptionTables tables{command.options, {}};
+  const OptionSpec* const option = tables.find(word);
+  return option == nullptr || tables.takes_value(*option) ? nullptr : &tables.resolve(*option);
+}
+
+bool has_outer_white_space(std::string_view key) {
+  return std::ranges::any_of(
+      kWhiteSpace, [key](std::string_view space) { return key.starts_with(space) || key.ends_with(space); });
+}
+
+}  // namespace
+
+void warn_of_slip(Io& io, const std::string& text) {
+  io.err << "warning: " << text << std::endl;
+  io.has_warned_of_slip = true;
+}
+
+void warn_of_odd_arguments(const Context& context, const CommandSpec& command) {
+  const ParsedOptions& options = context.options;
+  const auto& arguments = options.arguments();
+  const std::size_t count = std::min(arguments.size(), context.arguments_before_separator);
+  if (count > 0 && command.arguments.starts_with("KEY") && has_outer_white_space(arguments[0]))
+    warn_of_slip(context.io, "the key " + quote(arguments[0]) + " begins or ends with white space");
+  // A word can only have been meant as an option if the command line is complete without it.
+  if (arguments.empty() || !check_arguments("kvctl", command, arguments.size() - 1)) return;
+  if (options.exists("literal") && options.is_on("literal")) return;
+  for (std::size_t i = 0; i < count; ++i) {
+    const OptionSpec* const option = switch_named_by(arguments[i], command);
+    if (option == nullptr || options.is_set(option->name)) continue;
+    warn_of_slip(context.io, quote(arguments[i]) + " is taken as an argument; for the option, write --" +
+                                 std::string(option->name));
+  }
+}
+
+bool warn_of_implied_range(Io& io, const ParsedOptions& options) {
+  if (options.arguments().size() != 2 || options.is_on("range")) return false;
+  const auto range = key_range(options, options.arguments());
+  if (!range) return false;
+  const auto& [key, end] = *range;
+  const bool has_no_end = end == std::string(1, '\0');
+  if (end.empty()) {
+    warn_of_slip(io, "RANGE_END is empty, so only the key " + quote(key) + " is deleted");
+  } else if (!has_no_end && end <= key) {
+    warn_of_slip(io, "nothing is deleted: the second argument is the end of a range, and " + quote(end) +
+                         " does not come after " + quote(key) + "; delete each key with its own del");
+  } else {
+    warn_of_slip(io, "this deletes all keys from " + quote(key) +
+                         (has_no_end ? " on" : " up to, but not including, " + quote(end)) +
+                         "; if you mean that, add --range");
+    return true;
+  }
+  return false;
+}
+
+void pause_before_deletion(const Context& context) {
+  if (!context.io.err_is_terminal) return;
+  context.notify("to cancel, press Ctrl-C within " + format_duration(kDeletionPause));
+  std::this_thread::sleep_for(kDeletionPause);
+}
+
+}  // namespace tools::kvctl

@@ -1,0 +1,25 @@
+// Warns of command lines and input that are valid, but often not what the user meant. Scripts may rely on
+// them, so they are not refused.
+#pragma once
+
+#include <string>
+
+#include "tools/kvctl/command.h"
+
+namespace tools::kvctl {
+
+/// Prints a warning, also with --quiet. A change of keys that follows says how it is undone (see undo.h).
+void warn_of_slip(Io& io, const std::string& text);
+
+/// Warns of an argument that is one of the command's switches without its dashes, and of a key that begins or
+/// ends with white space. Arguments after -- are taken as meant.
+void warn_of_odd_arguments(const Context& context, const CommandSpec& command);
+
+/// Warns if the `options` of a deletion have two keys, but not --range. Returns whether there is a range
+/// between them.
+bool warn_of_implied_range(Io& io, const ParsedOptions& options);
+
+/// Gives a user at a terminal the time to read a warning and to press Ctrl-C, as etcdctl does.
+void pause_before_deletion(const Context& context);
+
+}  // namespace tools::kvctl

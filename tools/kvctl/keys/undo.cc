@@ -1,0 +1,107 @@
+#include "tools/kvctl/keys/undo.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "tools/common/output/text.h"
+#include "tools/kvctl/keys/requests.h"
+
+namespace tools::kvctl {
+namespace {
+
+/// A command with more keys would fill the screen.
+constexpr int kNamedKeysMax = 100;
+
+/// An argument cannot contain a NUL byte, and shells differ in how other control characters are quoted. Such
+/// keys are written in hexadecimal.
+AdvisedCommand restore_command(CommandWords name, CommandWords keys) {
+  if (std::ranges::any_of(keys, [](const std::string& key) { return printable(key) != key; })) {
+    name.emplace_back("--key-hex");
+    for (std::string& key : keys) {
+      std::string hex;
+      for (const unsigned char byte : key) hex += format_hex(byte, 2);
+      key = std::move(hex);
+    }
+  }
+  return guarded_command(name, keys);
+}
+
+}  // namespace
+
+void ChangedKeys::add(const etcdserverpb::PutRequest& request) {
+  ranges.push_back({request.key(), ""});
+  has_puts = true;
+}
+
+void ChangedKeys::add(const KeyRange& range, const etcdserverpb::DeleteRangeResponse& response) {
+  if (response.deleted() > 0) ranges.push_back(range);
+  deleted += response.deleted();
+}
+
+std::vector<AdvisedCommand> undo_commands(const ChangedKeys& changed, std::int64_t revision,
+                                          const CommandWords& options) {
+  std::vector<AdvisedCommand> commands;
+  const auto add = [&](const CommandWords& selection, CommandWords keys) {
+    if (keys.empty()) return;
+    CommandWords name{"restore-keys", "--rev=" + std::to_string(revision)};
+    name.insert(name.end(), options.begin(), options.end());
+    name.insert(name.end(), selection.begin(), selection.end());
+    commands.push_back(restore_command(std::move(name), std::move(keys)));
+  };
+  CommandWords keys;
+  CommandWords prefixes;
+  for (const KeyRange& range : changed.ranges) {
+    if (range.range_end.empty()) {
+      keys.push_back(range.key);
+    } else if (covers_all_keys(range)) {
+      add({"--all"}, {""});
+    } else if (range.range_end == prefix_range(range.key).range_end) {
+      prefixes.push_back(range.key);
+    } else if (range.range_end == std::string(1, '\0')) {
+      add({"--from-key"}, {range.key});
+    } else {
+      add({"--range"}, {range.key, range.range_end});
+    }
+  }
+  add({}, std::move(prefixes));
+  add(changed.has_puts ? CommandWords{"--delete-new", "--exact"} : CommandWords{"--exact"}, std::move(keys));
+  return commands;
+}
+
+bool offers_undo(const Context& context, std::int64_t deleted) {
+  return context.io.has_warned_of_slip ||
+         (deleted > 1 && context.io.err_is_terminal && !context.settings.quiet);
+}
+
+void print_undo(const Context& context, std::uint64_t cluster, std::vector<AdvisedCommand> commands,
+                const std::string& caveat) {
+  if (commands.empty()) return;
+  context.io.out.flush();
+  const Advice advice{"To undo this" + caveat + ", run", std::move(commands)};
+  context.io.err << advice_message(advice, {context.cluster_options, cluster}) << std::endl;
+}
+
+void offer_undo(const Context& context, const ChangedKeys& changed,
+                const etcdserverpb::ResponseHeader& header) {
+  if (offers_undo(context, changed.deleted))
+    print_undo(context, header.cluster_id(), undo_commands(changed, header.revision() - 1));
+}
+
+void offer_undo(const Context& context, const etcdserverpb::LeaseTimeToLiveResponse& lease,
+                const etcdserverpb::ResponseHeader& header) {
+  if (!offers_undo(context, lease.keys_size())) return;
+  ChangedKeys changed;
+  std::string caveat;
+  if (lease.keys_size() <= kNamedKeysMax) {
+    for (const std::string& key : lease.keys()) changed.ranges.push_back({key, ""});
+  } else {
+    const auto [first, last] = std::ranges::minmax_element(lease.keys());
+    const std::string prefix(first->begin(), std::ranges::mismatch(*first, *last).in1);
+    changed.ranges.push_back(prefix_range(prefix));
+    caveat = ", and all later changes of other keys with the same prefix";
+  }
+  const std::string ttl = "--ttl=" + std::to_string(lease.grantedttl()) + "s";
+  print_undo(context, header.cluster_id(), undo_commands(changed, header.revision() - 1, {ttl}), caveat);
+}
+
+}  // namespace tools::kvctl

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "libkv/api/proto/sessions.pb.h"
+#include "libkv/client/connect_error.h"
 #include "libkv/client/dialer.h"
 #include "libkv/client/error_class.h"
 #include "libkv/client/open_attempts.h"
@@ -39,27 +40,14 @@ constexpr int kRefreshesMax = 3;
 constexpr std::string_view kUnknownText =
     "outcome unknown: the request was sent, and may or may not have been applied; ";
 
-/// Removes the address from the text of a connection error, because the error message already names the
-/// endpoint.
-std::string without_address(const std::string& fault, const Endpoint& endpoint) {
-  const std::string address = endpoint.host + ":" + std::to_string(endpoint.port) + ": ";
-  return fault.starts_with(address) ? fault.substr(address.size()) : fault;
-}
-
-/// Returns a hint for common reasons why a server cannot be used: a wrong scheme, a wrong port, or an expired
-/// certificate.
-std::string_view advice(bool tls, std::string_view fault) {
-  if (tls && fault.contains("wrong version number")) return " (the server does not use TLS; use http://)";
-  if (tls && fault.contains("certificate has expired"))
-    return " (see CERTIFICATES EXPIRED in kvd-recovery(7))";
-  if (tls && fault.contains("closed by the peer")) return " (the server may be at its limit of connections)";
-  if (fault.contains("closed by the peer"))
-    return " (if the server uses TLS, use https://; also check that this is its client port)";
-  return {};
-}
-
-std::string advice(const Settings& settings, std::string_view fault) {
-  return settings.advice ? std::string(settings.advice(fault)) : "";
+/// Returns the advice for what servers have responded. Failures to connect already have theirs.
+std::string advice(const Settings& settings, const std::map<std::size_t, std::string>& descriptions) {
+  std::string responses;
+  for (const auto& [index, description] : descriptions) {
+    if (!description.contains(": could not connect: "))
+      responses += (responses.empty() ? "" : "; ") + description;
+  }
+  return settings.advice ? std::string(settings.advice(responses)) : "";
 }
 
 std::string join(const std::map<std::size_t, std::string>& descriptions) {
@@ -364,15 +352,13 @@ Client::Attempt Client::attempt(CallState& state, std::size_t index, std::size_t
   auto channel = channel_to(index, state);
   if (!channel) {
     const raft::Error& error = channel.error();
-    const bool tls = channel_options(settings_, endpoint, {}).tls.has_value();
     // A certificate or key that cannot be used will not work at other endpoints either.
     const bool is_permanent = error.code != raft::ErrorCode::kUnavailable;
     return {.endpoint = index,
             .status = {Code::kUnavailable, error.text()},
             .error_class = is_permanent ? ErrorClass{ErrorCode::kNoPermission}
                                         : ErrorClass{ErrorCode::kUnreachable, Retry::kAnywhere},
-            .description = endpoint.text + ": could not connect: " + without_address(error.what, endpoint) +
-                           std::string(advice(tls, error.what)) + advice(settings_, error.what),
+            .description = endpoint.text + ": " + describe_connect_error(settings_, endpoint, error),
             .cause = error.cause};
   }
   if (!state.open.has_result()) send_to(**channel, state, index);
@@ -462,7 +448,7 @@ Error Client::describe(const CallState& state) const {
     default:
       return {state.last.code,
               "gave up after " + waited + " (the request was not applied): " + descriptions +
-                  advice(settings_, descriptions),
+                  advice(settings_, state.descriptions),
               state.cause};
   }
 }

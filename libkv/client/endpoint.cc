@@ -59,8 +59,9 @@ Result<Endpoint> parse_endpoint(std::string_view text) {
   if (!port.empty()) {
     const auto number =
         port.starts_with(':') ? raft::parse_number<std::uint16_t>(port.substr(1)) : std::nullopt;
-    if (!number || *number == 0)
+    if (!number && !rest.starts_with('[') && port.rfind(':') != 0)
       return invalid_endpoint(text, "invalid port (write an IPv6 address in brackets)");
+    if (!number || *number == 0) return invalid_endpoint(text, "invalid port (it must be from 1 to 65535)");
     endpoint.port = *number;
   }
   return endpoint;

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "libkv/client/connect_error.h"
 #include "libkv/client/error_class.h"
 #include "libraft/base/thread.h"
 
@@ -128,8 +129,9 @@ void LeaseRenewer::ask_endpoints(Renewal& renewal, Dialer& dialer, std::size_t f
       ask(renewal, index, std::move(*dialed->channel));
     } else if (!has_asked) {  // it says less than what a server has answered
       const raft::Error& error = dialed->channel.error();
+      const Endpoint& endpoint = client_.settings().endpoints[index];
       const std::string text =
-          client_.settings().endpoints[index].text + ": could not connect: " + error.what;
+          endpoint.text + ": " + describe_connect_error(client_.settings(), endpoint, error);
       renewal.record(index, {fail(ErrorCode::kUnreachable, text, error.cause)});
     }
     lock.lock();

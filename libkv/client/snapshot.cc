@@ -1,5 +1,6 @@
 #include "libkv/client/snapshot.h"
 
+#include "libkv/client/connect_error.h"
 #include "libkv/client/error_class.h"
 #include "libkv/client/stream_connection.h"
 #include "libraft/base/units.h"
@@ -31,7 +32,9 @@ Result<void> SnapshotDownload::open(const Until& until) {
       connection_->half_close();
       return {};
     }
-    errors += (errors.empty() ? "" : "; ") + connection_->endpoint().text + ": " + connected.error().what;
+    const Endpoint& endpoint = connection_->endpoint();
+    errors += (errors.empty() ? "" : "; ") + endpoint.text + ": " +
+              describe_connect_error(settings_, endpoint, connected.error());
     cause = std::max(cause, connected.error().cause);
     connection_->next_endpoint();
   }

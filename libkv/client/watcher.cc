@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "libkv/client/connect_error.h"
 #include "libkv/client/error_class.h"
 #include "libkv/client/stream_connection.h"
 #include "libraft/base/descriptors.h"
@@ -111,7 +112,7 @@ Result<bool> Watcher::request_creation(const Until& until) {
   const auto channel = connection_->connect(until.stop);
   const std::string& endpoint = connection_->endpoint().text;
   if (!channel) {
-    errors_[endpoint] = "could not connect: " + channel.error().what;
+    errors_[endpoint] = describe_connect_error(settings_, connection_->endpoint(), channel.error());
     cause_ = std::max(cause_, channel.error().cause);
     if (channel.error().code == raft::ErrorCode::kUnavailable) return false;
     return fail(ErrorCode::kNoPermission, channel.error().text());

@@ -135,6 +135,14 @@ class OpensslSession final : public TlsSession {
     return written;
   }
 
+  void end_output() override {
+    // A second call of SSL_shutdown() would read, to find the other side's close_notify.
+    if (SSL_is_init_finished(tls_.get()) != 1 || (SSL_get_shutdown(tls_.get()) & SSL_SENT_SHUTDOWN) != 0)
+      return;
+    SSL_shutdown(tls_.get());
+    forget_errors();
+  }
+
   [[nodiscard]] bool has_pending() const override { return SSL_has_pending(tls_.get()) == 1; }
 
   [[nodiscard]] bool is_tls_error(const error_code& error) const override {

@@ -169,6 +169,12 @@ bool Stream::certificate_is_valid_for(const std::string& host) const {
   return tls_ && tls_->certificate_is_valid_for(host);
 }
 
+void Stream::end_output() {
+  if (tls_) tls_->end_output();
+  error_code ignored;
+  socket_.shutdown(StreamSocket::shutdown_send, ignored);
+}
+
 void Stream::close() {
   error_code ignored;
   if (step_is_running_) {
@@ -177,6 +183,7 @@ void Stream::close() {
     return;
   }
   client_has_answered();
+  if (tls_ && socket_.is_open()) tls_->end_output();
   tls_.reset();  // it would use the number of the socket, which the next connection may get
   socket_.close(ignored);
 }

@@ -122,7 +122,10 @@ class RAFT_EXPORT Stream {
 
   /// The socket, to connect it and to set options.
   [[nodiscard]] StreamSocket& socket() { return socket_; }
-  /// Closes the connection in both directions immediately.
+  /// Ends the output, and leaves the input open. Never waits: TLS sends close_notify only if the socket has
+  /// room for it. Must not be called during the handshake.
+  void end_output();
+  /// Closes the connection in both directions immediately, with close_notify like end_output().
   void close();
 
  private:

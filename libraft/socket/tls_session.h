@@ -30,6 +30,9 @@ class TlsSession {
   virtual std::size_t read(std::span<char> into, boost::system::error_code& error, Wait& waits_for) = 0;
   /// Returns the number of bytes written.
   virtual std::size_t write(std::string_view bytes, boost::system::error_code& error, Wait& waits_for) = 0;
+  /// Tells the other side that nothing more is written (close_notify), if the socket has room for that now.
+  /// Does nothing during the handshake, after a fatal error, and when it is called again.
+  virtual void end_output() = 0;
   /// Whether bytes were taken from the socket that read() has not returned yet.
   [[nodiscard]] virtual bool has_pending() const = 0;
 

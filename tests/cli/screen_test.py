@@ -102,7 +102,7 @@ class Screens(AtTerminal):
             self.assertIn(hint, self.screen(f"kvctl {command} >/dev/null"))
             self.assertEqual(self.screen(f"kvctl {command} -w simple >/dev/null"), "")
         self.kvctl("status")
-        self.assertIn("kvctl doctor", self.stderr)
+        self.assertEqual(self.stderr, "")
 
     def test_top_leaves_its_last_update(self):
         self.assertEqual(len(re.findall(r"(?m)^n1 ", self.screen("kvctl top --count 2 --interval 100ms"))), 1)

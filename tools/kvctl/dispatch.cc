@@ -10,8 +10,10 @@
 #include "libraft/base/url.h"
 #include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/help.h"
+#include "tools/common/cli/option_advice.h"
 #include "tools/common/cluster/contexts.h"
 #include "tools/common/output/colour.h"
+#include "tools/common/output/hint.h"
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/descriptors.h"
@@ -288,6 +290,25 @@ bool may_concern_other_user(const CommandSpec& command, const ParsedOptions& par
          command.name != "user list";
 }
 
+/// For a server that wants a user. It may belong to a second cluster, which does not get the login of the
+/// first.
+std::string_view how_to_log_in(const CommandSpec& command, const ParsedOptions& parsed) {
+  if (command.name == "make-mirror")
+    return "specify a user with --user for the source, and with --dest-user or --dest-context for the "
+           "destination";
+  if (parsed.exists("to-endpoints") && (parsed.is_set("to-endpoints") || parsed.is_set("to-context")))
+    return "specify a user with --user for the first cluster, and with --to-context for the second";
+  return "specify a user with --user or KVCTL_USER";
+}
+
+/// Whether nothing has accepted a connection at `endpoint`. Otherwise its address is probably right.
+bool finds_no_server(const Failure& failure, const Endpoint& endpoint) {
+  const std::string start = endpoint.text + ": could not connect: ";
+  return std::ranges::any_of(
+      std::array{"Connection refused", "Connection timed out", "Network is unreachable"},
+      [&](const char* reason) { return failure.text.contains(start + reason); });
+}
+
 /// For Context::cluster_options.
 std::vector<std::string> cluster_options_in(const CommandSpec& command,
                                             const std::vector<std::string>& words) {
@@ -322,6 +343,8 @@ bool only_reads(const CommandSpec& command, const ParsedOptions& parsed) {
 Outcome<ExitCode> run_command(const Command& command, const std::vector<std::string>& words,
                               const std::vector<std::string>& to_run, const Environment& environment,
                               Io& io) {
+  TRY_ASSIGN(const auto misread, check_option_names("kvctl", command.spec, common_options(), words));
+  for (const std::string& warning : misread) io.err << "warning: " << warning << '\n';
   TRY_ASSIGN(const ClientOptions parsed, options_of(command.spec, words, environment, io));
   if (!parsed.unread_choice.empty() && !only_reads(command.spec, parsed) &&
       !parsed.is_set("expect-cluster")) {
@@ -335,6 +358,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   TRY_ASSIGN(Settings settings, read_settings(parsed));
   settings.is_called_etcdctl = io.is_called_etcdctl;
   settings.follows_etcd = io.follows_etcd;
+  set_shows_hints(io.err, io.err_is_terminal && !settings.quiet && !io.is_called_etcdctl);
   // A format in the environment is meant for the commands that have it.
   if (std::ranges::count(command.formats, settings.format) == 0 &&
       parsed.origin("write-out") != "--write-out")
@@ -372,9 +396,11 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   if (!outcome && (outcome.error().exit == kExitNoPermission || outcome.error().exit == kExitUnavailable))
     outcome.error().text += parsed.unused;
   if (!outcome && outcome.error().text == "etcdserver: user name is empty") {
-    outcome.error().text += "; authentication is enabled: specify a user with --user or KVCTL_USER";
+    outcome.error().text +=
+        "; authentication is enabled: " + std::string(how_to_log_in(command.spec, parsed));
   }
-  if (!outcome && outcome.error().exit == kExitUnavailable && !discovers && !parsed.is_set("endpoints")) {
+  if (!outcome && outcome.error().exit == kExitUnavailable && !discovers && !parsed.is_set("endpoints") &&
+      finds_no_server(outcome.error(), settings.endpoints.front())) {
     outcome.error().text += "; use --endpoints or KVCTL_ENDPOINTS to specify the addresses of the servers";
     if (!context_names(environment).empty())
       outcome.error().text += ", or choose a context with --context; " + describe_contexts(environment);
@@ -411,6 +437,10 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
   if (io.is_called_etcdctl) {
     TRY_ASSIGN(io.follows_etcd, read_etcd_switch(environment));
     if (words.empty()) words = {"help"};
+  }
+  if (words.empty()) {
+    set_layout_columns(io.err, layout_columns(io.out));
+    TRY(print_short_help(io.err));
   }
   if (words == std::vector<std::string>{"--version"}) words = {"version"};
   if (asks_for_help(words) && find_arguments(words, {{}, common_options()}, 1).empty())

@@ -103,6 +103,7 @@ Outcome<Settings> in_context(Settings settings, const std::string& name, const A
   TRY_ASSIGN(kv::client::Settings saved, settings_of_context(name, process_environment, ask_secret));
   settings.endpoints = std::move(saved.endpoints);
   settings.tls = std::move(saved.tls);
+  settings.advice = std::move(saved.advice);
   settings.user = std::move(saved.user);
   settings.password = std::move(saved.password);
   settings.token.clear();

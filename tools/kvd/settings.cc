@@ -31,6 +31,26 @@ constexpr auto kReloadable = std::to_array<std::string_view>({"log-level"});
 constexpr auto kFirstStartOnly = std::to_array<std::string_view>(
     {"initial-cluster", "initial-cluster-state", "initial-cluster-token", "peer", "token"});
 
+/// Names that Consul and other servers use for these options.
+constexpr auto kOtherNames = std::to_array<std::array<std::string_view, 2>>({
+    {"c", "config-file"},
+    {"config-dir", "config-file"},
+    {"node", "name"},
+    {"bind", "listen-peer-urls"},
+    {"advertise", "initial-advertise-peer-urls"},
+    {"client", "listen-client-urls"},
+    {"bootstrap-expect", "initial-cluster"},
+    {"retry-join", "initial-cluster"},
+});
+
+/// Returns the option that the user probably meant, or an empty string if no name is similar.
+std::string_view guess_option(std::string_view name) {
+  for (const auto& [other, ours] : kOtherNames) {
+    if (name == other) return ours;
+  }
+  return nearest(name, option_tables().names());
+}
+
 std::string_view value_of(const Settings& settings, const OptionSpec& option) {
   const auto set = settings.find(option.name);
   return set == settings.end() ? option.default_value : std::string_view(set->second.value);
@@ -49,7 +69,7 @@ raft::Result<Settings> parse_arguments(std::span<const std::string> arguments) {
     std::string name = items.error().option.substr(0, items.error().option.find('='));
     if (!name.starts_with("--")) name.insert(0, "-");
     if (items.error().lacks_value) return fail(ErrorCode::kInvalidArgument, name, "requires a value");
-    const std::string near(nearest(std::string_view(name).substr(2), option_tables().names()));
+    const std::string near(guess_option(std::string_view(name).substr(2)));
     return fail(
         ErrorCode::kInvalidArgument, name,
         "is not an option of kvd; " + (near.empty() ? "see kvd --help" : "did you mean --" + near + "?"));

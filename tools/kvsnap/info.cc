@@ -1,9 +1,13 @@
 // kvsnap info, verify and hash: read a whole snapshot, and report on it.
+#include <algorithm>
 #include <cinttypes>
 #include <cstdio>
+#include <filesystem>
 #include <iostream>
+#include <optional>
 
 #include "libkv/backup/restore.h"
+#include "libkv/directory/data_directory.h"
 #include "libkv/mvcc/read/history_hasher.h"
 #include "libraft/base/text.h"
 #include "libraft/core/describe.h"
@@ -12,6 +16,7 @@
 #include "tools/backups/summary.h"
 #include "tools/common/cluster/url.h"
 #include "tools/common/output/format.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 
@@ -28,10 +33,27 @@ std::string count(std::uint64_t value) {
   return std::to_string(value);
 }
 
-void print_text(const std::string& name, const SnapshotSummary& found) {
+/// Returns the member whose data directory `place` is. It has no name if the state does not list it.
+std::optional<kv::MemberInfo> owner_of(const std::string& place, const SnapshotSummary& found) {
+  if (std::error_code ignored; !std::filesystem::is_directory(place, ignored)) return std::nullopt;
+  const auto identity = kv::DataDirectory(place).identity();
+  if (!identity) return std::nullopt;
+  const raft::NodeId id(identity->member);
+  const auto listed = std::ranges::find(found.members, id, &kv::MemberInfo::id);
+  return listed == found.members.end() ? kv::MemberInfo{.id = id} : *listed;
+}
+
+std::string id_and_name(const kv::MemberInfo& member) {
+  return raft::describe(member.id) + " " + (member.name.empty() ? "(unnamed)" : member.name);
+}
+
+void print_text(const std::string& name, const SnapshotSummary& found,
+                const std::optional<kv::MemberInfo>& owner) {
   const kv::SnapshotHeader& header = found.header;
   line("snapshot", name + ", " + format_bytes(found.bytes) + ", " + format_bytes(found.totals.row_bytes) +
                        " uncompressed");
+  // The lines in a pipe are the same in all releases.
+  if (owner && is_for_people(std::cout)) line("directory of", id_and_name(*owner));
   line("format", count(kv::kSnapshotFormat));
   line("cluster", id_text(header.cluster_id));
   line("entry", count(header.last.index.value()) + " of term " + count(header.last.term.value()));
@@ -46,13 +68,12 @@ void print_text(const std::string& name, const SnapshotSummary& found) {
   line("  voters", raft::joined(header.configuration.members.voters, ", ", kNodeText));
   line("  outgoing", raft::joined(header.configuration.members.outgoing, ", ", kNodeText));
   line("  learners", raft::joined(header.configuration.members.learners, ", ", kNodeText));
-  for (const kv::MemberInfo& member : found.members) {
-    line("member", raft::describe(member.id) + " " + (member.name.empty() ? "(unnamed)" : member.name) + " " +
-                       comma_list(member.peer_urls));
-  }
+  for (const kv::MemberInfo& member : found.members)
+    line("member", id_and_name(member) + " " + comma_list(member.peer_urls));
 }
 
-void print_json(const SnapshotSummary& found, bool is_unconfirmed) {
+void print_json(const SnapshotSummary& found, const std::optional<kv::MemberInfo>& owner,
+                bool is_unconfirmed) {
   const kv::SnapshotHeader& header = found.header;
   JsonWriter json;
   json.begin_object().key("format").unsigned_number(kv::kSnapshotFormat);
@@ -76,6 +97,10 @@ void print_json(const SnapshotSummary& found, bool is_unconfirmed) {
     json.strings("peer_urls", member.peer_urls).end_object();
   }
   json.end_array();
+  if (owner) {
+    json.key("directory_of").begin_object().key("id").string(raft::describe(owner->id));
+    json.key("name").string(owner->name).end_object();
+  }
   if (is_unconfirmed) json.key("unconfirmed").boolean(true);
   std::printf("%s\n", json.end_object().text().c_str());
 }
@@ -94,13 +119,14 @@ Outcome<void> info(const ParsedOptions& parsed) {
   TRY(require_format("kvsnap info", format, {kSimple, kJson, kJsonl}));
   TRY_ASSIGN(const auto input, open_single_snapshot(parsed));
   TRY_ASSIGN(const SnapshotSummary found, read_summary(*input));
+  const auto owner = owner_of(parsed.arguments().front(), found);
   if (format == kSimple) {
-    print_text(input->name(), found);
+    print_text(input->name(), found, owner);
     // The lines for a running member are those of earlier releases; a warning tells about it.
     if (has_unconfirmed_mark(parsed.arguments().front()))
       line("unconfirmed", "saved without a quorum; may lack acknowledged writes");
   } else {
-    print_json(found, input->is_unconfirmed());
+    print_json(found, owner, input->is_unconfirmed());
   }
   return {};
 }

@@ -13,6 +13,7 @@
 #include "tools/common/keys/key_usage.h"
 #include "tools/common/keys/kubernetes.h"
 #include "tools/common/output/format.h"
+#include "tools/common/output/hint.h"
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
@@ -137,10 +138,10 @@ Outcome<void> disk_usage(const ParsedOptions& parsed) {
     const bool exists = first != keys.end() && first->first.starts_with(directory);
     if (exists && is_for_people(std::cout)) {
       prefix = directory;
-    } else if (exists && ::isatty(STDOUT_FILENO) != 1 && ::isatty(STDERR_FILENO) == 1) {
-      std::cerr << "hint: in a pipe, " << quote(prefix)
-                << " is a prefix; for the directory that a terminal gets, write: " << shell_word(directory)
-                << '\n';
+    } else if (exists && ::isatty(STDOUT_FILENO) != 1) {
+      print_hint(std::cerr,
+                 "in a pipe, " + quote(prefix) +
+                     " is a prefix; for the directory that a terminal gets, write: " + shell_word(directory));
     }
   }
   KeyUsage usage({.prefix = prefix,

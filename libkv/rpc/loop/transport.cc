@@ -101,8 +101,7 @@ void Transport::limit_unsent_bytes(int bytes) {
 }
 
 void Transport::end_output() {
-  error_code ignored;
-  stream_->socket().shutdown(raft::StreamSocket::shutdown_send, ignored);
+  stream_->end_output();
 }
 
 void Transport::close() {

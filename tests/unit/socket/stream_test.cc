@@ -124,6 +124,31 @@ TEST_P(TlsStreamTest, ADamagedRecordIsReportedAfterTheDataBeforeIt) {
   EXPECT_FALSE(closed_by_peer(reported)) << reported.message();
 }
 
+TEST_P(TlsStreamTest, CloseSendsCloseNotify) {
+  server_.close();
+  error_code error;
+  client_.read_some(buffer_, error);
+  EXPECT_EQ(error, boost::asio::error::eof) << error.message();
+}
+
+TEST_P(TlsStreamTest, TheInputStaysOpenAfterCloseNotify) {
+  server_.end_output();
+  error_code error;
+  client_.write_some("late", error);
+  EXPECT_EQ(server_.read_some(buffer_, error), 4U) << error.message();
+  client_.read_some(buffer_, error);
+  EXPECT_EQ(error, boost::asio::error::eof) << error.message();
+}
+
+TEST_P(TlsStreamTest, CloseDoesNotWaitForRoomInTheSocket) {
+  const std::string bytes(1U << 20U, 'x');
+  error_code error;
+  while (server_.write_some(bytes, error) > 0) ASSERT_FALSE(error) << error.message();
+  server_.close();
+  while (!error) client_.read_some(buffer_, error);
+  EXPECT_EQ(error, stream_truncated()) << error.message();
+}
+
 INSTANTIATE_TEST_SUITE_P(Tls, TlsStreamTest, ::testing::Values(Encryption::kTls));
 INSTANTIATE_TEST_SUITE_P(Plain, StreamTest, ::testing::Values(Encryption::kNone));
 INSTANTIATE_TEST_SUITE_P(Tls, StreamTest,

@@ -187,7 +187,7 @@ TEST_F(Kvctl, MistakesAreUsageErrors) {
       (RunResult{64, "",
                  "Error: unknown command \"alarm rm\"; the subcommands are: alarm list, alarm disarm\n"}));
   EXPECT_EQ(run({"get", "k", "--limt", "1"}).exit, kExitUsage);
-  EXPECT_EQ(run({}),
+  EXPECT_EQ(run({"-q"}),
             (RunResult{64, "", "Error: no command was given; run \"kvctl help\" for a list of commands\n"}));
   EXPECT_EQ(run({"get", "k", "--cert", "x"}),
             (RunResult{64, "", "Error: --cert and --key must be used together\n"}));

@@ -107,7 +107,8 @@ std::string_view nearest(std::string_view word, std::span<const std::string_view
   constexpr std::size_t kWordMax = 64;
   if (word.size() > kWordMax) return {};
   std::string_view best;
-  std::size_t best_distance = std::max<std::size_t>(1, word.size() / 3) + 1;
+  // Something of the word must remain, or each letter would be similar to every other.
+  std::size_t best_distance = std::min(word.size(), std::max<std::size_t>(1, word.size() / 3) + 1);
   for (const std::string_view candidate : known) {
     if (const std::size_t d = raft::edit_distance(word, candidate); d < best_distance) {
       best = candidate;

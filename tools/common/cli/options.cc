@@ -6,7 +6,7 @@
 
 #include "libraft/base/check.h"
 #include "libraft/base/text.h"
-#include "tools/common/cli/help.h"
+#include "tools/common/cli/option_advice.h"
 #include "tools/common/cluster/url.h"
 #include "tools/common/output/text.h"
 
@@ -45,7 +45,7 @@ class OptionReader {
           rest.starts_with('=') || (spec != nullptr && tables_.takes_value(*spec) && !rest.empty());
       const auto value = has_value ? std::optional(rest.substr(rest.starts_with('=') ? 1 : 0)) : std::nullopt;
       const std::string name(spec == nullptr ? "" : spec->name);
-      options.push_back(read_value(word[i] == '-' ? word : "-" + word.substr(i), name, spec, value, next));
+      options.push_back(read_value(spec == nullptr ? word : "-" + word.substr(i), name, spec, value, next));
       if (has_value || spec == nullptr) break;
     }
     return options;
@@ -128,15 +128,7 @@ std::string variable_name(std::string_view prefix, std::string_view option) {
 Failure describe(const CommandLineError& error, const OptionTables& tables) {
   if (error.lacks_value)
     return {kExitUsage, "the required argument for option '" + error.option + "' is missing"};
-  const std::string_view word = std::string_view(error.option).substr(0, error.option.find('='));
-  std::string text = "unknown option " + std::string(word);
-  if (word.starts_with("--")) {
-    const std::string_view near = nearest(word.substr(2), tables.names());
-    if (!near.empty()) text += "; did you mean --" + std::string(near) + "?";
-  } else {
-    text += "; write -- before an argument that starts with -";
-  }
-  return {kExitUsage, text};
+  return {kExitUsage, describe_unknown_option(error.option, tables)};
 }
 
 /// Checks a value, and adds it to `settings`.
@@ -279,6 +271,20 @@ std::vector<std::size_t> find_arguments(const std::vector<std::string>& words, c
     rest.erase(rest.begin());
   }
   return positions;
+}
+
+std::vector<OptionWord> find_options(const std::vector<std::string>& words, const OptionTables& tables) {
+  std::vector<OptionWord> found;
+  for (auto rest = words; !rest.empty() && rest.front() != "--";) {
+    std::string word = rest.front();
+    const auto options = OptionReader(tables)(rest);
+    if (options.empty()) {
+      rest.erase(rest.begin());
+    } else {
+      found.push_back({std::move(word), tables.find(options.back().string_key) != nullptr});
+    }
+  }
+  return found;
 }
 
 Outcome<void> check_arguments(std::string_view program, const CommandSpec& command, std::size_t count) {

@@ -259,4 +259,13 @@ Outcome<ParsedOptions> parse_options(const OptionTables& tables, const std::vect
 std::vector<std::size_t> find_arguments(const std::vector<std::string>& words, const OptionTables& tables,
                                         std::size_t count_max);
 
+/// A word of a command line that is read as one option, or as several of one letter.
+struct OptionWord {
+  std::string text;
+  bool is_known = false;
+};
+
+/// Returns these words, without the values that follow them.
+std::vector<OptionWord> find_options(const std::vector<std::string>& words, const OptionTables& tables);
+
 }  // namespace tools

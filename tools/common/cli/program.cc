@@ -16,8 +16,10 @@
 #include "tools/common/cli/completion.h"
 #include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/help.h"
+#include "tools/common/cli/option_advice.h"
 #include "tools/common/cluster/contexts.h"
 #include "tools/common/output/colour.h"
+#include "tools/common/output/hint.h"
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/descriptors.h"
@@ -53,6 +55,8 @@ Outcome<void> run_without_command(const Program& program, const std::vector<std:
 
 Outcome<void> run_command(const Program& program, const Command& command,
                           const std::vector<std::string>& words) try {
+  TRY_ASSIGN(const auto warnings, check_option_names(program.name, command.spec, program.common, words));
+  for (const std::string& warning : warnings) std::cerr << program.name << ": warning: " << warning << '\n';
   TRY_ASSIGN(const ParsedOptions parsed, parse_options({command.spec.options, program.common}, words));
   const std::string name(program.name);
   const std::string hint = "Run \"" + name + " --help\" for the options that every command has.";
@@ -104,6 +108,9 @@ Outcome<void> dispatch(const Program& program, std::vector<std::string> words) {
   const bool wants_help = std::ranges::count(words, "--help") + std::ranges::count(words, "-h") > 0;
   if (const std::string page = group_help(program.name, word, tables.commands); wants_help && !page.empty())
     return answer_help(page);
+  // The word may be the value of an unknown option.
+  words.resize(std::min(words.size(), positions.front()));
+  TRY(parse_options({{}, options}, words));
   return no_such_command(word, nearest(word, names),
                          "run \"" + std::string(program.name) + " --help\" for a list of commands");
 }
@@ -114,6 +121,7 @@ int run_program(const Program& program, int argc, char** argv) {
   set_terminal(std::cout, ::isatty(STDOUT_FILENO) == 1);
   const bool is_etcdutl = program.name == "etcdutl";
   if (!is_etcdutl) set_layout_columns(std::cout, terminal_columns());
+  set_shows_hints(std::cerr, ::isatty(STDERR_FILENO) == 1 && !is_etcdutl);
   choose_colours(std::cout, process_environment);
   const std::string name(program.name);
   const Outcome<bool> follows_etcd = is_etcdutl ? read_etcd_switch(process_environment) : false;

@@ -10,22 +10,6 @@
 namespace tools {
 namespace {
 
-std::string_view advice_for(std::string_view fault) {
-  if (fault.contains("etcdserver: unhealthy cluster")) {
-    return " (a member is healthy once it has been connected to the others for 4s; to find members that "
-           "do not respond, run: kvctl endpoint health --cluster)";
-  }
-  if (fault.contains("alert certificate required"))
-    return " (use --cert and --key to specify a client certificate)";
-  const bool is_explained = fault.contains("certificate has expired") || fault.contains("--cacert") ||
-                            fault.contains("-allowed-uri");
-  if (is_explained || !fault.contains("certificate verify failed")) return {};
-  if (fault.contains("none of the allowed names")) return " (check --server-cert-allowed-uri)";
-  if (fault.contains("URI:") && fault.contains(" mismatch"))
-    return " (use --server-cert-allowed-uri to verify the server by its URI)";
-  return " (use --cacert to specify the CA certificate of the server)";
-}
-
 ExitCode exit_for_client(kv::client::ErrorCode code) {
   using enum kv::client::ErrorCode;
   switch (code) {
@@ -79,17 +63,25 @@ Outcome<void> read_connection(const ParsedOptions& parsed, kv::client::Settings&
   if (settings.dial_timeout.count() == 0)
     settings.dial_timeout = settings.timeout.count() == 0 ? std::chrono::hours(24) : settings.timeout;
   settings.waits_for_servers = parsed.is_set("timeout") && !parsed.is_set("dial-timeout");
-  settings.advice = advice_for;
   settings.tls = {.trusted_ca_file = parsed.text("cacert"),
                   .cert_file = parsed.text("cert"),
                   .key_file = parsed.text("key"),
                   .skip_verify = parsed.is_on("insecure-skip-tls-verify")};
+  set_advice(settings, kTlsOptionNames);
   for (const std::string& file : {settings.tls.trusted_ca_file, settings.tls.cert_file}) {
     if (const auto skipped = raft::find_skipped_pem_block(file)) std::cerr << "warning: " << *skipped << '\n';
   }
   TRY(read_allowed_uris(parsed, "server-cert-allowed-uri", settings.tls));
   if (settings.tls.cert_file.empty() == settings.tls.key_file.empty()) return {};
   return refuse_usage("--cert and --key must be used together");
+}
+
+void set_advice(kv::client::Settings& settings, const TlsSettingNames& names) {
+  settings.advice = [tls = TlsAdvice(settings.tls, names)](std::string_view fault) -> std::string_view {
+    if (!fault.contains("etcdserver: unhealthy cluster")) return tls.find(fault);
+    return " (a member is healthy once it has been connected to the others for 4s; to find members that "
+           "do not respond, run: kvctl endpoint health --cluster)";
+  };
 }
 
 Outcome<void> read_allowed_uris(const ParsedOptions& parsed, std::string_view option,

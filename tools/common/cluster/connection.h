@@ -4,6 +4,7 @@
 #include "libkv/client/settings.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/password.h"
+#include "tools/common/cluster/tls_advice.h"
 
 namespace tools {
 
@@ -31,6 +32,10 @@ void use_tls_by_default(std::vector<kv::client::Endpoint>& endpoints);
 
 /// Reads these options, except for the user name and password, and --insecure-transport if it exists.
 Outcome<void> read_connection(const ParsedOptions& parsed, kv::client::Settings& settings);
+
+/// Sets the advice for faults. Must be called again after settings.tls has changed, or if it does not come
+/// from kSecurityOptions on the command line.
+void set_advice(kv::client::Settings& settings, const TlsSettingNames& names);
 
 /// Sets tls.allowed_uris from an option. Fails with kExitUsage.
 Outcome<void> read_allowed_uris(const ParsedOptions& parsed, std::string_view option,

@@ -345,7 +345,9 @@ Outcome<kv::client::Settings> settings_from(const std::vector<std::string>& word
   TRY_ASSIGN(const ClientOptions parsed,
              parse_client_options({{}, kOptions}, words, environment, false, client_urls_of));
   for (const std::string& warning : parsed.context_warnings) std::cerr << "warning: " << warning << '\n';
-  return client_settings(parsed, ask_secret);
+  TRY_ASSIGN(kv::client::Settings settings, client_settings(parsed, ask_secret));
+  set_advice(settings, parsed.origin("context") == "--context" ? kTlsContextNames : kTlsVariableNames);
+  return settings;
 }
 
 /// Returns the options with the login that the command would have without --endpoints, if these are members

@@ -5,6 +5,7 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "libraft/base/text.h"
 #include "tools/common/cli/password.h"
+#include "tools/common/output/hint.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/advice.h"
 #include "tools/kvctl/cluster/identity.h"
@@ -132,9 +133,9 @@ Outcome<ExitCode> run_grant_permission(Context& context) {
     context.io.err << "warning: KEY is empty, so the permission is for all keys"
                    << (covers_all_keys(range) ? "\n" : " before RANGE_END\n");
   }
-  if (range.key.ends_with('/') && range.range_end.empty() && !context.io.is_called_etcdctl)
-    context.notify("hint: this permission is only for the key " + quote(range.key) +
-                   "; for the keys below it, add --prefix");
+  if (range.key.ends_with('/') && range.range_end.empty())
+    print_hint(context.io.err, "this permission is only for the key " + quote(range.key) +
+                                   "; for the keys below it, add --prefix");
   request.mutable_perm()->set_permtype(type);
   request.mutable_perm()->set_key(std::move(range.key));
   request.mutable_perm()->set_range_end(std::move(range.range_end));

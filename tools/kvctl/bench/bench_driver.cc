@@ -5,6 +5,7 @@
 #include <thread>
 #include <utility>
 
+#include "libkv/client/connect_error.h"
 #include "libkv/client/error_class.h"
 
 namespace tools::kvctl {
@@ -72,7 +73,8 @@ Outcome<void> BenchDriver::dial(std::size_t number, bool waits) {
       return {};
     }
     if (!waits || !await_restart(settings_, began, opened.error().what, opened.error().cause)) {
-      return refuse(kExitUnavailable, endpoint.text + ": could not connect: " + opened.error().what,
+      return refuse(kExitUnavailable,
+                    endpoint.text + ": " + describe_connect_error(settings_, endpoint, opened.error()),
                     opened.error().cause);
     }
   }

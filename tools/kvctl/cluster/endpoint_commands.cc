@@ -3,9 +3,11 @@
 #include <cstdint>
 #include <functional>
 #include <future>
+#include <map>
 #include <thread>
 #include <utility>
 
+#include "libraft/base/text.h"
 #include "tools/common/output/colour.h"
 #include "tools/common/output/layout.h"
 #include "tools/kvctl/advice.h"
@@ -22,10 +24,28 @@ template <class Value>
 struct MemberResponse {
   Value value;
   std::uint64_t responder = 0;  ///< the member ID in the header of the response
+  std::uint64_t cluster = 0;    ///< the cluster ID there
 };
 using ItemResponse = MemberResponse<ListItem>;
 using EndpointQuery = std::function<Outcome<ItemResponse>(Client&, const Endpoint&)>;
 using EndpointResults = std::vector<Outcome<ItemResponse>>;
+
+/// `clusters` has an ID for each of `endpoints`, which is 0 if it has not responded.
+void warn_of_several_clusters(const Context& context, const std::vector<Endpoint>& endpoints,
+                              const std::vector<std::uint64_t>& clusters) {
+  std::map<std::uint64_t, std::vector<std::string>> members;
+  for (std::size_t i = 0; i < clusters.size(); ++i) {
+    if (clusters[i] != 0) members[clusters[i]].push_back(printable(endpoints[i].text));
+  }
+  if (members.size() < 2) return;
+  const auto describe = [](const auto& one) {
+    return id_text(one.first) + " (" + raft::joined(one.second, ", ") + ")";
+  };
+  context.io.out.flush();
+  context.io.err << "warning: the endpoints belong to " << members.size()
+                 << " clusters: " << raft::joined(members, ", ", describe)
+                 << "; see TWO CLUSTERS in kvd-recovery(7)\n";
+}
 
 EndpointResults query_targets(const Client& client, const Targets& targets, const EndpointQuery& query) {
   EndpointResults results = query_all(client, targets.endpoints, query);
@@ -47,7 +67,9 @@ ExitCode exit_code_of(const EndpointResults& results) {
 ExitCode print_results(Context& context, std::string_view what, const std::vector<std::string>& heading,
                        const std::vector<Endpoint>& endpoints, const EndpointResults& results) {
   std::vector<ListItem> successful;
+  std::vector<std::uint64_t> clusters;
   for (std::size_t i = 0; i < results.size(); ++i) {
+    clusters.push_back(results[i] ? results[i]->cluster : 0);
     if (results[i]) {
       successful.push_back(results[i]->value);
     } else {
@@ -57,6 +79,7 @@ ExitCode print_results(Context& context, std::string_view what, const std::vecto
     }
   }
   print_list(context.io.out, context.settings.format, heading, successful);
+  warn_of_several_clusters(context, endpoints, clusters);
   return exit_code_of(results);
 }
 
@@ -110,15 +133,15 @@ MemberResponse<std::string> find_health_problem(Client& client, bool follows_etc
   std::string text;
   for (const auto& alarm : alarms->alarms()) text += " " + etcdserverpb::AlarmType_Name(alarm.alarm());
   if (!text.empty()) text = follows_etcd ? "Active Alarm(s):" + text + " " : "active alarms:" + text;
-  return {text, alarms->header().member_id()};
+  return {text, alarms->header().member_id(), alarms->header().cluster_id()};
 }
 
 MemberResponse<EndpointHealth> query_health(bool follows_etcd, Client& client, const Endpoint& endpoint) {
   const auto began = std::chrono::steady_clock::now();
-  const auto [problem, responder] = find_health_problem(client, follows_etcd);
+  const auto [problem, responder, cluster] = find_health_problem(client, follows_etcd);
   EndpointHealth health{.endpoint = endpoint.text, .error = problem};
   health.took = std::chrono::steady_clock::now() - began;
-  return {health, responder};
+  return {health, responder, cluster};
 }
 
 /// Appends the version and the commit of kvd. They are empty if the endpoint's metrics do not tell them.
@@ -140,7 +163,7 @@ Outcome<ExitCode> print_endpoint_status(Context& context, bool with_build) {
     TRY_ASSIGN(const auto status, client.call(etcdserverpb::StatusRequest()));
     ListItem item = status_item(endpoint.text, status, style_of(context.settings));
     if (with_build) add_build(item, read_metrics(client, endpoint).metrics);
-    return ItemResponse{item, status.header().member_id()};
+    return ItemResponse{item, status.header().member_id(), status.header().cluster_id()};
   };
   std::vector<std::string> heading = kStatusHeading;
   if (with_build) heading.insert(heading.end(), {"kvd version", "kvd commit"});
@@ -156,8 +179,7 @@ template <bool kWithBuild>
 Outcome<ExitCode> run_endpoint_status(Context& context) {
   if (context.options.is_set("times") && !context.options.is_set("watch"))
     return refuse_usage("--times needs --watch");
-  // Scripts for etcdctl use endpoint status, and expect silence.
-  if (kWithBuild || context.io.err_is_terminal) hint_at_status_screen(context);
+  hint_at_status_screen(context);
   if (!context.options.is_set("watch")) return print_endpoint_status(context, kWithBuild);
   const std::int64_t times = context.options.number("times");
   for (std::int64_t printed = 1;; ++printed) {
@@ -173,16 +195,19 @@ Outcome<ExitCode> run_health(Context& context) {
   TRY_ASSIGN(const Targets targets, endpoints_to_query(context));
   std::vector<EndpointHealth> results;
   std::vector<std::uint64_t> responders;
-  for (const auto& [health, responder] : query_all<MemberResponse<EndpointHealth>>(
+  std::vector<std::uint64_t> clusters;
+  for (const auto& [health, responder, cluster] : query_all<MemberResponse<EndpointHealth>>(
            context.client, targets.endpoints, std::bind_front(query_health, context.io.follows_etcd))) {
     results.push_back(health);
     responders.push_back(responder);
+    clusters.push_back(cluster);
   }
   for (std::size_t i = 0; i < results.size(); ++i) {
     if (const auto missed = targets.missed_owner(i, responders)) results[i].error = missed->text;
     results[i].healthy = results[i].error.empty();
   }
   print(context.io.out, context.io.err, style_of(context.settings), results);
+  warn_of_several_clusters(context, targets.endpoints, clusters);
   for (const EndpointHealth& health : results) {
     if (!health.healthy)
       return refuse(kExitNo, "unhealthy cluster" + login_advice(context.settings, health.error));
@@ -195,8 +220,8 @@ Outcome<ExitCode> run_hashkv(Context& context) {
   request.set_revision(context.options.number("rev"));
   const auto query = [&](Client& client, const Endpoint& endpoint) -> Outcome<ItemResponse> {
     TRY_ASSIGN(const auto hash, client.call(request));
-    return ItemResponse{hash_item(endpoint.text, hash, style_of(context.settings)),
-                        hash.header().member_id()};
+    return ItemResponse{hash_item(endpoint.text, hash, style_of(context.settings)), hash.header().member_id(),
+                        hash.header().cluster_id()};
   };
   return query_and_print(context, "hash", {"endpoint", "hash", "hash revision"}, query);
 }

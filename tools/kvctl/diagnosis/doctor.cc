@@ -76,8 +76,9 @@ Outcome<ExitCode> run_doctor(Context& context) {
   auto status = read_status(context.client);
   if (!status) return examine_without_login(context, status.error());
   ClusterReport& report = status->now;
+  // The cluster may be healthy, so these count neither in the summary nor for the exit code.
   for (const std::string& endpoint : report.failed_endpoints)
-    context.notify("warning: " + describe_failed_endpoint(endpoint));
+    context.notify("note: " + describe_failed_endpoint(endpoint));
   if (is_short_of_quota(report)) {
     if (auto history = measure_history(context.client, report.revision()))
       report.history = std::move(*history);

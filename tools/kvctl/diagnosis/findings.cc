@@ -686,7 +686,8 @@ std::vector<Finding> find_backup_problems(const ClusterReport& cluster, const Me
 }
 
 std::string describe_failed_endpoint(const std::string& endpoint) {
-  return "the endpoint " + endpoint + " gives no status; check --endpoints";
+  return "the endpoint " + endpoint +
+         " gives no status; check --endpoints, which may still list a former member";
 }
 
 std::string severity_name(Severity severity) {

@@ -6,6 +6,7 @@
 #include <thread>
 #include <vector>
 
+#include "tools/common/output/hint.h"
 #include "tools/common/output/layout.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/diagnosis/findings.h"
@@ -77,7 +78,7 @@ Outcome<ExitCode> print_overview(Context& context) {
 Outcome<ExitCode> run_cluster_status(Context& context) {
   std::ostream& out = context.io.out;
   const bool is_text = context.settings.format == Format::kSimple;
-  if (context.io.err_is_terminal) hint_at_status_screen(context);
+  hint_at_status_screen(context);
   if (is_text && !is_for_people(out)) return print_overview(context);
   TRY_ASSIGN(const ClusterStatus status, read_status(context.client));
   out << (is_text ? status_screen(status, layout_columns(out), colours_reports(out), context.cluster_options)
@@ -89,10 +90,11 @@ Outcome<ExitCode> run_cluster_status(Context& context) {
 
 void hint_at_status_screen(const Context& context) {
   if (!context.is_piped_by_default()) return;
-  context.notify(advice_message({"hint: a pipe gets the lines for scripts, and only a terminal, as with ssh "
-                                 "-t, gets the summary. For the health in a pipe, run",
-                                 {kvctl_command({"doctor"})}},
-                                {context.cluster_options}));
+  print_hint(context.io.err,
+             advice_message({"a pipe gets the lines for scripts, and only a terminal, as with ssh "
+                             "-t, gets the summary. For the health in a pipe, run",
+                             {kvctl_command({"doctor"})}},
+                            {context.cluster_options}));
 }
 
 kv::client::Settings settings_for_updates(kv::client::Settings settings) {

@@ -17,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/common/output/hint.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/terminal_guard.h"
 #include "tools/kvctl/cluster/member_lookup.h"
@@ -245,8 +246,8 @@ Outcome<ExitCode> run_top(Context& context) {
   if (context.options.duration("interval") < std::chrono::milliseconds(100))
     return refuse_usage("--interval must be at least 100ms");
   const std::int64_t count = context.options.number("count");
-  if (context.is_piped_by_default() && context.io.err_is_terminal && !context.options.is_set("clients"))
-    context.notify("hint: a terminal also gets the requests of the clients; in a pipe, add --clients");
+  if (context.is_piped_by_default() && !context.options.is_set("clients"))
+    print_hint(context.io.err, "a terminal also gets the requests of the clients; in a pipe, add --clients");
   if (!context.io.out_is_terminal) return print_lines(context, count);
   for (const std::string& line : show_screen(context, count)) context.io.out << printable_text(line) << '\n';
   return kExitOk;

@@ -91,8 +91,10 @@ Outcome<ExitCode> run_get(Context& context) {
   print(context.io.out, style, response);
   const bool excused = with_default || context.options.is_on("allow-missing");
   const bool is_empty = style.count_only ? response.count() == 0 : missing;
-  if (is_empty && !excused && !has_revision_filter(request))
-    hint_at_similar_keys(context, {request.key(), request.range_end()}, state.revision);
+  if (is_empty && !excused && !has_revision_filter(request)) {
+    const auto explain = missing ? explain_missing_key : hint_at_similar_keys;
+    explain(context, {request.key(), request.range_end()}, state.revision);
+  }
   return missing && !excused ? kExitNo : kExitOk;
 }
 

@@ -1,13 +1,10 @@
 #include "tools/kvctl/keys/hints.h"
 
+#include "tools/common/output/hint.h"
 #include "tools/common/output/text.h"
 
 namespace tools::kvctl {
 namespace {
-
-bool allows_hints(const Context& context) {
-  return context.notices() != nullptr && !context.io.is_called_etcdctl;
-}
 
 std::string describe_similar_keys(const Context& context, const std::string& key, bool is_prefix,
                                   std::int64_t revision) {
@@ -44,27 +41,35 @@ Outcome<std::int64_t> count_keys(const Context& context, const KeyRange& range, 
 
 bool hint_at_similar_keys(const Context& context, const KeyRange& range, std::int64_t revision) {
   const bool is_prefix = !range.range_end.empty();
-  if (!allows_hints(context) || (is_prefix && range.range_end != prefix_range(range.key).range_end))
+  if (!shows_hints(context.io.err) || (is_prefix && range.range_end != prefix_range(range.key).range_end))
     return false;
-  if (!context.io.err_is_terminal && (is_prefix || !range.key.ends_with('/'))) return false;
   context.io.out.flush();
   const std::string hint = describe_similar_keys(context, range.key, is_prefix, revision);
+  if (!hint.empty()) print_hint(context.io.err, hint);
+  return !hint.empty();
+}
+
+bool explain_missing_key(const Context& context, const KeyRange& range, std::int64_t revision) {
+  const bool is_directory = range.range_end.empty() && range.key.ends_with('/');
+  if (!is_directory || context.notices() == nullptr || context.io.is_called_etcdctl)
+    return hint_at_similar_keys(context, range, revision);
+  context.io.out.flush();
+  const std::string hint = describe_similar_keys(context, range.key, false, revision);
   if (!hint.empty()) context.notify("hint: " + hint);
   return !hint.empty();
 }
 
 void hint_at_neighbours(const Context& context, const std::string& prefix) {
-  if (!allows_hints(context) || !context.io.err_is_terminal || prefix.empty() || prefix.ends_with('/'))
-    return;
+  if (!shows_hints(context.io.err) || prefix.empty() || prefix.ends_with('/')) return;
   const std::string directory = prefix + '/';
   const std::int64_t inside = count_keys(context, prefix_range(directory), 0).value_or(0);
   if (inside == 0 || count_keys(context, prefix_range(prefix), 0).value_or(0) <= inside) return;
-  context.notify("hint: other keys also begin with " + quote(prefix) +
-                 "; for the directory alone, write: " + shell_word(directory));
+  print_hint(context.io.err, "other keys also begin with " + quote(prefix) +
+                                 "; for the directory alone, write: " + shell_word(directory));
 }
 
 void hint_at_narrow_permission(const Context& context, const std::string& key) {
-  if (!allows_hints(context) || !context.io.err_is_terminal || context.settings.user.empty()) return;
+  if (!shows_hints(context.io.err) || context.settings.user.empty()) return;
   // Users may read their own roles.
   etcdserverpb::AuthUserGetRequest for_user;
   for_user.set_name(context.settings.user);
@@ -78,8 +83,9 @@ void hint_at_narrow_permission(const Context& context, const std::string& key) {
     for (const auto& permission : role->perm()) {
       const std::string& granted = permission.key();
       if (!permission.range_end().empty() || !granted.ends_with('/') || !key.starts_with(granted)) continue;
-      context.notify("hint: the role " + quote(name) + " has a permission only for the key " +
-                     quote(granted) + "; for the keys below it, it must be granted with --prefix");
+      print_hint(context.io.err, "the role " + quote(name) + " has a permission only for the key " +
+                                     quote(granted) +
+                                     "; for the keys below it, it must be granted with --prefix");
       return;
     }
   }

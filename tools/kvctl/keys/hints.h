@@ -15,9 +15,12 @@ namespace tools::kvctl {
 Outcome<std::int64_t> count_keys(const Context& context, const KeyRange& range, std::int64_t revision);
 
 /// For a key or a prefix that has matched nothing: points out a directory, a wildcard, or a leading slash
-/// that is missing or surplus. A key that ends with a slash gets its hint in scripts too. Returns whether a
-/// hint was printed.
+/// that is missing or surplus. Returns whether a hint was printed.
 bool hint_at_similar_keys(const Context& context, const KeyRange& range, std::int64_t revision);
+
+/// The same for a command that fails for this reason. A key that ends with a slash is rarely meant as one, so
+/// scripts get the explanation for it too.
+bool explain_missing_key(const Context& context, const KeyRange& range, std::int64_t revision);
 
 /// Points out that a prefix such as app covers more than the directory app/.
 void hint_at_neighbours(const Context& context, const std::string& prefix);

@@ -5,6 +5,7 @@
 #include "libkv/client/pages.h"
 #include "libraft/base/utf8.h"
 #include "tools/common/keys/kubernetes.h"
+#include "tools/common/output/hint.h"
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvctl/command.h"
@@ -125,9 +126,15 @@ Outcome<ExitCode> log_prefix(const Context& context, const KeyRange& range, std:
   context.io.out.flush();
   if (changes.size() <= limit) return kExitOk;
   const std::string next = std::to_string(changes.back().mod_revision());
-  context.notify(changes.back().mod_revision() == changes.front().mod_revision()
-                     ? "revision " + next + " has more changes; to see them, use --limit 0"
-                     : "there are older changes; use --limit, or continue with --rev " + next);
+  const std::string rest = changes.back().mod_revision() == changes.front().mod_revision()
+                               ? "revision " + next + " has more changes; to see them, use --limit 0"
+                               : "there are older changes; use --limit, or continue with --rev " + next;
+  // Only a limit that the user has not chosen makes the result incomplete.
+  if (context.options.is_set("limit") && std::cmp_equal(wanted, limit)) {
+    print_hint(context.io.err, rest);
+  } else {
+    context.notify(rest);
+  }
   return kExitOk;
 }
 
@@ -148,7 +155,8 @@ Outcome<ExitCode> run_log(Context& context) {
   std::optional<std::vector<std::int64_t>> deletions;
   ExitCode exit = kExitOk;
   std::string notice;
-  while (notice.empty() && (limit == 0 || printer.count() < limit)) {
+  bool has_reached_creation = false;
+  while (!has_reached_creation && (limit == 0 || printer.count() < limit)) {
     const auto response = context.client.call(request);
     if (!response && (printer.count() == 0 || response.error().code != ErrorCode::kCompacted))
       return refuse(response.error());
@@ -168,7 +176,7 @@ Outcome<ExitCode> run_log(Context& context) {
                                                                      : response->header().revision()));
       }
       if (deletions->empty()) {
-        if (printer.count() == 0 && !hint_at_similar_keys(context, {key}, state.revision))
+        if (printer.count() == 0 && !explain_missing_key(context, {key}, state.revision))
           notice = "the key is not in the history, as far as that has not been compacted";
         break;
       }
@@ -177,16 +185,18 @@ Outcome<ExitCode> run_log(Context& context) {
       deletions->pop_back();
     }
     printer.print(kv, all ? time_of_revision(context.client, kv.mod_revision()) : 0);
-    if (!all && kv.version() == 1)
-      notice =
-          "the key was created at this revision; versions before an earlier deletion are not shown without "
-          "--all";
+    has_reached_creation = !all && kv.version() == 1;
     request.set_revision(kv.mod_revision() - 1);
   }
   context.io.out.flush();
   if (!notice.empty()) context.notify(notice);
-  if (!all && !notice.contains("--all") && !context.options.is_set("all") && context.progress() != nullptr)
-    context.notify("hint: a terminal also gets the times and the deletions; in a pipe, add --all");
+  if (has_reached_creation) {
+    print_hint(context.io.err,
+               "the key was created at this revision; versions before an earlier deletion are not shown "
+               "without --all");
+  } else if (!all && !context.options.is_set("all")) {
+    print_hint(context.io.err, "a terminal also gets the times and the deletions; in a pipe, add --all");
+  }
   return exit;
 }
 

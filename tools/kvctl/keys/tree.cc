@@ -8,6 +8,7 @@
 #include "libkv/client/pages.h"
 #include "tools/common/keys/key_usage.h"
 #include "tools/common/output/format.h"
+#include "tools/common/output/hint.h"
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
@@ -47,11 +48,12 @@ Outcome<void> enter_directory(const Context& context, std::int64_t revision, Tre
 
 /// For a person whose pipe does not get what enter_directory() would show.
 void hint_at_directory(const Context& context, std::int64_t revision, const TreeOptions& options) {
-  if (!context.is_piped_by_default() || context.progress() == nullptr) return;
+  if (!context.is_piped_by_default() || !shows_hints(context.io.err)) return;
   if (options.prefix.empty() || options.prefix.ends_with(options.delimiter)) return;
   const std::string directory = options.prefix + options.delimiter;
   if (count_keys(context, prefix_range(directory), revision).value_or(0) == 0) return;
-  context.notify("hint: in a pipe, " + quote(options.prefix) +
+  print_hint(context.io.err,
+             "in a pipe, " + quote(options.prefix) +
                  " is a prefix; for the directory that a terminal gets, write: " + shell_word(directory));
 }
 

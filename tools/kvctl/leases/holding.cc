@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "libraft/base/descriptors.h"
+#include "tools/common/output/hint.h"
 #include "tools/kvctl/retries.h"
 
 namespace tools::kvctl {
@@ -124,6 +125,12 @@ Outcome<ExitCode> run_with_lock(
     if (!queues_again) return outcome;
     context.notify(what + ": the place in the queue was lost; queuing again");
   }
+}
+
+void hint_at_wait_option(const Context& context) {
+  const std::string& timeout = context.options.origin("timeout");
+  if (!timeout.starts_with("--") || context.options.is_set("wait")) return;
+  print_hint(context.io.err, timeout + " only limits each request; to limit the time of waiting, use --wait");
 }
 
 std::string own_host_name() {

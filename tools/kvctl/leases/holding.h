@@ -58,6 +58,9 @@ Outcome<ExitCode> run_with_lock(
     Context& context, const std::string& what, LockOptions options, SteadyTime deadline,
     const std::function<Outcome<ExitCode>(Lock&, HeldResource&, Acquired)>& action);
 
+/// For a command that begins to wait, and has the option --wait: --timeout is easily mistaken for it.
+void hint_at_wait_option(const Context& context);
+
 std::string own_host_name();
 /// The value of a lock's key, by which others can tell who holds it.
 std::string own_identity();

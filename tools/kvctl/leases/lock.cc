@@ -91,7 +91,9 @@ Outcome<ExitCode> run_lock(Context& context) {
   const SteadyTime deadline = lock_deadline(options);
   std::string holder;
   const auto on_wait = [&](const mvccpb::KeyValue& kv) {
-    note_holder(context, kv, holder, !options.is_on("no-wait"));
+    const bool waits = !options.is_on("no-wait");
+    if (waits && holder.empty()) hint_at_wait_option(context);
+    note_holder(context, kv, holder, waits);
   };
   const auto hold = [&](Lock& lock, HeldResource& held, Acquired found) -> Outcome<ExitCode> {
     if (!found) return refuse(why_not_acquired(context, lock.lease(), found.error(), holder));

@@ -182,6 +182,7 @@ class RolloutStep {
       }
       const std::string text = raft::joined(holders, ", ");
       if (until.is_over()) return refuse(kExitTimeout, "no slot became free in time; held by " + text);
+      if (reported.empty()) hint_at_wait_option(context_);
       if ((state.has_stuck_machine() || context_.progress() != nullptr) &&
           std::exchange(reported, text) != text)
         context_.notify("rollout: waiting for " + text);
@@ -227,6 +228,7 @@ Outcome<ExitCode> run_rollout(Context& context) {
       options.is_set("wait") ? SteadyTime::clock::now() + options.duration("wait") : SteadyTime::max();
   const auto on_wait = [&](const mvccpb::KeyValue& kv) {
     context.notify("rollout: waiting for another run on " + quote(machine) + ": " + printable(kv.value()));
+    hint_at_wait_option(context);
   };
   const auto take_part = [&](Lock& lock, HeldResource& held, const Acquired& found) -> Outcome<ExitCode> {
     if (!found && found.error().code == ErrorCode::kConflict)

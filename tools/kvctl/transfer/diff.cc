@@ -7,6 +7,7 @@
 #include "libkv/snapshot/stream_reader.h"
 #include "libraft/base/durable_file.h"
 #include "tools/common/keys/key_diff.h"
+#include "tools/common/output/hint.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/history.h"
@@ -84,9 +85,9 @@ Outcome<Settings> second_settings(const Context& context) {
   TRY_ASSIGN(settings.endpoints, parse_endpoints(endpoints, "--to-endpoints"));
   if (settings.login_endpoints && !lists_endpoints(*settings.login_endpoints, endpoints) &&
       !are_members(settings, context.settings, client_urls_of)) {
-    context.notify(
-        "note: --to-endpoints does not get the password of the first cluster; to log in there, use "
-        "--to-context");
+    print_hint(context.io.err,
+               "--to-endpoints does not get the password of the first cluster; to log in there, use "
+               "--to-context");
     settings.user = settings.password = settings.token = "";
   }
   return settings;

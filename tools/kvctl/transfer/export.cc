@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "libkv/client/pages.h"
+#include "tools/common/output/hint.h"
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
@@ -94,8 +95,8 @@ Outcome<ExitCode> run_export(Context& context) {
   if (keys > 0) {
     hint_at_neighbours(context, prefix);
   } else if (!hint_at_similar_keys(context, prefix_range(prefix), state.revision) && !arguments.empty()) {
-    context.notify("hint: no key begins with " + quote(prefix) +
-                   "; to export into a file, redirect the output");
+    print_hint(context.io.err,
+               "no key begins with " + quote(prefix) + "; to export into a file, redirect the output");
   }
   return kExitOk;
 }

@@ -4,6 +4,7 @@
 
 #include "libkv/client/pages.h"
 #include "libkv/client/watcher.h"
+#include "tools/common/cluster/connection.h"
 #include "tools/common/cluster/contexts.h"
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
@@ -64,6 +65,7 @@ Outcome<Settings> destination_settings(const Context& context) {
                   .key_file = options.text("dest-key"),
                   .skip_verify = settings.tls.skip_verify};
   TRY(read_allowed_uris(options, "dest-cert-allowed-uri", settings.tls));
+  set_advice(settings, {"--dest-cacert", "--dest-cert and --dest-key", "--dest-cert-allowed-uri"});
   if (settings.tls.cert_file.empty() != settings.tls.key_file.empty()) {
     return refuse_usage("--dest-cert and --dest-key must be used together");
   }

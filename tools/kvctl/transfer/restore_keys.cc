@@ -17,6 +17,7 @@
 #include "tools/backups/summary.h"
 #include "tools/common/files/scratch_directory.h"
 #include "tools/common/keys/key_diff.h"
+#include "tools/common/output/hint.h"
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
@@ -361,7 +362,7 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
     report_restore(*notices, options, source.name, restorer.counts(), kept);
     if (const std::string hint = hint_at_earlier_revision(options);
         restorer.counts().total() == 0 && !hint.empty())
-      *notices << "hint: nothing has changed" << hint << '\n';
+      print_hint(*notices, "nothing has changed" + hint);
   }
   then.warn_of_neighbours(context.io, now);
   // With --delete-new, an argument also has a purpose if it only matches keys of today.

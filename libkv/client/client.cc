@@ -87,6 +87,7 @@ struct Client::CallState {
   std::optional<raft::Error> dial_error;    // of the endpoint that choose_endpoint() has returned
   OpenAttempts open;
   std::map<std::size_t, milliseconds> timeouts;  // of the last attempt at each endpoint
+  std::optional<std::size_t> response_bytes_max;
 };
 
 Client::Client(Settings settings, std::ostream* log, ClientHooks hooks)
@@ -113,6 +114,12 @@ Client Client::at(const Endpoint& endpoint) const {
 
 Result<std::string> Client::call_serialized(std::string_view path, Idempotency idempotency,
                                             const std::string& request, const Until& until) {
+  return call_with_limit(path, idempotency, request, until, std::nullopt);
+}
+
+Result<std::string> Client::call_with_limit(std::string_view path, Idempotency idempotency,
+                                            const std::string& request, const Until& until,
+                                            std::optional<std::size_t> response_bytes_max) {
   if (settings_.request_bytes_max != 0 && request.size() > settings_.request_bytes_max) {
     return fail(ErrorCode::kLimit, "trying to send message larger than max (" +
                                        std::to_string(request.size()) + " vs. " +
@@ -120,6 +127,7 @@ Result<std::string> Client::call_serialized(std::string_view path, Idempotency i
   }
   const SteadyTime now = hooks_.now();
   CallState state{path, request, idempotency, now, with_timeout(now, until)};
+  state.response_bytes_max = response_bytes_max;
   auto outcome = token_until(now, state.until);
   if (outcome) {
     state.token = std::move(*outcome);
@@ -367,6 +375,7 @@ Client::Attempt Client::attempt(CallState& state, std::size_t index, std::size_t
 
 void Client::send_to(rpc::Channel& channel, CallState& state, std::size_t index) {
   rpc::CallOptions options;
+  options.receive_message_bytes_max = state.response_bytes_max;
   if (state.until.deadline != SteadyTime::max())
     options.timeout = state.timeouts[index] = attempt_timeout(state);
   if (state.write_id) options.metadata = state.write_id->metadata();

@@ -19,6 +19,7 @@
 namespace kv::client {
 
 class Dialer;
+class Pages;
 class TokenCache;
 class WriteSession;
 
@@ -115,10 +116,16 @@ class KV_EXPORT Client {
   [[nodiscard]] const Settings& settings() const { return settings_; }
 
  private:
+  friend class Pages;
   friend struct PreferredEndpoint;
   struct Attempt;
   struct CallState;
 
+  /// Like call_serialized(). A response of more than `response_bytes_max` is not received; the call fails
+  /// with kLimit instead.
+  Result<std::string> call_with_limit(std::string_view path, Idempotency idempotency,
+                                      const std::string& request, const Until& until,
+                                      std::optional<std::size_t> response_bytes_max);
   Result<std::string> token_until(SteadyTime began, const Until& until);
   Result<std::string> authenticate(SteadyTime began, const Until& until);
   [[nodiscard]] Until with_timeout(SteadyTime began, Until until) const;

@@ -1,25 +1,49 @@
 #include "libkv/client/pages.h"
 
 #include <algorithm>
+#include <charconv>
+#include <limits>
+#include <optional>
+
+// A Range can only be limited by its number of keys, and nothing tells the size of the next values. So the
+// number is a guess from the previous page, and the bound in bytes is enforced where the response arrives:
+// gRPC announces the size of a message before its content, and a call whose response is too large is
+// cancelled at that point. This works with every version of etcd and kvd, and each page is an ordinary call,
+// with its retries and its own timeout. RangeStream would not replace it: etcd limits the messages of that
+// method by their number of keys too.
+//
+// The announced size tells how many bytes the requested keys have together, but not which of them are large.
+// Until they have been read, each page takes only such a share of those that are left as would fill half a
+// page if all were equally large. The pages therefore get shorter while they pass small keys, and are short
+// enough when they reach the large ones. Otherwise they would grow again, and be cancelled again.
 
 namespace kv::client {
 namespace {
 
 constexpr std::int64_t kPageKeysFirst = 32;
 constexpr std::int64_t kPageKeysMax = 5000;
-constexpr std::size_t kPageBytesLow = 512U * 1024;
-constexpr std::size_t kPageBytesHigh = 4U << 20;
+constexpr std::int64_t kPageBytesUsual = 2 << 20;
+/// At 100 Mbit/s, this arrives before the client takes the endpoint for silent.
+constexpr std::int64_t kPageBytesMax = 8 << 20;
 
-/// Adjusts the number of keys per page to the size of the last page.
-std::int64_t next_limit(std::int64_t limit, std::size_t bytes) {
-  if (bytes > kPageBytesHigh) return std::max<std::int64_t>(1, limit / 4);
-  if (bytes < kPageBytesLow) return std::min(kPageKeysMax, limit * 2);
-  return limit;
+/// Returns the size of the response if it has failed for being too large, at the client or at the server.
+/// gRPC has no code for that, only these texts. Without a number in brackets, it has exceeded gRPC's 2 GiB.
+std::optional<std::int64_t> refused_bytes(const Error& error) {
+  constexpr std::string_view kTooLarge = " message larger than max ";
+  const std::string_view text = error.text;
+  const std::size_t found = text.find(kTooLarge);
+  if (!text.starts_with("grpc: ") || found == std::string_view::npos) return std::nullopt;
+  const std::string_view rest = text.substr(found + kTooLarge.size());
+  std::int64_t bytes = std::numeric_limits<std::int32_t>::max();
+  if (rest.starts_with('(')) std::from_chars(rest.data() + 1, rest.data() + rest.size(), bytes);
+  return bytes;
 }
 
 }  // namespace
 
-Pages::Pages(Client& client, PagesOptions options) : client_(client) {
+Pages::Pages(Client& client, PagesOptions options)
+    : client_(client),
+      keys_left_max_(options.range.range_end.empty() ? 1 : std::numeric_limits<std::int64_t>::max()) {
   request_.set_key(std::move(options.range.key));
   request_.set_range_end(std::move(options.range.range_end));
   request_.set_limit(kPageKeysFirst);
@@ -28,19 +52,47 @@ Pages::Pages(Client& client, PagesOptions options) : client_(client) {
   request_.set_serializable(options.serializable);
 }
 
-Result<etcdserverpb::RangeResponse> Pages::next(const Until& until) {
-  auto page = client_.call(request_, until);
-  if (!page && begun_ && page.error().code == ErrorCode::kCompacted) {
-    page.error().text += " (the history was compacted while it was read; run it again)";
+void Pages::set_limit(std::int64_t keys) {
+  if (ahead_.count > 0 && ahead_.bytes > kPageBytesMax / 2)
+    keys = std::min(keys, ahead_.count * (kPageBytesMax / 2) / ahead_.bytes);
+  request_.set_limit(std::clamp<std::int64_t>(keys, 1, kPageKeysMax));
+}
+
+Result<std::string> Pages::fetch(const Until& until) {
+  const auto method = method_of(request_);
+  for (;;) {
+    const std::int64_t keys = std::min(request_.limit(), keys_left_max_);
+    auto response =
+        client_.call_with_limit(method, method.idempotency, request_.SerializeAsString(), until,
+                                keys > 1 ? std::optional<std::size_t>(kPageBytesMax) : std::nullopt);
+    if (response || keys <= 1) return response;
+    const auto bytes = refused_bytes(response.error());
+    if (!bytes) return response;
+    ahead_ = {.count = keys, .bytes = *bytes};
+    set_limit(keys / 2);  // Settings::response_bytes_max, or the limit of a proxy, may be lower than ours
   }
-  if (!page) return page;
+}
+
+Result<etcdserverpb::RangeResponse> Pages::next(const Until& until) {
+  auto response = fetch(until);
+  if (!response && begun_ && response.error().code == ErrorCode::kCompacted) {
+    response.error().text += " (the history was compacted while it was read; run it again)";
+  }
+  if (!response) return std::unexpected(std::move(response.error()));
+  etcdserverpb::RangeResponse page;
+  if (!page.ParseFromString(*response)) return fail(ErrorCode::kProtocol, kInvalidResponse);
   // All pages are read at the revision of the first response.
-  if (request_.revision() == 0) request_.set_revision(page->header().revision());
-  if (!begun_) total_ = static_cast<std::uint64_t>(page->count());
+  if (request_.revision() == 0) request_.set_revision(page.header().revision());
+  if (!begun_) total_ = static_cast<std::uint64_t>(page.count());
   begun_ = true;
-  more_ = page->more() && page->kvs_size() > 0;
-  if (more_) request_.set_key(page->kvs(page->kvs_size() - 1).key() + '\0');
-  request_.set_limit(next_limit(request_.limit(), page->ByteSizeLong()));
+  const std::int64_t keys = page.kvs_size();
+  more_ = page.more() && keys > 0;
+  if (!more_) return page;
+  request_.set_key(page.kvs(page.kvs_size() - 1).key() + '\0');
+  if (page.count() > keys) keys_left_max_ = page.count() - keys;
+  const std::int64_t bytes = std::ssize(*response);
+  ahead_ = {.count = ahead_.count - keys, .bytes = ahead_.bytes - bytes};
+  set_limit(std::min(2 * request_.limit(), keys * kPageBytesUsual / bytes));
   return page;
 }
 
@@ -52,6 +104,7 @@ void Pages::skip_prefix(const std::string& prefix) {
     more_ = false;
   } else if (end > request_.key()) {
     request_.set_key(end);
+    ahead_ = {};
   }
 }
 

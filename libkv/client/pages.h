@@ -16,7 +16,7 @@ struct PagesOptions {
   bool serializable = false;
 };
 
-/// Reads a range page by page. The number of keys in a page depends on their size. Not thread-safe.
+/// Reads a range page by page. A page has at most 8 MiB, unless it is a single key. Not thread-safe.
 class KV_EXPORT Pages {
  public:
   Pages(Client& client, PagesOptions options);
@@ -36,11 +36,24 @@ class KV_EXPORT Pages {
   [[nodiscard]] std::uint64_t total() const { return total_; }
 
  private:
+  /// The keys that follow the last page, as far as a response that was too large has shown their size.
+  struct KnownKeys {
+    std::int64_t count = 0;
+    std::int64_t bytes = 0;
+  };
+
+  /// Requests fewer and fewer keys until the response is small enough.
+  Result<std::string> fetch(const Until& until);
+  /// Requests at most `keys`, and fewer if the next ones are known to be large.
+  void set_limit(std::int64_t keys);
+
   Client& client_;
   etcdserverpb::RangeRequest request_;
   bool more_ = true;
   bool begun_ = false;
   std::uint64_t total_ = 0;
+  std::int64_t keys_left_max_;
+  KnownKeys ahead_;
 };
 
 /// Calls `visit` for each key of the range, in order. Returns the revision that was read.

@@ -54,6 +54,8 @@ struct CallOptions {
   std::function<void()> on_progress = nullptr;
   /// The same only for parts that are received. Sending succeeds even if the server has vanished.
   std::function<void()> on_received = nullptr;
+  /// Lowers ChannelOptions::receive_message_bytes_max for this call.
+  std::optional<std::size_t> receive_message_bytes_max = std::nullopt;
 };
 
 struct UnaryResult {

@@ -32,16 +32,28 @@ raft::Result<void> LiveKeys::add_row(std::string_view key, std::string_view valu
   ASSIGN_OR_RETURN(const DecodedRecord decoded, decode_record(parsed.revision, value));
   const Record& record = decoded.record;
   if (options_.exact ? record.key != options_.prefix : !record.key.starts_with(options_.prefix)) return {};
+  const auto entry = keys_.try_emplace(std::string(record.key)).first;
+  LiveKey& live = entry->second;
+  held_bytes_ -= live.value.size();
   if (record.deleted) {
-    if (const auto found = keys_.find(record.key); found != keys_.end()) keys_.erase(found);
+    keys_.erase(entry);
     return {};
   }
-  keys_[std::string(record.key)] = {.create = record.create,
-                                    .modified = parsed.revision.main,
-                                    .version = record.version,
-                                    .lease = record.lease,
-                                    .value_bytes = record.value.size(),
-                                    .value = kept_value(record.value, options_.values)};
+  std::string().swap(live.value);  // an assignment can keep the memory of the old value
+  live = {.create = record.create,
+          .modified = parsed.revision.main,
+          .version = record.version,
+          .lease = record.lease,
+          .value_bytes = record.value.size(),
+          .value = {}};
+  // Small values count as part of the index.
+  if (options_.values == LiveKeyValues::kKeep && record.value.size() > kDigestBytes &&
+      held_bytes_ + record.value.size() > kHeldBytesMax) {
+    live.position = set_aside_(record.value);
+  } else {
+    live.value = kept_value(record.value, options_.values);
+  }
+  held_bytes_ += live.value.size();
   return {};
 }
 

@@ -5,6 +5,7 @@
 #include <functional>
 #include <limits>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -21,7 +22,8 @@ struct LiveKey {
   std::int64_t lease = 0;
   std::int64_t ttl = 0;  ///< of the lease, in seconds, as granted; 0 if the snapshot does not have the lease
   std::uint64_t value_bytes = 0;
-  std::string value;  ///< see LiveKeyValues
+  std::string value;                                     ///< see LiveKeyValues
+  std::optional<std::uint64_t> position = std::nullopt;  ///< instead of `value`, if that was set aside
 };
 
 using LiveKeyMap = std::map<std::string, LiveKey, std::less<>>;
@@ -39,10 +41,16 @@ struct LiveKeyOptions {
   LiveKeyValues values = LiveKeyValues::kKeep;
 };
 
-/// The rows of a snapshot are in the order of revisions, so all keys are held in memory. Thread: one.
+/// The rows of a snapshot are in the order of revisions, so all keys are held in memory. Their values are
+/// held only up to kHeldBytesMax. Thread: one.
 class KV_EXPORT LiveKeys {
  public:
-  explicit LiveKeys(LiveKeyOptions options) : options_(std::move(options)) {}
+  static constexpr std::size_t kHeldBytesMax = 24U << 20U;
+  /// Stores a value elsewhere, and returns its position there.
+  using SetAside = std::function<std::uint64_t(std::string_view value)>;
+
+  LiveKeys(LiveKeyOptions options, SetAside set_aside)
+      : options_(std::move(options)), set_aside_(std::move(set_aside)) {}
 
   /// Takes the next row of a snapshot, of any table.
   [[nodiscard]] raft::Result<void> add_row(std::string_view key, std::string_view value);
@@ -51,7 +59,9 @@ class KV_EXPORT LiveKeys {
 
  private:
   const LiveKeyOptions options_;
+  const SetAside set_aside_;
   LiveKeyMap keys_;
+  std::size_t held_bytes_ = 0;                 // of the values in keys_
   std::map<std::int64_t, std::int64_t> ttls_;  // by lease
 };
 

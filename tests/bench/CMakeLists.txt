@@ -15,4 +15,5 @@ kvd_tool(watch_bench STATIC_MODULES SOURCES watch_bench.cc LINKS kv_rpc kv_proto
 kvd_python_test(bench_results SCRIPT results_test.py LABELS release)
 kvd_python_test(bench_outages SCRIPT outages_test.py LABELS release)
 kvd_python_test(bench_disks SCRIPT disks_test.py LABELS release)
+kvd_python_test(bench_memory SCRIPT memory_test.py LABELS release)
 kvd_python_test(bench_operations SCRIPT operations_test.py NEEDS twin LABELS release)

@@ -28,6 +28,8 @@ kvd_python_test(outages SCRIPT outages_test.py LABELS release)
 kvd_python_test(faulty_member SCRIPT faulty_member_test.py LABELS release)
 kvd_python_test(kvctl_scripts SCRIPT scripts_test.py LABELS tools)
 kvd_python_test(long_running_with_etcd SCRIPT long_running_test.py LABELS release ENVIRONMENT KVD_TEST_SERVER=etcd)
+kvd_python_test(streaming SCRIPT streaming_test.py LABELS tools)
+kvd_python_test(streaming_with_etcd SCRIPT streaming_test.py LABELS release ENVIRONMENT KVD_TEST_SERVER=etcd)
 kvd_python_test(kvctl_users SCRIPT kvctl_users_test.py LABELS tools)
 kvd_python_test(kvctl_users_with_etcd SCRIPT kvctl_users_test.py LABELS release ENVIRONMENT KVD_TEST_SERVER=etcd)
 

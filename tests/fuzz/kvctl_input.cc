@@ -1,3 +1,4 @@
+#include <boost/json.hpp>
 #include <sstream>
 
 #include "libraft/base/check.h"
@@ -6,6 +7,7 @@
 #include "tools/kvctl/keys/txn_parser.h"
 #include "tools/kvctl/output/output.h"
 #include "tools/kvctl/transfer/import_line.h"
+#include "tools/kvctl/transfer/json_document.h"
 
 namespace fuzz {
 namespace {
@@ -28,7 +30,28 @@ tools::Outcome<void> check_imported(const tools::kvctl::ImportLine& line, std::s
   return {};
 }
 
+/// The outline of a document and the elements of its list are what an ordinary parser finds.
+void check_document(std::string_view input) {
+  tools::kvctl::JsonDocument document;
+  boost::system::error_code error;
+  document.write(input, error);
+  if (!error) document.finish(error);
+  boost::system::error_code wanted_error;
+  const boost::json::value wanted = boost::json::parse({input.data(), input.size()}, wanted_error);
+  RAFT_CHECK(error.failed() == wanted_error.failed());
+  if (error) return;
+  boost::json::value whole = document.outline();
+  boost::json::value* const list = whole.is_object() ? whole.get_object().if_contains("kvs") : &whole;
+  const auto add = [list](const boost::json::value& element) {
+    list->get_array().push_back(element);
+    return true;
+  };
+  if (list != nullptr && list->is_array()) RAFT_CHECK(document.for_each_element(add).has_value());
+  RAFT_CHECK(whole == wanted);
+}
+
 void parse_kvctl_input(std::string_view input) {
+  check_document(input);
   std::istringstream keys{std::string(input)};
   const auto imported = tools::kvctl::read_import(keys, check_imported);
   RAFT_CHECK(imported || imported.error().text.starts_with("line ") ||

@@ -90,17 +90,15 @@ raft::Result<void> check_revision(const kv::SnapshotHeader& header, std::int64_t
   return {};
 }
 
-Outcome<kv::LiveKeyMap> read_keys_at(Input& input, std::int64_t revision, kv::LiveKeyOptions options) {
+Outcome<SnapshotKeys> read_keys_at(Input& input, std::int64_t revision, kv::LiveKeyOptions options) {
   if (revision != 0) options.revision = revision;
-  kv::LiveKeys keys(std::move(options));
-  const RowVisitor visit{
-      .header =
-          [&](const kv::SnapshotHeader& header) {
-            return revision == 0 ? raft::Result<void>() : check_revision(header, revision);
-          },
-      .row = [&](std::string_view key, std::string_view value) { return keys.add_row(key, value); }};
-  TRY(read_summary(input, visit));
-  return keys.take();
+  const auto check = [revision](const kv::SnapshotHeader& header) {
+    return revision == 0 ? raft::Result<void>() : check_revision(header, revision);
+  };
+  return SnapshotKeys::collect(std::move(options), [&](const SnapshotKeys::TakeRow& take) -> Outcome<void> {
+    TRY(read_summary(input, {.header = check, .row = take}));
+    return {};
+  });
 }
 
 }  // namespace tools

@@ -17,6 +17,7 @@
 #include "libkv/snapshot/stream_reader.h"
 #include "libraft/base/result.h"
 #include "tools/backups/input.h"
+#include "tools/backups/snapshot_keys.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/atomic_file.h"
@@ -70,10 +71,9 @@ class HistoryVerifier {
 /// Does that for what open_input() opens.
 Outcome<SnapshotSummary> verify_path(const std::string& path);
 
-/// Reads all of `input`, and returns the keys at `revision`, or the current ones if that is 0. As a snapshot
-/// is ordered by revision, the keys are held in memory until its end. Fails with kExitLimit if the history
-/// does not contain the revision. If this succeeds, the snapshot is complete.
-Outcome<kv::LiveKeyMap> read_keys_at(Input& input, std::int64_t revision, kv::LiveKeyOptions options);
+/// Reads all of `input`, and returns the keys at `revision`, or the current ones if that is 0. Fails with
+/// kExitLimit if the history does not contain the revision. If this succeeds, the snapshot is complete.
+Outcome<SnapshotKeys> read_keys_at(Input& input, std::int64_t revision, kv::LiveKeyOptions options);
 
 /// Fails with kLimit if `revision` cannot be read from a snapshot with this header.
 raft::Result<void> check_revision(const kv::SnapshotHeader& header, std::int64_t revision);

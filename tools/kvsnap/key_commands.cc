@@ -23,12 +23,13 @@ namespace {
 
 /// Formats a key as one line of JSON, {"key":…,"value":…,"create_revision":…}, like kvctl export. kvctl
 /// import can read it. `decode`: see write_decoded().
-std::string json_line(std::string_view key, const kv::LiveKey& live, bool with_value, bool decode) {
+std::string json_line(std::string_view key, const kv::LiveKey& live, const std::string& value,
+                      bool with_value, bool decode) {
   JsonWriter json;
   json.begin_object();
   json.member("key", key);
-  if (with_value) json.member("value", live.value);
-  if (decode) write_decoded(json, live.value);
+  if (with_value) json.member("value", value);
+  if (decode) write_decoded(json, value);
   json.key("create_revision").number(live.create).key("mod_revision").number(live.modified);
   json.key("version").number(live.version);
   if (live.lease != 0) json.key("lease").string(std::to_string(live.lease));
@@ -38,48 +39,53 @@ std::string json_line(std::string_view key, const kv::LiveKey& live, bool with_v
 }
 
 /// Prints keys in the format of --write-out.
-void print_keys(const ParsedOptions& parsed, const kv::LiveKeyMap& keys, bool with_value) {
+Outcome<void> print_keys(const ParsedOptions& parsed, const SnapshotKeys& keys, bool with_value) {
+  const std::int64_t limit = parsed.exists("limit") ? parsed.number("limit") : 0;
   const Format format = format_of(parsed);
   const bool only_value = with_value && parsed.is_on("print-value-only");
   const bool decode = with_value && parsed.is_on("decode");
   JsonList objects(std::cout, format);
   std::vector<std::vector<std::string>> rows;
-  for (const auto& [key, live] : keys) {
+  std::int64_t count = 0;
+  for (const auto& [key, live] : keys.index()) {
+    if (limit != 0 && count++ == limit) break;
+    TRY_ASSIGN(const std::string value, keys.value_of(live));
     if (format == kJson || format == kJsonl) {
-      objects.add(json_line(key, live, with_value, decode));
+      objects.add(json_line(key, live, value, with_value, decode));
     } else if (format == kTable) {
       rows.push_back({utf8_name_for(std::cout, key), std::to_string(live.version),
                       std::to_string(live.modified), std::to_string(live.value_bytes)});
     } else if (format == kRaw) {
-      std::cout << live.value;
+      std::cout << value;
     } else {
       if (!only_value) std::cout << name_for(std::cout, key) << '\n';
-      const auto decoded = decode ? kubernetes_yaml(live.value) : std::nullopt;
-      if (with_value) std::cout << value_for(std::cout, decoded ? *decoded : live.value) << '\n';
+      const auto decoded = decode ? kubernetes_yaml(value) : std::nullopt;
+      if (with_value) std::cout << value_for(std::cout, decoded ? *decoded : value) << '\n';
     }
   }
   objects.finish();
   if (format == kTable) std::cout << draw_table({"key", "version", "mod revision", "value size"}, rows);
+  return {};
 }
 
 /// Reads a member whose database is damaged as a salvage would. If that may lack something, a list of keys
 /// would mislead, and so would the absence of a key: `failure` stays the result then.
-Outcome<kv::LiveKeyMap> salvaged_keys(const std::string& path, const ParsedOptions& parsed,
-                                      std::int64_t revision, const kv::LiveKeyOptions& options,
-                                      const Failure& failure) {
+Outcome<SnapshotKeys> salvaged_keys(const std::string& path, const ParsedOptions& parsed,
+                                    std::int64_t revision, const kv::LiveKeyOptions& options,
+                                    const Failure& failure) {
   const auto member = salvage_member(path, parsed.exists("wal-dir") ? parsed.text("wal-dir") : "");
   if (!member) return refuse(failure);
   const bool is_complete = member->report.has_all_of_member;
   if (!is_complete && !options.exact) return refuse(failure);
   auto keys = read_keys_at(*member->input, revision, options);
-  if (!is_complete && (!keys || keys->empty())) return refuse(failure);
+  if (!is_complete && (!keys || keys->index().empty())) return refuse(failure);
   print_warning((is_complete ? "the keys are read from other sources: " : "the value may be out of date: ") +
                 failure.text);
   return keys;
 }
 
-Outcome<kv::LiveKeyMap> keys_in(const ParsedOptions& parsed, const kv::LiveKeyOptions& options,
-                                std::size_t argument = 0, bool is_beside_backups = false) {
+Outcome<SnapshotKeys> keys_in(const ParsedOptions& parsed, const kv::LiveKeyOptions& options,
+                              std::size_t argument = 0, bool is_beside_backups = false) {
   const std::string& path = parsed.arguments()[argument];
   // In a comparison with backups, those are opened at --rev or --at, and the other side is read as it is.
   const std::int64_t revision = is_beside_backups ? 0 : parsed.number("rev");
@@ -101,41 +107,37 @@ Outcome<void> list(const ParsedOptions& parsed) {
   if (has_argument && parsed.is_set("prefix"))
     return refuse_usage("PREFIX and --prefix cannot be used together");
   const std::string prefix = has_argument ? parsed.arguments()[1] : parsed.text("prefix");
-  TRY_ASSIGN(kv::LiveKeyMap keys, keys_in(parsed, {.prefix = prefix, .values = kv::LiveKeyValues::kDiscard}));
-  const std::int64_t limit = parsed.number("limit");
-  if (limit != 0) keys.erase(std::ranges::next(keys.begin(), limit, keys.end()), keys.end());
-  print_keys(parsed, keys, false);
-  return {};
+  TRY_ASSIGN(const SnapshotKeys keys,
+             keys_in(parsed, {.prefix = prefix, .values = kv::LiveKeyValues::kDiscard}));
+  return print_keys(parsed, keys, false);
 }
 
 Outcome<void> get(const ParsedOptions& parsed) {
   TRY(require_format("kvsnap get", format_of(parsed), {kSimple, kJson, kJsonl, kRaw}));
   const std::string& wanted = parsed.arguments()[1];
-  TRY_ASSIGN(const kv::LiveKeyMap keys, keys_in(parsed, {.prefix = wanted, .exact = true}));
-  if (keys.empty()) return refuse(kExitNo, "");
-  print_keys(parsed, keys, true);
-  return {};
+  TRY_ASSIGN(const SnapshotKeys keys, keys_in(parsed, {.prefix = wanted, .exact = true}));
+  if (keys.index().empty()) return refuse(kExitNo, "");
+  return print_keys(parsed, keys, true);
 }
 
 Outcome<void> dump(const ParsedOptions& parsed) {
   TRY(require_format("kvsnap dump", format_of(parsed), {kSimple, kJson, kJsonl, kRaw}));
-  TRY_ASSIGN(const kv::LiveKeyMap keys, keys_in(parsed, {.prefix = parsed.text("prefix")}));
-  print_keys(parsed, keys, true);
-  return {};
+  TRY_ASSIGN(const SnapshotKeys keys, keys_in(parsed, {.prefix = parsed.text("prefix")}));
+  return print_keys(parsed, keys, true);
 }
 
 Outcome<void> disk_usage(const ParsedOptions& parsed) {
   std::string prefix = parsed.arguments().size() > 1 ? parsed.arguments()[1] : "";
   const std::string delimiter = parsed.text("delim");
   if (delimiter.empty()) return refuse_usage("--delim must not be empty");
-  TRY_ASSIGN(const kv::LiveKeyMap keys,
+  TRY_ASSIGN(const SnapshotKeys keys,
              keys_in(parsed, {.prefix = prefix, .values = kv::LiveKeyValues::kDiscard}));
   // As in kvctl du, people can write a directory without the delimiter at its end.
   const bool is_text = format_of(parsed) == kSimple || format_of(parsed) == kTable;
   if (is_text && !prefix.empty() && !prefix.ends_with(delimiter)) {
     const std::string directory = prefix + delimiter;
-    const auto first = keys.lower_bound(directory);
-    const bool exists = first != keys.end() && first->first.starts_with(directory);
+    const auto first = keys.index().lower_bound(directory);
+    const bool exists = first != keys.index().end() && first->first.starts_with(directory);
     if (exists && is_for_people(std::cout)) {
       prefix = directory;
     } else if (exists && ::isatty(STDOUT_FILENO) != 1) {
@@ -147,7 +149,7 @@ Outcome<void> disk_usage(const ParsedOptions& parsed) {
   KeyUsage usage({.prefix = prefix,
                   .delimiter = delimiter,
                   .depth = static_cast<std::uint64_t>(parsed.number("depth"))});
-  for (const auto& [key, live] : keys) {
+  for (const auto& [key, live] : keys.index()) {
     if (key.starts_with(prefix)) usage.add(key, live.value_bytes, live.version);
   }
   TRY(usage.print(std::cout, "kvsnap du", format_of(parsed)));
@@ -164,10 +166,10 @@ Outcome<void> diff(const ParsedOptions& parsed) {
   const kv::LiveKeyOptions wanted{.prefix = parsed.text("prefix"),
                                   .values = keep ? kv::LiveKeyValues::kKeep : kv::LiveKeyValues::kDigest};
   const bool has_backups = std::ranges::any_of(parsed.arguments(), reads_backups);
-  TRY_ASSIGN(kv::LiveKeyMap before, keys_in(parsed, wanted, 0, has_backups));
-  TRY_ASSIGN(kv::LiveKeyMap after, keys_in(parsed, wanted, 1, has_backups));
-  const KeySequence first = map_sequence(std::move(before));
-  const KeySequence second = map_sequence(std::move(after));
+  TRY_ASSIGN(SnapshotKeys before, keys_in(parsed, wanted, 0, has_backups));
+  TRY_ASSIGN(SnapshotKeys after, keys_in(parsed, wanted, 1, has_backups));
+  const KeySequence first = std::move(before).sequence();
+  const KeySequence second = std::move(after).sequence();
   TRY_ASSIGN(const bool differs, print_key_diff(std::cout, options, first, second));
   if (differs) return refuse(kExitNo, "");
   return {};

@@ -181,9 +181,12 @@ void ClientConnection::on_goaway(std::uint32_t error, std::string_view text) {
 }
 
 ClientCall::ClientCall(std::shared_ptr<ClientConnection> connection, ClientRequest request)
-    : connection_(std::move(connection)),
-      request_(std::move(request)),
-      reader_(connection_->receive_message_bytes_max()) {}
+    : connection_(std::move(connection)), request_(std::move(request)), reader_(message_bytes_max()) {}
+
+std::size_t ClientCall::message_bytes_max() const {
+  const std::size_t of_connection = connection_->receive_message_bytes_max();
+  return std::min(of_connection, request_.options.receive_message_bytes_max.value_or(of_connection));
+}
 
 /// Thread-safe.
 void ClientCall::pass_to_loop(InboxItem&& item) {
@@ -263,7 +266,7 @@ void ClientCall::on_data(std::string_view bytes) {
       case FrameReader::Kind::kBadFlag:
         return abort({Code::kInternal, "grpc: malformed message prefix"});
       case FrameReader::Kind::kTooLarge:
-        return abort(message_too_large(frame.length, connection_->receive_message_bytes_max()));
+        return abort(message_too_large(frame.length, message_bytes_max()));
       case FrameReader::Kind::kMessage:
         if (frame.compressed) return abort({Code::kInternal, "grpc: compressed message without an encoding"});
         handle_message(reader_.take(frame));

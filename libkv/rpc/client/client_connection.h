@@ -74,6 +74,7 @@ class ClientCall final : public ClientStream,
   void abort(Status status);
   void handle_message(std::string message);
   [[nodiscard]] Status final_status() const;
+  [[nodiscard]] std::size_t message_bytes_max() const;
 
   // Not changed after construction, except by submit() and finish().
   std::shared_ptr<ClientConnection> connection_;  // keeps the connection open as long as there are calls

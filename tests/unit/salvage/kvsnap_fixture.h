@@ -117,7 +117,7 @@ inline std::map<std::string, std::string> keys_of(const std::string& path) {
     return {};
   }
   std::map<std::string, std::string> values;
-  for (const auto& [key, live] : *keys) values.emplace(key, live.value);
+  for (const auto& [key, live] : keys->index()) values.emplace(key, keys->value_of(live).value());
   return values;
 }
 

@@ -7,7 +7,7 @@ kvd_test(kvctl_test
   SOURCES
     escape_test.cc fake_etcd.cc histogram_test.cc id_test.cc importer_test.cc key_restorer_test.cc kvctl_member_test.cc kvctl_test.cc
     member_lookup_test.cc mirror_writer_test.cc options_test.cc output_test.cc requests_test.cc atomic_file_test.cc text_test.cc txn_parser_test.cc
-    find_most_nodes_test.cc findings_test.cc input_parsers_test.cc kubernetes_test.cc status_view_test.cc top_view_test.cc
+    find_most_nodes_test.cc findings_test.cc input_parsers_test.cc kubernetes_test.cc status_view_test.cc streaming_test.cc top_view_test.cc
   LINKS kvctl_lib
   LABELS unit threads)
 target_link_libraries(kvctl_test PRIVATE util)  # openpty(), before glibc 2.34

@@ -26,18 +26,7 @@ using MaybeKey = std::optional<KeyState>;
 /// Each call returns the next key, in ascending order, or nothing at the end.
 using KeySequence = std::function<Outcome<MaybeKey>()>;
 
-/// The items of a map from keys to kv::LiveKey, whose keys are printed without the first
-/// `prefix_bytes` bytes.
-KeySequence map_sequence(auto items, std::size_t prefix_bytes = 0) {
-  return [map = std::move(items), prefix_bytes]() mutable -> Outcome<MaybeKey> {
-    if (map.empty()) return std::nullopt;
-    auto node = map.extract(map.begin());
-    auto& item = node.mapped();
-    return KeyState{node.key().substr(prefix_bytes), std::move(item.value), item.modified, item.lease};
-  };
-}
-
-/// The same for the keys of a cluster. `client` must outlive the result.
+/// The keys of a cluster, without their first `prefix_bytes` bytes. `client` must outlive the result.
 KeySequence cluster_sequence(kv::client::Client& client, kv::client::PagesOptions options,
                              std::size_t prefix_bytes = 0);
 

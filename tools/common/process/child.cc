@@ -192,11 +192,16 @@ Outcome<int> run_handler(const std::vector<std::string>& words, EnvironmentVaria
   const MemoryFile file(input);
   if (file.fd() < 0)
     return refuse(kExitOs, "cannot pass the input to the command: no file can be created in memory");
+  return run_handler_on_file(words, std::move(variables), file.fd());
+}
+
+Outcome<int> run_handler_on_file(const std::vector<std::string>& words, EnvironmentVariables variables,
+                                 int input) {
   Notifier notifier;
   std::optional<SignalCatcher> signals(std::in_place, notifier);
-  TRY_ASSIGN(auto child, Child::start(notifier, {.words = words,
-                                                 .variables = std::move(variables),
-                                                 .streams = {file.fd(), -1, -1}}));
+  TRY_ASSIGN(auto child,
+             Child::start(notifier,
+                          {.words = words, .variables = std::move(variables), .streams = {input, -1, -1}}));
   const int number = pass_signals(notifier, *signals, *child);
   const int exit = child->exit_code();
   child.reset();

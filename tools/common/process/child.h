@@ -116,6 +116,9 @@ Outcome<int> run_child(const ChildOptions& options);
 /// and ends this program when the command has ended.
 Outcome<int> run_handler(const std::vector<std::string>& words, EnvironmentVariables variables,
                          std::string_view input);
+/// The same with the open file `input`.
+Outcome<int> run_handler_on_file(const std::vector<std::string>& words, EnvironmentVariables variables,
+                                 int input);
 
 struct FinishedProgram {
   int exit_code = 0;  ///< 127 if the program cannot be run; 128 + N after signal N

@@ -1,8 +1,8 @@
-#include "libkv/client/pages.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/keys/requests.h"
+#include "tools/kvctl/keys/streamed_range.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
@@ -47,28 +47,18 @@ Result<RangeResponse> read_range(Client& client, RangeRequest request) {
   return response;
 }
 
-/// Returns what Range would, from several requests, which works with all versions of etcd.
-Outcome<RangeResponse> read_in_pages(Client& client, const RangeRequest& request) {
-  if (has_revision_filter(request) || request.sort_target() != RangeRequest::KEY ||
-      request.sort_order() == RangeRequest::DESCEND)
+/// Returns the response, or with --stream its last part, after the others have been printed.
+Outcome<RangePart> read_last_part(const Context& context, const Style& style, const RangeRequest& request) {
+  const bool streams = context.options.is_on("stream");
+  if (streams && (has_revision_filter(request) || request.sort_target() != RangeRequest::KEY ||
+                  request.sort_order() == RangeRequest::DESCEND))
     return refuse_usage(
         "--stream cannot be used with filters on revisions, or with another order than by key");
-  if (request.count_only()) return outcome_of(client.call(request));
-  Pages pages(client, {.range = {.key = request.key(), .range_end = request.range_end()},
-                       .revision = request.revision(),
-                       .keys_only = request.keys_only(),
-                       .serializable = request.serializable()});
-  const auto is_full = [&](const RangeResponse& all) {
-    return request.limit() > 0 && all.kvs_size() >= request.limit();
-  };
-  TRY_ASSIGN(RangeResponse all, pages.next());
-  while (pages.more() && !is_full(all)) {
-    TRY_ASSIGN(const RangeResponse page, pages.next());
-    all.mutable_kvs()->MergeFrom(page.kvs());
-  }
-  while (is_full(all) && all.kvs_size() > request.limit()) all.mutable_kvs()->RemoveLast();
-  all.set_more(all.kvs_size() < all.count());
-  return all;
+  if (streams && !request.count_only())
+    return stream_range(context, request,
+                        [&](RangePart part) { print_part(context.io.out, style, std::move(part)); });
+  TRY_ASSIGN(RangeResponse whole, read_range(context.client, request));
+  return RangePart{.response = std::move(whole)};
 }
 
 Outcome<ExitCode> run_get(Context& context) {
@@ -79,18 +69,17 @@ Outcome<ExitCode> run_get(Context& context) {
   const bool with_default = context.options.is_set("default");
   if (with_default && !request.range_end().empty())
     return refuse_usage("--default can only be used with a single key");
-  TRY_ASSIGN(RangeResponse response, context.options.is_on("stream")
-                                         ? read_in_pages(context.client, request)
-                                         : outcome_of(read_range(context.client, request)));
-  const bool missing = response.kvs_size() == 0 && !style.count_only;
+  TRY_ASSIGN(RangePart last, read_last_part(context, style, request));
+  RangeResponse& response = last.response;
+  const bool missing = last.is_first && response.kvs_size() == 0 && !style.count_only;
   if (missing && with_default) {
     auto& kv = *response.add_kvs();
     kv.set_key(request.key());
     kv.set_value(context.options.text("default"));
   }
-  print(context.io.out, style, response);
   const bool excused = with_default || context.options.is_on("allow-missing");
   const bool is_empty = style.count_only ? response.count() == 0 : missing;
+  print_part(context.io.out, style, std::move(last));
   if (is_empty && !excused && !has_revision_filter(request)) {
     const auto explain = missing ? explain_missing_key : hint_at_similar_keys;
     explain(context, {request.key(), request.range_end()}, state.revision);

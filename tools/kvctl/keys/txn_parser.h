@@ -15,6 +15,11 @@
 
 namespace tools::kvctl {
 
+/// A transaction is one request, so it is held in memory. Beyond these limits, parsing fails with kExitLimit.
+inline constexpr std::size_t kTxnItemsMax = 250'000;  ///< comparisons and requests
+inline constexpr std::size_t kTxnBytesMax = 128U << 20U;
+inline constexpr std::size_t kLineWordsMax = 10'000;
+
 /// Parses a comparison such as `version("k") > "0"`. It consists of a target (version, ver, create, c, mod,
 /// m, value, val or lease), a quoted key, one of the operators = != < >, and a value with or without quotes.
 /// Fails with kExitData.

@@ -13,6 +13,7 @@
 #include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/keys/slips.h"
+#include "tools/kvctl/keys/streamed_range.h"
 #include "tools/kvctl/keys/undo.h"
 #include "tools/kvctl/output/output.h"
 
@@ -176,18 +177,23 @@ Outcome<ExitCode> preview_deletion(const Context& context, std::vector<etcdserve
   style.keys_only = !context.options.is_on("prev-kv");
   etcdserverpb::RangeRequest request = get_op(range).request_range();
   request.set_keys_only(style.keys_only);
-  TRY_ASSIGN(const auto response, read_if(context.client, std::move(compares), std::move(request)));
   std::ostream& out = context.io.out;
-  if (style.format == Format::kSimple && style.keys_only) {
-    for (const auto& kv : response.kvs())
+  const auto show = [&](RangePart part) {
+    if (style.format != Format::kSimple || !style.keys_only) return print_part(out, style, std::move(part));
+    for (const auto& kv : part.response.kvs())
       out << (style.hex ? hex_escape(kv.key()) : name_for(out, kv.key())) << '\n';
+  };
+  RangePart last;
+  if (range.range_end.empty()) {
+    TRY_ASSIGN(last.response, read_if(context.client, std::move(compares), std::move(request)));
   } else {
-    print(out, style, response);
+    TRY_ASSIGN(last, stream_range(context, request, show));
   }
+  const std::int64_t count = last.response.count();
+  show(std::move(last));
   out.flush();
-  context.notify("dry run: would delete " + std::to_string(response.count()) +
-                 (response.count() == 1 ? " key" : " keys"));
-  if (response.count() == 0) hint_at_similar_keys(context, range, 0);
+  context.notify("dry run: would delete " + std::to_string(count) + (count == 1 ? " key" : " keys"));
+  if (count == 0) hint_at_similar_keys(context, range, 0);
   return kExitOk;
 }
 

@@ -46,6 +46,12 @@ class KeyPrinter {
     print_body(response);
   }
 
+  void print(const RangePart& part) {
+    if (is(Format::kFields) && part.is_first) out_ << header_fields(style_, part.response.header());
+    if (part.is_last) return print_body(part.response);
+    for (const auto& kv : part.response.kvs()) print_kv("", kv);
+  }
+
  private:
   [[nodiscard]] bool is(Format format) const { return style_.format == format; }
 
@@ -180,7 +186,36 @@ std::string response_json(const etcdserverpb::WatchResponse& response, const Sty
   return json.end_object().take();
 }
 
+/// The array of the keys stays open from one part to the next.
+void print_json_part(std::ostream& out, const Style& style, const RangePart& part) {
+  constexpr std::string_view kOpening = R"({"kvs":[)";
+  constexpr std::string_view kClosing = "]}";
+  const std::string json = response_json(part.response, style);
+  std::string_view text = json;
+  if (!part.is_first && part.response.kvs().empty()) {
+    out << (text == "{}" ? "]" : "],");
+    text.remove_prefix(1);
+  } else if (!part.is_first) {
+    out << ',';
+    text.remove_prefix(kOpening.size());
+  }
+  if (!part.is_last) text.remove_suffix(kClosing.size());
+  out << text << (part.is_last ? "\n" : "");
+}
+
 }  // namespace
+
+void print_part(std::ostream& out, const Style& style, RangePart part) {
+  if (!part.is_first) part.response.clear_header();
+  if (!part.is_last) {
+    part.response.clear_more();
+    part.response.clear_count();
+  }
+  if (style.format == Format::kJson) return print_json_part(out, style, part);
+  // In protobuf, the concatenation of messages is one message with all their fields.
+  if (style.format == Format::kProtobuf) return print(out, style, part.response);
+  KeyPrinter(out, style).print(part);
+}
 
 std::string to_json(const google::protobuf::Message& message, bool hex_ids) {
   JsonWriter json(JsonEscapes::kGo, hex_ids);

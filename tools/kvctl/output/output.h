@@ -42,6 +42,17 @@ Style style_of(const Settings& settings);
 template <std::derived_from<google::protobuf::Message> Response>
 void print(std::ostream& out, const Style& style, const Response& response);
 
+/// Some of the keys of a response to a Range. Only the last part may have none.
+struct RangePart {
+  etcdserverpb::RangeResponse
+      response;  ///< its header counts in the first part; `more` and `count` in the last
+  bool is_first = true;
+  bool is_last = true;
+};
+
+/// The output for all parts together is that of print() for the whole response.
+void print_part(std::ostream& out, const Style& style, RangePart part);
+
 /// Converts a message as etcdctl does. `hex_ids`: see JsonWriter.
 std::string to_json(const google::protobuf::Message& message, bool hex_ids);
 

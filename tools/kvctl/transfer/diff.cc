@@ -3,9 +3,9 @@
 #include <array>
 #include <fstream>
 
-#include "libkv/snapshot/live_keys.h"
 #include "libkv/snapshot/stream_reader.h"
 #include "libraft/base/durable_file.h"
+#include "tools/backups/snapshot_keys.h"
 #include "tools/common/keys/key_diff.h"
 #include "tools/common/output/hint.h"
 #include "tools/kvctl/command.h"
@@ -23,17 +23,17 @@ Outcome<KeySequence> snapshot_side(const std::string& path, const std::string& p
   if (path.empty()) return refuse(kExitNoInput, "the path is an empty string");
   std::ifstream in(path, std::ios::binary);
   if (!in) return refuse(kExitNoInput, path + ": cannot be read");
-  kv::LiveKeys keys({.prefix = prefix});
-  kv::StreamReader reader(
-      {.header = {},
-       .row = [&](std::string_view key, std::string_view row) { return keys.add_row(key, row); }},
-      kv::FileChecksum::kAllowed);
-  while (in) {
-    const auto pushed = reader.push(raft::read_up_to(in, kFileChunkBytes));
-    if (!pushed) return refuse(kExitData, path + ": " + pushed.error().text());
-  }
-  if (const auto read = reader.finish(); !read) return refuse(kExitData, path + ": " + read.error().text());
-  return map_sequence(keys.take(), prefix.size());
+  const auto read_rows = [&](const SnapshotKeys::TakeRow& take) -> Outcome<void> {
+    kv::StreamReader reader({.header = {}, .row = take}, kv::FileChecksum::kAllowed);
+    while (in) {
+      const auto pushed = reader.push(raft::read_up_to(in, kFileChunkBytes));
+      if (!pushed) return refuse(kExitData, path + ": " + pushed.error().text());
+    }
+    if (const auto read = reader.finish(); !read) return refuse(kExitData, path + ": " + read.error().text());
+    return {};
+  };
+  TRY_ASSIGN(SnapshotKeys keys, SnapshotKeys::collect({.prefix = prefix}, read_rows));
+  return std::move(keys).sequence(prefix.size());
 }
 
 constexpr std::array kDiffOptions = {

@@ -13,13 +13,14 @@
 #include "tools/common/output/text.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/transfer/import_decoder.h"
+#include "tools/kvctl/transfer/json_document.h"
 
 namespace tools::kvctl {
 namespace {
 
 namespace json = boost::json;
 
-/// An array, or the output of etcdctl, is held in memory.
+/// An array, or the output of etcdctl, is held in a temporary file until it has ended.
 constexpr std::size_t kDocumentBytesMax = 1U << 30U;
 
 std::unexpected<Failure> bad_line(std::string text) {
@@ -133,8 +134,19 @@ std::unexpected<Failure> at_position(const std::string& what, std::size_t number
   return refuse(failure.exit, what + " " + std::to_string(number) + ": " + failure.text, failure.cause);
 }
 
-Outcome<void> read_document(const json::value& document, std::size_t line, const ImportVisitor& visit,
+/// Whether the list has elements, and none of them has a value.
+Outcome<bool> has_only_keys(JsonDocument& document) {
+  bool only_keys = false;
+  TRY(document.for_each_element([&only_keys](const json::value& item) {
+    only_keys = !item.is_object() || !item.get_object().contains("value");
+    return only_keys;
+  }));
+  return only_keys;
+}
+
+Outcome<void> read_document(JsonDocument& parsed, std::size_t line, const ImportVisitor& visit,
                             ValueEncodings& encodings) {
+  const json::value& document = parsed.outline();
   const json::object* object = document.if_object();
   const bool of_etcd = object != nullptr && object->contains("header") && !object->contains("key") &&
                        !object->contains("key_b64");
@@ -145,26 +157,24 @@ Outcome<void> read_document(const json::value& document, std::size_t line, const
     if (one) one->form.is_whole_line = true;
     return one ? visit(std::move(*one), line) : at_position("line", line, one.error());
   }
-  const auto has_value = [](const json::value& item) {
-    return item.is_object() && item.get_object().contains("value");
-  };
-  if (of_etcd && !list->get_array().empty() && std::ranges::none_of(list->get_array(), has_value))
+  TRY_ASSIGN(const bool lacks_values, of_etcd ? has_only_keys(parsed) : Outcome<bool>(false));
+  if (lacks_values)
     return at_position("line", line, {kExitData, "no key has a value; run etcdctl get without --keys-only"});
   std::size_t number = 0;
-  for (const json::value& item : list->get_array()) {
+  return parsed.for_each_element([&](const json::value& item) -> Outcome<bool> {
     auto one = read_object(item, of_etcd, encodings);
     ++number;
     if (!one) return at_position("element", number, one.error());
     TRY(visit(std::move(*one), number));
-  }
-  return {};
+    return true;
+  });
 }
 
 /// Visits the objects before they are decoded.
 Outcome<ValueEncodings> read_objects(std::istream& in, const ImportVisitor& visit) {
   using enum LineReader::Next;
   LineReader reader(in, kInputLineBytesMax);
-  json::stream_parser parser;
+  JsonDocument parser;
   ValueEncodings encodings;
   std::size_t bytes = 0;  // of the document that is being read
   bool is_cut = false;    // the previous text was only a part of its line
@@ -187,11 +197,14 @@ Outcome<ValueEncodings> read_objects(std::istream& in, const ImportVisitor& visi
       return invalid("a document can have " + std::to_string(kDocumentBytesMax) + " bytes; use JSON Lines");
     boost::system::error_code error;
     if (!is_cut) text += '\n';
-    parser.write(text.data(), text.size(), error);
+    parser.write(text, error);
     if (!error && !is_document) parser.finish(error);
+    if (error && parser.is_too_large())
+      return invalid("an entry is larger than the limit of " + std::to_string(JsonDocument::kPartBytesMax) +
+                     " bytes");
     if (error) return invalid("not JSON: " + error.message() + describe_non_text(text));
     if (!parser.done()) continue;
-    TRY(read_document(parser.release(), reader.number(), visit, encodings));
+    TRY(read_document(parser, reader.number(), visit, encodings));
     parser.reset();
     bytes = 0;
     encodings.has_input = true;

@@ -251,8 +251,8 @@ Outcome<RestoreSource> history_source(Context& context, KeySelection& selection)
   return RestoreSource{keys_in_cluster(context.client, selection, state.revision), std::move(name)};
 }
 
-Outcome<kv::LiveKeyMap> backup_keys(const ParsedOptions& options, const kv::backup::Target& target,
-                                    const std::string& prefix) {
+Outcome<SnapshotKeys> backup_keys(const ParsedOptions& options, const kv::backup::Target& target,
+                                  const std::string& prefix) {
   ScratchDirectory scratch;
   TRY(scratch.create("kvctl-restore"));
   const std::string source = options.text("snapshot");
@@ -275,9 +275,9 @@ Outcome<RestoreSource> backup_source(const ParsedOptions& options, KeySelection&
   if (!target.archive.empty()) name += " and " + printable(target.archive);
   if (target.revision) name += " as of revision " + std::to_string(*target.revision);
   if (target.time) name += " as of " + format_timestamp(*target.time);
-  TRY_ASSIGN(kv::LiveKeyMap keys, backup_keys(options, target, selection.common_prefix()));
+  TRY_ASSIGN(SnapshotKeys keys, backup_keys(options, target, selection.common_prefix()));
   std::deque<KeySequence> parts;
-  parts.push_back(map_sequence(std::move(keys)));
+  parts.push_back(std::move(keys).sequence());
   return RestoreSource{selected_keys(std::move(parts), selection), std::move(name)};
 }
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <cstdlib>
 #include <functional>
+#include <limits>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -15,6 +16,7 @@
 #include "libkv/client/watcher.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/files/line_reader.h"
+#include "tools/common/files/spool.h"
 #include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
@@ -79,10 +81,21 @@ Outcome<WatchArguments> parse_watch(const ParsedOptions& options, std::ostream* 
   return WatchArguments{.watch = std::move(watch), .limit = once ? 1 : options.number("count")};
 }
 
+/// The input of a command is kept in memory up to this size.
+constexpr std::size_t kHandlerInputBytesHeld = 16U << 20U;
+
+Outcome<int> run_on_input(const std::vector<std::string>& words, EnvironmentVariables variables,
+                          Spool& input) {
+  if (const auto file = input.as_file()) return run_handler_on_file(words, std::move(variables), *file);
+  TRY_ASSIGN(const std::string text, input.read(0, input.size()));
+  return run_handler(words, std::move(variables), text);
+}
+
 /// Returns the exit code with which the watch ends, or 0 if it goes on.
 Outcome<int> run_watch_command(const Context& context, const std::vector<std::string>& words,
-                               EnvironmentVariables variables, std::string_view input) {
-  auto ran = run_handler(words, std::move(variables), context.io.follows_etcd ? "" : input);
+                               EnvironmentVariables variables, Spool& input) {
+  if (context.io.follows_etcd) input.clear();
+  auto ran = run_on_input(words, std::move(variables), input);
   if (!ran && context.io.follows_etcd) {  // for etcdctl, the command has failed, and not the watch
     context.io.err << "Error: " << ran.error().text << '\n';
     return static_cast<int>(EtcdExit::kError);
@@ -125,9 +138,11 @@ Outcome<WatchResult> run_watch_loop(const Context& context, Watcher& watcher, st
     TRY(context.flush());
     if (command.empty()) continue;
     for (const auto& event : events) {
-      TRY_ASSIGN(result.exit,
-                 run_watch_command(context, command, event_variables(event, response->header().revision()),
-                                   event_json(event, false) + "\n"));
+      Spool input(std::numeric_limits<std::size_t>::max());  // the event is in memory anyway
+      input.append(event_json(event, false) + "\n");
+      TRY_ASSIGN(
+          result.exit,
+          run_watch_command(context, command, event_variables(event, response->header().revision()), input));
       if (result.exit != 0) return result;
     }
   }
@@ -225,12 +240,12 @@ constexpr int kSettlePeriodsMax = 10;
 
 struct CurrentKeys {
   std::int64_t revision = 0;
-  std::string lines;
+  std::unique_ptr<Spool> lines = std::make_unique<Spool>(kHandlerInputBytesHeld);
 };
 
 Result<CurrentKeys> read_current_keys(Client& client, const KeyRange& range) {
   CurrentKeys keys;
-  const auto add = [&keys](const mvccpb::KeyValue& kv) { keys.lines += kv_json(kv, {}) + '\n'; };
+  const auto add = [&keys](const mvccpb::KeyValue& kv) { keys.lines->append(kv_json(kv, {}) + '\n'); };
   const auto revision = for_each_key(client, {.range = range}, add);
   if (!revision && revision.error().code == ErrorCode::kCompacted)  // between two pages
     return fail(ErrorCode::kTemporary, revision.error().text);
@@ -272,7 +287,8 @@ Outcome<ExitCode> run_on_change(const Context& context, const WatchArguments& ar
   };
   for (std::int64_t runs = 1;; ++runs) {
     TRY_ASSIGN(const int exit, run_watch_command(context, context.command,
-                                                 {{"KV_REV", std::to_string(keys.revision)}}, keys.lines));
+                                                 {{"KV_REV", std::to_string(keys.revision)}}, *keys.lines));
+    keys.lines.reset();
     if (exit != 0 || runs == arguments.limit) return static_cast<ExitCode>(exit);
     auto changed = retries.persist(read_changed, {deadline});
     if (!changed && is_outage(changed.error()))

@@ -1,0 +1,16 @@
+// Reads the response to a Range in parts, for commands that print it as if it were one.
+#pragma once
+
+#include <functional>
+
+#include "tools/kvctl/command.h"
+#include "tools/kvctl/output/output.h"
+
+namespace tools::kvctl {
+
+/// Passes all parts but the last to `print`, and returns the last one, which may be the only one. `request`
+/// must be for keys in ascending order, without filters. Stops with kExitIo if the output cannot be written.
+Outcome<RangePart> stream_range(const Context& context, const etcdserverpb::RangeRequest& request,
+                                const std::function<void(RangePart)>& print);
+
+}  // namespace tools::kvctl

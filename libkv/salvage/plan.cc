@@ -64,7 +64,9 @@ bool differ_in_run(const SourceState& state, const StoredEntries& entries, const
   const Mark nearest = mark_at(entries, std::min(run.second, end.index));
   if (end.term != 0 && nearest.term > end.term) return true;
   if (nearest.index == end.index && cannot_follow(end, nearest)) return true;
-  if (end.time == 0) return false;
+  // A backup cannot have entries that were made after it was saved.
+  const bool is_too_late = state.saved != 0 && nearest.time > state.saved + backup::kClockSlack;
+  if (end.time == 0) return end.term != 0 && is_too_late;  // it is compacted, or has not been read
   const auto indexes = std::views::iota(run.first, nearest.index + 1);
   const auto write = std::ranges::partition_point(
       indexes, [&](std::uint64_t index) { return mark_at(entries, index).time < end.time; });
@@ -72,8 +74,7 @@ bool differ_in_run(const SourceState& state, const StoredEntries& entries, const
   const Mark entry = mark_at(entries, *write);
   if (*write > run.first)
     return backup::skips_last_write(state.end, mark_at(entries, *write - 1).time, entry);
-  // The run begins after the last write. A backup cannot have entries that were made after it was saved.
-  return entry.time > end.time && state.saved != 0 && nearest.time > state.saved + backup::kClockSlack;
+  return entry.time > end.time && is_too_late;  // the run begins after the last write
 }
 
 bool differ(const SourceState& state, const StoredEntries& entries) {
@@ -101,7 +102,7 @@ Replay replay_from(const SalvageSources& sources, std::size_t state, const Store
 // The member's own files define the history; judge_parts() has decided whether they belong together. The
 // archive and the backups are only used if they do not contradict them. Among the intact states, the one from
 // which the entries lead furthest is best, because replaying them gives exactly what the member had. Of
-// several, the newest one needs the least work.
+// several, one of the member's own is certain to have its history, and the newest one needs the least work.
 SalvagePlan plan_salvage(const SalvageSources& sources) {
   const auto& states = sources.states;
   const auto database = std::ranges::find(states, Kind::kDatabase, &SourceState::kind);
@@ -119,7 +120,8 @@ SalvagePlan plan_salvage(const SalvageSources& sources) {
     return differ(one, sources.log) || differ(one, archive) || (has_database && differ(one, *database));
   };
   const auto rank = [&](const Replay& replay) {
-    return std::tuple(replay.last, states[replay.state].end.last.index, states[replay.state].kind);
+    const SourceState& state = states[replay.state];
+    return std::tuple(replay.last, state.kind != Kind::kBackup, state.end.last.index);
   };
   for (std::size_t i = 0; i < states.size(); ++i) {
     if (states[i].kind == Kind::kBackup && is_foreign(states[i])) {

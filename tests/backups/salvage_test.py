@@ -20,6 +20,7 @@ import testenv
 from api import Api
 from api import rpc_pb2 as pb
 from backups import CONFIG, DATA, BackupTest, end
+from ports import free_port
 from waiting import wait_until
 
 IS_WHOLE = os.environ.get("KVD_STEPS") == "all"
@@ -321,6 +322,30 @@ class Cases(SingleServer):
         report = self.salvage()
         self.assertRegex(report, r"they change .*key/11")
         self.assertIn("the only user is root", report)
+
+    def test_an_incomplete_last_write_is_reported(self):
+        self.start()
+        self.server.terminate()
+        [state] = self.server.states_dir.glob("0*")
+        synced = self.copy(state)
+        self.start()
+        self.write("key")
+        self.server.kill()
+        put_back(synced, state)
+        [log] = (one for one in self.server.log_dir.rglob("*.log") if b"key/03" in one.read_bytes())
+        content = log.read_bytes()
+        log.write_bytes(content.rstrip(b"\0")[:-20].ljust(len(content), b"\0"))
+        report = self.salvage()
+        self.assertNotIn(NOTHING_LOST, report)
+        self.assertIn("is incomplete", report)
+
+    def test_a_member_that_has_a_peer_is_not_told_to_replace_its_data(self):
+        self.start()
+        self.kvctl("member", "add", "b", "--learner", f"--peer-urls=http://127.0.0.1:{free_port()}")
+        self.server.terminate()
+        report = self.paste(f"kvsnap salvage {self.data} salvaged.snap")
+        self.assertIn("saved and verified", report)
+        self.assertNotIn("To bring this server back", report)
 
     def test_the_tools_read_beside_a_damaged_database(self):
         self.start()

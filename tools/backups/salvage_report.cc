@@ -227,6 +227,9 @@ Outcome<SalvageReport> report_salvage(MemberSources& sources, const kv::SalvageP
   if (has_end && !is_only_voter(sources, machine))
     report.losses.emplace_back(
         "this member was not the only voter, so later writes may be lost that only the others have");
+  if (has_end && sources.is_log_torn())
+    report.losses.emplace_back(
+        "the last write in the log is incomplete; if a crash has interrupted it, it was not acknowledged");
   report.is_running = sources.is_running();
   if (report.is_running)
     report.losses.emplace_back(

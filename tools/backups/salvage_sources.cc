@@ -172,6 +172,7 @@ Outcome<void> MemberSources::find_log() {
   };
   facts_.log.last = log->log.state.last.value();
   facts_.is_log_end_known = log->end_is_known;
+  is_log_torn_ = log->torn_bytes > 0;
   if (confirmed_ && confirmed_->index > facts_.log.last) facts_.is_log_end_known = false;
   return {};
 }
@@ -224,7 +225,9 @@ Outcome<kv::KvStateMachine*> MemberSources::open_state(std::size_t number) {
   if (!machine && machine.error().exit != kExitData) return refuse(machine.error());
   if (machine) {
     state.machine = std::move(*machine);
-    facts.end = comparable(kv::backup::end_of(*state.machine));
+    const kv::backup::StateEnd end = kv::backup::end_of(*state.machine);
+    facts.end = comparable(end);
+    if (facts.end.written != end.written) facts.saved = 0;
   } else {
     facts.is_damaged = true;
     print_warning(state.name + ": is damaged, and is left out");

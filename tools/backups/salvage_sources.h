@@ -55,6 +55,8 @@ class MemberSources {
   /// The IDs that this member has according to its files. They differ if one of those is damaged.
   [[nodiscard]] const std::vector<kv::Identity>& identities() const { return identities_; }
   [[nodiscard]] Log log() const { return log_; }
+  /// Whether the log ends with an incomplete write.
+  [[nodiscard]] bool is_log_torn() const { return is_log_torn_; }
   [[nodiscard]] bool is_running() const { return is_running_; }
   /// Set if the database is damaged, and a part of it can be read.
   [[nodiscard]] const std::optional<kv::DamagedDatabase>& database() const { return database_; }
@@ -102,6 +104,7 @@ class MemberSources {
   std::vector<State> states_;  // in the order of facts_.states
   std::optional<kv::DamagedDatabase> database_;
   bool is_running_ = false;
+  bool is_log_torn_ = false;
   Log log_ = Log::kMissing;
   std::vector<kv::backup::Mark> log_marks_;  // in ascending order
   std::optional<kv::Confirmation> confirmed_;

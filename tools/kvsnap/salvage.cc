@@ -92,7 +92,8 @@ class SalvageOutput {
   Outcome<void> finish(std::ostream& report) {
     if (!rewriter_) {
       if (!choice_.empty()) report << "  authentication is intact, so --auth has no effect\n";
-      for (const std::string& doubt : doubts_) report << "  " << doubt << "; if so, repeat that\n";
+      for (const std::string& doubt : doubts_)
+        report << "  " << doubt << "; if so, repeat that, or salvage again with --auth=reset\n";
       return file_.finish();
     }
     TRY_ASSIGN(const std::string rest, rewriter_->finish());
@@ -230,7 +231,8 @@ Outcome<std::string> salvage_directory(const std::string& path, const std::strin
   if (found.rebuilt) print_losses(report, *found.rebuilt);
   for (const std::string& loss : found.losses)
     (found.has_all_of_member ? notes : report) << "  " << loss << '\n';
-  const bool has_others = member.machine->configuration().members.voters.size() > 1;
+  const raft::Membership members = member.machine->configuration().members;
+  const bool has_others = members.voters.size() + members.learners.size() > 1;
   return has_others || found.is_running ? "" : restore_commands(member, new_path);
 }
 

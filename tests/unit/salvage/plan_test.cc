@@ -60,8 +60,29 @@ TEST(SalvagePlan, TheNewestOfTheStatesThatGetFurthestIsUsed) {
   const SalvagePlan plan =
       plan_salvage({.states = {kFirst, state(Kind::kBackup, 30), state(Kind::kBackup, 10),
                                damaged(state(Kind::kBackup, 40))},
-                    .log = entries({{2, 50}})});
+                    .log = entries({{5, 50}})});
   EXPECT_EQ(text_of(plan.exact), "state 1, log 50");
+}
+
+TEST(SalvagePlan, NoBackupIsUsedIfTheMembersOwnFilesGetAsFar) {
+  const SalvagePlan plan =
+      plan_salvage({.states = {kFirst, state(Kind::kBackup, 30)}, .log = entries({{2, 50}})});
+  EXPECT_EQ(text_of(plan.exact), "state 0, log 50");
+}
+
+TEST(SalvagePlan, ACompactedBackupIsLeftOutIfItsLastEntryWasMadeAfterIt) {
+  constexpr std::uint64_t kLater = 10 * backup::kClockSlack;
+  StoredEntries log = entries({{5, 50}});
+  log.mark_at = [](std::uint64_t index) {
+    return backup::Mark{.index = index, .time = kLater + index, .hash = index, .term = 2};
+  };
+  for (const std::uint64_t saved : {backup::kClockSlack, kLater + 30}) {
+    SourceState compacted = state(Kind::kBackup, 30);
+    compacted.end.written = 0;
+    compacted.saved = saved;
+    const SalvagePlan plan = plan_salvage({.states = {compacted}, .log = log});
+    EXPECT_EQ(text_of(plan.exact), saved < kLater ? "none" : "state 0, log 50");
+  }
 }
 
 TEST(SalvagePlan, TheArchiveFillsEveryGapOfTheLog) {

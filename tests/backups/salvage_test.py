@@ -347,6 +347,51 @@ class Cases(SingleServer):
         self.assertIn("saved and verified", report)
         self.assertNotIn("To bring this server back", report)
 
+    def test_the_backups_replace_a_database_whose_whole_folder_is_gone(self):
+        self.start()
+        self.write("saved")
+        self.save_nightly()
+        self.write("logged")
+        self.server.terminate()
+        shutil.rmtree(self.data / "member/snap")
+        report = self.salvage()
+        self.assertEqual(self.wrong_keys(), set(), report)
+
+    def test_another_path_than_that_of_the_data_directory_misleads_nobody(self):
+        self.start()
+        self.write("key")
+        self.save_nightly()
+        self.server.terminate()
+        [log] = (one for one in self.server.log_dir.rglob("*.log") if b"key/03" in one.read_bytes())
+        flip(log, log.read_bytes().index(b"key/03"))
+        self.run_tool("kvwal", "verify", self.server.log_dir, code=DATA)
+        self.assertIn(f"run: kvsnap salvage {self.data} salvaged.snap", self.said)
+        elsewhere = self.copy(self.server.log_dir)
+        self.run_tool("kvwal", "verify", elsewhere, code=DATA)
+        self.assertIn(f"run: kvsnap salvage DATA_DIR --wal-dir {elsewhere} salvaged.snap", self.said)
+        self.assertIn("are not used", self.paste(f"kvsnap salvage {self.copy(self.data)} copy.snap"))
+        self.assertIn("name its whole data directory", self.paste(f"kvsnap salvage {self.data}/member part.snap"))
+        self.assertIn("outside of", self.paste(f"kvsnap salvage {self.data} {self.data}/inside.snap"))
+
+    def test_users_stay_if_the_backups_have_every_revision_of_a_damaged_database(self):
+        self.start()
+        self.make_tables()
+        self.write("key")
+        self.kvctl("user", "add", "root:secret")
+        self.kvctl("user", "add", "alice:secret")
+        self.kvctl("auth", "enable")
+        self.save_nightly()
+        self.kvctl("defrag", "--user=root:secret")
+        self.kvctl("lease", "grant", "600", "--user=root:secret")
+        self.server.terminate()
+        for table in self.server.states_dir.glob("*/*.ldb"):  # these have the users
+            flip(table, 100)
+        for log in self.server.log_dir.glob(LOG):
+            remove(log)
+        report = self.salvage()
+        self.assertIn("are lost", report)
+        self.assertEqual(self.kvctl("user", "list", "--user=root:secret").split(), ["alice", "root"])
+
     def test_the_tools_read_beside_a_damaged_database(self):
         self.start()
         self.make_tables()

@@ -125,7 +125,7 @@ void describe_holes(const std::vector<Hole>& holes, std::vector<std::string>& lo
     std::string text = "the loss from revision " + to_string(hole.revisions.first) + " on concerns writes";
     if (hole.from != 0) text += " from " + format_timestamp(hole.from);
     if (hole.until != 0) text += " until " + format_timestamp(hole.until);
-    if (!hole.keys.empty()) text += "; for that time, the log has writes to " + hole.keys.text();
+    if (!hole.keys.empty()) text += "; for that time, kvwal dump shows writes to " + hole.keys.text();
     losses.push_back(std::move(text));
   }
 }

@@ -81,12 +81,17 @@ void MemberSources::find_identities() {
 
 void MemberSources::find_backups() {
   const auto settings = kv::backup::read_settings(kv::backup::settings_path());
-  std::error_code ignored;
-  if (!settings || settings->backup_dir == kv::backup::kSettingOff ||
-      !std::filesystem::equivalent(kv::DataDirectory(settings->data_dir).home(), directory_.home(), ignored))
+  if (!settings || settings->backup_dir == kv::backup::kSettingOff) return;
+  kv::backup::BackupDirectory backups(settings->backup_dir);
+  if (std::error_code ignored;
+      !std::filesystem::equivalent(kv::DataDirectory(settings->data_dir).top(), directory_.top(), ignored)) {
+    if (cluster() != 0 && !kv::backup::part_of(backups.read_backups(), cluster()).backups.empty()) {
+      print_warning("the backups in " + settings->backup_dir + " are not used, because they belong to " +
+                    settings->data_dir + "; they may have more, so salvage the data at that path");
+    }
     return;
+  }
   backup_dir_ = settings->backup_dir;
-  kv::backup::BackupDirectory backups(backup_dir_);
   auto all = backups.read();
   if (!all) {
     // Every installation has the settings, but not everybody has backups.

@@ -72,23 +72,30 @@ Outcome<SalvagedMember> salvage_member(const std::string& directory, const std::
     TRY(sources.apply(*input->machine, used->spans));
   }
   // A database whose last end marks are lost has more revisions than its last entry suggests.
-  const bool rebuilds =
+  bool rebuilds =
       plan.last_resort && (!used || plan.last_resort->last > input->machine->applied().index.value() ||
                            sources.database()->revision() > input->machine->view().revision());
   if (rebuilds) {
+    TRY_ASSIGN(input->rebuilt, rebuild(sources, *plan.last_resort, input->machine));
+    TRY(sources.apply(*input->rebuilt.machine, plan.last_resort->spans));
+    // The users of an intact state are not given up for entries that have changed no key.
+    rebuilds = !used || !input->rebuilt.content.tables_damaged ||
+               input->rebuilt.machine->view().revision() > input->machine->view().revision();
+  }
+  if (rebuilds) {
     used = plan.last_resort;
-    TRY_ASSIGN(input->rebuilt, rebuild(sources, *used, input->machine));
     input->machine = input->rebuilt.machine.get();
-    TRY(sources.apply(*input->machine, used->spans));
   }
   const bool is_empty =
       !used || (sources.facts().states[used->state].kind == kv::SourceState::Kind::kFirst &&
                 used->spans.empty() && !(plan.is_end_known && plan.known_last == used->last));
   if (is_empty) {
-    return refuse(sources.identities().empty() && sources.log() == MemberSources::Log::kMissing ? kExitNoInput
-                                                                                                : kExitData,
-                  directory + ": nothing can be salvaged, so restore a backup; " +
-                      raft::joined(sources.damage(), "; "));
+    const std::string damage = raft::joined(sources.damage(), "; ");
+    if (sources.identities().empty() && sources.log() == MemberSources::Log::kMissing)
+      return refuse(kExitNoInput, directory + ": has no data of a member; " + damage);
+    return refuse(kExitData,
+                  directory + ": nothing can be salvaged, so restore a backup; " + damage +
+                      (sources.facts().log.last == 0 ? "" : "; kvwal dump can still read the log"));
   }
   SalvagedMember member{
       .machine = input->machine,

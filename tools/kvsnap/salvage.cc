@@ -197,13 +197,16 @@ std::string restore_commands(const SalvagedMember& member, const std::string& fi
   const std::string log = member.separate_log.empty() ? "" : plain(member.separate_log);
   std::vector<std::string> places = {root};
   if (!log.empty() && !log.starts_with(root + "/")) places.push_back(log);
+  if (!kv::DataDirectory(root).is_flat() && plain(kv::DataDirectory(root).member()) == root)
+    return "To get the commands that bring a server back, name its whole data directory.\n";
   const bool is_packaged = root == plain(kv::backup::Settings().data_dir);
   std::string text =
       is_packaged
           ? "To bring this server back with it, and keep the damaged files, run:\n  systemctl stop kvd\n"
           : "To bring this server back with it, and keep the damaged files, stop kvd and run:\n";
   for (const std::string& place : places) {
-    if (plain(file).starts_with(place + "/")) return "";  // it would be moved away too
+    if (plain(file).starts_with(place + "/"))  // it would be moved away too
+      return "To get the commands that bring this server back, save the snapshot outside of " + place + ".\n";
     if (std::error_code ignored; !std::filesystem::exists(place, ignored)) continue;
     text += "  find " + shell_word(place + "/") + " -mindepth 1 -maxdepth 1 -exec mv -t \"$(mktemp -d " +
             shell_word(place + ".damaged-XXXX") + ")\" {} +\n";

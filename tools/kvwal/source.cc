@@ -39,12 +39,16 @@ Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, 
 }
 
 std::string Source::advice() const {
-  // The path may be that of the log.
-  const auto wal = wal_directory(*this);
-  const bool is_log = wal && *wal == path;
-  return "; to save what is left, run: " +
-         salvage_command(is_log ? kv::DataDirectory::find(data_directory(*this, path).root()).root() : path,
-                         log);
+  const std::string begin = "; to save what is left, run: ";
+  if (const auto wal = wal_directory(*this); !wal || *wal != path) return begin + salvage_command(path, log);
+  // The path is that of a log, which does not record its data directory.
+  for (const char* up : {"../..", ".."}) {
+    std::error_code ignored;
+    const std::string root = std::filesystem::weakly_canonical(std::filesystem::path(path) / up, ignored);
+    if (std::filesystem::equivalent(kv::DataDirectory::find(root).log(), path, ignored))
+      return begin + salvage_command(root);
+  }
+  return begin + salvage_command("DATA_DIR", path);
 }
 
 Source source_of(const std::string& argument, const ParsedOptions& parsed) {

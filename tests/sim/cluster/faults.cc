@@ -236,6 +236,10 @@ void Faults::restore_copy(raft::NodeId id, const Node::DiskCopy& copy) {
   if (!victim->running()) return;
   const bool is_harmless = may_forget(*victim, copy);
   if (!is_harmless && !cluster_.options().faults.is_careless) return;
+  // If the only voter goes back to before its first snapshot, no data is left to recover the cluster from.
+  if (copy.configuration == raft::Index() &&
+      cluster_.raft().committed_configuration().members.voters == std::vector{id})
+    return;
   cluster_.coverage().hit(is_harmless ? CoverageEvent::kWritesForgotten : CoverageEvent::kPromisesForgotten);
   victim->crash_and_restore(copy, is_harmless);
 }

@@ -46,7 +46,6 @@ std::optional<Membership> next_membership(const Membership& now, const Membershi
   Ids wanted = target.voters;
   wanted.insert(wanted.end(), target.learners.begin(), target.learners.end());
   const Ids voters = eligible_voters(now, target, caught_up);
-  if (voters.empty()) return std::nullopt;
   // Change the learners first, in a configuration of their own. They do not count for the quorum, so it needs
   // no joint configuration.
   Ids learners = now.learners;
@@ -56,7 +55,7 @@ std::optional<Membership> next_membership(const Membership& now, const Membershi
   std::erase_if(learners, [&](NodeId id) { return !is_in(wanted, id); });
   learners = sorted(std::move(learners));
   if (learners != sorted(now.learners)) return Membership{now.voters, {}, learners};
-  if (voters == sorted(now.voters)) return std::nullopt;
+  if (voters.empty() || voters == sorted(now.voters)) return std::nullopt;
   // A voter that is to become a learner is added to the learners now. Until the joint configuration is left,
   // it also votes.
   for (NodeId id : now.voters) {

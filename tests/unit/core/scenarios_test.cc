@@ -681,6 +681,18 @@ TEST_F(Scenario, AReplacedMemberStaysAVoterUntilItsReplacementCanVote) {
   EXPECT_EQ(cluster_.core(kA).membership(), (Membership{.voters = {kA, kB, newcomer}}));
 }
 
+TEST_F(Scenario, ANewMemberIsAddedEvenIfNoPresentVoterIsToStay) {
+  ASSERT_TRUE(cluster_.elect(kA));
+  cluster_.tick_all(2);
+  const NodeId newcomer(4);
+  cluster_.set_membership_target({.voters = {newcomer}});
+  cluster_.tick_all(20);
+  EXPECT_EQ(cluster_.core(kA).membership(), (Membership{.voters = {kA, kB, kC}, .learners = {newcomer}}));
+  cluster_.add(newcomer);
+  cluster_.tick_all(40);
+  EXPECT_EQ(cluster_.core(newcomer).membership(), (Membership{.voters = {newcomer}}));
+}
+
 TEST_F(Scenario, ALeaderWithAStalledDiskTransfersItsLeadership) {
   ASSERT_TRUE(cluster_.elect(kA));
   cluster_.propose(kA, "x");

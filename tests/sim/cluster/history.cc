@@ -117,7 +117,7 @@ bool History::finish_write(std::uint64_t number, Micros now, const kv::Outcome& 
   if (outcome.result) {
     add_result(*operation, *outcome.result);
   } else {
-    operation->effects.clear();
+    operation->effects.swap(operation->failed_effects);
   }
   for (const auto& [key, effect] : operation->effects) {
     if (effect.kind == KeyOperation::Kind::kPutIfVersion && effect.succeeded == false)
@@ -164,7 +164,8 @@ void History::resolve(ClientOperation& operation, const KvChecks& log) {
 
 /// A transaction can have the same revision in two histories, and yet another result.
 static bool has_same_result(const ClientOperation& operation, const kv::Outcome& outcome) {
-  if (!outcome.result || operation.effects.empty()) return true;
+  if (!outcome.result) return true;
+  if (!operation.failed_effects.empty()) return false;
   ClientOperation logged = operation;
   add_result(logged, *outcome.result);
   return std::ranges::equal(operation.effects, logged.effects, [](const auto& one, const auto& other) {
@@ -189,6 +190,7 @@ void History::drop_lost(const KvChecks& log, std::int64_t shared_revision) {
     if (!operation.returned_in_fork && operation.revision < shared_revision) continue;  // must not be lost
     coverage_.hit(CoverageEvent::kAcknowledgedWriteLost);
     operation.state = ClientOperation::State::kUnknown;
+    if (operation.effects.empty()) operation.effects.swap(operation.failed_effects);
     for (auto& [key, effect] : operation.effects) {
       effect.succeeded.reset();
       effect.seen.reset();

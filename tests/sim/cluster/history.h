@@ -30,6 +30,8 @@ struct ClientOperation {
   std::int64_t revision = 0;  ///< in the response
   bool returned_in_fork = false;
   std::vector<std::pair<std::string, KeyOperation>> effects;
+  /// Those of a write that has returned an error. After a fork, it may have succeeded in the other history.
+  std::vector<std::pair<std::string, KeyOperation>> failed_effects;
 };
 
 /// Not thread-safe.

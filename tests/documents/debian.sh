@@ -5,7 +5,7 @@
 # Runs COMMAND as root while seven machines run: home, a, b, c, d, e and f. Each is a container with its own systemd, whose
 # process ID is in $MACHINES/NAME.pid; its root directory is $MACHINES/NAME. They share the source tree, which belongs to the
 # user `reader` there, and a network with the addresses 10.0.0.1 to 10.0.0.6 and no connection to the outside. All changes are
-# discarded at the end.
+# discarded at the end. A machine that reboots keeps its files, gets a new process ID, and starts the units that are enabled.
 # --bare: only one machine, a, with the packages that every server has. Packages that kvd may depend on can be installed there
 # with apt. BARE_MACHINES can name several machines instead.
 # With --bare, BARE_SYSTEM can name the root directory of another system with systemd, which is then used instead.
@@ -78,6 +78,22 @@ overlay() {
   mount -t overlay -o "metacopy=on,lowerdir=$1,upperdir=$2.changes,workdir=$2.work" overlay "$2"
 }
 
+# run_machine NAME: runs the container until it ends for another reason than a reboot, which the kernel reports as SIGHUP.
+run_machine() {
+  local target=basic.target status=129
+  while [[ $status -eq 129 ]]; do
+    mkdir -p "$GROUP/$1"
+    status=0
+    (
+      echo "$BASHPID" >"$GROUP/$1/cgroup.procs"
+      exec unshare --mount --uts --ipc --cgroup --pid --fork --kill-child "$0" --boot "$1" $target
+    ) || status=$?
+    rm -f "$MACHINES/$1.pid"
+    find "$GROUP/$1" -depth -type d -exec rmdir {} +
+    target=multi-user.target
+  done
+}
+
 # start_machines DEBIAN: starts the containers, and waits until their systemd has started.
 start_machines() {
   local number name source=$MACHINES/source
@@ -91,12 +107,9 @@ start_machines() {
   mount -t cgroup2 cgroup2 "$MACHINES/cgroup"
   for name in "${NAMES[@]}"; do
     overlay "$1" "$MACHINES/$name"
-    mkdir -p "$MACHINES/$name$ROOT" "$GROUP/$name"
+    mkdir -p "$MACHINES/$name$ROOT"
     mount --bind "$source" "$MACHINES/$name$ROOT"
-    (
-      echo "$BASHPID" >"$GROUP/$name/cgroup.procs"
-      exec unshare --mount --uts --ipc --cgroup --pid --fork --kill-child "$0" --boot "$name" >"$MACHINES/$name.log" 2>&1
-    ) &
+    run_machine "$name" >"$MACHINES/$name.log" 2>&1 &
   done
   for name in "${NAMES[@]}"; do
     until [[ -s $MACHINES/$name.pid ]] &&
@@ -108,13 +121,14 @@ start_machines() {
 }
 
 stop_machines() {
-  local name
-  for name in "${NAMES[@]}"; do kill -KILL "$(<"$MACHINES/$name.pid")"; done
-  wait
+  while [[ -n $(jobs -pr) ]]; do # a machine may be off already, or between two boots
+    cat "$MACHINES"/*.pid 2>/dev/null | while read -r pid; do kill -KILL "$pid"; done 2>/dev/null || true
+    sleep 0.1
+  done
   find "$GROUP" -depth -type d -exec rmdir {} +
 }
 
-# boot NAME: turns this process into the systemd of the machine.
+# boot NAME TARGET: turns this process into the systemd of the machine.
 boot() {
   local root=$MACHINES/$1 device pid
   read -r pid _ </proc/self/stat # the process ID outside of the container
@@ -125,12 +139,13 @@ boot() {
   mount -t tmpfs dev "$root/dev"
   for device in null zero full random urandom tty; do cp -a "/dev/$device" "$root/dev/"; done
   ln -s pts/ptmx "$root/dev/ptmx"
-  echo "$pid" >"$MACHINES/$1.pid"
+  exec 3>"$MACHINES/$1.pid"
   cd "$root"
   mkdir -p old
   pivot_root . old
   umount --lazy old
-  exec env -i container=kvd /lib/systemd/systemd --unit=basic.target --log-target=null --show-status=0
+  echo "$pid" >&3 # only now does a command that enters the container find its root directory
+  exec env -i container=kvd /lib/systemd/systemd --unit="$2" --log-target=null --show-status=0 3>&-
 }
 
 case ${1:-} in
@@ -141,7 +156,7 @@ case ${1:-} in
     stop_machines
     exit $status
     ;;
-  --boot) boot "$2" ;;
+  --boot) boot "$2" "$3" ;;
   --mirror)
     make_mirror "$2"
     exit

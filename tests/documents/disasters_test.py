@@ -9,7 +9,6 @@ Likewise, 4712 stands for any revision, and 4711 for the one before it.
 """
 
 import json
-import os
 import re
 import shutil
 import subprocess
@@ -64,7 +63,7 @@ def read_page() -> dict:
     rendered = subprocess.run(["mandoc", "-Tutf8", PAGE], capture_output=True, text=True, check=True).stdout
     _, *parts = re.split(r"^([A-Z][A-Z ]+)$", re.sub(".\b", "", rendered), flags=re.MULTILINE)
     sections = {}
-    for title, text in zip(parts[::2], parts[1::2]):
+    for title, text in zip(parts[::2], parts[1::2], strict=True):
         steps = []
         for line in re.findall(r"^ {11}(.*)$", re.sub(r"\\\n +", "", text), re.MULTILINE):
             if prompt := re.match(r"([abc])# (.*)", line):
@@ -87,7 +86,31 @@ def pattern_of(line: str) -> str:
     return "".join(map(pattern, re.split(rf"({TIME}|{REVISION}|\.\.\.)", line)))
 
 
-class Disasters(unittest.TestCase):
+class FollowsPage:
+    """For a test case that has the attributes `page`, `seen` and `times`, and runs commands with `on`."""
+
+    def follow(self, title: str, begin: int = 0, end: int | None = None) -> None:
+        """Runs the steps of a section of the page."""
+        for step in self.page[title][begin:end]:
+            self.seen.add((title, step.command))
+            command = re.sub(TIME, lambda time: self.times.get(time[0], time[0]), step.command)
+            command = re.sub(PREVIOUS_REVISION, lambda _: str(int(self.times[REVISION]) - 1), command)
+            print(f"{step.machine}# {command}", flush=True)
+            until = time.monotonic() + SECONDS
+            while not self.shows(output := self.on(step.machine, command, None if step.output else 0), step.output):
+                self.assertTrue(command.startswith(OBSERVATIONS) and time.monotonic() < until,
+                                f"{title}: {command}\nprints:\n{output}\ninstead of:\n" + "\n".join(step.output))
+                time.sleep(0.2)
+
+    def shows(self, output: str, lines: list) -> bool:
+        """Whether the output contains the lines of the page. Remembers the times and revisions in them."""
+        found = re.search(r".*\n(?:.*\n)*?.*".join(map(pattern_of, lines)), output)
+        if found:
+            self.times.update(zip(re.findall(f"{TIME}|{REVISION}", "\n".join(lines)), found.groups(), strict=True))
+        return found is not None
+
+
+class Disasters(FollowsPage, unittest.TestCase):
     """One cluster for all of them, in the order of the page."""
 
     @classmethod
@@ -125,26 +148,6 @@ class Disasters(unittest.TestCase):
         if exits is not None:
             self.assertEqual(process.returncode, exits, f"{machine}# {command}\n{output}")
         return output
-
-    def follow(self, title: str, begin: int = 0, end: int | None = None) -> None:
-        """Runs the steps of a section of the page."""
-        for step in self.page[title][begin:end]:
-            self.seen.add((title, step.command))
-            command = re.sub(TIME, lambda time: self.times.get(time[0], time[0]), step.command)
-            command = re.sub(PREVIOUS_REVISION, lambda _: str(int(self.times[REVISION]) - 1), command)
-            print(f"{step.machine}# {command}", flush=True)
-            until = time.monotonic() + SECONDS
-            while not self.shows(output := self.on(step.machine, command, None if step.output else 0), step.output):
-                self.assertTrue(command.startswith(OBSERVATIONS) and time.monotonic() < until,
-                                f"{title}: {command}\nprints:\n{output}\ninstead of:\n" + "\n".join(step.output))
-                time.sleep(0.2)
-
-    def shows(self, output: str, lines: list) -> bool:
-        """Whether the output contains the lines of the page. Remembers the times and revisions in them."""
-        found = re.search(r".*\n(?:.*\n)*?.*".join(map(pattern_of, lines)), output)
-        if found:
-            self.times.update(zip(re.findall(f"{TIME}|{REVISION}", "\n".join(lines)), found.groups()))
-        return found is not None
 
     def write(self, *keys: str) -> None:
         for key in keys:

@@ -154,9 +154,15 @@ class Machine:
             "TERM": "xterm",
             "EDITOR": "sed -i s/$/!/",
         }
-        subprocess.Popen(enter + log_in, stdin=terminal, stdout=terminal, stderr=terminal, pass_fds=[commands], env=environment)
+        self._shell = subprocess.Popen(enter + log_in, stdin=terminal, stdout=terminal, stderr=terminal, pass_fds=[commands],
+                                       env=environment)
         os.close(terminal)
         os.close(commands)
+
+    def log_out(self) -> None:
+        os.close(self._keyboard)
+        self._shell.wait(SECONDS)
+        os.close(self._terminal)
 
     def type(self, command: str) -> None:
         """Types a command. If another one is still running in the foreground, it is ended first."""

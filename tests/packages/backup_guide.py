@@ -16,25 +16,19 @@ import sys
 import unittest
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
 from backup_machine import PATIENCE, Machine
+from guide import Guide
 
 RCLONE, PACKAGES = sys.argv.pop(), Path(sys.argv.pop())
-GUIDE = (Path(__file__).resolve().parents[2] / "man/guides/backups.md").read_text()
+GUIDE = Guide("man/guides/backups.md")
 S3, KEY_ID, SECRET = "127.0.0.1:9000", "reader", "only-for-this-test"
 KVCTL = f"kvctl --timeout {PATIENCE}s"
 
 
-def blocks(language: str) -> str:
-    return "".join(re.findall(rf"(?ms)^```{language}\n(.*?)^```", GUIDE))
-
-
-def guide_commands() -> list:
-    lines = blocks("sh").splitlines() + re.findall(r"(?m)^# (.*)", blocks("console")) + re.findall(r"(?m)^    (\S.*)", GUIDE)
-    return sorted({re.sub(r" +# .*", "", line) for line in lines})
-
-
 def rclone_configuration() -> str:
-    text = blocks("ini").replace("provider = AWS", f"provider = Other\nendpoint = http://{S3}")
+    text = GUIDE.blocks("ini").replace("provider = AWS", f"provider = Other\nendpoint = http://{S3}")
     return text.replace("id = ...", f"id = {KEY_ID}").replace("key = ...", f"key = {SECRET}")
 
 
@@ -46,7 +40,7 @@ def member_configuration(name: str, number: int, clients: str) -> str:
 
 
 def install(machine: Machine) -> None:
-    (machine.root / "etc/apt/apt.conf.d/yes").write_text('APT::Get::Assume-Yes "true";\n')
+    machine.let_apt_assume_yes()
     if any(PACKAGES.glob("*.deb")):
         machine.install(PACKAGES)
     else:
@@ -74,7 +68,7 @@ class BackupGuide(unittest.TestCase):
 
     def command(self, beginning: str) -> str:
         """Returns the one command of the guide that begins like this."""
-        [found] = [one for one in guide_commands() if one.startswith(beginning)]
+        found = GUIDE.command(beginning)
         self.typed.add(found)
         return found
 
@@ -152,7 +146,7 @@ class BackupGuide(unittest.TestCase):
         self.assert_value(self.a, "first")
 
     def test_8_no_command_was_left_out(self):
-        self.assertEqual(sorted(self.typed), guide_commands())
+        self.assertEqual(sorted(self.typed), GUIDE.commands())
 
 
 if __name__ == "__main__":

@@ -19,6 +19,7 @@ STORAGE_UNIT = f"""[Service]
 ExecStart=/usr/bin/rclone serve webdav {STORAGE} --addr 127.0.0.1:8080 --dir-cache-time 0 --config "" --quiet
 KillSignal=SIGKILL
 """
+STORAGE_REMOTE = "type = webdav\nurl = http://127.0.0.1:8080\n"
 
 
 class Machine:
@@ -48,8 +49,19 @@ class Machine:
         return self.run("journalctl --lines 15 --unit 'kvd-*'")
 
     def install(self, packages: Path) -> None:
-        shutil.copytree(packages, self.root / "root/packages", ignore=shutil.ignore_patterns("*-dev_*", "*dbgsym*", "*.tar.gz", "*.rpm"))
+        self.copy_packages(packages, "root/packages")
         self.run("apt-get --yes --allow-downgrades -o Dpkg::Use-Pty=0 install ./packages/*.deb; rm -r packages")
+
+    def copy_packages(self, packages: Path, directory: str) -> None:
+        shutil.copytree(packages, self.root / directory, ignore=shutil.ignore_patterns("*-dev_*", "*dbgsym*", "*.tar.gz", "*.rpm"))
+
+    def let_apt_assume_yes(self) -> None:
+        (self.root / "etc/apt/apt.conf.d/yes").write_text('APT::Get::Assume-Yes "true";\n')
+
+    def copy_rclone_and_age(self) -> None:
+        """The machine's apt does not have them."""
+        for program, package in (("rclone", "rclone"), ("age", "age"), ("age-keygen", "age")):
+            shutil.copy(testenv.tool(program, package), self.root / "usr/bin")
 
 
 class BackupMachine(Machine):
@@ -59,13 +71,12 @@ class BackupMachine(Machine):
         super().__init__("a")
         self.directory, self.remote, self.key = f"{DISK}/kvd", "far:bucket/kvd", "key"
         self.written = {}  # when the write of each key was acknowledged
-        for program, package in (("rclone", "rclone"), ("age", "age"), ("age-keygen", "age")):
-            shutil.copy(testenv.tool(program, package), self.root / "usr/bin")
+        self.copy_rclone_and_age()
         self.install(packages)
         if configuration:
             (self.root / "etc/kvd/kvd.conf").write_text(configuration)
         (self.root / "etc/systemd/system/storage.service").write_text(STORAGE_UNIT)
-        (self.root / "etc/kvd/rclone.conf").write_text("[far]\ntype = webdav\nurl = http://127.0.0.1:8080\n")
+        (self.root / "etc/kvd/rclone.conf").write_text(f"[far]\n{STORAGE_REMOTE}")
         # Outside of containers, systemd shares the mounts itself, so that services see later ones.
         self.run(f"""mount --make-rshared /; mkdir -p {DISK} {STORAGE}/bucket /srv/disk
             mount -t tmpfs -o size=64m,mode=755 disk /srv/disk; mount --bind /srv/disk {DISK}; mount --make-private /srv/disk

@@ -348,7 +348,7 @@ test_all() {
     case $part in
       full) parts+=(twin asan tsan release) ;;
       quick | twin | asan | tsan | release | upgrade | kubernetes) parts+=("$part") ;;
-      *) usage_error "test: unknown part '$part'; it may be quick, full, twin, asan, tsan, release, upgrade, previous, kubernetes, machine or platforms" ;;
+      *) usage_error "test: unknown part '$part'; it may be quick, full, twin, asan, tsan, release, upgrade, previous, kubernetes, machine, disks, life or platforms" ;;
     esac
   done
   if [[ ${parts[*]} == quick ]]; then
@@ -406,4 +406,14 @@ test_disks() {
   keep_sudo
   "$needs" root /usr/bin/python3 -B "$ROOT/tests/disks/block_devices_test.py"
   exec "$needs" root "${program[@]}"
+}
+
+# test_life [OPTION...]
+test_life() {
+  local program=(/usr/bin/python3 -B "$ROOT/tests/life/run.py" "$@")
+  [[ " $* " != *" --help "* ]] || exec "${program[@]}"
+  install_packages test package
+  [[ " $* " == *" --packages"* ]] || make_packages
+  keep_sudo
+  exec "$ROOT/tests/support/needs.sh" machines "${program[@]}"
 }

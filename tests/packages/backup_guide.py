@@ -136,7 +136,13 @@ class BackupGuide(unittest.TestCase):
         self.lose_data(self.b)
         self.lose_data(self.c)
 
-    def test_7_the_member_is_restored_from_its_own_machine(self):
+    def test_7_the_marker_of_a_lost_machine_is_deleted(self):
+        files = set(self.bucket.rglob("*.age"))
+        [marker] = self.bucket.glob("kvd/.keep-*")
+        self.c.run(re.sub(r"\.keep-\S+", marker.name, self.command("rclone --config")))
+        self.assertEqual(set(self.bucket.rglob("*.age")), files - {marker})
+
+    def test_8_the_member_is_restored_from_its_own_machine(self):
         self.a.run("systemctl start kvd-archive")
         self.enter(self.a, "kvsnap restore --name", "systemctl enable --now kvd")
         self.assert_value(self.a, "last")
@@ -145,7 +151,7 @@ class BackupGuide(unittest.TestCase):
         self.enter(self.a, "kvsnap restore backup.kvsnap --data-dir /var", "systemctl enable --now kvd")
         self.assert_value(self.a, "first")
 
-    def test_8_no_command_was_left_out(self):
+    def test_9_no_command_was_left_out(self):
         self.assertEqual(sorted(self.typed), GUIDE.commands())
 
 

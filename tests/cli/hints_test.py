@@ -147,10 +147,10 @@ class Hints(AtTerminal):
     def test_info_names_the_member_of_a_data_directory(self):
         member = self.kvctl("member", "list").decode().split(",")[0]
         info = f"kvsnap info '{self.server.data_dir}'"
-        self.assertRegex(self.screen(info), f"\ndirectory of +0*{member} {self.server.name}\n")
+        self.assertRegex(self.screen(info + " >/dev/null"), f"^hint: .* directory of member 0*{member} {self.server.name}\n")
         owner = json.loads(self.shell(info + " -w json"))["directory_of"]
         self.assertEqual((int(owner["id"], 16), owner["name"]), (int(member, 16), self.server.name))
-        self.assertNotIn("directory of", self.shell(info) + self.screen("kvctl snapshot save own; kvsnap info own"))
+        self.assertNotIn("directory of", self.screen(f"{info} 2>/dev/null; kvctl snapshot save own; kvsnap info own"))
 
     def test_doctor_counts_every_warning_that_it_prints(self):
         screen = self.screen(f"kvctl doctor --endpoints={self.server.endpoint},127.0.0.1:{free_port()}", (OK, NO))

@@ -16,7 +16,7 @@
 #include "tools/backups/summary.h"
 #include "tools/common/cluster/url.h"
 #include "tools/common/output/format.h"
-#include "tools/common/output/layout.h"
+#include "tools/common/output/hint.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 
@@ -47,13 +47,10 @@ std::string id_and_name(const kv::MemberInfo& member) {
   return raft::describe(member.id) + " " + (member.name.empty() ? "(unnamed)" : member.name);
 }
 
-void print_text(const std::string& name, const SnapshotSummary& found,
-                const std::optional<kv::MemberInfo>& owner) {
+void print_text(const std::string& name, const SnapshotSummary& found) {
   const kv::SnapshotHeader& header = found.header;
   line("snapshot", name + ", " + format_bytes(found.bytes) + ", " + format_bytes(found.totals.row_bytes) +
                        " uncompressed");
-  // The lines in a pipe are the same in all releases.
-  if (owner && is_for_people(std::cout)) line("directory of", id_and_name(*owner));
   line("format", count(kv::kSnapshotFormat));
   line("cluster", id_text(header.cluster_id));
   line("entry", count(header.last.index.value()) + " of term " + count(header.last.term.value()));
@@ -121,10 +118,12 @@ Outcome<void> info(const ParsedOptions& parsed) {
   TRY_ASSIGN(const SnapshotSummary found, read_summary(*input));
   const auto owner = owner_of(parsed.arguments().front(), found);
   if (format == kSimple) {
-    print_text(input->name(), found, owner);
+    print_text(input->name(), found);
     // The lines for a running member are those of earlier releases; a warning tells about it.
     if (has_unconfirmed_mark(parsed.arguments().front()))
       line("unconfirmed", "saved without a quorum; may lack acknowledged writes");
+    std::fflush(stdout);
+    if (owner) print_hint(std::cerr, "this is the data directory of member " + printable(id_and_name(*owner)));
   } else {
     print_json(found, owner, input->is_unconfirmed());
   }

@@ -3,6 +3,8 @@
 
 import base64
 import json
+import os
+import pty
 import re
 import signal
 import subprocess
@@ -151,6 +153,18 @@ class Snapshots(SlipTestCase):
         script = testenv.tool("script", "bsdutils")
         for line in ("stty raw -echo; kvctl snapshot save -q -", "stty -onlcr -echo; kvctl snapshot save - 2>/dev/null"):
             self.shell(f"{script} -qec '{line}' /dev/null </dev/null | kvsnap verify -")
+
+    def test_a_snapshot_is_read_from_a_raw_terminal(self):
+        snapshot = self.kvctl("snapshot", "save", "-q", "-")
+        for program, *words in (("kvsnap", "verify"), ("kvctl", "snapshot", "status")):
+            ours, theirs = pty.openpty()
+            self.addCleanup(os.close, ours)
+            self.addCleanup(os.close, theirs)
+            subprocess.run(["stty", "raw", "-echo", "min", "0", "time", "20"], stdin=theirs, check=True)  # a pause ends the input
+            with subprocess.Popen([testenv.binary(program), *words, "-"], stdin=theirs, stdout=subprocess.DEVNULL,
+                                  env=self.environment()) as reader:
+                os.write(ours, snapshot)
+            self.assertEqual(reader.returncode, OK, program)
 
 
 class Import(SlipTestCase):

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <termios.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -253,10 +254,12 @@ Outcome<kv::SnapshotHeader> write_state(Input& input, const std::string& activit
   return *header;
 }
 
-Failure snapshot_from_terminal() {
-  return {kExitData,
-          "standard input: is a terminal, which would damage a snapshot; read from a file or a pipe, "
-          "and run ssh, docker exec or kubectl exec without -t"};
+Outcome<void> check_binary_standard_input() {
+  termios modes{};
+  if (::tcgetattr(STDIN_FILENO, &modes) != 0 || (modes.c_lflag & ICANON) == 0) return {};
+  return refuse(kExitData,
+                "standard input: is a terminal, which would damage a snapshot; read from a file or a pipe, "
+                "and run ssh, docker exec or kubectl exec without -t");
 }
 
 Outcome<int> open_for_reading(const std::string& path) {
@@ -277,7 +280,7 @@ Outcome<void> check_takes_log(const std::string& path, const std::string& log) {
 Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const std::string& log) {
   TRY(check_takes_log(path, log));
   if (path.empty()) return refuse(kExitNoInput, "the path is an empty string");
-  if (path == "-" && ::isatty(STDIN_FILENO) == 1) return refuse(snapshot_from_terminal());
+  if (path == "-") TRY(check_binary_standard_input());
   if (path == "-") return std::make_unique<FileInput>(STDIN_FILENO, "standard input");
   if (names_member(path)) return open_member(path, std::nullopt);
   if (is_remote(path))

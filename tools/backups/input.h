@@ -108,8 +108,8 @@ Outcome<void> read_pieces(Input& input, const std::string& activity,
 Outcome<kv::SnapshotHeader> write_state(Input& input, const std::string& activity,
                                         const kv::StateSinkOptions& options);
 
-/// The failure of a command that is to read a snapshot from standard input, if that is a terminal.
-Failure snapshot_from_terminal();
+/// Fails with kExitData if standard input is a terminal that edits lines, and so would damage a snapshot.
+Outcome<void> check_binary_standard_input();
 
 /// Returns a file descriptor, which the caller closes. Exit codes of failures: 66, 74 and 77.
 Outcome<int> open_for_reading(const std::string& path);

@@ -70,7 +70,7 @@ Outcome<ExitCode> run_save(Context& context) {
 
 Outcome<ExitCode> run_snapshot_status(Context& context) {
   const std::string& path = context.options.arguments()[0];
-  if (path == "-" && context.io.in_is_terminal) return refuse(snapshot_from_terminal());
+  if (path == "-" && context.io.in_is_terminal) TRY(check_binary_standard_input());
   TRY(print_snapshot_status(path, context.io.in, context.io.out, context.settings.format,
                             context.io.follows_etcd));
   return kExitOk;

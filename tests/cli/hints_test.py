@@ -122,6 +122,7 @@ class Hints(AtTerminal):
         self.assertRegex(self.errors(f"{kvctl} get dash -debug"), r"^warning: -debug is read as -d .*did you mean --debug\?\n$")
         self.assertIn("did you mean --wait?", self.errors("kvctl lock -wait=1s l true", USAGE))
         self.assertIn("did you mean --dry-run?", self.errors(f"{kvctl} del dash -dry-run", USAGE))
+        self.assertIn("warning: -dry-run is read as -d", self.errors(f"{kvctl} del absent -dry-run=false"))
         self.assertEqual(self.errors("kvctl get dash -wjson --default -debug"), "")
 
     def test_an_invalid_port_is_blamed_on_ipv6_only_in_such_an_address(self):

@@ -36,8 +36,9 @@ class PeakMemory(unittest.TestCase):
 class EndlessInput(unittest.TestCase):
     def test_it_is_refused_with_its_limit_within_1_gb(self) -> None:
         cases = {
-            "echo; yes 'put a 1'": ("txn", 79, "250000 comparisons and requests"),
-            "echo; printf put; yes ' a' | head -n 8000000 | tr -d '\\n'": ("txn", 79, "10000 words"),
+            "echo; yes 'put a 1'": ("txn", 79, "1048576 comparisons or requests"),
+            "echo; yes put a $(printf %0300d 1)": ("txn", 79, "268435456 bytes"),
+            "echo; printf put; yes ' a' | head -n 8000000 | tr -d '\\n'": ("txn", 65, "10000 words"),
             "echo '[['; yes 1,1,1,1,1,1,1,1,": ("import", 65, "134217728 bytes"),
             "echo '{'; yes '\"a\":[],'": ("import", 65, "134217728 bytes"),
         }

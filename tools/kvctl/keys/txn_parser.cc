@@ -103,8 +103,8 @@ Outcome<std::vector<std::string>> split_at_blanks(std::string_view line) {
   std::vector<std::string> words;
   for (std::string_view rest = trim(line); !rest.empty(); rest = trim(rest)) {
     if (words.size() == kLineWordsMax)
-      return refuse(kExitLimit, "more than the limit of " + std::to_string(kLineWordsMax) +
-                                    " words; put a value with spaces in quotes");
+      return bad_txn("more than the limit of " + std::to_string(kLineWordsMax) +
+                     " words; put a value with spaces in quotes");
     TRY_ASSIGN(std::string word, take_word(rest, line));
     // As two words, `del "a"b` would delete a range.
     if (!rest.empty() && !kBlanks.contains(rest.front()))
@@ -188,23 +188,16 @@ Outcome<Item> read_item(LineReader& reader, std::string text, const auto& parse)
   return parse(trim(text));
 }
 
-/// The size of the transaction that has been read so far.
-struct TxnSize {
-  std::size_t items = 0;
-  std::size_t bytes = 0;
-
-  Outcome<void> add(const google::protobuf::Message& item) {
-    bytes += item.ByteSizeLong();
-    if (++items <= kTxnItemsMax && bytes <= kTxnBytesMax) return {};
-    return refuse(kExitLimit, "a transaction can have " + std::to_string(kTxnItemsMax) +
-                                  " comparisons and requests with " + std::to_string(kTxnBytesMax) +
-                                  " bytes in all; to write more keys, use kvctl import");
-  }
-};
+Failure txn_too_large() {
+  return {kExitLimit, "a transaction can have " + std::to_string(kTxnSectionItemsMax) +
+                          " comparisons or requests in each section, and " + std::to_string(kTxnBytesMax) +
+                          " bytes in all; to write more keys, use kvctl import"};
+}
 
 /// Reads a section, which ends with a blank line or with the input. Returns whether it has that line.
+/// Adds the size of its items to `bytes`.
 template <class Item, class Parse>
-Outcome<bool> read_section(LineReader& reader, TxnSize& size, google::protobuf::RepeatedPtrField<Item>& items,
+Outcome<bool> read_section(LineReader& reader, std::size_t& bytes, google::protobuf::RepeatedPtrField<Item>& items,
                            Parse parse) {
   for (;;) {
     auto line = read_txn_line(reader, 0);
@@ -213,7 +206,9 @@ Outcome<bool> read_section(LineReader& reader, TxnSize& size, google::protobuf::
     if (!*line || trim(with_plain_spaces(**line)).empty()) return line->has_value();
     auto item = read_item<Item>(reader, std::move(**line), parse);
     if (!item) return with_line_number(number, item.error());
-    if (const auto fits = size.add(*item); !fits) return with_line_number(number, fits.error());
+    bytes += item->ByteSizeLong();
+    if (items.size() == kTxnSectionItemsMax || bytes > kTxnBytesMax)
+      return with_line_number(number, txn_too_large());
     *items.Add() = std::move(*item);
   }
 }
@@ -272,14 +267,14 @@ Outcome<TxnRequest> parse_transaction(std::istream& in, const std::function<void
                                       bool must_be_complete, bool* has_ended_early) {
   const auto parse_request = [&](std::string_view line) { return parse_operation(line, parse_words); };
   TxnRequest request;
-  TxnSize size;
+  std::size_t bytes = 0;
   LineReader reader(in, kInputLineBytesMax);
   prompt("compares:");
-  TRY(read_section(reader, size, *request.mutable_compare(), parse_compare));
+  TRY(read_section(reader, bytes, *request.mutable_compare(), parse_compare));
   prompt("success requests (get, put, del):");
-  TRY(read_section(reader, size, *request.mutable_success(), parse_request));
+  TRY(read_section(reader, bytes, *request.mutable_success(), parse_request));
   prompt("failure requests (get, put, del):");
-  TRY_ASSIGN(const bool is_complete, read_section(reader, size, *request.mutable_failure(), parse_request));
+  TRY_ASSIGN(const bool is_complete, read_section(reader, bytes, *request.mutable_failure(), parse_request));
   if (must_be_complete && !is_complete)
     return bad_txn("the input ends too early; each of the three sections must end with an empty line");
   for (std::string line; has_input && has_input() && reader.next(line) == LineReader::Next::kLine;) {

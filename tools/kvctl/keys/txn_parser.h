@@ -16,8 +16,9 @@
 namespace tools::kvctl {
 
 /// A transaction is one request, so it is held in memory. Beyond these limits, parsing fails with kExitLimit.
-inline constexpr std::size_t kTxnItemsMax = 250'000;  ///< comparisons and requests
-inline constexpr std::size_t kTxnBytesMax = 128U << 20U;
+inline constexpr int kTxnSectionItemsMax = 1 << 20;  ///< the highest --max-txn-ops that kvd applies
+inline constexpr std::size_t kTxnBytesMax = 256U << 20U;
+/// A line with more words is malformed: kExitData.
 inline constexpr std::size_t kLineWordsMax = 10'000;
 
 /// Parses a comparison such as `version("k") > "0"`. It consists of a target (version, ver, create, c, mod,

@@ -10,8 +10,7 @@ std::string without_address(const std::string& fault, const Endpoint& endpoint) 
   return fault.starts_with(address) ? fault.substr(address.size()) : fault;
 }
 
-/// Returns the advice that does not depend on how a program gets its settings. It mentions a certificate only
-/// if the fault does, because is_tls_mismatch() reads both.
+/// Returns the advice that does not depend on how a program gets its settings.
 std::string advice_for(const Endpoint& endpoint, bool has_tls, std::string_view fault) {
   const bool is_unix = !endpoint.unix_path.empty();
   const std::string plain_scheme = is_unix ? "unix://" : "http://";

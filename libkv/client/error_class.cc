@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "libraft/base/descriptors.h"
@@ -170,7 +171,15 @@ bool determines_outcome(const Status& status, const ErrorClass& error_class) {
 }
 
 bool is_tls_mismatch(std::string_view fault) {
-  return fault.contains("certificate") || fault.contains("wrong version number");
+  // Advice is in brackets, and may mention a certificate whatever the reason is.
+  std::string reasons;
+  int depth = 0;
+  for (const char c : fault) {
+    if (c == '(') ++depth;
+    if (depth == 0) reasons += c;
+    if (c == ')' && depth > 0) --depth;
+  }
+  return reasons.contains("certificate") || reasons.contains("wrong version number");
 }
 
 bool is_expired_session(const Status& status) {

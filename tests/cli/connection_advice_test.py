@@ -7,6 +7,7 @@ import socketserver
 import ssl
 import subprocess
 import threading
+import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
@@ -162,6 +163,15 @@ class ConnectionAdvice(KvctlTestCase):
             (f"{server} {self.identity('serverAuth')}", "serverAuth.pem", "clientAuth"),
             (f"{old} {self.identity('elsewhere')}", "elsewhere.pem", "name", "ciphers"),
         ))
+
+    def test_advice_does_not_end_the_wait_for_a_server_that_may_get_a_new_ca(self):
+        unknown_ca = bytes((21, 3, 3, 0, 2, 2, 48))  # RFC 8446 section 6
+        server = self.serve(lambda connection: connection.recv(4096) and connection.sendall(unknown_ca))
+        for command in ("get k", "watch k", f"snapshot save {self.directory}/snap"):
+            began = time.monotonic()
+            done = self.run_raw(f"kvctl {command} --endpoints=https://{server} {self.identity('client')} --timeout=4s".split())
+            self.assertIn(ADVICE["untrusted"], done.stderr.decode())
+            self.assertGreater(time.monotonic() - began, 2.5, command)
 
     def test_an_alert_about_the_version_is_explained(self):
         protocol_version = bytes((21, 3, 3, 0, 2, 2, 70))  # RFC 8446 section 6

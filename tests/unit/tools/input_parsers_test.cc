@@ -111,6 +111,19 @@ TEST(ImportFormats, DecodedOutputOfEtcdctlIsNeverMisreadInSilence) {
   EXPECT_GT(read_right, 4 * kParserSeeds);
 }
 
+TEST(ImportFormats, ALongKeyInMixedCaseIsNoProofOfBase64) {
+  const std::string key = "/service/myApp/config/primaryUrl";
+  ASSERT_TRUE(raft::base64_decode(key));
+  for (const std::string value : {"true", "postgres://db"}) {
+    const auto sorted = imported(R"({"create_revision":2,"key":")" + key + R"(","mod_revision":2,"value":")" +
+                                 value + R"(","version":1})");
+    EXPECT_EQ(sorted.value(), (std::vector<ImportLine>{{key, value}}));
+  }
+  std::istringstream in(in_etcdctls_order(key, "myDb"));
+  const auto read = read_import(in, [](const ImportLine&, std::size_t) { return Outcome<void>(); });
+  EXPECT_EQ(read.value().doubts.size(), 1U);
+}
+
 TEST(ImportFormats, AMarkedValueIsReadBelowAHeaderToo) {
   const auto lines =
       imported(R"({"header":{},"kvs":[{"key":"YQ==","value":"MQ=="},{"key":"Yg==","value_b64":"Mg=="}]})");

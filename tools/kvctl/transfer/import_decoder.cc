@@ -10,8 +10,8 @@ namespace tools::kvctl {
 namespace {
 
 constexpr std::size_t kShownBytesMax = 60;
-/// A text of this length in mixed case is hardly valid base64 by chance.
-constexpr std::size_t kLongTextBytes = 32;
+/// A value of this length in mixed case is hardly valid base64 by chance. A key such as /myApp/db/Host is.
+constexpr std::size_t kLongValueBytes = 32;
 
 constexpr std::string_view kHowToMark =
     "write base64 as \"key_b64\" and \"value_b64\", and plain text in lines with only \"key\" and \"value\"";
@@ -59,11 +59,11 @@ void ImportDecoder::Column::add(const Entry& entry, std::string_view member, std
   const auto bytes = raft::base64_decode(text);
   if (!bytes) return invalid.add(entry, member, text);
   const bool is_mixed = has_mixed_case(text);
+  const bool is_long_value = is_mixed && member == "value" && text.size() >= kLongValueBytes;
   // etcdctl and Consul always pad their base64.
-  if (text.size() % 4 == 0 && (text.ends_with('=') || (is_mixed && text.size() >= kLongTextBytes) ||
-                               printable_text(*bytes) == *bytes))
+  if (text.size() % 4 == 0 && (text.ends_with('=') || is_long_value || printable_text(*bytes) == *bytes))
     return encoded.add(entry, member, text);
-  if (!is_mixed) words.add(entry, member, text);
+  (is_mixed ? unclear : words).add(entry, member, text);
 }
 
 Outcome<bool> ImportDecoder::decide(ImportShape shape, const Group& group) {
@@ -99,6 +99,9 @@ std::string ImportDecoder::doubt_about(ImportShape shape, const Group& group) {
   };
   if (group.is_base64 == true) {
     const Occurrences& words = keys.words.count > 0 ? keys.words : values.words;
+    const bool is_guess = shape == ImportShape::kEtcdOrder && keys.encoded.count == 0;
+    if (words.count == 0 && is_guess && keys.unclear.count > 0)
+      return doubt(keys.unclear, " can be plain text, but is decoded to binary data");
     if (words.count == 0) return "";
     return doubt(words,
                  " looks like plain text, but is decoded to binary data, because " + why_base64(shape));

@@ -56,6 +56,7 @@ class ImportDecoder {
     std::uint64_t total = 0;
     Occurrences invalid;  // not base64
     Occurrences words;    // valid base64, but more like plain text
+    Occurrences unclear;  // binary data in base64, or a name in mixed case
     Occurrences encoded;  // hardly anything but base64
 
     void add(const Entry& entry, std::string_view member, std::string_view text);

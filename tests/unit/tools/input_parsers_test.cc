@@ -124,6 +124,12 @@ TEST(ImportFormats, ALongKeyInMixedCaseIsNoProofOfBase64) {
   EXPECT_EQ(read.value().doubts.size(), 1U);
 }
 
+TEST(ImportFormats, AnEncodedKeyAmongPlainOnesIsNotStoredAsItStands) {
+  const auto mixed = imported(in_etcdctls_order("YQ==", "MQ==") + in_etcdctls_order("a.b", "2") +
+                              in_etcdctls_order("a.c", "3"));
+  EXPECT_TRUE(mixed.error().text.starts_with("line 2: the key \"a.b\" is not base64"));
+}
+
 TEST(ImportFormats, AMarkedValueIsReadBelowAHeaderToo) {
   const auto lines =
       imported(R"({"header":{},"kvs":[{"key":"YQ==","value":"MQ=="},{"key":"Yg==","value_b64":"Mg=="}]})");

@@ -58,6 +58,7 @@ void ImportDecoder::Column::add(const Entry& entry, std::string_view member, std
   ++total;
   const auto bytes = raft::base64_decode(text);
   if (!bytes) return invalid.add(entry, member, text);
+  has_padding = has_padding || text.ends_with('=');
   const bool is_mixed = has_mixed_case(text);
   const bool is_long_value = is_mixed && member == "value" && text.size() >= kLongValueBytes;
   // etcdctl and Consul always pad their base64.
@@ -71,8 +72,10 @@ Outcome<bool> ImportDecoder::decide(ImportShape shape, const Group& group) {
   const Column& values = group.values;
   bool is_base64 = shape == ImportShape::kConsul || shape == ImportShape::kEtcdDocument;
   if (shape == ImportShape::kEtcdOrder || shape == ImportShape::kReordered) {
-    // A few short keys in plain text are base64 for other text by chance, so the majority counts.
-    is_base64 = keys.encoded.count > 0 && keys.encoded.count >= keys.invalid.count;
+    // A few short keys in plain text are base64 for other text by chance, so the majority counts. Padding is
+    // no chance: such a key must not be stored as it stands.
+    is_base64 = (keys.encoded.count > 0 && keys.encoded.count >= keys.invalid.count) ||
+                (keys.has_padding && shape == ImportShape::kEtcdOrder);
     const bool can_be_both = !is_base64 && keys.invalid.count == 0 && values.invalid.count == 0;
     if (can_be_both && shape == ImportShape::kEtcdOrder) {
       is_base64 = keys.words.count == 0 || values.encoded.count > values.words.count;

@@ -58,6 +58,7 @@ class ImportDecoder {
     Occurrences words;    // valid base64, but more like plain text
     Occurrences unclear;  // binary data in base64, or a name in mixed case
     Occurrences encoded;  // hardly anything but base64
+    bool has_padding = false;
 
     void add(const Entry& entry, std::string_view member, std::string_view text);
     [[nodiscard]] bool seems_encoded() const { return invalid.count == 0 && 2 * encoded.count > total; }

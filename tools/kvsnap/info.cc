@@ -123,7 +123,8 @@ Outcome<void> info(const ParsedOptions& parsed) {
     if (has_unconfirmed_mark(parsed.arguments().front()))
       line("unconfirmed", "saved without a quorum; may lack acknowledged writes");
     std::fflush(stdout);
-    if (owner) print_hint(std::cerr, "this is the data directory of member " + printable(id_and_name(*owner)));
+    if (owner)
+      print_hint(std::cerr, "this is the data directory of member " + printable(id_and_name(*owner)));
   } else {
     print_json(found, owner, input->is_unconfirmed());
   }

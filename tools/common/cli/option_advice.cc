@@ -125,7 +125,8 @@ Outcome<std::vector<std::string>> check_option_names(std::string_view program, c
     const std::string advice = advice_for_name(name_in(word), tables);
     if (advice.empty()) continue;
     // Going on would make the change that the user only wanted to see.
-    if (word == "-dry-run" || word == "-dry-run=true") return refuse(kExitUsage, describe_unknown_option(word, tables));
+    if (word == "-dry-run" || word == "-dry-run=true")
+      return refuse(kExitUsage, describe_unknown_option(word, tables));
     warnings.push_back(std::string(without_value(word)) + " is read as -" + word[1] + " (--" +
                        std::string(letter->name) + ") with a value; " + advice);
   }

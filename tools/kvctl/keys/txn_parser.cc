@@ -197,8 +197,8 @@ Failure txn_too_large() {
 /// Reads a section, which ends with a blank line or with the input. Returns whether it has that line.
 /// Adds the size of its items to `bytes`.
 template <class Item, class Parse>
-Outcome<bool> read_section(LineReader& reader, std::size_t& bytes, google::protobuf::RepeatedPtrField<Item>& items,
-                           Parse parse) {
+Outcome<bool> read_section(LineReader& reader, std::size_t& bytes,
+                           google::protobuf::RepeatedPtrField<Item>& items, Parse parse) {
   for (;;) {
     auto line = read_txn_line(reader, 0);
     const std::size_t number = reader.number();

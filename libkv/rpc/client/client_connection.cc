@@ -128,6 +128,8 @@ void ClientConnection::on_bytes(std::string_view bytes) {
   ping_overdue_ = false;
   if (const auto reason = ready_ ? parse_h2_refusal(bytes) : std::nullopt)
     return disconnect(unavailable("refused by the server: " + std::string(*reason)));
+  if (ready_ && bytes.starts_with("HTTP/1."))
+    return disconnect(unavailable("not an HTTP/2 server: it responds with HTTP/1"));
   if (!session_.receive(bytes)) {
     return disconnect(unavailable("not an HTTP/2 server, or a protocol error: " + violation_));
   }

@@ -167,7 +167,7 @@ class ConnectionAdvice(KvctlTestCase):
     def test_advice_does_not_end_the_wait_for_a_server_that_may_get_a_new_ca(self):
         unknown_ca = bytes((21, 3, 3, 0, 2, 2, 48))  # RFC 8446 section 6
         server = self.serve(lambda connection: connection.recv(4096) and connection.sendall(unknown_ca))
-        for command in ("get k", "watch k", f"snapshot save {self.directory}/snap"):
+        for command in ("get k", "watch k", "snapshot save -"):
             began = time.monotonic()
             done = self.run_raw(f"kvctl {command} --endpoints=https://{server} {self.identity('client')} --timeout=4s".split())
             self.assertIn(ADVICE["untrusted"], done.stderr.decode())
@@ -183,12 +183,12 @@ class ConnectionAdvice(KvctlTestCase):
         rows = ((f"{url} --cacert={path('absent')}", "absent: No such file"),
                 (f"{url} --cacert={path('ca.key')}", "ca.key: "),
                 (f"{url} --cert={path('client.pem')} --key={path('server.key')}", "server.key: is not the key"))
-        for command in ("get k", "watch k", "bench put", f"snapshot save {self.directory}/snap"):
+        for command in ("get k", "watch k", "bench put", "snapshot save -"):
             self.check(rows, f"kvctl {command} --endpoints={{}}")
 
     def test_commands_with_connections_of_their_own_give_the_same_advice(self):
         rows = ((self.serve_tls("server"), "verify failed", "no CA"), (f"https://{self.server.endpoint}", "version", "http"))
-        for command in ("watch k", "lease keep-alive 1", "lock l", "bench put", f"snapshot save {self.directory}/snap", "status", "doctor"):
+        for command in ("watch k", "lease keep-alive 1", "lock l", "bench put", "snapshot save -", "status", "doctor"):
             self.check(rows, f"kvctl {command} --endpoints={{}}")
 
     def test_the_advice_names_the_setting_of_the_connection_that_has_failed(self):

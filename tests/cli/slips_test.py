@@ -75,7 +75,7 @@ class Undo(SlipTestCase):
                 ("echo v | kvctl put app/a \u2013if-present", "OK\n", "write --if-present"),
                 ("kvctl put 'app/a ' v", "OK\n", "white space"),
                 ("kvctl put $'app/a\\r' v", "OK\n", "white space"),
-                (r"printf '\ndel app/b web/b\nput new 1\n\n\n' | kvctl txn", "SUCCESS\n\n4\n\nOK\n", "add --range"),
+                (r"printf '\ndel app/b web/b\nput zone 1\n\n\n' | kvctl txn", "SUCCESS\n\n4\n\nOK\n", "add --range"),
                 (r"printf '\ndel app/ --prefix\n' | kvctl txn", "SUCCESS\n\n2\n", "ends too early")):
             with self.subTest(line):
                 before = self.stored()

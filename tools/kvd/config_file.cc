@@ -186,7 +186,8 @@ raft::Result<std::string> as_yaml(const std::string_view file, const std::string
     const bool literal = equals_signs ? !is_alias && !is_section(name) && !is_yaml_value(value)
                                       : bare == "*" && whole.starts_with(name);
     if (const std::size_t indentation = whole.find_first_not_of(kBlanks); equals_signs && is_section(name)) {
-      heading = bare.empty() || bare.starts_with('&') ? std::optional(indentation) : std::nullopt;
+      const bool has_no_value = bare.empty() || bare.starts_with('#') || bare.starts_with('&');
+      heading = has_no_value ? std::optional(indentation) : std::nullopt;
     } else if (heading && indentation > *heading) {
       yaml += "  ";
     } else {
@@ -360,7 +361,9 @@ class FileReader {
     const bool is_quoted = node.Tag() == "!";
     if (!is_quoted && (value.contains(" ;") || value.contains("\t;")))
       warnings_.push_back(origin + ": the text from ; on is part of the value; comments begin with #");
-    if (const std::string_view other = is_quoted ? "" : option_assigned_in(value); !other.empty())
+    // as_yaml() puts quotes around a value with a colon.
+    const bool is_meant = is_quoted && !(equals_signs_ && value.contains(": "));
+    if (const std::string_view other = is_meant ? "" : option_assigned_in(value); !other.empty())
       warnings_.push_back(origin + ": the text from " + std::string(other) +
                           " on is part of the value; each setting needs its own line, without indentation");
     settings_.erase(setting);

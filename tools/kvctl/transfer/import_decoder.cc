@@ -78,9 +78,11 @@ Outcome<bool> ImportDecoder::decide(ImportShape shape, const Group& group) {
                 (keys.has_padding && shape == ImportShape::kEtcdOrder);
     const bool can_be_both = !is_base64 && keys.invalid.count == 0 && values.invalid.count == 0;
     if (can_be_both && shape == ImportShape::kEtcdOrder) {
-      is_base64 = keys.words.count == 0 || values.encoded.count > values.words.count;
+      const bool has_wordy_values = 2 * values.words.count > values.total;
+      is_base64 = (keys.words.count == 0 && !has_wordy_values) || values.encoded.count > values.words.count;
+      const Occurrences& words = keys.words.count > 0 ? keys.words : values.words;
       if (!is_base64)
-        return refuse(kExitData, keys.words.place + ": " + keys.words.text +
+        return refuse(kExitData, words.place + ": " + words.text +
                                      " can be plain text, or base64 from etcdctl, and no other line decides "
                                      "that; " +
                                      std::string(kHowToMark));

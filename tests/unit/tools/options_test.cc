@@ -143,7 +143,9 @@ TEST(Options, AnAliasSetsTheOptionItself) {
 TEST(Options, ErrorsNameTheOption) {
   EXPECT_EQ(fault({"--limt", "3"}), "unknown option --limt; did you mean --limit?");
   EXPECT_EQ(fault({"--zebra"}), "unknown option --zebra");
-  EXPECT_EQ(fault({"-q-limit"}), "unknown option -q-limit; write -- before an argument that starts with -");
+  EXPECT_EQ(fault({"-q-limit"}),
+            "unknown option -q-limit; did you mean --limit? If not, write -- before an argument that starts "
+            "with -");
   EXPECT_TRUE(fault({"--=x"}).starts_with("unknown option --"));
   EXPECT_EQ(fault({"--lim", "3"}), "unknown option --lim; did you mean --limit?");
   EXPECT_EQ(fault({"-x"}), "unknown option -x; write -- before an argument that starts with -");

@@ -45,7 +45,7 @@ COMMANDS = {
     "kvctl tree": "kvctl --endpoints {source} tree",
     "kvctl du": "kvctl --endpoints {source} du",
     "kvctl du --history": "kvctl --endpoints {source} du --history",
-    "kvctl log --prefix": "kvctl --endpoints {source} log store/ --prefix --limit 0",
+    "kvctl log --prefix": "kvctl --endpoints {source} log store/ --prefix --limit 1000",
     "kvctl watch --on-change": "kvctl --endpoints {source} watch store/ --prefix --on-change --once -- cat",
     "kvctl diff": "kvctl --endpoints {source} diff --to-endpoints {source}",
     "kvctl diff --snapshot": "kvctl --endpoints {source} diff --snapshot {snapshot}",

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <limits>
 #include <optional>
+#include <utility>
 
 // A Range can only be limited by its number of keys, and nothing tells the size of the next values. So the
 // number is a guess from the previous page, and the bound in bytes is enforced where the response arrives:
@@ -25,6 +26,8 @@ constexpr std::int64_t kPageKeysMax = 5000;
 constexpr std::int64_t kPageBytesUsual = 2 << 20;
 /// At 100 Mbit/s, this arrives before the client takes the endpoint for silent.
 constexpr std::int64_t kPageBytesMax = 8 << 20;
+/// The size that is assumed for a page that has timed out.
+constexpr std::int64_t kBytesAfterTimeout = 256 << 20;
 
 /// Returns the size of the response if it has failed for being too large, at the client or at the server.
 /// gRPC has no code for that, only these texts. Without a number in brackets, it has exceeded gRPC's 2 GiB.
@@ -60,13 +63,17 @@ void Pages::set_limit(std::int64_t keys) {
 
 Result<std::string> Pages::fetch(const Until& until) {
   const auto method = method_of(request_);
-  for (;;) {
+  for (bool has_timed_out = false;;) {
     const std::int64_t keys = std::min(request_.limit(), keys_left_max_);
     auto response =
         client_.call_with_limit(method, method.idempotency, request_.SerializeAsString(), until,
                                 keys > 1 ? std::optional<std::size_t>(kPageBytesMax) : std::nullopt);
     if (response || keys <= 1) return response;
-    const auto bytes = refused_bytes(response.error());
+    auto bytes = refused_bytes(response.error());
+    // The server reads all requested keys before it announces their size, and may not get that far in time.
+    if (response.error().code == ErrorCode::kTimeout && keys > kPageKeysFirst && !until.is_over() &&
+        !std::exchange(has_timed_out, true))
+      bytes = kBytesAfterTimeout;
     if (!bytes) return response;
     ahead_ = {.count = keys, .bytes = *bytes};
     set_limit(keys / 2);  // Settings::response_bytes_max, or the limit of a proxy, may be lower than ours

@@ -36,6 +36,10 @@ void FakeEtcd::add(const std::string& path, Response (FakeEtcd::*answer)(const R
     if (!request.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
       return call->finish({kv::rpc::Code::kInternal, "not the message of this method"});
     }
+    if constexpr (std::is_same_v<Request, etcdserverpb::RangeRequest>) {
+      if (request.limit() > range_keys_max_)
+        return call->finish({kv::rpc::Code::kDeadlineExceeded, "context deadline exceeded"});
+    }
     const std::lock_guard lock(mutex_);
     if (path.ends_with("/Put") && !put_status_.ok()) return call->finish(put_status_);
     Response response = (this->*answer)(request);

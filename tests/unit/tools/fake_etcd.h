@@ -1,7 +1,9 @@
 // A fake etcd server with the part of the API that kvctl uses.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <limits>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -23,6 +25,8 @@ class FakeEtcd {
   [[nodiscard]] std::string endpoint() const { return "127.0.0.1:" + std::to_string(port_); }
   /// From now on, every put fails with this status.
   void fail_puts(kv::rpc::Status status);
+  /// From now on, a Range with a higher limit than `keys` times out.
+  void time_out_ranges_above(std::int64_t keys) { range_keys_max_ = keys; }
   [[nodiscard]] std::size_t size() const;
   /// From now on, the server ignores kvd's additional fields, like etcd: learners are not promoted
   /// automatically, and do not replace members.
@@ -54,6 +58,7 @@ class FakeEtcd {
   [[nodiscard]] bool holds(const etcdserverpb::Compare& compare) const;
   void run(const etcdserverpb::RequestOp& op, etcdserverpb::ResponseOp& answer);
 
+  std::atomic<std::int64_t> range_keys_max_ = std::numeric_limits<std::int64_t>::max();
   mutable std::mutex mutex_;  // guards the members below
   std::map<std::string, mvccpb::KeyValue> data_;
   std::int64_t revision_ = 1;

@@ -187,5 +187,23 @@ TEST(ClusterPages, HaveAtMost8MiBInAnyOrderOfSizes) {
   }
 }
 
+TEST(ClusterPages, AreRequestedWithFewerKeysAfterATimeout) {
+  FakeEtcd etcd;
+  const auto endpoints = kv::client::parse_endpoints(etcd.endpoint()).value();
+  Client writer({.endpoints = endpoints, .timeout = std::chrono::minutes(1)});
+  for (int key = 100; key < 300; ++key) ASSERT_TRUE(writer.put(std::to_string(key), "v"));
+  Client client({.endpoints = endpoints, .timeout = std::chrono::seconds(1)});
+  etcd.time_out_ranges_above(100);
+  int read = 0;
+  EXPECT_TRUE(
+      for_each_key(client, {.range = prefix_range("")}, [&read](const mvccpb::KeyValue&) { ++read; }));
+  EXPECT_EQ(read, 200);
+
+  Pages pages(client, {.range = prefix_range("")});
+  ASSERT_TRUE(pages.next());
+  etcd.time_out_ranges_above(0);
+  EXPECT_EQ(pages.next().error().code, ErrorCode::kTimeout);
+}
+
 }  // namespace
 }  // namespace tools::kvctl

@@ -65,7 +65,10 @@ Outcome<void> Importer::add(ImportLine line, std::size_t line_number) {
 Outcome<void> Importer::enqueue_batch() {
   if (current_batch_.lines.empty()) return {};
   std::unique_lock lock(mutex_);
-  changed_.wait(lock, [this] { return batches_in_flight_ < (failure_ ? 1 : kBatchesInFlightMax); });
+  changed_.wait(lock, [this] {
+    if (failure_) return batches_in_flight_ == 0;
+    return batches_in_flight_ < kBatchesInFlightMax && bytes_in_flight_ < kBytesInFlightMax;
+  });
   if (failure_) return refuse(*failure_);
   // The set can be cleared only when no batch is in progress. Wait for that here before the set becomes too
   // large.
@@ -77,6 +80,7 @@ Outcome<void> Importer::enqueue_batch() {
   }
   TRY(worker_.start());
   ++batches_in_flight_;
+  bytes_in_flight_ += current_batch_.bytes;
   worker_.add({[this, batch = std::exchange(current_batch_, {})](auto&) { write(batch); }});
   return {};
 }
@@ -110,6 +114,7 @@ void Importer::write(const Batch& batch) {
     lock.lock();
   }
   --batches_in_flight_;
+  bytes_in_flight_ -= batch.bytes;
   changed_.notify_all();
   if (!outcome && !failure_) {
     failure_ = std::move(outcome.error());
@@ -145,12 +150,11 @@ Outcome<ImportCounts> Importer::overwrite(std::span<const ImportLine> part) cons
   Txn txn;
   for (const ImportLine& line : part) txn.then(put_op(line.key, line.value, line.lease));
   // The first attempt writes nothing if a key would lose its lease, so that these keys can be counted.
-  Txn guarded = txn;
   for (const ImportLine& line : part) {
-    if (line.lease == 0) guarded.when(lease_of(line.key) == 0).otherwise(get_op({line.key}));
+    if (line.lease == 0) txn.when(lease_of(line.key) == 0).otherwise(get_op({line.key}));
   }
   ImportCounts counts{.written = part.size()};
-  if (const auto response = send_(guarded.request)) {
+  if (const auto response = send_(txn.request)) {
     if (response->succeeded()) return counts;
     for (const auto& one : response->responses()) {
       for (const auto& kv : one.response_range().kvs()) counts.detached += kv.lease() != 0 ? 1 : 0;
@@ -160,6 +164,8 @@ Outcome<ImportCounts> Importer::overwrite(std::span<const ImportLine> part) cons
     return refuse(response.error());
   }
   // This also serves a user who may only write, and a key that is too large for the comparison.
+  txn.request.clear_compare();
+  txn.request.clear_failure();
   TRY(send_(txn.request));
   return counts;
 }

@@ -40,6 +40,8 @@ class Importer {
   using Grant = std::function<Outcome<void>(const ImportLine&)>;
 
   static constexpr std::size_t kBatchesInFlightMax = 16;
+  /// A batch with a single value can exceed kBatchBytesMax.
+  static constexpr std::size_t kBytesInFlightMax = kBatchesInFlightMax * kBatchBytesMax;
 
   /// `grant` creates the lease of a line unless it exists. Lines must have no lease without it.
   Importer(ImportMode mode, Send send, Grant grant = {});
@@ -78,6 +80,7 @@ class Importer {
   mutable std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   std::size_t batches_in_flight_ = 0;  // includes those that wait for a thread
+  std::size_t bytes_in_flight_ = 0;
   std::optional<Failure> failure_;
   ImportCounts counts_;
 

@@ -216,6 +216,7 @@ def main() -> int:
     parser.add_argument("--server", choices=("kvd", "etcd"), default="kvd", help="with etcd, only the commands that read from it run")
     parser.add_argument("--rounds", type=int, default=1, help="report the round with the least CPU time")
     options = parser.parse_args()
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # in a background job, make-mirror would inherit that it is ignored
     names = [name for name, line in COMMANDS.items()
              if any(fnmatch.fnmatch(name, pattern) for pattern in options.commands)
              and (not options.megabits or "--endpoints" in line)

@@ -97,8 +97,9 @@ class Undo(SlipTestCase):
         self.assertEqual(set(self.stored()), set(KEYS))
 
     def test_a_deletion_of_several_keys_at_a_terminal_can_be_undone(self):
-        for line in ("kvctl del app/ --prefix", "kvctl del db/ --prefix -w json", "kvctl del db/ --from-key", "kvctl del --range app/b web/b",
-                     "kvctl del '' --prefix --all", r"printf '\ndel app/a\ndel web/a\n\n\n' | kvctl txn"):
+        for line in ("kvctl del app/ --prefix", "kvctl del db/ --prefix -w json", "kvctl del db/ --from-key",
+                     "kvctl del --range app/b web/b", "kvctl del '' --prefix --all",
+                     r"printf '\ndel app/a\ndel web/a\n\n\n' | kvctl txn"):
             with self.subTest(line):
                 before = self.stored()
                 said = self.screen(line)

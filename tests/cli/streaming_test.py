@@ -41,7 +41,8 @@ class Streaming(unittest.TestCase):
     @classmethod
     def run_program(cls, program: str, *words: str, given: bytes = b"", code: int = 0, **variables: str) -> subprocess.CompletedProcess:
         environment = testenv.environment(KVCTL_ENDPOINTS=cls.cluster.endpoints, KVCTL_TIMEOUT="30s", **variables)
-        done = subprocess.run([testenv.binary(program), *words], input=given, capture_output=True, env=environment, timeout=120, check=False)
+        done = subprocess.run([testenv.binary(program), *words], input=given, capture_output=True, env=environment, timeout=120,
+                              check=False)
         if done.returncode != code:
             raise AssertionError(f"{program} {words}: exit code {done.returncode}: {done.stderr[-500:]!r}")
         return done
@@ -97,7 +98,8 @@ class Streaming(unittest.TestCase):
         self.assertEqual((done.stderr, list(temporary.iterdir())), (b"", []))
 
     def test_a_large_array_is_imported_whole_or_not_at_all(self) -> None:
-        entries = [{"key": f"copy/{key}", "flags": 0, "value": base64.b64encode(value.encode()).decode()} for key, value in self.keys.items()]
+        entries = [{"key": f"copy/{key}", "flags": 0, "value": base64.b64encode(value.encode()).decode()}
+                   for key, value in self.keys.items()]
         array = json.dumps(entries).encode()
         self.assertIn(b"no key was written", self.run_program("kvctl", "import", given=array[:-1], code=65).stderr)
         self.assertEqual(self.kvctl("get", "copy/", "--prefix", "--count-only"), b"0\n")

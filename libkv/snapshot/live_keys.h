@@ -45,7 +45,7 @@ struct LiveKeyOptions {
 /// held only up to kHeldBytesMax. Thread: one.
 class KV_EXPORT LiveKeys {
  public:
-  static constexpr std::size_t kHeldBytesMax = 24U << 20U;
+  static constexpr std::size_t kHeldBytesMax = 16U << 20U;
   /// Stores a value elsewhere, and returns its position there.
   using SetAside = std::function<std::uint64_t(std::string_view value)>;
 

@@ -53,8 +53,12 @@ def has_succeeded(invocation, seen, answers=ANSWERS):
 
 def lacks_warning(of_etcdctl, ours):
     """Whether we go on in silence where etcdctl warns, or change something in silence where it refuses."""
-    has_changed = ours["store"] != [{}, {}] or ours["files"]
-    is_due = of_etcdctl["warns"] or has_changed and of_etcdctl["exit"] in ERRORS_OF_ETCD
+    def has_changed(seen):
+        return seen["store"] != [{}, {}] or seen["files"]
+
+    # For an output format that a command lacks, etcdctl fails only after it has made the change.
+    is_refused = of_etcdctl["exit"] in ERRORS_OF_ETCD and not has_changed(of_etcdctl)
+    is_due = of_etcdctl["warns"] or is_refused and has_changed(ours)
     return bool(is_due) and ours["exit"] == 0 and not ours["warns"]
 
 

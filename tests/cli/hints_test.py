@@ -121,7 +121,8 @@ class Hints(AtTerminal):
         kvctl = f"kvctl --endpoints={self.server.endpoint}"  # so that -d does not cause a lookup in DNS
         self.assertRegex(self.errors(f"{kvctl} get dash -debug"), r"^warning: -debug is read as -d .*did you mean --debug\?\n$")
         self.assertIn("did you mean --wait?", self.errors("kvctl lock -wait=1s l true", USAGE))
-        self.assertIn("did you mean --dry-run?", self.errors(f"{kvctl} del dash -dry-run", USAGE))
+        for spelling in ("-dry-run", "-dry-run=1", "-dryrun", "-dry_run", "-dry"):
+            self.assertIn("did you mean --dry-run?", self.errors(f"{kvctl} del dash {spelling}", USAGE))
         self.assertIn("warning: -dry-run is read as -d", self.errors(f"{kvctl} del absent -dry-run=false"))
         self.assertEqual(self.errors("kvctl get dash -wjson --default -debug"), "")
 

@@ -122,11 +122,14 @@ Outcome<std::vector<std::string>> check_option_names(std::string_view program, c
     }
     const OptionSpec* const letter = tables.find(word[1]);
     if (letter == nullptr || !tables.takes_value(*letter) || name_in(word).size() < 2) continue;
+    // Going on would make the change that the user only wanted to see. With a dot, it may be -d and a domain.
+    if (word.starts_with("-dry") && !word.contains('.') && !word.ends_with("=false") &&
+        tables.find("dry-run") != nullptr) {
+      return refuse(kExitUsage,
+                    "unknown option " + std::string(without_value(word)) + "; " + did_you_mean("dry-run"));
+    }
     const std::string advice = advice_for_name(name_in(word), tables);
     if (advice.empty()) continue;
-    // Going on would make the change that the user only wanted to see.
-    if (word == "-dry-run" || word == "-dry-run=true")
-      return refuse(kExitUsage, describe_unknown_option(word, tables));
     warnings.push_back(std::string(without_value(word)) + " is read as -" + word[1] + " (--" +
                        std::string(letter->name) + ") with a value; " + advice);
   }

@@ -83,8 +83,10 @@ void print_undo(const Context& context, std::uint64_t cluster, std::vector<Advis
 
 void offer_undo(const Context& context, const ChangedKeys& changed,
                 const etcdserverpb::ResponseHeader& header) {
-  if (offers_undo(context, changed.deleted))
-    print_undo(context, header.cluster_id(), undo_commands(changed, header.revision() - 1));
+  if (!offers_undo(context, changed.deleted)) return;
+  // restore-keys leaves a key alone that has its old value.
+  print_undo(context, header.cluster_id(), undo_commands(changed, header.revision() - 1),
+             changed.has_puts ? ", unless only a lease has changed" : "");
 }
 
 void offer_undo(const Context& context, const etcdserverpb::LeaseTimeToLiveResponse& lease,

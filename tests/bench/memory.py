@@ -203,6 +203,10 @@ def faults_of(name: str, usage: Usage, baseline: Usage | None) -> list[str]:
     return faults
 
 
+def median_of(usages: tuple[Usage, ...]) -> Usage:
+    return next((one for one in usages if one.error), sorted(usages, key=lambda one: one.seconds)[len(usages) // 2])
+
+
 def cells_of(usage: Usage) -> str:
     return f"{usage.peak_mb:.0f} | {'fails' if usage.error else f'{usage.seconds:.2f}'} | {usage.cpu_seconds:.2f} |"
 
@@ -214,7 +218,7 @@ def main() -> int:
     parser.add_argument("--megabits", type=float, default=0, help="run only the commands that use the network, over a link of this rate")
     parser.add_argument("--commands", nargs="+", default=["*"], help="patterns for the names of the commands, such as 'kvsnap d*'")
     parser.add_argument("--server", choices=("kvd", "etcd"), default="kvd", help="with etcd, only the commands that read from it run")
-    parser.add_argument("--rounds", type=int, default=1, help="report the round with the least CPU time")
+    parser.add_argument("--rounds", type=int, default=1, help="report the round with the median time, or one that has failed")
     options = parser.parse_args()
     signal.signal(signal.SIGINT, signal.default_int_handler)  # in a background job, make-mirror would inherit that it is ignored
     names = [name for name, line in COMMANDS.items()
@@ -229,9 +233,9 @@ def main() -> int:
         with filled_store(options.server, megabytes) as store:
             for name in names:
                 rounds = [[store.measure(name, build, options.megabits) for build in builds] for _ in range(options.rounds)]
-                best = [min(usages, key=lambda one: (not one.error, one.cpu_seconds)) for usages in zip(*rounds, strict=True)]
-                print(f"| `{name}` |", *map(cells_of, best), flush=True)
-                faults += faults_of(name, best[0], best[1] if options.baseline else None)
+                shown = [median_of(usages) for usages in zip(*rounds, strict=True)]
+                print(f"| `{name}` |", *map(cells_of, shown), flush=True)
+                faults += faults_of(name, shown[0], shown[1] if options.baseline else None)
     print(*faults, sep="\n", file=sys.stderr)
     return 1 if faults else 0
 

@@ -70,9 +70,9 @@ class Comparisons(unittest.TestCase):
 
     def test_silence_is_noticed_where_etcdctl_warns_or_refuses_a_change(self):
         warned, refused, changed = SEEN | {"warns": True}, SEEN | {"exit": 128}, SEEN | {"store": [{"keys": []}, {}]}
-        for of_etcdctl, ours, is_lacking in ((warned, SEEN, True), (refused, changed, True), (warned, warned, False), (SEEN, changed, False),
-                                             (refused, changed | {"warns": True}, False), (refused, SEEN | {"exit": 64}, False),
-                                             (changed | {"exit": 4}, changed, False)):
+        for of_etcdctl, ours, is_lacking in ((warned, SEEN, True), (refused, changed, True), (warned, warned, False),
+                                             (SEEN, changed, False), (refused, changed | {"warns": True}, False),
+                                             (refused, SEEN | {"exit": 64}, False), (changed | {"exit": 4}, changed, False)):
             self.assertEqual(lacks_warning(of_etcdctl, ours), is_lacking, (of_etcdctl, ours))
 
     def test_each_exception_has_its_row(self):

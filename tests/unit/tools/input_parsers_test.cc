@@ -115,8 +115,9 @@ TEST(ImportFormats, ALongKeyInMixedCaseIsNoProofOfBase64) {
   const std::string key = "/service/myApp/config/primaryUrl";
   ASSERT_TRUE(raft::base64_decode(key));
   for (const std::string value : {"true", "postgres://db"}) {
-    const auto sorted = imported(R"({"create_revision":2,"key":")" + key + R"(","mod_revision":2,"value":")" +
-                                 value + R"(","version":1})");
+    std::string line = R"({"create_revision":2,"key":")" + key + R"(","mod_revision":2,"value":")";
+    line += value + R"(","version":1})";
+    const auto sorted = imported(line);
     EXPECT_EQ(sorted.value(), (std::vector<ImportLine>{{key, value}}));
   }
   std::istringstream in(in_etcdctls_order(key, "myDb"));

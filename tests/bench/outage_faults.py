@@ -9,7 +9,7 @@ from dataclasses import dataclass
 import testenv
 from api import Api, grpc
 from server import Server
-from slow_syncs import delayed_syncs
+from sync_delay import delayed_syncs
 from waiting import wait_until
 
 LARGE_PACKET_BYTES = 1400

@@ -19,8 +19,8 @@ sys.path.extend(str(Path(__file__).resolve().parents[1] / folder) for folder in 
 from backup_machine import DISK, PATIENCE, SETTINGS, STORAGE, STORAGE_REMOTE, STORAGE_UNIT
 from disasters_test import BACKUPS, PAGE, FollowsPage, read_page
 from document_test import PASSWORD
-from guide import Guide
 from host import Host, reboot
+from manual_page import Guide
 from waiting import wait_until
 
 PACKAGES = Path(sys.argv.pop())

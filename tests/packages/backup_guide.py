@@ -19,7 +19,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 from backup_machine import PATIENCE, Machine
-from guide import Guide
+from manual_page import Guide
 
 RCLONE, PACKAGES = sys.argv.pop(), Path(sys.argv.pop())
 GUIDE = Guide("man/guides/backups.md")

@@ -13,7 +13,7 @@ import promtool
 from api import Api
 from cluster import Cluster
 from expectations import FAILED, PASSED, Results
-from slow_syncs import delayed_syncs
+from sync_delay import delayed_syncs
 from waiting import wait_until
 
 SECONDS = 15  # between the scrapes

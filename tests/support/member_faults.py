@@ -8,7 +8,7 @@ from typing import Any
 from cluster import Cluster
 from peer_network import Direction, PeerNetwork
 from server import Server
-from slow_syncs import delayed_syncs
+from sync_delay import delayed_syncs
 
 SMALL_PACKET_BYTES = 1400
 

@@ -193,7 +193,8 @@ class FirstStart(unittest.TestCase):
             old.wait_for_log("event=peer-rejected")
             self.assertFalse(old.is_healthy())
             lose_disk(old)
-            serve(old)
+            serve(old)  # it is healthy as a learner already, but refuses linearizable reads until it votes
+            wait_until(lambda: kvctl.run("get", "k", endpoints=old.endpoint).returncode == 0, "the member votes", HEAL_SECONDS)
             self.assertEqual(kvctl("get", "k", "--print-value-only", endpoints=old.endpoint), "good\n")
 
     def test_a_directory_of_another_member_is_refused(self):

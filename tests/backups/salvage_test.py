@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import sys
 import unittest
+from contextlib import contextmanager
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
@@ -104,6 +105,22 @@ class SingleServer(BackupTest):
         copy = self.unused_path()
         subprocess.run(["cp", "-a", "--sparse=always", path, copy], check=True)
         return copy
+
+    @contextmanager
+    def only_in_log(self):
+        """Runs the server, and then kills it as a power cut does that leaves the database without the writes."""
+        self.start()
+        self.server.terminate()
+        [state] = self.server.states_dir.glob("0*")
+        synced = self.copy(state)
+        self.start()
+        yield
+        self.server.kill()
+        put_back(synced, state)
+
+    def log_with(self, key: bytes) -> Path:
+        [log] = (one for one in self.server.log_dir.rglob("*.log") if key in one.read_bytes())
+        return log
 
     def flip_value(self, key: bytes) -> None:
         """Damages the table that has the current value of a key."""
@@ -307,32 +324,20 @@ class Cases(SingleServer):
         self.assertEqual(self.wrong_keys(), set(), report)
 
     def test_a_lost_change_of_authentication_locks_the_result(self):
-        self.start()
-        self.server.terminate()
-        [state] = self.server.states_dir.glob("0*")
-        synced = self.copy(state)
-        self.start()
-        self.write("key")
-        self.kvctl("user", "add", "root:secret")
-        self.kvctl("auth", "enable")
-        self.server.kill()
-        put_back(synced, state)
-        [log] = (one for one in self.server.log_dir.rglob("*.log") if b"key/03" in one.read_bytes())
+        with self.only_in_log():
+            self.write("key")
+            self.kvctl("user", "add", "root:secret")
+            self.kvctl("auth", "enable")
+        log = self.log_with(b"key/03")
         flip(log, log.read_bytes().index(b"key/03"))
         report = self.salvage()
         self.assertRegex(report, r"they change .*key/11")
         self.assertIn("the only user is root", report)
 
     def test_an_incomplete_last_write_is_reported(self):
-        self.start()
-        self.server.terminate()
-        [state] = self.server.states_dir.glob("0*")
-        synced = self.copy(state)
-        self.start()
-        self.write("key")
-        self.server.kill()
-        put_back(synced, state)
-        [log] = (one for one in self.server.log_dir.rglob("*.log") if b"key/03" in one.read_bytes())
+        with self.only_in_log():
+            self.write("key")
+        log = self.log_with(b"key/03")
         content = log.read_bytes()
         log.write_bytes(content.rstrip(b"\0")[:-20].ljust(len(content), b"\0"))
         report = self.salvage()
@@ -362,7 +367,7 @@ class Cases(SingleServer):
         self.write("key")
         self.save_nightly()
         self.server.terminate()
-        [log] = (one for one in self.server.log_dir.rglob("*.log") if b"key/03" in one.read_bytes())
+        log = self.log_with(b"key/03")
         flip(log, log.read_bytes().index(b"key/03"))
         self.run_tool("kvwal", "verify", self.server.log_dir, code=DATA)
         self.assertIn(f"run: kvsnap salvage {self.data} salvaged.snap", self.said)

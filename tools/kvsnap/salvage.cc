@@ -234,8 +234,9 @@ Outcome<std::string> salvage_directory(const std::string& path, const std::strin
   if (found.rebuilt) print_losses(report, *found.rebuilt);
   for (const std::string& loss : found.losses)
     (found.has_all_of_member ? notes : report) << "  " << loss << '\n';
-  const raft::Membership members = member.machine->configuration().members;
-  const bool has_others = members.voters.size() + members.learners.size() > 1;
+  // Raft's configuration follows the list of members a little later.
+  const bool has_others =
+      member.machine->members().size() > 1 || member.machine->configuration().members.voters.size() > 1;
   return has_others || found.is_running ? "" : restore_commands(member, new_path);
 }
 

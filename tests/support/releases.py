@@ -1,4 +1,4 @@
-"""The released builds, and what the release notes say has changed since."""
+"""The released builds, and what the manual says has changed since."""
 
 import testenv
 
@@ -7,6 +7,6 @@ NAMES = [commit[:7] for commit in COMMITS]
 
 
 def changed_results():
-    """Returns the text of the table of all changes that a program can notice."""
-    notes = (testenv.ROOT / "man/guides/release-notes.md").read_text()
-    return "\n".join(line for line in notes.partition("\n## Departures")[2].splitlines() if line.startswith("|"))
+    """Returns the text of the tables of all changes that a program can notice: those of this release, and of the earlier ones."""
+    pages = [(testenv.ROOT / "man/guides" / name).read_text() for name in ("release-notes.md", "upgrading.md")]
+    return "\n".join(line for page in pages for line in page.splitlines() if line.startswith("|"))

@@ -5,7 +5,7 @@
 namespace kv {
 namespace {
 
-// See ETCD_API.md#examples.
+// See ETCD_API.md#ids.
 TEST(Ids, AreTheSameAsInEtcd) {
   const std::uint64_t one = member_id({"http://localhost:2380"}, "etcd-cluster");
   EXPECT_EQ(one, 0x8e9e05c52164694dU);

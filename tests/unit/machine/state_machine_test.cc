@@ -16,7 +16,7 @@ TEST_F(MachineApplies, AFreshStoreIsAtRevisionOne) {
   EXPECT_EQ(get("x"), std::nullopt);
 }
 
-/// ETCD_API.md#examples: the sequence vectors, in their order.
+/// See ETCD_API.md#revisions.
 TEST_F(MachineApplies, MatchesTheSequenceVectorsOfEtcd) {
   EXPECT_EQ(put("a", "1"), 2);
   EXPECT_EQ(put("a", "1"), 3);

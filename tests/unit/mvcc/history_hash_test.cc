@@ -1,4 +1,4 @@
-// HashKV: ETCD_API.md#hashkv, with the test vectors of ETCD_API.md#examples, which are etcd's own.
+// HashKV: ETCD_API.md#hashkv, with etcd's own test vectors.
 #include <gtest/gtest.h>
 
 #include <array>

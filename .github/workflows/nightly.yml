@@ -1,4 +1,4 @@
-# Searches for faults with seeds that no earlier run has used, and runs the test in a virtual machine (man/guides/testing.md).
+# Searches for faults with seeds that no earlier run has used, and runs long checks that CI leaves out (man/guides/testing.md).
 name: Nightly
 
 on:
@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        test: [sim, soak, twin, compare, fuzz, remotes]
+        test: [sim, soak, twin, compare, fuzz, remotes, asan, mutants]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
@@ -34,7 +34,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - if: matrix.test == 'twin' || matrix.test == 'compare' || matrix.test == 'remotes'
+      - if: matrix.test == 'twin' || matrix.test == 'compare' || matrix.test == 'remotes' || matrix.test == 'asan'
         uses: actions/setup-go@v5
         with:
           go-version: stable
@@ -68,6 +68,8 @@ jobs:
             twin) search "--seed SEED --verbose" --first "$first" --seeds 400 --jobs 1 ;;
             compare) search "--against REFERENCE --seed SEED" --first "$first" --seeds 2000 ;;
             remotes) tools/dev test platforms remotes ;;
+            asan) tools/dev test --all asan ;;
+            mutants) tools/dev sim --mutants ;;
             fuzz)
               targets=$(grep -oP '^\| `\K\w+' tests/fuzz/README.md)
               for target in $targets; do search "$target FILE_FROM_THE_ARTIFACT" "$target" 150; done

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Every disaster in kvd-recovery(7) happens to a cluster of three machines, and the commands of the page end it.
+"""Every disaster in man/guides/recovery.md happens to a cluster of three machines, and the commands of the page end it.
 
 usage: debian.sh /usr/bin/python3 -B disasters_test.py
 
@@ -23,10 +23,11 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv  # noqa: E402
 from certificates import Authority  # noqa: E402
+from manual_page import Guide  # noqa: E402
 from service_test import MACHINES, SECONDS, Machine  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
-PAGE = testenv.ROOT / "man/kvd-recovery.7"
+PAGE = testenv.ROOT / "man/guides/recovery.md"
 MEMBERS = ",".join(f"{name}=https://10.0.0.{number}:2380" for number, name in enumerate("abc", 1))
 BACKUPS = "/var/lib/kvd-backup"
 BACKUP = f"{BACKUPS}/2026-12-23T020000Z.snap"
@@ -59,19 +60,19 @@ class Step:
 
 
 def read_page() -> dict:
-    """Returns the steps of each section that has some."""
-    rendered = subprocess.run(["mandoc", "-Tutf8", PAGE], capture_output=True, text=True, check=True).stdout
-    _, *parts = re.split(r"^([A-Z][A-Z ]+)$", re.sub(".\b", "", rendered), flags=re.MULTILINE)
+    """Returns the steps of each section that has some, by its name in kvd-recovery(7)."""
+    _, *parts = re.split(r"^## (.*)$", PAGE.read_text(encoding="utf-8"), flags=re.MULTILINE)
     sections = {}
     for title, text in zip(parts[::2], parts[1::2], strict=True):
         steps = []
-        for line in re.findall(r"^ {11}(.*)$", re.sub(r"\\\n +", "", text), re.MULTILINE):
+        blocks = "".join(re.findall(r"^```console\n(.*?)^```", text, re.MULTILINE | re.DOTALL))
+        for line in re.sub(r"\\\n +", "", blocks).splitlines():
             if prompt := re.match(r"([abc])# (.*)", line):
                 steps.append(Step(*prompt.groups()))
             elif steps:
                 steps[-1].output.append(line)
         if steps:
-            sections[title] = steps
+            sections[title.upper()] = steps
     return sections
 
 
@@ -191,6 +192,9 @@ class Disasters(FollowsPage, unittest.TestCase):
         self.write("lost")
         self.lose("a", "b", "c")
         self.follow("ALL MEMBERS LOST")
+        guide = Guide("man/guides/backups.md")  # to which that section leads
+        self.on("a", guide.command("kvsnap restore backup.kvsnap --data-dir /var").replace("backup.kvsnap", BACKUPS))
+        self.on("a", guide.command("systemctl enable"))
         self.follow("ADDING THE OTHER MEMBERS")
         self.assert_lost("lost")
 

@@ -83,7 +83,7 @@ def check_page(path: str, documents: Documents):
     for found in MANUAL.finditer(page):
         manual = f"man/{found[2]}.{found[3]}"
         title = " ".join(re.findall("[A-Z]+", found[1]))
-        if manual not in documents.files or not re.search(rf"^\.S[hs] {title}$", text(manual), re.MULTILINE):
+        if manual not in documents.files or not re.search(rf"^\.S[hsHS] {title}$", text(manual), re.MULTILINE):
             yield found.start(), f"{manual} has no section {title}"
     if path.endswith(".md"):
         for found in LINK.finditer(page):

@@ -3,9 +3,9 @@
 
 usage: debian.sh /usr/bin/python3 -B document_test.py README.md|man/PAGE
 
-The commands are those in the indented blocks of README.md and its guides, and in the EXAMPLES of a man page.
-A command fails if its exit code
-is not 0, unless the comment after it says otherwise. The tables below contain what the document alone does not tell.
+The commands are those in the indented blocks of README.md and its guides, in the console blocks of some guides, and in the EXAMPLES of a man page.
+A command fails if its exit code is not 0, unless the comment after it says otherwise, or if it does not print what a console block shows.
+The tables below contain what the document alone does not tell.
 """
 
 import os
@@ -16,9 +16,12 @@ import signal
 import subprocess
 import sys
 import termios
+import textwrap
 import time
 from dataclasses import dataclass
 from pathlib import Path
+
+import transcript
 
 SOURCE = Path(__file__).resolve().parents[2]
 SECONDS = 600  # for a command: the slowest one needs 40 s on an idle machine
@@ -33,8 +36,11 @@ PROMISES = {
     "ready, yes": (0, r"^ready\nyes$"),
     "exits with code 1: cfg/x has changed since": (1, r"^~ x$"),
 }
-# Guides that continue on the machines of the README, where the packages are built and one server runs.
-GUIDES = [f"man/guides/{name}.md" for name in ("backups", "working-with-keys", "three-servers")]
+# Guides that continue on the machines of the README, in this order, and whether their console blocks are run too.
+GUIDES = {
+    f"man/guides/{name}.md": name not in ("backups", "tls")
+    for name in ("building", "getting-started", "membership", "running", "working-with-keys", "backups", "tls")
+}
 # Commands that are not run, and the reason.
 NOT_RUN = {"tools/dev test": "takes minutes", "tools/dev test full": "runs this test"}
 
@@ -64,12 +70,14 @@ STOPPED_MEMBER = (
     "f$ kvctl put cfg/x v2; kvctl snapshot save tuesday.snap; cp tuesday.snap backup.snap",
     "f$ kill %1; wait",
 )
+INSTALL = "apt install ./build/packages/{kvd,kvctl,kv-tools,libkvd-*0.6}_*.deb"
 SERVER = (
     "kvd --data-dir /var/lib/kvd --listen-client-urls http://{0}:2379 --advertise-client-urls http://{0}:2379"
     " --listen-peer-urls http://{0}:2380 --initial-advertise-peer-urls http://{0}:2380 &"
 )
 
 BEFORE = {
+    "man/guides/running.md": ("home$ unset KVCTL_ENDPOINTS",),  # from the cluster back to the single server
     "man/kvctl.1": (
         "home$ kvd --data-dir /tmp/kvd &",
         "home$ kvctl put bin/blob @/bin/true; kvctl put app/name kvd; kvctl put cfg/x v0",
@@ -85,13 +93,10 @@ STEPS = {
         # Everything has already been compiled outside of the machines. A changed source is compiled again, which needs all
         # packages.
         "tools/dev run": Step(before=("home$ touch tools/kvsnap/main.cc", UNUSUAL_PACKAGE)),
-        "sudo apt-get install": Step(before=("home$ kvctl del cfg/x",)),
+        "sudo apt install": Step(after=tuple(f"{name}$ {INSTALL}" for name in "abcdef")),
         "kvctl watch cfg/ --prefix --once": Step(after=(WATCHED,)),
-        "apt install": Step("a b c d e f"),
         "kvd config check": Step("a b c"),
         "systemctl": Step("a b c"),
-        "kvd join": Step("d"),
-        "kvctl member replace": Step(after=("e$ kvd join --peer http://10.0.0.1:2380,... --token kvd1....",)),
         "kvsnap restore": Step("f", before=("f$ export PATH=$PATH:$PWD/build/release/bin",)),
     },
     "man/kvd.8": {
@@ -207,10 +212,24 @@ class Reader:
         if document != "README.md":  # the programs are installed together with their man pages
             for name in self.machines:
                 self.do(name, "export PATH=$PWD/build/release/bin:$PATH")
-        self.do_all(BEFORE.get(document, ()))
 
-    def follow(self, line: str) -> None:
-        """Runs the command in a line of the document, and records errors. A command that hangs ends the test."""
+    def follow_block(self, block: str) -> None:
+        if block.startswith("name = a\n"):
+            for name in "abc":
+                file = Path(os.environ["MACHINES"]) / name / "etc/kvd/kvd.conf"
+                file.write_text(own(block, name))
+        elif block.startswith("$ "):
+            for line, output in transcript.steps(block):
+                self.follow(line, output)
+        else:
+            for line in block.replace("\\\n", "").splitlines():
+                self.follow(line)
+
+    def follow(self, line: str, output: str = "") -> None:
+        """Runs the command in a line of the document, and records errors. A command that hangs ends the test.
+
+        `output` is a pattern for what the command must print. The comment `on d` names the machine.
+        """
         command, _, comment = line.partition(" # ")
         command, comment = command.strip(), comment.strip()
         if command in NOT_RUN:
@@ -218,10 +237,14 @@ class Reader:
         known = next((start for start in self.steps if command.startswith(start)), None)
         self.expected -= {known, comment}
         step = self.steps.get(known, Step())
+        if re.fullmatch("on [a-f]", comment):
+            step = Step(comment[-1])
         exits, shows = PROMISES.get(comment, (step.exits, ""))
         try:
             self.do_all(step.before)
             self.do(step.at, command, exits)
+            for name in step.at.split():
+                assert re.search(output, re.sub(r"\x1b\[[\d;]*m", "", self.machines[name].seen)), f"the output does not match {output}"
             self.do_all(step.after)
             for name in step.at.split():
                 self.machines[name].wait_for(shows)
@@ -261,8 +284,12 @@ def own(text: str, name: str) -> str:
 
 
 def blocks(document: str) -> list:
-    """Returns the indented blocks of a Markdown page, or of a man page's examples as a terminal with 80 columns shows them."""
-    text, indent = re.sub(r"^```.*?^```$", "", (SOURCE / document).read_text(), flags=re.MULTILINE | re.DOTALL), 4  # without diagrams
+    """Returns the blocks of commands in a Markdown page, or in a man page's examples as a terminal with 80 columns shows them."""
+
+    def indent_or_drop(fenced: re.Match) -> str:
+        return textwrap.indent(fenced[2], "    ") if fenced[1] == "console" and GUIDES.get(document) else ""
+
+    text, indent = re.sub(r"(?ms)^```(\w*)\n(.*?)^```$", indent_or_drop, (SOURCE / document).read_text()), 4
     if not document.endswith(".md"):
         page = subprocess.run(["mandoc", "-Tutf8", SOURCE / document], capture_output=True, text=True, check=True).stdout
         text, indent = re.search(r"^EXAMPLES\n(.*?)^\S", re.sub(".\b", "", page), re.MULTILINE | re.DOTALL)[1], 11
@@ -272,15 +299,10 @@ def blocks(document: str) -> list:
 
 def main(document: str) -> int:
     reader = Reader(document)
-    pages = [document, *GUIDES] if document == "README.md" else [document]
-    for block in (block for page in pages for block in blocks(page)):
-        if block.startswith("name = a\n"):
-            for name in "abc":
-                file = Path(os.environ["MACHINES"]) / name / "etc/kvd/kvd.conf"
-                file.write_text(own(block, name))
-        else:
-            for line in block.replace("\\\n", "").splitlines():
-                reader.follow(line)
+    for page in [document, *GUIDES] if document == "README.md" else [document]:
+        reader.do_all(BEFORE.get(page, ()))
+        for block in blocks(page):
+            reader.follow_block(block)
     errors = reader.errors + [f"{text}\n    is in the tables, but not in the document" for text in reader.expected]
     print(f"\n{document}: {len(errors)} errors", *errors, sep="\n")
     return 1 if errors else 0

@@ -24,9 +24,8 @@ from manual_page import Guide
 from waiting import wait_until
 
 PACKAGES = Path(sys.argv.pop())
-README = Guide("README.md")
-THREE_SERVERS, TLS, MEMBERSHIP, KEYS, BACKUP_GUIDE = (
-    Guide(f"man/guides/{name}.md") for name in ("three-servers", "tls", "membership", "working-with-keys", "backups"))
+INSTALL, GETTING_STARTED, TLS, MEMBERSHIP, BACKUP_GUIDE = (
+    Guide(f"man/guides/{name}.md") for name in ("building", "getting-started", "tls", "membership", "backups"))
 CONFIGURATION, RCLONE_CONFIG = "/etc/kvd/kvd.conf", "/etc/kvd/rclone.conf"
 # The operator's own settings, which differ from the defaults.
 QUOTA, KEEP_DAYS = 3 << 30, 30
@@ -83,7 +82,7 @@ class Operator(FollowsPage, unittest.TestCase):
     def install(self, host: Host) -> Host:
         host.let_apt_assume_yes()
         host.copy_packages(PACKAGES, "root/build/packages")
-        host.type(THREE_SERVERS.command("apt install"))
+        host.type(adapt(INSTALL.command("sudo apt install"), {"sudo ": ""}))
         if self.logins:
             self.log_in(host)
         return host
@@ -110,7 +109,19 @@ class Operator(FollowsPage, unittest.TestCase):
                 host.type(shlex.split(command)[2])
 
     def create_certificates(self, more: str = "") -> str:
-        return self.home.type(adapt(TLS.command("kvctl cert create"), {" a=": " default="}) + more)
+        return self.home.type(adapt(TLS.command("kvctl cert create --initial-cluster a=https://10."), {" a=": " default="}) + more)
+
+    def update_lists_of_members(self) -> None:
+        [line] = re.findall(r"(?m)^ +(initial-cluster = .*)", MEMBERSHIP.text)
+        line = adapt(line, {" a=": " default=", "http:": "https:"})
+        [export] = re.findall(r"(?m)^ +(export KVCTL_ENDPOINTS=.*)", MEMBERSHIP.text)
+        export = adapt(export, {"10.": "https://10."})
+        for host in self.members.values():
+            host.type(f"sed -i 's|^initial-cluster = .*|{line}|' {CONFIGURATION}")
+            host.type(f"sed -i 's|^endpoints = .*|endpoints = {export.partition('=')[2]}|' /etc/kvd/kvctl.conf")
+            host.remember(CONFIGURATION)
+            self.assertIn(line, host.settings[CONFIGURATION])
+        self.home.export(export)
 
     def set_up_backups(self, host: Host) -> None:
         host.run(f"mkdir /srv/disk {DISK}; echo '/srv/disk {DISK} none bind' >>/etc/fstab; systemctl daemon-reload; mount {DISK}")
@@ -197,8 +208,8 @@ class Life(Operator):
     def test_01_one_server(self):
         a = self.members["default"] = self.install(Host("a", "10.0.0.1"))
         self.add_own_settings(a)
-        a.type(adapt(README.command("sudo systemctl"), {"sudo ": ""}))
-        a.type(README.command("kvctl endpoint health"))
+        a.type(adapt(GETTING_STARTED.command("sudo systemctl"), {"sudo ": ""}))
+        a.type(GETTING_STARTED.command("kvctl endpoint health"))
         self.put("app/name", "shop")
         self.reboot_and_check()
 
@@ -213,7 +224,7 @@ class Life(Operator):
         self.assertIn("https://10.0.0.1:2380", self.home.type(MEMBERSHIP.quoted("kvctl member list")))
 
         for beginning in ("kvctl user add root", "kvctl auth enable", "kvctl --user root role add", "kvctl --user root user add"):
-            self.home.type(KEYS.command(beginning))
+            self.home.type(TLS.command(beginning))
         self.logins.update({user: f"--user {user}:{PASSWORD}" for user in ("root", "alice")})
         for host in (self.home, a):
             self.log_in(host)
@@ -271,16 +282,22 @@ class Life(Operator):
         self.write()
         e = self.members["e"] = self.install(Host("e", "10.0.0.5"))
         created = self.create_certificates(f",e=https://{e.address}:2380")
-        self.home.type(adapt(MEMBERSHIP.quoted("kvctl member replace b"), {"http:": "https:"}))
+        self.home.type(adapt(MEMBERSHIP.command("kvctl member replace b"), {"http:": "https:"}))
         self.run_printed(created, e)
-        self.home.type(MEMBERSHIP.quoted("kvctl wait member e"))
+        self.home.type(MEMBERSHIP.command("kvctl wait member e"))
         self.restart_with_own_settings(e)
+        self.update_lists_of_members()
 
         doctor = BACKUP_GUIDE.quoted("kvctl doctor")
         self.assertIn(NO_BACKUPS, self.home.type(doctor, None))
         self.set_up_backups(e)
         self.assertNotIn(NO_BACKUPS, self.home.type(doctor, None))
         self.reboot_and_check()
+
+        # With the new list, a member that has lost its disk finds the cluster.
+        self.members["c"].run("systemctl stop kvd; rm -r /var/lib/kvd/*; systemctl start kvd")
+        self.home.type(adapt(MEMBERSHIP.command("kvctl wait member e"), {" e ": " c "}))
+        self.check()
 
     def test_08_a_prefix_is_deleted(self):
         """The keys come back from the history, and after a compaction from the backups."""

@@ -43,15 +43,15 @@ struct Error {
 
   // Released programs unpack an error by its first two fields.
   template <std::size_t I>
-  auto& get() & {
+  constexpr auto& get() & {
     return std::get<I>(std::tie(code, text));
   }
   template <std::size_t I>
-  [[nodiscard]] const auto& get() const& {
+  [[nodiscard]] constexpr const auto& get() const& {
     return std::get<I>(std::tie(code, text));
   }
   template <std::size_t I>
-  auto&& get() && {
+  constexpr auto&& get() && {
     return std::move(get<I>());
   }
 };

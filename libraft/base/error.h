@@ -51,19 +51,19 @@ struct RAFT_EXPORT Error {
   [[nodiscard]] std::string text() const;
 
   // Released programs compare and unpack an error by its first three fields.
-  bool operator==(const Error& other) const {
+  constexpr bool operator==(const Error& other) const noexcept {
     return code == other.code && where == other.where && what == other.what;
   }
   template <std::size_t I>
-  auto& get() & {
+  constexpr auto& get() & {
     return std::get<I>(std::tie(code, where, what));
   }
   template <std::size_t I>
-  [[nodiscard]] const auto& get() const& {
+  [[nodiscard]] constexpr const auto& get() const& {
     return std::get<I>(std::tie(code, where, what));
   }
   template <std::size_t I>
-  auto&& get() && {
+  constexpr auto&& get() && {
     return std::move(get<I>());
   }
 };

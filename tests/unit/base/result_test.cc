@@ -22,6 +22,15 @@ Result<void> must_be_even(int number) {
   return {};
 }
 
+constexpr bool can_be_compared_and_unpacked() {
+  // The texts are long, because libstdc++ 12 has no short strings in constant expressions.
+  Error error{ErrorCode::kIo, "/var/lib/kvd/member", "only a part was written"};
+  auto& [code, where, what] = error;
+  static_assert(noexcept(error == error));
+  return error == Error{code, where, what} && error != Error{ErrorCode::kTimeout, where, what};
+}
+static_assert(can_be_compared_and_unpacked());
+
 TEST(Error, IsUnpackedAndComparedWithoutItsCause) {
   Error error{ErrorCode::kIo, "file", "lacking", Cause::kNoDescriptor};
   EXPECT_EQ(error, (Error{ErrorCode::kIo, "file", "lacking"}));

@@ -93,6 +93,14 @@ TEST(Unary, TransmitsMetadataAndTheUserAgentWithoutOtherHeadersOfHttp) {
             "user-agent=kvd-client/0.3;token=abc;raw-bin=" + raw + ";token=second;");
 }
 
+TEST(Unary, TheOptionsOfACallAreUnpackedByTheirFirstThreeFields) {
+  CallOptions options;
+  auto& [timeout, metadata, on_progress] = options;
+  metadata = {{"token", "abc"}};
+  EXPECT_EQ(options.metadata, (Metadata{{"token", "abc"}}));
+  EXPECT_EQ(std::pair(&timeout, &on_progress), std::pair(&options.timeout, &options.on_progress));
+}
+
 TEST(Unary, RefusesMessagesAboveTheLimit) {
   TestServer server({.io_threads = 1, .receive_message_bytes_max = 1000});
   TestClient client(server.port);

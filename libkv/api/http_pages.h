@@ -15,9 +15,15 @@ namespace kv::api {
 /// --listen-metrics-urls.
 enum class Pages : std::uint8_t { kClient, kMetrics };
 
-/// With kOfEtcd, kubeadm's startup probe passes on a full disk: /readyz, or /health?serializable=false in its
-/// older versions. A member that is killed again and again cannot be given the deletions that make room.
-enum class ProbeChecks : std::uint8_t { kAll, kOfEtcd };
+/// Which checks /health, /livez and /readyz make.
+enum class ProbeChecks : std::uint8_t {
+  kAll,     ///< also those for hangs and full disks
+  kOfEtcd,  ///< only etcd's
+  /// Like kAll, but kubeadm's startup probe passes on a full disk: /readyz, or /health?serializable=false in
+  /// its older versions. A member that is killed again and again cannot be given the deletions that make
+  /// room.
+  kForKubeadm,
+};
 
 /// Creates the handler of the pages. `peers` returns the transport's statistics for /metrics. `context` and
 /// `metrics` must outlive the handler.

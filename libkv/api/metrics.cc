@@ -142,14 +142,14 @@ void add_raft(MetricsPage& page, const ServerStatus& status) {
 }
 
 void add_conditions(MetricsPage& page, const ServerHealth& server, const ServerStatus& status) {
-  for (const Condition& condition : server.conditions()) {
-    const auto labels = condition.labels();
+  const auto add = [&page](const auto& labels, std::chrono::duration<double> delay) {
     page.gauge("kvd_condition_seconds",
                "For each part that is slow or broken at present: its delay, or how long this has lasted, in "
                "seconds.",
-               std::chrono::duration<double>(condition.delay).count(),
-               MetricsPage::Labels(labels.begin(), labels.end()));
-  }
+               delay.count(), MetricsPage::Labels(labels.begin(), labels.end()));
+  };
+  for (const Condition& condition : server.conditions()) add(condition.labels(), condition.delay);
+  if (const auto outage = server.serving_outage()) add(outage->labels(), outage->lasted);
   page.counter("kvd_conditions_total", "Number of times that a part has become slow or broken.",
                status.conditions_begun);
 }

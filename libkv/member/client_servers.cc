@@ -68,6 +68,11 @@ bool same_address(const Url& a, const Url& b) {
          a.unix_path == b.unix_path;
 }
 
+api::ProbeChecks probe_checks(const Config& config) {
+  if (config.has_probes_for_kubeadm) return api::ProbeChecks::kForKubeadm;
+  return config.follows_etcd ? api::ProbeChecks::kOfEtcd : api::ProbeChecks::kAll;
+}
+
 }  // namespace
 
 ClientServers::ClientServers(const Config& config, kv::api::Metrics& metrics, raft::LogSink log)
@@ -112,7 +117,7 @@ raft::Result<void> ClientServers::listen(kv::KvServer& server,
                                                                       .requests = &requests_});
   clients_ = kv::rpc::Server::create(rpc_options(config_, kClient), metrics_.observer(), log_);
   kv::api::register_services(*clients_, context);
-  const auto checks = config_.follows_etcd ? api::ProbeChecks::kOfEtcd : api::ProbeChecks::kAll;
+  const api::ProbeChecks checks = probe_checks(config_);
   auto pages = kv::api::http_pages(context, metrics_, peers, kClient, checks);
   if (config_.enable_grpc_gateway)
     pages = kv::gateway::with_gateway(*clients_, {message_bytes_max(config_)}, std::move(pages));

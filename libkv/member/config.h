@@ -116,10 +116,13 @@ struct Config {
   /// Empty URLs and an empty `data_dir` get the defaults of kvd(8), such as a client port on localhost, and
   /// certificates are only created where no files are named.
   bool uses_etcd_defaults = false;
-  /// kubeadm's startup probe passes on a full disk.
+  /// /health, /livez and /readyz leave out the checks that etcd does not have: for hangs and full disks.
   /// If the data directory has only the folder `member`, a start writes nothing beside it, and so does not
   /// keep release 0.2 from starting there.
   bool follows_etcd = false;
+  /// The probes report hangs and full disks even with `follows_etcd`, but kubeadm's startup probe passes on a
+  /// full disk.
+  bool has_probes_for_kubeadm = false;
 };
 
 }  // namespace kv::member

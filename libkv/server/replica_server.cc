@@ -183,8 +183,10 @@ class Member final : public ReplicaServer,
     const auto now = MemberComponent::Clock::now();
     std::vector<Condition> all = health_.conditions(now);
     if (auto damaged = damage_.condition(now)) all.push_back(std::move(*damaged));
-    if (auto outage = gate_.condition(now)) all.push_back(std::move(*outage));
     return all;
+  }
+  std::optional<ServingOutage> serving_outage() const override {
+    return gate_.outage(MemberComponent::Clock::now());
   }
   void await_compaction(CompactionDone done) override { space_.await_compaction(std::move(done)); }
   void reclaim(std::function<void()> done) override {
@@ -339,7 +341,7 @@ class Member final : public ReplicaServer,
                      .request_timeout = options_.request_timeout,
                      .seed = options_.first_sequence,
                      .observe = [this] { return observe(); },
-                     .changed = [this](const auto& change) { health_.report(change); },
+                     .changed = std::bind_front(&HealthMonitor::report_outage, &health_),
                      .is_alone = [this] { return members().size() == 1; }}};
   using enum ComponentMessageKind;
   /// All components, in the order in which they are notified, with the peer messages that they receive. The

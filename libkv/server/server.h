@@ -302,6 +302,8 @@ class ServerHealth {
   [[nodiscard]] virtual std::vector<Alarm> alarms() const = 0;
   /// What is slow or broken at present. Does not block.
   [[nodiscard]] virtual std::vector<Condition> conditions() const { return {}; }
+  /// Set while this member cannot serve. Does not block.
+  [[nodiscard]] virtual std::optional<ServingOutage> serving_outage() const { return std::nullopt; }
 };
 
 /// Leadership transfers, upgrades, snapshots and disk space.

@@ -190,6 +190,7 @@ std::optional<std::string> history_notice(const Settings& settings, const Config
 CheckedConfig check_settings_and_environment(const Collected& collected, bool moves = false) {
   CheckedConfig checked = check_settings(collected.settings, kv::member::look_up_host);
   checked.parsed.follows_etcd = follows_etcd;
+  checked.parsed.has_probes_for_kubeadm = follows_etcd;
   report_contradictions(collected.settings, collected.of_file, checked);
   if (!moves && is_first_start(checked.config) && !must_convert_restored(checked.config)) {
     checked.errors.insert(checked.errors.end(), checked.first_start_errors.begin(),

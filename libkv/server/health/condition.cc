@@ -23,8 +23,6 @@ std::vector<std::pair<std::string_view, std::string>> Condition::labels() const 
       return {{"condition", "second-process"}, {"peer", raft::describe(member)}};
     case Kind::kDamaged:
       return {{"condition", "damaged"}};
-    case Kind::kCannotServe:
-      return {{"condition", "cannot-serve"}, {"reason", part}};
     case Kind::kPaused:
     case Kind::kRaftStalled:
       break;
@@ -54,13 +52,19 @@ std::string Condition::text() const {
       return "a second process runs as " + other + ", and is refused";
     case Kind::kDamaged:
       return "the data on its disk is damaged: " + part;
-    case Kind::kCannotServe:
-      return "this member cannot serve (" + part + "), and sends its clients to other members";
     case Kind::kPaused:
     case Kind::kRaftStalled:
       break;
   }
   return "the raft thread has not run for " + time;
+}
+
+std::vector<std::pair<std::string_view, std::string>> ServingOutage::labels() const {
+  return {{"condition", "cannot-serve"}, {"reason", reason}};
+}
+
+std::string ServingOutage::text() const {
+  return "this member cannot serve (" + reason + "), and sends its clients to other members";
 }
 
 }  // namespace kv

@@ -14,6 +14,7 @@
 namespace kv {
 
 struct KV_EXPORT Condition {
+  /// Programs may switch over these without a default case, so a new condition gets a type of its own.
   enum class Kind : std::uint8_t {
     kAlarm,          ///< `part` is its name, and `member` has raised it
     kDiskSlow,       ///< `part` is "log" or "state"
@@ -25,7 +26,6 @@ struct KV_EXPORT Condition {
     kDisksFull,      ///< writes that add data are refused, because too few voters have space or inodes
     kSecondProcess,  ///< another process uses the ID of the peer `member`, and is refused
     kDamaged,        ///< a start would not accept the files of the member; `part` is the error
-    kCannotServe,    ///< clients are sent to other members; `part` is the reason
   };
 
   Kind kind = Kind::kAlarm;
@@ -40,6 +40,16 @@ struct KV_EXPORT Condition {
   /// The names and values by which the log and the metrics identify it, sorted by name.
   [[nodiscard]] std::vector<std::pair<std::string_view, std::string>> labels() const;
   /// A sentence about the member that has it.
+  [[nodiscard]] std::string text() const;
+};
+
+/// The condition `cannot-serve`: the member sends its clients to other members.
+struct KV_EXPORT ServingOutage {
+  std::string reason;
+  std::chrono::milliseconds lasted{};
+
+  /// See Condition.
+  [[nodiscard]] std::vector<std::pair<std::string_view, std::string>> labels() const;
   [[nodiscard]] std::string text() const;
 };
 

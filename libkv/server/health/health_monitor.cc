@@ -18,6 +18,12 @@ constexpr int kUpdatesPerTimeout = 10;
 /// A write or a thread counts as hung after this many request timeouts.
 constexpr int kHungAfterRequests = 3;
 
+raft::LogFields log_fields(const std::vector<std::pair<std::string_view, std::string>>& labels) {
+  raft::LogFields fields;
+  for (const auto& [name, value] : labels) fields.push_back({name, value});
+  return fields;
+}
+
 }  // namespace
 
 ConditionTracker::Duration ConditionTracker::LastChange::unchanged_for(std::uint64_t current, Time now) {
@@ -180,19 +186,31 @@ void HealthMonitor::on_tick(Clock::time_point now) {
 }
 
 void HealthMonitor::report(const ConditionTracker::Change& change) {
-  if (change.has_begun) count_.fetch_add(1, std::memory_order_relaxed);
   const Condition& condition = change.condition;
-  raft::LogFields fields;
-  for (auto& [name, value] : condition.labels()) fields.push_back({name, std::move(value)});
-  if (!change.has_begun) {
-    fields.push_back({"highest_delay", raft::format_duration(condition.delay)});
-    fields.push_back({"lasted", raft::format_duration(change.lasted)});
-    return context_.report(raft::LogLevel::kInfo, "condition-ended", fields);
-  }
-  fields.push_back({"delay", raft::format_duration(condition.delay)});
-  fields.push_back({"msg", condition.text()});
+  if (!change.has_begun) return report_end(log_fields(condition.labels()), condition.delay, change.lasted);
   const bool is_error = condition.is_fatal() || condition.kind == Condition::Kind::kAlarm;
-  context_.report(is_error ? raft::LogLevel::kError : raft::LogLevel::kWarning, "condition-began", fields);
+  report_begin(is_error ? raft::LogLevel::kError : raft::LogLevel::kWarning, log_fields(condition.labels()),
+               condition.delay, condition.text());
+}
+
+void HealthMonitor::report_outage(const ServingOutage& outage, bool has_begun) {
+  if (!has_begun) return report_end(log_fields(outage.labels()), outage.lasted, outage.lasted);
+  report_begin(raft::LogLevel::kWarning, log_fields(outage.labels()), outage.lasted, outage.text());
+}
+
+void HealthMonitor::report_begin(raft::LogLevel level, raft::LogFields fields,
+                                 std::chrono::milliseconds delay, std::string text) {
+  count_.fetch_add(1, std::memory_order_relaxed);
+  fields.push_back({"delay", raft::format_duration(delay)});
+  fields.push_back({"msg", std::move(text)});
+  context_.report(level, "condition-began", fields);
+}
+
+void HealthMonitor::report_end(raft::LogFields fields, std::chrono::milliseconds highest_delay,
+                               std::chrono::milliseconds lasted) {
+  fields.push_back({"highest_delay", raft::format_duration(highest_delay)});
+  fields.push_back({"lasted", raft::format_duration(lasted)});
+  context_.report(raft::LogLevel::kInfo, "condition-ended", fields);
 }
 
 std::vector<Condition> HealthMonitor::conditions(Clock::time_point now) const {

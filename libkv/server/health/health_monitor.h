@@ -118,6 +118,7 @@ class HealthMonitor final : public MemberComponent {
   [[nodiscard]] std::vector<Condition> conditions(Clock::time_point now) const;
   /// Logs and counts a change, also of a condition that another component has found.
   void report(const ConditionTracker::Change& change);
+  void report_outage(const ServingOutage& outage, bool has_begun);
   /// The number of conditions that have begun.
   [[nodiscard]] std::uint64_t count() const { return count_.load(std::memory_order_relaxed); }
 
@@ -126,6 +127,10 @@ class HealthMonitor final : public MemberComponent {
 
  private:
   [[nodiscard]] ConditionTracker::Observation observe(Clock::time_point now) const;
+  void report_begin(raft::LogLevel level, raft::LogFields fields, std::chrono::milliseconds delay,
+                    std::string text);
+  void report_end(raft::LogFields fields, std::chrono::milliseconds highest_delay,
+                  std::chrono::milliseconds lasted);
 
   const HealthMonitorOptions options_;
   const std::chrono::milliseconds timeout_;

@@ -13,10 +13,9 @@ std::size_t bytes_of(const CallAttempt& attempt) {
   return std::max(attempt.bytes, ServingGate::kCallBytesMin);
 }
 
-Condition condition_of(Obstacle obstacle, MemberComponent::Clock::duration lasted) {
-  return {.kind = Condition::Kind::kCannotServe,
-          .part = std::string(name_of(obstacle)),
-          .delay = std::chrono::duration_cast<std::chrono::milliseconds>(lasted)};
+ServingOutage outage_of(Obstacle obstacle, MemberComponent::Clock::duration lasted) {
+  return {.reason = std::string(name_of(obstacle)),
+          .lasted = std::chrono::duration_cast<std::chrono::milliseconds>(lasted)};
 }
 
 bool is_cut_off(Obstacle obstacle) {
@@ -31,10 +30,10 @@ ServingGate::ServingGate(ServingGateOptions options)
       judge_(timeout_, std::max<Clock::duration>(options_.request_timeout, 2 * timeout_)),
       random_(options_.seed) {}
 
-std::optional<Condition> ServingGate::condition(Clock::time_point now) const {
+std::optional<ServingOutage> ServingGate::outage(Clock::time_point now) const {
   const std::lock_guard lock(mutex_);
   if (!verdict().cannot_serve()) return std::nullopt;
-  return condition_of(verdict().obstacle, now - since_);
+  return outage_of(verdict().obstacle, now - since_);
 }
 
 bool ServingGate::expects_comebacks() const {
@@ -117,8 +116,7 @@ void ServingGate::note_verdict(ServingVerdict next, Clock::time_point now, Actio
   } else {
     ended_ = now;
   }
-  const Condition outage = condition_of(cause_, now - since_);
-  options_.changed({.condition = outage, .has_begun = next.cannot_serve(), .lasted = outage.delay});
+  options_.changed(outage_of(cause_, now - since_), next.cannot_serve());
   recall_staying(now);
   for (const Listener& one : listeners_) {
     if (auto listener = one.lock()) actions.emplace_back([listener = std::move(listener)] { (*listener)(); });

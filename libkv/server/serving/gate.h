@@ -39,8 +39,8 @@ struct ServingGateOptions {
   std::function<std::chrono::steady_clock::time_point()> now = std::chrono::steady_clock::now;
   /// Returns nothing while the member is starting. Called with the lock of the gate held.
   std::function<std::optional<ServingJudge::Observation>()> observe;
-  /// The condition kCannotServe has begun or ended. Called with the same lock held.
-  std::function<void(const ConditionTracker::Change&)> changed;
+  /// An outage has begun or ended. Called with the same lock held.
+  std::function<void(const ServingOutage&, bool has_begun)> changed;
   /// Whether the cluster has no other member to which clients could go. The same lock is held. May be null.
   std::function<bool()> is_alone = nullptr;
 };
@@ -86,7 +86,7 @@ class ServingGate final : public MemberComponent {
 
   /// As cheap as one atomic load.
   [[nodiscard]] ServingVerdict verdict() const { return verdict_.load(std::memory_order_relaxed); }
-  [[nodiscard]] std::optional<Condition> condition(Clock::time_point now) const;
+  [[nodiscard]] std::optional<ServingOutage> outage(Clock::time_point now) const;
   /// True during an outage, and until the clients that have no other endpoint have had time to return.
   [[nodiscard]] bool expects_comebacks() const;
   /// Calls `listener`, as long as it exists, after each change of ServingVerdict::cannot_serve().

@@ -47,6 +47,8 @@ class FakeMember final : public KvServer, public kv::testing::FakeMemberContext 
 
   std::vector<Condition> conditions() const override { return present_conditions; }
   std::vector<Condition> present_conditions;
+  std::optional<ServingOutage> serving_outage() const override { return outage; }
+  std::optional<ServingOutage> outage;
 
   void write(Operation operation, WriteDone done, const WriteOptions& options) override {
     if (failure) return done(std::unexpected(*failure));

@@ -98,9 +98,20 @@ TEST_F(HttpPagesTest, AMemberThatRefusesWritesForFullDisksIsAliveButNeitherHealt
   EXPECT_EQ(get("/readyz?exclude=disk_space").status, 200);
 }
 
-TEST_F(HttpPagesTest, AsEtcdOnlyTheStartupProbeIgnoresAFullDisk) {
+TEST_F(HttpPagesTest, TheChecksOfEtcdIgnoreHangsAndFullDisks) {
   pages_ = http_pages(
       context_, *metrics_, [] { return std::vector<PeerMetrics>(); }, Pages::kMetrics, ProbeChecks::kOfEtcd);
+  member_.present_conditions = {{.kind = Condition::Kind::kDisksFull}, {.kind = Condition::Kind::kDiskHung}};
+  member_.outage = ServingOutage{.reason = "behind"};
+  for (const char* page : {"/livez", "/readyz", "/health"}) EXPECT_EQ(get(page).status, 200) << page;
+  member_.learner = true;
+  EXPECT_EQ(get("/readyz").status, 503);
+}
+
+TEST_F(HttpPagesTest, ForKubeadmOnlyTheStartupProbeIgnoresAFullDisk) {
+  pages_ = http_pages(
+      context_, *metrics_, [] { return std::vector<PeerMetrics>(); }, Pages::kMetrics,
+      ProbeChecks::kForKubeadm);
   member_.present_conditions = {{.kind = Condition::Kind::kDisksFull}};
   for (const char* page : {"/livez", "/readyz", "/health?serializable=false"})
     EXPECT_EQ(get(page).status, 200) << page;
@@ -113,12 +124,14 @@ TEST_F(HttpPagesTest, AsEtcdOnlyTheStartupProbeIgnoresAFullDisk) {
 }
 
 TEST_F(HttpPagesTest, AMemberThatCannotServeIsAliveButNeitherHealthyNorReady) {
-  member_.present_conditions = {{.kind = Condition::Kind::kCannotServe, .part = "behind"}};
+  member_.outage = ServingOutage{.reason = "behind"};
   for (const char* page : {"/livez", "/health?serializable=true"}) EXPECT_EQ(get(page).status, 200) << page;
   for (const char* page : {"/health", "/readyz"}) {
     EXPECT_EQ(get(page).status, 503) << page;
     EXPECT_TRUE(get(page).body.contains("cannot serve (behind)")) << page;
   }
+  EXPECT_TRUE(
+      get("/metrics").body.contains(R"(kvd_condition_seconds{condition="cannot-serve",reason="behind"})"));
 }
 
 TEST_F(HttpPagesTest, OtherMethodsThanGetAreRefused) {

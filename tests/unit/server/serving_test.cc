@@ -226,10 +226,13 @@ class Gate : public ::testing::Test {
   }
 
   Seen seen_{.now = ServingJudge::Time(1h), .has_leader = true};
-  std::vector<ConditionTracker::Change> changes_;
+  std::vector<std::string> changes_;
   ServingGate gate_{{.now = [this] { return seen_.now; },
                      .observe = [this] { return seen_; },
-                     .changed = [this](const auto& change) { changes_.push_back(change); },
+                     .changed =
+                         [this](const ServingOutage& outage, bool has_begun) {
+                           changes_.push_back((has_begun ? "began: " : "ended: ") + outage.reason);
+                         },
                      .is_alone = [this] { return is_alone_; }}};
   bool is_alone_ = false;
   int begun_ = 0;
@@ -293,7 +296,7 @@ TEST_F(Gate, ARenewalStaysAtAMemberThatIsOnlyBehind) {
   seen_.commit = Index(1);
   const auto renewal = wait_for(Need::kLeader);
   run(5s);
-  EXPECT_EQ(gate_.condition(seen_.now).value_or(Condition()).part, "behind");
+  EXPECT_EQ(gate_.outage(seen_.now).value_or(ServingOutage()).reason, "behind");
   EXPECT_EQ(refused_, 0);
   cut_off();
   EXPECT_EQ(refused_, 1);
@@ -359,11 +362,9 @@ TEST_F(Gate, EachChangeIsReportedAndHeldCallsLeaveAMemberThatStops) {
   gate_.listen(listener);
   cut_off();
   recover();
-  ASSERT_EQ(changes_.size(), 2);
-  EXPECT_TRUE(changes_[0].has_begun && !changes_[1].has_begun);
-  EXPECT_EQ(changes_[0].condition.part, "no-leader");
+  EXPECT_EQ(changes_, (std::vector<std::string>{"began: no-leader", "ended: no-leader"}));
   EXPECT_EQ(notified, 2);
-  EXPECT_EQ(gate_.condition(seen_.now), std::nullopt);
+  EXPECT_FALSE(gate_.outage(seen_.now).has_value());
   cut_off();
   write();
   gate_.fail_requests();

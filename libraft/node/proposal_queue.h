@@ -1,4 +1,26 @@
 // Bounds what a member has proposed and not yet applied. Further writes wait here, or are refused.
+//
+// A follower forwards a proposal only once in a term, and the transport drops a message if its queue is full
+// (TransportLimits). A burst of writes would therefore be lost on the way, and its clients would only learn
+// after their timeout that the outcome is unknown. So the writes wait here, where they can still be refused
+// safely.
+//
+// Each lane proposes its writes in order, as long as its proposed and unapplied bytes are below the window
+// (proposal_window.h). A write is refused in three cases:
+//   - When it arrives, if kWaitingBytesMax already wait in its lane.
+//   - When it arrives, if its lane is overloaded: writes have been waiting without a break for half of the
+//     timeout, and at the lane's recent rate this one would wait for more than half of the timeout. A shorter
+//     backlog may be a burst. A lane that has proposed nothing for an eighth of the timeout is stalled, as
+//     during an election. It is not overloaded, and its backlog counts as new when it moves again.
+//   - When it has waited for four fifths of the timeout, so that its client gets a definite answer in time.
+//     While the queue is paused for lack of a leader, writes instead wait until they time out.
+//
+// Three invariants hold: a refused write was never proposed, so it is never applied; a lane exceeds the
+// window by at most one write; and no write waits here for a write of another lane.
+//
+// For example, the timeout is 8 s, and a lane that applies 10 MB/s receives 20 MB/s. After 4 s, 40 MB wait,
+// which will take another 4 s. From then on, about every second write is refused at once, and the others are
+// proposed after about 4 s.
 #pragma once
 
 #include <algorithm>
@@ -22,23 +44,21 @@ enum class ProposalLane : std::uint8_t {
   kLarge,
 };
 
-/// Raft may drop a message for which a queue has no room, and nobody repeats a forwarded proposal within its
-/// term. With this bound for each lane, these queues have room (TransportLimits). Uses no clock. Not
-/// thread-safe.
+/// Uses no clock: the caller passes the time. Not thread-safe.
 template <class Write>
 class ProposalQueue {
  public:
   using Time = ProposalWindow::Time;
 
-  /// The least that a write counts, so that their number is bounded too.
+  /// A smaller write counts as this size, so that the number of writes is bounded too.
   static constexpr std::size_t kWriteBytesMin = 1024;
   static constexpr std::size_t kWaitingBytesMax = 512U << 20U;  ///< of each lane
 
   /// After `timeout`, the client of a write gets an error.
   explicit ProposalQueue(Time::duration timeout) : timeout_(timeout) {}
 
-  /// Adds a write for release(). Numbers must increase with the time. Returns false if the write is refused:
-  /// its lane has been moving with a backlog for half of the timeout, and this one would wait as long.
+  /// Adds a write for release(). Each number must be higher than the previous one. Returns false if the write
+  /// is refused.
   [[nodiscard]] bool add(std::uint64_t number, Write write, std::size_t bytes, ProposalLane its_lane,
                          Time now) {
     Lane& lane = lanes_.at(std::to_underlying(its_lane));
@@ -95,7 +115,7 @@ class ProposalQueue {
   [[nodiscard]] std::vector<std::uint64_t> expire(Time now) {
     while (!proposed_.empty() && proposed_.begin()->second.arrived + timeout_ <= now)
       erase(proposed_.begin());
-    const auto patience = is_paused_ ? timeout_ : timeout_ * 4 / 5;
+    const auto patience = is_paused_ ? timeout_ : share_of_timeout(kWaitShareMax);
     std::vector<std::uint64_t> refused;
     for (Lane& lane : lanes_) {
       while (!lane.waiting.empty() && lane.waiting.front().arrived + patience <= now) {
@@ -107,19 +127,26 @@ class ProposalQueue {
   }
 
  private:
+  // These are shares of the timeout.
+  static constexpr double kWaitShareMax = 0.8;          // a write that has waited so long is refused
+  static constexpr double kExpectedWaitShareMax = 0.5;  // a new write that would wait longer is refused
+  static constexpr double kBurstShareMax = 0.5;         // a backlog that is younger may be a burst
+  static constexpr double kSampleShareMin = 0.25;       // the rate of a lane is measured for longer than this
+  static constexpr double kStallShare = 0.125;          // a lane that proposes nothing for longer is stalled
+
   struct Waiting {
     std::uint64_t number = 0;
     Write write;
     std::size_t bytes = 0;
     Time arrived;
-    std::size_t bytes_ahead = 0;  // that were waiting then
+    std::size_t bytes_ahead = 0;  // that were waiting in its lane when it arrived
   };
   struct Lane {
     std::deque<Waiting> waiting;
     std::size_t waiting_bytes = 0;
     std::size_t proposed_bytes = 0;
-    Time busy_since;  // it has neither been empty nor stalled
-    Time moved_at;    // a write was released
+    Time busy_since;  // since then, it has been neither empty nor stalled
+    Time moved_at;    // when a write was last released, or the backlog began
 
     Waiting pop() {
       Waiting first = std::move(waiting.front());
@@ -134,25 +161,33 @@ class ProposalQueue {
     Lane* lane = nullptr;
     Time arrived;
     Time at;
-    std::size_t probed_bytes = 0;  // only of a probe: what its lane had under way with it
+    std::size_t probed_bytes = 0;  // of a probe: the proposed bytes of its lane, with its own; otherwise 0
   };
   using ProposedByNumber = std::map<std::uint64_t, Proposed>;
 
-  /// As during an election, or while a disk hangs. That says nothing about the rate of the lane afterwards.
-  [[nodiscard]] bool is_stalled(const Lane& lane, Time now) const {
-    return now - lane.moved_at > timeout_ / 8;
+  [[nodiscard]] Time::duration share_of_timeout(double share) const {
+    return std::chrono::round<Time::duration>(share * timeout_);
   }
 
-  /// The first write shows how fast the lane moves, once it has waited for some time.
+  /// A stall, as during an election or while a disk hangs, says nothing about the rate of the lane
+  /// afterwards.
+  [[nodiscard]] bool is_stalled(const Lane& lane, Time now) const {
+    return now - lane.moved_at > share_of_timeout(kStallShare);
+  }
+
+  /// The oldest waiting write measures the rate of the lane: while it has waited, the lane has proposed all
+  /// the bytes that were ahead of it. A new write has to wait for all waiting bytes, at that rate.
   [[nodiscard]] bool is_overloaded(const Lane& lane, Time now) const {
     if (lane.waiting_bytes >= kWaitingBytesMax) return true;
     if (lane.waiting.empty() || is_stalled(lane, now)) return false;
-    if (now - lane.busy_since < timeout_ / 2) return false;  // it may be a burst
+    if (now - lane.busy_since < share_of_timeout(kBurstShareMax)) return false;
     const Waiting& first = lane.waiting.front();
-    const double waited =
+    const double waited_share =
         std::chrono::duration<double>(now - std::max(first.arrived, lane.busy_since)) / timeout_;
-    return waited > 0.25 && waited * static_cast<double>(lane.waiting_bytes) >
-                                0.5 * static_cast<double>(first.bytes_ahead + first.bytes);
+    if (waited_share <= kSampleShareMin) return false;
+    const auto moved_bytes = static_cast<double>(first.bytes_ahead + first.bytes);
+    const double expected_wait_share = waited_share * static_cast<double>(lane.waiting_bytes) / moved_bytes;
+    return expected_wait_share > kExpectedWaitShareMax;
   }
 
   void note_proposed(Lane& lane, Waiting one, Time now) {

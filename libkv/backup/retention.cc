@@ -1,3 +1,26 @@
+// Decides which backups and which pieces of the archive are deleted.
+//
+// Every state since the cutoff, the beginning of the retention period, must remain restorable. A restore
+// needs a backup from before that state and all entries in between, so the age of a file alone cannot decide.
+// In each history:
+//   - The base is the newest backup that is not later than the cutoff. It stays with all later backups, and
+//     the earlier ones expire.
+//   - Backups that are encrypted to different keys each have their own base, because an operator may have
+//     only one of the keys. All backups of a key expire once it has no file since the cutoff, and the base of
+//     another key has a later entry than they do.
+//   - A piece expires if it was written before the cutoff, and ends before the last entry of the oldest
+//     backup that stays. A time in the future counts as old here. The last piece always stays.
+//
+// A wrong clock must not make needed files look old. So a backup whose time is doubtful is no base, and after
+// a long gap between files, the cutoff stays behind for a while (FORMAT.md#retention).
+//
+// Two invariants are asserted: each history keeps a backup with the newest state that its backups have,
+// however old that is; and the last entry of a backup that stays is never deleted from the archive, nor is a
+// later one.
+//
+// For example, the backups of days 8, 12 and 16 end with the entries 100, 200 and 300, and the cutoff is day
+// 13. The base is that of day 12, so only the backup of day 8 expires. A piece with the entries 101 to 150
+// expires too, but one with 151 to 200 stays.
 #include "libkv/backup/retention.h"
 
 #include <algorithm>
@@ -11,23 +34,32 @@
 namespace kv::backup {
 namespace {
 
-/// After so long without any file, the clock is not trusted until it has run for kClockProbation.
+/// After so long without a new file, the clock may have jumped ahead. It is trusted again once a file that
+/// was written after the gap is older than kClockProbation. An archive gets new files more often, so it has a
+/// shorter limit.
 constexpr std::uint64_t kSuspiciousPause = 60 * kDayMilliseconds;
 constexpr std::uint64_t kSuspiciousPauseOfArchive = 2 * kDayMilliseconds;
 constexpr std::uint64_t kClockProbation = kDayMilliseconds / 2;
+/// A file whose writing was interrupted is kept for so long beyond the retention period.
+constexpr std::uint64_t kUnfinishedGrace = kDayMilliseconds;
 
-/// Whether a slow clock may have given a name before `cutoff` to a later state. A backup that was renamed
-/// looks the same, but must expire by its name, so this needs a fault that was seen in the log. On a remote,
-/// the names of the pieces show such faults, so all members come to the same result. A change that is still
-/// in the future does not count: a leader's clock that is years ahead would stop all pruning.
+/// Whether the backup may have a state from after `cutoff`, although a slow clock has given it an earlier
+/// name.
+///
+/// The sign is that its last write is later than the cutoff. But that is also true of a backup that was
+/// renamed, which must expire by its name. So a fault of a clock must also have been recorded for the time of
+/// that write. On a remote, the names of the pieces show such faults, so all members come to the same result.
+/// A write that is dated in the future does not count, because a leader whose clock is years ahead would
+/// otherwise stop all pruning.
 bool may_be_named_too_early(const Catalog& catalog, const Backup& backup, std::uint64_t cutoff) {
   const std::uint64_t changed = backup.changed.value_or(0);
   return changed > cutoff && catalog.is_past(changed) &&
          is_misdated(clock_faults_of(part_of(catalog, backup.cluster, backup.branch)), changed);
 }
 
-/// Of the backups of one history and key, in order, returns the number of those that are not needed. Neither
-/// a time in the future nor one that goes back makes a backup replace those before it.
+/// `backups` are those of one history and key, in the order of their last entries. Returns the position of
+/// the base, which is the number of backups that expire. A backup is no base if its time is in the future, or
+/// earlier than that of a backup before it.
 std::size_t count_expired(const Catalog& catalog, const std::vector<const Backup*>& backups,
                           std::uint64_t cutoff) {
   std::size_t base = 0;
@@ -43,16 +75,17 @@ std::size_t count_expired(const Catalog& catalog, const std::vector<const Backup
   return base;
 }
 
+/// Returns the backups that stay, by the first two rules at the top of this file.
 std::set<const Backup*> needed_backups(const Catalog& catalog, std::uint64_t cutoff) {
-  using Copy = std::pair<History, std::uint64_t>;  // with its key
+  using Copy = std::pair<History, std::uint64_t>;  // the files of a history that have one key
   std::map<Copy, std::vector<const Backup*>> copies;
-  std::map<Copy, std::uint64_t> ends;
+  std::map<Copy, std::uint64_t> ends;  // when the last piece was written
   for (const Backup& one : catalog.backups) copies[{history_of(one), one.key}].push_back(&one);
   for (const Piece& one : catalog.pieces) {
     std::uint64_t& end = ends[{history_of(one), one.key}];
     end = std::max(end, one.written);
   }
-  std::map<History, std::uint64_t> newest_base;
+  std::map<History, std::uint64_t> newest_base;  // the highest index of a base, with any key
   for (auto& [copy, backups] : copies) {
     std::ranges::sort(backups, [](const Backup* one, const Backup* other) { return is_newer(*other, *one); });
     const auto expired = static_cast<std::ptrdiff_t>(count_expired(catalog, backups, cutoff));
@@ -64,7 +97,7 @@ std::set<const Backup*> needed_backups(const Catalog& catalog, std::uint64_t cut
   }
   std::set<const Backup*> needed;
   for (const auto& [copy, backups] : copies) {
-    // Its key was given up before the cutoff.
+    // This key has not been used since the cutoff, and the base of another key replaces its backups.
     if (backups.back()->index < newest_base[copy.first] &&
         std::max(backups.back()->time, ends[copy]) < cutoff)
       continue;
@@ -148,7 +181,7 @@ std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cut
     if (!is) files.push_back(path);
   }
   for (const Unfinished& file : catalog.unfinished) {
-    if (file.written + kDayMilliseconds < cutoff) files.push_back(file.path);
+    if (file.written + kUnfinishedGrace < cutoff) files.push_back(file.path);
   }
   return files;
 }

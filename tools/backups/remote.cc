@@ -199,7 +199,8 @@ Outcome<std::string> Remote::rclone(const std::vector<std::string>& arguments,
   std::vector<std::string> words = {"rclone", "--retries=1", "--low-level-retries=3", "--contimeout=10s",
                                     "--timeout=60s"};
   // rclone stores what it finds out about the shell of a server. If its configuration is read-only, it would
-  // wait and try again for seconds, in every run.
+  // wait and try again for seconds, in every run. Without a shell, an SFTP server computes no checksums, so
+  // an upload is only checked by its size until a test reads it back.
   words.emplace_back("--sftp-shell-type=none");
   if (!names.empty()) words.emplace_back("--files-from-raw=/dev/stdin");
   if (!names.empty() && names.size() <= kLookedUpFilesMax) words.emplace_back("--no-traverse");

@@ -1,3 +1,27 @@
+// Finds the home of a data directory: the folder with the identity and the database.
+//
+// A directory may have the current layout or the flat one of releases up to 0.2, and it may be empty, belong
+// to etcd, or be in the middle of a conversion (FORMAT.md). A member that looked in the wrong place would
+// take it for empty. So the server and all tools ask resolve(), where the first of these rules that applies
+// decides:
+//   1. If member/snap/db has an identity, it is the home.
+//   2. If the root has flat data, and member/snap/kvd has no identity, the root is the home. Flat data is an
+//      identity that is not the guard or, if there is no such file at all, one of kSignsOfFlatLayout.
+//   3. If member/snap/db is no directory, the home is member/snap/kvd, provided that this exists, or that the
+//      first name is taken, as by etcd's database or the socket for k0s. kvd's own placeholder does not take
+//      the name.
+//   4. Otherwise the home is member/snap/db, even if that does not exist yet.
+//
+// On a program's own Env, nothing is converted, so the root is the home unless member/snap/db is a directory.
+//
+// Two invariants hold. resolve() changes no file. And an identity below `member` wins over flat data: a
+// conversion puts it there only after all other data, so the home is complete wherever a crash has
+// interrupted that. Only the result of rule 1 is final, and not under k0s. In the other cases a start may
+// still move the home, so callers must not keep the result.
+//
+// For example, a conversion has linked the database into member/snap/db, but not the identity, when the power
+// fails. By rule 2, the directory is still flat. One step later, rule 1 applies, although the flat files are
+// still there.
 #include "libkv/directory/layout.h"
 
 #include <leveldb/env.h>
@@ -36,6 +60,7 @@ bool is_named_like_backup(const fs::path& path) {
 
 }  // namespace
 
+/// `root` may be the folder `member` itself, which is recognised by a home with an identity in its `snap`.
 std::string member_folder(const raft::FileSystem& files, const std::string& root) {
   const auto has_home = [&](const char* home) { return files.env().FileExists(identity_in(root + home)); };
   const bool is_folder =
@@ -48,13 +73,17 @@ DirectoryLayout resolve(const raft::FileSystem& files, const std::string& root) 
   const std::string member = member_folder(files, root);
   const std::string first = member + kDatabase;
   const std::string second = member + kSecondHome;
-  if (files.has_links() && sees(identity_in(first)))
-    return {.member = member, .home = first, .is_final = !runs_under_k0s()};
-  // A directory on a program's own Env keeps the flat layout.
-  if (files.has_links() ? has_flat_data(files, root) && !sees(identity_in(second)) : !sees(first + "/."))
-    return {.member = member, .home = root, .is_flat = true};
-  const bool is_second =
-      !sees(first + "/") && (sees(second) || (sees(first) && !has_fixed_text(files, first, kPlaceholder)));
+  const auto flat = [&] { return DirectoryLayout{.member = member, .home = root, .is_flat = true}; };
+  // A path that ends with "/" or "/." exists only if it is a directory.
+  const bool is_on_own_env = !files.has_links();
+  if (is_on_own_env) {
+    if (!sees(first + "/.")) return flat();
+  } else {
+    if (sees(identity_in(first))) return {.member = member, .home = first, .is_final = !runs_under_k0s()};
+    if (has_flat_data(files, root) && !sees(identity_in(second))) return flat();
+  }
+  const auto is_first_taken = [&] { return sees(first) && !has_fixed_text(files, first, kPlaceholder); };
+  const bool is_second = !sees(first + "/") && (sees(second) || is_first_taken());
   return {.member = member, .home = is_second ? second : first};
 }
 

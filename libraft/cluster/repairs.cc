@@ -1,3 +1,27 @@
+// Orders the repair of a damaged data directory, and carries it out. libraft/repair/README.md says when a
+// repair is allowed, and why.
+//
+// A repair gives up files that may still have the only copy of a write, and the member can crash at any step
+// of it. So it has three stages, which the file `repairs` connects:
+//   1. order_repair() collects the reports of the other members until plan_repair() agrees. If this member
+//      still serves, it then has the others check their files, and plans again with only those that have done
+//      so. It records the repair, and the caller restarts the member.
+//   2. The next start moves the damaged files to the folder before-repair-N. With a damaged state, it first
+//      opens the log, which must reach the last entry that the state is known to have had. The member then
+//      starts with an empty state. With a damaged log, the state is moved too, and the member joins with a
+//      new ID.
+//   3. Once the member votes again with a sound state, Repairs::complete() records the end, and deletes that
+//      folder.
+//
+// Three invariants hold: no repair is recorded unless another member has a sound state; no file is moved
+// before the repair is recorded; and no damaged file is deleted before the end is recorded. So after a crash,
+// the next start finds the record and continues. Only the repair of a state that was not moved within
+// kOrderLifetime is dropped, and the others are then asked again.
+//
+// For example, a member finds a damaged table after it has stored entry 120, and the two others report and
+// check sound files. It records the repair, and restarts. If its log ends at 125, the state is moved, and the
+// member keeps its ID. If the log now ends at 118, it has lost entries, so this attempt to start fails with
+// kCorruption and leaves the state in its place.
 #include "libraft/cluster/repairs.h"
 
 #include <algorithm>
@@ -18,7 +42,11 @@
 namespace raft {
 namespace {
 
+/// The longest single wait for a response. A member that waits for the others to start asks again so often.
 constexpr std::chrono::milliseconds kReportInterval{200};
+/// Such a member waits for so many request timeouts, because all members may have been started at once.
+constexpr int kTimeoutsWhileWaiting = 2;
+/// The first byte of the request for a check (FORMAT.md#the-request-for-a-check).
 constexpr std::uint8_t kCheckFormat = 6;
 /// One attempt waits so long for the checks of the others, because the member has other work.
 constexpr std::chrono::seconds kCheckWaitMax{2};
@@ -74,10 +102,10 @@ Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairReque
   MemberListQuery query(config, std::string(kReportRequest));
   RETURN_IF_ERROR(query.ask({}));
   Result<RepairRecord> plan = plan_repair(facts);
+  // A member that cannot run keeps asking. One that still serves asks once, and its caller tries again later.
   const bool waits =
       request.is_starting || (request.has_failed && !plan && plan.error().code == ErrorCode::kUnavailable);
-  // A start waits longer, because all members may have been started at once.
-  const auto until = config.now() + ((waits ? 2 : 1) * request_timeout(config));
+  const auto until = config.now() + ((waits ? kTimeoutsWhileWaiting : 1) * request_timeout(config));
   ask_each_url(config, urls, query);
   for (auto asked_at = config.now(); !plan && config.now() < until && !request.stop.stop_requested();) {
     if (!waits && query.is_done()) break;
@@ -227,6 +255,7 @@ Result<void> order_repair(const ClusterConfig& config, const RepairRequest& requ
   const Error& error = request.damage.error;  // it is logged without its remedy
   const std::string fault = error.where + ": " + error.what.substr(0, error.what.find("; "));
   if (request.is_starting) {
+    // Without reports, the plan always fails. Only after kUnavailable can the others change that.
     if (const auto alone = plan_repair(facts); alone.error().code != ErrorCode::kUnavailable)
       return fail(alone.error());
     RETURN_IF_ERROR(check_is_only_process(config, log));

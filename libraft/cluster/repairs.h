@@ -47,9 +47,9 @@ struct RepairRequest {
   Damage damage;
   std::vector<std::string> peer_urls;  ///< besides those in the settings
   bool is_starting = false;            ///< if so, the others get some seconds to start too
-  bool has_failed = false;             ///< the replica has stopped; waits too, as a refusal is final
-  /// Set by a member that still works, and so has something to lose. Only those others count then that have
-  /// checked their files for this nonce. It must stay the same for as long as the damage lasts.
+  bool has_failed = false;             ///< the replica has stopped and cannot ask later, so it waits too
+  /// Set by a member that still works, and so has something to lose. Another member then counts only if
+  /// it has checked its files for this nonce, which must stay the same for as long as the damage lasts.
   std::optional<std::uint64_t> check_nonce = std::nullopt;
   std::stop_token stop;
   /// Called when the repair may begin, before it is ordered. May be null.

@@ -63,22 +63,31 @@ ServingGate* gate_for(CallContext context, const rpc::ServerCall& call) {
   return method == nullptr || method->rerouting == Rerouting::kNever ? nullptr : context.state().gate();
 }
 
-/// The Go client takes its endpoints in turn, and with a password it logs in before each stream. With two
-/// endpoints, every login would go to the sound member, and every stream would come back here. A refused
-/// stream is repeated by the gRPC library below that client, without a login, and so at the next endpoint.
-/// Other calls need the text, or the client does not repeat them. Some of those are streams for the server.
+/// The Go client's watches and lease renewals are refused with REFUSED_STREAM, and all other calls with the
+/// text of kGoElsewhere.
+///
+/// That client takes its endpoints in turn, and with a password it logs in before each stream. If it reopened
+/// the stream itself and had two endpoints, every login would go to the sound member, and every stream would
+/// come back here. After REFUSED_STREAM, the gRPC library below the client repeats the stream without a
+/// login, and so at the next endpoint. The client repeats other calls only if they get the text. The method
+/// decides, because the server also handles some of those as streams.
 std::function<void()> answer_elsewhere(const rpc::CallPtr& call) {
   return [call] {
     const rpc::Status status = status_of(errors::kGoElsewhere);
     const bool is_reopened = call->path() == etcdserverpb::Watch::Watch.path ||
                              call->path() == etcdserverpb::Lease::LeaseKeepAlive.path;
-    is_reopened&& is_go_client(call->metadata()) ? call->finish_for_retry(status) : call->finish(status);
+    if (is_reopened && is_go_client(call->metadata())) return call->finish_for_retry(status);
+    call->finish(status);
   };
 }
 
-/// A read normally begins at once. But a member that would refuse it gives it nothing to wait for, and a
-/// watch that it created from its outdated state would resume at an old revision. A member that is ahead of
-/// its hung disk would begin the read too, and then might wait for that disk.
+/// Calls with effects need admission whenever the member has an obstacle. Other calls normally begin at once,
+/// and are sent elsewhere while they wait. That is too late in three cases, so these need admission too:
+///   - A watch. If it were created from an outdated state, it would resume elsewhere at an old revision.
+///   - A read at a member that has no state, has diverged or is a learner. It would fail at once, without
+///     waiting.
+///   - A read at a member that is ahead of its hung disk. It might block on that disk, where the gate cannot
+///     end its wait.
 bool needs_admission(CallContext context, const rpc::ServerCall& call, std::string_view request) {
   const ServerState& state = context.state();
   const ServingGate* const gate = context.state().gate();

@@ -25,7 +25,9 @@ struct CallAttempt {
   std::optional<std::chrono::steady_clock::time_point> deadline = std::nullopt;
   /// If there is no leader, the call gets etcd's error for that, and is not sent elsewhere.
   bool requires_leader = false;
-  /// Its client gives up after a timeout, as for most writes. Its 100 attempts then outlast that timeout.
+  /// The client gives up when the server's request timeout has passed, as for most writes. Its 100 attempts
+  /// take longer than that, so it loses nothing if its comebacks are missed. ServingGate::decide() therefore
+  /// has a stricter rule for such calls.
   bool ends_at_timeout = false;
   std::size_t bytes = 0;  ///< that it keeps in memory while it is held
 };
@@ -41,7 +43,7 @@ class Comebacks {
     Time began;
   };
 
-  /// Further calls are not recognised.
+  /// The number of calls that can be expected back. Further ones count as new when they return.
   static constexpr std::size_t kCallsMax = 1U << 17U;
   /// Deadlines are transmitted as timeouts, so they vary with the delay of the network.
   static constexpr std::chrono::milliseconds kDeadlineTolerance{75};

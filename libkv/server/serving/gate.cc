@@ -98,7 +98,8 @@ void ServingGate::update() {
   for (const auto& action : actions) action();
 }
 
-/// Other members may have recovered since these calls found no better one.
+/// Makes the watches that have stayed count as new calls, so that they are sent away again. Other members may
+/// have recovered since their clients found no better one.
 void ServingGate::recall_staying(Clock::time_point now) {
   next_recall_ = now + options_.request_timeout;
   for (Waiting& one : std::exchange(staying_, {})) {
@@ -123,11 +124,15 @@ void ServingGate::note_verdict(ServingVerdict next, Clock::time_point now, Actio
   }
 }
 
-/// Requires that the member cannot serve. A client that has many endpoints, none of which serves, would use
-/// up its attempts before it has been here often enough, so the time counts too.
+/// Requires that the member cannot serve.
 ///
-/// A write that stays by mistake fails, while a read is only late. So a write counts as a comeback only after
-/// the pause of a client with one endpoint, and is forgotten when it has stayed.
+/// A call also stays once its first refusal is a request timeout ago. A client with many endpoints, none of
+/// which serves, would otherwise use up its attempts before it has been here kRefusalsMax times.
+///
+/// Different calls can be mistaken for one that comes back. A read that stays by mistake is only late, but a
+/// write fails. So the rule is stricter for writes (CallAttempt::ends_at_timeout). An attempt counts as a
+/// comeback only if it arrives after the pause of a Go client with a single endpoint. And once a write has
+/// stayed, the next attempt counts as a new call.
 ServingGate::Decision ServingGate::decide(const Call& call, Clock::time_point now) {
   if (is_alone_) return Decision::kStay;
   if (now < call.due) return Decision::kWait;

@@ -1,15 +1,23 @@
 // Sends the clients of a member that cannot serve to other members.
 //
-// The answer "go elsewhere" makes a client repeat any call, even a write, so it must only be given to a call
-// that has had no effect and never will. Calls therefore meet the gate in one of two ways:
-//   admit()          A call with effects waits here before it begins, as long as the member has an obstacle.
-//                    Once it is admitted, the gate has forgotten it.
-//   while_waiting()  A call without effects begins at once, because it may well succeed: a member whose disk
-//                    hangs still renews leases. The gate only ends its wait.
+// The answer "go elsewhere" makes a client repeat any call, even a write. The invariant is therefore that
+// only a call that has had no effect, and never will, gets this answer. Calls meet the gate in one of two
+// ways:
+//   - admit(): a call with effects waits here before it begins, as long as the member has an obstacle. Once
+//     it has begun, it is never sent away.
+//   - while_waiting(): a call without effects begins at once, because it may well succeed: a member whose
+//     disk hangs still renews leases. The gate only ends its wait.
 //
-// Nobody is sent away during a doubt (judge.h), nor before it has been held for about 100 ms. The pause keeps
-// clients from using up their attempts, and its random part keeps periodic ones from meeting this member
-// every time. A call that comes back too often stays, and fares like that of any other client (comebacks.h).
+// A call is sent away once the verdict is final (judge.h), and the call has been here for 100 to 150 ms. This
+// pause keeps clients from using up their attempts, and its random part keeps periodic ones from meeting this
+// member every time. A call stays, and is treated like that of a client that cannot retry, if the cluster has
+// no other member, or if it keeps coming back (comebacks.h): after kRefusalsMax refusals, or a request
+// timeout after the first one.
+//
+// For example, a put of etcd's Go client arrives just after the member has lost its leader. If there is a new
+// one within an election timeout, the put begins then, and its client notices only the delay. Otherwise it is
+// sent away. If its client has no other endpoint, it returns 16 times in two to three seconds, and then
+// begins here and waits for a leader. A put that had begun before the leader was lost is not affected.
 #pragma once
 
 #include <atomic>
@@ -33,7 +41,7 @@
 namespace kv {
 
 struct ServingGateOptions {
-  std::chrono::milliseconds election_timeout{1000};
+  std::chrono::milliseconds election_timeout{1000};  ///< counts as at least kHealthTimeoutMin
   std::chrono::milliseconds request_timeout{7000};
   std::uint64_t seed = 1;
   std::function<std::chrono::steady_clock::time_point()> now = std::chrono::steady_clock::now;
@@ -69,16 +77,17 @@ class ServingGate final : public MemberComponent {
   };
   using Listener = std::weak_ptr<const std::function<void()>>;
 
-  /// A client that picks one of three endpoints at random comes back so often once in 40 million calls.
+  /// A call that returns after so many refusals stays. A client that picks one of three endpoints at random
+  /// gets that far by chance only once in 40 million calls.
   static constexpr std::uint32_t kRefusalsMax = 16;
   static constexpr std::chrono::milliseconds kHoldMin{100};
   static constexpr std::chrono::milliseconds kHoldJitter{50};
-  /// In this time, a client has been refused by six other members.
+  /// How long a refused call is expected back. That is enough for six other members to hold and refuse it.
   static constexpr std::chrono::milliseconds kComebackTime{1200};
   /// The Go client pauses for 22.5 to 27.5 ms before it tries its only endpoint again.
   static constexpr std::chrono::milliseconds kClientPauseMin{20};
   static constexpr std::chrono::milliseconds kClientPauseMax{100};
-  /// Further calls are admitted at once. Each counts with at least kCallBytesMin.
+  /// The memory for held calls, each of which counts as at least kCallBytesMin. Further calls begin at once.
   static constexpr std::size_t kHeldBytesMax = 256U << 20U;
   static constexpr std::size_t kCallBytesMin = 4096;
 
@@ -139,17 +148,17 @@ class ServingGate final : public MemberComponent {
   std::atomic<ServingVerdict> verdict_{{.obstacle = Obstacle::kNoLeader}};
   mutable std::mutex mutex_;  // guards the following members, and changes of verdict_
   ServingJudge judge_;
-  Clock::time_point since_;           // of the condition
-  Clock::time_point ended_;           // the last one
-  Obstacle cause_ = Obstacle::kNone;  // its first one, which the log names
+  Clock::time_point since_;           // when the last outage began
+  Clock::time_point ended_;           // when the last outage ended
+  Obstacle cause_ = Obstacle::kNone;  // the first obstacle of that outage, which the log names
   raft::Random random_;
   Comebacks comebacks_;
   Clock::time_point next_cleanup_;
   std::vector<Held> held_;
   std::size_t held_bytes_ = 0;
-  std::vector<Waiting> waiting_;   // also some that have ended
-  std::size_t waiting_limit_ = 0;  // at this size, those are removed
-  std::vector<Waiting> staying_;   // calls for events that have found no better member
+  std::vector<Waiting> waiting_;   // includes waits that have ended
+  std::size_t waiting_limit_ = 0;  // when waiting_ has this size, the ended waits are removed
+  std::vector<Waiting> staying_;   // watches that have found no better member; see recall_staying()
   Clock::time_point next_recall_;
   bool is_alone_ = false;
   std::vector<Listener> listeners_;

@@ -28,7 +28,7 @@ std::string_view name_of(Obstacle obstacle) {
 
 ServingVerdict ServingJudge::update(const Observation& observation) {
   const Observation previous = std::exchange(previous_, observation).value_or(observation);
-  now_ += std::clamp(observation.now - previous.now, Duration(), timeout_ / 4);
+  now_ += std::clamp(observation.now - previous.now, Duration(), timeout_ / kStepsPerTimeoutMin);
   if (observation.durable != previous.durable) stored_at_ = now_;
   if (observation.durable >= observation.last) log_idle_at_ = now_;
   if (observation.stored != previous.stored ||
@@ -76,14 +76,18 @@ void ServingJudge::follow_progress(const Observation& observation, const Observa
   if (is_receiving) received_at_ = now_;
   const bool has_reached = reach_goals(observation);
   if (has_reached) reached_at_ = now_;
-  const bool is_at_first_entry = applied_at_ - reached_at_ < timeout_ / 2;  // small ones may precede it
+  const Duration moment = timeout_ / 2;
+  // Arriving bytes are progress only for the first large entry after a goal, or a member that is far behind
+  // would always make progress. Small entries that are applied just after the goal may precede that entry.
+  const bool is_at_first_entry = applied_at_ - reached_at_ < moment;
   const Duration progress_at =
       std::max({reached_at_, computed_at_, is_at_first_entry ? received_at_ : Duration()});
   const Duration lag = goals_.empty() ? Duration() : now_ - goals_.front().noted_at;
   // The others have had these entries for a long time, and it is not the log that keeps them from arriving.
   const bool catches_up =
-      lag >= timeout_ && goals_.front().index > observation.last && now_ - log_idle_at_ < timeout_ / 2;
-  if (has_reached) is_behind_ = catches_up || (is_behind_ && lag >= request_timeout_ / 2);
+      lag >= timeout_ && goals_.front().index > observation.last && now_ - log_idle_at_ < moment;
+  const Duration recovered_lag = request_timeout_ / 2;  // below the limit, so that the verdict does not flap
+  if (has_reached) is_behind_ = catches_up || (is_behind_ && lag >= recovered_lag);
   if (lag >= request_timeout_ || now_ - progress_at >= timeout_) is_behind_ = true;
 }
 
@@ -91,8 +95,10 @@ bool ServingJudge::is_link_stalled(const Observation& observation) const {
   return observation.link_stalled.value_or(timeout_) >= timeout_;
 }
 
-/// A member that is ahead of its log knows that the disks of the others work, and its reads may need the disk
-/// at any moment. The writes of the state can wait much longer on a disk that works, for LevelDB's tables.
+/// The log normally gets a request timeout. It gets less if the member has applied entries that it lacks:
+/// those are committed, so the disks of the others work, whereas a read here may block on this disk at any
+/// moment. The state gets more, because LevelDB can delay a write for long while it writes tables, even on a
+/// disk that works. If the memory for waiting writes runs short, both get one election timeout.
 bool ServingJudge::is_disk_hung(const Observation& observation) const {
   const Duration log_silence = now_ - std::max(stored_at_, log_idle_at_);
   const Duration state_silence = now_ - state_followed_at_;

@@ -7,17 +7,24 @@
 // Being slow is no obstacle, because the clients of a slow member still get their answers, and the others may
 // be as slow. So the judge looks for a lack of progress. From time to time it notes the leader's commit index
 // as a goal, just as a linearizable read would. Reaching a goal is progress. So is a state machine that
-// computes, as under overload, and a single large entry that arrives slowly. A member that receives one entry
-// after the other, and still lacks those that were committed an election timeout ago, is catching up.
+// computes, as under overload, and a single large entry that arrives slowly. The age of the oldest goal that
+// is not reached is the lag. The member is behind if:
+//   - it has made no progress for an election timeout; or
+//   - its lag has reached the request timeout, so that a read would fail; or
+//   - it is catching up: it reaches old goals, but has not even received entries that were committed an
+//     election timeout ago, although its log keeps up with what arrives.
 //
-// An obstacle first casts a doubt, which is all that an ordinary election does. It becomes the verdict once
-// it has lasted for an election timeout. For example, a follower stops applying at second 0, while the
-// others go on committing. At second 1 it has made no progress for an election timeout, and is in doubt. At
-// second 2 it cannot serve. It serves again when it reaches a goal, and lags by less than half of the request
-// timeout.
+// It stays behind until it reaches a goal with a lag of less than half of the request timeout, and is not
+// catching up.
 //
-// A slow disk is no obstacle either, because the member applies entries ahead of it. A hung one becomes an
-// obstacle while the member still does so, so that the calls which it has accepted are answered.
+// A slow disk is no obstacle either, because the member applies entries ahead of it. A disk is hung if writes
+// wait and none has finished for the time that is_disk_hung() allows. That time is meant to end before the
+// member has to stop applying, so that it still answers the calls which it has accepted.
+//
+// An obstacle first casts a doubt, which is all that an ordinary election does. The invariant is that the
+// verdict becomes final only after an election timeout without a moment of serving, and ends as soon as there
+// is no obstacle. For example, a follower stops applying at second 0, while the others go on committing. With
+// an election timeout of one second, it is in doubt at second 1, and cannot serve from second 2 on.
 #pragma once
 
 #include <chrono>
@@ -94,10 +101,14 @@ class ServingJudge {
     raft::Index index;
     Duration noted_at;
   };
+  /// However long the break between two observations was, it counts as at most this part of a timeout.
+  static constexpr int kStepsPerTimeoutMin = 4;
   static constexpr int kGoalsPerTimeout = 10;
-  static constexpr std::size_t kGoalsMax = 128;
-  static constexpr int kLogTimeoutsAhead = 3;      // see is_disk_hung()
-  static constexpr int kStateRequestTimeouts = 3;  // as for the condition disk-hung
+  static constexpr std::size_t kGoalsMax = 128;  // further goals replace the index of the last one
+  /// A log that lacks applied entries is hung after so many election timeouts without a finished write.
+  static constexpr int kLogTimeoutsAhead = 3;
+  /// The files of the state are hung after so many request timeouts, as for the condition disk-hung.
+  static constexpr int kStateRequestTimeouts = 3;
 
   bool reach_goals(const Observation& observation);
   void follow_progress(const Observation& observation, const Observation& previous);
@@ -110,16 +121,17 @@ class ServingJudge {
   std::optional<Observation> previous_;
   std::deque<Goal> goals_;  // ascending
   bool is_behind_ = true;
-  // These are times for which the process has run, as of the last observation.
+  // The time for which the process has run, without its pauses, as of the last observation.
   Duration now_{};
-  Duration served_at_{};
-  Duration stored_at_{};
-  Duration log_idle_at_{};
-  Duration state_followed_at_{};
-  Duration reached_at_{};
-  Duration applied_at_{};
-  Duration computed_at_{};
-  Duration received_at_{};
+  // When each of these was last observed, on that scale.
+  Duration served_at_{};          // there was no obstacle
+  Duration stored_at_{};          // a write to the log finished
+  Duration log_idle_at_{};        // the log had nothing to write
+  Duration state_followed_at_{};  // the files of the state advanced, or had all applied entries
+  Duration reached_at_{};         // a goal was reached
+  Duration applied_at_{};         // an entry was applied
+  Duration computed_at_{};        // the state machine was computing
+  Duration received_at_{};        // a part of a large message arrived, and all earlier entries were applied
 };
 
 }  // namespace kv

@@ -11,9 +11,10 @@ namespace kv {
 namespace {
 
 constexpr std::chrono::milliseconds kPollInterval{10};
-/// The rest of each limit must last until the clients have moved to other members.
-constexpr std::uint64_t kShareOfWindow = 4;
-constexpr std::uint64_t kShareOfMemory = 2;
+/// A member is short of memory once a quarter of the leader's window of unacknowledged bytes is used, or half
+/// of its own memory for waiting writes. The rest must last until its clients have moved to other members.
+constexpr std::uint64_t kWindowDivisor = 4;
+constexpr std::uint64_t kMemoryDivisor = 2;
 
 }  // namespace
 
@@ -40,8 +41,8 @@ bool is_short_of_memory(const KvStateMachine& machine, const raft::CoreOptions& 
   const raft::WriteBehind* const writes = machine.write_behind();
   if (writes == nullptr || writes->is_empty()) return false;
   const raft::WriteBehind::Backlog backlog = writes->backlog();
-  return backlog.unlogged_bytes >= options.inflight_bytes_max / kShareOfWindow ||
-         backlog.bytes >= raft::WriteBehind::kBytesMax / kShareOfMemory;
+  return backlog.unlogged_bytes >= options.inflight_bytes_max / kWindowDivisor ||
+         backlog.bytes >= raft::WriteBehind::kBytesMax / kMemoryDivisor;
 }
 
 }  // namespace kv

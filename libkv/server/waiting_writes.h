@@ -11,7 +11,8 @@
 
 namespace kv {
 
-/// Waits until the files of the state have everything that is applied now. Returns false if `go_on` has.
+/// Waits until the files of the state have everything that is applied now. Gives up, and returns false, when
+/// `go_on` returns false.
 bool await_waiting_writes(const KvStateMachine& machine, const std::function<bool()>& go_on);
 
 /// Rows whose reading fails with kIo, for a caller that has given up that wait.

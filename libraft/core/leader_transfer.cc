@@ -1,5 +1,11 @@
 // Transfers of the leadership (thesis 3.10): on request, to a preferred member, and away from a leader that
-// is slow or cannot replicate.
+// is slow or cannot replicate. libraft/README.md#elections says when a leader hands over.
+//
+// A transfer to a voter that has just failed would leave the cluster without progress for an election
+// timeout. So a transfer without a given target first asks all voters for a response, and sends TimeoutNow to
+// the first suitable one that has answered and has the whole log. If that voter does not start an election in
+// time, the leader asks again, and chooses one that it has not tried. Every transfer ends after an election
+// timeout at the latest.
 #include <algorithm>
 
 #include "libraft/core/handlers.h"
@@ -13,6 +19,8 @@ constexpr std::uint64_t kFasterFactor = 4;
 /// For so many election timeouts, a leader that could not replicate leaves elections to the others. That is
 /// enough for one of them with the longest timeout, after its first successor has failed.
 constexpr std::uint64_t kSitOutTimeouts = 3;
+/// For so many heartbeat intervals, a transfer waits for a voter that is not slow.
+constexpr std::uint32_t kHeartbeatsForFastVoter = 2;
 
 bool is_clearly_faster(const Progress& peer, const SharedState& shared) {
   return peer.delay_ms <= shared.delay_ms() / kFasterFactor;
@@ -36,7 +44,8 @@ bool is_suitable(const Transfer& transfer, NodeId id, const Progress& peer, cons
   if (std::ranges::find(transfer.tried, id) != transfer.tried.end()) return false;
   if (transfer.needs_faster_voter) return is_clearly_faster(peer, shared);
   // A slow successor is better than none.
-  return !is_slow(peer.delay_ms, shared) || transfer.elapsed_ticks >= 2 * shared.options.heartbeat_ticks;
+  return !is_slow(peer.delay_ms, shared) ||
+         transfer.elapsed_ticks >= kHeartbeatsForFastVoter * shared.options.heartbeat_ticks;
 }
 
 /// Whether a voter is clearly faster, and has a quorum without this member that is no slower and can store
@@ -141,7 +150,8 @@ void send_timeout_now_if_caught_up(Leader& leader, SharedState& shared) {
   Transfer& transfer = *leader.transfer;
   for (const auto& [id, peer] : leader.peers) {
     if (peer.match() != shared.log.last().index || !is_suitable(transfer, id, peer, shared)) continue;
-    // Its request for votes is due after another round trip and a write to its disk.
+    // Its request for votes is due after another round trip and a write to its disk, which takes at most a
+    // heartbeat interval unless it is slow. The next voter is tried after twice that time.
     const std::uint32_t round_trip = transfer.elapsed_ticks - transfer.round_began;
     transfer.next_try = transfer.elapsed_ticks + (2 * (round_trip + shared.options.heartbeat_ticks));
     transfer.tried.push_back(id);

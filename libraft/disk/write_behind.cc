@@ -37,7 +37,9 @@ void WriteBehind::add_chore(Chore chore) {
   });
 }
 
-/// add() counts its write before it looks at the log, so one of the two sees the work of the other.
+/// Takes no lock if no write waits. No wake-up is lost: add() increases added_ before it reads logged_, and
+/// this function sets logged_ before it reads added_. So at least one of the two sees the change of the
+/// other, and wakes the thread.
 void WriteBehind::set_log(Index logged, bool is_disk_slow) {
   if (is_disk_slow_.load() != is_disk_slow) is_disk_slow_ = is_disk_slow;
   if (logged_.load() == logged) return;

@@ -1,14 +1,14 @@
-// Keeps the files of a state behind its log, while its memory is ahead
-// (libraft/README.md#applying-ahead-of-a-slow-disk).
+// Keeps the files of a state behind its log, while its memory is ahead.
+// libraft/README.md#applying-ahead-of-a-slow-disk explains when a member applies entries that its own log
+// lacks, and why that is safe.
 //
-// A member with a slow disk applies entries that are committed, but not yet in its own log. If their effects
-// reached its files, a crash could leave a state that is newer than the log. So the state machine asks this
-// class before each write. Usually the answer is "write now". Otherwise the write waits here, and another
+// If the effects of such an entry reached the files, a crash could leave a state that is newer than the log.
+// So the state machine asks this class before each write. Usually the answer is "write now". The write waits
+// here instead if the log lacks its entry, if earlier writes still wait, or if the disk is slow. Another
 // thread makes it once the log has the entry. The state machine must let its readers see it meanwhile.
 //
 // Two invariants hold: no write begins before the log has its entry durably, and the writes are made one at a
-// time, in their order. The files therefore pass through the same states as those of a member that waits for
-// its disk, only later. For example, the entries 7 to 9 are applied while the log ends at 6. When it reaches
+// time, in their order. For example, the entries 7 to 9 are applied while the log ends at 6. When it reaches
 // 8, the writes of 7 and 8 are made. After a crash, the member starts at 8 or before, and gets 9 again.
 #pragma once
 
@@ -47,7 +47,8 @@ class RAFT_EXPORT WriteBehind {
   [[nodiscard]] bool is_deferring() const { return is_disk_slow_.load() || !is_empty(); }
   /// `write` keeps `bytes` of memory until it is made.
   void add(Index index, std::uint64_t bytes, Write write);
-  /// The apply thread itself has stored the entries up to `index`. That counts after the writes that wait.
+  /// The apply thread itself has stored the entries up to `index`. If writes are waiting, stored() reports
+  /// this only after they are made.
   void note_stored(Index index);
   /// Runs `chore` after the writes that wait now. Its steps take turns with later writes.
   void add_chore(Chore chore);

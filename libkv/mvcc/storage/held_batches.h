@@ -4,6 +4,11 @@
 // Only their rows of the history can be read here. These are never overwritten, and sort after all that the
 // database has, so a reader simply continues here where the database ends. Readers find the other tables in
 // memory. They also tolerate rows whose deletion is still held, as they do during any compaction.
+//
+// A batch can move to the database during a read. The invariant is that it is removed here only after it was
+// written there, while readers look here first, so they cannot miss it in both places. For example, a cursor
+// is created while the revisions 11 and 12 are held. It reads up to 10 from the database and the rest from
+// these batches, even if 11 is written meanwhile, and so sees each row once.
 #pragma once
 
 #include <atomic>

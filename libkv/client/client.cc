@@ -1,3 +1,21 @@
+// Chooses the endpoints for the attempts of a call. client.h describes what the caller can rely on.
+//
+// An endpoint can refuse a call, or be silent, and a silent one may be dead or only busy. Waiting for it
+// wastes the time of the call, but giving up on it may waste an answer that was about to come. So a call
+// proceeds in rounds. Each round tries every endpoint once, beginning with the preferred one; dialer.h
+// changes this order if a connection is slow to open. After a failure, classify() decides whether the call
+// ends or goes on. If an endpoint is silent for its share of the time, a call that can be repeated goes on to
+// the next one, but the silent attempt stays open, and the first response counts. The share is the remaining
+// time divided by the endpoints that are left in this round, and at least kSilenceMin. An unanswered probe
+// (probe.h) ends it early.
+//
+// Three invariants hold: a call has at most one open attempt at each endpoint; a write without a session is
+// sent again only if the previous attempt certainly had no effect; and once an attempt of a write may have
+// been applied, the call can only end with the result of that write, or with kOutcomeUnknown.
+//
+// For example, a client with a timeout of 6 s is connected to A, which hangs, and also knows B and C. A read,
+// or a write in a session, is also sent to B after 2 s. A write without a session waits at A for all 6 s, and
+// fails with kOutcomeUnknown. In both cases, the next call begins at B.
 #include "libkv/client/client.h"
 
 #include <algorithm>
@@ -22,6 +40,7 @@ namespace {
 using rpc::Code;
 using std::chrono::milliseconds;
 
+/// The pause between two rounds, which doubles each time up to kPauseMax.
 constexpr milliseconds kFirstPause{25};
 constexpr milliseconds kPauseMax{400};
 /// How long an endpoint is at least silent before the next one is tried as well.
@@ -209,7 +228,8 @@ Result<std::string> Client::retry_until_deadline(CallState& state) {
   milliseconds pause = kFirstPause;
   for (std::size_t round = 0;; ++round) {
     if (auto outcome = try_endpoints(state, round)) return std::move(*outcome);
-    // A member waits before it redirects a call, and serves it if it recovers in that time.
+    // A member holds a call before it redirects it, and serves it if it recovers in that time. That hold
+    // already spaces the rounds, so a longer pause would only delay the call.
     if (state.redirected) pause = kFirstPause;
     const auto is_hopeless = [](const auto& one) { return is_tls_mismatch(one.second); };
     const bool waits = settings_.waits_for_servers && !std::ranges::all_of(state.descriptions, is_hopeless);
@@ -299,6 +319,8 @@ Dialer& Client::dialer_of(CallState& state) {
   return state.dialer.emplace(settings_, *loop_, std::move(options));
 }
 
+/// Whether the turn of an endpoint sends no new attempt: it already has an open one, a result is waiting to
+/// be taken, or the call is over and its open attempts have to be collected.
 bool Client::only_waits(const CallState& state, std::size_t index) const {
   return state.open.contains(index) || state.open.has_result() || (!state.open.empty() && is_over(state));
 }
@@ -317,6 +339,7 @@ void Client::wait(const CallState& state, SteadyTime::duration silence) const {
   hooks_.pause(std::chrono::ceil<milliseconds>(std::min(silence, state.until.deadline - hooks_.now())));
 }
 
+/// Waits for a result for at most `silence`, but returns earlier if the endpoint does not answer a probe.
 void Client::wait_while_alive(const CallState& state, std::size_t index, SteadyTime::duration silence) {
   const auto has_ended = [&] { return state.open.has_result() || is_over(state); };
   for (; silence > kProbeInterval + kProbeTimeout; silence -= kProbeInterval + kProbeTimeout) {

@@ -38,6 +38,9 @@ struct PreferredEndpoint {
 /// endpoint responds within the head start, and then no other one is contacted. Only connections race: the
 /// caller decides where it sends a request, so this cannot duplicate a write.
 ///
+/// For example, A is silent, B refuses connections, and C works. next() begins with A, adds B after 100 ms,
+/// and returns B's error. The next call returns the connection to C, unless A has connected by then.
+///
 /// Each attempt has a thread, unless there is only one endpoint. The destructor cancels those that are left.
 class Dialer {
  public:

@@ -16,6 +16,7 @@ namespace {
 
 using etcdserverpb::LeaseKeepAliveResponse;
 
+/// The pause between two rounds of one renewal.
 constexpr std::chrono::milliseconds kAskAgainPause{200};
 
 /// The result of asking one endpoint.

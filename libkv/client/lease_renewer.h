@@ -1,4 +1,16 @@
 // Renews a lease at any endpoint that responds.
+//
+// A renewal that waits for a dead member loses the lease, but one that is made twice does no harm. So the
+// endpoints are asked in turn, beginning with the one that renewed last, and each gets an equal share of the
+// timeout. The next one is asked as soon as this one has failed, or has been silent for its share. The
+// request to a silent one stays open, and the first response counts, even if it says that the lease has
+// expired. The endpoints that have failed are asked again, with a pause between the rounds, while another one
+// is silent, or a member has answered that it cannot serve.
+//
+// Two invariants hold: each endpoint has at most one open request, and no request outlasts renew().
+//
+// For example, the timeout is 3 s, and the first of three endpoints hangs. The second one is asked after 1 s,
+// and renews the lease. The request to the first is cancelled, and the next renewal begins at the second.
 #pragma once
 
 #include <chrono>

@@ -1,3 +1,25 @@
+// Chooses the number of keys for each page, so that pages are large enough to be fast, and small enough for
+// memory.
+//
+// A Range can only be limited by its number of keys, and nothing tells the size of the next values. So the
+// number is a guess: as many keys as would fill kPageBytesUsual if they were like those of the previous page,
+// but at most twice as many as before. The bound in bytes is enforced where the response arrives: gRPC
+// announces the size of a message before its content, and a call whose response is too large is cancelled at
+// that point. This works with every version of etcd and kvd, and each page is an ordinary call, with its
+// retries and its own timeout. RangeStream would not replace it: etcd limits the messages of that method by
+// their number of keys too.
+//
+// The announced size tells how many bytes the requested keys have together, but not which of them are large.
+// Until they have been read, each page takes only as many of the remaining ones as would fill
+// kPageBytesCautious if all were equally large. The pages therefore get shorter while they pass small keys,
+// and are short enough when they reach the large ones. Otherwise they would grow again, and be cancelled
+// again.
+//
+// Two invariants hold: all pages are read at the revision of the first, and no page exceeds kPageBytesMax
+// unless it is a single key.
+//
+// For example, a request for 1,000 keys is announced with 40 MiB, and is cancelled. The next one asks for 100
+// keys. If those are tiny, the other 900 still have 40 MiB, so the page after it has 90 keys.
 #include "libkv/client/pages.h"
 
 #include <algorithm>
@@ -5,18 +27,6 @@
 #include <limits>
 #include <optional>
 #include <utility>
-
-// A Range can only be limited by its number of keys, and nothing tells the size of the next values. So the
-// number is a guess from the previous page, and the bound in bytes is enforced where the response arrives:
-// gRPC announces the size of a message before its content, and a call whose response is too large is
-// cancelled at that point. This works with every version of etcd and kvd, and each page is an ordinary call,
-// with its retries and its own timeout. RangeStream would not replace it: etcd limits the messages of that
-// method by their number of keys too.
-//
-// The announced size tells how many bytes the requested keys have together, but not which of them are large.
-// Until they have been read, each page takes only such a share of those that are left as would fill half a
-// page if all were equally large. The pages therefore get shorter while they pass small keys, and are short
-// enough when they reach the large ones. Otherwise they would grow again, and be cancelled again.
 
 namespace kv::client {
 namespace {
@@ -26,6 +36,9 @@ constexpr std::int64_t kPageKeysMax = 5000;
 constexpr std::int64_t kPageBytesUsual = 2 << 20;
 /// At 100 Mbit/s, this arrives before the client takes the endpoint for silent.
 constexpr std::int64_t kPageBytesMax = 8 << 20;
+/// The size to aim at among keys that are known to be large. It leaves room for an uneven distribution.
+constexpr std::int64_t kPageBytesCautious = kPageBytesMax / 2;
+constexpr std::int64_t kPageGrowthMax = 2;
 /// The size that is assumed for a page that has timed out.
 constexpr std::int64_t kBytesAfterTimeout = 256 << 20;
 
@@ -56,8 +69,8 @@ Pages::Pages(Client& client, PagesOptions options)
 }
 
 void Pages::set_limit(std::int64_t keys) {
-  if (ahead_.count > 0 && ahead_.bytes > kPageBytesMax / 2)
-    keys = std::min(keys, ahead_.count * (kPageBytesMax / 2) / ahead_.bytes);
+  if (ahead_.count > 0 && ahead_.bytes > kPageBytesCautious)
+    keys = std::min(keys, ahead_.count * kPageBytesCautious / ahead_.bytes);
   request_.set_limit(std::clamp<std::int64_t>(keys, 1, kPageKeysMax));
 }
 
@@ -99,7 +112,7 @@ Result<etcdserverpb::RangeResponse> Pages::next(const Until& until) {
   if (page.count() > keys) keys_left_max_ = page.count() - keys;
   const std::int64_t bytes = std::ssize(*response);
   ahead_ = {.count = ahead_.count - keys, .bytes = ahead_.bytes - bytes};
-  set_limit(std::min(2 * request_.limit(), keys * kPageBytesUsual / bytes));
+  set_limit(std::min(kPageGrowthMax * request_.limit(), keys * kPageBytesUsual / bytes));
   return page;
 }
 

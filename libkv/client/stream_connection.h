@@ -1,4 +1,18 @@
 // The connection for a streaming call. Client makes only unary calls.
+//
+// A stream can be quiet for hours, so silence does not show that its server has vanished. Nor does a late
+// response to a probe (probe.h): the link may be slow, or the whole cluster may stall. So, provided that
+// uses_probes(), receive_or_move() probes a server that has been silent for kProbeInterval. If it hears
+// nothing for kProbeTimeout more, it connects to the other endpoints, while the call stays open.
+//
+// The invariant is that a call is only given up for something better: another endpoint has completed a
+// handshake, this one is still silent then, and the caller agrees that it can resume there. Any sign of life
+// from the server before that handshake ends the search.
+//
+// For example, the machine of a watch's server loses power just after a response, at second 0. It is probed
+// at second 2, the search begins at second 3.5, and the watch moves to the first other endpoint that
+// connects. If the client's own network is down instead, none connects, and the watch stays until that
+// network returns or gRPC's keepalive closes the connection.
 #pragma once
 
 #include <atomic>
@@ -60,10 +74,6 @@ class StreamConnection {
 
   /// Like receive(), but ends the call with Unavailable if its server is silent, another endpoint responds,
   /// and `can_resume` agrees, which gets a client for that endpoint. The next connect() uses it.
-  ///
-  /// A late response to a probe does not prove that the server is gone: the link may be slow, or the whole
-  /// cluster may stall. So the call stays open while the other endpoints are tried, and ends only if one of
-  /// them completes a handshake while this one still says nothing.
   Received receive_or_move(const Until& until, const std::function<bool(Client&)>& can_resume);
 
   /// Finds out in the background whether the server of the open call is kvd.

@@ -1,3 +1,17 @@
+// Resumes a watch on a new stream, without missing or repeating an event.
+//
+// A server forgets a watch when its stream ends, so the client has to know where to continue. The invariant
+// is that all events before next_revision_ have been returned, and no later one. Each new stream starts at
+// that revision, and earlier events are dropped if a server sends them again.
+//
+// If only events advanced next_revision_, a watch on quiet keys would fall behind the compactions, and could
+// not resume. So it always requests progress notifications, even if its caller wants none, and asks kvd for
+// one every WatchOptions::progress_interval. For the same reason, it does not leave a silent server
+// (stream_connection.h) for a member that has compacted next_revision_.
+//
+// For example, the last event has revision 10, a notification reports revision 50, and then the stream ends.
+// The watch resumes at 51, so a compaction at 40 does no harm. After a compaction at 60, it fails with
+// kCompacted, because events may be lost.
 #include "libkv/client/watcher.h"
 
 #include <algorithm>

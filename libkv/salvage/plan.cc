@@ -12,6 +12,7 @@ using backup::Mark;
 using Kind = SourceState::Kind;
 using Run = backup::IndexSet::Range;
 
+/// Returns the ranges of consecutive entries, in ascending order.
 std::vector<Run> runs_of(const StoredEntries& entries) {
   std::vector<Run> runs;
   while (const auto run = entries.indexes.first_not_in({}, runs.empty() ? 0 : runs.back().second))
@@ -58,6 +59,9 @@ bool differ(const SourceState& one, const SourceState& other) {
          (second.index <= first.index && cannot_follow(second, first));
 }
 
+/// Whether a run of entries shows that the state is from another history. Terms and times never decrease in a
+/// log, so the entry that is nearest to the end of the state must fit its term and time. And if the run spans
+/// the time of the state's last write, it must have an entry with exactly that time.
 bool differ_in_run(const SourceState& state, const StoredEntries& entries, const Run& run) {
   const Mark end = mark_of(state);
   if (run.first > end.index) return cannot_follow(end, mark_at(entries, run.first));
@@ -99,10 +103,6 @@ Replay replay_from(const SalvageSources& sources, std::size_t state, const Store
 
 }  // namespace
 
-// The member's own files define the history; judge_parts() has decided whether they belong together. The
-// archive and the backups are only used if they do not contradict them. Among the intact states, the one from
-// which the entries lead furthest is best, because replaying them gives exactly what the member had. Of
-// several, one of the member's own is certain to have its history, and the newest one needs the least work.
 SalvagePlan plan_salvage(const SalvageSources& sources) {
   const auto& states = sources.states;
   const auto database = std::ranges::find(states, Kind::kDatabase, &SourceState::kind);

@@ -1,3 +1,14 @@
+// Finds out what a salvaged state lacks.
+//
+// An operator may replace the member's data with the result, so the invariant is that the report lists no
+// loss only if that is certain. This needs all of the following: the replay began with an intact state, and
+// reached the last entry that is known to have existed; the log shows that it had no later one, and does not
+// end with an incomplete write; and the member is stopped, and was the only voter. For example, a complete
+// replay of one member of three still reports that later writes may be lost, because the other two could
+// commit without it.
+//
+// If writes are missing, the intact entries around the gaps tell their times and keys, and whether they may
+// have changed users or roles.
 #include "tools/backups/salvage_report.h"
 
 #include <algorithm>

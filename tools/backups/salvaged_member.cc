@@ -1,3 +1,17 @@
+// Carries out the plan of a salvage (libkv/salvage/plan.h), and chooses between its two results.
+//
+// The exact replay is a state that the member really had, but it may be old. A state that is rebuilt from the
+// damaged database may be newer, but can lack any record. So the exact one is built first. The database is
+// only rebuilt if there is no exact state, or if the database leads to a later entry or revision. The exact
+// state then supplies records that the database has lost.
+//
+// The rebuilt state wins, with one exception: if its users, roles or leases may be damaged, it must also have
+// a higher revision than the exact state. For example, the exact replay ends at entry 230 and revision 90,
+// and the rebuilt state, with damaged tables, at entry 240. It is used if it has revision 91, but not if
+// those ten entries have changed no key.
+//
+// The invariant is that no file of the member or of its backups changes: all states are built in overlays or
+// in a temporary directory.
 #include "tools/backups/salvaged_member.h"
 
 #include <algorithm>

@@ -17,7 +17,10 @@ namespace {
 
 constexpr std::size_t kSpoolBlockBytes = 256U << 10U;
 constexpr std::size_t kSpoolReadAheadBytes = 32U << 10U;
-/// The reserve is a tenth of the file system, up to this size.
+/// Only smaller reads cause a read-ahead, which then serves several of them.
+constexpr std::size_t kSpoolSmallReadBytes = kSpoolReadAheadBytes / 4;
+/// The reserve that stays free is a tenth of the file system, but at most kSpoolReserveBytesMax.
+constexpr std::uint64_t kSpoolReserveDivisor = 10;
 constexpr std::uint64_t kSpoolReserveBytesMax = 1U << 30U;
 
 std::string spool_directory() {
@@ -40,7 +43,8 @@ bool can_grow(int fd, std::uint64_t size, std::size_t more) {
   struct statvfs disk{};
   if (::fstatvfs(fd, &disk) != 0) return true;
   const std::uint64_t unit = disk.f_frsize;
-  return disk.f_bavail * unit >= more + std::min(disk.f_blocks * unit / 10, kSpoolReserveBytesMax);
+  const std::uint64_t reserve = std::min(disk.f_blocks * unit / kSpoolReserveDivisor, kSpoolReserveBytesMax);
+  return disk.f_bavail * unit >= more + reserve;
 }
 
 }  // namespace
@@ -105,7 +109,7 @@ Outcome<std::string> Spool::read_file(std::uint64_t offset, std::size_t bytes) {
   const bool follows = std::exchange(read_end_, offset + bytes) == offset;
   if (offset >= read_ahead_offset_ && read_end_ <= read_ahead_offset_ + read_ahead_.size())
     return read_ahead_.substr(offset - read_ahead_offset_, bytes);
-  const bool reads_ahead = follows && bytes < kSpoolReadAheadBytes / 4;
+  const bool reads_ahead = follows && bytes < kSpoolSmallReadBytes;
   const std::size_t wanted =
       reads_ahead ? std::min<std::uint64_t>(kSpoolReadAheadBytes, file_bytes_ - offset) : bytes;
   static const std::string name = "a temporary file";

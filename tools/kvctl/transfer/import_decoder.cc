@@ -67,6 +67,17 @@ void ImportDecoder::Column::add(const Entry& entry, std::string_view member, std
   (is_mixed ? unclear : words).add(entry, member, text);
 }
 
+/// Returns whether the objects of a shape are base64. Those of Consul and of a whole response of etcdctl
+/// always are. For the shapes that an edit may have decoded, the keys vote: those that are clearly base64
+/// against those that cannot be.
+///
+/// If the members are in etcdctl's order, one padded key is enough. If all texts are then valid base64, but
+/// no key is clearly so, they still count as base64 unless a key or most values look like words. In that
+/// case, more values must be clearly base64 than look like words, or the input is refused as ambiguous.
+///
+/// For example, in etcdctl's order the key "YXBwL3BvcnQ=" is decoded to app/port, and "db.host" is plain text
+/// because of its dot. The key "app/port" with the value "5432" can be either, so it is refused unless
+/// another line decides.
 Outcome<bool> ImportDecoder::decide(ImportShape shape, const Group& group) {
   const Column& keys = group.keys;
   const Column& values = group.values;

@@ -3,9 +3,9 @@
 
 usage: debian.sh /usr/bin/python3 -B document_test.py README.md|man/PAGE
 
-The commands are those in the indented blocks of README.md and its guides, in the console blocks of some guides, and in the EXAMPLES of a man page.
-A command fails if its exit code is not 0, unless the comment after it says otherwise, or if it does not print what a console block shows.
-The tables below contain what the document alone does not tell.
+The commands are those in the indented blocks of README.md and its guides, in the console blocks of some guides, and in the EXAMPLES
+of a man page. A command fails if its exit code is not 0, unless the comment after it says otherwise, or if it does not print what
+a console block shows. The tables below contain what the document alone does not tell.
 """
 
 import os

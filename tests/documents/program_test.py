@@ -49,8 +49,8 @@ class ThreeMembersWithTls(unittest.TestCase):
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
         environment = testenv.environment(PATH=testenv.shell_path(), KVCTL_TIMEOUT=f"{60 * testenv.time_scale()}s")
         self.shell = self.enterContext(subprocess.Popen(
-            ["bash"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, cwd=self.directory, env=environment, text=True,
-            start_new_session=True))
+            ["bash"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, cwd=self.directory, env=environment,
+            text=True, start_new_session=True))
         self.addCleanup(os.killpg, self.shell.pid, signal.SIGKILL)
         self.port = free_port()
         block = example(TLS, "Three members on one machine").replace(":2380", f":{free_port()}").replace(":2379", f":{self.port}")

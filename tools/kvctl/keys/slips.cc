@@ -20,18 +20,33 @@ constexpr auto kTypographicDashes =
 constexpr auto kWhiteSpace = std::to_array<std::string_view>({" ", "\t", "\r", "\n", "\u00a0"});
 
 /// Returns the switch that `word` would be with two dashes, or null.
-const OptionSpec* switch_named_by(std::string_view word, const CommandSpec& command) {
+const OptionSpec* switch_named_by(std::string_view word, std::span<const OptionSpec> options) {
   for (const std::string_view dash : kTypographicDashes) {
     while (word.starts_with(dash)) word.remove_prefix(dash.size());
   }
-  const OptionTables tables{command.options, {}};
+  const OptionTables tables{options, {}};
   const OptionSpec* const option = tables.find(word);
   return option == nullptr || tables.takes_value(*option) ? nullptr : &tables.resolve(*option);
 }
 
-bool has_outer_white_space(std::string_view key) {
-  return std::ranges::any_of(
-      kWhiteSpace, [key](std::string_view space) { return key.starts_with(space) || key.ends_with(space); });
+void warn_of_outer_white_space(Io& io, std::string_view key) {
+  const auto is_outside = [key](std::string_view space) {
+    return key.starts_with(space) || key.ends_with(space);
+  };
+  if (std::ranges::any_of(kWhiteSpace, is_outside))
+    warn_of_slip(io, "the key " + quote(key) + " begins or ends with white space");
+}
+
+/// Looks at the first `count` arguments.
+void warn_of_switch_names(Io& io, std::span<const OptionSpec> options, const ParsedOptions& parsed,
+                          std::size_t count) {
+  if (parsed.exists("literal") && parsed.is_on("literal")) return;
+  for (const std::string& argument : std::span(parsed.arguments()).first(count)) {
+    const OptionSpec* const option = switch_named_by(argument, options);
+    if (option == nullptr || parsed.is_set(option->name)) continue;
+    warn_of_slip(io, quote(argument) + " is taken as an argument; for the option, write --" +
+                         std::string(option->name));
+  }
 }
 
 }  // namespace
@@ -42,20 +57,23 @@ void warn_of_slip(Io& io, const std::string& text) {
 }
 
 void warn_of_odd_arguments(const Context& context, const CommandSpec& command) {
-  const ParsedOptions& options = context.options;
-  const auto& arguments = options.arguments();
+  const auto& arguments = context.options.arguments();
   const std::size_t count = std::min(arguments.size(), context.arguments_before_separator);
-  if (count > 0 && command.arguments.starts_with("KEY") && has_outer_white_space(arguments[0]))
-    warn_of_slip(context.io, "the key " + quote(arguments[0]) + " begins or ends with white space");
+  if (count == 0) return;
+  if (command.arguments.starts_with("KEY")) warn_of_outer_white_space(context.io, arguments[0]);
   // A word can only have been meant as an option if the command line is complete without it.
-  if (arguments.empty() || !check_arguments("kvctl", command, arguments.size() - 1)) return;
-  if (options.exists("literal") && options.is_on("literal")) return;
-  for (std::size_t i = 0; i < count; ++i) {
-    const OptionSpec* const option = switch_named_by(arguments[i], command);
-    if (option == nullptr || options.is_set(option->name)) continue;
-    warn_of_slip(context.io, quote(arguments[i]) + " is taken as an argument; for the option, write --" +
-                                 std::string(option->name));
-  }
+  if (check_arguments("kvctl", command, arguments.size() - 1))
+    warn_of_switch_names(context.io, command.options, context.options, count);
+}
+
+void warn_of_odd_request(Io& io, std::span<const OptionSpec> options, const ParsedOptions& parsed,
+                         const std::vector<std::string>& words) {
+  const auto& arguments = parsed.arguments();
+  const std::size_t count =
+      std::min(arguments.size(), find_arguments(words, {options, {}}, words.size()).size());
+  if (count == 0) return;
+  warn_of_outer_white_space(io, arguments[0]);
+  if (arguments.size() > 1) warn_of_switch_names(io, options, parsed, count);
 }
 
 bool warn_of_implied_range(Io& io, const ParsedOptions& options) {

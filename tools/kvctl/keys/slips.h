@@ -2,7 +2,9 @@
 // them, so they are not refused.
 #pragma once
 
+#include <span>
 #include <string>
+#include <vector>
 
 #include "tools/kvctl/command.h"
 
@@ -14,6 +16,10 @@ void warn_of_slip(Io& io, const std::string& text);
 /// Warns of an argument that is one of the command's switches without its dashes, and of a key that begins or
 /// ends with white space. Arguments after -- are taken as meant.
 void warn_of_odd_arguments(const Context& context, const CommandSpec& command);
+
+/// The same for a put or a del in a transaction, whose `words` were `parsed` with `options`.
+void warn_of_odd_request(Io& io, std::span<const OptionSpec> options, const ParsedOptions& parsed,
+                         const std::vector<std::string>& words);
 
 /// Warns if the `options` of a deletion have two keys, but not --range. Returns whether there is a range
 /// between them.

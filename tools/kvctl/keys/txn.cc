@@ -68,6 +68,7 @@ Outcome<ExitCode> run_txn(Context& context) {
   const ParseWords parse_words = [&](std::string_view verb, std::span<const OptionSpec> options,
                                      const std::vector<std::string>& words) {
     auto parsed = parse_request_words(context.io, verb, options, words);
+    if (parsed && verb != "get") warn_of_odd_request(context.io, options, *parsed, words);
     if (parsed && verb == "del" && warn_of_implied_range(context.io, *parsed)) implies_range = true;
     return parsed;
   };

@@ -269,12 +269,17 @@ Outcome<TxnRequest> parse_transaction(std::istream& in, const std::function<void
   TxnRequest request;
   std::size_t bytes = 0;
   LineReader reader(in, kInputLineBytesMax);
-  prompt("compares:");
-  TRY(read_section(reader, bytes, *request.mutable_compare(), parse_compare));
-  prompt("success requests (get, put, del):");
-  TRY(read_section(reader, bytes, *request.mutable_success(), parse_request));
-  prompt("failure requests (get, put, del):");
-  TRY_ASSIGN(const bool is_complete, read_section(reader, bytes, *request.mutable_failure(), parse_request));
+  // Nothing is read after the end of the input, because a terminal would wait for another Ctrl-D.
+  bool is_complete = true;
+  const auto read = [&](std::string_view title, auto& items, const auto& parse) -> Outcome<void> {
+    prompt(title);
+    if (!is_complete) return {};
+    TRY_ASSIGN(is_complete, read_section(reader, bytes, items, parse));
+    return {};
+  };
+  TRY(read("compares:", *request.mutable_compare(), parse_compare));
+  TRY(read("success requests (get, put, del):", *request.mutable_success(), parse_request));
+  TRY(read("failure requests (get, put, del):", *request.mutable_failure(), parse_request));
   if (must_be_complete && !is_complete)
     return bad_txn("the input ends too early; each of the three sections must end with an empty line");
   for (std::string line; has_input && has_input() && reader.next(line) == LineReader::Next::kLine;) {

@@ -1,6 +1,7 @@
 #include "tools/kvctl/keys/undo.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "tools/common/output/text.h"
@@ -14,7 +15,7 @@ constexpr int kNamedKeysMax = 100;
 
 /// An argument cannot contain a NUL byte, and shells differ in how other control characters are quoted. Such
 /// keys are written in hexadecimal.
-AdvisedCommand restore_command(CommandWords name, CommandWords keys) {
+AdvisedCommand command_with_keys(CommandWords name, CommandWords keys) {
   if (std::ranges::any_of(keys, [](const std::string& key) { return printable(key) != key; })) {
     name.emplace_back("--key-hex");
     for (std::string& key : keys) {
@@ -26,11 +27,31 @@ AdvisedCommand restore_command(CommandWords name, CommandWords keys) {
   return guarded_command(name, keys);
 }
 
+std::optional<mvccpb::KeyValue> key_at(Client& client, const std::string& key, std::int64_t revision) {
+  etcdserverpb::RangeRequest request;
+  request.set_key(key);
+  request.set_revision(revision);
+  auto response = client.call(request);
+  if (!response || response->kvs().empty()) return std::nullopt;
+  return std::move(*response->mutable_kvs(0));
+}
+
+/// restore-keys leaves a key alone that has its old value. So if the put at `revision` has only changed the
+/// key's lease, it takes another put to undo that.
+std::optional<AdvisedCommand> command_for_lease(Client& client, const std::string& key,
+                                                std::int64_t revision) {
+  const auto before = key_at(client, key, revision - 1);
+  const auto after = before ? key_at(client, key, revision) : std::nullopt;
+  if (!before || !after || before->value() != after->value() || before->lease() == after->lease())
+    return std::nullopt;
+  return command_with_keys({"put", "--ignore-value", "--lease=" + lease_text(before->lease())}, {key});
+}
+
 }  // namespace
 
 void ChangedKeys::add(const etcdserverpb::PutRequest& request) {
   ranges.push_back({request.key(), ""});
-  has_puts = true;
+  puts.push_back(request.key());
 }
 
 void ChangedKeys::add(const KeyRange& range, const etcdserverpb::DeleteRangeResponse& response) {
@@ -46,7 +67,7 @@ std::vector<AdvisedCommand> undo_commands(const ChangedKeys& changed, std::int64
     CommandWords name{"restore-keys", "--rev=" + std::to_string(revision)};
     name.insert(name.end(), options.begin(), options.end());
     name.insert(name.end(), selection.begin(), selection.end());
-    commands.push_back(restore_command(std::move(name), std::move(keys)));
+    commands.push_back(command_with_keys(std::move(name), std::move(keys)));
   };
   CommandWords keys;
   CommandWords prefixes;
@@ -64,7 +85,8 @@ std::vector<AdvisedCommand> undo_commands(const ChangedKeys& changed, std::int64
     }
   }
   add({}, std::move(prefixes));
-  add(changed.has_puts ? CommandWords{"--delete-new", "--exact"} : CommandWords{"--exact"}, std::move(keys));
+  add(changed.puts.empty() ? CommandWords{"--exact"} : CommandWords{"--delete-new", "--exact"},
+      std::move(keys));
   return commands;
 }
 
@@ -84,9 +106,12 @@ void print_undo(const Context& context, std::uint64_t cluster, std::vector<Advis
 void offer_undo(const Context& context, const ChangedKeys& changed,
                 const etcdserverpb::ResponseHeader& header) {
   if (!offers_undo(context, changed.deleted)) return;
-  // restore-keys leaves a key alone that has its old value.
-  print_undo(context, header.cluster_id(), undo_commands(changed, header.revision() - 1),
-             changed.has_puts ? ", unless only a lease has changed" : "");
+  std::vector<AdvisedCommand> commands = undo_commands(changed, header.revision() - 1);
+  for (const std::string& key : changed.puts) {
+    if (auto command = command_for_lease(context.client, key, header.revision()))
+      commands.push_back(std::move(*command));
+  }
+  print_undo(context, header.cluster_id(), std::move(commands));
 }
 
 void offer_undo(const Context& context, const etcdserverpb::LeaseTimeToLiveResponse& lease,

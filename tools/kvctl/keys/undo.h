@@ -1,4 +1,4 @@
-// Prints the restore-keys commands that undo a write.
+// Prints the commands that undo a write.
 #pragma once
 
 #include <cstdint>
@@ -13,8 +13,8 @@ namespace tools::kvctl {
 /// What one request has changed.
 struct ChangedKeys {
   std::vector<KeyRange> ranges;
-  std::int64_t deleted = 0;  ///< the number of keys
-  bool has_puts = false;     ///< some of the single keys may be new
+  std::int64_t deleted = 0;       ///< the number of keys
+  std::vector<std::string> puts;  ///< those of the single keys that were written, and may be new
 
   /// Both do nothing for a request that has changed no key.
   void add(const etcdserverpb::PutRequest& request);

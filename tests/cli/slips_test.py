@@ -76,6 +76,9 @@ class Undo(SlipTestCase):
                 ("kvctl put 'app/a ' v", "OK\n", "white space"),
                 ("kvctl put $'app/a\\r' v", "OK\n", "white space"),
                 (r"printf '\ndel app/b web/b\nput zone 1\n\n\n' | kvctl txn", "SUCCESS\n\n4\n\nOK\n", "add --range"),
+                (r"""printf '\nput "app/a " v\n\n\n' | kvctl txn""", "SUCCESS\n\nOK\n", "white space"),
+                (r"printf '\nput app/a ignore-value\n\n\n' | kvctl txn", "SUCCESS\n\nOK\n", "write --ignore-value"),
+                (r"printf '\ndel app/ prefix\n\n\n' | kvctl txn", "SUCCESS\n\n4\n", "write --prefix"),
                 (r"printf '\ndel app/ --prefix\n' | kvctl txn", "SUCCESS\n\n2\n", "ends too early")):
             with self.subTest(line):
                 before = self.stored()
@@ -86,7 +89,8 @@ class Undo(SlipTestCase):
 
     def test_what_was_meant_is_silent_in_a_script(self):
         for line in ("kvctl put app/a ''", "kvctl put -- 'app/a ' prev-kv", "kvctl put mode lease", "kvctl del prefix",
-                     "kvctl del --range app/ db/", "kvctl del web/ --prefix", r"printf '\ndel db/ e --range\n\n\n' | kvctl txn"):
+                     "kvctl del --range app/ db/", "kvctl del web/ --prefix", r"printf '\ndel db/ e --range\n\n\n' | kvctl txn",
+                     r"""printf '\nput -- "app/a " prev-kv\nput mode lease\ndel prefix\nget "a "\n\n\n' | kvctl txn"""):
             self.assertEqual(self.in_script(line)[1], "", line)
 
     def test_a_slip_that_changes_nothing_has_only_the_warning(self):
@@ -116,6 +120,26 @@ class Undo(SlipTestCase):
             self.assert_undone(self.screen(f"kvctl lease revoke {lease}"), before)
             self.assertIn(b'"ttl":3600', self.kvctl("export", f"leased/{count}/1"))
 
+    def test_a_slip_that_changes_only_a_lease_is_undone(self):
+        lease = self.kvctl("lease", "grant", "1h", "--print-id").decode().strip()
+        for held, line in ((lease, "false | kvctl put lock"), ("0", "false | kvctl put lock --ttl 1h"),
+                           (lease, r"""printf '\nput lock ""\n' | kvctl txn""")):
+            self.kvctl("put", "lock", "", "--lease", held)
+            said = self.in_script(line)[1]
+            self.assertNotEqual(self.lease_of("lock"), int(held, 16))
+            self.in_script(" && ".join(re.findall(r"(?m)^  kvctl .*--expect-cluster=.*$", said)))
+            self.assertEqual((self.lease_of("lock"), self.stored()[b"lock"]), (int(held, 16), b""), said)
+
+    def lease_of(self, key):
+        return json.loads(self.kvctl("get", key, "-w", "json"))["kvs"][0].get("lease", 0)
+
+    def test_one_ctrl_d_ends_a_transaction(self):
+        terminal = Terminal([testenv.binary("kvctl"), "txn"], env=self.environment())
+        terminal.wait_for(b"Ctrl-D")
+        terminal.type(b"\nput app/a typed\n\x04")
+        terminal.wait_for(b"SUCCESS")
+        self.assertEqual((terminal.process.wait(), self.stored()[b"app/a"]), (OK, b"typed"))
+
     def test_a_restore_that_was_not_meant_is_undone(self):
         self.put("a")
         past = self.put("web/b")
@@ -142,6 +166,14 @@ class Undo(SlipTestCase):
 
 
 class Snapshots(SlipTestCase):
+    def test_several_endpoints_cause_a_warning_where_etcdctl_would_refuse_them(self):
+        both = f"{self.server.endpoint},{self.server.endpoint.replace('127.0.0.1', 'localhost')}"
+        save = f"kvctl snapshot save {self.directory}/several"
+        for line in (f"{save} --endpoints {both}", f"env -u KVCTL_ENDPOINTS ETCDCTL_ENDPOINTS={both} {save}"):
+            self.assertRegex(self.in_script(line)[1], r"\Awarning: .*several endpoints.* only from \S+\n\Z")
+        for line in (save, f"KVCTL_ENDPOINTS={both} {save}", f"{save} --quiet --endpoints {both}"):
+            self.assertEqual(self.in_script(line)[1], "", line)
+
     def test_a_terminal_that_would_damage_a_snapshot_is_refused(self):
         self.kvctl("snapshot", "save", str(self.directory / "saved"))
         for line in ("kvctl snapshot save -", "kvctl snapshot save -q /dev/stdout", "kvctl snapshot save /dev/tty >/dev/null",

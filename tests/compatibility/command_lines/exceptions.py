@@ -145,8 +145,6 @@ OF_ETCD = [
     Known("`etcdctl downgrade validate`", "downgrade", "needs no preparation", holds=is_refused),
     Known("`etcdutl defrag`", "etcdutl .*(defrag|migrate)", "kvd (releases space|migrates)", holds=is_refused),
     Known("a command line that etcd's tools refuse", holds=only_kvctl_accepts),
-    Known("`snapshot save` with several endpoints", "snapshot", aspects=("warns",),
-          holds=lambda finding: "to one selected node" in finding.expected["errors"]),
     Known("an invalid command line", aspects=("exit", "output"), holds=both_refuse_the_command_line),
     Known("an output format that a command lacks", says="supports the output formats", aspects=("exit", "store"), holds=is_refused),
     Known("a misspelt command", says="unknown command|needs a subcommand|too many arguments; usage: \\w+ (help|watch|version)",

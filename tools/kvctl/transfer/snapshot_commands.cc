@@ -23,6 +23,18 @@ constexpr std::array kSaveOptions = {
                   "kvd"),
 };
 
+/// etcdctl refuses several endpoints, so whoever gives them in one of its ways may expect a snapshot of a
+/// certain member, or of each. kvctl's own settings name a whole cluster, and cause no warning in a nightly
+/// job.
+void warn_of_several_endpoints(const Context& context, const SnapshotSourceChoice& source) {
+  const std::string& origin = context.options.origin("endpoints");
+  if (context.settings.endpoints.size() < 2 || (origin != "--endpoints" && origin != "ETCDCTL_ENDPOINTS"))
+    return;
+  const auto& chosen = source.settings.endpoints;
+  context.notify("warning: " + origin + " has several endpoints, and the snapshot comes only from " +
+                 (chosen.size() == 1 ? chosen.front().text : "one of them"));
+}
+
 Outcome<ExitCode> run_save(Context& context) {
   const std::string& path = context.options.arguments()[0];
   // A container image has kvctl under the name etcdctl, for existing backup jobs.
@@ -31,6 +43,7 @@ Outcome<ExitCode> run_save(Context& context) {
   AtomicFile file(path);
   TRY(file.open(context.settings.quiet));
   TRY_ASSIGN(const SnapshotSourceChoice source, choose_snapshot_source(context.client));
+  warn_of_several_endpoints(context, source);
   SnapshotVerifier verifier;
   std::string version;
   {

@@ -177,8 +177,9 @@ END
 kill_the_leader() {
   local leader=$1 before=$2 began took
   step "Kill the leader" <<END
-Server n$leader is the leader. It is killed without warning, as in a crash. The other two servers no longer receive its
-heartbeats, and elect a new leader. Until then writes fail, so this write is repeated.
+Server n$leader is the leader. Its process is killed without warning. The other two servers see its connections close, and
+elect a new leader at once. If its machine lost power instead, they would first wait over a second for its heartbeats.
+A write can fail until there is a new leader, so this one is repeated.
 END
   echo "\$ kill -KILL ${PIDS[$leader]}"
   echo "\$ until kvctl put settings/color yellow --timeout 500ms; do :; done"

@@ -2,9 +2,10 @@
 
 import queue
 import statistics
+import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 
 from api import Api, rpc_pb2, rpc_pb2_grpc
 from capacity import delay_syncs
@@ -16,6 +17,7 @@ from peer_network import PeerNetwork
 # In seconds: the round trip between two members, and what is added to each sync.
 CASES = {"100 ms apart": (0.1, 0), "2 ms apart, syncs of 2 ms": (0.002, 0.002)}
 KEY, VALUE = b"key", b"x" * VALUE_BYTES
+PUTS_PER_PAUSE = 6  # so that some are always on their way
 
 
 def open_stream(stack: ExitStack, method: Callable, first: object) -> tuple[queue.SimpleQueue, Iterator]:
@@ -63,6 +65,26 @@ def median_seconds(action: Callable[[], object], pause: float, seconds: float) -
     return statistics.median(taken)
 
 
+@contextmanager
+def writing(api: Api, interval: float) -> Iterator[None]:
+    """Starts a put at each interval, without waiting for the previous ones."""
+    stopped, puts = threading.Event(), []
+
+    def write() -> None:
+        while not stopped.wait(interval):
+            puts.append(api.kv.Put.future(rpc_pb2.PutRequest(key=KEY, value=VALUE)))
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        yield
+    finally:
+        stopped.set()
+        writer.join()
+    for put in puts:
+        put.result()
+
+
 def measure(kind: str, program: str, seconds: float, cases: Iterable[str]) -> Iterator[Figure]:
     for case in cases:
         round_trip, sync = CASES[case]
@@ -74,8 +96,12 @@ def measure(kind: str, program: str, seconds: float, cases: Iterable[str]) -> It
             for server in cluster.servers:
                 network.outgoing[server].delay = round_trip / 2
             apis = [stack.enter_context(Api(one.endpoint)) for one in sorted(cluster.servers, key=lambda one: one is not leader)]
-            for name, action in actions(stack, *apis).items():
-                taken = median_seconds(action, 1.2 * round_trip + 4 * sync, seconds / 3)
+            pause = 1.2 * round_trip + 4 * sync
+            times = {name: median_seconds(action, pause, seconds / 3) for name, action in actions(stack, *apis).items()}
+            for place, writer in zip(("the leader", "the same", "the other"), apis, strict=True):
+                with writing(writer, pause / PUTS_PER_PAUSE):
+                    times[f"renewal at a follower, puts at {place}"] = median_seconds(renewal(stack, apis[1]), pause, seconds)
+            for name, taken in times.items():
                 # The proxies and the syncs take a large share of a short round trip.
                 yield Figure(f"{case}: {name}", *((1000 * taken, "ms") if sync else (taken / round_trip, "round trips")))
             if cluster.leader() is not leader:

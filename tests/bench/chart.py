@@ -18,22 +18,22 @@ class Pair:
     title: str
     remark: str
     unit: str
-    factor: float = 1  # from the unit of the result to this one
 
 
 PAIRS = (
+    Pair("outages", "follower, cut off, plain: failed calls", "Failed calls while one member is cut off", "for 15 s; clients know all three",
+         "calls"),
+    Pair("disks", "slow follower: put, p99", "A write while one member has a slow disk", "99th percentile", "ms"),
+    Pair("disks", "healthy disks: put, p50", "A write on ordinary cloud disks", "median, on models of such disks", "ms"),
     Pair("apiserver", "100 writes/s: list, median", "A list through the Kubernetes API server", "median, in a busy cluster", "ms"),
-    Pair("distance", "100 ms apart: put at a follower", "A write at a follower", "median, members 100 ms apart", "ms", 100),
-    Pair("outages", "follower, cut off, plain: stale watch", "A stale watch while a member is cut off", "the partition lasts 15 s", "s"),
-    Pair("objects", "pods: updates", "Updates of pods", "128 writers", "per second"),
-    Pair("objects", "pods: peak memory of a member", "Peak memory with 20,000 pods", "etcd's includes its mapped file", "MiB"),
-    Pair("objects", "pods: full list", "Reading all 20,000 pods from the store", "etcd is about as fast", "s"),
+    Pair("failures", "no writes after the leader was killed", "The pause when the leader's process is killed", "median", "ms"),
+    Pair("failures", "no writes after the leader was frozen", "The pause when the leader falls silent", "median, as in a power failure", "ms"),
 )
 
 
 def chosen(results: list[Result]) -> list[tuple[Pair, Result]]:
-    """Leaves out the pairs that have no result, or for which a server did not answer."""
-    found = {(one.table, one.name): one for one in results if one.kvd and one.etcd}
+    """Leaves out the pairs that have no result, or for which a server did not answer. Only a count can be 0 otherwise."""
+    found = {(one.table, one.name): one for one in results if (all if one.unit else any)((one.kvd, one.etcd))}
     return [(pair, found[pair.table, pair.name]) for pair in PAIRS if (pair.table, pair.name) in found]
 
 
@@ -49,7 +49,7 @@ def draw_pair(pair: Pair, result: Result, top: int) -> Iterator[str]:
         y, length = top + 10 + at * (BAR + 2), round(LONGEST * value / max(result.kvd, result.etcd), 1)
         yield text(LEFT - 8, y + 14, server, ' text-anchor="end"')
         yield f'<rect x="{LEFT}" y="{y}" width="{length:g}" height="{BAR}" fill="{COLOURS[server]}"/>'
-        yield text(LEFT + length + 6, y + 14, f"{number(value * pair.factor)} {pair.unit}")
+        yield text(LEFT + length + 6, y + 14, f"{number(value)} {pair.unit}")
 
 
 def draw(results: list[Result]) -> str:

@@ -78,6 +78,10 @@ class Chart(unittest.TestCase):
         bars = [(bar.get("fill"), float(bar.get("width"))) for bar in image.findall("{*}rect")[1:]]
         self.assertEqual(bars, [(chart.COLOURS["kvd"], chart.LONGEST / 4), (chart.COLOURS["etcd"], chart.LONGEST)])
 
+    def test_a_count_of_zero_is_shown(self):
+        pair = chart.PAIRS[0]
+        self.assertRegex(chart.draw([Result(pair.table, pair.name, "", 0, 7)]), "(?s)>0 calls<.*>7 calls<")
+
     def test_the_chart_of_the_readme_shows_the_saved_results(self):
         self.assertEqual(len(chart.chosen(self.SAVED)), len(chart.PAIRS))
         self.assertEqual((testenv.ROOT / "man/guides/comparison.svg").read_text(), chart.draw(self.SAVED),

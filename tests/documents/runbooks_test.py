@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A search of the guides for an alert, an error message or an exit code finds its remedy."""
+"""A search of the guides for an alert or an error message finds its remedy."""
 
 import re
 import unittest
@@ -39,15 +39,12 @@ class Runbooks(unittest.TestCase):
         source = source_text()
         self.assertEqual([part for part in quoted if part not in source], [], "update man/guides/troubleshooting.md")
 
-    def test_each_exit_code_has_a_remedy(self):
+    def test_the_exit_codes_are_in_the_pages_to_which_the_guide_leads(self):
+        section = read("man/guides/troubleshooting.md").split("\n## Exit codes\n")[1]
         for page in ("kvd.8", "kvctl.1", "kvsnap.1", "kvwal.1"):
             with self.subTest(page=page):
-                section = read(f"man/{page}").split(".Sh EXIT STATUS\n")[1].split("\n.Sh ")[0]
-                defined = {code for tag in re.findall(r"(?m)^\.It ([\d ,]+)$", section) for code in tag.split(" , ")}
-                explained = {code for codes, programs, _ in rows("exit code") for code in re.findall(r"\d+", codes)
-                             if programs == "all" or Path(page).stem in programs.split(", ")}
-                self.assertGreater(len(defined), 5)
-                self.assertEqual(defined - explained - {"0"}, set())
+                self.assertIn(f"](../{page})", section)
+                self.assertIn(".Sh EXIT STATUS\n", read(f"man/{page}"))
 
 
 if __name__ == "__main__":

@@ -21,7 +21,7 @@ class Rule:
 
 @dataclass(frozen=True)
 class Difference:
-    """`situation` and `benefit` are the first and the last column in man/guides/differences-from-etcd.md."""
+    """`situation` is the first column in man/guides/differences-from-etcd.md. `benefit` is the reason for the difference."""
 
     situation: str
     benefit: str

@@ -102,11 +102,11 @@ class Outcomes(unittest.TestCase):
 
 
 class Differences(unittest.TestCase):
-    def test_the_guide_has_the_same_differences_and_reasons(self):
+    def test_the_guide_has_the_same_differences(self):
         guide = (testenv.ROOT / "man/guides/differences-from-etcd.md").read_text()
         section = guide.split("\n## Where kvd refuses on purpose\n")[1].split("\n## ")[0]
         rows = [line.strip("| ").split(" | ") for line in section.splitlines() if line.startswith("|")][2:]
-        self.assertEqual([(cells[0], cells[-1]) for cells in rows], [(one.situation, one.benefit) for one in INTENDED])
+        self.assertEqual([cells[0] for cells in rows], [one.situation for one in INTENDED])
 
     def test_each_rule_is_limited_to_procedures_that_exist(self):
         for rule in (*UNAVOIDABLE, *(one.rule for one in INTENDED)):

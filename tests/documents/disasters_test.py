@@ -11,7 +11,6 @@ Likewise, 4712 stands for any revision, and 4711 for the one before it.
 import json
 import re
 import shutil
-import subprocess
 import sys
 import tempfile
 import time

@@ -27,7 +27,8 @@ class RecoveryPage(unittest.TestCase):
                 self.assertFalse(recovery_page.is_current(self.page, self.guide.replace(old, new)))
 
     def test_messages_and_alerts_name_sections_that_exist(self):
-        sources = [path for folder in ("libkv", "tools") for pattern in ("*.cc", "*.yaml") for path in (testenv.ROOT / folder).rglob(pattern)]
+        sources = [path for folder in ("libkv", "tools") for pattern in ("*.cc", "*.yaml")
+                   for path in (testenv.ROOT / folder).rglob(pattern)]
         text = re.sub(r'"\s*\n\s*"', "", "".join(path.read_text(encoding="utf-8") for path in sources))
         named = set(re.findall(r"\b([A-Z]{2}[A-Z ]+) in kvd-recovery\(7\)", text))
         self.assertGreater(len(named), 4, "this test has shown nothing")

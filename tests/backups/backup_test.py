@@ -82,18 +82,22 @@ class Backups(BackupTest):
         self.run_tool("kvctl", "compaction", revision, "--endpoints", server.endpoint)
         self.restored(server.data_dir, "--at", wanted, code=LIMIT)
 
-    def test_a_time_before_the_backup_of_an_empty_store_is_refused(self):
+    def test_a_time_before_the_backup_of_an_empty_store_gets_a_warning(self):
         too_early = moment()
         time.sleep(1)  # the name of a backup has whole seconds
         server = self.one_member()
         self.back_up(server)
         empty = moment()
-        self.restored(self.backups, "--at", too_early, code=LIMIT)
+        warning = "is before all recorded times"
+        self.assertEqual(self.restored(self.backups, "--at", too_early), {})
+        self.assertIn(warning, self.said)
         self.archive_keys(server, "k")
-        self.restored(self.backups, "--at", too_early, code=LIMIT)
-        self.assertIn("these can be restored", self.said)
-        self.run_tool("kvsnap", "get", self.backups, "k", "--at", too_early, code=LIMIT)
+        self.assertEqual(self.restored(self.backups, "--at", too_early), {})
+        self.assertIn(warning, self.said)
+        self.run_tool("kvsnap", "get", self.backups, "k", "--at", too_early, code=1)
+        self.assertIn(warning, self.said)
         self.assertEqual(self.restored(self.backups, "--at", empty), {})
+        self.assertNotIn(warning, self.said)
 
     def test_the_edges_of_periods_are_restored_although_backups_cannot_go_back(self):
         server = self.one_member()

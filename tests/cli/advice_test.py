@@ -184,7 +184,7 @@ class BrokenClusters(AtTerminal):
         self.assertIn("gives no status", self.screen(f"kvctl status {endpoints}", (NO,)))
         # A busy machine may cause other findings.
         done = self.run_raw([testenv.binary("kvctl"), "doctor", *endpoints.split()])
-        self.assertIn(b"gives no status", done.stderr)
+        self.assertRegex(done.stderr, rb"warning: the endpoint .* gives no status; check --endpoints")
         self.assertNotIn(b"gives no status", done.stdout)
 
 

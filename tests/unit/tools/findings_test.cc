@@ -9,18 +9,13 @@
 namespace tools::kvctl {
 namespace {
 
+using testing::healthy_cluster;
 using enum Severity;
 
 std::string page_with_backups() {
   return testing::with_value(testing::healthy_page(),
                              R"(kvd_backup_complete_timestamp_seconds{place="archive"})",
                              std::to_string(testing::kNow - 1));
-}
-
-ClusterReport healthy_cluster(std::size_t count) {
-  ClusterReport cluster = testing::healthy_cluster(count);
-  for (MemberReport& member : cluster.members) member.metrics = MetricValues(page_with_backups());
-  return cluster;
 }
 
 std::string next_of(const Finding& finding) {
@@ -52,7 +47,7 @@ struct Case {
 
 void set_metric(ClusterReport& cluster, std::size_t member, const std::string& name,
                 const std::string& value) {
-  cluster.members[member].metrics = MetricValues(testing::with_value(page_with_backups(), name, value));
+  cluster.members[member].metrics = MetricValues(testing::with_value(testing::healthy_page(), name, value));
 }
 
 void stop(ClusterReport& cluster, std::size_t member) {
@@ -229,22 +224,21 @@ TEST(Findings, ThereAreNoneInAHealthyCluster) {
 }
 
 TEST(Findings, ASingleMemberIsNoProblemButMeansARisk) {
-  const auto findings = examine(testing::healthy_cluster(1));
+  const auto findings = examine(healthy_cluster(1));
   ASSERT_EQ(findings.size(), 1U) << describe(findings);
   EXPECT_EQ(findings[0].severity, kNote);
   EXPECT_TRUE(next_of(findings[0]).starts_with("kvctl snapshot save")) << describe(findings);
 }
 
 TEST(Findings, AClusterWithoutBackupsGetsANoteOnceAllMembersHaveSaidSo) {
-  ClusterReport cluster = testing::healthy_cluster(3);
-  const auto findings = examine(cluster);
-  ASSERT_EQ(findings.size(), 1U) << describe(findings);
-  EXPECT_EQ(findings[0].severity, kNote);
-  EXPECT_TRUE(next_of(findings[0]).contains("kvsnap setup")) << describe(findings);
+  ClusterReport cluster = healthy_cluster(3);
+  const Finding note = note_missing_backups(cluster).value_or(Finding{.severity = kError});
+  EXPECT_EQ(note.severity, kNote);
+  EXPECT_TRUE(next_of(note).contains("kvsnap setup"));
   cluster.members[2].metrics = MetricValues(page_with_backups());
-  EXPECT_EQ(describe(examine(cluster)), "") << "one member is enough";
+  EXPECT_FALSE(note_missing_backups(cluster).has_value()) << "one member is enough";
   stop(cluster, 2);
-  EXPECT_FALSE(describe(examine(cluster)).contains("backups")) << "that member may come back";
+  EXPECT_FALSE(note_missing_backups(cluster).has_value()) << "that member may come back";
 }
 
 TEST(Findings, SayHowManyMoreFailuresTheClusterTolerates) {

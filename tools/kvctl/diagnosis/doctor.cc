@@ -41,15 +41,17 @@ void print_text(std::ostream& out, const std::vector<Finding>& findings, std::si
       << " checked: " << painted(colours_reports(out) ? colour : Colour::kNone, counts) << '\n';
 }
 
-void print_findings(const Context& context, const std::vector<Finding>& findings,
-                    const ClusterReport& report) {
+void print_findings(const Context& context, std::vector<Finding> findings, const ClusterReport& report) {
   const AdvisedCluster cluster{context.cluster_options, report.id};
   const std::size_t members = report.members.size();
   std::ostream& out = context.io.out;
   const Format format = context.settings.format;
   // A table that is fitted to a terminal would break the lines of commands.
-  if (format == Format::kSimple || (format == Format::kTable && is_for_people(out)))
+  if (format == Format::kSimple || (format == Format::kTable && is_for_people(out))) {
+    // Only in the text, because programs take an empty list of findings for a healthy cluster.
+    if (auto note = note_missing_backups(report)) findings.push_back(std::move(*note));
     return print_text(out, findings, members, cluster);
+  }
   std::vector<ListItem> items;
   items.reserve(findings.size());
   for (const Finding& finding : findings) items.push_back(finding_item(finding, cluster));
@@ -76,9 +78,11 @@ Outcome<ExitCode> run_doctor(Context& context) {
   auto status = read_status(context.client);
   if (!status) return examine_without_login(context, status.error());
   ClusterReport& report = status->now;
-  // The cluster may be healthy, so these count neither in the summary nor for the exit code.
+  // The cluster may be healthy, so these count neither in the summary nor for the exit code. Scripts know
+  // them as warnings, but a person would miss them in the count.
+  const std::string label = is_for_people(context.io.out) ? "note: " : "warning: ";
   for (const std::string& endpoint : report.failed_endpoints)
-    context.notify("note: " + describe_failed_endpoint(endpoint));
+    context.notify(label + describe_failed_endpoint(endpoint));
   if (is_short_of_quota(report)) {
     if (auto history = measure_history(context.client, report.revision()))
       report.history = std::move(*history);

@@ -116,7 +116,6 @@ class Examination {
     check_clocks();
     check_settings();
     check_addresses();
-    check_any_backups();
     for (const MemberReport& member : cluster_.members) {
       if (member.status) {
         check_member(member);
@@ -578,21 +577,6 @@ class Examination {
     }
   }
 
-  /// Only the member beside a backup service knows of it, so backups end unnoticed if that machine is
-  /// replaced. This is a note, because a cluster may have other backups, or need none. A single member gets
-  /// its note from check_quorum().
-  void check_any_backups() {
-    const auto is_known_to_have_none = [](const MemberReport& member) {
-      return member.metrics.sum("kvd_build_info") &&
-             !member.metrics.sum("kvd_backup_complete_timestamp_seconds");
-    };
-    const auto voters =
-        std::ranges::count_if(cluster_.members, [this](const MemberReport& one) { return votes(one); });
-    if (voters < 2 || !std::ranges::all_of(cluster_.members, is_known_to_have_none)) return;
-    add(Severity::kNote, "", "no member makes continuous backups",
-        {"kvsnap setup turns them on; a machine that was replaced needs it again. See the guide backups.md"});
-  }
-
   void check_backups(const MemberReport& member) {
     const Advice advice{
         "",
@@ -683,6 +667,22 @@ std::vector<Finding> find_problems(const ClusterReport& earlier, const ClusterRe
 std::vector<Finding> find_backup_problems(const ClusterReport& cluster, const MemberReport& member,
                                           sys_seconds time) {
   return Examination(cluster, cluster, time).run_on_backups(member);
+}
+
+std::optional<Finding> note_missing_backups(const ClusterReport& cluster) {
+  const auto is_known_to_have_none = [](const MemberReport& member) {
+    return member.metrics.sum("kvd_build_info") &&
+           !member.metrics.sum("kvd_backup_complete_timestamp_seconds");
+  };
+  const auto voters =
+      std::ranges::count_if(cluster.members, [](const MemberReport& one) { return !one.member.islearner(); });
+  // A single voter gets its note from check_quorum().
+  if (voters < 2 || !std::ranges::all_of(cluster.members, is_known_to_have_none)) return std::nullopt;
+  return Finding{.severity = Severity::kNote,
+                 .member = "",
+                 .text = "no member makes continuous backups",
+                 .next = {"kvsnap setup turns them on; a machine that was replaced needs it again. See the "
+                          "guide backups.md"}};
 }
 
 std::string describe_failed_endpoint(const std::string& endpoint) {

@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -39,6 +40,10 @@ std::vector<Finding> find_problems(const ClusterReport& earlier, const ClusterRe
 /// Returns those of the findings that are about the backups of `member`.
 std::vector<Finding> find_backup_problems(const ClusterReport& cluster, const MemberReport& member,
                                           std::chrono::sys_seconds time);
+
+/// Only the member beside a backup service knows of it, so backups end unnoticed if that machine is replaced.
+/// This is no problem for find_problems(), because a cluster may have other backups, or need none.
+std::optional<Finding> note_missing_backups(const ClusterReport& cluster);
 
 /// For one of ClusterReport::failed_endpoints.
 std::string describe_failed_endpoint(const std::string& endpoint);

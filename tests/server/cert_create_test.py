@@ -115,6 +115,29 @@ class CertCreate(unittest.TestCase):
                                       for file in ("ca.crt", "member.crt", "member.key")})
             self.assertNotIn("member add", printed)
 
+    def test_with_an_existing_authority_only_new_machines_get_settings(self):
+        members = "n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380"
+        self.create(members)
+        used, new = (self.directory / f"root@10.0.0.{number}/etc/kvd" for number in (1, 2))
+        own_settings = (self.certs / "n1/kvd.conf").read_text() + "quota-backend-bytes = 1000000000\n"
+        for machine, settings in ((used, own_settings), (new, (testenv.ROOT / "tools/packaging/kvd.conf").read_text())):
+            machine.mkdir(parents=True)
+            (machine / "kvd.conf").write_text(settings)
+        for name in ("n1", "n2"):
+            shutil.rmtree(self.certs / name)
+        commands = self.create(members).partition("To set up the machines, run:\n")[2].partition("\n\n")[0]
+        # Each machine is a directory.
+        machines = """scp() { local to=${*: -1}; cp "${@:1:$#-1}" "${to/:/}"; }
+                      ssh() { (cd "$1" && eval "${2//\\/etc/etc}"); }
+                      chown() { :; }
+                      systemctl() { touch started; }
+                   """
+        subprocess.run(["bash", "-ec", machines + commands], cwd=self.directory, check=True)
+        self.assertEqual((used / "kvd.conf").read_text(), own_settings)
+        self.assertEqual((used / "member.crt").read_text(), (self.certs / "n1/member.crt").read_text())
+        self.assertEqual(*({path.name: path.read_text() for path in place.iterdir()} for place in (new, self.certs / "n2")))
+        self.assertEqual(list(self.directory.glob("*/started")), [self.directory / "root@10.0.0.2/started"])
+
     def test_existing_files_are_kept_and_the_authority_signs_for_further_members(self):
         self.create("n1=https://10.0.0.1:2380")
         files = {path: path.read_bytes() for path in self.certs.rglob("*") if path.is_file()}

@@ -40,11 +40,7 @@ constexpr std::string_view kClient = "client";
 constexpr std::string_view kInstalled = "/etc/kvd/";
 constexpr const char* kSettingsAreReplaced =
     "note: the following commands replace kvd.conf; to a machine that is a member already, copy only the "
-    ".crt "
-    "and .key files";
-constexpr const char* kSettingsAreKept =
-    "This keeps the settings on the machines. A member that has never run also needs its .conf files,\n"
-    "before the chown, and then systemctl enable --now kvd.\n";
+    ".crt and .key files";
 
 /// Creates a file that only its owner can read. Never replaces one.
 Outcome<void> create_file(const fs::path& path, std::string_view text) {
@@ -230,16 +226,26 @@ std::string initial_cluster_of(const std::vector<CertifiedMember>& members) {
   });
 }
 
-/// Returns the commands that install the files of a member. Without `with_settings`, they leave its kvd.conf
-/// and kvctl.conf alone, which the operator may have changed.
-std::string setup_commands(const Identity& identity, bool with_settings) {
+/// Whether the commands for a machine copy kvd.conf and kvctl.conf, which the operator may have changed
+/// there.
+enum class CopySettings : std::uint8_t { kAlways, kToNewMachine, kNever };
+
+/// Returns the commands that install the files of a member.
+std::string setup_commands(const Identity& identity, CopySettings settings) {
   const std::string& host = identity.subject.hosts.front();
-  const std::string target = (host.contains(':') ? "root@[" + host + "]" : "root@" + host) + ':';
   const std::string installed(kInstalled);
   const std::string from = shell_word(identity.directory.string());
-  const std::string files = with_settings ? from + "/*" : from + "/*.crt " + from + "/*.key";
-  return "  scp " + files + " " + shell_word(target) + installed + "\n  ssh " + shell_word("root@" + host) +
-         " 'chown kvd: " + installed + "*" + (with_settings ? " && systemctl enable --now kvd'\n" : "'\n");
+  const std::string to =
+      shell_word((host.contains(':') ? "root@[" + host + "]" : "root@" + host) + ':') + installed;
+  const std::string ssh = "ssh " + shell_word("root@" + host);
+  const std::string chown = ssh + " 'chown kvd: " + installed + "*";
+  const std::string start =
+      chown + (identity.server_settings.empty() ? "'" : " && systemctl enable --now kvd'");
+  if (settings == CopySettings::kAlways) return "  scp " + from + "/* " + to + "\n  " + start + "\n";
+  std::string commands = "  scp " + from + "/*.crt " + from + "/*.key " + to + "\n  " + chown + "'\n";
+  if (settings == CopySettings::kNever) return commands;
+  return commands + "  if " + ssh + " '! grep -qs member.crt " + installed + "kvd.conf'; then scp " + from +
+         "/*.conf " + to + " && " + start + "; fi\n";
 }
 
 void print_client_steps(std::ostream& out, const fs::path& directory, const std::string& endpoints) {
@@ -345,8 +351,8 @@ Outcome<ExitCode> run_create(Context& context) {
   const auto known = known_members(directory);
   // Without any kvd.conf, there is no other member to join. If the CA exists, it is either the user's own,
   // for a new cluster, or the members have been renewed. The directory does not show which, and a new
-  // kvd.conf would cost a running member its settings, perhaps its data-dir. So the commands then do not
-  // install one.
+  // kvd.conf would cost a running member its settings, perhaps its data-dir. So the commands then ask
+  // each machine whether its kvd.conf already uses such a certificate.
   const bool is_new_cluster = is_new_ca || (members.size() > 1 && known.empty());
   if (members.empty() && (known.empty() || !context.options.is_set("client")))
     return refuse_usage(
@@ -376,7 +382,8 @@ Outcome<ExitCode> run_create(Context& context) {
           configuration(member, initial_cluster_of(cluster) + "\ninitial-cluster-state = existing");
       steps += "  kvctl member add " + shell_word(member.name) + " --peer-urls " + shell_word(urls) + ending;
     }
-    steps += setup_commands(identity, is_new_ca || joins);
+    const CopySettings with_old_ca = is_renewal ? CopySettings::kNever : CopySettings::kToNewMachine;
+    steps += setup_commands(identity, is_new_ca || joins ? CopySettings::kAlways : with_old_ca);
   }
   identities.emplace_back(directory / kClient, "client",
                           raft::CertificateSubject{.common_name = "client", .hosts = {}});
@@ -416,7 +423,6 @@ Outcome<ExitCode> run_create(Context& context) {
   if (!steps.empty()) {
     if (is_new_ca || adds_members) context.notify(kSettingsAreReplaced);
     context.io.out << "To set up the machines, run:\n" << steps;
-    if (is_new_cluster && !is_new_ca) context.io.out << kSettingsAreKept;
   }
   if (adds_members)
     context.io.out

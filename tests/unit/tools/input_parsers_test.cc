@@ -125,10 +125,22 @@ TEST(ImportFormats, ALongKeyInMixedCaseIsNoProofOfBase64) {
   EXPECT_EQ(read.value().doubts.size(), 1U);
 }
 
-TEST(ImportFormats, AnEncodedKeyAmongPlainOnesIsNotStoredAsItStands) {
-  const auto mixed = imported(in_etcdctls_order("YQ==", "MQ==") + in_etcdctls_order("a.b", "2") +
-                              in_etcdctls_order("a.c", "3"));
-  EXPECT_TRUE(mixed.error().text.starts_with("line 2: the key \"a.b\" is not base64"));
+TEST(ImportFormats, EncodedAndPlainLinesCanBeMixedUnlessAKeyCanBeBoth) {
+  const std::string mixed =
+      in_etcdctls_order("YQ==", "MQ==") + in_etcdctls_order("a.b", "2") + in_etcdctls_order("a.c", "true");
+  EXPECT_EQ(imported(mixed).value(), (std::vector<ImportLine>{{"a", "1"}, {"a.b", "2"}, {"a.c", "true"}}));
+  const auto unclear = imported(mixed + in_etcdctls_order("app/port", "5432"));
+  EXPECT_TRUE(unclear.error().text.starts_with("line 2: the key \"a.b\" is not base64"));
+}
+
+TEST(ImportFormats, BinaryKeysOfEtcdctlMayLookLikeWordsByChance) {
+  std::string text;
+  std::vector<ImportLine> wanted;
+  for (const char* const key : {"q83v", "3q2+7w/B", "j8Kf9a0Z"}) {
+    text += in_etcdctls_order(key, "wKgB");
+    wanted.push_back({raft::base64_decode(key).value(), raft::base64_decode("wKgB").value()});
+  }
+  EXPECT_EQ(imported(text).value(), wanted);
 }
 
 TEST(ImportFormats, AMarkedValueIsReadBelowAHeaderToo) {
@@ -142,7 +154,7 @@ TEST(ImportFormats, TheDecisionAlsoHoldsAfterTheSample) {
   const auto plain = imported(in_etcdctls_order("a.b", large) + in_etcdctls_order("app/port", "5432"));
   EXPECT_EQ(plain.value().back(), (ImportLine{"app/port", "5432"}));
   const auto encoded = imported(in_etcdctls_order("YQ==", large) + in_etcdctls_order("a.b", "5432"));
-  EXPECT_TRUE(encoded.error().text.starts_with("line 2: the key \"a.b\" is not base64"));
+  EXPECT_EQ(encoded.value().back(), (ImportLine{"a.b", "5432"}));
 }
 
 TEST(SavedSettingsFile, IsReadOrRefusedWithTheNumberOfALine) {

@@ -67,13 +67,20 @@ void ImportDecoder::Column::add(const Entry& entry, std::string_view member, std
   (is_mixed ? unclear : words).add(entry, member, text);
 }
 
+bool ImportDecoder::Group::has_plain_additions(ImportShape shape) const {
+  const bool has_no_mark = shape == ImportShape::kEtcdOrder || shape == ImportShape::kReordered;
+  return has_no_mark && keys.invalid.count > 0 && keys.has_padding &&
+         keys.words.count + keys.unclear.count == 0;
+}
+
 /// Returns whether the objects of a shape are base64. Those of Consul and of a whole response of etcdctl
 /// always are. For the shapes that an edit may have decoded, the keys vote: those that are clearly base64
 /// against those that cannot be.
 ///
 /// If the members are in etcdctl's order, one padded key is enough. If all texts are then valid base64, but
-/// no key is clearly so, they still count as base64 unless a key or most values look like words. In that
-/// case, more values must be clearly base64 than look like words, or the input is refused as ambiguous.
+/// no key is clearly so, they still count as base64 unless half of the keys or most values look like
+/// words. In that case, more values must be clearly base64 than look like words, or the input is refused as
+/// ambiguous.
 ///
 /// For example, in etcdctl's order the key "YXBwL3BvcnQ=" is decoded to app/port, and "db.host" is plain text
 /// because of its dot. The key "app/port" with the value "5432" can be either, so it is refused unless
@@ -90,7 +97,8 @@ Outcome<bool> ImportDecoder::decide(ImportShape shape, const Group& group) {
     const bool can_be_both = !is_base64 && keys.invalid.count == 0 && values.invalid.count == 0;
     if (can_be_both && shape == ImportShape::kEtcdOrder) {
       const bool has_wordy_values = 2 * values.words.count > values.total;
-      is_base64 = (keys.words.count == 0 && !has_wordy_values) || values.encoded.count > values.words.count;
+      is_base64 = (2 * keys.words.count < keys.total && !has_wordy_values) ||
+                  values.encoded.count > values.words.count;
       const Occurrences& words = keys.words.count > 0 ? keys.words : values.words;
       if (!is_base64)
         return refuse(kExitData, words.place + ": " + words.text +
@@ -99,6 +107,7 @@ Outcome<bool> ImportDecoder::decide(ImportShape shape, const Group& group) {
                                      std::string(kHowToMark));
     }
   }
+  if (group.has_plain_additions(shape)) return is_base64;
   for (const Column* const column : {&keys, &values}) {
     if (is_base64 && column->invalid.count > 0)
       return not_base64(column->invalid.place, column->invalid.text, shape);
@@ -114,7 +123,7 @@ std::string ImportDecoder::doubt_about(ImportShape shape, const Group& group) {
     return found.place + ": " + found.text + others + what + "; if that is wrong, " + std::string(kHowToMark);
   };
   if (group.is_base64 == true) {
-    const Occurrences& words = keys.words.count > 0 ? keys.words : values.words;
+    const Occurrences& words = keys.words.count > 0 || keys.invalid.count > 0 ? keys.words : values.words;
     const bool is_guess = shape == ImportShape::kEtcdOrder && keys.encoded.count == 0;
     if (words.count == 0 && is_guess && keys.unclear.count > 0)
       return doubt(keys.unclear, " can be plain text, but is decoded to binary data");
@@ -169,7 +178,9 @@ Outcome<void> ImportDecoder::pass_on(Entry entry) {
     text = std::move(*bytes);
     return {};
   };
-  if (group_of(form.shape).is_base64 == true) {
+  const Group& group = group_of(form.shape);
+  const bool is_addition = group.has_plain_additions(form.shape) && !raft::base64_decode(line.key);
+  if (group.is_base64 == true && !is_addition) {
     const bool is_etcds = form.shape != ImportShape::kConsul;
     if (is_etcds && form.has_raw_key) TRY(decode("key", line.key));
     if (form.has_raw_value) TRY(decode("value", line.value));

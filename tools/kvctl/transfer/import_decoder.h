@@ -21,6 +21,7 @@ namespace tools::kvctl {
 /// same way, which is decided from a sample of them before the first is passed on. The sample is the whole
 /// input unless that exceeds kSampleBytesMax. A later object that contradicts the decision is an error or
 /// causes a warning. An input can have several shapes, as when the outputs of two programs are concatenated.
+/// A key that is no valid base64 needs no decision, so such lines may stand among clearly encoded ones.
 class ImportDecoder {
  public:
   static constexpr std::size_t kSampleBytesMax = 8U << 20U;
@@ -68,6 +69,9 @@ class ImportDecoder {
     Column keys;
     Column values;
     std::optional<bool> is_base64;
+
+    /// Whether lines in plain text were added to base64, and each key shows which of the two its line is.
+    [[nodiscard]] bool has_plain_additions(ImportShape shape) const;
   };
 
   static Outcome<bool> decide(ImportShape shape, const Group& group);

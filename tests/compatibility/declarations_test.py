@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""Source that was written for the headers of a release still compiles, and the test for that notices each kind of break."""
+"""Source that was written for the headers of a release still compiles, the functions of the last one have their exact
+signatures, and the tests for that notice each kind of break."""
 
 import lzma
 import subprocess
@@ -11,8 +12,10 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv  # noqa: E402
+import signatures  # noqa: E402
 from declarations import breaks, record  # noqa: E402
 
+RELEASES = Path(__file__).parent / "releases"
 HEADER = """#pragma once
 #define KV_MARK 1
 namespace kv {
@@ -34,6 +37,8 @@ class Server {
   int secret;
 };
 class Name { public: Name(const char* text); };
+constexpr int twice(int number) noexcept { return 2 * number; }
+template <class T> struct Queue { void push(T item); };
 }
 """
 BREAKING = {
@@ -65,12 +70,30 @@ BREAKING = {
 }
 HARMLESS = {
     "an option is appended": ("long ttl;", "long ttl; int more = 0;"),
-    "an enumerator is appended": ("kBlue", "kBlue, kPink"),
-    "a parameter with a default is appended": (" = {})", " = {}, int more = 0)"),
+    "a function is added": ("using Id", "void more(int one = 0); void more(long); using Id"),
+    "a function becomes constexpr and noexcept": ("static int count();", "static constexpr int count() noexcept { return 0; }"),
+    "a parameter is renamed": ("int value", "int other"),
     "private members change": ("int secret;", "virtual void more() {}"),
     "a struct becomes an alias": ("struct Status { int term; };", "struct Other { int term; }; using Status = Other;"),
+}
+# Calls still compile after these. Programs that take a function's address, or switch over an enum, may not.
+INEXACT = {
+    "a function gains an overload": ("using Id", "Outcome put(int key); using Id"),
+    "a method gains an overload": ("static int count();", "static int count(); static int count(int from);"),
+    "a method gains a private overload": ("int secret;", "void write(const char* text);"),
+    "a method gains a template": ("static int count();", "static int count(); template <class T> int count(T);"),
+    "a method of a template gains an overload": ("void push(T item);", "void push(T item); void push(T item, int times);"),
+    "a constructor is added": ("text);", "text); Name(int one, int two);"),
+    "a parameter gains a default": ("int value", "int value = 0"),
+    "a parameter with a default is appended": (" = {})", " = {}, int more = 0)"),
+    "a parameter changes its type": ("PutOptions options", "const PutOptions& options"),
+    "a function is no longer constexpr": ("constexpr int twice", "inline int twice"),
+    "a function is no longer noexcept": (" noexcept", ""),
+    "a comparison is no longer constexpr": ("Outcome&) const = default;", "Outcome&) const;"),
+    "a method becomes virtual": ("Status status()", "virtual Status status()"),
     "a method moves to a base": ("static int count();", "", "class Server",
                                  "struct Base { static int count(); }; class Server : public Base"),
+    "an enumerator is appended": ("kBlue", "kBlue, kPink"),
 }
 
 
@@ -80,11 +103,21 @@ class Declarations(unittest.TestCase):
 
 
 class Released(Declarations):
-    def test_all_recorded_declarations_can_still_be_used(self):
+    def setUp(self):
+        super().setUp()
         for component in ("libraft-dev", "libkv-dev"):
             subprocess.run(["cmake", "--install", testenv.bin_dir().parent, "--prefix", self.directory, "--component", component],
                            check=True, stdout=subprocess.DEVNULL)
-        records = sorted((Path(__file__).parent / "releases").glob("*.declarations.xz"))
+
+    def test_the_functions_of_the_last_release_have_their_exact_signatures(self):
+        last = (RELEASES / "commits").read_text().split()[-1][:7]
+        recorded = lzma.decompress((RELEASES / f"{last}.signatures.xz").read_bytes()).decode()
+        self.assertIn("kv::client::Client::call\t", recorded)
+        if changes := signatures.changes(recorded, signatures.record(self.directory / "include/kvd")):
+            self.fail("\n".join([f"these differ from {last}; give what is new another name:", *changes]))
+
+    def test_all_recorded_declarations_can_still_be_used(self):
+        records = sorted(RELEASES.glob("*.declarations.xz"))
         self.assertTrue(records)
         for path in records:
             if errors := breaks(lzma.decompress(path.read_bytes()).decode(), self.directory / "include/kvd"):
@@ -97,7 +130,8 @@ class Recording(Declarations):
         header.write_text(HEADER)
         recorded = record(self.directory)
         self.assertEqual(breaks(recorded, self.directory), "")
-        for name, edits in (BREAKING | HARMLESS).items():
+        exact = signatures.record(self.directory)
+        for name, edits in (BREAKING | INEXACT | HARMLESS).items():
             with self.subTest(name):
                 text = HEADER
                 for old, new in zip(edits[::2], edits[1::2], strict=True):
@@ -107,6 +141,9 @@ class Recording(Declarations):
                 errors = breaks(recorded, self.directory)
                 self.assertEqual(bool(errors), name in BREAKING, errors)
                 self.assertTrue(not errors or "\n<stdin>:" in f"\n{errors}", f"only the header itself is wrong: {errors}")
+                if name not in BREAKING:
+                    changes = signatures.changes(exact, signatures.record(self.directory))
+                    self.assertEqual(bool(changes), name in INEXACT, changes)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-# Installs the guides, and in the folder `reference` the pages of the sources that they link to.
+# Installs the guides, and in the folder `reference` the pages of the libraries that they link to.
 file(LOCK ${BINARY} DIRECTORY)  # other installations write the same files there
 set(staged ${BINARY}/doc)
 file(REMOVE_RECURSE ${staged})
@@ -8,6 +8,9 @@ set(links "")
 file(GLOB guides ${staged}/guides/*.md)
 foreach(guide ${guides})
   file(READ ${guide} text)
+  # Man pages are installed elsewhere, and the pages for developers not at all, so links to them become text.
+  string(REGEX REPLACE "\\[([^]]*)\\]\\(\\.\\./[a-z-]+\\.[1-8]\\)" "\\1" text "${text}")
+  string(REGEX REPLACE "\\[([^]]*)\\]\\(\\.\\./\\.\\./((tests|tools|\\.github)/[^)#]*)[^)]*\\)" "\\1 (`\\2` in the sources)" text "${text}")
   # Without the bracket before it, which would keep CMake from splitting the list.
   string(REGEX MATCHALL "\\(\\.\\./\\.\\./[A-Za-z0-9_/-]+\\.md" found "${text}")
   list(APPEND links ${found})

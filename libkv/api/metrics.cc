@@ -84,7 +84,7 @@ void add_connections(MetricsPage& page, const CallCounters& calls, std::size_t c
                calls.connections(rpc::ConnectionEvent::kRefused));
   page.counter(
       "kvd_client_connections_refused_by_address_total",
-      "Number of these connections that were closed because there were too many from the same address.",
+      "Number of connections of clients that were closed because too many came from the same address.",
       calls.connections(rpc::ConnectionEvent::kAddressRefused));
   for (const auto& [limit, count] : calls.limits_reached()) {
     page.counter("kvd_client_limits_reached_total",

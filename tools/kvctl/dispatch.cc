@@ -33,6 +33,31 @@ constexpr std::string_view kIntroduction =
     "Usage:\n  kvctl [OPTIONS] COMMAND [ARGUMENTS]\n";
 constexpr std::string_view kHint = "Run \"kvctl help\" for the options that every command has.";
 
+constexpr auto kExitCodes = std::to_array<ExitStatus>({
+    {kExitOk, "success"},
+    {kExitNo, "nothing was found, something is not healthy or differs, or a benchmark has failed"},
+    {kExitConflict, "a condition of a write did not hold"},
+    {kExitUnknown, "a write was sent, and its outcome is unknown; read the key before you repeat it"},
+    {kExitUsage, "invalid options or arguments"},
+    {kExitData, "the input is malformed, or the server's data is corrupt"},
+    {kExitNoInput, "a file does not exist or cannot be read"},
+    {kExitUnavailable, "no endpoint could be reached; nothing was written"},
+    {kExitSoftware, "internal error of kvctl or of the server"},
+    {kExitOs, "out of memory, file descriptors or processes, or a library of kvctl is missing"},
+    {kExitCantCreate, "a file cannot be created"},
+    {kExitIo, "input/output error"},
+    {kExitTemporary, "temporary failure, such as no leader; nothing was written, so try again"},
+    {kExitProtocol, "the server, which may be etcd or an older kvd, does not support the request"},
+    {kExitNoPermission, "permission denied, wrong user or password, or an unusable certificate or key"},
+    {kExitConfig, "invalid or conflicting saved settings, or another cluster than --expect-cluster"},
+    {kExitLimit,
+     "the request is too large, the quota is used up, or the revision is compacted or in the future"},
+    {kExitLost, "a lock, an election or a lease was lost; the command was terminated, and may be half done"},
+    {kExitTimeout, "the timeout has expired"},
+    {kExitCannotRun, "a command could not be run"},
+    {kExitNotFound, "a command was not found"},
+});
+
 const Command* find_command(std::string_view name) {
   const auto found =
       std::ranges::find_if(commands(), [name](const Command& command) { return command.spec.name == name; });
@@ -480,7 +505,7 @@ Outcome<std::string> help_page(const std::vector<std::string>& arguments) {
     group = command.group;
     page += help_line(command.spec.name, command.spec.summary);
   }
-  page += "\nOptions:\n" + option_list(common_options());
+  page += "\nOptions:\n" + option_list(common_options()) + exit_code_section(kExitCodes);
   return page +
          "\nOptions can also be set in the environment: KVCTL_ENDPOINTS for --endpoints, and so on.\n"
          "Run \"kvctl help COMMAND\" for help on a command. See also the manual page kvctl(1).\n";

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "tools/common/cli/completion.h"
+#include "tools/common/output/layout.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/options.h"
 
@@ -32,8 +33,32 @@ constexpr auto kMoveOptions = std::to_array<OptionSpec>({
     text_option("pid", "PID", "take the settings of this process of etcd"),
     text_option("manifest", "FILE", "take the settings of this static pod"),
     text_option("image", "IMAGE", "put this image of kvd in the manifest, and wait for it"),
-    {.name = "back", .help = "put etcd's files back; kvd must be stopped"},
+    {.name = "back", .help = "put etcd's files back, without later writes; kvd must be stopped"},
 });
+
+constexpr auto kExitCodes = std::to_array<ExitStatus>({
+    {kExitOk, "success"},
+    {kExitUsage, "an option or command is unknown, or join lacks a required option"},
+    {kExitData, "the log or the database is corrupt or missing"},
+    {kExitNoInput, "a file that an option names does not exist, or there is no data to recover"},
+    {kExitUnavailable,
+     "an address cannot be listened on, no member responds to join, or a member must be stopped first"},
+    {kExitOs, "the limit of open files is below 512, or there are no file descriptors or threads left"},
+    {kExitCantCreate, "the data directory is not a directory"},
+    {kExitIo, "the disk cannot be read or written, or is full"},
+    {kExitTemporary, "an operation has timed out or was cancelled, such as move waiting for the kubelet"},
+    {kExitNoPermission, "the data directory is not writable, or a file that an option names is not readable"},
+    {kExitConfig,
+     "a value is invalid; the data or token is of another member; or the member was removed, runs too old a "
+     "release, or has lost its data and lists only itself"},
+});
+
+/// Formats the note on an option or a heading, if it has one. The lines fit a terminal of 80 columns.
+std::string note_lines(std::string_view name, std::string_view indent) {
+  constexpr std::size_t kNoteColumns = 78;
+  const std::string_view note = note_on(name);
+  return note.empty() ? "" : wrapped(indent, note, kNoteColumns);
+}
 
 std::string line_of(const OptionSpec& option) {
   std::string text(option.help);
@@ -45,8 +70,21 @@ constexpr auto kServerCommands = std::to_array<CommandSpec>({
     {.name = "join",
      .arguments = "--peer URLS --token TOKEN [OPTIONS]",
      .summary = "Join a running cluster",
-     .details = "First run kvctl member add, which prints this command with the URLs and the token."},
-    {.name = "move", .summary = "Take over the data of a member of etcd", .options = kMoveOptions},
+     .details = "First run kvctl member add, which prints this command with the URLs and the token.\n"
+                "The same command also works for later starts."},
+    {.name = "move",
+     .summary = "Take over the data of a member of etcd",
+     .details = "Lets kvd take the place of a member of etcd 3.4 to 3.7, in the same data directory\n"
+                "and with the same settings. Run it on each machine, in any order. It checks the\n"
+                "settings, keeps etcd's files, and prints how to roll back. If etcd is stopped, it\n"
+                "converts the data at once; otherwise the next start of kvd does.\n\n"
+                "Give it the options and the environment of etcd, or use --pid or --manifest. The\n"
+                "paths of a static pod must be the same on the host. See MIGRATION FROM ETCD in\n"
+                "kvd(8).",
+     .options = kMoveOptions,
+     .examples = "kvd move --config-file /etc/etcd/etcd.conf.yml\n"
+                 "kvd move --pid \"$(pidof etcd)\"\n"
+                 "kvd move --back --data-dir /var/lib/etcd"},
     {.name = "recover",
      .arguments = "--data-dir DIR [OPTIONS]",
      .summary = "Continue alone after a majority is lost",
@@ -58,20 +96,6 @@ constexpr auto kServerCommands = std::to_array<CommandSpec>({
      .options = kCheckOptions,
      .examples = "kvd config check --config-file /etc/kvd/kvd.conf"},
 });
-
-std::string move_help_text() {
-  std::string text =
-      "Usage: kvd move OPTIONS-OF-ETCD\n"
-      "       kvd move --pid PID\n"
-      "       kvd move --manifest FILE [--image IMAGE]\n"
-      "       kvd move --back --data-dir DIR\n\n"
-      "Lets kvd take the place of a member of etcd, in the same data directory and with the\n"
-      "same settings. Run it on each machine, in any order. It checks the settings, keeps\n"
-      "etcd's files, and prints how to roll back. If etcd is stopped, it converts the data at\n"
-      "once; otherwise the next start of kvd does.\n\n";
-  for (const OptionSpec& option : kMoveOptions) text += line_of(option);
-  return text + "\nSee MIGRATION FROM ETCD in kvd(8).\n";
-}
 
 }  // namespace
 
@@ -96,7 +120,6 @@ void use_options_for_help(std::vector<std::string>& words) {
 }
 
 std::string help_text(std::string_view command) {
-  if (command == "move") return move_help_text();
   const auto* const spec = std::ranges::find(kServerCommands, command, &CommandSpec::name);
   if (spec != kServerCommands.end())
     return command_help("kvd", *spec, "Run \"kvd help\" for the options of the server.");
@@ -104,11 +127,12 @@ std::string help_text(std::string_view command) {
   std::string_view group;
   for (const OptionSpec& option : option_tables().common()) {
     if (option.group.empty()) continue;
-    if (option.group != group) text += "\n" + std::string(option.group) + "\n";
+    if (option.group != group)
+      text += "\n" + std::string(option.group) + "\n" + note_lines(option.group, "    ");
     group = option.group;
-    text += line_of(option);
+    text += line_of(option) + note_lines(option.name, "      ");
   }
-  return text +
+  return text + exit_code_section(kExitCodes) +
          "\nExample\n"
          "  kvd --name node1 --data-dir /var/lib/kvd\n\n"
          "See kvd(8) for details, for kvd completion, and for further options of etcd.\n";

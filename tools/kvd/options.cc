@@ -24,6 +24,7 @@ struct Option : OptionSpec {
   Option(const OptionSpec& spec) : OptionSpec(spec) {}
   std::string default_text;
   std::string choices_text;
+  std::string_view note;  ///< only in rows that note() has made
   decltype(Syntax::plain) plain = plain_value;
   std::function<void(SettingsReader&, Config&)> set_field;  ///< null: read together with other options
   std::function<std::string(const Config&)> get_field;  ///< null: the value in effect is the one that was set
@@ -157,6 +158,12 @@ auto peer_tls(auto field) {
 constexpr OptionSpec heading(std::string_view text) {
   return {.group = text};
 }
+/// Sentences about the preceding option or heading, for the long help.
+Option note(std::string_view text) {
+  Option row(OptionSpec{});
+  row.note = text;
+  return row;
+}
 constexpr OptionSpec ignored(std::string_view name, ValueKind kind) {
   return {.name = name, .kind = kind, .support = Support::kIgnored};
 }
@@ -182,11 +189,15 @@ const auto kOptions = std::to_array<Option>({
     heading("Member"),
     supported("name", kText, &Config::name, "name of this member"),
     supported("data-dir", kText, &Config::data_dir, "data directory [<name>.etcd]"),
+    note("Under systemd, the default is the StateDirectory of the service."),
     supported("wal-dir", kText, &Config::wal_dir, "directory of the Raft log [<data-dir>/member/wal]"),
+    note("After a restore without this option, the first start moves the log here."),
     supported("listen-client-urls", kText, &Config::listen_client_urls, "URLs to listen on for clients",
               {.default_value = kv::member::kEtcdClientUrl, .empty_is_default = true}),
+    note("If you set it, also set --advertise-client-urls."),
     supported("listen-client-http-urls", kText, &Config::listen_client_http_urls,
               "URLs for HTTP; the above are then for gRPC only"),
+    note("With this option, kvctl top and kvctl doctor get no metrics."),
     supported("advertise-client-urls", kText, &Config::advertise_client_urls, "client URLs to announce",
               {.default_value = kv::member::kEtcdClientUrl}),
     supported("listen-peer-urls", kText, &Config::listen_peer_urls, "URLs to listen on for other members",
@@ -195,64 +206,96 @@ const auto kOptions = std::to_array<Option>({
               "peer URLs to announce", {.default_value = kv::member::kEtcdPeerUrl, .empty_is_default = true}),
     heading("Cluster"),
     supported("initial-cluster", kText, "", "initial members: name=url,... [this member]"),
+    note("This option and the next two decide how a member without data starts. Once it has data, the "
+         "cluster's own list of members counts. Keep this list up to date nevertheless: the member tries "
+         "these URLs too if it cannot reach another member, and needs them to rejoin after it has lost its "
+         "data."),
     choice("initial-cluster-state", &Config::joins, {{"new", false}, {"existing", true}},
            "new, or existing to join a running cluster", {.kind = kText}),  // only the first start checks it
     supported("initial-cluster-token", kText, &Config::initial_cluster_token, "name of the cluster"),
+    note("It must be the same for all initial members."),
     supported("bootstrap-expect", kCount, &Config::bootstrap_expect,
               "initial members needed to bootstrap; 0: all"),
+    note("It must be at least a majority. Remove it after the first start."),
     supported("replace-lost-members", kSwitch, &Config::replace_lost_members,
               "replace members whose data was lost"),
     parsed("peer", kPeersToJoin, "", "with join: peer URLs of running members"),
     supported("token", kText, "", "with join: token from kvctl member add"),
+    note("It supplies the default name and peer URLs. By default, clients are then served on port 2379 of "
+         "the same addresses. It is not a secret, and does not expire."),
     supported("strict-reconfig-check", kSwitch, &Config::strict_reconfig_check,
               "reject member changes that risk the quorum"),
     supported("force-new-cluster", kSwitch, &Config::force_new_cluster,
               "run kvd recover first, unless set last time"),
+    note("It acts again only after a start without it, or if both the name and the peer URLs have changed."),
     supported("convert-restored", kSwitch, &Config::convert_restored,
               "convert data that etcdutl has just restored"),
+    note("All other data of etcd is still refused, so the option can stay set."),
     supported("max-learners", kCount, &Config::max_learners, "maximum number of permanent learners"),
     heading("Raft and storage"),
     supported("heartbeat-interval", kCount, &Config::heartbeat_interval,
               "time between heartbeats of the leader, in ms", {.measure = Measure::kMilliseconds}),
+    note("It should be about the round-trip time between the members."),
     supported("election-timeout", kCount, &Config::election_timeout,
               "time until followers start an election, in ms", {.measure = Measure::kMilliseconds}),
+    note("It must be at least five heartbeat intervals. Use the same two values on all members."),
     supported("election-priority", kCount, &Config::election_priority,
               "0 to 255; the highest is preferred as leader"),
     supported("pre-vote", kSwitch, &Config::pre_vote, "run a pre-vote before an election"),
     supported("lease-reads", kSwitch, &Config::lease_reads, "linearizable reads without a quorum round trip"),
+    note("Set it on all members. The rates of their clocks must differ by less than 10%, or reads may return "
+         "stale data after a leader change. Followers then wait for the election timeout even if the "
+         "leader's process has ended, and a write at a follower of three members needs two round trips "
+         "instead of one."),
     supported("snapshot-count", kCount, &Config::snapshot_count, "applied entries between log compactions"),
     supported("snapshot-catchup-entries", kCount, &Config::snapshot_catchup_entries,
               "log entries to keep for slow followers"),
     supported("quota-backend-bytes", kNumber, &Config::quota_bytes, "database size limit, in bytes; 0: 2 GiB",
               {.default_value = "0", .measure = Measure::kBytes}),
+    note("The size is counted before compression, and a negative number means no limit. Above it, the alarm "
+         "NOSPACE allows only reads, deletions and compactions, until a tenth of the quota is free again. "
+         "Set the same quota on all members: a higher one applies if at least half of the voters have it."),
     choice("auto-compaction-mode", kCompactionMode,
            {{"periodic", CompactionMode::kPeriodic}, {"revision", CompactionMode::kRevision}},
            "periodic (time) or revision (number)"),
     parsed("auto-compaction-retention", kRetention, duration_text(kDefaults.auto_compaction.period),
            "history to keep; 0: all"),
+    note("With periodic, it is a duration or a number of hours. With revision, it is a number of revisions, "
+         "and all are kept by default."),
     heading("Client requests"),
     supported("max-request-bytes", kCount, &Config::max_request_bytes, "maximum request size, in bytes",
               {.measure = Measure::kBytes}),
     supported("max-txn-ops", kCount, &Config::max_txn_ops, "maximum operations in a transaction"),
     supported("max-client-connections", kCount, &Config::max_client_connections,
               "maximum number of client connections"),
+    note("The hard limit of open files also applies."),
     supported("max-connections-per-address", kCount, &Config::max_connections_per_address,
               "the same for one address; 0: 7/8 of all"),
+    note("An IPv6 /64 network counts as one address. The default suits clients behind a proxy; lower it if "
+         "each client has its own address."),
     supported("max-concurrent-streams", kCount, &Config::max_concurrent_streams,
               "maximum streams per connection"),
+    note("Values above 100000 count as 100000."),
     supported("grpc-keepalive-min-time", kDuration, &Config::grpc_keepalive_min_time,
               "minimum time between pings of a client"),
+    note("Clients may always ping every 5 ms, so larger values act like 5ms."),
     supported("grpc-keepalive-interval", kDuration, &Config::keepalive_interval,
               "idle time before the server sends a ping"),
     supported("grpc-keepalive-timeout", kDuration, &Config::grpc_keepalive_timeout,
               "time to wait for the response to a ping"),
     supported("watch-progress-notify-interval", kDuration, &Config::watch_progress_interval,
               "time between progress notifications"),
+    note("The minimum is 100ms. For Kubernetes, use 5s."),
     supported("enable-grpc-gateway", kSwitch, &Config::enable_grpc_gateway, "serve the JSON API under /v3"),
+    note("Each path also accepts a WebSocket."),
     supported("cors", kText, &Config::cors_origins, "origins whose web pages may use the JSON API, or *"),
+    note("By default, no origin is allowed; etcd allows all."),
     supported("host-whitelist", kText, &Config::host_whitelist, "host names for HTTP requests without TLS"),
+    note("Requests for other hosts get the status 421, which prevents DNS rebinding."),
     supported("io-threads", kCount, &Config::io_threads, "client threads; 0: one per CPU core, up to 4"),
     heading("TLS"),
+    note("Certificates and keys are in PEM format. Without TLS, anyone who can reach the peer port can read "
+         "and change all data."),
     supported("cert-file", kText, client_tls(&Tls::cert_file), "certificate to present to clients"),
     supported("key-file", kText, client_tls(&Tls::key_file), "private key of that certificate"),
     supported("trusted-ca-file", kText, client_tls(&Tls::trusted_ca_file),
@@ -266,15 +309,20 @@ const auto kOptions = std::to_array<Option>({
     supported("client-cert-allowed-uri", kText, client_tls(&Tls::allowed_uris),
               "URIs (SPIFFE IDs) that clients may have"),
     supported("client-crl-file", kText, client_tls(&Tls::crl_file), "revoked client certificates"),
+    note("The lists, in PEM or DER format, also apply to established connections. Unlike in etcd, each "
+         "revokes only certificates of its own issuer."),
     supported("client-cert-file", kText, client_tls(&Tls::client_cert_file),
               "certificate that is checked, but never presented"),
     supported("client-key-file", kText, client_tls(&Tls::client_key_file), "private key of that certificate"),
     supported("auto-tls", kSwitch, &Config::creates_client_certificate,
               "present a self-signed certificate to clients"),
+    note("Clients cannot verify it, so it does not protect against an attacker who can change the traffic."),
     supported("peer-cert-file", kText, peer_tls(&Tls::cert_file), "certificate to present to other members"),
     supported("peer-key-file", kText, peer_tls(&Tls::key_file), "private key of that certificate"),
     supported("peer-trusted-ca-file", kText, peer_tls(&Tls::trusted_ca_file),
               "require member certificates signed by this CA"),
+    note("A certificate must also have the host of a member's peer URL as a subject alternative name, unless "
+         "the options below allow other names."),
     supported("peer-client-cert-auth", kSwitch, peer_tls(&Tls::client_cert_auth),
               "require member certificates"),
     supported("peer-cert-allowed-cn", kText, peer_tls(&Tls::allowed_common_names),
@@ -285,6 +333,7 @@ const auto kOptions = std::to_array<Option>({
               "URIs (SPIFFE IDs) that members may have"),
     inverted("peer-skip-client-san-verification", &Config::verify_peer_hosts,
              "accept every certificate signed by the CA"),
+    note("Everyone who has such a certificate can then read and change all data."),
     supported("peer-crl-file", kText, peer_tls(&Tls::crl_file), "revoked member certificates"),
     supported("peer-client-cert-file", kText, peer_tls(&Tls::client_cert_file),
               "certificate for outgoing connections [that of --peer-cert-file]"),
@@ -292,16 +341,19 @@ const auto kOptions = std::to_array<Option>({
               "private key of that certificate"),
     supported("peer-auto-tls", kSwitch, &Config::creates_peer_certificate,
               "encrypt with self-signed certificates"),
+    note("They are not verified, so everyone who can reach the peer port can read and change all data."),
     supported("self-signed-cert-validity", kCount, &Config::self_signed_cert_validity,
               "validity of these certificates, in years"),
     choice("tls-min-version", kTlsMin, kTlsVersions, "minimum version: TLS1.2 or TLS1.3"),
     choice("tls-max-version", kTlsMax, kTlsVersions, "maximum version"),
     parsed("cipher-suites", kCipherSuites, "", "cipher suites for TLS 1.2 [OpenSSL's]"),
+    note("Use their IANA names. A list with only suites of TLS 1.3 disables TLS 1.2."),
     heading("Authentication"),
     parsed("auth-token", kTokenType, "simple", "simple, or jwt,sign-method=METHOD,priv-key=FILE"),
     supported("auth-token-ttl", kCount, &Config::auth_token_ttl, "lifetime of an unused token, in seconds",
               {.measure = Measure::kSeconds}),
     supported("bcrypt-cost", kCount, &Config::bcrypt_cost, "cost of password hashing, 4 to 31"),
+    note("Each step doubles the CPU time of a login, which is about 50 ms by default."),
     supported("member-list-without-login", kSwitch, &Config::member_list_without_login,
               "list members without login (Patroni)"),
     heading("Monitoring and logging"),
@@ -312,11 +364,14 @@ const auto kOptions = std::to_array<Option>({
     choice("log-format", &Config::log_json, {{"console", false}, {"json", true}},
            "console (key=value) or json"),
     supported("log-outputs", kText, &Config::log_outputs, "files that get a copy of the log"),
+    note("The log always goes to standard error too. The files may be renamed or truncated at any time."),
     supported("enable-log-rotation", kSwitch, "false", "rotate these files by size"),
     supported("log-rotation-config-json", kText, "", "JSON: maxsize (MiB), maxbackups, maxage, compress"),
+    note("By default, maxsize is 100, and maxbackups is 100, which is also its maximum. maxage is in days."),
     choice("audit-log", &Config::audit_log,
            {{"off", std::nullopt}, {"admin", AuditScope::kAdministration}, {"keys", AuditScope::kKeys}},
            "log changes of users and members, or also of keys", {.kind = kChoice}),
+    note("The value is off, admin or keys; see AUDIT LOG in kvd(8)."),
     supported("warning-unary-request-duration", kDuration, &Config::warning_unary_request_duration,
               "log requests for keys that take this long"),
     heading("Other"),
@@ -433,6 +488,13 @@ const OptionTables& option_tables() {
   static const std::vector<OptionSpec> specs = make_specs();
   static const OptionTables tables(kObsoleteOptions, specs);
   return tables;
+}
+
+std::string_view note_on(std::string_view name) {
+  const auto row = std::ranges::adjacent_find(kOptions, [name](const Option& option, const Option& next) {
+    return (option.name == name || option.group == name) && !next.note.empty();
+  });
+  return row == kOptions.end() ? std::string_view() : std::next(row)->note;
 }
 
 Settings with_plain_values(Settings settings, std::vector<std::string>& warnings) {

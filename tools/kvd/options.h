@@ -1,5 +1,5 @@
 // The table of all options of kvd. The command line, the environment, the configuration file, --help, the
-// shell completion and the check of the values are derived from it, and a test compares it with the man page.
+// shell completion and the check of the values are derived from it, and so is the man page.
 #pragma once
 
 #include "tools/common/cli/options.h"
@@ -10,6 +10,9 @@ namespace tools::kvd {
 /// Returns the table. common() has all options, ordered by group; those without a group are only for
 /// compatibility with etcd, and --help does not list them. own() has options of very old versions of etcd.
 const OptionTables& option_tables();
+
+/// Returns what the long help adds to the line of an option, or to the heading of a group. Empty if nothing.
+std::string_view note_on(std::string_view name);
 
 /// Rewrites each value that etcd accepts (Go's spellings, 0, the empty string) to the plain one with the same
 /// meaning. Where kvd has no such value, it takes the nearest one, and adds a warning. Invalid values stay as

@@ -99,7 +99,9 @@ constexpr auto kUpload = std::to_array<OptionSpec>({
 
 constexpr std::string_view kWhichBackups =
     "BACKUPS is a directory of backups, or its copy on a remote: s3:bucket/kvd.\n"
-    "Without it, the command checks all destinations in /etc/default/kvd-backup.";
+    "Without it, the command checks all destinations in /etc/default/kvd-backup.\n"
+    "Unless --data-dir or these settings name a member to compare with, everything after\n"
+    "the last time that can be restored counts as lost.";
 
 constexpr std::string_view kWhere =
     "SNAPSHOT is a file, - for standard input, the data directory of a member, the URL\n"
@@ -111,9 +113,6 @@ constexpr std::string_view kWhereOrBackups =
     "of a running member, or context:NAME for the cluster of a context of kvctl.\n"
     "Snapshots and data directories of etcd are read as well. It can also be a directory\n"
     "of backups or a remote; the state is then the one that kvsnap restore would choose.";
-
-constexpr std::string_view kFromSettings =
-    "Without an argument, the command follows /etc/default/kvd-backup.";
 
 template <auto kRun>
 Outcome<void> configured(const ParsedOptions& parsed) {
@@ -205,7 +204,16 @@ constexpr auto kCommands = std::to_array<Command>({
       .summary = "Save what is readable of a damaged snapshot or data directory",
       .details = "Writes a new snapshot, from which a cluster can be restored, and lists what is missing.\n"
                  "DAMAGED is a file or the data directory of a member, and is not modified. For a member,\n"
-                 "it combines the database, the log and the backups that are configured for it.",
+                 "it combines the database, the log and the backups that are configured for it.\n"
+                 "It reads no remote, includes uncommitted entries, and may need space for several\n"
+                 "copies of the database.\n\n"
+                 "Only as a last resort does it read around the damage. Keys can then be missing or\n"
+                 "have older values, and deleted keys can exist again.\n\n"
+                 "If users or roles are affected, --auth decides who can log in:\n\n"
+                 "  reset   only root, whose new password is written to NEW-FILE.root-password\n"
+                 "  keep    the users that were found; deleted users, old passwords and revoked\n"
+                 "          permissions may work again\n"
+                 "  off     authentication is disabled",
       .options = kSalvage,
       .examples = "kvsnap salvage damaged.snap salvaged.snap\n"
                   "kvsnap salvage /var/lib/kvd salvaged.snap"},
@@ -216,7 +224,22 @@ constexpr auto kCommands = std::to_array<Command>({
       .details = "SNAPSHOT is a file, - for standard input, the data directory of a member of kvd or etcd,\n"
                  "or the URL of a running member. It can also be a directory of backups, or NAME:PATH\n"
                  "for its copy on a remote; the backup and the log are then chosen automatically.\n"
-                 "Without it, the backups in /etc/default/kvd-backup are restored to its DATA_DIR.",
+                 "Without it, the backups in /etc/default/kvd-backup are restored to its DATA_DIR.\n\n"
+                 "Keys, leases, users and roles are restored. The cluster gets a new ID, so members\n"
+                 "with the old data cannot join it; with --cluster-id, choose one that no cluster has\n"
+                 "ever had. After an interruption, run the command again.\n\n"
+                 "A state after the snapshot needs the archive of the log. A state before it must not\n"
+                 "have been compacted, and gets the users and roles of the snapshot. Leases that have\n"
+                 "ended since then exist again, for 60 seconds unless they are renewed.\n\n"
+                 "To restore each member on its own machine, use the same snapshot and options\n"
+                 "everywhere, but the member's own name and URLs. The cluster ID is then computed, so\n"
+                 "use a new --initial-cluster-token for each restore.\n\n"
+                 "The revision is increased, and older ones are marked as compacted, so that watchers\n"
+                 "notice the restore and read the data again. Use --bump-revision 0 only if no client\n"
+                 "has seen a later revision than the snapshot has. With --skip-hash-check, keys and\n"
+                 "values may be wrong, and the last writes may be missing.\n\n"
+                 "A member that is restored alone takes the name and the peer URLs of its first start.\n"
+                 "The directories in --output-dir share files through hard links.",
       .options = kRestore,
       .examples =
           "kvsnap restore backup.snap --data-dir /var/lib/kvd\n"
@@ -230,27 +253,36 @@ constexpr auto kCommands = std::to_array<Command>({
       .details = "Makes the first backup as the service's user, and reads it back from the remote.\n"
                  "If that works, writes /etc/default/kvd-backup and enables kvd-archive.service.\n"
                  "Settings without an option stay as they are. Remotes are defined in\n"
-                 "/etc/kvd/rclone.conf.",
+                 "/etc/kvd/rclone.conf.\n\n"
+                 "If a trial fails, the previous settings stay in use. The backups that it has written\n"
+                 "stay too, and those in the local directory are not encrypted; delete them if you\n"
+                 "choose another place.",
       .options = kSetup,
       .examples = "kvsnap setup --to /mnt/backup/kvd\n"
                   "kvsnap setup --remote s3:bucket/kvd --encrypt-to /etc/kvd/backup.pub"},
      setup},
     {{.name = "serve",
       .summary = "Run the backup service: archive, save, prune, upload and test",
+      .details = "After SIGTERM, the service archives and uploads the last writes for up to 20\n"
+                 "seconds. See CONTINUOUS BACKUPS in kvsnap(1).",
       .options = kServe,
       .examples = "kvsnap serve"},
      configured<serve>},
     {{.name = "backup",
       .arguments = "[DATA_DIR]",
       .summary = "Make a backup of a running member, if it is current",
-      .details = kFromSettings,
+      .details = "Fails unless the member confirms with a majority that its data is current. It needs\n"
+                 "no credentials, only permission to write to DATA_DIR.\n"
+                 "Without an argument, the command follows /etc/default/kvd-backup.",
       .options = kBackup,
       .examples = "kvsnap backup /var/lib/kvd --to /backup --keep-days 14"},
      configured<backup>},
     {{.name = "prune",
       .arguments = "[DIR]",
       .summary = "Delete expired backups and logs",
-      .details = kFromSettings,
+      .details = "This includes the backups of clusters from before a restore, which the service\n"
+                 "prunes only on a full disk. The last backup of each such cluster is never deleted.\n"
+                 "Without an argument, the command follows /etc/default/kvd-backup.",
       .options = kPrune,
       .examples = "kvsnap prune /backup --keep-days 14"},
      configured<prune>},
@@ -271,10 +303,31 @@ constexpr auto kCommands = std::to_array<Command>({
     {{.name = "upload",
       .arguments = "[DIR]",
       .summary = "Copy backups and the archive to a remote, with rclone and age",
-      .details = kFromSettings,
+      .details = "Without --encrypt-to or the setting ENCRYPT_TO, the copy is not encrypted.\n"
+                 "Without an argument, the command follows /etc/default/kvd-backup.",
       .options = kUpload,
       .examples = "kvsnap upload /backup --remote s3:bucket/kvd --encrypt-to /etc/kvd/backup.pub --follow"},
      configured<upload>},
+});
+
+constexpr auto kExitCodes = std::to_array<ExitStatus>({
+    {kExitOk, "success"},
+    {kExitNo, "no key was found, the snapshots differ, or the backups are failing or behind"},
+    {kExitUsage, "invalid options or arguments, or --history is needed"},
+    {kExitData,
+     "the data is damaged, incomplete or of a newer format, or a restore would not give the newest state"},
+    {kExitNoInput, "the file or bucket does not exist, or the directory is not a data directory"},
+    {kExitUnavailable,
+     "etcd is still running, a member does not confirm that it is current, or rclone has failed"},
+    {kExitOs, "out of memory or file descriptors"},
+    {kExitCantCreate, "the directory is not empty, or cannot be created"},
+    {kExitIo, "input/output error"},
+    {kExitTemporary, "the data changed during a conversion, or another process is doing the same work"},
+    {kExitNoPermission, "permission denied, or the private key is the wrong one"},
+    {kExitConfig, "the settings or the public key are invalid"},
+    {kExitLimit, "the backups do not contain the requested state, or --bump-revision is too large"},
+    {kExitTimeout, "with --once, a step has hung, or the backups were not complete within STEP_TIMEOUT"},
+    {kExitNotFound, "rclone or age is not installed"},
 });
 
 constexpr std::string_view kUsage =
@@ -289,7 +342,8 @@ constexpr std::string_view kUsage =
 
 }  // namespace
 
-constexpr Program kProgram{.name = "kvsnap", .usage = kUsage, .common = kCommon, .commands = kCommands};
+constexpr Program kProgram{
+    .name = "kvsnap", .usage = kUsage, .common = kCommon, .commands = kCommands, .exit_codes = kExitCodes};
 
 }  // namespace tools::kvsnap
 

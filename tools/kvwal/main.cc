@@ -37,10 +37,6 @@ constexpr auto kArchive = std::to_array<OptionSpec>({
     kWalDir[0],
 });
 
-constexpr std::string_view kWhat =
-    "DIR is the data directory of a server, its wal directory, or an archive that\n"
-    "kvwal archive has written. The server can be running.";
-
 /// For commands that only report what they do. Scripts may pass jsonl to all commands, so that is accepted.
 template <Outcome<void> (*kRun)(const ParsedOptions&)>
 Outcome<void> without_json(const ParsedOptions& parsed) {
@@ -59,7 +55,9 @@ constexpr auto kCommands = std::to_array<Command>({
     {{.name = "dump",
       .arguments = "DIR",
       .summary = "Print the entries of a log",
-      .details = kWhat,
+      .details = "Prints the index, the term, the time and the content of each entry that matches all\n"
+                 "options. A write is followed by the revision that it has created, if that is known.\n"
+                 "If the log is damaged, all entries that can still be read are printed.",
       .options = kDump,
       .examples = "kvwal dump /var/lib/kvd --from 1000 --to 1010\n"
                   "kvwal dump /var/lib/kvd --type delete --since \"1 hour ago\""},
@@ -67,21 +65,23 @@ constexpr auto kCommands = std::to_array<Command>({
     {{.name = "grep",
       .arguments = "TEXT DIR",
       .summary = "Print the entries with commands for keys that contain TEXT",
-      .details = kWhat,
+      .details = "This includes transactions, range deletions, and the end of a lease that deleted\n"
+                 "such a key. In an archive or in compacted history, a deletion by a range or a lease\n"
+                 "may be missed, unless the log also has the write of that key.",
       .options = kDump,
       .examples = "kvwal grep cfg/x /var/lib/kvd"},
      grep},
     {{.name = "stat",
       .arguments = "DIR",
       .summary = "Show the size, the rate and the largest keys of the entries",
-      .details = kWhat,
       .options = kStat,
       .examples = "kvwal stat /var/lib/kvd --since \"10 minutes ago\""},
      stat},
     {{.name = "verify",
       .arguments = "DIR",
       .summary = "Check a log for damage",
-      .details = kWhat,
+      .details = "An incomplete last entry after a crash is not damage, because it was never\n"
+                 "acknowledged.",
       .options = kWalDir,
       .examples = "kvwal verify /var/lib/kvd"},
      [](const ParsedOptions& parsed) {
@@ -90,15 +90,41 @@ constexpr auto kCommands = std::to_array<Command>({
     {{.name = "repair",
       .arguments = "DATA_DIR",
       .summary = "Repair a damaged log, or show what would be lost",
+      .details = "With --yes, replaces the log by one that continues from the database, and keeps the\n"
+                 "old one in wal.damaged-1. The server must be stopped, and must be the only voting\n"
+                 "member. In a larger cluster, the command prints how to replace the member instead,\n"
+                 "because a member must not forget entries that it has acknowledged.\n\n"
+                 "If a repair would lose writes, prefer kvsnap salvage, which also uses the backups.\n"
+                 "After a repair, the revisions of lost writes are used again, so restart clients that\n"
+                 "cache data.",
       .options = kRepair,
       .examples = "kvwal repair /var/lib/kvd"},
      without_json<repair>},
     {{.name = "archive",
       .arguments = "DATA_DIR",
       .summary = "Copy committed entries to an archive, for kvsnap restore",
+      .details = "You rarely need this command, because the backup service archives the log itself.\n\n"
+                 "With --follow, it also saves a backup if there is none, or if the archive would have\n"
+                 "a gap. The server then keeps up to 1 GiB of entries that are not archived yet, until\n"
+                 "you delete member/snap/db/archiver-N in its data directory.",
       .options = kArchive,
       .examples = "kvwal archive /var/lib/kvd --to /backup/log --follow"},
      without_json<archive>},
+});
+
+constexpr auto kExitCodes = std::to_array<ExitStatus>({
+    {kExitOk, "success; the log is not damaged"},
+    {kExitNo, "grep has found nothing"},
+    {kExitUsage, "invalid options or arguments"},
+    {kExitData, "the log is damaged"},
+    {kExitNoInput, "there is no log in DIR"},
+    {kExitUnavailable, "the server must be stopped first"},
+    {kExitOs, "out of memory or file descriptors"},
+    {kExitIo, "input/output error"},
+    {kExitTemporary,
+     "archive cannot go on: kvd is too old, the cluster was replaced, or the backup service is archiving"},
+    {kExitNoPermission, "permission denied; run the command as root or as the user of the server"},
+    {kExitLimit, "the server has deleted entries before they were archived; make a new backup"},
 });
 
 constexpr std::string_view kUsage =
@@ -107,11 +133,13 @@ constexpr std::string_view kUsage =
     "Usage:\n"
     "  kvwal COMMAND DIR [OPTIONS]\n"
     "\n"
-    "DIR is the data directory of the server. Only repair --yes changes its data.\n";
+    "DIR is the data directory of a server, its wal directory, or an archive. Only\n"
+    "repair --yes changes it; for the other commands, the server can be running.\n";
 
 }  // namespace
 
-constexpr Program kProgram{.name = "kvwal", .usage = kUsage, .common = kCommon, .commands = kCommands};
+constexpr Program kProgram{
+    .name = "kvwal", .usage = kUsage, .common = kCommon, .commands = kCommands, .exit_codes = kExitCodes};
 
 }  // namespace tools::kvwal
 

@@ -671,7 +671,7 @@ TEST(Config, HelpHasOneShortLineForEachSupportedOption) {
     EXPECT_LE(help.find('\n', at + 1) - at - 1, 100U) << flag.name;
   }
   EXPECT_GT(lines, 50);
-  EXPECT_LT(std::ranges::count(help, '\n'), 116);
+  EXPECT_LT(std::ranges::count(help, '\n'), 210);  // with the notes and the exit codes
 }
 
 TEST(Url, KeepsIpv6Hosts) {

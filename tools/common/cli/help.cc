@@ -45,6 +45,14 @@ std::string option_list(std::span<const OptionSpec> options) {
   return out;
 }
 
+std::string exit_code_section(std::span<const ExitStatus> statuses) {
+  constexpr std::size_t kMeaningColumn = 7;
+  std::string out = "\nExit codes:\n";
+  for (const ExitStatus& status : statuses)
+    out += help_line(std::to_string(static_cast<int>(status.code)), status.meaning, kMeaningColumn);
+  return out;
+}
+
 std::string command_help(std::string_view program, const CommandSpec& command, std::string_view hint) {
   std::string usage = std::string(program) + ' ' + std::string(command.name);
   if (!command.options.empty()) usage += " [OPTIONS]";

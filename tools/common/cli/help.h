@@ -1,4 +1,5 @@
 // Writes --help from the tables of options and commands, and suggests their names for misspelled words.
+// tools/devkit/man_pages.py reads the layout of the help to write the man pages.
 #pragma once
 
 #include <span>
@@ -25,6 +26,15 @@ std::string help_line(std::string_view name, std::string_view summary, std::size
 
 /// Formats options as an aligned list of two columns, indented by two spaces.
 std::string option_list(std::span<const OptionSpec> options);
+
+/// What an exit code means in one program.
+struct ExitStatus {
+  ExitCode code;
+  std::string_view meaning;  ///< one line
+};
+
+/// Formats the section of a program's long help that lists its exit codes.
+std::string exit_code_section(std::span<const ExitStatus> statuses);
 
 /// Returns the element of `known` that `word` is most likely a misspelling of, or an empty string if none is
 /// similar.

@@ -27,12 +27,15 @@
 namespace tools {
 namespace {
 
-std::string program_help(const Program& program) {
+/// `is_long`: with the exit codes, which --help leaves out at a terminal.
+std::string program_help(const Program& program, bool is_long) {
   std::string text = std::string(program.usage) + "\nCommands:\n";
   for (const Command& command : program.commands) text += help_line(command.spec.name, command.spec.summary);
-  return text + "\nOptions:\n" + option_list(program.common) + "\nRun \"" + std::string(program.name) +
-         " COMMAND --help\" for the options of a command.\n" + "For the completion in a shell, run \"" +
-         std::string(program.name) + " completion bash|zsh|fish\".\n";
+  text += "\nOptions:\n" + option_list(program.common);
+  if (is_long && !program.exit_codes.empty()) text += exit_code_section(program.exit_codes);
+  return text + "\nRun \"" + std::string(program.name) + " COMMAND --help\" for the options of a command.\n" +
+         "For the completion in a shell, run \"" + std::string(program.name) +
+         " completion bash|zsh|fish\".\n";
 }
 
 /// For command lines whose whole result is a text.
@@ -49,7 +52,7 @@ Outcome<void> run_without_command(const Program& program, const std::vector<std:
   TRY_ASSIGN(const ParsedOptions parsed, parse_options({{}, program.common}, words));
   if (parsed.is_on("version"))
     return answer(std::string(program.name) + " " + kv::build_version() + " (" + kv::build_commit() + ")\n");
-  TRY(answer_help(program_help(program)));
+  TRY(answer_help(program_help(program, !is_for_people(std::cout))));
   return parsed.is_on("help") ? Outcome<void>() : refuse_usage("");
 }
 
@@ -84,11 +87,12 @@ Outcome<void> dispatch(const Program& program, std::vector<std::string> words) {
   if (positions.empty()) return run_without_command(program, words);
   std::string word = words[positions.front()];
   if (word == "help") {
+    if (words.size() == 1) return answer_help(program_help(program, true));
     words.erase(words.begin() + static_cast<std::ptrdiff_t>(positions.front()));
     words.insert(words.begin(), "--help");
     const Outcome<void> found = dispatch(program, std::move(words));
     if (found) return {};
-    TRY(answer_help(program_help(program)));
+    TRY(answer_help(program_help(program, false)));
     return refuse(kExitOk, found.error().text);
   }
   const auto continues = [&](const Command& command) { return command.spec.name.starts_with(word + " "); };

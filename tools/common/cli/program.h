@@ -4,6 +4,7 @@
 #include <span>
 #include <string_view>
 
+#include "tools/common/cli/help.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 
@@ -20,6 +21,7 @@ struct Program {
   std::string_view usage;              ///< the beginning of --help, complete lines
   std::span<const OptionSpec> common;  ///< must contain "help", "version" and "write-out"
   std::span<const Command> commands;
+  std::span<const ExitStatus> exit_codes;  ///< for the long help; may be empty
 };
 
 /// The body of main(): runs the command, prints errors to standard error, and returns the exit code. If

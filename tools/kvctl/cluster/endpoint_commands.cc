@@ -269,7 +269,8 @@ extern const CommandList kEndpointCommands = {
             {.name = "endpoint health",
              .summary = "Check the health of each endpoint",
              .details = "An endpoint is healthy if it serves a linearizable read and no alarm is active.\n"
-                        "Exits with code 1 if an endpoint is not healthy.",
+                        "Exits with code 1 if an endpoint is not healthy.\n\n"
+                        "Full disks raise no alarm; kvctl doctor reports them.",
              .options = kHealthOptions,
              .examples = "kvctl endpoint health --cluster"}),
     Command(run_hashkv, kListFormats,

@@ -311,21 +311,25 @@ extern const CommandList kMemberCommands = {
             {.name = "member list",
              .summary = "List the members of the cluster",
              .examples = "kvctl member list"}),
-    Command(run_add, kChangeFormats,
-            {.name = "member add",
-             .arguments = "NAME",
-             .summary = "Add a member to the cluster",
-             .details = "Prints the settings to start the new member with: as environment variables, like\n"
-                        "etcdctl, and as a kvd join command.",
-             .options = kAddOptions,
-             .examples = "kvctl member add n4 --peer-urls http://10.0.0.4:2380 --promote"}),
+    Command(
+        run_add, kChangeFormats,
+        {.name = "member add",
+         .arguments = "NAME",
+         .summary = "Add a member to the cluster",
+         .details = "Prints the settings to start the new member with: as environment variables, like\n"
+                    "etcdctl, and as a kvd join command.\n\n"
+                    "By default, the member gets its vote once it has caught up. --promote does the same,\n"
+                    "but member list shows a learner until then; it needs kvd.",
+         .options = kAddOptions,
+         .examples = "kvctl member add n4 --peer-urls http://10.0.0.4:2380 --promote"}),
     Command(run_remove, kChangeFormats,
             {.name = "member remove",
              .arguments = "MEMBER",
              .summary = "Remove a member from the cluster",
              .details = "MEMBER is the name or the ID of a member, as printed by kvctl member list.\n"
                         "The ID of a removed member is never used again. To bring the server back, delete\n"
-                        "its data and add it as a new member.",
+                        "its data and add it as a new member.\n\n"
+                        "Keep the member running until the command has succeeded.",
              .options = kRemoveOptions,
              .examples = "kvctl member remove n3"}),
     Command(run_update, kChangeFormats,

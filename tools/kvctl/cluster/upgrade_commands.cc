@@ -118,6 +118,13 @@ extern const CommandList kUpgradeCommands = {
     Command(run_upgrade_status, kJsonFormats,
             {.name = "upgrade status",
              .summary = "Show how far an upgrade has come, and the next step",
+             .details = "The exit code is 0 in every state. In JSON, \"state\" is one of these:\n\n"
+                        "  none                  no upgrade is pending\n"
+                        "  in-progress           only some members are known to run the new version\n"
+                        "  unconfirmed           all run it, but the new features are not enabled yet\n"
+                        "  migration-postponed   a member has yet to convert its data directory\n"
+                        "  unknown               a member does not respond, or serves no metrics\n"
+                        "  etcd-downgrade        the members are etcd, and are being downgraded",
              .examples = "kvctl upgrade status\n"
                          "kvctl upgrade status -w json | jq -r .state"}),
     Command(run_upgrade_confirm, kJsonFormats,

@@ -99,10 +99,19 @@ extern const CommandList kDoctorCommand = {Command(
     run_doctor, kTableFormats,
     {.name = "doctor",
      .summary = "Report what is wrong in the cluster, or soon will be",
-     .details = "Checks all members: whether they respond and keep up, the quorum, alarms, disks,\n"
-                "certificates, clocks, versions and settings. Each finding comes with advice.\n"
-                "\n"
-                "Exits with code 1 if there are errors or warnings. Notes do not matter for the exit code.",
+     .details =
+         "Checks all members: whether they respond and keep up, the quorum, alarms, disks,\n"
+         "certificates, clocks, versions and settings. Each finding comes with advice.\n"
+         "\n"
+         "Exits with code 1 if there are errors or warnings. Notes do not matter for the exit code.\n\n"
+         "If the login fails, as it does without a quorum, doctor reports what the metrics\n"
+         "show, and exits with the code of the login.\n\n"
+         "In JSON, \"advice\" says in words what to do. Read it before you run anything, because\n"
+         "it has the warnings. \"commands\" lists the arguments of each suggested command, and\n"
+         "\"machine\" names the machine to run them on, if it is not this one. \"next\" joins the\n"
+         "commands into one line for a shell. If they are for another machine or are only one\n"
+         "of several choices, or if there are none, \"next\" begins with the advice and cannot\n"
+         "be run.",
      .examples = "kvctl doctor\n"
                  "kvctl doctor -w json | jq -r '.findings[].text'"})};
 

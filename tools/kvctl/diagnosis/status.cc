@@ -124,7 +124,10 @@ extern const CommandList kClusterStatusCommand = {Command(
     run_cluster_status, kJsonFormats,
     {.name = "cluster status",
      .summary = "Like status; for scripts, a line for each member",
-     .details = "Exits with code 1 if a member does not respond, there is no leader, or an alarm is active.",
+     .details =
+         "Exits with code 1 if a member does not respond, there is no leader, or an alarm is active.\n\n"
+         "In JSON, \"health\" is healthy, unknown, warning, unhealthy or unavailable, and\n"
+         "\"backups\" is current, failing, unknown or none.",
      .examples = "kvctl cluster status -w json | jq -r .health"})};
 
 }  // namespace tools::kvctl

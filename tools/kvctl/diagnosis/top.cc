@@ -270,7 +270,9 @@ extern const CommandList kTopCommand = {Command(
      .summary = "Show the load of the cluster and its members",
      .details = "Shows roles, lag, requests, latencies, clients and watchers of all members. On a terminal,\n"
                 "the display is updated in place, and q quits. Otherwise, lines are printed after each\n"
-                "interval.",
+                "interval.\n\n"
+                "--clients needs kvd, and the role root if authentication is enabled. --prefixes\n"
+                "looks at the last 256 revisions.",
      .options = kTopOptions,
      .examples = "kvctl top\n"
                  "kvctl top --prefixes --interval 10s --count 1"})};

@@ -82,7 +82,9 @@ extern const CommandList kConsumeCommand = {Command(
                 "value as its last argument, and the key in KV_KEY. If it succeeds, the key is deleted.\n"
                 "Otherwise the key stays, and kvctl exits with the same code.\n"
                 "\n"
-                "If there are several workers, run each under the same lock.",
+                "If there are several workers, run each under the same lock.\n\n"
+                "A key that has changed while COMMAND ran is not deleted. Values with NUL bytes or\n"
+                "more than 120 KiB need --stdin.",
      .options = kConsumeOptions,
      .examples = "kvctl lock worker -- kvctl consume jobs/ --failed failed-jobs/ -- ./process",
      .argument_count = ArgumentCount{.min = 1, .max = 1},

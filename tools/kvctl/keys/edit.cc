@@ -113,7 +113,8 @@ extern const CommandList kEditCommand = {
                         "meantime, kvctl exits with code 2 and keeps the edited file.\n"
                         "\n"
                         "Text editors end a file with a newline. It is removed if the original value did\n"
-                        "not end with one.",
+                        "not end with one.\n\n"
+                        "The key keeps its TTL.",
              .options = kKeyOptions,
              .examples = "EDITOR=nano kvctl edit cfg/x"})};
 

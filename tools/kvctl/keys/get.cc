@@ -89,18 +89,20 @@ Outcome<ExitCode> run_get(Context& context) {
 
 }  // namespace
 
-extern const CommandList kGetCommand = {
-    Command(run_get, kKeyFormats,
-            {.name = "get",
-             .arguments = "KEY [RANGE_END]",
-             .summary = "Print a key, or the keys in a range",
-             .details = "With RANGE_END, all keys from KEY up to, but not including, RANGE_END are printed.\n"
-                        "Exits with code 1 if no key was found.",
-             .options = kGetOptions,
-             .examples = "kvctl get cfg/x\n"
-                         "kvctl get bin/blob -w raw | sha256sum\n"
-                         "kvctl get app/ --prefix --print0 | xargs -0 -n2 printf '%s=%s\\n'\n"
-                         "kvctl get cfg/x --default none --print-value-only\n"
-                         "kvctl get app/ --prefix --at '5 minutes ago'"})};
+extern const CommandList kGetCommand = {Command(
+    run_get, kKeyFormats,
+    {.name = "get",
+     .arguments = "KEY [RANGE_END]",
+     .summary = "Print a key, or the keys in a range",
+     .details = "With RANGE_END, all keys from KEY up to, but not including, RANGE_END are printed.\n"
+                "Exits with code 1 if no key was found.\n\n"
+                "Only kvd supports --at. --stream needs little memory, but cannot sort keys or filter\n"
+                "them by revision, and leaves incomplete output after an error.",
+     .options = kGetOptions,
+     .examples = "kvctl get cfg/x\n"
+                 "kvctl get bin/blob -w raw | sha256sum\n"
+                 "kvctl get app/ --prefix --print0 | xargs -0 -n2 printf '%s=%s\\n'\n"
+                 "kvctl get cfg/x --default none --print-value-only\n"
+                 "kvctl get app/ --prefix --at '5 minutes ago'"})};
 
 }  // namespace tools::kvctl

@@ -299,7 +299,8 @@ extern const CommandList kTreeCommands = {
          .summary = "List keys like the files in a directory",
          .details = "Treats keys as paths and lists the names directly below PREFIX. Names of\n"
                     "directories end with the delimiter. Scripts must write it at the end of PREFIX, too.\n"
-                    "Exits with code 1 if no key was found.",
+                    "Exits with code 1 if no key was found.\n\n"
+                    "In a pipe, --long prints bytes and seconds, separated by tabs.",
          .options = kLsOptions,
          .examples = "kvctl ls\n"
                      "kvctl ls -l app/cfg/\n"

@@ -256,7 +256,8 @@ extern const CommandList kWriteCommands = {
                         "\n"
                         "With one of the --if options, the command is an atomic compare-and-swap: if a\n"
                         "condition does not hold, nothing is deleted, the key's current version and\n"
-                        "revisions are printed to standard error, and the exit code is 2.",
+                        "revisions are printed to standard error, and the exit code is 2.\n\n"
+                        "The conditions are for a single key. --dry-run does not check the write permission.",
              .options = kDelOptions,
              .examples = "kvctl del cfg/x\n"
                          "kvctl del app/ --prefix --dry-run\n"
@@ -271,15 +272,18 @@ extern const CommandList kWriteCommands = {
              .options = kCasOptions,
              .examples = "kvctl cas leader node1 node2\n"
                          "kvctl cas cfg/x @old.json @new.json || [ $? -eq 2 ]"}),
-    Command(run_incr, kNumberFormats,
-            {.name = "incr",
-             .arguments = "KEY [N]",
-             .summary = "Increment an integer and print the result",
-             .details = "Adds N (default: 1) to the integer stored in KEY, in one atomic step. A key that\n"
-                        "does not exist counts as 0. Write -- before a negative N.\n"
-                        "Exits with code 65 if the value is not an integer.",
-             .options = kKeyOptions,
-             .examples = "id=$(kvctl incr next-id)\n"
-                         "kvctl incr stock -- -3"})};
+    Command(
+        run_incr, kNumberFormats,
+        {.name = "incr",
+         .arguments = "KEY [N]",
+         .summary = "Increment an integer and print the result",
+         .details = "Adds N (default: 1) to the integer stored in KEY, in one atomic step. A key that\n"
+                    "does not exist counts as 0. Write -- before a negative N.\n"
+                    "Exits with code 65 if the value is not an integer.\n\n"
+                    "The key keeps its TTL. Conflicts are retried until --timeout expires; the exit code\n"
+                    "is then 2.",
+         .options = kKeyOptions,
+         .examples = "id=$(kvctl incr next-id)\n"
+                     "kvctl incr stock -- -3"})};
 
 }  // namespace tools::kvctl

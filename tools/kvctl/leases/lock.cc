@@ -205,7 +205,9 @@ extern const CommandList kLockCommands = {
                     "\n"
                     "COMMAND has these variables in its environment: KV_LOCK_KEY, the key of the lock;\n"
                     "KV_LOCK_REV, a fencing token that is greater for every later holder; KV_LEASE, the\n"
-                    "lease; and ETCD_LOCK_KEY and ETCD_LOCK_REV as set by etcdctl.",
+                    "lease; and ETCD_LOCK_KEY and ETCD_LOCK_REV as set by etcdctl.\n\n"
+                    "With --slots, all clients must give the same number. etcd's clients always hold the\n"
+                    "lock alone.",
          .options = kLockOptions,
          .examples = "kvctl lock deploy --ttl 15s --wait 60s -- ./deploy.sh\n"
                      "kvctl lock nightly --no-wait -E 0 -- ./report.sh\n"

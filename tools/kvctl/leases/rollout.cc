@@ -291,17 +291,20 @@ extern const CommandList kRolloutCommands = {
          .argument_count = ArgumentCount{.min = 1, .max = 1},
          .runs_command = true,
          .command_follows = true}),
-    Command(run_rollout_status, kTableFormats,
-            {.name = "rollout status",
-             .arguments = "NAME",
-             .summary = "List the machines that hold or wait for a slot",
-             .details = "Exits with code 1 if a machine has failed or is lost.",
-             .examples = "kvctl rollout status restart"}),
+    Command(
+        run_rollout_status, kTableFormats,
+        {.name = "rollout status",
+         .arguments = "NAME",
+         .summary = "List the machines that hold or wait for a slot",
+         .details = "A machine is running, waiting, failed or lost. It is lost if it has not reached the\n"
+                    "cluster for 10 seconds. Exits with code 1 if a machine has failed or is lost.",
+         .examples = "kvctl rollout status restart"}),
     Command(run_rollout_release, kAnyFormat,
             {.name = "rollout release",
              .arguments = "NAME MACHINE",
              .summary = "Free the slot of a machine",
-             .details = "The rollout goes on without that machine. Exits with code 1 if it holds no slot.",
+             .details = "The rollout goes on without that machine, whose command is not terminated. Exits\n"
+                        "with code 1 if it holds no slot.",
              .examples = "kvctl rollout release restart web3"})};
 
 }  // namespace tools::kvctl

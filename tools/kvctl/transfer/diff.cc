@@ -129,7 +129,9 @@ extern const CommandList kDiffCommand = {
                         "  + KEY   exists only on the second side\n"
                         "  ~ KEY   has different values\n"
                         "\n"
-                        "Exits with code 1 if there are differences.",
+                        "Exits with code 1 if there are differences.\n\n"
+                        "If the second cluster needs other credentials, use --to-context. --expect-cluster\n"
+                        "applies only to the first.",
              .options = kDiffOptions,
              .examples = "kvctl diff app/ --at '5 minutes ago'\n"
                          "kvctl diff app/ --from-rev 1200 --to-rev 1300\n"

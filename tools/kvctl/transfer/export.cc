@@ -103,15 +103,17 @@ Outcome<ExitCode> run_export(Context& context) {
 
 }  // namespace
 
-extern const CommandList kExportCommand = {
-    Command(run_export, kJsonFormats,
-            {.name = "export",
-             .arguments = "[PREFIX]",
-             .summary = "Print keys and values in JSON Lines format",
-             .details = "Prints one JSON object per line, sorted by key, all as of the same revision.\n"
-                        "kvctl import reads this format.",
-             .options = kExportOptions,
-             .examples = "kvctl export > backup.jsonl\n"
-                         "kvctl export app/ | jq -r .key"})};
+extern const CommandList kExportCommand = {Command(
+    run_export, kJsonFormats,
+    {.name = "export",
+     .arguments = "[PREFIX]",
+     .summary = "Print keys and values in JSON Lines format",
+     .details = "Prints one JSON object per line, sorted by key, all as of the same revision.\n"
+                "kvctl import reads this format.\n\n"
+                "A key with a lease also has the fields \"lease\" and \"ttl\", the granted TTL. If the\n"
+                "lease has ended, it has \"lease_ended\" instead.",
+     .options = kExportOptions,
+     .examples = "kvctl export > backup.jsonl\n"
+                 "kvctl export app/ | jq -r .key"})};
 
 }  // namespace tools::kvctl

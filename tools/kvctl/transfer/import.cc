@@ -189,7 +189,9 @@ extern const CommandList kImportCommand = {Command(
                 "lease, with a warning. An import that failed can safely be repeated.\n"
                 "\n"
                 "Exits with code 2 if --mode create found keys that have a different value, and\n"
-                "with code 65 if a line is malformed.",
+                "with code 65 if a line is malformed.\n\n"
+                "An import is not atomic. An existing key loses its lease if the input has none.\n"
+                "Consul's flags are not stored.",
      .options = kImportOptions,
      .examples = "kvctl import backup.jsonl\n"
                  "kvctl export --endpoints old:2379 | kvctl import --mode create"})};

@@ -249,7 +249,9 @@ extern const CommandList kMakeMirrorCommand = {Command(
                 "are written in one transaction if --max-txn-ops allows it. Leases are not copied,\n"
                 "and keys that exist only in DEST are not deleted.\n"
                 "\n"
-                "At the end, prints the revision from which to resume with --rev.",
+                "At the end, prints the revision from which to resume with --rev.\n\n"
+                "A key that expires is deleted in DEST only while kvctl is running. --expect-cluster\n"
+                "applies only to the source.",
      .options = kMirrorOptions,
      .examples = "kvctl make-mirror 10.0.0.9:2379\n"
                  "kvctl make-mirror 10.0.0.9:2379 --prefix cfg/ --dest-prefix copy/cfg/ --rev 1234"})};

@@ -399,7 +399,11 @@ extern const CommandList kRestoreKeysCommand = {Command(
                 "\n"
                 "Without --snapshot, the history must not have been compacted since that time. A\n"
                 "restore that failed can safely be repeated. Exits with code 1 if there were no keys,\n"
-                "and with code 2 if other clients have changed some of the keys meanwhile.",
+                "and with code 2 if other clients have changed some of the keys meanwhile.\n\n"
+                "The restore is not atomic, and --dry-run does not check the write permission. The\n"
+                "wildcards of --glob also match slashes. --snapshot also takes a data directory, a\n"
+                "directory of backups or a remote; with --archive or --at, it needs space for two\n"
+                "copies of the data in TMPDIR.",
      .options = kRestoreOptions,
      .examples =
          "kvctl restore-keys app/ --at '5 minutes ago' --dry-run\n"

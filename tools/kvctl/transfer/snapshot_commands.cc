@@ -105,7 +105,11 @@ extern const CommandList kSnapshotCommands = {
                     "it is saved with a warning, and .FILE.unconfirmed marks it.\n"
                     "\n"
                     "Use kvsnap to read a snapshot and to restore a cluster from it. Snapshots with\n"
-                    "--format etcd can also be restored with etcd's tools.",
+                    "--format etcd can also be restored with etcd's tools.\n\n"
+                    "With several endpoints in --endpoints or ETCDCTL_ENDPOINTS, kvctl says on standard\n"
+                    "error which one it has used. Without a quorum, the snapshot may lack acknowledged\n"
+                    "writes, and a login with a password fails; run kvsnap convert on the data directory\n"
+                    "then.",
          .options = kSaveOptions,
          .examples = "kvctl snapshot save backup.snap\n"
                      "kvsnap restore backup.snap --data-dir /var/lib/kvd\n"

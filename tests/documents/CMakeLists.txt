@@ -1,6 +1,7 @@
 kvd_python_test(man_pages SCRIPT man_test.py LABELS documents)
 kvd_python_test(document_runbooks SCRIPT runbooks_test.py LABELS documents quick)
 kvd_python_test(document_program SCRIPT program_test.py LABELS documents quick)
+kvd_python_test(document_recovery_page SCRIPT recovery_page_test.py LABELS documents)
 
 # The documents describe the release build.
 if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")

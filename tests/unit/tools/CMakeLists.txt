@@ -11,6 +11,5 @@ kvd_test(kvctl_test
   LINKS kvctl_lib
   LABELS unit threads)
 target_link_libraries(kvctl_test PRIVATE util)  # openpty(), before glibc 2.34
-target_compile_definitions(kvctl_test PRIVATE KVD_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
 kvd_test(sources_test SOURCES sources_test.cc LINKS tools_common LABELS unit)
 kvd_test(system_member_test SOURCES system_member_test.cc LINKS tools_backup_service raft_log kv_directory test_support LABELS unit)

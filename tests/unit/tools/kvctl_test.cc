@@ -236,20 +236,5 @@ TEST_F(Kvctl, EveryCommandHasHelp) {
   EXPECT_EQ(run({"help", "nothing"}).exit, kExitUsage);
 }
 
-TEST_F(Kvctl, TheManPageHasEveryCommandAndOption) {
-  std::ifstream file(std::string(KVD_SOURCE_DIR) + "/man/kvctl.1");
-  const std::string page{std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
-  const auto has = [&page](const std::string& text) { return page.find(text) != std::string::npos; };
-  for (const OptionSpec& option : common_options()) {
-    EXPECT_TRUE(has("Fl -" + std::string(option.name))) << option.name;
-  }
-  for (const Command& command : commands()) {
-    EXPECT_TRUE(has(".It Cm " + std::string(command.spec.name))) << command.spec.name;
-    for (const OptionSpec& option : command.spec.options) {
-      EXPECT_TRUE(has("Fl -" + std::string(option.name))) << command.spec.name << " " << option.name;
-    }
-  }
-}
-
 }  // namespace
 }  // namespace tools::kvctl

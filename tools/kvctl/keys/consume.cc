@@ -84,7 +84,8 @@ extern const CommandList kConsumeCommand = {Command(
                 "\n"
                 "If there are several workers, run each under the same lock.\n\n"
                 "A key that has changed while COMMAND ran is not deleted. Values with NUL bytes or\n"
-                "more than 120 KiB need --stdin.",
+                "more than 120 KiB need --stdin.\n\n"
+                "If the new name of a failed key is taken, a dot and its revision are appended.",
      .options = kConsumeOptions,
      .examples = "kvctl lock worker -- kvctl consume jobs/ --failed failed-jobs/ -- ./process",
      .argument_count = ArgumentCount{.min = 1, .max = 1},

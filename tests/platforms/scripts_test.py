@@ -224,13 +224,14 @@ class Scripts(unittest.TestCase):
 
     def test_each_linter_finds_a_fault(self):
         faults = {"a.cc": "int* p = 0;\n", "e.cc": "int* r = nullptr;\n",
-                  "b.h": "int* q = 0;\n", "c.py": "import os\ndef f(x): return x\n", "d": "#!/bin/sh\nls $1\n"}
+                  "b.h": "int* q = 0;\n", "c.py": "import os\ndef f(x): return x\n", "d": "#!/bin/sh\nls $1\n",
+                  "f.go": 'package main\nimport "fmt"\nfunc main() { fmt.Printf("%d") }\n'}
         for name, text in faults.items():
             (self.work / name).write_text(text)
         done = subprocess.run([sys.executable, "-B", ROOT / "tools/devkit/lint.py", ".", *faults], cwd=self.work,
                               capture_output=True, text=True, check=False)
         self.assertEqual(done.returncode, 1)
-        for finding in ("a.cc:1", "b.h:1", "imported but unused", "no-untyped-def", "SC2086"):
+        for finding in ("a.cc:1", "b.h:1", "imported but unused", "no-untyped-def", "SC2086", *["f.go:3"] * bool(shutil.which("go"))):
             self.assertIn(finding, done.stdout)
 
 

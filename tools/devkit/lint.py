@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Runs clang-tidy, ruff and shellcheck on all files that tests/tidy/unlinted does not list, and mypy on those that are no tests.
+"""Runs clang-tidy, ruff, shellcheck and go vet on all files that tests/tidy/unlinted does not list, and mypy on those that are no tests.
 
 usage: lint.py BUILD [FILE...]
 BUILD is a build directory in which the headers of the API have been generated.
@@ -21,6 +21,8 @@ UNLINTED = "tests/tidy/unlinted"
 FOLDERS = (".ci", "libraft", "libkv", "tools", "tests")
 # Version 22 does not examine system headers, and takes a fifth of the time.
 CLANG_TIDY = shutil.which("clang-tidy-22") or "clang-tidy-19"
+GO_MODULE = Path("tests/twin/clients/go")
+GO_OF_SUITES = Path("tests/suites/go")  # these files only compile within others' packages, where suites.sh vets them
 Command = list[str]
 Check = Callable[[], bool]
 
@@ -85,6 +87,14 @@ def clang_tidy(sources: list[str], headers: list[str], build: Path, scratch: Pat
     return [partial(pass_together, command, group) for group in groups(sources)]
 
 
+def go_vet(sources: list[Path]) -> list[Check]:
+    """Each folder is one program. One that belongs to no module is checked in a module that has etcd's client."""
+    folders = sorted({source.parent for source in sources} - {GO_OF_SUITES}) if shutil.which("go") else []
+    modules = [next((one for one in (folder, *folder.parents) if (one / "go.mod").exists()), GO_MODULE) for folder in folders]
+    return [partial(passes, ["go", "-C", str(module), "vet", *map(str, (ROOT / folder).glob("*.go"))])
+            for folder, module in zip(folders, modules, strict=True)]
+
+
 def checks_of(files: list[Path], build: Path, scratch: Path) -> list[Check]:
     sources, headers, python, shell = ([str(f) for f in files if language(f) == kind] for kind in (".cc", ".h", ".py", ".sh"))
     typed = [name for name in python if not name.startswith("tests/")]
@@ -93,7 +103,8 @@ def checks_of(files: list[Path], build: Path, scratch: Path) -> list[Check]:
         (["shellcheck", "--external-sources"], shell),
         ([sys.executable, "-m", "mypy", "--strict", "--follow-imports=silent", "--cache-dir=/dev/null"], typed),
     )
-    return clang_tidy(sources, headers, build, scratch) + [partial(passes, linter + names) for linter, names in linters if names]
+    return [*clang_tidy(sources, headers, build, scratch), *go_vet([file for file in files if file.suffix == ".go"]),
+            *(partial(passes, linter + names) for linter, names in linters if names)]
 
 
 def main(build: Path, *named: Path) -> int:

@@ -20,6 +20,11 @@ build_go_test() {
   ln -sfn "$(go list -f '{{.Dir}}' "$1")" sources
 }
 
+# vet_ours PATTERN ARGUMENT...: runs go vet, and fails if it finds something in the files that match, which are ours.
+vet_ours() {
+  ! { go vet -mod=mod "${@:2}" 2>&1 || true; } | grep -E "$1"
+}
+
 # Kubernetes requires its own libraries in version 0.0.0, and finds them in a folder that its module lacks.
 build_kube_apiserver() {
   local library
@@ -56,12 +61,14 @@ provide_suite() (
       cp "$ROOT/tests/suites/go/robustness_log.go" module/robustness/report/kvd.go
       sed -i 's/report\.PersistedRequestsCluster(/kvdRequests(/' module/robustness/main_test.go
       build_go_test go.etcd.io/etcd/tests/v3/robustness -tags e2e
+      vet_ours '/kvd(_test)?\.go:' -tags e2e go.etcd.io/etcd/tests/v3/robustness{,/report}
       ;;
     kubernetes-storage)
       export GOTOOLCHAIN=go$APISERVER_GO+auto
       copy_module k8s.io/apiserver "v$APISERVER"
       cp "$ROOT/tests/suites/go/storage_server.go" module/pkg/storage/etcd3/testserver/test_server.go
       build_go_test k8s.io/apiserver/pkg/storage/etcd3 "$UNOPTIMISED"
+      vet_ours '/test_server\.go:' "$UNOPTIMISED" k8s.io/apiserver/pkg/storage/etcd3/testserver
       ;;
     kubernetes-caches)
       fetch_kubernetes

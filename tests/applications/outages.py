@@ -41,7 +41,7 @@ class OutageTest(unittest.TestCase):
                 api.auth.UserGrantRole(rpc_pb2.AuthUserGrantRoleRequest(user=user, role="root"), timeout=60)
                 api.auth.AuthEnable(rpc_pb2.AuthEnableRequest(), timeout=60)
 
-    def _callTestMethod(self, method: Callable[[], None]) -> None:  # noqa: N802
+    def _callTestMethod(self, method: Callable[[], None]) -> None:
         """A cleanup does not learn that its test has failed, so the cluster is closed here, where it can keep and print its logs."""
         try:
             method()

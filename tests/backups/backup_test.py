@@ -15,10 +15,10 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-from api import Api  # noqa: E402
-from backups import DATA, LIMIT, NO, NO_INPUT, OK, UNAVAILABLE, USAGE, BackupTest, end, moment, start  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import testenv
+from api import Api
+from backups import DATA, LIMIT, NO, NO_INPUT, OK, UNAVAILABLE, USAGE, BackupTest, end, moment, start
+from waiting import wait_until
 
 SHORT_LOG = ("--snapshot-count=50", "--snapshot-catchup-entries=5")
 DAY = 24 * 3600

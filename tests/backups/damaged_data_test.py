@@ -11,11 +11,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-from api import Api  # noqa: E402
-from api import rpc_pb2 as pb  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import testenv
+from api import Api
+from api import rpc_pb2 as pb
+from cluster import Cluster
+from waiting import wait_until
 
 SECONDS = int(60 * testenv.time_scale())
 MEGABYTE = 1_000_000

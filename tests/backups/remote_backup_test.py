@@ -17,13 +17,13 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-from api import Api  # noqa: E402
-from backups import CANT_CREATE, CONFIG, DATA, LIMIT, NO_PERMISSION, USAGE, BackupTest, end, moment, start  # noqa: E402
-from mounts import enter_namespace, mount_volume  # noqa: E402
-from ports import free_port  # noqa: E402
-from terminal import Terminal  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import testenv
+from api import Api
+from backups import CANT_CREATE, CONFIG, DATA, LIMIT, NO_PERMISSION, USAGE, BackupTest, end, moment, start
+from mounts import enter_namespace, mount_volume
+from ports import free_port
+from terminal import Terminal
+from waiting import wait_until
 
 REMOTE = "far:kvd"
 SECRET = "only-for-the-owner"

@@ -17,11 +17,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-from api import Api  # noqa: E402
-from backups import CONFIG, DATA, NO_INPUT, USAGE, BackupTest, end, start  # noqa: E402
-from mounts import enter_namespace, mount_volume  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import testenv
+from api import Api
+from backups import CONFIG, DATA, NO_INPUT, USAGE, BackupTest, end, start
+from mounts import enter_namespace, mount_volume
+from waiting import wait_until
 
 TEMPORARY = 75
 NOBODY = 65534

@@ -20,10 +20,10 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import objects  # noqa: E402
-import testenv  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import objects
+import testenv
+from cluster import Cluster
+from waiting import wait_until
 
 RATE, RISK, CPU = "updates per second", "seconds at risk", "us of CPU time"
 

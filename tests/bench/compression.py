@@ -19,11 +19,11 @@ import yaml
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import real_pods  # noqa: E402
-import testenv  # noqa: E402
-from api import Api  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import real_pods
+import testenv
+from api import Api
+from cluster import Cluster
+from waiting import wait_until
 
 HERE = Path(__file__).resolve().parent
 KINDS = {"pods": "pods", "deployments": "workloads", "replicasets": "workloads", "statefulsets": "workloads", "jobs": "workloads",

@@ -15,13 +15,13 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import disk_samples  # noqa: E402
-from block_devices import ClusterOnDisks  # noqa: E402
-from disk_samples import MEMORY, MINUTE, Sample  # noqa: E402
-from load import resident_mib  # noqa: E402
-from real_pods import ControlPlane  # noqa: E402
-from results import number  # noqa: E402
-from server import Server  # noqa: E402
+import disk_samples
+from block_devices import ClusterOnDisks
+from disk_samples import MEMORY, MINUTE, Sample
+from load import resident_mib
+from real_pods import ControlPlane
+from results import number
+from server import Server
 
 DELAY_SECONDS = 0.2  # of each request to the slow disk
 SETTLING_SECONDS = 1  # for the work that follows a start

@@ -8,11 +8,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import mounts  # noqa: E402
-import testenv  # noqa: E402
-from block_devices import CLOUD_VOLUME, BlockDevice, block_devices  # noqa: E402
-from disk_case import DELAY_SECONDS  # noqa: E402
-from results import header, number, row  # noqa: E402
+import mounts
+import testenv
+from block_devices import CLOUD_VOLUME, BlockDevice, block_devices
+from disk_case import DELAY_SECONDS
+from results import header, number, row
 
 SECONDS = 2  # of each row
 SMALL, LARGE, DEEP = 4096, 1 << 20, 32  # bytes, bytes, requests

@@ -22,15 +22,15 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import block_devices  # noqa: E402
-import disk_case  # noqa: E402
-import failover  # noqa: E402
-import real_pods  # noqa: E402
-import testenv  # noqa: E402
-from disk_case import CASES, Job  # noqa: E402
-from disk_samples import FAILED, KINDS, MEMORY, PERCENTILES, UNITS, joined  # noqa: E402
-from load import TURN, Figure  # noqa: E402
-from results import Result, header, number, row  # noqa: E402
+import block_devices
+import disk_case
+import failover
+import real_pods
+import testenv
+from disk_case import CASES, Job
+from disk_samples import FAILED, KINDS, MEMORY, PERCENTILES, UNITS, joined
+from load import TURN, Figure
+from results import Result, header, number, row
 
 LIMITS = {"slow follower": {"put, p90": 10, "put, p99": 30}, "slow leader": {"put, p90": 10, "put, p99": 50}}  # ms
 HEADER = header("case", "server", *(f"{kind}s, ms: {'; '.join(PERCENTILES)}" for kind in KINDS), FAILED, f"{MEMORY}, MiB")

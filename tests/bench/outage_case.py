@@ -18,18 +18,18 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import commands  # noqa: E402
-import failover  # noqa: E402
-import outage_records  # noqa: E402
-import testenv  # noqa: E402
-from api import Api, grpc  # noqa: E402
-from certificates import LOOPBACK, Authority  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from outage_clients import HELD_PREFIX, TTL_SECONDS, Clients  # noqa: E402
-from outage_faults import FAULTS, VANISHED, Scene  # noqa: E402
-from outage_records import COMMAND, Record, Timeline  # noqa: E402
-from user_api import UserApi  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import commands
+import failover
+import outage_records
+import testenv
+from api import Api, grpc
+from certificates import LOOPBACK, Authority
+from cluster import Cluster
+from outage_clients import HELD_PREFIX, TTL_SECONDS, Clients
+from outage_faults import FAULTS, VANISHED, Scene
+from outage_records import COMMAND, Record, Timeline
+from user_api import UserApi
+from waiting import wait_until
 
 SETTLING_SECONDS = {"follower": 3, "leader": 5}  # calls that begin earlier after the fault may fail
 AFTERMATH_SECONDS = 2  # the clients go on for this long once all members serve again

@@ -23,15 +23,15 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import failover  # noqa: E402
-import outage_case  # noqa: E402
-import real_pods  # noqa: E402
-import testenv  # noqa: E402
-from load import TURN, Figure  # noqa: E402
-from outage_case import SETTLING_SECONDS, SETUPS, Job  # noqa: E402
-from outage_faults import FAULTS, VANISHED  # noqa: E402
-from outage_records import COLUMNS, FAILED, LOST, SLOWEST, STALE  # noqa: E402
-from results import Result, header, label, number, row  # noqa: E402
+import failover
+import outage_case
+import real_pods
+import testenv
+from load import TURN, Figure
+from outage_case import SETTLING_SECONDS, SETUPS, Job
+from outage_faults import FAULTS, VANISHED
+from outage_records import COLUMNS, FAILED, LOST, SLOWEST, STALE
+from results import Result, header, label, number, row
 
 LIMITS = {FAILED: 0, LOST: 0, STALE: 5}
 VANISHED_LIMITS = LIMITS | {SLOWEST: 0.3}

@@ -20,12 +20,12 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-from archiving import backup_service, uploaded_until  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from load import arguments, bench  # noqa: E402
-from ports import free_port  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import testenv
+from archiving import backup_service, uploaded_until
+from cluster import Cluster
+from load import arguments, bench
+from ports import free_port
+from waiting import wait_until
 
 DAY, KEPT_DAYS = 86400, 14
 REMOTE = "far:kvd"

@@ -18,12 +18,12 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import checks  # noqa: E402
-import testenv  # noqa: E402
-from peer_network import PeerNetwork  # noqa: E402
-from ports import free_port, release_ports  # noqa: E402
-from register_nodes import Client, Node, history_of  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import checks
+import testenv
+from peer_network import PeerNetwork
+from ports import free_port, release_ports
+from register_nodes import Client, Node, history_of
+from waiting import wait_until
 
 FAULTS = ("kill_leader", "kill_all", "cut", "lose_disk", "lose_disk_of_majority", "replace_leader", "replace_unseen", "interrupt_change")
 SIZE = 3

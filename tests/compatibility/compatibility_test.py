@@ -10,11 +10,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-from content import content  # noqa: E402
-from interface import is_hidden_option, observe, run  # noqa: E402
-from ports import free_port  # noqa: E402
-from server import Server  # noqa: E402
-from waiting import wait_until  # noqa: E402
+from content import content
+from interface import is_hidden_option, observe, run
+from ports import free_port
+from server import Server
+from waiting import wait_until
 
 RELEASES = Path(__file__).resolve().parent / "releases"
 

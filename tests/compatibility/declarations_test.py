@@ -11,9 +11,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-import signatures  # noqa: E402
-from declarations import breaks, record  # noqa: E402
+import testenv
+import signatures
+from declarations import breaks, record
 
 RELEASES = Path(__file__).parent / "releases"
 HEADER = """#pragma once

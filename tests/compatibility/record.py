@@ -9,10 +9,10 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-from api import Api, rpc_pb2  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from content import COMPACTED, content  # noqa: E402
-from interface import observe, run  # noqa: E402
+from api import Api, rpc_pb2
+from cluster import Cluster
+from content import COMPACTED, content
+from interface import observe, run
 
 # What 588fb1c refused by mistake.
 FAULTS = {"exit kvd config check --config-file stars.conf: 78"}

@@ -10,11 +10,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-from certificates import Authority  # noqa: E402
-from ports import free_port  # noqa: E402
-from server import Server  # noqa: E402
-from steady_writer import SteadyWriter, kvctl  # noqa: E402
-from waiting import wait_until  # noqa: E402
+from certificates import Authority
+from ports import free_port
+from server import Server
+from steady_writer import SteadyWriter, kvctl
+from waiting import wait_until
 
 
 class Member(Server):

@@ -19,10 +19,10 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from raw_websocket import BINARY, CLOSE, CONTINUATION, PING, PONG, TEXT, WebSocket, masked_frame  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import testenv
+from cluster import Cluster
+from raw_websocket import BINARY, CLOSE, CONTINUATION, PING, PONG, TEXT, WebSocket, masked_frame
+from waiting import wait_until
 
 KIND = os.environ.get("KVD_TEST_SERVER", "kvd")
 PATIENCE = 30 * testenv.time_scale()

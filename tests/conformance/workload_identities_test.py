@@ -14,12 +14,12 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-from certificates import Authority, Certificates, ManagedFiles  # noqa: E402
-from ports import free_port  # noqa: E402
-from server import Server  # noqa: E402
-from steady_writer import SteadyWriter, kvctl  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import testenv
+from certificates import Authority, Certificates, ManagedFiles
+from ports import free_port
+from server import Server
+from steady_writer import SteadyWriter, kvctl
+from waiting import wait_until
 
 MEMBERS, APP = "spiffe://test/kvd/*", "spiffe://test/apps/shop"
 FLAGS = (f"--peer-cert-allowed-uri={MEMBERS}", "--client-cert-allowed-uri=spiffe://test/apps/*", "--client-cert-user=uri",

@@ -11,9 +11,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import mounts  # noqa: E402
-from block_devices import block_devices  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import mounts
+from block_devices import block_devices
+from waiting import wait_until
 
 OLD, NEW = b"o" * 8192, b"n" * 8192
 

@@ -25,13 +25,13 @@ from typing import NamedTuple
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import mounts  # noqa: E402
-import testenv  # noqa: E402
-from api import Api, grpc, rpc_pb2  # noqa: E402
-from block_devices import ClusterOnDisks  # noqa: E402
-from clients import Clients, Write  # noqa: E402
-from server import Server  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import mounts
+import testenv
+from api import Api, grpc, rpc_pb2
+from block_devices import ClusterOnDisks
+from clients import Clients, Write
+from server import Server
+from waiting import wait_until
 
 KILL, POWER_CUT, POWER_CUT_OF_ALL, STOP = FAULTS = ("kill", "power cut", "power cut of all", "orderly stop")
 DELAYS = (0.05, 0.2, 0.2, 0.4)  # seconds for each request to the slow disk

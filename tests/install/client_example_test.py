@@ -8,10 +8,10 @@ import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
-from cluster import Cluster  # noqa: E402
-from install_test import run  # noqa: E402
-from testenv import ROOT, bin_dir, binary, environment, time_scale  # noqa: E402
-from waiting import wait_until  # noqa: E402
+from cluster import Cluster
+from install_test import run
+from testenv import ROOT, bin_dir, binary, environment, time_scale
+from waiting import wait_until
 
 EXAMPLE = ROOT / "libkv" / "example"
 

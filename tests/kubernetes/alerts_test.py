@@ -10,11 +10,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-import yaml  # noqa: E402
-from backups import BackupTest  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import testenv
+import yaml
+from backups import BackupTest
+from cluster import Cluster
+from waiting import wait_until
 
 FILE = testenv.ROOT / "tools" / "packaging" / "alerts.yaml"
 RULES = {rule["alert"]: rule for group in yaml.safe_load(FILE.read_text(encoding="utf-8"))["groups"] for rule in group["rules"]}

@@ -17,8 +17,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import machines  # noqa: E402
-from control_plane import GUIDE_VERSION, KVD_IMAGE, ControlPlane, Writer, eventually, matches  # noqa: E402
+import machines
+from control_plane import GUIDE_VERSION, KVD_IMAGE, ControlPlane, Writer, eventually, matches
 
 # Kubernetes itself renews, replaces or deletes these all the time.
 TRANSIENT = ("events/.*", "leases/kube-system/apiserver-.*", "(endpoints|endpointslices)/default/kubernetes")

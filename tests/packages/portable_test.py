@@ -14,7 +14,7 @@ from packages_test import APT, PACKAGES, ROOT, SOURCE, UNAVAILABLE, exists, main
 
 sys.path.insert(0, str(SOURCE / "tests/support"))
 
-from certificates import Authority  # noqa: E402
+from certificates import Authority
 
 HOME = ROOT / "root"
 RPM = "rpm --force-debian --nodeps"  # its database knows nothing of Debian's glibc and systemd

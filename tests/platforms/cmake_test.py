@@ -12,9 +12,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-from ports import free_port  # noqa: E402
-from testenv import ROOT  # noqa: E402
+import testenv
+from ports import free_port
+from testenv import ROOT
 
 NOT_FOR_LIBRAFT = [f"-DCMAKE_DISABLE_FIND_PACKAGE_{name}=ON" for name in ("Protobuf", "spdlog", "prometheus-cpp", "mimalloc")]
 CLIENT = """

@@ -10,11 +10,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-from api import Api, grpc  # noqa: E402
-from member_test import add_server, join, started_cluster, url  # noqa: E402
-from ports import free_port  # noqa: E402
-from waiting import wait_until  # noqa: E402
-from watch_stream import Ended, WatchStream  # noqa: E402
+from api import Api, grpc
+from member_test import add_server, join, started_cluster, url
+from ports import free_port
+from waiting import wait_until
+from watch_stream import Ended, WatchStream
 
 WAIT_SECONDS = 40
 DAMAGED = 65  # the exit code

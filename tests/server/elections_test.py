@@ -8,11 +8,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import grpc  # noqa: E402
-from api import Api, rpc_pb2_grpc  # noqa: E402
-from api import rpc_pb2 as pb  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import grpc
+from api import Api, rpc_pb2_grpc
+from api import rpc_pb2 as pb
+from cluster import Cluster
+from waiting import wait_until
 
 REQUIRE_LEADER = {"metadata": (("hasleader", "true"),), "timeout": 60}
 

@@ -10,11 +10,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from divergence_test import alter_value, kvctl  # noqa: E402
-from ports import free_port  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import testenv
+from cluster import Cluster
+from divergence_test import alter_value, kvctl
+from ports import free_port
+from waiting import wait_until
 
 
 def read_inside(server, key):

@@ -10,11 +10,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-from api import Api, grpc  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from thread_limit import as_user_without_processes  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import testenv
+from api import Api, grpc
+from cluster import Cluster
+from thread_limit import as_user_without_processes
+from waiting import wait_until
 
 EXIT_UNAVAILABLE, EXIT_OS = 69, 71
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-from cluster import Cluster  # noqa: E402
+from cluster import Cluster
 
 
 def wakeups(pid, name):

@@ -13,11 +13,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-from api import Api, grpc, rpc_pb2 as pb  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from mounts import enter_namespace  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import testenv
+from api import Api, grpc, rpc_pb2 as pb
+from cluster import Cluster
+from mounts import enter_namespace
+from waiting import wait_until
 
 MIB = 1 << 20
 SECONDS = 60 * testenv.time_scale()

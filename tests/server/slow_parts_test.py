@@ -10,11 +10,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-from api import Api, grpc  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from peer_network import Direction, PeerNetwork  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import testenv
+from api import Api, grpc
+from cluster import Cluster
+from peer_network import Direction, PeerNetwork
+from waiting import wait_until
 
 
 def member_id(server) -> str:

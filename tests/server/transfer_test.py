@@ -9,12 +9,12 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-from api import Api, grpc, rpc_pb2 as pb  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from lagging import move_leader  # noqa: E402
-from peer_network import PeerNetwork  # noqa: E402
-from waiting import wait_until  # noqa: E402
+import testenv
+from api import Api, grpc, rpc_pb2 as pb
+from cluster import Cluster
+from lagging import move_leader
+from peer_network import PeerNetwork
+from waiting import wait_until
 
 SECONDS = 60 * testenv.time_scale()
 # Another leader would begin another transfer.

@@ -13,11 +13,11 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv  # noqa: E402
-from certificates import Authority  # noqa: E402
-from cluster import Cluster  # noqa: E402
-from ports import free_port  # noqa: E402
-from thread_limit import as_user_without_processes  # noqa: E402
+import testenv
+from certificates import Authority
+from cluster import Cluster
+from ports import free_port
+from thread_limit import as_user_without_processes
 
 SAMPLES = int(os.environ.get("KVD_SHORTAGE_SAMPLES", "2"))  # of each series; 0: all
 JOBS = int(os.environ.get("KVD_SHORTAGE_JOBS", "8"))

@@ -7,17 +7,17 @@ from pathlib import Path
 
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("support", "chaos")]
 
-from api import kv_pb2  # noqa: E402
-from checkers.lists import check_sorted  # noqa: E402
-from checkers.losses import before_fork, check_losses, lost_writes  # noqa: E402
-from checkers.permissions import Account, check_attempt  # noqa: E402
-from checkers.record import check_calls, check_leases, check_lock, check_lock_calls, check_revision, difference, revisions_at  # noqa: E402
-from checkers.reports import check_doctor, check_hashes  # noqa: E402
-from checkers.watches import Stream, check_watches  # noqa: E402
-from findings import Finding, classify, unexplained  # noqa: E402
-from history import EVERYTHING, Call, Lease, LockCall, Record, Reversion, Row, fingerprint, only  # noqa: E402
-from known_faults import KnownFault  # noqa: E402
-from watch_stream import WatchResponse  # noqa: E402
+from api import kv_pb2
+from checkers.lists import check_sorted
+from checkers.losses import before_fork, check_losses, lost_writes
+from checkers.permissions import Account, check_attempt
+from checkers.record import check_calls, check_leases, check_lock, check_lock_calls, check_revision, difference, revisions_at
+from checkers.reports import check_doctor, check_hashes
+from checkers.watches import Stream, check_watches
+from findings import Finding, classify, unexplained
+from history import EVERYTHING, Call, Lease, LockCall, Record, Reversion, Row, fingerprint, only
+from known_faults import KnownFault
+from watch_stream import WatchResponse
 
 A_OLD, A_NEW, B_NEW = Row(b"a1", 2, 2, 1), Row(b"a2", 2, 3, 2), Row(b"b1", 3, 3, 1)
 

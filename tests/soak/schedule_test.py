@@ -7,9 +7,9 @@ from pathlib import Path
 
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("support", "chaos")]
 
-from known_faults import KNOWN_FAULTS  # noqa: E402
-from mutant import BUG, broken_source, seeds_of_ci  # noqa: E402
-from schedule import OPERATIONS, choose_settings, choose_steps, load_activities  # noqa: E402
+from known_faults import KNOWN_FAULTS
+from mutant import BUG, broken_source, seeds_of_ci
+from schedule import OPERATIONS, choose_settings, choose_steps, load_activities
 
 load_activities()
 ALL = list(OPERATIONS.values())

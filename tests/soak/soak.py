@@ -18,16 +18,16 @@ from pathlib import Path
 os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")  # no child uses grpc
 sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("support", "chaos")]
 
-import testenv  # noqa: E402
-from disk import has_loop_devices  # noqa: E402
-from faults.processes import FAKETIME  # noqa: E402
-from faults.stalls import can_trace  # noqa: E402
-from findings import classify  # noqa: E402
-from operators.tls import set_up_peer_tls  # noqa: E402
-from ports import release_ports  # noqa: E402
-from run import Run  # noqa: E402
-from schedule import CLIENTS, OPERATIONS, choose_settings, choose_steps, load_activities  # noqa: E402
-from world import World  # noqa: E402
+import testenv
+from disk import has_loop_devices
+from faults.processes import FAKETIME
+from faults.stalls import can_trace
+from findings import classify
+from operators.tls import set_up_peer_tls
+from ports import release_ports
+from run import Run
+from schedule import CLIENTS, OPERATIONS, choose_settings, choose_steps, load_activities
+from world import World
 
 INSIDE = "KVD_SOAK_HAS_NAMESPACES"
 LACKS = {"loops": "needs root and loop devices", "faketime": "needs libfaketime", "strace": "needs strace, and the right to attach"}

@@ -39,7 +39,8 @@ class Pages(unittest.TestCase):
             with self.subTest(tool=tool):
                 wanted = man_pages.updated_page(Path(testenv.binary(tool)))
                 changes = "\n".join(difflib.unified_diff(page_of(tool).read_text().splitlines(), wanted.splitlines(), lineterm=""))
-                self.assertFalse(changes, f"{man_pages.PAGES[tool]} is outdated; run tools/dev man\n{changes}")
+                if changes:
+                    self.fail(f"{man_pages.PAGES[tool]} is outdated; run tools/dev man\n{changes}")
 
     def test_the_generator_misses_no_command_or_option(self):
         """The completion reads the same tables as the help, but does not depend on its layout."""

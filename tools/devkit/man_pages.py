@@ -12,6 +12,7 @@ import re
 import subprocess
 import sys
 import textwrap
+from collections.abc import Callable
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -27,37 +28,41 @@ def literal(text: str) -> str:
     return re.sub(r"^\.", r"\\&.", text.translate(ESCAPES).replace("-", r"\-"))
 
 
-def prose(text: str) -> list:
+def bold(found: re.Match[str]) -> str:
+    return rf"\fB\%{literal(found[0])}\fP"
+
+
+def prose(text: str) -> list[str]:
     """Formats a paragraph as roff wants it, with each sentence on a new line. Options are bold, and neither they nor
     paths and variables are hyphenated."""
     sentences = re.split(r"(?<=\.) (?=[A-Z]|--|kv|etcd)", " ".join(text.split()))
     lines = [line for sentence in sentences for line in textwrap.wrap(sentence, 120, break_on_hyphens=False)]
     escaped = [re.sub(r"^\.", r"\\&.", line.translate(ESCAPES)) for line in lines]
     escaped = [re.sub(r"(?<!\S)(?=\S*[/_])", r"\\%", line) for line in escaped]
-    return [re.sub(r"(?<![\w%-])--[\w-]*", lambda found: rf"\fB\%{literal(found[0])}\fP", line) for line in escaped]
+    return [re.sub(r"(?<![\w%-])--[\w-]*", bold, line) for line in escaped]
 
 
-def display(block: str) -> list:
+def display(block: str) -> list[str]:
     return [".Bd -literal -offset 2n", *map(literal, textwrap.dedent(block).splitlines()), ".Ed"]
 
 
-def tagged(items: list, form: str = "Ds") -> list:
+def tagged(items: list[list[str]], form: str = "Ds") -> list[str]:
     """Formats a list, each of whose items is a list of lines."""
     return [f".Bl -tag -width {form}", *(line for item in items for line in item), ".El"]
 
 
-def columns(block: str) -> list:
+def columns(block: str) -> list[list[str]]:
     """Splits the lines of a list in the help into their name and their description."""
     return [re.split(r"  +", line.strip(), maxsplit=1) for line in block.splitlines()]
 
 
-def definitions(block: str) -> list:
+def definitions(block: str) -> list[str]:
     """Formats a list in the description of a command. An item begins with a number, or with a term and two spaces."""
     items = [re.split(r"(?<=^\d\.) |  +", item.strip(), maxsplit=1) for item in re.split(r"\n(?=  \S)", block)]
     return tagged([[f".It Li {literal(term)}", *prose(text)] for term, text in items], "Ds -compact")
 
 
-def sections(help_text: str) -> dict:
+def sections(help_text: str) -> dict[str, str]:
     """Returns the indented blocks of a help text by their titles."""
     return dict(re.findall(r"^(\S.*?):?\n((?:  .*\n)+)", help_text, re.MULTILINE))
 
@@ -69,28 +74,28 @@ def option_tag(heading: str) -> str:
     return ".It " + " , ".join(f"Fl {flag[1:]}" for flag in (*letter, name)) + (f" Ar {literal(value)}" if value else "")
 
 
-def options(block: str, form: str = "Ds") -> list:
+def options(block: str, form: str = "Ds") -> list[str]:
     return tagged([[option_tag(heading), *prose(text)] for heading, text in columns(block)], form)
 
 
-def server_option(line: str, note: str) -> list:
+def server_option(line: str, note: str) -> list[str]:
     name, text = columns(line)[0]
     is_switch = name in ("--help", "--version") or text.endswith(("[true]", "[false]"))
     heading = name if is_switch else f"{name} {SERVER_VALUES.get(name.rpartition('-')[2], 'VALUE')}"
     return [option_tag(heading), *prose(re.sub(r"\[(.*)\]$", r"(default: \1)", text)), *([".br", *prose(note)] if note else [])]
 
 
-def etcd_options(kind: str) -> list:
+def etcd_options(kind: str) -> list[str]:
     """The names in the rows of kvd's table that are `ignored` or `rejected`, without those of very old versions of etcd."""
     table = (ROOT / "tools/kvd/options.cc").read_text().partition("kObsoleteOptions")[0]
     return re.findall(rf'^    {kind}\("([^"]+)"', table, re.MULTILINE)
 
 
-def names(listed: list) -> list:
+def names(listed: list[str]) -> list[str]:
     return [f".Fl -{name} {'.' if name == listed[-1] else ','}" for name in listed]
 
 
-def metrics() -> list:
+def metrics() -> list[tuple[str, str, str]]:
     """Returns the name, the type and the HELP text of each metric that etcd lacks."""
     source = (ROOT / "libkv/api/metrics.cc").read_text()
     found = re.findall(r'page\.(\w+)\(\s*"(kvd_\w+)",\s*((?:"[^"]*"\s*)+)', source)
@@ -105,7 +110,7 @@ class Program:
     def __init__(self, path: Path):
         self.path = path
         self.overview = self.help()
-        self.parts = {
+        self.parts: dict[str, Callable[[], list[str]]] = {
             "commands": self.commands,
             "options": lambda: options(sections(self.overview)["Options"]),
             "exit-codes": self.exit_codes,
@@ -119,7 +124,7 @@ class Program:
     def help(self, command: str = "") -> str:
         return subprocess.run([self.path, *command.split(), "--help"], stdout=subprocess.PIPE, text=True, check=True).stdout
 
-    def command(self, name: str) -> list:
+    def command(self, name: str) -> list[str]:
         """Formats the help of a command. Its last paragraph, which refers to the overview, is left out."""
         summary, usage, *blocks, _ = self.help(name).split("\n\n")
         arguments = usage.partition(f"{self.path.name} {name}")[2].strip()
@@ -135,7 +140,7 @@ class Program:
                 lines += [".Pp", *(definitions(block) if block.startswith(" ") else prose(block))]
         return lines
 
-    def commands(self) -> list:
+    def commands(self) -> list[str]:
         lines = []
         for title, block in sections(self.overview).items():
             if title not in ("Usage", "Options", "Exit codes"):
@@ -143,13 +148,13 @@ class Program:
                 lines += tagged([self.command(name) for name, _ in columns(block)])
         return lines
 
-    def exit_codes(self) -> list:
+    def exit_codes(self) -> list[str]:
         return tagged([[f".It {code}", *prose(text)] for code, text in columns(sections(self.overview)["Exit codes"])], "124 -compact")
 
-    def server_commands(self) -> list:
+    def server_commands(self) -> list[str]:
         return re.findall(r"^ +kvd ([a-z]+(?: [a-z]+)?) ", self.overview.partition("\n\n")[0], re.MULTILINE)
 
-    def server_options(self) -> list:
+    def server_options(self) -> list[str]:
         """In the help of kvd, notes are indented further than the options, and follow the option or the title that they explain."""
         lines = []
         for title, block in sections(self.overview).items():

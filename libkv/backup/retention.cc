@@ -6,13 +6,15 @@
 //   - The base is the newest backup that is not later than the cutoff. It stays with all later backups, and
 //     the earlier ones expire.
 //   - Backups that are encrypted to different keys each have their own base, because an operator may have
-//     only one of the keys. All backups of a key expire once it has no file since the cutoff, and the base of
-//     another key has a later entry than they do.
+//     only one of the keys. A key's backups all expire if no file has used that key since the cutoff, and the
+//     base of another key has a later entry than all of them.
 //   - A piece expires if it was written before the cutoff, and ends before the last entry of the oldest
-//     backup that stays. A time in the future counts as old here. The last piece always stays.
+//     backup that stays. A piece that is dated in the future is treated as written before the cutoff. The
+//     last piece always stays.
 //
-// A wrong clock must not make needed files look old. So a backup whose time is doubtful is no base, and after
-// a long gap between files, the cutoff stays behind for a while (FORMAT.md#retention).
+// A wrong clock must not make needed files look old. So a backup whose time is doubtful is no base, and for
+// 12 hours after a long gap between files, the retention period is counted back from the start of the gap
+// (FORMAT.md#retention).
 //
 // Two invariants are asserted: each history keeps a backup with the newest state that its backups have,
 // however old that is; and the last entry of a backup that stays is never deleted from the archive, nor is a

@@ -2,12 +2,12 @@
 //
 // An endpoint can refuse a call, or be silent, and a silent one may be dead or only busy. Waiting for it
 // wastes the time of the call, but giving up on it may waste an answer that was about to come. So a call
-// proceeds in rounds. Each round tries every endpoint once, beginning with the preferred one; dialer.h
-// changes this order if a connection is slow to open. After a failure, classify() decides whether the call
-// ends or goes on. If an endpoint is silent for its share of the time, a call that can be repeated goes on to
-// the next one, but the silent attempt stays open, and the first response counts. The share is the remaining
-// time divided by the endpoints that are left in this round, and at least kSilenceMin. An unanswered probe
-// (probe.h) ends it early.
+// proceeds in rounds. Each round tries every endpoint at most once, beginning with the preferred one;
+// dialer.h changes this order if a connection is slow to open. After a failure, classify() decides whether
+// the call ends or goes on. If an endpoint is silent for its share of the time, a call that can be repeated
+// goes on to the next one, but the silent attempt stays open, and the first response counts. The share is the
+// remaining time divided by the endpoints that are left in this round, and at least kSilenceMin. The call
+// moves on sooner if the endpoint does not answer a health check (probe.h).
 //
 // Three invariants hold: a call has at most one open attempt at each endpoint; a write without a session is
 // sent again only if the previous attempt certainly had no effect; and once an attempt of a write may have

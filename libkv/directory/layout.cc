@@ -5,14 +5,15 @@
 // take it for empty. So the server and all tools ask resolve(), where the first of these rules that applies
 // decides:
 //   1. If member/snap/db has an identity, it is the home.
-//   2. If the root has flat data, and member/snap/kvd has no identity, the root is the home. Flat data is an
-//      identity that is not the guard or, if there is no such file at all, one of kSignsOfFlatLayout.
-//   3. If member/snap/db is no directory, the home is member/snap/kvd, provided that this exists, or that the
-//      first name is taken, as by etcd's database or the socket for k0s. kvd's own placeholder does not take
-//      the name.
+//   2. If the root has flat data, and member/snap/kvd has no identity, the root is the home. The root has
+//      flat data if its file `identity` is not the guard, the stand-in that stops older releases. If it has
+//      no such file, one of kSignsOfFlatLayout is enough.
+//   3. If member/snap/db is no directory, the home is member/snap/kvd, if that exists, or if member/snap/db
+//      is another file than kvd's placeholder, such as etcd's database or the socket for k0s.
 //   4. Otherwise the home is member/snap/db, even if that does not exist yet.
 //
-// On a program's own Env, nothing is converted, so the root is the home unless member/snap/db is a directory.
+// The root may also be the folder `member` itself. If the embedding program supplies its own leveldb::Env,
+// nothing is converted, so the root is the home unless member/snap/db is a directory.
 //
 // Two invariants hold. resolve() changes no file. And an identity below `member` wins over flat data: a
 // conversion puts it there only after all other data, so the home is complete wherever a crash has

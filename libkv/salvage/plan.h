@@ -5,13 +5,14 @@
 // what the member had, whereas a damaged database can lack any record. So each intact state is extended with
 // consecutive entries, from the log or else from the archive, and the one that gets furthest wins. In a tie,
 // the database or the empty state wins, because these are certain to have the member's history, and then the
-// newest backup, which needs the least work. The damaged database remains as a last resort, unless the winner
-// is known to reach the end of the member's log.
+// newest backup, which needs the least work. The damaged database remains as a last resort, unless the end of
+// the member's log is known, and the winner reaches the last entry that any source knows.
 //
 // A cluster that was put back to an older copy of its data uses the same indexes again, so the archive and
 // the backups can be from another history. The member's own files define the right one; the caller has
 // checked that they belong together. Two invariants hold: a replay never skips an entry, and never uses an
-// archive or a backup that contradicts the member's log or database.
+// archive or a backup that contradicts the member's log or database. Beside an archive of another history, a
+// backup counts only if the log has its last entry.
 //
 // For example, the database is damaged, backups end at the entries 100 and 200, the archive has 101 to 250,
 // and an intact log has 240 to 300. The plan is the second backup, the archive up to 250, and the log up to

@@ -2,7 +2,7 @@
 // repair is allowed, and why.
 //
 // A repair gives up files that may still have the only copy of a write, and the member can crash at any step
-// of it. So it has three stages, which the file `repairs` connects:
+// of it. So the file `repairs` records its progress across restarts. It has three stages:
 //   1. order_repair() collects the reports of the other members until plan_repair() agrees. If this member
 //      still serves, it then has the others check their files, and plans again with only those that have done
 //      so. It records the repair, and the caller restarts the member.
@@ -14,9 +14,9 @@
 //      folder.
 //
 // Three invariants hold: no repair is recorded unless another member has a sound state; no file is moved
-// before the repair is recorded; and no damaged file is deleted before the end is recorded. So after a crash,
-// the next start finds the record and continues. Only the repair of a state that was not moved within
-// kOrderLifetime is dropped, and the others are then asked again.
+// before the repair is recorded; and no damaged log or state is deleted before the end is recorded. So after
+// a crash, the next start continues the repair. It asks the others again if the order was not completely
+// stored, if the record is damaged, or if a damaged state was not moved within kOrderLifetime.
 //
 // For example, a member finds a damaged table after it has stored entry 120, and the two others report and
 // check sound files. It records the repair, and restarts. If its log ends at 125, the state is moved, and the

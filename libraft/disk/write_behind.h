@@ -1,11 +1,12 @@
-// Keeps the files of a state behind its log, while its memory is ahead.
+// Delays the disk writes of a state machine until the log has their entries durably.
 // libraft/README.md#applying-ahead-of-a-slow-disk explains when a member applies entries that its own log
 // lacks, and why that is safe.
 //
 // If the effects of such an entry reached the files, a crash could leave a state that is newer than the log.
 // So the state machine asks this class before each write. Usually the answer is "write now". The write waits
 // here instead if the log lacks its entry, if earlier writes still wait, or if the disk is slow. Another
-// thread makes it once the log has the entry. The state machine must let its readers see it meanwhile.
+// thread performs the write once the log has the entry. Until then, the state machine must serve that data
+// from memory.
 //
 // Two invariants hold: no write begins before the log has its entry durably, and the writes are made one at a
 // time, in their order. For example, the entries 7 to 9 are applied while the log ends at 6. When it reaches

@@ -5,18 +5,21 @@
 // after their timeout that the outcome is unknown. So the writes wait here, where they can still be refused
 // safely.
 //
-// Each lane proposes its writes in order, as long as its proposed and unapplied bytes are below the window
-// (proposal_window.h). A write is refused in three cases:
+// Writes are divided into lanes by their kind and size (ProposalLane). Each lane proposes its writes in
+// order, as long as its proposed and unapplied bytes are below the window (proposal_window.h). A write is
+// refused in three cases:
 //   - When it arrives, if kWaitingBytesMax already wait in its lane.
 //   - When it arrives, if its lane is overloaded: writes have been waiting without a break for half of the
-//     timeout, and at the lane's recent rate this one would wait for more than half of the timeout. A shorter
-//     backlog may be a burst. A lane that has proposed nothing for an eighth of the timeout is stalled, as
-//     during an election. It is not overloaded, and its backlog counts as new when it moves again.
+//     timeout, the oldest has waited for over a quarter of it, and at the rate since then this one would wait
+//     for more than half of it. A shorter backlog may be a burst. A lane that has proposed nothing for an
+//     eighth of the timeout is stalled, as during an election. It is not overloaded, and these times start
+//     again when it next proposes a write.
 //   - When it has waited for four fifths of the timeout, so that its client gets a definite answer in time.
 //     While the queue is paused for lack of a leader, writes instead wait until they time out.
 //
-// Three invariants hold: a refused write was never proposed, so it is never applied; a lane exceeds the
-// window by at most one write; and no write waits here for a write of another lane.
+// Three invariants hold: a refused write was never proposed, so it is never applied; a write is proposed only
+// while its lane is below the window; and each lane counts only its own bytes against the window, whose size
+// is the same for all.
 //
 // For example, the timeout is 8 s, and a lane that applies 10 MB/s receives 20 MB/s. After 4 s, 40 MB wait,
 // which will take another 4 s. From then on, about every second write is refused at once, and the others are

@@ -4,17 +4,18 @@
 // large, the surplus forms a queue in the log, where a small or urgent write cannot overtake it. So the
 // window is twice the bandwidth-delay product, as in TCP's BBR. The rate is that at which writes were
 // recently applied, but at least kRateMin. The delay is the latency of a write that meets no queue, without
-// the time for its own bytes.
+// the time for its own bytes. The window is also at least kOverlapFactor times the next write, so that large
+// writes overlap.
 //
 // A full window makes writes wait for each other. If their latency counted as delay, the window would grow,
 // and with it the latency, again and again. So any write can lower the delay, but only a probe can raise it.
 // A probe is a write that is proposed while every lane has less than kProbeBytes under way. One is due every
-// 0.5 to 5 seconds, depending on the delay. If the window has been full since the last one, it shrinks to
-// kProbeBytes until the next is proposed.
+// 0.5 to 5 seconds, depending on the delay. When one is due and the window has been full since the last one,
+// the window shrinks to kProbeBytes until the probe is proposed.
 //
-// Two invariants hold: apart from that moment, the window is between kBytesMin and kBytesMax; and the delay
-// rises only as far as the lowest one of the last two probes and of all writes between them, so a single slow
-// moment does not enlarge the window.
+// Two invariants hold. Except while it waits for a probe, the window is between kBytesMin and kBytesMax. And
+// the delay never rises above the lowest latency that was measured from the previous probe through the latest
+// one, so a single slow moment does not enlarge the window.
 //
 // For example, at 100 MB/s and a delay of 30 ms, the window is 6 MB. With a delay of 1 ms, it is kBytesMin.
 // If the delay rises from 30 to 50 ms for good, the window becomes 10 MB after the second probe.

@@ -3,16 +3,18 @@
 // The answer "go elsewhere" makes a client repeat any call, even a write. The invariant is therefore that
 // only a call that has had no effect, and never will, gets this answer. Calls meet the gate in one of two
 // ways:
-//   - admit(): a call with effects waits here before it begins, as long as the member has an obstacle. Once
-//     it has begun, it is never sent away.
+//   - admit(): a call with effects waits here before it begins, as long as the member has an obstacle, and
+//     the waiting calls fit into kHeldBytesMax. Once it has begun, it is never sent away.
 //   - while_waiting(): a call without effects begins at once, because it may well succeed: a member whose
-//     disk hangs still renews leases. The gate only ends its wait.
+//     disk hangs still renews leases. If it is still waiting when the verdict is final, the gate sends it
+//     away. A call that needs nothing but a leader is sent away only if the member is cut off.
 //
 // A call is sent away once the verdict is final (judge.h), and the call has been here for 100 to 150 ms. This
 // pause keeps clients from using up their attempts, and its random part keeps periodic ones from meeting this
-// member every time. A call stays, and is treated like that of a client that cannot retry, if the cluster has
-// no other member, or if it keeps coming back (comebacks.h): after kRefusalsMax refusals, or a request
-// timeout after the first one.
+// member every time. A call is handled here instead if the cluster has no other member, or if it keeps coming
+// back (comebacks.h): after kRefusalsMax refusals, or a request timeout after the first one. A call that
+// requires a leader gets etcd's error while there is none. When the member stops, all calls that have not
+// begun are sent away at once.
 //
 // For example, a put of etcd's Go client arrives just after the member has lost its leader. If there is a new
 // one within an election timeout, the put begins then, and its client notices only the delay. Otherwise it is

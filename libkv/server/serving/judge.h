@@ -2,29 +2,31 @@
 //
 // A member that is reachable but cannot serve keeps its share of the calls until they time out, although the
 // other members would answer at once. It can find that out without asking anybody: it needs a leader, a link
-// to that leader, and a state that follows the commit index which the leader reports in every heartbeat.
+// to that leader, and a state that follows the commit index which the leader reports in every heartbeat. It
+// must also have joined, and not have diverged. A reason why it cannot serve is called an obstacle.
 //
 // Being slow is no obstacle, because the clients of a slow member still get their answers, and the others may
 // be as slow. So the judge looks for a lack of progress. From time to time it notes the leader's commit index
-// as a goal, just as a linearizable read would. Reaching a goal is progress. So is a state machine that
-// computes, as under overload, and a single large entry that arrives slowly. The age of the oldest goal that
-// is not reached is the lag. The member is behind if:
+// as a goal, just as a linearizable read would. Reaching a goal is progress. So is a state machine that is
+// busy applying entries, as under overload, and a single large entry that arrives slowly. The age of the
+// oldest goal that is not reached is the lag. The member is behind if:
 //   - it has made no progress for an election timeout; or
 //   - its lag has reached the request timeout, so that a read would fail; or
 //   - it is catching up: it reaches old goals, but has not even received entries that were committed an
-//     election timeout ago, although its log keeps up with what arrives.
+//     election timeout ago, and its own disk is not the cause.
 //
-// It stays behind until it reaches a goal with a lag of less than half of the request timeout, and is not
-// catching up.
+// It also counts as behind at its start, and after a time without a leader. It stays behind until it reaches
+// a goal with a lag of less than half of the request timeout, and is not catching up.
 //
 // A slow disk is no obstacle either, because the member applies entries ahead of it. A disk is hung if writes
 // wait and none has finished for the time that is_disk_hung() allows. That time is meant to end before the
 // member has to stop applying, so that it still answers the calls which it has accepted.
 //
-// An obstacle first casts a doubt, which is all that an ordinary election does. The invariant is that the
-// verdict becomes final only after an election timeout without a moment of serving, and ends as soon as there
-// is no obstacle. For example, a follower stops applying at second 0, while the others go on committing. With
-// an election timeout of one second, it is in doubt at second 1, and cannot serve from second 2 on.
+// When an obstacle appears, the verdict is at first only a doubt, so that an ordinary election sends no
+// client away. The invariant is that the verdict becomes final only after an election timeout without a
+// moment of serving, and ends as soon as there is no obstacle. For example, a follower stops applying at
+// second 0, while the others go on committing. With an election timeout of one second, it is in doubt at
+// second 1, and cannot serve from second 2 on.
 #pragma once
 
 #include <chrono>

@@ -82,6 +82,7 @@ std::uint64_t days_to_record(const BackupSettings& settings) {
   // Nobody has chosen this number: kvsnap setup of releases 0.3 and 0.4 has left it in the record.
   constexpr std::uint64_t kOldTrialKeepDays = 36500;
   if (record && record->keep_days == kOldTrialKeepDays) return kUndecidedKeepDays;
+  // Deleting the line KEEP_DAYS must not shorten a retention that was longer than the default.
   return std::max(BackupSettings().keep_days, record ? record->keep_days : 0);
 }
 

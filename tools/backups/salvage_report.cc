@@ -195,6 +195,8 @@ void judge_auth(const MemberSources& sources, const kv::SalvagePlan& plan, const
   report.auth_doubts.push_back(
       "after entry " + to_string(last) +
       ", authentication may have been enabled, users deleted, passwords changed or permissions revoked");
+  // If only the last entries may be lost, and none of the readable ones has changed authentication, the
+  // users stay as they are unless --auth is given.
   const bool is_archived = !plan.is_archive_foreign && sources.facts().archive.indexes.last() >= last;
   if (evidence.lacks_auth_change || (sources.log() != MemberSources::Log::kOwn && !is_archived))
     report.is_auth_affected = true;

@@ -75,7 +75,14 @@ def option_tag(heading: str) -> str:
 
 
 def options(block: str, form: str = "Ds") -> list[str]:
-    return tagged([[option_tag(heading), *prose(text)] for heading, text in columns(block)], form)
+    """Formats a list of options. An alias takes the value of its option, even if the help does not show it."""
+    listed = columns(block)
+    values = {f"the same as {name}": value for heading, _ in listed for name, _, value in [heading.split(", ")[-1].partition(" ")]}
+    items = []
+    for heading, text in listed:
+        complete = heading if " " in heading else f"{heading} {values.get(text, '')}".strip()
+        items.append([option_tag(complete), *prose(re.sub(r"(\(0: [^)]*\)) \(default: 0\)$", r"\1", text))])
+    return tagged(items, form)
 
 
 def server_option(line: str, note: str) -> list[str]:
@@ -110,6 +117,7 @@ class Program:
     def __init__(self, path: Path):
         self.path = path
         self.overview = self.help()
+        self.first_command_with: dict[str, str] = {}
         self.parts: dict[str, Callable[[], list[str]]] = {
             "commands": self.commands,
             "options": lambda: options(sections(self.overview)["Options"]),
@@ -125,7 +133,8 @@ class Program:
         return subprocess.run([self.path, *command.split(), "--help"], stdout=subprocess.PIPE, text=True, check=True).stdout
 
     def command(self, name: str) -> list[str]:
-        """Formats the help of a command. Its last paragraph, which refers to the overview, is left out."""
+        """Formats the help of a command. Its last paragraph, which refers to the overview, is left out, and the long
+        description of an argument that several commands share is given only once."""
         summary, usage, *blocks, _ = self.help(name).split("\n\n")
         arguments = usage.partition(f"{self.path.name} {name}")[2].strip()
         breakable = literal(arguments).replace("|", r"|\:")
@@ -136,6 +145,8 @@ class Program:
                 lines += [".Pp", *options(body, "Ds -compact")]
             elif title == "Examples:":
                 lines += [] if body.strip() == f"{self.path.name} {name}" else display(body)
+            elif (argument := re.match(r"SNAPSHOT|BACKUPS", block)) and (first := self.first_command_with.setdefault(block, name)) != name:
+                lines += [".Pp", f"{argument[0]} is as for", f".Cm {first} ."]
             else:
                 lines += [".Pp", *(definitions(block) if block.startswith(" ") else prose(block))]
         return lines

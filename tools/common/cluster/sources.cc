@@ -366,6 +366,7 @@ std::optional<ClientOptions> as_members_of_usual_cluster(const OptionTables& tab
   const auto usual = parse_client_options(tables, write_command_line(items), environment);
   if (!options || !usual || !usual->text("discovery-srv").empty()) return std::nullopt;
   options->set("endpoints", {endpoints, "--endpoints"});
+  // Nothing is prompted for here, so a login whose password has to be typed is not carried over.
   const auto cluster = client_settings(*usual, {});
   const auto target = client_settings(*options, {});
   if (!cluster || !target || !are_members(*target, *cluster, list_members)) return std::nullopt;

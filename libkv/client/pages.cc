@@ -84,6 +84,7 @@ Result<std::string> Pages::fetch(const Until& until) {
     if (response || keys <= 1) return response;
     auto bytes = refused_bytes(response.error());
     // The server reads all requested keys before it announces their size, and may not get that far in time.
+    // So a page of many keys that times out is requested once more, with fewer keys.
     if (response.error().code == ErrorCode::kTimeout && keys > kPageKeysFirst && !until.is_over() &&
         !std::exchange(has_timed_out, true))
       bytes = kBytesAfterTimeout;

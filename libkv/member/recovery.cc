@@ -479,7 +479,7 @@ std::string describe(const Recovery& recovery) {
             " not known to be committed: clients may have\nreceived an error.\n";
   }
   text += "The old data is in " + recovery.copy + ". Delete it when you no longer need it.\n\nNext:\n" +
-          "- Delete the data directories of the other members. They must not be started with their old "
+          "- Move the data directories of the other members away. They must not be started with their old "
           "data.\n- Start kvd on this machine with its usual settings.\n- Add the other members again:\n";
   for (const kv::MemberInfo& member : recovery.others) {
     text += "    kvctl member add " +

@@ -226,8 +226,9 @@ const auto kOptions = std::to_array<Option>({
     supported("strict-reconfig-check", kSwitch, &Config::strict_reconfig_check,
               "reject member changes that risk the quorum"),
     supported("force-new-cluster", kSwitch, &Config::force_new_cluster,
-              "run kvd recover first, unless set last time"),
-    note("It acts again only after a start without it, or if both the name and the peer URLs have changed."),
+              "keep only this member, as kvd recover does"),
+    note("It acts at one start, and again only after a start without it, or if both the name and the peer "
+         "URLs have changed."),
     supported("convert-restored", kSwitch, &Config::convert_restored,
               "convert data that etcdutl has just restored"),
     note("All other data of etcd is still refused, so the option can stay set."),
@@ -312,7 +313,7 @@ const auto kOptions = std::to_array<Option>({
     note("The lists, in PEM or DER format, also apply to established connections. Unlike in etcd, each "
          "revokes only certificates of its own issuer."),
     supported("client-cert-file", kText, client_tls(&Tls::client_cert_file),
-              "certificate that is checked, but never presented"),
+              "for etcd's settings: checked, but not used"),
     supported("client-key-file", kText, client_tls(&Tls::client_key_file), "private key of that certificate"),
     supported("auto-tls", kSwitch, &Config::creates_client_certificate,
               "present a self-signed certificate to clients"),

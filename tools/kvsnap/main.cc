@@ -99,7 +99,7 @@ constexpr auto kUpload = std::to_array<OptionSpec>({
 
 constexpr std::string_view kWhichBackups =
     "BACKUPS is a directory of backups, or its copy on a remote: s3:bucket/kvd.\n"
-    "Without it, the command checks all destinations in /etc/default/kvd-backup.\n"
+    "Without it, the command reports on all destinations in /etc/default/kvd-backup.\n"
     "Unless --data-dir or these settings name a member to compare with, everything after\n"
     "the last time that can be restored counts as lost.";
 

@@ -1,4 +1,5 @@
 // snapshot save, snapshot status: backups of a cluster. libkv/snapshot/FORMAT.md describes the format.
+#include <algorithm>
 #include <array>
 #include <ostream>
 #include <string>
@@ -27,9 +28,10 @@ constexpr std::array kSaveOptions = {
 /// certain member, or of each. kvctl's own settings name a whole cluster, and cause no warning in a nightly
 /// job.
 void warn_of_several_endpoints(const Context& context, const SnapshotSourceChoice& source) {
+  const bool is_typed = std::ranges::any_of(
+      context.cluster_options, [](const std::string& option) { return option.starts_with("--endpoints"); });
   const std::string& origin = context.options.origin("endpoints");
-  if (context.settings.endpoints.size() < 2 || (origin != "--endpoints" && origin != "ETCDCTL_ENDPOINTS"))
-    return;
+  if (context.settings.endpoints.size() < 2 || (!is_typed && origin != "ETCDCTL_ENDPOINTS")) return;
   const auto& chosen = source.settings.endpoints;
   context.notify("warning: " + origin + " has several endpoints, and the snapshot comes only from " +
                  (chosen.size() == 1 ? chosen.front().text : "one of them"));

@@ -31,7 +31,6 @@ HINTS = (
     ("kvctl log app/a --limit 1", "add --all", ""),
     ("kvctl log app/ --prefix --limit 1", "continue with --rev", ""),
     ("kvctl export app", "write: app/", "exported .*"),
-    ("kvctl export file.json", "redirect the output", "exported .*"),
     ("kvctl restore-keys app/ --rev {revision}", "use --rev", "restored .*"),
     ("kvctl role grant-permission staff read app/", "add --prefix", ""),
     ("kvsnap du snap app", "write: app/", ""),

@@ -43,7 +43,7 @@ class SlipTestCase(AtTerminal):
 class Undo(SlipTestCase):
     def assert_undone(self, said, before):
         """Pastes the commands in `said`. They must not touch a key that another client has changed in the meantime."""
-        commands = re.findall(r"(?m)^  kvctl restore-keys .*--expect-cluster=.*$", said)
+        commands = re.findall(r"(?m)^  kvctl .*--expect-cluster=.*$", said)
         self.assertTrue(commands, said)
         self.assertNotEqual(self.stored(), before, said)
         bystander = next((key for key, value in self.stored().items() if before.get(key) == value and key.isalpha()), None)
@@ -73,6 +73,9 @@ class Undo(SlipTestCase):
                 ("false | kvctl cas app/a 'was app/a' -", "OK\n", "standard input is empty"),
                 ("kvctl put app/a ignore-value", "OK\n", "write --ignore-value"),
                 ("echo v | kvctl put app/a \u2013if-present", "OK\n", "write --if-present"),
+                ("kvctl incr 'count '", "1\n", "white space"),
+                ("VISUAL='echo edited >' kvctl edit 'app/a '", "OK\n", "white space"),
+                (r"""printf 'version("app/a ") = "0"\n\nput app/a v\n\n\n' | kvctl txn""", "SUCCESS\n\nOK\n", "white space"),
                 ("kvctl put 'app/a ' v", "OK\n", "white space"),
                 ("kvctl put $'app/a\\r' v", "OK\n", "white space"),
                 (r"printf '\ndel app/b web/b\nput zone 1\n\n\n' | kvctl txn", "SUCCESS\n\n4\n\nOK\n", "add --range"),
@@ -96,6 +99,10 @@ class Undo(SlipTestCase):
     def test_a_slip_that_changes_nothing_has_only_the_warning(self):
         for line, warning in (("kvctl del web/a app/a", "nothing is deleted"), ("false | kvctl txn", "ends too early"),
                               ("false | kvctl import -q", "the input is empty"),
+                              ("kvctl role add 'r '", "white space"), ("kvctl lock 'l ' -- true", "white space"),
+                              ("kvctl user add 'bob :secret '", '"bob " begins'),
+                              ("kvctl role add q >/dev/null; kvctl role grant-permission q read 'app/ ' --prefix", "white space"),
+                              ("kvctl export file.json 2> >(grep -v ^exported >&2); wait $!", "redirect the output"),
                               ("kvctl role add r >/dev/null; kvctl role grant-permission r read app/ prefix", "write --prefix")):
             self.assertRegex(self.in_script(line)[1], rf"\Awarning: .*{warning}.*\n\Z")
         self.assertEqual(set(self.stored()), set(KEYS))
@@ -111,7 +118,7 @@ class Undo(SlipTestCase):
                 self.assert_undone(said, before)
         self.assertEqual(self.screen("kvctl del app/a; kvctl del -q web/ --prefix"), "1\n2\n")
 
-    def test_the_keys_of_a_revoked_lease_come_back_with_its_ttl(self):
+    def test_the_keys_of_a_revoked_lease_come_back_with_that_lease(self):
         for count in (2, 101):
             lease = self.kvctl("lease", "grant", "1h", "--print-id").decode().strip()
             puts = "".join(f"put leased/{count}/{number} v --lease {lease}\n" for number in range(count))
@@ -119,6 +126,7 @@ class Undo(SlipTestCase):
             before = self.stored()
             self.assert_undone(self.screen(f"kvctl lease revoke {lease}"), before)
             self.assertIn(b'"ttl":3600', self.kvctl("export", f"leased/{count}/1"))
+            self.assertEqual(self.lease_of(f"leased/{count}/1"), int(lease, 16))
 
     def test_a_slip_that_changes_only_a_lease_is_undone(self):
         lease = self.kvctl("lease", "grant", "1h", "--print-id").decode().strip()
@@ -171,7 +179,9 @@ class Snapshots(SlipTestCase):
         save = f"kvctl snapshot save {self.directory}/several"
         for line in (f"{save} --endpoints {both}", f"env -u KVCTL_ENDPOINTS ETCDCTL_ENDPOINTS={both} {save}"):
             self.assertRegex(self.in_script(line)[1], r"\Awarning: .*several endpoints.* only from \S+\n\Z")
-        for line in (save, f"KVCTL_ENDPOINTS={both} {save}", f"{save} --quiet --endpoints {both}"):
+        (self.directory / "contexts").write_text(f"[both]\nendpoints = {both}\n")
+        for line in (save, f"KVCTL_ENDPOINTS={both} {save}", f"{save} --quiet --endpoints {both}",
+                     f"env -u KVCTL_ENDPOINTS KVCTL_CONFIG={self.directory}/contexts {save} --context both"):
             self.assertEqual(self.in_script(line)[1], "", line)
 
     def test_a_terminal_that_would_damage_a_snapshot_is_refused(self):

@@ -67,12 +67,16 @@ class Addition {
         guesses_max_(std::clamp<std::size_t>(kGuessedKeyBytesMax / (key.size() + 1), 1, kGuessesMax)) {}
 
   /// Returns nothing if nothing was written.
-  Outcome<std::optional<std::int64_t>> attempt() {
+  Outcome<std::optional<CounterSum>> attempt() {
     const auto found = client_.get(key_);
     if (!found) return refuse(mark_not_applied(failure_of(found.error())));
     if (!*found) {
-      TRY_ASSIGN(const bool created, client_.compare_and_swap(key_, 0, std::to_string(increment_)));
-      return created ? std::optional(increment_) : std::nullopt;
+      Txn creation;
+      creation.when(mod_revision_of(key_) == 0);
+      creation.then(put_op(key_, std::to_string(increment_)));
+      TRY_ASSIGN(const auto created, client_.call(creation.request));
+      if (!created.succeeded()) return std::nullopt;
+      return CounterSum{increment_, created.header()};
     }
     TRY_ASSIGN(const std::vector<Guess> guesses, guess_from((*found)->value()));
     etcdserverpb::TxnRequest txn;
@@ -83,7 +87,9 @@ class Addition {
     guess_count_ = std::min(guess_count_ * kGuessesGrowth, guesses_max_);
     if (is_too_large) return std::nullopt;
     if (!response) return refuse(response.error());
-    return outcome_of(follow_search(*response, guesses));
+    TRY_ASSIGN(const auto written, follow_search(*response, guesses));
+    if (!written) return std::nullopt;
+    return CounterSum{*written, response->header()};
   }
 
  private:
@@ -128,7 +134,7 @@ std::optional<std::int64_t> parse_counter(std::string_view text) {
   return parse_number<std::int64_t>(text);
 }
 
-Outcome<std::int64_t> add_to_counter(Client& client, const std::string& key, std::int64_t increment) {
+Outcome<CounterSum> add_to_counter(Client& client, const std::string& key, std::int64_t increment) {
   const auto timeout = client.settings().timeout;
   // Only checked between attempts: a write that is cut short has an unknown outcome.
   const Until until{timeout.count() == 0 ? SteadyTime::max() : SteadyTime::clock::now() + timeout};

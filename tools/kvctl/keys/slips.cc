@@ -6,6 +6,7 @@
 #include <string_view>
 #include <thread>
 
+#include "libraft/base/text.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/keys/requests.h"
 
@@ -29,12 +30,11 @@ const OptionSpec* switch_named_by(std::string_view word, std::span<const OptionS
   return option == nullptr || tables.takes_value(*option) ? nullptr : &tables.resolve(*option);
 }
 
-void warn_of_outer_white_space(Io& io, std::string_view key) {
-  const auto is_outside = [key](std::string_view space) {
-    return key.starts_with(space) || key.ends_with(space);
-  };
-  if (std::ranges::any_of(kWhiteSpace, is_outside))
-    warn_of_slip(io, "the key " + quote(key) + " begins or ends with white space");
+/// Whether a word of a command's usage, such as [RANGE_END], stands for a key or for another name.
+bool is_name(std::string_view placeholder) {
+  constexpr auto kNames = std::to_array<std::string_view>({"KEY", "RANGE_END", "PREFIX", "NAME", "ROLE"});
+  if (placeholder.starts_with('[')) placeholder.remove_prefix(1);
+  return std::ranges::any_of(kNames, [placeholder](auto name) { return placeholder.starts_with(name); });
 }
 
 /// Looks at the first `count` arguments.
@@ -52,15 +52,27 @@ void warn_of_switch_names(Io& io, std::span<const OptionSpec> options, const Par
 }  // namespace
 
 void warn_of_slip(Io& io, const std::string& text) {
-  io.err << "warning: " << text << std::endl;
+  io.err << "warning: " + text + '\n' << std::flush;
   io.has_warned_of_slip = true;
+}
+
+void warn_of_outer_white_space(Io& io, std::string_view name) {
+  const auto is_outside = [name](std::string_view space) {
+    return name.starts_with(space) || name.ends_with(space);
+  };
+  if (std::ranges::any_of(kWhiteSpace, is_outside))
+    warn_of_slip(io, quote(name) + " begins or ends with white space");
 }
 
 void warn_of_odd_arguments(const Context& context, const CommandSpec& command) {
   const auto& arguments = context.options.arguments();
   const std::size_t count = std::min(arguments.size(), context.arguments_before_separator);
   if (count == 0) return;
-  if (command.arguments.starts_with("KEY")) warn_of_outer_white_space(context.io, arguments[0]);
+  const auto placeholders = raft::split_list(command.arguments, ' ');
+  for (std::size_t i = 0; i < std::min(count, placeholders.size()); ++i) {
+    const std::size_t password = placeholders[i].contains(':') ? arguments[i].find(':') : std::string::npos;
+    if (is_name(placeholders[i])) warn_of_outer_white_space(context.io, arguments[i].substr(0, password));
+  }
   // A word can only have been meant as an option if the command line is complete without it.
   if (check_arguments("kvctl", command, arguments.size() - 1))
     warn_of_switch_names(context.io, command.options, context.options, count);

@@ -4,6 +4,7 @@
 
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "tools/kvctl/command.h"
@@ -13,8 +14,11 @@ namespace tools::kvctl {
 /// Prints a warning, also with --quiet. A change of keys that follows says how it is undone (see undo.h).
 void warn_of_slip(Io& io, const std::string& text);
 
-/// Warns of an argument that is one of the command's switches without its dashes, and of a key that begins or
-/// ends with white space. Arguments after -- are taken as meant.
+/// Warns if a key or another name begins or ends with white space.
+void warn_of_outer_white_space(Io& io, std::string_view name);
+
+/// Does that for the arguments of a command, and warns of one that is one of the command's switches without
+/// its dashes. Arguments after -- are taken as meant.
 void warn_of_odd_arguments(const Context& context, const CommandSpec& command);
 
 /// The same for a put or a del in a transaction, whose `words` were `parsed` with `options`.

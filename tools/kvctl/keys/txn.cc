@@ -76,6 +76,7 @@ Outcome<ExitCode> run_txn(Context& context) {
   TRY_ASSIGN(const TxnRequest request,
              parse_transaction(interactive ? context.io.in : context.input(), prompt, has_input, parse_words,
                                context.io.follows_etcd, &has_ended_early));
+  for (const auto& compare : request.compare()) warn_of_outer_white_space(context.io, compare.key());
   // The program that writes the transaction may have failed halfway.
   if (has_ended_early)
     warn_of_slip(context.io,

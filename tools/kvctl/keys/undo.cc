@@ -59,13 +59,11 @@ void ChangedKeys::add(const KeyRange& range, const etcdserverpb::DeleteRangeResp
   deleted += response.deleted();
 }
 
-std::vector<AdvisedCommand> undo_commands(const ChangedKeys& changed, std::int64_t revision,
-                                          const CommandWords& options) {
+std::vector<AdvisedCommand> undo_commands(const ChangedKeys& changed, std::int64_t revision) {
   std::vector<AdvisedCommand> commands;
   const auto add = [&](const CommandWords& selection, CommandWords keys) {
     if (keys.empty()) return;
     CommandWords name{"restore-keys", "--rev=" + std::to_string(revision)};
-    name.insert(name.end(), options.begin(), options.end());
     name.insert(name.end(), selection.begin(), selection.end());
     commands.push_back(command_with_keys(std::move(name), std::move(keys)));
   };
@@ -100,7 +98,8 @@ void print_undo(const Context& context, std::uint64_t cluster, std::vector<Advis
   if (commands.empty()) return;
   context.io.out.flush();
   const Advice advice{"To undo this" + caveat + ", run", std::move(commands)};
-  context.io.err << advice_message(advice, {context.cluster_options, cluster}) << std::endl;
+  // With one write, because a later command of a pipeline may print to the same terminal.
+  context.io.err << advice_message(advice, {context.cluster_options, cluster}) + '\n' << std::flush;
 }
 
 void offer_undo(const Context& context, const ChangedKeys& changed,
@@ -114,9 +113,14 @@ void offer_undo(const Context& context, const ChangedKeys& changed,
   print_undo(context, header.cluster_id(), std::move(commands));
 }
 
+void offer_undo_of_put(const Context& context, const std::string& key,
+                       const etcdserverpb::ResponseHeader& header) {
+  offer_undo(context, ChangedKeys{.ranges = {{key, ""}}, .puts = {key}}, header);
+}
+
 void offer_undo(const Context& context, const etcdserverpb::LeaseTimeToLiveResponse& lease,
                 const etcdserverpb::ResponseHeader& header) {
-  if (!offers_undo(context, lease.keys_size())) return;
+  if (lease.keys().empty() || !offers_undo(context, lease.keys_size())) return;
   ChangedKeys changed;
   std::string caveat;
   if (lease.keys_size() <= kNamedKeysMax) {
@@ -127,8 +131,10 @@ void offer_undo(const Context& context, const etcdserverpb::LeaseTimeToLiveRespo
     changed.ranges.push_back(prefix_range(prefix));
     caveat = ", and all later changes of other keys with the same prefix";
   }
-  const std::string ttl = "--ttl=" + std::to_string(lease.grantedttl()) + "s";
-  print_undo(context, header.cluster_id(), undo_commands(changed, header.revision() - 1, {ttl}), caveat);
+  std::vector<AdvisedCommand> commands = undo_commands(changed, header.revision() - 1);
+  commands.insert(commands.begin(), guarded_command({"lease", "grant", "--id=" + lease_text(lease.id())},
+                                                    {std::to_string(lease.grantedttl())}));
+  print_undo(context, header.cluster_id(), std::move(commands), caveat);
 }
 
 }  // namespace tools::kvctl

@@ -21,9 +21,8 @@ struct ChangedKeys {
   void add(const KeyRange& range, const etcdserverpb::DeleteRangeResponse& response);
 };
 
-/// Returns the commands that restore exactly these keys as of `revision`. Each of them gets `options`.
-std::vector<AdvisedCommand> undo_commands(const ChangedKeys& changed, std::int64_t revision,
-                                          const CommandWords& options = {});
+/// Returns the commands that restore exactly these keys as of `revision`.
+std::vector<AdvisedCommand> undo_commands(const ChangedKeys& changed, std::int64_t revision);
 
 /// Whether the user is told how to undo a change: after warn_of_slip(), and at a terminal if several keys
 /// were deleted.
@@ -36,6 +35,10 @@ void print_undo(const Context& context, std::uint64_t cluster, std::vector<Advis
 /// Prints the commands that undo a request, if offers_undo(). `header` is that of its response.
 void offer_undo(const Context& context, const ChangedKeys& changed,
                 const etcdserverpb::ResponseHeader& header);
+
+/// The same for a request that has written one key.
+void offer_undo_of_put(const Context& context, const std::string& key,
+                       const etcdserverpb::ResponseHeader& header);
 
 /// The same for a lease that was revoked. `lease` was read with its keys just before.
 void offer_undo(const Context& context, const etcdserverpb::LeaseTimeToLiveResponse& lease,

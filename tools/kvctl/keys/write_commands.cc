@@ -100,8 +100,6 @@ Outcome<ExitCode> send_put(Context& context, std::vector<etcdserverpb::Compare> 
                            PutRequest request) {
   const std::string key = request.key();
   const bool may_drop_ttl = leaves_no_lease(request) && !context.options.is_set("lease");
-  ChangedKeys changed;
-  changed.add(request);
   TRY_ASSIGN(const auto response, write_if(context.client, std::move(compares), std::move(request)));
   if (context.options.is_on("print-rev")) {
     context.io.out << response.header().revision() << '\n';
@@ -109,7 +107,7 @@ Outcome<ExitCode> send_put(Context& context, std::vector<etcdserverpb::Compare> 
     print(context.io.out, style_of(context.settings), response);
   }
   if (may_drop_ttl) report_dropped_ttls(context, {key}, response.header().revision());
-  offer_undo(context, changed, response.header());
+  offer_undo_of_put(context, key, response.header());
   return kExitOk;
 }
 
@@ -219,8 +217,9 @@ Outcome<ExitCode> run_incr(Context& context) {
   TRY_ASSIGN(const std::string key, read_key(context.options, arguments[0]));
   const auto increment = arguments.size() > 1 ? parse_counter(arguments[1]) : std::optional<std::int64_t>(1);
   if (!increment) return refuse_usage("invalid N \"" + arguments[1] + "\": must be an integer");
-  TRY_ASSIGN(const std::int64_t after, add_to_counter(context.client, key, *increment));
-  context.io.out << after << '\n';
+  TRY_ASSIGN(const CounterSum sum, add_to_counter(context.client, key, *increment));
+  context.io.out << sum.value << '\n';
+  offer_undo_of_put(context, key, sum.header);
   return kExitOk;
 }
 

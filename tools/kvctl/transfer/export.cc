@@ -6,7 +6,6 @@
 #include <optional>
 
 #include "libkv/client/pages.h"
-#include "tools/common/output/hint.h"
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
@@ -95,8 +94,8 @@ Outcome<ExitCode> run_export(Context& context) {
   if (keys > 0) {
     hint_at_neighbours(context, prefix);
   } else if (!hint_at_similar_keys(context, prefix_range(prefix), state.revision) && !arguments.empty()) {
-    print_hint(context.io.err,
-               "no key begins with " + quote(prefix) + "; to export into a file, redirect the output");
+    context.notify("warning: no key begins with " + quote(prefix) +
+                   "; to export into a file, redirect the output");
   }
   return kExitOk;
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Runs the Python tests of the last release, unchanged, against the programs in KVD_BIN_DIR.
 
-Each failure needs an entry in tests/compatibility/previous_failures, and each entry needs its failure.
+Each failure needs an entry in tests/compatibility/previous_failures, and each entry needs its failure, unless that is a race.
 """
 
 import argparse
@@ -30,9 +30,9 @@ def read_entries(text):
     entries = {}
     for line in text.splitlines():
         if line and not line.startswith("#"):
-            found = re.fullmatch(r"(\S+) +(\S+) +((?:row|internal): .+)", line)
+            found = re.fullmatch(r"(\S+) +(\S+) +((?:row|internal|race): .+)", line)
             if not found:
-                raise ValueError(f"{ENTRIES.name}: neither a row nor an internal detail: {line}")
+                raise ValueError(f"{ENTRIES.name}: neither a row, an internal detail nor a race: {line}")
             entries[found[1], found[2]] = found[3]
     return entries
 
@@ -47,7 +47,7 @@ def complaints(outputs, entries, rows):
     failures = {(name, case) for name, output in outputs.items() if output is not None for case in failed_cases(output)}
     found = [f"{name} {case}: fails, and has no entry" for name, case in sorted(failures - entries.keys())]
     for (name, case), reason in entries.items():
-        if name in outputs and (name, case) not in failures:
+        if name in outputs and (name, case) not in failures and not reason.startswith("race: "):
             found.append(f"{name} {case}: has an entry, but passes")
         if reason.startswith("row: ") and reason.removeprefix("row: ") not in rows:
             found.append(f"{name} {case}: the table in the release notes has no such row")

@@ -33,8 +33,12 @@ class Complaints(unittest.TestCase):
         self.assertEqual(len(judge({"cli": None}, BOTH)), 2)
         self.assertEqual(judge({"ids": None}, BOTH), [])
 
+    def test_a_race_may_end_either_way(self):
+        for output in (None, ""):
+            self.assertEqual(judge({"cli": output}, "cli - race: it does not wait"), [])
+
     def test_an_entry_without_a_reason_is_refused(self):
-        with self.assertRaisesRegex(ValueError, "neither a row nor an internal detail"):
+        with self.assertRaisesRegex(ValueError, "neither a row, an internal detail nor a race"):
             read_entries("cli Keys.test_one flaky")
 
     def test_the_real_entries_have_their_rows(self):

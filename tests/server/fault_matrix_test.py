@@ -19,7 +19,7 @@ from api import Api, rpc_pb2 as pb  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from errors_test import outcome  # noqa: E402
 from raw_grpc import WATCH, Client, ConnectionGroup, create_watch  # noqa: E402
-from raw_steps import get, put, txn  # noqa: E402
+from raw_steps import delete, get, put, txn  # noqa: E402
 from waiting import wait_until  # noqa: E402
 from watch_stream import WatchStream, parse_response  # noqa: E402
 
@@ -311,6 +311,15 @@ class Overload(FaultMatrixTestCase):
         made = self.api.range(b"flood/", range_end=b"flood0", keys_only=True, timeout=PATIENCE).kvs
         self.assertGreaterEqual(len(made), answers)
 
+    def slow_deletion(self) -> pb.TxnRequest:
+        """A fast machine deletes too quickly for any write to be refused. So the transaction first compares all values again and
+        again, for about the request timeout."""
+        scan = pb.Compare(key=b"old/", range_end=b"old0", target="VALUE", result="NOT_EQUAL", value=b"none")
+        began = time.monotonic()
+        self.assertTrue(self.api.kv.Txn(txn([scan], [put(b"timed")]), timeout=PATIENCE).succeeded)
+        count = min(128, int(REQUEST_SECONDS / (time.monotonic() - began)))
+        return txn([scan] * count, [delete(b"old/", range_end=b"old0")])
+
     def flood_during_deletion_of(self, keys: int) -> tuple:
         """Sends many puts while a large deletion is being applied.
 
@@ -319,11 +328,11 @@ class Overload(FaultMatrixTestCase):
         for at in range(0, keys, 100):
             last = self.api.kv.Txn.future(txn([], [put(b"old/%06d" % one) for one in range(at, at + 100)]), timeout=PATIENCE)
         last.result()
+        slow_deletion = self.slow_deletion()
         answers, asked = [0], {}
         with ConnectionGroup() as crowd:
             client = crowd.add(Client(self.cluster.servers[0].client_port, lambda *_: answers.__setitem__(0, answers[0] + 1)))
-            all_of_it = pb.DeleteRangeRequest(key=b"old/", range_end=b"old0")
-            deletion = self.api.kv.DeleteRange.future(all_of_it, timeout=PATIENCE)
+            deletion = self.api.kv.Txn.future(slow_deletion, timeout=PATIENCE)
             client.call_many("/etcdserverpb.KV/Put", [wire.bytes_field(1, b"flood/%05d" % number) for number in range(self.PUTS)])
             began = time.monotonic()
             while not deletion.done() or len(client.ended_streams) < self.PUTS:

@@ -180,6 +180,8 @@ void KvChecks::continue_from(const Branch& branch) {
 void KvChecks::record_recovery(std::int64_t revision) {
   model_.skip_to(revision);
   sessions_.clear();
+  // The new cluster can use a term again that only lost members or a forgetful disk knew.
+  previous_terms_.clear();
   entries_.push_back({.revision = revision});
 }
 

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <thread>
 
-#include "libraft/base/text.h"
+#include "libraft/base/url.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/keys/requests.h"
 

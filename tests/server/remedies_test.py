@@ -435,8 +435,8 @@ def salvage(m, command):
 
 
 def follow_manual(m, section, page):
-    text = (testenv.ROOT / f"man/{page}.7").read_text().partition(f".Sh {section}\n")[2].partition("\n.Sh ")[0]
-    salvage(m, re.search(r"kvsnap salvage /var/lib/kvd \S+", text)[0].replace("/var/lib/kvd", shlex.quote(str(m.data))))
+    text = (testenv.ROOT / f"man/{page}.7").read_text().partition(f".SH {section}\n")[2].partition("\n.SH ")[0]
+    salvage(m, re.search(r"kvsnap salvage /var/lib/kvd [\w.]+", text)[0].replace("/var/lib/kvd", shlex.quote(str(m.data))))
 
 
 def empty_data(m):

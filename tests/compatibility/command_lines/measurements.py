@@ -32,7 +32,8 @@ ENTRIES = [keys("index", "term", "first", "last"), after(r"\b(?:entry|term|entri
 FILES = [keys("dbSize", "dbSizeInUse", "bytes"), before("", SIZE), before("%")]
 TIMES = [keys("took", r"\w+_seconds"), before("", DURATION)]
 LOAD = [keys("calls", "events", "seconds", r"\w+_per_second", "mean", r"p[\d.]+", "max"),
-        after(r"\b(?:mean|p[\d.]+|max|Throughput is|too low:|Stddev is) "), before(r" (?:calls|events|writes)\b"), before("", DURATION)]
+        after(r"\b(?:mean|p[\d.]+|max|Throughput is|too low:|Stddev is) "), before(r" (?:calls|events|writes)\b"), before("", DURATION),
+        before(r" (?:failed|times)\b", r"[1-9]\d*")]  # whether any call has failed is compared
 
 # For each pattern of program and command, what its output measures.
 MEASURED = {

@@ -99,6 +99,7 @@ class Undo(SlipTestCase):
     def test_a_slip_that_changes_nothing_has_only_the_warning(self):
         for line, warning in (("kvctl del web/a app/a", "nothing is deleted"), ("false | kvctl txn", "ends too early"),
                               ("false | kvctl import -q", "the input is empty"),
+                              ('kvctl --cacert "$UNSET" del nothing', "--cacert is empty"),
                               ("kvctl role add 'r '", "white space"), ("kvctl lock 'l ' -- true", "white space"),
                               ("kvctl user add 'bob :secret '", '"bob " begins'),
                               ("kvctl role add q >/dev/null; kvctl role grant-permission q read 'app/ ' --prefix", "white space"),

@@ -86,6 +86,10 @@ class SourceChooser {
   Outcome<ClientOptions> parse(const OptionTables& tables, std::vector<std::string> words,
                                const ParsedOptions& typed) {
     TRY_ASSIGN(std::vector<std::string> warnings, check_empty_values());
+    for (const char* const name : {"cacert", "cert", "key"}) {
+      if (typed_.has(name) && typed_.get(name).value.empty())
+        warnings.push_back(typed_.get(name).origin + " is empty, so it names no file");
+    }
     TRY_ASSIGN(const SavedContext saved, find_context(named_ ? named_->value : "", environment_));
     std::vector<std::string> file_warnings = describe_unread(saved.unread);
     const bool has_address = is_context_typed_ ? typed_.has_address() : &target() != &context_;

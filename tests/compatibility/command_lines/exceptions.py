@@ -96,7 +96,8 @@ def only_keeps_the_prefix(finding):
         return {kv.get("value") for kv in seen["store"][1].get("keys", [])}
 
     line = str(finding.invocation).lower()
-    return "rev" in line and "prefix" in line and "dest-prefix" not in line and values(finding.expected) <= values(finding.actual)
+    has_other_prefix = re.search(r"dest-prefix(=| )(?!''| |$)", line)
+    return "rev" in line and "prefix" in line and not has_other_prefix and values(finding.expected) <= values(finding.actual)
 
 
 def lacks_key(seen):

@@ -170,7 +170,7 @@ OF_ETCD = [
           and re.search("could be reached|could not connect|PEM|private key|no certificate|is not the key|the list is empty|"
                         "invalid endpoint|authentication failed",
                         finding.actual["errors"])),
-    Known("an empty new password", "user (add|passwd)", "password is empty|no password", holds=is_refused),
+    Known("an empty new password", "user (add|passwd)", "(password|name of the user) is empty|no password", holds=is_refused),
     Known("the password with `--cluster`", "--cluster", aspects=("output",), holds=differs_only_in("Password: \n")),
     Known("the password with `--cluster`", "--cluster.*input",
           holds=lambda finding: finding.expected["output"].count("Password: ") == 2 and finding.actual["output"].count("Password: ") == 1),

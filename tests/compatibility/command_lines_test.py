@@ -49,7 +49,8 @@ class Comparisons(unittest.TestCase):
                 ("kvsnap", "info", "auth  enabled, 2 users", {}, {"2 users": "0 users"}),
                 ("kvctl", "log", '{"time":"2026-12-30T02:00:01Z"}', {"02:00:01": "03:04:05.6"}, {"T02:00:01Z": "", "Z": ""}),
                 ("kvctl", "bench", load, {":10": ":99", "7.5": "8"}, {"16": "8", '"failures":0': '"failures":1', '"calls":10,': ""}),
-                ("kvctl", "bench", "put: 0 calls, 24 failed\nfailed 24 times: full", {"24": "102"}, {"24 failed": "0 failed", "full": "down"}),
+                ("kvctl", "bench", "put: 0 calls, 24 failed\nfailed 24 times: full", {"24": "102"},
+                 {"24 failed": "0 failed", "full": "down"}),
                 ("kvctl", "status", status, {"4.8 kB": "980 B", "2, 5, 5": "3, 7, 7", "0.4.0, 2d813b5": "0.5.0, 1234567-dirty"},
                  {"2379": "2380", "3.7.1": "3.6.1", "true": "false"}),
                 ("kvctl", "endpoint status", '{"dbSize":10,"dbSizeQuota":20,"revision":3}', {":10": ":11"}, {":20": ":21", ":3": ":4"})):

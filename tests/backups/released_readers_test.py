@@ -25,7 +25,9 @@ class ReleasedReaders(BackupTest):
         server, key, written = self.members("a")[0], self.directory / "key.txt", set()
         remote, public_key = f"rclone:{self.directory}/remote", self.make_key(key)
         self.environment = {"RCLONE_CONFIG": "", "TMPDIR": str(self.directory)}
-        for phase in ("before", "upgraded", "rolled-back", "upgraded-again", "confirmed", "saved"):
+        # Releases before 0.3.0 cannot use a data directory that has been converted.
+        rollback = () if os.environ["KVD_RELEASE_DIR"].endswith(("fead8ac", "4c9a7d4")) else ("rolled-back", "upgraded-again")
+        for phase in ("before", "upgraded", *rollback, "confirmed", "saved"):
             is_old = phase in ("before", "rolled-back")
             with released() if is_old else contextlib.nullcontext():
                 server.start().wait_healthy(60)

@@ -78,7 +78,7 @@ class Pages(unittest.TestCase):
         listed = text.partition(".Sh LOGGING\n")[2].partition("\n.Sh ")[0]
         events = re.findall(r"[a-z-]+", " ".join(re.findall(r"^\.It Li (.*)$", listed, re.MULTILINE)))
         events += re.findall(r"event=([a-z-]+)", text)
-        self.assertGreater(len(events), 10, "this test has shown nothing")
+        self.assertGreater(len(events), 15, "this test has shown nothing")
         self.assertEqual([event for event in events if not re.search(rf'event={event}\b|"{event}"', code)], [], "no code logs these")
 
     def test_sections(self):

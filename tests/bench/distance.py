@@ -2,7 +2,6 @@
 
 import queue
 import statistics
-import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -10,7 +9,7 @@ from contextlib import ExitStack, contextmanager
 from api import Api, rpc_pb2, rpc_pb2_grpc
 from capacity import delay_syncs
 from cluster import Cluster
-from load import VALUE_BYTES, Figure
+from load import VALUE_BYTES, Figure, repeated
 from neighbours import FLAGS
 from peer_network import PeerNetwork
 
@@ -68,19 +67,14 @@ def median_seconds(action: Callable[[], object], pause: float, seconds: float) -
 @contextmanager
 def writing(api: Api, interval: float) -> Iterator[None]:
     """Starts a put at each interval, without waiting for the previous ones."""
-    stopped, puts = threading.Event(), []
+    puts = []
 
     def write() -> None:
-        while not stopped.wait(interval):
-            puts.append(api.kv.Put.future(rpc_pb2.PutRequest(key=KEY, value=VALUE)))
+        time.sleep(interval)
+        puts.append(api.kv.Put.future(rpc_pb2.PutRequest(key=KEY, value=VALUE)))
 
-    writer = threading.Thread(target=write)
-    writer.start()
-    try:
+    with repeated(write):
         yield
-    finally:
-        stopped.set()
-        writer.join()
     for put in puts:
         put.result()
 

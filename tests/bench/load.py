@@ -4,7 +4,10 @@ import ctypes
 import json
 import os
 import subprocess
+import threading
 import time
+from collections.abc import Callable
+from contextlib import contextmanager
 from dataclasses import dataclass
 
 import testenv
@@ -79,3 +82,21 @@ def resident_mib(server) -> float:
 
 
 __all__ = ["TURN", "Figure", "bench", "cpu_seconds", "fill", "resident_mib"]
+
+
+@contextmanager
+def repeated(action: Callable[[], None]):
+    """Repeats the action on another thread until the block ends."""
+    ended = threading.Event()
+
+    def run() -> None:
+        while not ended.is_set():
+            action()
+
+    thread = threading.Thread(target=run)
+    thread.start()
+    try:
+        yield
+    finally:
+        ended.set()
+        thread.join()

@@ -3,9 +3,7 @@
 import json
 import statistics
 import subprocess
-import threading
 import time
-from contextlib import contextmanager
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from functools import cache, partial
@@ -29,7 +27,7 @@ import single
 import testenv
 from api import Api, rpc_pb2
 from cluster import Cluster
-from load import Figure, arguments, bench, cpu_seconds, fill, resident_mib
+from load import Figure, arguments, bench, cpu_seconds, fill, repeated, resident_mib
 from objects import seconds_to_start
 from server import Server
 
@@ -215,24 +213,6 @@ def half_of_etcds_rate(settings: Settings) -> int:
     """Returns half of the highest rate of puts that three members of etcd reach."""
     with cluster_of("etcd", 3, settings) as cluster:
         return int(bench(cluster, "put", connections=8, streams=32, duration=f"{settings.seconds}s")["calls_per_second"] / 2)
-
-
-@contextmanager
-def repeated(action: Callable[[], None]):
-    """Repeats the action on another thread until the block ends."""
-    ended = threading.Event()
-
-    def run() -> None:
-        while not ended.is_set():
-            action()
-
-    thread = threading.Thread(target=run)
-    thread.start()
-    try:
-        yield
-    finally:
-        ended.set()
-        thread.join()
 
 
 def compact(api: Api) -> None:

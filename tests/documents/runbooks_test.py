@@ -46,6 +46,17 @@ class Runbooks(unittest.TestCase):
                 self.assertIn(f"](../{page})", section)
                 self.assertIn(".Sh EXIT STATUS\n", read(f"man/{page}"))
 
+    def test_each_exit_code_is_explained(self):
+        defined = set(re.findall(r"(?m)^  kExit\w+ = (\d+),", read("tools/common/cli/outcome.h")))
+        self.assertGreater(len(defined), 15)
+        explained = set()
+        for page in ("kvd.8", "kvctl.1", "kvsnap.1", "kvwal.1"):
+            section = read(f"man/{page}").split(".Sh EXIT STATUS\n")[1].split("\n.Sh ")[0]
+            codes = set(re.findall(r"(?m)^\.It (\d+)\n[^.]", section))
+            self.assertGreater(len(codes), 5, page)
+            explained |= codes
+        self.assertEqual(explained, defined)
+
 
 if __name__ == "__main__":
     unittest.main()

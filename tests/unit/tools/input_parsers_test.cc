@@ -125,6 +125,17 @@ TEST(ImportFormats, ALongKeyInMixedCaseIsNoProofOfBase64) {
   EXPECT_EQ(read.value().doubts.size(), 1U);
 }
 
+TEST(ImportFormats, WithSortedMembersOneWordThatIsBase64DecidesNothing) {
+  const auto sorted = [](const std::string& key, const std::string& value) {
+    return R"({"create_revision":2,"key":")" + key + R"(","mod_revision":2,"value":")" + value + "\"}\n";
+  };
+  ASSERT_EQ(raft::base64_decode("cmds").value(), "rgl");
+  EXPECT_EQ(imported(sorted("cmds", "ls -l")).value(), (std::vector<ImportLine>{{"cmds", "ls -l"}}));
+  EXPECT_EQ(imported(sorted("cmds", "true") + sorted("port", "5432")).value(),
+            (std::vector<ImportLine>{{"cmds", "true"}, {"port", "5432"}}));
+  EXPECT_EQ(imported(sorted("YXBw", "MQ==")).value(), (std::vector<ImportLine>{{"app", "1"}}));
+}
+
 TEST(ImportFormats, EncodedAndPlainLinesCanBeMixedUnlessAKeyCanBeBoth) {
   const std::string mixed =
       in_etcdctls_order("YQ==", "MQ==") + in_etcdctls_order("a.b", "2") + in_etcdctls_order("a.c", "true");

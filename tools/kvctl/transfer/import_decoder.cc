@@ -94,6 +94,10 @@ Outcome<bool> ImportDecoder::decide(ImportShape shape, const Group& group) {
     // no chance: such a key must not be stored as it stands.
     is_base64 = (keys.encoded.count > 0 && keys.encoded.count >= keys.invalid.count) ||
                 (keys.has_padding && shape == ImportShape::kEtcdOrder);
+    // kvctl's own output has that shape too once its members are sorted, so without padding, words also
+    // count.
+    if (shape == ImportShape::kReordered && !keys.has_padding)
+      is_base64 = keys.encoded.count > keys.invalid.count + keys.words.count && values.invalid.count == 0;
     const bool can_be_both = !is_base64 && keys.invalid.count == 0 && values.invalid.count == 0;
     if (can_be_both && shape == ImportShape::kEtcdOrder) {
       const bool has_wordy_values = 2 * values.words.count > values.total;

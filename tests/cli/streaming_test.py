@@ -74,6 +74,18 @@ class Streaming(unittest.TestCase):
         self.assert_same(self.kvctl("del", "k/", "--prefix", "--dry-run", "--prev-kv", "-w", "json"),
                          self.kvctl("get", "k/", "--prefix", "-w", "json"))
 
+    def test_a_compaction_does_not_disturb_a_slow_reader(self) -> None:
+        wanted = self.kvctl("get", "k/", "--prefix")
+        for words in ("get k/ --prefix --stream", "del k/ --prefix --dry-run --prev-kv"):
+            with self.subTest(words), subprocess.Popen([testenv.binary("kvctl"), "--endpoints", self.cluster.endpoints, *words.split()],
+                                                       stdout=subprocess.PIPE, env=testenv.environment()) as process:
+                printed = process.stdout.read(1)
+                self.kvctl("put", "other", "value")
+                self.kvctl("del", "other")
+                self.kvctl("compaction", str(json.loads(self.kvctl("get", "k/0000", "-w", "json"))["header"]["revision"]))
+                self.assert_same(printed + process.stdout.read(), wanted)
+                self.assertEqual(process.wait(), 0)
+
     def test_export_asks_again_for_a_page_that_is_too_large(self) -> None:
         done = self.run_program("kvctl", "export", "k/", "--debug")
         self.assert_same(done.stdout, self.exported)

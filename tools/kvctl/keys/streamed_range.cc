@@ -1,12 +1,47 @@
 #include "tools/kvctl/keys/streamed_range.h"
 
+#include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "libkv/client/pages.h"
+#include "tools/common/files/spool.h"
 
 namespace tools::kvctl {
+namespace {
+
+constexpr std::size_t kPageBytesHeld = 16U << 20U;
+
+/// Pages that have been read, and wait to be printed.
+class WaitingPages {
+ public:
+  void add(const etcdserverpb::RangeResponse& page) {
+    spool_.append(page.SerializeAsString());
+    ends_.push_back(spool_.size());
+  }
+
+  Outcome<void> pass_on(const Context& context, const std::function<void(RangePart)>& print) {
+    std::uint64_t begin = 0;
+    for (const std::uint64_t end : ends_) {
+      RangePart part{.response = {}, .is_first = begin == 0, .is_last = false};
+      TRY_ASSIGN(const std::string bytes, spool_.read(begin, end - begin));
+      if (!part.response.ParseFromString(bytes)) return refuse(kExitIo, "the temporary file is damaged");
+      print(std::move(part));
+      if (!context.io.out) return refuse(kExitIo, "");
+      begin = end;
+    }
+    return {};
+  }
+
+ private:
+  Spool spool_{kPageBytesHeld};
+  std::vector<std::uint64_t> ends_;  // of each page in `spool_`
+};
+
+}  // namespace
 
 Outcome<RangePart> stream_range(const Context& context, const etcdserverpb::RangeRequest& request,
                                 const std::function<void(RangePart)>& print) {
@@ -15,6 +50,7 @@ Outcome<RangePart> stream_range(const Context& context, const etcdserverpb::Rang
                                .keys_only = request.keys_only(),
                                .serializable = request.serializable()});
   const std::int64_t limit = request.limit() > 0 ? request.limit() : std::numeric_limits<std::int64_t>::max();
+  WaitingPages earlier;
   for (std::int64_t keys = 0;;) {
     RangePart part{.response = {}, .is_first = keys == 0};
     TRY_ASSIGN(part.response, pages.next());
@@ -23,10 +59,10 @@ Outcome<RangePart> stream_range(const Context& context, const etcdserverpb::Rang
     if (part.is_last) {
       part.response.set_count(static_cast<std::int64_t>(pages.total()));
       part.response.set_more(keys < part.response.count());
+      TRY(earlier.pass_on(context, print));
       return part;
     }
-    print(std::move(part));
-    if (!context.io.out) return refuse(kExitIo, "");
+    earlier.add(part.response);
   }
 }
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The certificates and configuration files of `kvctl cert create`: a cluster starts with them, and accepts nobody without one."""
 
+import re
 import shutil
 import stat
 import subprocess
@@ -104,6 +105,8 @@ class CertCreate(unittest.TestCase):
     def test_the_commands_of_a_renewal_leave_the_settings_alone(self):
         members = ",".join(f"n{number}=https://10.0.0.{number}:2380" for number in (1, 2, 3))
         self.create(members)
+        for number, name in enumerate(NAMES, 1):
+            self.machine(number, (self.certs / name / "kvd.conf").read_text())
         # One member after the other, until no kvd.conf of the first run is left, and then all at once.
         for names in (("n1",), ("n2",), ("n3",), (*NAMES, "client")):
             for name in names:
@@ -113,26 +116,43 @@ class CertCreate(unittest.TestCase):
             copied = {path for pattern in patterns for path in Path(pattern).parent.glob(Path(pattern).name)}
             self.assertEqual(copied, {self.certs / name / file for name in names if name != "client"
                                       for file in ("ca.crt", "member.crt", "member.key")})
-            self.assertNotIn("member add", printed)
+            self.assertEqual(self.paste(printed), "")
+
+    def machine(self, number, settings):
+        """Each machine is a directory. Returns its /etc/kvd."""
+        directory = self.directory / f"root@10.0.0.{number}/etc/kvd"
+        directory.mkdir(parents=True)
+        (directory / "kvd.conf").write_text(settings)
+        return directory
+
+    def paste(self, printed):
+        """Runs the commands that set up the machines, and returns the arguments of those of kvctl."""
+        programs = """scp() { local to=${*: -1}; cp "${@:1:$#-1}" "${to/:/}"; }
+                      ssh() { (cd "$1" && eval "${2//\\/etc/etc}"); }
+                      chown() { :; }
+                      systemctl() { touch started; }
+                      kvctl() { echo "$*"; }
+                   """
+        commands = re.search(r"To set up the machines, run:\n((  .*\n)+)", printed)[1]
+        return subprocess.check_output(["bash", "-ec", programs + commands], cwd=self.directory, text=True)
+
+    def test_a_server_that_was_renewed_is_joined_by_new_members(self):
+        self.create("n1=https://10.0.0.1:2380")
+        shutil.rmtree(self.certs / "n1")
+        self.create("n1=https://10.0.0.1:2380")
+        new = self.machine(2, (testenv.ROOT / "tools/packaging/kvd.conf").read_text())
+        printed = self.create("n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380")
+        self.assertEqual(self.paste(printed), "member add n2 --peer-urls https://10.0.0.2:2380\n")
+        self.assertIn("initial-cluster-state = existing", (new / "kvd.conf").read_text())
 
     def test_with_an_existing_authority_only_new_machines_get_settings(self):
         members = "n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380"
         self.create(members)
-        used, new = (self.directory / f"root@10.0.0.{number}/etc/kvd" for number in (1, 2))
         own_settings = (self.certs / "n1/kvd.conf").read_text() + "quota-backend-bytes = 1000000000\n"
-        for machine, settings in ((used, own_settings), (new, (testenv.ROOT / "tools/packaging/kvd.conf").read_text())):
-            machine.mkdir(parents=True)
-            (machine / "kvd.conf").write_text(settings)
+        used, new = self.machine(1, own_settings), self.machine(2, (testenv.ROOT / "tools/packaging/kvd.conf").read_text())
         for name in ("n1", "n2"):
             shutil.rmtree(self.certs / name)
-        commands = self.create(members).partition("To set up the machines, run:\n")[2].partition("\n\n")[0]
-        # Each machine is a directory.
-        machines = """scp() { local to=${*: -1}; cp "${@:1:$#-1}" "${to/:/}"; }
-                      ssh() { (cd "$1" && eval "${2//\\/etc/etc}"); }
-                      chown() { :; }
-                      systemctl() { touch started; }
-                   """
-        subprocess.run(["bash", "-ec", machines + commands], cwd=self.directory, check=True)
+        self.assertEqual(self.paste(self.create(members)), "")
         self.assertEqual((used / "kvd.conf").read_text(), own_settings)
         self.assertEqual((used / "member.crt").read_text(), (self.certs / "n1/member.crt").read_text())
         self.assertEqual(*({path.name: path.read_text() for path in place.iterdir()} for place in (new, self.certs / "n2")))

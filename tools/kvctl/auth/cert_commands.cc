@@ -230,8 +230,9 @@ std::string initial_cluster_of(const std::vector<CertifiedMember>& members) {
 /// there.
 enum class CopySettings : std::uint8_t { kAlways, kToNewMachine, kNever };
 
-/// Returns the commands that install the files of a member.
-std::string setup_commands(const Identity& identity, CopySettings settings) {
+/// Returns the commands that install the files of a member. `add` is the one that adds it to its cluster, if
+/// any. It runs only if the settings are copied.
+std::string setup_commands(const Identity& identity, CopySettings settings, const std::string& add) {
   const std::string& host = identity.subject.hosts.front();
   const std::string installed(kInstalled);
   const std::string from = shell_word(identity.directory.string());
@@ -241,11 +242,12 @@ std::string setup_commands(const Identity& identity, CopySettings settings) {
   const std::string chown = ssh + " 'chown kvd: " + installed + "*";
   const std::string start =
       chown + (identity.server_settings.empty() ? "'" : " && systemctl enable --now kvd'");
-  if (settings == CopySettings::kAlways) return "  scp " + from + "/* " + to + "\n  " + start + "\n";
+  if (settings == CopySettings::kAlways)
+    return (add.empty() ? "" : "  " + add + "\n") + "  scp " + from + "/* " + to + "\n  " + start + "\n";
   std::string commands = "  scp " + from + "/*.crt " + from + "/*.key " + to + "\n  " + chown + "'\n";
   if (settings == CopySettings::kNever) return commands;
-  return commands + "  if " + ssh + " '! grep -qs member.crt " + installed + "kvd.conf'; then scp " + from +
-         "/*.conf " + to + " && " + start + "; fi\n";
+  return commands + "  if " + ssh + " '! grep -qs member.crt " + installed + "kvd.conf'; then " +
+         (add.empty() ? "" : add + " && ") + "scp " + from + "/*.conf " + to + " && " + start + "; fi\n";
 }
 
 void print_client_steps(std::ostream& out, const fs::path& directory, const std::string& endpoints) {
@@ -349,11 +351,12 @@ Outcome<ExitCode> run_create(Context& context) {
   if (error) return refuse_usage("--output-dir: " + error.message());
   const bool is_new_ca = !fs::exists(directory / "ca.crt", error);
   const auto known = known_members(directory);
-  // Without any kvd.conf, there is no other member to join. If the CA exists, it is either the user's own,
-  // for a new cluster, or the members have been renewed. The directory does not show which, and a new
-  // kvd.conf would cost a running member its settings, perhaps its data-dir. So the commands then ask
-  // each machine whether its kvd.conf already uses such a certificate.
-  const bool is_new_cluster = is_new_ca || (members.size() > 1 && known.empty());
+  // With a CA of the user's, or if all members are renewed at once, there is no other member to join.
+  const bool is_new_cluster = is_new_ca || (members.size() > 1 && member_directories(directory).empty());
+  // With an existing CA and no kvd.conf, the directory does not show whether a member is new or is renewed,
+  // and a new kvd.conf would cost a running member its settings, perhaps its data-dir. So the commands then
+  // ask each machine whether its kvd.conf already uses such a certificate.
+  const bool asks_machines = !is_new_ca && known.empty();
   if (members.empty() && (known.empty() || !context.options.is_set("client")))
     return refuse_usage(
         "--initial-cluster is missing: list the members, for example n1=https://10.0.0.1:2380");
@@ -364,7 +367,7 @@ Outcome<ExitCode> run_create(Context& context) {
 
   std::vector<Identity> identities;
   const std::uint64_t id = context.settings.expected_cluster;
-  const std::string ending = id == 0 ? "\n" : " --expect-cluster=" + id_text(id) + "\n";
+  const std::string guard = id == 0 ? "" : " --expect-cluster=" + id_text(id);
   std::string steps;
   for (const CertifiedMember& member : members) {
     Identity& identity = identities.emplace_back(
@@ -374,16 +377,16 @@ Outcome<ExitCode> run_create(Context& context) {
     const std::string urls = comma_list(texts(member.peer_urls));
     const bool is_renewal =
         known.contains(member.name) && known.at(member.name).peer_urls == member.peer_urls;
-    const bool joins = !is_new_cluster && !is_renewal && cluster.size() > 1;
+    std::string add;
     if (is_new_cluster) {
       identity.server_settings = configuration(member, list);
-    } else if (joins) {
+    } else if (!is_renewal && cluster.size() > 1) {
       identity.server_settings =
           configuration(member, initial_cluster_of(cluster) + "\ninitial-cluster-state = existing");
-      steps += "  kvctl member add " + shell_word(member.name) + " --peer-urls " + shell_word(urls) + ending;
+      add = "kvctl member add " + shell_word(member.name) + " --peer-urls " + shell_word(urls) + guard;
     }
-    const CopySettings with_old_ca = is_renewal ? CopySettings::kNever : CopySettings::kToNewMachine;
-    steps += setup_commands(identity, is_new_ca || joins ? CopySettings::kAlways : with_old_ca);
+    const CopySettings if_new = asks_machines ? CopySettings::kToNewMachine : CopySettings::kAlways;
+    steps += setup_commands(identity, is_renewal ? CopySettings::kNever : if_new, add);
   }
   identities.emplace_back(directory / kClient, "client",
                           raft::CertificateSubject{.common_name = "client", .hosts = {}});
@@ -413,7 +416,7 @@ Outcome<ExitCode> run_create(Context& context) {
   }
   report_validity(context, identities, validity, authority);
   if (!steps.empty()) warn_of_shared_ports(context.io.err, cluster);
-  const bool adds_members = steps.contains("  kvctl member add ");
+  const bool adds_members = steps.contains(" kvctl member add ");
   if (id == 0 && !is_new_cluster && (adds_members || !new_users.empty())) {
     context.notify(
         "note: the following commands change the cluster that kvctl is set up for, so check that it is this "
@@ -421,14 +424,14 @@ Outcome<ExitCode> run_create(Context& context) {
         "--expect-cluster");
   }
   if (!steps.empty()) {
-    if (is_new_ca || adds_members) context.notify(kSettingsAreReplaced);
+    if (is_new_ca || (adds_members && !asks_machines)) context.notify(kSettingsAreReplaced);
     context.io.out << "To set up the machines, run:\n" << steps;
   }
   if (adds_members)
     context.io.out
         << "If a new member takes the place of another, use member replace instead of member add.\n";
   if (is_new_cluster) print_client_steps(context.io.out, directory, endpoints);
-  if (!new_users.empty()) print_user_steps(context.io.out, directory, new_users, ending);
+  if (!new_users.empty()) print_user_steps(context.io.out, directory, new_users, guard + "\n");
   return kExitOk;
 }
 

@@ -43,8 +43,9 @@ struct Target {
 /// The name of a check and, if it failed, the reason.
 using Check = std::pair<std::string, std::optional<std::string>>;
 
-/// Checks that the newest data can be read: linearizably, which needs a quorum, or from this member alone.
-void check_read(ProbeContext context, ProbeChecks probed, bool serializable,
+/// Checks that the newest data can be read: linearizably, which needs a quorum, or from this member alone. A
+/// member that cannot serve fails the first kind without trying, unless the probe ignores a lack of progress.
+void check_read(ProbeContext context, ProbeChecks probed, const Target& target, bool serializable,
                 std::function<void(std::optional<std::string>)> done) {
   const auto read = [](const ReadView& view) -> std::optional<std::string> {
     const auto result = view.range(RangeOp{.key = std::string(1, '\0'), .limit = 1, .keys_only = true});
@@ -53,7 +54,8 @@ void check_read(ProbeContext context, ProbeChecks probed, bool serializable,
   };
   if (serializable) return done(read(context.reads().local_view()));
   const auto outage = context.health().serving_outage();
-  if (outage && probed != ProbeChecks::kOfEtcd) return done(outage->text());
+  if (outage && probed != ProbeChecks::kOfEtcd && !target.has("exclude", "progress"))
+    return done(outage->text());
   context.reads().read([read, done = std::move(done)](std::expected<ReadView, RequestFailure> view) {
     done(view ? read(*view) : std::optional<std::string>(status_of(view.error()).message));
   });
@@ -98,9 +100,10 @@ void health(ProbeContext context, Metrics& metrics, ProbeChecks probed, const Ta
   if (context.state().has_diverged() && !target.has("exclude", "CORRUPT"))
     return count_and_answer("STATE DIVERGED");
   if (!serializable && !context.state().has_leader()) return count_and_answer("RAFT NO LEADER");
-  check_read(context, probed, serializable, [count_and_answer](const std::optional<std::string>& fault) {
-    count_and_answer(fault ? "RANGE ERROR:" + *fault : "");
-  });
+  check_read(context, probed, target, serializable,
+             [count_and_answer](const std::optional<std::string>& fault) {
+               count_and_answer(fault ? "RANGE ERROR:" + *fault : "");
+             });
 }
 
 HttpResponse checks_page(const std::vector<Check>& checks, bool verbose) {
@@ -145,7 +148,7 @@ void probe(ProbeContext context, Metrics& metrics, ProbeChecks probed, bool read
                                                : std::nullopt);
   }
   if (wanted.contains("serializable_read")) {
-    check_read(context, probed, true, [&](std::optional<std::string> fault) {
+    check_read(context, probed, target, true, [&](std::optional<std::string> fault) {
       checks.emplace_back("serializable_read", std::move(fault));
     });
   }
@@ -167,7 +170,7 @@ void probe(ProbeContext context, Metrics& metrics, ProbeChecks probed, bool read
     answer(checks_page(all, verbose));
   };
   if (!wanted.contains("linearizable_read")) return finish(checks);
-  check_read(context, probed, false, [finish, checks](std::optional<std::string> fault) {
+  check_read(context, probed, target, false, [finish, checks](std::optional<std::string> fault) {
     auto all = checks;
     all.emplace_back("linearizable_read", std::move(fault));
     finish(all);

@@ -129,6 +129,7 @@ TEST_F(HttpPagesTest, AMemberThatCannotServeIsAliveButNeitherHealthyNorReady) {
   for (const char* page : {"/health", "/readyz"}) {
     EXPECT_EQ(get(page).status, 503) << page;
     EXPECT_TRUE(get(page).body.contains("cannot serve (behind)")) << page;
+    EXPECT_EQ(get(std::string(page) + "?exclude=progress").status, 200) << page;
   }
   EXPECT_TRUE(
       get("/metrics").body.contains(R"(kvd_condition_seconds{condition="cannot-serve",reason="behind"})"));

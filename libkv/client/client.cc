@@ -479,8 +479,8 @@ Error Client::describe(const CallState& state) const {
       return {ErrorCode::kTimeout, "timed out after " + waited + ": " + descriptions, state.cause};
     default:
       return {state.last.code,
-              "gave up after " + waited + " (the request was not applied): " + descriptions +
-                  advice(settings_, state.descriptions),
+              (state.last.retry == Retry::kElsewhere ? "gave up" : "gave up after " + waited) +
+                  " (the request was not applied): " + descriptions + advice(settings_, state.descriptions),
               state.cause};
   }
 }

@@ -350,6 +350,7 @@ TEST_F(ClientTest, DoesNotRetryAtLearnersAndDivergedMembers) {
   EXPECT_EQ(read().error().exit, kExitData);
   EXPECT_EQ(write().error().exit, kExitData);
   EXPECT_EQ(time.now, began);
+  EXPECT_TRUE(read().error().text.starts_with("gave up (the request was not applied): "));
 }
 
 TEST_F(ClientTest, WritesRequireALeader) {

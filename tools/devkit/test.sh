@@ -374,7 +374,7 @@ test_previous() {
   install_packages build test
   keep_sudo
   provide_programs twin
-  build_preset release kvd kvctl kvsnap kvwal alter_state embedded_member peer_frame register_node
+  build_preset release kvd kvctl kvsnap kvwal alter_state embedded_member node_program peer_frame register_node
   use_memory
   exec "${program[@]}"
 }

@@ -66,7 +66,7 @@ class Qualify(unittest.TestCase):
             (self.root / "file").write_text(text)
             code, lines, ran = self.qualify("--list")
             self.assertEqual((code, ran), (1, []))
-            self.assertRegex(lines["suite-one"], r"^ok  at [\w+]+$")
+            self.assertRegex(lines["suite-one"], r"^ok  for other sources \([\w+]+\)$")
             self.assertEqual(self.qualify("suite")[::2], (0, ["suites one", "suites two"]))
 
     def test_checks_are_chosen_by_name(self):
@@ -74,7 +74,8 @@ class Qualify(unittest.TestCase):
         self.assertEqual(self.qualify("life", "suite-two")[2], ["test life", "suites two"])
         self.assertEqual(self.qualify("life")[2], [])
         self.assertEqual(self.qualify("--restart", "life")[2], ["test life"])
-        self.assertEqual(self.qualify("life", "lif"), (64, {}, []))
+        for words in (("life", "lif"), ("--lst",), ("--list", "--restart"), ("--restart", "--list")):
+            self.assertEqual(self.qualify(*words), (64, {}, []))
 
 
 if __name__ == "__main__":

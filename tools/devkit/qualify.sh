@@ -41,7 +41,7 @@ print_result() {
       printf "%-30s ", check
       if (!runs) { print "not run"; exit 1 }
       printf "%-6s %5d s", result, seconds
-      if (at != sources) printf "  at %s", at
+      if (at != sources) printf "  for other sources (%s)", at
       if (result != "ok") printf "  %s/%s.%d.log", logs, check, runs
       else if (failures) printf "  after %d failed %s", failures, failures == 1 ? "run" : "runs"
       print ""
@@ -62,10 +62,15 @@ run_check() {
 # qualify [--list] [--restart] [CHECK...]: a CHECK such as fuzz stands for all whose names begin with it and a dash.
 qualify() {
   local word mode=resume all chosen='' checks words sources status=0
+  [[ ! " $* " =~ \ (-h|--help)\  ]] || { usage | sed -n '/^  qualify /,/--restart/p' && return; }
   all=$(release_checks)
   for word; do
     case $word in
-      --list | --restart) mode=${word#--} ;;
+      --list | --restart)
+        [[ $mode == resume || --$mode == "$word" ]] || usage_error "qualify: give either --list or --restart"
+        mode=${word#--}
+        ;;
+      -*) usage_error "qualify: unknown option '$word'; it may be --list or --restart" ;;
       *)
         cut -d ' ' -f 1 <<<"$all" | sed 'p; s/-.*//' | grep -xFe "$word" >/dev/null ||
           usage_error "qualify: '$word' is no check; tools/dev qualify --list names them"
@@ -77,7 +82,7 @@ qualify() {
   mkdir -p "$QUALIFY"
   touch "$QUALIFY/journal"
   [[ $mode == list ]] || keep_sudo
-  trap 'exit 130' INT # an interrupted check has no result
+  trap 'printf "\ninterrupted: this check has no result; repeat the command to resume\n" >&2; exit 130' INT
   trap 'exit 143' TERM
   for word in "${checks[@]}"; do
     read -ra words <<<"$word"

@@ -144,6 +144,8 @@ class CertCreate(unittest.TestCase):
         printed = self.create("n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380")
         self.assertEqual(self.paste(printed), "member add n2 --peer-urls https://10.0.0.2:2380\n")
         self.assertIn("initial-cluster-state = existing", (new / "kvd.conf").read_text())
+        question = re.search(r"(?m)^  if ssh .*", printed)[0]
+        self.assertNotEqual(subprocess.run(["bash", "-c", "ssh() { return 255; };" + question], check=False).returncode, 0)
 
     def test_with_an_existing_authority_only_new_machines_get_settings(self):
         members = "n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380"

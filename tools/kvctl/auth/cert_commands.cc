@@ -246,8 +246,10 @@ std::string setup_commands(const Identity& identity, CopySettings settings, cons
     return (add.empty() ? "" : "  " + add + "\n") + "  scp " + from + "/* " + to + "\n  " + start + "\n";
   std::string commands = "  scp " + from + "/*.crt " + from + "/*.key " + to + "\n  " + chown + "'\n";
   if (settings == CopySettings::kNever) return commands;
+  // If ssh itself fails, so must the line.
   return commands + "  if " + ssh + " '! grep -qs member.crt " + installed + "kvd.conf'; then " +
-         (add.empty() ? "" : add + " && ") + "scp " + from + "/*.conf " + to + " && " + start + "; fi\n";
+         (add.empty() ? "" : add + " && ") + "scp " + from + "/*.conf " + to + " && " + start +
+         "; else test $? = 1; fi\n";
 }
 
 void print_client_steps(std::ostream& out, const fs::path& directory, const std::string& endpoints) {

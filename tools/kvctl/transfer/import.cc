@@ -191,7 +191,8 @@ extern const CommandList kImportCommand = {Command(
                 "Exits with code 2 if --mode create found keys that have a different value, and\n"
                 "with code 65 if a line is malformed.\n\n"
                 "An import is not atomic. An existing key loses its lease if the input has none.\n"
-                "Consul's flags are not stored.",
+                "Consul's flags are not stored. Objects whose fields have etcdctl's order, with the\n"
+                "revisions between \"key\" and \"value\", are taken for its output.",
      .options = kImportOptions,
      .examples = "kvctl import backup.jsonl\n"
                  "kvctl export --endpoints old:2379 | kvctl import --mode create"})};

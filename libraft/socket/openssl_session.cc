@@ -128,6 +128,7 @@ class OpensslSession final : public TlsSession {
       BIO_clear_flags(bio, kMoreRecordsFollow);
       if (result != 1) {
         error = explain(tls_.get(), result, waits_for);
+        if (error && !is_tls_error(error)) prefer_alert(error);
         break;
       }
       written += count;
@@ -172,6 +173,19 @@ class OpensslSession final : public TlsSession {
   }
 
  private:
+  /// With TLS 1.3, a client's handshake ends before the server has checked its certificate. A server that
+  /// refuses it sends an alert and closes the connection, perhaps before the client's first write. That write
+  /// then only fails with a reset, while the reason waits in the input. This replaces `error` by that reason.
+  void prefer_alert(error_code& error) {
+    char byte = 0;
+    std::size_t count = 0;
+    Wait ignored{};
+    forget_errors();
+    const int result = SSL_peek_ex(tls_.get(), &byte, 1, &count);
+    if (result == 1) return;
+    if (const error_code found = explain(tls_.get(), result, ignored); is_tls_error(found)) error = found;
+  }
+
   /// Sets `error` if the other side's certificate has been revoked since the handshake.
   bool is_revoked(error_code& error) {
     const std::uint64_t version = revocations_.version();

@@ -150,7 +150,9 @@ std::size_t Stream::write_some(std::string_view bytes, error_code& error) {
     return count;
   }
   error.clear();
-  return tls_->write(bytes, error, write_waits_for_);
+  const std::size_t count = tls_->write(bytes, error, write_waits_for_);
+  if (is_tls_error(error)) read_error_ = error;  // it may be an alert, which a read would not find again
+  return count;
 }
 
 std::string_view Stream::protocol() const {

@@ -124,6 +124,28 @@ TEST_P(TlsStreamTest, ADamagedRecordIsReportedAfterTheDataBeforeIt) {
   EXPECT_FALSE(closed_by_peer(reported)) << reported.message();
 }
 
+TEST_P(TlsStreamTest, AWriteThatFailsAfterAnAlertReportsTheAlert) {
+  const std::string damaged = std::string("\x17\x03\x03\x00\x20", 5) + std::string(32, 'x');
+  client_.socket().write_some(boost::asio::buffer(damaged));
+  error_code error;
+  server_.read_some(buffer_, error);
+  server_.close();
+  client_.write_some("late", error);
+  EXPECT_TRUE(error.message().contains("alert bad record mac")) << error.message();
+  error_code of_read;
+  client_.read_some(buffer_, of_read);
+  EXPECT_EQ(of_read, error);
+}
+
+TEST_P(TlsStreamTest, AWriteThatFailsLeavesTheInputToBeRead) {
+  error_code error;
+  server_.write_some("last words", error);
+  server_.close();
+  client_.write_some("late", error);
+  EXPECT_EQ(error, boost::asio::error::broken_pipe);
+  EXPECT_EQ(std::string_view(buffer_.data(), client_.read_some(buffer_, error)), "last words");
+}
+
 TEST_P(TlsStreamTest, CloseSendsCloseNotify) {
   server_.close();
   error_code error;

@@ -2,10 +2,12 @@
 """For each way in which a connection or a TLS handshake fails, the error has the advice for that cause, and no other."""
 
 import contextlib
+import shlex
 import socket
 import socketserver
 import ssl
 import subprocess
+import sys
 import threading
 import time
 import unittest
@@ -13,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from cli_test import NO_PERMISSION, UNAVAILABLE, KvctlTestCase
 
+import loopback
 import testenv
 from certificates import LOOPBACK, Authority, utc
 from cluster import Cluster
@@ -214,7 +217,7 @@ class ConnectionAdvice(KvctlTestCase):
         isolated = [testenv.tool("unshare", "util-linux"), "--user", "--map-root-user", "--net"]
         if self.run_raw([*isolated, "true"]).returncode != 0:
             self.skipTest("needs network namespaces")
-        script = (f"{testenv.tool('ip', 'iproute2')} link set lo up || exit; kvctl get k {DIAL_TIMEOUT};"
+        script = (f"{shlex.join([sys.executable, loopback.__file__])} || exit; kvctl get k {DIAL_TIMEOUT};"
                   f"kvd --data-dir={self.directory}/default >/dev/null 2>&1 & kvctl wait leader -q --timeout=60s >/dev/null;"
                   f"kvctl get k {self.trust} {DIAL_TIMEOUT}; kill $!; wait")
         done = self.run_raw([*isolated, "sh", "-c", script], KVCTL_ENDPOINTS=None)

@@ -4,11 +4,9 @@
 The test needs root: it runs in mount and network namespaces of its own, with its own /etc/hosts.
 """
 
-import fcntl
 import os
 import shutil
 import socket
-import struct
 import subprocess
 import sys
 import tempfile
@@ -17,6 +15,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import loopback  # noqa: E402
 import testenv  # noqa: E402
 from certificates import Authority  # noqa: E402
 from ports import free_port  # noqa: E402
@@ -45,11 +44,7 @@ def arrange_namespaces() -> None:
         hosts.write(HOSTS)
         hosts.flush()
         subprocess.run([testenv.tool("mount", "mount"), "--bind", hosts.name, "/etc/hosts"], check=True)
-    get_flags, set_flags, up = 0x8913, 0x8914, 1  # SIOCGIFFLAGS, SIOCSIFFLAGS, IFF_UP
-    with socket.socket() as any_socket:
-        request = fcntl.ioctl(any_socket, get_flags, struct.pack("16sH14x", b"lo", 0))
-        flags = struct.unpack_from("H", request, 16)[0]
-        fcntl.ioctl(any_socket, set_flags, struct.pack("16sH14x", b"lo", flags | up))
+    loopback.bring_up()
 
 
 def accepts(host: str, port: int) -> bool:

@@ -28,7 +28,7 @@ RELEASE = [rf"""((?:kvd |version:? |"Kvd":{{"version":"|"KvdVersion" : "|(?:true
 # Each start of a member adds a term and some entries.
 POSITIONS = [keys("raft_?term", "raftIndex", "raftAppliedIndex"),
              after(rf"(?:true|false){CELL}", rf"\d+{CELL}\d+{CELL}\d+"), after(r"\bterm ")]
-ENTRIES = [keys("index", "term", "first", "last"), after(r"\b(?:entry|term|entries|entries \d+ to) "), before(" new entr")]
+ENTRIES = [keys("index", "term", "first", "last"), after(r"\b(?:entry|term|entries|entries \d+ to) +"), before(" new entr")]
 FILES = [keys("dbSize", "dbSizeInUse", "bytes"), before("", SIZE), before("%")]
 TIMES = [keys("took", r"\w+_seconds"), before("", DURATION)]
 LOAD = [keys("calls", "events", "seconds", r"\w+_per_second", "mean", r"p[\d.]+", "max"),

@@ -25,3 +25,5 @@ endforeach()
 kvd_tool(alter_state STATIC_MODULES SOURCES alter_state.cc LINKS kv_mvcc leveldb::leveldb)
 kvd_tool(peer_frame STATIC_MODULES SOURCES peer_frame.cc LINKS raft_net)
 kvd_tool(embedded_member SOURCES embedded_member.cc LINKS kvd_lib)
+
+kvd_python_test(free_ports SCRIPT ports_test.py LABELS release)

@@ -26,8 +26,8 @@ def _lock(port: int) -> bool:
 
 
 def _is_free(port: int) -> bool:
+    """Without SO_REUSEADDR, which a server may lack too: then the closed connections of an earlier server still block the port."""
     with socket.socket() as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
             probe.bind(("127.0.0.1", port))
         except OSError:
@@ -42,9 +42,10 @@ def release_ports() -> None:
 
 
 def free_port() -> int:
-    """Returns a port that nobody listens on, and that no other test on this machine has reserved."""
+    """Returns a port that no socket uses, and that no other test on this machine has reserved."""
     for _ in range(1000):
         port = random.randint(LOWEST, HIGHEST)
-        if _is_free(port) and _lock(port):
+        # In this order, because the probe would block the port while the test that has reserved it starts a server.
+        if _lock(port) and _is_free(port):
             return port
     raise RuntimeError(f"no free port between {LOWEST} and {HIGHEST}")

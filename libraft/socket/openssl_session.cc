@@ -28,16 +28,29 @@ constexpr std::size_t kTlsWriteBytesMax = 256U << 10U;
 /// slower on some CPUs of AMD.
 constexpr std::size_t kTlsRecordBytes = SSL3_RT_MAX_PLAIN_LENGTH - 64;
 
-/// A flag of our BIO. The kernel then collects the records of one write, instead of sending a packet for
-/// each.
-constexpr int kMoreRecordsFollow = 1 << 20;
+/// The data of our BIO while write() passes a record to OpenSSL.
+///
+/// OpenSSL allows no further call once it has seen an error of the socket, but the input of a lost connection
+/// may still hold a response or an alert. So the BIO drops a record that the socket refuses, as the kernel
+/// does before it learns of the loss, and leaves the error here.
+struct Sending {
+  bool more_follows = false;  ///< the kernel then collects the records, instead of sending a packet for each
+  error_code error;
+};
 
 int send_without_signal(BIO* bio, const char* data, int size) {
   BIO_clear_retry_flags(bio);
+  auto* const sending = static_cast<Sending*>(BIO_get_data(bio));
   const auto socket = static_cast<int>(BIO_get_fd(BIO_next(bio), nullptr));
-  const int flags = MSG_NOSIGNAL | (BIO_test_flags(bio, kMoreRecordsFollow) != 0 ? MSG_MORE : 0);
+  const int flags = MSG_NOSIGNAL | (sending != nullptr && sending->more_follows ? MSG_MORE : 0);
   const auto sent = static_cast<int>(::send(socket, data, static_cast<std::size_t>(size), flags));
-  if (sent < 0 && BIO_sock_should_retry(sent) != 0) BIO_set_retry_write(bio);
+  if (sent >= 0) return sent;
+  if (BIO_sock_should_retry(sent) != 0) {
+    BIO_set_retry_write(bio);
+  } else if (sending != nullptr) {
+    sending->error.assign(errno, asio::error::get_system_category());
+    return size;
+  }
   return sent;
 }
 
@@ -123,12 +136,17 @@ class OpensslSession final : public TlsSession {
       const std::string_view record = bytes.substr(written, kTlsRecordBytes);
       std::size_t count = 0;
       forget_errors();
-      if (end - written > kTlsRecordBytes) BIO_set_flags(bio, kMoreRecordsFollow);
+      Sending sending{.more_follows = end - written > kTlsRecordBytes, .error = {}};
+      BIO_set_data(bio, &sending);
       const int result = SSL_write_ex(tls_.get(), record.data(), record.size(), &count);
-      BIO_clear_flags(bio, kMoreRecordsFollow);
+      BIO_set_data(bio, nullptr);
       if (result != 1) {
         error = explain(tls_.get(), result, waits_for);
-        if (error && !is_tls_error(error)) prefer_alert(error);
+        break;
+      }
+      if (sending.error) {
+        error = sending.error;
+        prefer_alert(error);
         break;
       }
       written += count;

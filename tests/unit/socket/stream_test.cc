@@ -146,6 +146,15 @@ TEST_P(TlsStreamTest, AWriteThatFailsLeavesTheInputToBeRead) {
   EXPECT_EQ(std::string_view(buffer_.data(), client_.read_some(buffer_, error)), "last words");
 }
 
+TEST_P(TlsStreamTest, EveryWriteToALostConnectionReportsTheLossAndNoBytes) {
+  server_.close();
+  for (const std::size_t size : {100'000U, 10U, 1U}) {
+    error_code error;
+    EXPECT_EQ(client_.write_some(std::string(size, 'x'), error), 0U);
+    EXPECT_EQ(error, boost::asio::error::broken_pipe) << error.message();
+  }
+}
+
 TEST_P(TlsStreamTest, CloseSendsCloseNotify) {
   server_.close();
   error_code error;

@@ -130,6 +130,8 @@ class OpensslSession final : public TlsSession {
 
   std::size_t write(std::string_view bytes, error_code& error, Wait& waits_for) override {
     if (is_revoked(error)) return 0;
+    error = write_error_;
+    if (error) return 0;
     std::size_t written = 0;
     BIO* const bio = SSL_get_wbio(tls_.get());
     for (const std::size_t end = std::min(bytes.size(), kTlsWriteBytesMax); written < end;) {
@@ -145,8 +147,7 @@ class OpensslSession final : public TlsSession {
         break;
       }
       if (sending.error) {
-        error = sending.error;
-        prefer_alert(error);
+        error = write_error_ = alert_or(sending.error);
         break;
       }
       written += count;
@@ -156,7 +157,8 @@ class OpensslSession final : public TlsSession {
 
   void end_output() override {
     // A second call of SSL_shutdown() would read, to find the other side's close_notify.
-    if (SSL_is_init_finished(tls_.get()) != 1 || (SSL_get_shutdown(tls_.get()) & SSL_SENT_SHUTDOWN) != 0)
+    if (write_error_ || SSL_is_init_finished(tls_.get()) != 1 ||
+        (SSL_get_shutdown(tls_.get()) & SSL_SENT_SHUTDOWN) != 0)
       return;
     SSL_shutdown(tls_.get());
     forget_errors();
@@ -193,15 +195,16 @@ class OpensslSession final : public TlsSession {
  private:
   /// With TLS 1.3, a client's handshake ends before the server has checked its certificate. A server that
   /// refuses it sends an alert and closes the connection, perhaps before the client's first write. That write
-  /// then only fails with a reset, while the reason waits in the input. This replaces `error` by that reason.
-  void prefer_alert(error_code& error) {
+  /// then only fails with a reset, while the reason waits in the input. Returns that reason, or `error`.
+  error_code alert_or(const error_code& error) {
     char byte = 0;
     std::size_t count = 0;
     Wait ignored{};
     forget_errors();
     const int result = SSL_peek_ex(tls_.get(), &byte, 1, &count);
-    if (result == 1) return;
-    if (const error_code found = explain(tls_.get(), result, ignored); is_tls_error(found)) error = found;
+    if (result == 1) return error;
+    const error_code found = explain(tls_.get(), result, ignored);
+    return is_tls_error(found) ? found : error;
   }
 
   /// Sets `error` if the other side's certificate has been revoked since the handshake.
@@ -227,6 +230,7 @@ class OpensslSession final : public TlsSession {
   TlsConnection tls_;
   const Revocations& revocations_ = revocations_of(tls_.get());
   std::uint64_t checked_version_ = 0;
+  error_code write_error_;  // a record was dropped, so the other side could decrypt no later one
 };
 
 }  // namespace

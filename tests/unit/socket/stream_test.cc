@@ -147,7 +147,7 @@ TEST_P(TlsStreamTest, AWriteThatFailsLeavesTheInputToBeRead) {
 }
 
 TEST_P(TlsStreamTest, EveryWriteToALostConnectionReportsTheLossAndNoBytes) {
-  server_.close();
+  server_.socket().close();  // without close_notify, as when a process is killed
   for (const std::size_t size : {100'000U, 10U, 1U}) {
     error_code error;
     EXPECT_EQ(client_.write_some(std::string(size, 'x'), error), 0U);

@@ -1,7 +1,6 @@
 # Installs the guides, and in the folder `reference` the pages of the libraries that they link to.
-file(LOCK ${BINARY} DIRECTORY)  # other installations write the same files there
-set(staged ${BINARY}/doc)
-file(REMOVE_RECURSE ${staged})
+string(RANDOM LENGTH 12 own)  # other installations from this build may be under way
+set(staged ${BINARY}/doc-${own})
 file(COPY ${SOURCE}/man/guides DESTINATION ${staged} NO_SOURCE_PERMISSIONS)
 
 set(links "")
@@ -32,4 +31,4 @@ foreach(link ${links})
 endforeach()
 
 file(INSTALL ${staged}/ DESTINATION ${CMAKE_INSTALL_PREFIX}/${DATAROOTDIR}/doc/kvd)
-file(LOCK ${BINARY} DIRECTORY RELEASE)
+file(REMOVE_RECURSE ${staged})

@@ -10,6 +10,7 @@
 
 #include "libraft/net/codec.h"
 #include "libraft/net/member_list.h"
+#include "tests/support/reserved_port.h"
 #include "tests/support/wait_limit.h"
 #include "tests/unit/net/member.h"
 #include "tests/unit/net/raw_socket.h"
@@ -155,7 +156,8 @@ TEST(AsioTransport, RespondsToSeveralRequestsAtTheSameTime) {
 }
 
 TEST(AsioTransport, ReportsWhyThereIsNoMemberList) {
-  Member silent(2);
+  const testing::ReservedPort port;
+  Member silent(member_options(2, port.number()));
   silent.start();
   const auto closed =
       request_member_list({"127.0.0.1", silent.port()}, std::nullopt, std::chrono::seconds(20));
@@ -270,11 +272,11 @@ TEST(AsioTransport, DropsAndCountsMessagesWithoutAConnection) {
 
 TEST(AsioTransport, ConnectsToAPeerThatStartsLater) {
   Member a(1);
-  const std::uint16_t port = Member(2).port();
-  a.add_peer(2, port);
+  const testing::ReservedPort port;
+  a.add_peer(2, port.number());
   a.start();
   ASSERT_TRUE(a.wait_logged("event=peer-unreachable peer=2"));
-  Member b(member_options(2, port));
+  Member b(member_options(2, port.number()));
   b.start();
   EXPECT_TRUE(a.wait_connected(b.id()));
 }
@@ -282,10 +284,9 @@ TEST(AsioTransport, ConnectsToAPeerThatStartsLater) {
 TEST(AsioTransport, ReconnectsAfterThePeerRestarts) {
   Member a(1);
   a.start();
-  std::uint16_t port = 0;
+  const testing::ReservedPort port;
   for (int restart = 1; restart <= 3; ++restart) {
-    Member b(member_options(2, port));
-    port = b.port();
+    Member b(member_options(2, port.number()));
     b.add_peer(a);
     b.start();
     a.add_peer(b);
@@ -304,7 +305,8 @@ TEST(AsioTransport, ReconnectsAfterThePeerRestarts) {
 
 TEST(AsioTransport, LogsAnUnreachablePeerOnce) {
   Member a(1);
-  a.add_peer(2, Member(2).port());
+  const testing::ReservedPort nobody;
+  a.add_peer(2, nobody.number());
   a.start();
   ASSERT_TRUE(a.wait_until([&] { return a.counters(NodeId(2)).connect_failures >= 5; }));
   EXPECT_EQ(a.logged("event=peer-unreachable peer=2"), 1U);
@@ -331,8 +333,8 @@ TEST(AsioTransport, TriesTheEndpointsOfAPeerInTurn) {
   Member a(1);
   Member b(2);
   b.start();
-  const std::uint16_t nobody = Member(3).port();
-  ASSERT_TRUE(a.transport->set_peer({b.id(), {{"127.0.0.1", nobody}, {"127.0.0.1", b.port()}}}));
+  const testing::ReservedPort nobody;
+  ASSERT_TRUE(a.transport->set_peer({b.id(), {{"127.0.0.1", nobody.number()}, {"127.0.0.1", b.port()}}}));
   a.start();
   EXPECT_TRUE(a.wait_connected(b.id()));
 }
@@ -344,8 +346,8 @@ TEST(AsioTransport, KeepsItsConnectionWhenAPeerGetsAnotherEndpoint) {
   b.start();
   a.add_peer(b);
   ASSERT_TRUE(a.wait_connected(b.id()));
-  const std::uint16_t nobody = Member(3).port();
-  ASSERT_TRUE(a.transport->set_peer({b.id(), {{"127.0.0.1", nobody}, {"127.0.0.1", b.port()}}}));
+  const testing::ReservedPort nobody;
+  ASSERT_TRUE(a.transport->set_peer({b.id(), {{"127.0.0.1", nobody.number()}, {"127.0.0.1", b.port()}}}));
   a.send(b.id(), numbered_messages(0, 1));
   ASSERT_TRUE(b.wait_received(a.id(), 1));
   EXPECT_EQ(a.counters(b.id()).connects, 1U);
@@ -382,11 +384,11 @@ TEST(AsioTransport, ReconnectsAtOnceWhenThePeerConnects) {
   AsioTransportOptions options = member_options(1);
   options.limits.reconnect_delay_min = options.limits.reconnect_delay_max = std::chrono::hours(1);
   Member a(std::move(options));
-  const std::uint16_t port = Member(2).port();
-  a.add_peer(2, port);
+  const testing::ReservedPort port;
+  a.add_peer(2, port.number());
   a.start();
   ASSERT_TRUE(a.wait_logged("event=peer-unreachable peer=2"));
-  Member b(member_options(2, port));
+  Member b(member_options(2, port.number()));
   b.add_peer(a);
   b.start();
   EXPECT_TRUE(a.wait_connected(b.id()));

@@ -150,7 +150,7 @@ TestServer::TestServer(ServerOptions options, std::optional<TlsOptions> tls) {
   add_unary();
   add_streams();
   add_http();
-  auto bound = server->listen("127.0.0.1", 0, std::move(tls));
+  auto bound = server->listen("127.0.0.1", reserved_.number(), std::move(tls));
   if (!bound) ADD_FAILURE() << bound.error().text();
   port = bound.value_or(0);
   server->start();

@@ -15,6 +15,7 @@
 
 #include "libkv/rpc/client.h"
 #include "libkv/rpc/server.h"
+#include "tests/support/reserved_port.h"
 #include "tests/support/wait_limit.h"
 
 namespace kv::rpc::test {
@@ -89,6 +90,8 @@ class TestServer {
   bool logged(std::string_view text);
 
  private:
+  raft::testing::ReservedPort reserved_;
+
   void add_unary();
   void add_streams();
   void add_http();

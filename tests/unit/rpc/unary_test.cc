@@ -255,11 +255,8 @@ TEST(Loss, FailsOpenCallsAndRefusesNewOnes) {
 }
 
 TEST(Connect, ErrorsContainTheAddress) {
-  std::uint16_t port = 0;
-  {
-    TestServer server;
-    port = server.port;
-  }
+  const raft::testing::ReservedPort nobody;
+  const std::uint16_t port = nobody.number();
   auto loop = ClientLoop::create();
   const auto channel = Channel::connect(*loop, {.host = "127.0.0.1", .port = port});
   ASSERT_FALSE(channel);

@@ -67,11 +67,12 @@ TEST_F(ListenTest, FailsIfThePortIsInUseOnOneAddress) {
   const auto other = listen_at({at("127.0.0.2")});
   ASSERT_TRUE(other);
   const std::uint16_t port = other->front().local_endpoint().port();
-  const auto acceptors = listen_at({at("127.0.0.1", port), at("127.0.0.2", port)});
+  // On 127.0.0.1, another test may have this port.
+  const auto acceptors = listen_at({at("127.0.0.3", port), at("127.0.0.2", port)});
   ASSERT_FALSE(acceptors);
   EXPECT_EQ(acceptors.error().text(),
             "127.0.0.2:" + std::to_string(port) + ": cannot listen: Address already in use");
-  EXPECT_FALSE(accepts_connections(at("127.0.0.1", port)));
+  EXPECT_FALSE(accepts_connections(at("127.0.0.3", port)));
 }
 
 TEST(Resolve, AcceptsIpv4AndIpv6Addresses) {

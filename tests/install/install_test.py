@@ -89,6 +89,24 @@ int main() {
         run(self.work / "all", LD_LIBRARY_PATH=str(self.lib))
         self.assertIn("libssl", run("ldd", self.work / "all", LD_LIBRARY_PATH=str(self.lib)), "a client may need it later")
 
+    def test_an_installation_deletes_and_adds_nothing_in_the_build_even_if_it_fails(self):
+        staging = bin_dir().parent / "tools/packaging"
+        before = sorted(staging.rglob("*"))
+        blocked = self.work / "blocked/share/doc/kvd/reference"
+        blocked.parent.mkdir(parents=True)
+        blocked.touch()
+        with next(staging.rglob("tls.md")).open() as staged:
+            with self.assertRaisesRegex(AssertionError, "doc/kvd/reference"):
+                run("cmake", "--install", bin_dir().parent, "--prefix", self.work / "blocked", "--component", "kvd")
+            self.assertEqual(os.fstat(staged.fileno()).st_nlink, 1)
+        self.assertEqual(sorted(staging.rglob("*")), before)
+
+    def test_a_prefix_from_which_the_units_cannot_start_gets_a_warning(self):
+        for name, component, warns in (("a b", "kvd", True), ("a b", "kv-tools", True), ("a-b", "kvd", False)):
+            done = subprocess.run(["cmake", "--install", bin_dir().parent, "--prefix", self.work / name, "--component", component],
+                                  capture_output=True, text=True, check=True)
+            self.assertEqual("units will not start" in done.stderr, warns, done.stderr)
+
     def test_only_the_listed_headers_are_installed(self):
         listed = re.findall(r"^(\S+\.h)( documented)?$", (ROOT / "tests/install/headers.txt").read_text(), re.MULTILINE)
         include = self.prefix / "include" / "kvd"

@@ -1,10 +1,6 @@
 # Installs the services for backups, which are disabled until the administrator enables them, and their settings.
 file(LOCK ${BINARY} DIRECTORY)  # other installations write the same files there
-if(CMAKE_INSTALL_PREFIX STREQUAL "/usr")
-  set(etc /etc)
-else()
-  set(etc ${CMAKE_INSTALL_PREFIX}/etc)
-endif()
+include(${CMAKE_CURRENT_LIST_DIR}/unit_paths.cmake)
 foreach(unit kvd-archive.service kvd-backup.service kvd-backup.timer kvd-backup-test.service kvd-backup-test.timer
     kvd-upload.service)
   file(READ ${SOURCE}/tools/systemd/${unit} text)

@@ -1,12 +1,14 @@
 # Installs the guides, and in the folder `reference` the pages of the libraries that they link to.
-string(RANDOM LENGTH 12 own)  # other installations from this build may be under way
-set(staged ${BINARY}/doc-${own})
-file(COPY ${SOURCE}/man/guides DESTINATION ${staged} NO_SOURCE_PERMISSIONS)
+file(LOCK ${BINARY} DIRECTORY)  # other installations write the same files there
+# Nothing is deleted there, because the tests of the manual install from an overlay of it at the same time. So `current` selects the
+# files that this run has written.
+set(staged ${BINARY}/doc)
+set(current "")
 
 set(links "")
-file(GLOB guides ${staged}/guides/*.md)
+file(GLOB guides RELATIVE ${SOURCE}/man ${SOURCE}/man/guides/*.md)
 foreach(guide ${guides})
-  file(READ ${guide} text)
+  file(READ ${SOURCE}/man/${guide} text)
   # Man pages are installed elsewhere, and the pages for developers not at all, so links to them become text.
   string(REGEX REPLACE "\\[([^]]*)\\]\\(\\.\\./[a-z-]+\\.[1-8]\\)" "\\1" text "${text}")
   string(REGEX REPLACE "\\[([^]]*)\\]\\(\\.\\./\\.\\./((tests|tools|\\.github)/[^)#]*)[^)]*\\)" "\\1 (`\\2` in the sources)" text "${text}")
@@ -14,7 +16,8 @@ foreach(guide ${guides})
   string(REGEX MATCHALL "\\(\\.\\./\\.\\./[A-Za-z0-9_/-]+\\.md" found "${text}")
   list(APPEND links ${found})
   string(REPLACE "](../../" "](../reference/" text "${text}")
-  file(WRITE ${guide} "${text}")
+  file(WRITE ${staged}/${guide} "${text}")
+  list(APPEND current PATTERN ${guide})
 endforeach()
 list(REMOVE_DUPLICATES links)
 
@@ -28,7 +31,9 @@ foreach(link ${links})
   file(RELATIVE_PATH to_guides ${folder} ${staged}/guides)
   string(REPLACE "](:guides:" "](${to_guides}/" text "${text}")
   file(WRITE ${staged}/reference/${page} "${text}")
+  list(APPEND current PATTERN reference/${page})
 endforeach()
 
-file(INSTALL ${staged}/ DESTINATION ${CMAKE_INSTALL_PREFIX}/${DATAROOTDIR}/doc/kvd)
-file(REMOVE_RECURSE ${staged})
+file(INSTALL ${staged}/ DESTINATION ${CMAKE_INSTALL_PREFIX}/${DATAROOTDIR}/doc/kvd FILES_MATCHING ${current})
+file(INSTALL ${SOURCE}/man/guides DESTINATION ${CMAKE_INSTALL_PREFIX}/${DATAROOTDIR}/doc/kvd PATTERN *.md EXCLUDE)
+file(LOCK ${BINARY} DIRECTORY RELEASE)

@@ -1,11 +1,7 @@
 # Installs the systemd units and the configuration file. kvd@.service is kvd.service with a separate configuration file and data
 # directory for each instance.
 file(LOCK ${BINARY} DIRECTORY)  # other installations write the same files there
-if(CMAKE_INSTALL_PREFIX STREQUAL "/usr")
-  set(etc /etc)
-else()
-  set(etc ${CMAKE_INSTALL_PREFIX}/etc)
-endif()
+include(${CMAKE_CURRENT_LIST_DIR}/unit_paths.cmake)
 
 # replace(FROM TO): replaces FROM in `unit`. Fails if it does not occur.
 function(replace from to)

@@ -11,10 +11,10 @@
 namespace raft {
 namespace {
 
-/// A host name, an IPv4 address, or, in brackets, an IPv6 address.
-bool is_host(std::string_view text, bool bracketed) {
-  return !text.empty() && std::ranges::all_of(text, [bracketed](unsigned char c) {
-    return std::isalnum(c) != 0 || c == '.' || c == '-' || c == '_' || (bracketed && (c == ':' || c == '%'));
+/// A host name, an IPv4 address, or an IPv6 address, which alone may have a zone.
+bool is_host(std::string_view text, bool is_ipv6) {
+  return !text.empty() && std::ranges::all_of(text, [is_ipv6](unsigned char c) {
+    return std::isalnum(c) != 0 || c == '.' || c == '-' || c == '_' || (is_ipv6 && (c == ':' || c == '%'));
   });
 }
 
@@ -60,7 +60,7 @@ Result<Url> parse_url(std::string_view text, UrlUse use) {
   if (!port) return refuse("has no valid port; it must be a number from 0 to 65535");
   url.port = *port;
   url.host = bracketed ? address.substr(1, port_at - 2) : address.substr(0, port_at);
-  if (!is_host(url.host, bracketed))
+  if (!is_host(url.host, bracketed && url.host.contains(':')))
     return refuse("has no valid host, or a path; it must be like " + example);
   return url;
 }

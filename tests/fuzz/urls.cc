@@ -31,6 +31,7 @@ const Target kUrls{
           return std::vector<std::string>{
               "http://10.0.0.1:2380",
               "https://[::1]:2379,http://localhost:1",
+              "https://[10.0.0.1%eth0]:2380",
               "unix:///run/kvd.sock",
               "spiffe://example.org/kvd/*",
               "a=http://10.0.0.1:2380,b=http://[fe80::1]:2380",

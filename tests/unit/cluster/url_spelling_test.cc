@@ -22,5 +22,12 @@ TEST(UrlSpelling, SchemesAddressesZonesAndPortsCount) {
     EXPECT_FALSE(share_url({"http://[fe80::1%a]:1"}, {other})) << other;
 }
 
+TEST(UrlSpelling, OnlyAnIpv6AddressHasAZone) {
+  EXPECT_EQ(parse_url("http://[fe80::1%eth0]:1").value().text(), "http://[fe80::1%eth0]:1");
+  EXPECT_EQ(parse_url("http://[10.0.0.1]:1").value().text(), "http://10.0.0.1:1");
+  for (const char* url : {"http://[10.0.0.1%eth0]:1", "http://[host%eth0]:1", "http://fe80::1%eth0:1"})
+    EXPECT_FALSE(parse_url(url)) << url;
+}
+
 }  // namespace
 }  // namespace raft

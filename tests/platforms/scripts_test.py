@@ -175,6 +175,11 @@ class Scripts(unittest.TestCase):
                                      HOME=str(tree))
         return code, said, (tree / "calls").read_text().splitlines()
 
+    def test_all_tests_under_asan_get_the_etcd_with_which_they_compare(self):
+        code, said, _ = self.run_in_a_copy("tools/dev", "test", "--all", "asan")
+        self.assertEqual(code, 0, said)
+        self.assertIn("building etcd", said)
+
     def test_the_quick_tests_need_one_build_and_no_downloads(self):
         code, said, calls = self.run_in_a_copy("tools/dev", "test")
         self.assertEqual((code, said.splitlines()[-1]), (0, "2 passed, 0 failed, 1 skipped"), said)

@@ -251,7 +251,7 @@ provide_programs() {
   install_ruff
   [[ ! $* =~ release|kubernetes ]] || fetch_kubernetes
   [[ $* != *kubernetes* ]] || fetch_promtool
-  if [[ $* == *kubernetes* || ($* =~ release|twin && -n $(command -v go)) ]]; then build_etcd >/dev/null; fi
+  if [[ $* == *kubernetes* || (($* =~ release|twin || $EVERY == yes) && -n $(command -v go)) ]]; then build_etcd >/dev/null; fi
 }
 
 # count_tests FAILURES LOG...: prints the totals of ctest's logs. FAILURES is the number of failures that they do not show.

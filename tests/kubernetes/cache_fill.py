@@ -23,7 +23,7 @@ from control_plane import ControlPlane, Node, eventually
 SECRETS, SECRET_BYTES = 400, 100_000
 PATH = "/api/v1/namespaces/default/secrets"
 BEGUN_BYTES = 2 << 20  # no other kind of object has as many
-ATTEMPTS_MAX = 5
+SLOW_LINK = ("tbf", "rate", "100mbit", "burst", "256k", "latency", "100ms")  # or the fill could end between two looks at it
 
 
 def received_bytes(process: subprocess.Popen) -> int:
@@ -73,19 +73,21 @@ class CacheFill(control_plane_test.Stages):
     def pause_during_a_fill(self) -> subprocess.Popen:
         """Restarts the API server, and stops it when it has received a part of the secrets."""
         pods = self.plane.first.kubelet.pods
-        for _ in range(ATTEMPTS_MAX):
-            old = pods["kube-apiserver"].process
-            old.kill()
-            process = eventually(lambda old=old: (new := pods["kube-apiserver"].process) is not old and new, "a new API server")
-            deadline = time.monotonic() + 120
-            while received_bytes(process) < BEGUN_BYTES:
-                self.assertLess(time.monotonic(), deadline, "the API server does not read the secrets")
-            process.send_signal(signal.SIGSTOP)
-            time.sleep(0.5)  # the member goes on until the window of the stream is full
-            if (received := received_bytes(process)) < SECRETS * SECRET_BYTES * 0.75:
-                print(f"paused the API server after {received / 1e6:.0f} MB", flush=True)
-                return process
-        raise AssertionError(f"the fill was nearly complete in all {ATTEMPTS_MAX} attempts")
+        qdisc = ("nsenter", f"--net=/proc/{pods['etcd'].process.pid}/ns/net", "tc", "qdisc")
+        machines.run(*qdisc, "add", "dev", "lo", "root", *SLOW_LINK)
+        old = pods["kube-apiserver"].process
+        old.kill()
+        process = eventually(lambda: (new := pods["kube-apiserver"].process) is not old and new, "a new API server")
+        deadline = time.monotonic() + 120
+        while received_bytes(process) < BEGUN_BYTES:
+            self.assertLess(time.monotonic(), deadline, "the API server does not read the secrets")
+        process.send_signal(signal.SIGSTOP)
+        machines.run(*qdisc, "del", "dev", "lo", "root")
+        time.sleep(0.5)  # the member goes on until the window of the stream is full
+        received = received_bytes(process)
+        print(f"paused the API server after {received / 1e6:.0f} MB", flush=True)
+        self.assertLess(received, SECRETS * SECRET_BYTES * 0.75, "the fill is nearly complete")
+        return process
 
     def kill_as_leader(self, node: Node) -> None:
         if (leader := self.plane.leader()) is not node:

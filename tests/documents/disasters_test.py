@@ -220,9 +220,12 @@ class Disasters(FollowsPage, unittest.TestCase):
         self.assert_lost()
 
     def fill_log(self) -> None:
-        """Writes more than the members keep in their logs."""
-        self.on("a", "kvctl bench put --endpoints https://10.0.0.1:2379 --total 2000 --val-size 5000 --key-space 1 --prefix bench/"
-                     " && kvctl del bench/ --prefix")
+        """Writes more than the members keep in their logs, and the same amount on every machine.
+
+        A warm-up would write as much as the machine can, and the more data a member has, the less often it looks for damage.
+        """
+        self.on("a", "kvctl bench put --endpoints https://10.0.0.1:2379 --total 2000 --warm-up 0s --val-size 5000 --key-space 1"
+                     " --prefix bench/ && kvctl del bench/ --prefix")
 
     def test_5_disk_with_damaged_data(self):
         self.on("b", "rm /var/lib/kvd/member/snap/db/snap/*/CURRENT")

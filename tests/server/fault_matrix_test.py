@@ -326,8 +326,7 @@ class Overload(FaultMatrixTestCase):
         Returns how many of them succeeded, and the outcomes of other puts that were sent at the same time.
         """
         for at in range(0, keys, 100):
-            last = self.api.kv.Txn.future(txn([], [put(b"old/%06d" % one) for one in range(at, at + 100)]), timeout=PATIENCE)
-        last.result()
+            self.api.kv.Txn(txn([], [put(b"old/%06d" % one) for one in range(at, at + 100)]), timeout=PATIENCE)
         slow_deletion = self.slow_deletion()
         answers, asked = [0], {}
         with ConnectionGroup() as crowd:
@@ -340,6 +339,7 @@ class Overload(FaultMatrixTestCase):
                 asked[key] = self.api.kv.Put.future(pb.PutRequest(key=key), timeout=PATIENCE)
                 crowd.read_once(0.002)
                 self.assertLess(time.monotonic() - began, PATIENCE)
+        wait_until(lambda: outcome(self.api.kv.Range, pb.RangeRequest(key=b"timed"))[0] == "OK", "the writes that timed out are applied")
         return answers[0], {key: outcome(lambda _, future=future, **__: future.result(), None) for key, future in asked.items()}
 
 

@@ -51,7 +51,14 @@ def make_unreadable(path):
 
 
 def damage(server, kind, way="middle"):
-    path = max(server.data_dir.glob(FILES[kind]), key=lambda one: len(one.read_bytes().rstrip(b"\0")))
+    """A running member may remove the chosen file at any time. Then another one is chosen."""
+    for _ in range(10):
+        with contextlib.suppress(FileNotFoundError):
+            return damage_file(max(server.data_dir.glob(FILES[kind]), key=lambda one: len(one.read_bytes().rstrip(b"\0"))), way)
+    raise AssertionError(f"no {kind} has lasted until it was damaged")
+
+
+def damage_file(path, way):
     used = len(path.read_bytes().rstrip(b"\0"))
     if way == "deleted":
         path.unlink()
@@ -142,7 +149,8 @@ class Repairs(unittest.TestCase):
             wait_until(lambda: (victim.metric("kvd_repairs_total"), victim.metric("kvd_damaged_files_bytes")) == (1, 0))
             wait_until(lambda: victim.metric("kvd_repair_in_progress") == 0)
             self.assertIn("it has repaired damaged data", kvctl.run("doctor").stdout)
-            self.assertRegex("".join(one.http("/metrics")[1] for one in cluster.servers), r"etcd_network_snapshot_send_success\S+ 1\n")
+            pages = "".join(one.http("/metrics", timeout=30)[1] for one in cluster.servers)
+            self.assertRegex(pages, r"etcd_network_snapshot_send_success\S+ 1\n")
             kvctl("defrag", "--cluster")
             restart(victim)
             kvctl("move-leader", before["member"])
@@ -590,7 +598,7 @@ class Sweep(unittest.TestCase):
 
             def is_sound():
                 self.assertTrue(victim.is_running(), victim.log_tail())
-                page = victim.http("/metrics")[1] if has_values(victim) and victim.is_healthy() else ""
+                page = victim.http("/metrics", timeout=30)[1] if has_values(victim) and victim.is_healthy() else ""
                 return "kvd_repair_in_progress 0" in page and 'condition="damaged"' not in page
 
             wait_until(is_sound, victim.log_tail, SECONDS)

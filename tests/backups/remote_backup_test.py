@@ -150,7 +150,8 @@ class RemoteBackups(BackupTest):
         start(servers)
         self.live_through_a_disaster(servers, self.live_through_a_disaster(servers, {}))
         for path in self.stored():
-            self.assertTrue(path.suffix == ".age" and b"kvd-" not in path.read_bytes(), path)
+            self.assertEqual(path.suffix, ".age", path)
+            self.assertEqual([plain for plain in (b"kvd-snap", b"kvd-arch", SECRET.encode()) if plain in path.read_bytes()], [], path)
 
     def test_uploads_are_complete_or_do_not_count(self):
         remote = f"rclone:{self.storage}"

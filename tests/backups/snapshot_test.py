@@ -351,7 +351,7 @@ class UncommittedEntries(Snapshots):
             if server is not leader:
                 server.kill()
         with Api(leader.endpoint) as api, self.assertRaises(grpc.RpcError):
-            api.put(b"uncommitted", b"v", timeout=0.5)
+            api.put(b"uncommitted", b"v", timeout=0.5 * testenv.time_scale())
         leader.kill()
         done = subprocess.run([testenv.binary("kvsnap"), "ls", leader.data_dir], capture_output=True, text=True,
                               env=testenv.environment(), check=True)

@@ -60,7 +60,7 @@ class DefaultLimits(LongRunningTestCase):
             self.assertIn("filters on revisions", self.stderr)
 
     def watch_responses(self) -> int:
-        page = self.server.http("/metrics")[1]
+        page = self.server.http("/metrics", timeout=30)[1]
         return int(re.search(r'grpc_server_msg_sent_total\{grpc_method="Watch",grpc_service="etcdserverpb[^}]*\} (\d+)', page)[1])
 
     def test_a_quiet_watch_survives_a_compaction_and_a_restart(self):

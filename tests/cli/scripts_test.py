@@ -281,7 +281,7 @@ class ThreeMembers(unittest.TestCase):
             series += [f"grpc_server_started_total{labels}", f"grpc_server_handled_total{labels}"]
         with Cluster("kvd", 3) as cluster:
             for one in series:
-                wait_until(lambda one=one: re.search(f"(?m)^{one}", cluster.servers[0].http("/metrics")[1]), one)
+                wait_until(lambda one=one: re.search(f"(?m)^{one}", cluster.servers[0].http("/metrics", timeout=30)[1]), one)
 
     def test_only_a_member_that_is_down_is_blamed_unless_it_returns_in_time(self):
         with Cluster("kvd", 3) as cluster:

@@ -280,7 +280,7 @@ class OnlyKvd(TlsTest):
             if words == "expires on":
                 self.assert_doctor_warns(server, f"its certificate file {file} (--cert-file) expires in 23h")
         expiry = ssl.cert_time_to_seconds(ssl._ssl._test_decode_cert(file)["notAfter"])  # noqa: SLF001
-        page = server.http("/metrics")[1]
+        page = server.http("/metrics", timeout=30)[1]
         value = re.search(rf'^{metric}{{option="cert-file",file="{re.escape(file)}"}} (\S+)$', page, re.MULTILINE)
         self.assertEqual(float(value[1]), expiry)
 

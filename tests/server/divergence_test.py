@@ -139,7 +139,7 @@ class Divergence(unittest.TestCase):
             for words in (("user", "add", "root:secret"), ("user", "grant-role", "root", "root"), ("auth", "enable")):
                 done = kvctl(cluster.endpoints, *words)
                 self.assertEqual(done.returncode, 0, done.stderr)
-            leader = next(s for s in cluster.servers if "etcd_server_is_leader 1" in s.http("/metrics")[1])
+            leader = next(s for s in cluster.servers if "etcd_server_is_leader 1" in s.http("/metrics", timeout=30)[1])
             victim = next(s for s in cluster.servers if s is not leader)
             victim.terminate()
             alter_value(victim, "k/007", "wrong")

@@ -254,16 +254,16 @@ class Signals(Process):
         with Cluster("kvd", 3) as cluster:
             with Api(cluster.servers[0].endpoint) as api:
                 api.put(b"k", b"v", timeout=30)
-            leader = next(s for s in cluster.servers if "etcd_server_is_leader 1" in s.http("/metrics")[1])
+            leader = next(s for s in cluster.servers if "etcd_server_is_leader 1" in s.http("/metrics", timeout=30)[1])
             rest = [s for s in cluster.servers if s is not leader]
             self.assertEqual(leader.terminate(), -signal.SIGTERM)
             # The others have a new leader already, so no election timeout has to pass.
-            self.assertTrue(any("etcd_server_is_leader 1" in s.http("/metrics")[1] for s in rest))
+            self.assertTrue(any("etcd_server_is_leader 1" in s.http("/metrics", timeout=30)[1] for s in rest))
 
     def test_a_second_signal_ends_the_server_at_once(self):
         """The other members are paused, so the leader waits for a successor until the second signal."""
         with Cluster("kvd", 3) as cluster:
-            leader = next(s for s in cluster.servers if "etcd_server_is_leader 1" in s.http("/metrics")[1])
+            leader = next(s for s in cluster.servers if "etcd_server_is_leader 1" in s.http("/metrics", timeout=30)[1])
             for other in cluster.servers:
                 if other is not leader:
                     other.pause()

@@ -120,10 +120,12 @@ class EndedWatches(unittest.TestCase):
             api.put(b"c", value)
         self.server.terminate()
         self.server.start().wait_healthy()
+        self.server.pause()
         for table in self.server.data_dir.rglob("*.ldb"):
             if (at := table.read_bytes().find(value[5000:5016])) >= 0:
                 with open(table, "r+b") as file:
                     os.pwrite(file.fileno(), bytes(16), at)
+        self.server.resume()
         self.watch("a", are_served=False)
         self.expect("error a .*cannot be read")
 

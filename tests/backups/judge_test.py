@@ -16,6 +16,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
 from backups import DATA, LIMIT, NO, NO_INPUT, USAGE, BackupTest, end, start
+from live_files import files_now
 from waiting import wait_until
 
 TEMPORARY = 75
@@ -52,6 +53,9 @@ class Judge(BackupTest):
 
     def put(self, server, owner):
         self.run_tool("kvctl", "put", "owner", owner, "--endpoints", server.endpoint, "--timeout=60s")
+
+    def local_backups(self):
+        return [*self.backups.glob("*.snap"), *self.backups.glob("log/*.snap")]
 
     def report(self):
         return json.loads(self.run_tool("kvsnap", "status", "-w", "json", code=None))
@@ -225,7 +229,7 @@ class Judge(BackupTest):
         [newest] = self.backups.glob("*.snap")
         rot(newest)
         self.run_tool("kvsnap", "status", code=DATA)
-        eventually(lambda: len(list(self.backups.rglob("*.snap"))) == 3, "a new backup")
+        eventually(lambda: len(self.local_backups()) == 3, "a new backup")
         newest.unlink()
         self.wait_until_well()
 
@@ -251,7 +255,7 @@ class Judge(BackupTest):
         with open(max(self.backups.glob("log/*.kvlog")), "r+b") as segment:
             segment.seek(44)  # the head of the first run, without which no later one is found
             segment.write(b"junk")
-        eventually(lambda: len(list(self.backups.rglob("*.snap"))) > 1, self.report)
+        eventually(lambda: len(self.local_backups()) > 1, self.report)
         self.put(self.server, "later")
         eventually(lambda: self.restored_elsewhere(code=None) == {"owner": "later"}, lambda: self.said)
         self.assertEqual(self.restored(self.backups), {"owner": "later"})
@@ -282,7 +286,7 @@ class Judge(BackupTest):
 
     def test_the_retention_that_an_old_setup_has_left_is_not_recorded_on_the_remote(self):
         self.run_tool("kvsnap", "setup")
-        [record] = Path(self.server.data_dir).rglob("archiver-service")
+        [record] = files_now(self.server.data_dir, "**/archiver-service")
         self.assertIn('" 14\n', record.read_text())
         record.write_text(record.read_text().replace('" 14\n', '" 36500\n'))
         self.run_tool("kvsnap", "upload")

@@ -118,7 +118,7 @@ class RemoteBackups(BackupTest):
         self.assertNotIn("deleted by the server", running["archiver"].log.read_text())
         end(running["archiver"])
         end(running["uploader"])
-        shutil.rmtree(backups)
+        backups.rename(self.unused_path())  # a child of the uploader may still write there
         for server in servers:
             self.new_volumes(server)
 

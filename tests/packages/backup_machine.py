@@ -11,6 +11,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
+from live_files import files_now
 
 SETTINGS = "/etc/default/kvd-backup"
 DISK, STORAGE = "/mnt/backup", "/srv/storage"
@@ -110,5 +111,5 @@ class BackupMachine(Machine):
         return f"{place} lacks {missing}" if missing else ""
 
     def unencrypted_files(self) -> list:
-        return [path.name for path in (self.root / STORAGE[1:]).glob("*/**/*")
+        return [path.name for path in files_now(self.root / STORAGE[1:], "*/**/*")
                 if (".snap" in path.name or ".kvlog" in path.name) and ".age" not in path.name]

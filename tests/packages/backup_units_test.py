@@ -94,7 +94,7 @@ class BackupUnits(unittest.TestCase):
         self.assertIn("does not open", self.shell("kvsnap setup --identity other", 77))
         self.shell("mkdir /mnt/unmounted; echo 'none /mnt/unmounted tmpfs nofail 0 0' >>/etc/fstab; ! kvsnap setup --to /mnt/unmounted")
         self.assertEqual(self.shell("sed -i '$d' /etc/fstab; stat -c %U /mnt/unmounted; ls -A /mnt/unmounted"), "root\n")
-        backups = self.shell("kvsnap backup >&2; find /var/lib/kvd-backup/{,log} -maxdepth 1 -name '*.snap'").split()
+        backups = self.shell("kvsnap backup >&2; find /var/lib/kvd-backup/{,log} -ignore_readdir_race -maxdepth 1 -name '*.snap'").split()
         self.assertIn("is unchanged", self.shell("kvsnap setup --keep-days 0 --identity - <other", 77))
         self.shell(f"ls {' '.join(backups)}")
         # Only root has this remote.

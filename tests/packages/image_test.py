@@ -107,9 +107,10 @@ class ImageTest(unittest.TestCase):
     def create_orphan(self, server: subprocess.Popen) -> None:
         """Leaves an orphaned process, as a command of `docker exec` may do. The server, as the first process, inherits it."""
         first = children(server.pid)
-        orphan = ["nsenter", f"--target={first}", "--pid", "sh", "-c", "sleep 0.1 &"]
+        orphan = ["nsenter", f"--target={first}", "--pid", "sh", "-c", "sleep 600 &"]
         subprocess.run(orphan, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.assertNotEqual(children(first), "", "nobody has inherited it")
+        os.kill(int(children(first)), signal.SIGKILL)
         deadline = time.monotonic() + SECONDS
         while children(first):
             self.assertLess(time.monotonic(), deadline, "it has ended and stays as a zombie")

@@ -16,6 +16,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from live_files import files_now  # noqa: E402
 from member_test import Kvctl  # noqa: E402
 from ports import free_port  # noqa: E402
 from waiting import wait_until  # noqa: E402
@@ -141,7 +142,7 @@ class FirstStart(unittest.TestCase):
             kvctl("wait", "member", after[lost.name]["id"], "gone")
             lost.wait_healthy(HEAL_SECONDS)
             self.assertEqual(kvctl("get", "k", "--print-value-only", endpoints=lost.endpoint), "v\n")
-            self.assertEqual(sorted(path.stem for path in lost.data_dir.glob("member/**/*.replaced-1")), ["identity", "snap", "wal"])
+            self.assertEqual(sorted(path.stem for path in files_now(lost.data_dir, "member/**/*.replaced-1")), ["identity", "snap", "wal"])
 
     def test_a_member_with_a_lost_disk_does_not_vote(self):
         with prepared_cluster(3) as (cluster, kvctl):

@@ -24,6 +24,7 @@ from first_start_test import identity, kill, prepared_cluster, serve, start, tes
 from lost_data_test import DATA, grow, tool, wait_for_voters
 
 from api import Api, grpc
+from live_files import files_now
 from ports import free_port
 from watch_stream import Ended, WatchStream
 
@@ -63,6 +64,7 @@ def damage_file(path, way):
     if way == "deleted":
         path.unlink()
     elif way == "unreadable":
+        path.unlink()  # fails if the member has removed it
         make_unreadable(path)
     elif way == "truncated":
         os.truncate(path, used // 2)
@@ -276,7 +278,7 @@ class Repairs(unittest.TestCase):
             (log / "SEGMENTS").write_text("nonsense")
             await_repair(victim, kvctl)
             self.assertNotEqual(identity(victim)["member"], before["member"])
-            self.assertEqual(list(cluster.directory.rglob("*before-repair*")), [])
+            self.assertEqual(files_now(cluster.directory, "**/*before-repair*"), [])
 
     def test_a_log_that_has_lost_its_end_is_noticed_beside_a_damaged_database(self):
         with filled_cluster() as (cluster, kvctl):

@@ -16,6 +16,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 import testenv
 from api import Api, grpc, rpc_pb2 as pb
 from cluster import Cluster
+from live_files import files_now
 from mounts import enter_namespace
 from waiting import wait_until
 
@@ -37,7 +38,7 @@ def on_volumes(members=1, megabytes=400, flags=(), log_megabytes=0):
                 mounts.callback(subprocess.run, [testenv.tool("umount", "mount"), "--lazy", path], check=True)
                 server.flags += (f"--{name}-dir={path}/kvd",)
         with cluster:
-            wait_until(lambda: all(any(one.data_dir.rglob("generation-*")) for one in cluster.servers), "the current format")
+            wait_until(lambda: all(files_now(one.data_dir, "**/generation-*") for one in cluster.servers), "the current format")
             for server in cluster.servers:  # finishes the copies that a new member makes
                 with Api(server.endpoint) as api:
                     api.put(b"probe", b"", SECONDS)

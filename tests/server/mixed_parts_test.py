@@ -4,7 +4,6 @@
 import os
 import shlex
 import shutil
-import signal
 import subprocess
 import sys
 import unittest
@@ -317,11 +316,11 @@ class Machines(Base):
         keys = []
         for number, part in enumerate((self.log, self.server.states_dir, self.data)):
             serve(self.server)
-            self.server.process.send_signal(signal.SIGSTOP)
+            self.server.pause()
             copy = self.copy(part, f"copy-{number}")
             names = set(copy.rglob("*"))
             subprocess.run([testenv.tool("mount", "mount"), "--bind", copy, part], check=True)
-            self.server.process.send_signal(signal.SIGCONT)
+            self.server.resume()
             with Api(self.server.endpoint) as api, self.assertRaises(grpc.RpcError):
                 while True:
                     api.put(b"%06d" % len(keys), b"v" * 1000)

@@ -14,6 +14,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 import testenv
 from api import Api, rpc_pb2
 from cluster import Cluster
+from live_files import files_now
 from waiting import wait_until
 
 PATIENT = ("--election-timeout=20000", "--heartbeat-interval=100")  # requests then have 45 s
@@ -83,7 +84,7 @@ class Saturation(unittest.TestCase):
                 self.assertIn("attached", strace.stderr.readline())
                 with bench(cluster, "put", "--total=10000", "--val-size=4000") as load:
                     self.assertEqual(load.wait(), 0, load.stdout.read())
-                wait_until(lambda: len(list(server.home.glob("snap/*/generation-*/*.ldb"))) >= 3, "the state was flushed")
+                wait_until(lambda: len(files_now(server.home, "snap/*/generation-*/*.ldb")) >= 3, "the state was flushed")
             finally:
                 strace.send_signal(signal.SIGINT)
         calls = (cluster.directory / "calls").read_text()

@@ -5,6 +5,7 @@ import threading
 
 import testenv
 from findings import Wrong
+from live_files import files_now
 from machine import end, launch
 from operators.backups import restore_promised
 from schedule import operation
@@ -46,7 +47,7 @@ def upload(world, numbers):
 def restore_remote(world, numbers):
     """Restores what `kvsnap status` finds on the remote. Before that, it may lose a file, and be completed and pruned."""
     remote, command = world.directory / "remote", upload_command(world)
-    files = sorted(remote.rglob("*.age"))
+    files = sorted(files_now(remote, "**/*.age"))
     if files and numbers.random() < 0.5:
         lost = numbers.choice(files)
         world.note(f"loses {lost.name}")

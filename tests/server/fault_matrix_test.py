@@ -15,7 +15,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "conformance"))
 
 import testenv  # noqa: E402
 import wire  # noqa: E402
-from api import Api, rpc_pb2 as pb  # noqa: E402
+from api import Api, grpc, rpc_pb2 as pb  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from errors_test import outcome  # noqa: E402
 from raw_grpc import WATCH, Client, ConnectionGroup, create_watch  # noqa: E402
@@ -311,12 +311,19 @@ class Overload(FaultMatrixTestCase):
         made = self.api.range(b"flood/", range_end=b"flood0", keys_only=True, timeout=PATIENCE).kvs
         self.assertGreaterEqual(len(made), answers)
 
+    def wait_until_applied(self) -> None:
+        wait_until(lambda: outcome(self.api.kv.Range, pb.RangeRequest(key=b"timed"))[0] == "OK", "the writes that timed out are applied")
+
     def slow_deletion(self) -> pb.TxnRequest:
         """A fast machine deletes too quickly for any write to be refused. So the transaction first compares all values again and
         again, for about the request timeout."""
         scan = pb.Compare(key=b"old/", range_end=b"old0", target="VALUE", result="NOT_EQUAL", value=b"none")
         began = time.monotonic()
-        self.assertTrue(self.api.kv.Txn(txn([scan], [put(b"timed")]), timeout=PATIENCE).succeeded)
+        try:
+            self.assertTrue(self.api.kv.Txn(txn([scan], [put(b"timed")]), timeout=PATIENCE).succeeded)
+        except grpc.RpcError as error:  # on a slow machine, one comparison takes that long, and the deletion needs none
+            self.assertEqual(error.details(), "etcdserver: request timed out")
+            self.wait_until_applied()
         count = min(128, int(REQUEST_SECONDS / (time.monotonic() - began)))
         return txn([scan] * count, [delete(b"old/", range_end=b"old0")])
 
@@ -339,7 +346,7 @@ class Overload(FaultMatrixTestCase):
                 asked[key] = self.api.kv.Put.future(pb.PutRequest(key=key), timeout=PATIENCE)
                 crowd.read_once(0.002)
                 self.assertLess(time.monotonic() - began, PATIENCE)
-        wait_until(lambda: outcome(self.api.kv.Range, pb.RangeRequest(key=b"timed"))[0] == "OK", "the writes that timed out are applied")
+        self.wait_until_applied()
         return answers[0], {key: outcome(lambda _, future=future, **__: future.result(), None) for key, future in asked.items()}
 
 

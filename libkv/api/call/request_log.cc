@@ -35,7 +35,7 @@ void RequestLog::add(const EndedRequest& request, Clock::time_point now) {
 
 void RequestLog::write_line(const EndedRequest& request, Clock::time_point now) {
   std::unique_lock lock(mutex_);
-  if (!lines_.allow(now)) {
+  if (!lines_.try_emplace(std::string(request.method), 20, 1).first->second.allow(now)) {
     ++skipped_;
     return;
   }

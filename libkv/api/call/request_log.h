@@ -69,7 +69,8 @@ class KV_EXPORT RequestLog {
   const raft::LogSink log_;
   std::atomic<bool> counts_ = false;
   std::mutex mutex_;  // guards the following members
-  rpc::RateLimiter lines_{20, 1};
+  // By method, so that the many writes that a large read delays cannot hide that read.
+  std::map<std::string, rpc::RateLimiter> lines_;
   std::uint64_t skipped_ = 0;  // lines since the last one that was written
   Clock::time_point asked_;
   std::map<Source, Totals> shares_;

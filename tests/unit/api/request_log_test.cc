@@ -15,7 +15,7 @@ class RequestLogTest : public ::testing::Test {
     if (!log_.wants(took, 5 + response_bytes)) return;
     log_.add({.client = "10.0.0.7:4000",
               .user = "app",
-              .method = "Range",
+              .method = method_,
               .key = key,
               .range_end = "",
               .request_bytes = 5,
@@ -31,6 +31,7 @@ class RequestLogTest : public ::testing::Test {
         lines_.push_back(raft::log_line(event, fields));
       })};
   RequestLog::Clock::time_point now_{1h};
+  std::string_view method_ = "Range";
 };
 
 TEST_F(RequestLogTest, LogsSlowAndLargeRequestsAtALimitedRate) {
@@ -44,6 +45,16 @@ TEST_F(RequestLogTest, LogsSlowAndLargeRequestsAtALimitedRate) {
   EXPECT_EQ(lines_.back(),
             "event=slow-request method=Range key=\"a/b\" took=2s request_bytes=5 response_bytes=10 "
             "client=10.0.0.7:4000 user=\"app\" outcome=OK skipped=81");
+}
+
+TEST_F(RequestLogTest, ManySlowWritesDoNotHideASlowRead) {
+  method_ = "Txn";
+  for (int i = 0; i < 100; ++i) add("written", 300ms);
+  method_ = "Range";
+  add("read", 300ms);
+  ASSERT_EQ(lines_.size(), 21U);
+  EXPECT_TRUE(lines_.back().starts_with("event=slow-request method=Range key=\"read\"")) << lines_.back();
+  EXPECT_TRUE(lines_.back().ends_with("skipped=80")) << lines_.back();
 }
 
 TEST_F(RequestLogTest, KeepsTheLargestSharesAndTheTotal) {

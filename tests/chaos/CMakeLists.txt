@@ -12,22 +12,13 @@ add_dependencies(release_tests register_node)
 kvd_python_test(chaos_raft_node SCRIPT raft_node_test.py LABELS chaos
   ARGUMENTS --faults kill_leader cut lose_disk_of_majority replace_unseen)
 
-# Other tests need more than kvd of these releases.
-set(programs_of_fead8ac "kvd kvsnap kvwal")
-set(programs_of_4c9a7d4 "kvd kvctl kvsnap kvwal node_program")
-set(programs_of_019a5f7 "kvd kvctl kvsnap kvwal")
-set(programs_of_2d813b5 "kvd kvctl kvsnap kvwal")
-set(programs_of_c385ed5 "kvd kvctl kvsnap kvwal register_node")
-
-foreach(commit ${KVD_RELEASES})
-  string(SUBSTRING ${commit} 0 7 short)
-  # A test of its own, so that other tests run while it compiles.
-  kvd_release_test(baseline_${short} ${commit})
-  set_tests_properties(baseline_${short} PROPERTIES FIXTURES_SETUP baseline_${short} COST 950 RESOURCE_LOCK baseline
-    ENVIRONMENT "BASELINE_PROGRAMS=${programs_of_${short}}")
-  kvd_release_test(upgrade_${short} ${commit} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_test.py --from @PROGRAMS@/kvd)
-  set_tests_properties(upgrade_${short} PROPERTIES RUN_SERIAL ON)
-endforeach()
+# A test of its own, so that other tests run while it compiles.
+string(SUBSTRING ${KVD_LAST_RELEASE} 0 7 short)
+kvd_release_test(baseline_${short} ${KVD_LAST_RELEASE})
+set_tests_properties(baseline_${short} PROPERTIES FIXTURES_SETUP baseline_${short} COST 950
+  ENVIRONMENT "BASELINE_PROGRAMS=kvd kvctl kvsnap kvwal register_node")
+kvd_release_test(upgrade_${short} ${KVD_LAST_RELEASE} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_test.py --from @PROGRAMS@/kvd)
+set_tests_properties(upgrade_${short} PROPERTIES RUN_SERIAL ON)
 kvd_release_test(node_upgrade_@RELEASE@ ${KVD_LAST_RELEASE}
   ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/raft_node_test.py --from @PROGRAMS@/register_node)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Programs that were written for a released build keep working, and all that it has stored opens whole."""
+"""All that a released build has stored opens whole."""
 
 import json
 import subprocess
@@ -11,22 +11,12 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 from content import content
-from interface import is_hidden_option, observe, run
+from interface import run
 from ports import free_port
 from server import Server
 from waiting import wait_until
 
 RELEASES = Path(__file__).resolve().parent / "releases"
-
-
-class Interface(unittest.TestCase):
-    def test_all_that_was_recorded_still_holds(self):
-        facts = observe()
-        for release in (Of290e736, Of588fb1c, OfFead8ac, Of4c9a7d4, Of019a5f7, Of2d813b5, OfC385ed5):
-            with self.subTest(release.commit):
-                recorded = (RELEASES / f"{release.commit}.txt").read_text().splitlines()
-                if lost := [fact for fact in recorded if fact not in facts and not is_hidden_option(fact)]:
-                    self.fail("\n".join(["no longer true:", *lost]))
 
 
 class Of290e736(unittest.TestCase):

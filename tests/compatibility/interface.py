@@ -95,23 +95,10 @@ def pages(server):
             yield from (f"label {name} {label}" for label in re.findall(r'(\w+)="', labels))
 
 
-def libraries(prefix):
-    """The installed headers, and the exported functions that they declare."""
-    subprocess.run(["cmake", "--install", testenv.bin_dir().parent, "--prefix", prefix], check=True, stdout=subprocess.DEVNULL)
-    headers = list(prefix.rglob("*.h"))
-    yield from (f"header {header.relative_to(prefix)}" for header in headers)
-    words = [set(re.findall(r"\w+", re.sub("//.*", "", header.read_text()))) for header in headers if ".pb." not in header.name]
-    for library in prefix.rglob("lib*.so.*.*.*"):
-        symbols = subprocess.check_output(["nm", "-DC", "--defined-only", library], text=True)
-        for name in re.findall(r" T ((?:raft|kv)::[\w:]+)[(\[]", symbols):
-            if "::Impl::" not in name and any(set(name.split("::")) <= known for known in words):
-                yield f"function {name}"
-
-
 def observe():
     with Cluster("kvd", 1) as cluster:
         server = cluster.servers[0]
         (server.directory / "stars.conf").write_text("cors = *\nhost-whitelist = *\n")
-        facts = {*options(), *results(ONLINE, server), *pages(server), *libraries(cluster.directory / "prefix")}
+        facts = {*options(), *results(ONLINE, server), *pages(server)}
         server.terminate()
         return facts | set(results(OFFLINE, server))

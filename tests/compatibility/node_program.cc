@@ -1,4 +1,4 @@
-// One raft::Node for node_upgrade_test.py. It uses only what release 0.2 had, so it compiles against both.
+// One raft::Node for node_directories_test.py.
 //   node_program DIRECTORY ID PORT...
 // The ports are those of the members 1, 2 and so on; the first three are the initial ones. Each line of input
 // is `put WORD`, `get -`, `add ID:PORT`, `remove ID` or `voters -`, and gets one line of output.

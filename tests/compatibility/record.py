@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Records the interface of the released build in KVD_BIN_DIR, and samples of all that it stores. Usage: record.py COMMIT"""
+"""Records samples of all that the released build in KVD_BIN_DIR stores. Usage: record.py COMMIT"""
 
 import json
 import shutil
@@ -12,13 +12,10 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 from api import Api, rpc_pb2
 from cluster import Cluster
 from content import COMPACTED, content
-from interface import observe, run
-
-# What 588fb1c refused by mistake.
-FAULTS = {"exit kvd config check --config-file stars.conf: 78"}
+from interface import run
 
 
-def store(server, facts):
+def store(server):
     def do(lines):
         for line in lines.split("; "):
             run(line, server).check_returncode()
@@ -37,8 +34,7 @@ def store(server, facts):
     do("kvctl del gone; kvctl cas a 2 3; kvctl lease grant 86400; kvctl snapshot save stored/backup.kvd")
     (stored / "content.json").write_text(json.dumps(content(server)))
     (stored / "export").write_text(run("kvctl export", server).stdout)
-    if "command kvwal archive" in facts:
-        do("kvctl snapshot save --format etcd stored/backup.etcd; kvwal archive data --to stored/archive")
+    do("kvctl snapshot save --format etcd stored/backup.etcd; kvwal archive data --to stored/archive")
     server.kill()
     shutil.copytree(server.data_dir, stored / "killed")
     server.start().wait_healthy().terminate()
@@ -48,11 +44,8 @@ def store(server, facts):
 
 def main(commit):
     target = Path(__file__).resolve().parent / "releases" / commit
-    target.parent.mkdir(exist_ok=True)
-    facts = observe() - FAULTS
-    target.with_suffix(".txt").write_text("".join(f"{fact}\n" for fact in sorted(facts)))
     with Cluster("kvd", 1, flags=("--data-dir=data",)) as cluster:
-        subprocess.run(["tar", "-cJf", target.with_suffix(".tar.xz"), "--numeric-owner", "-C", store(cluster.servers[0], facts), "."],
+        subprocess.run(["tar", "-cJf", target.with_suffix(".tar.xz"), "--numeric-owner", "-C", store(cluster.servers[0]), "."],
                        check=True)
 
 

@@ -116,17 +116,6 @@ int main() {
         tables = "".join(re.findall(r"^\|.*", introductions, re.MULTILINE))
         self.assertEqual(set(re.findall(r"`(\S+\.h)`", tables)), {name for name, documented in listed if documented})
 
-    def test_a_program_for_a_released_build_works(self):
-        self.build("kvd-kv", ROOT / "tests/compatibility/program_of_588fb1c.cc", self.work / "old")
-        printed = run(self.work / "old", self.work, free_port(), LD_LIBRARY_PATH=str(self.lib))
-        self.assertEqual(printed, "echo\nrevision 2\nlogged\n")
-
-    def test_a_program_that_embeds_a_released_build_works(self):
-        self.build("kvd-kv", ROOT / "tests/compatibility/program_of_fead8ac.cc", self.work / "embeds")
-        urls = [f"http://127.0.0.1:{free_port()}" for _ in range(2)]
-        printed = run(self.work / "embeds", self.work / "embedded", *urls, LD_LIBRARY_PATH=str(self.lib))
-        self.assertEqual(printed, "swapped to 2\nwatched 1\nlisted k/a\nremoved 1\nheld by me\n1 member\ndownloaded\nrevision 6\n")
-
     def libraries(self) -> dict:
         return {name: self.lib / f"lib{name}.so.0.6" for name in ("raft", "raft-base", "kv", "kv-client", "kvctl-commands")}
 

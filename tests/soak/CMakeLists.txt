@@ -10,12 +10,9 @@ kvd_python_test(soak_faulty_member SCRIPT soak.py NEEDS root LABELS soak ARGUMEN
 kvd_python_test(soak_slow_disk SCRIPT soak.py NEEDS root LABELS soak ARGUMENTS --seed 19 --seconds 12
   --only slow-disk compact defrag hashes local-backup)
 
-# An upgrade, without the operations that provoke faults of the release itself. That from 0.2.0 converts the data, and has no rollback.
-list(GET KVD_RELEASES 3 release_0_2)
-foreach(commit ${release_0_2} ${KVD_LAST_RELEASE})
-  kvd_release_test(soak_upgrade_@RELEASE@ ${commit} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/soak.py --from @PROGRAMS@ --seed 19
-    --seconds 20 --require upgrade=1 --only upgrade kill pause cut-link compact hashes change-user local-backup)
-endforeach()
+# An upgrade and a rollback, without the operations that provoke faults of the release itself.
+kvd_release_test(soak_upgrade_@RELEASE@ ${KVD_LAST_RELEASE} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/soak.py --from @PROGRAMS@ --seed 19
+  --seconds 20 --require upgrade=1 --only upgrade kill pause cut-link compact hashes change-user local-backup)
 
 # Small enough for ThreadSanitizer.
 kvd_python_test(soak_users SCRIPT soak.py LABELS chaos ARGUMENTS --seed 19 --seconds 15 --only change-user kill

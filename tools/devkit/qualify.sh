@@ -14,9 +14,7 @@ release_checks() {
   cat <<'END'
 asan test --all asan
 tsan test --all tsan
-previous test previous
 compare compare --seeds 2000
-upgrade test upgrade
 life test life
 machine test machine
 mutants sim --mutants

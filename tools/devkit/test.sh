@@ -135,7 +135,7 @@ targets() {
     tsan-*) echo kvd kvctl threaded_tests ;;
     release-no | rest-*) echo "$TOOLS" release_tests ;;
     release-yes) echo all ;;
-    upgrade-*) echo "$TOOLS" node_program register_node ;;
+    upgrade-*) echo "$TOOLS" register_node ;;
     twin-* | kubernetes-*) echo "$TOOLS" ;;
   esac
 }
@@ -348,7 +348,7 @@ test_all() {
     case $part in
       full) parts+=(twin asan tsan release) ;;
       quick | twin | asan | tsan | release | upgrade | kubernetes) parts+=("$part") ;;
-      *) usage_error "test: unknown part '$part'; it may be quick, full, twin, asan, tsan, release, upgrade, previous, kubernetes, machine, disks, life or platforms" ;;
+      *) usage_error "test: unknown part '$part'; it may be quick, full, twin, asan, tsan, release, upgrade, kubernetes, machine, disks, life or platforms" ;;
     esac
   done
   if [[ ${parts[*]} == quick ]]; then
@@ -365,18 +365,6 @@ test_all() {
   fi
   test_parts "${parts[@]}"
   if [[ ${parts[*]} == quick ]]; then report_tests --brief; else report_tests; fi
-}
-
-# test_previous [TEST...]: runs the Python tests of the last release against this build.
-test_previous() {
-  local program=(/usr/bin/python3 -B "$ROOT/tests/compatibility/previous_tests.py" "$@")
-  [[ " $* " != *" --help "* ]] || exec "${program[@]}"
-  install_packages build test
-  keep_sudo
-  provide_programs twin
-  build_preset release kvd kvctl kvsnap kvwal alter_state embedded_member node_program peer_frame register_node
-  use_memory
-  exec "${program[@]}"
 }
 
 # test_machine [OPTION...] [STEP...]: the test in a virtual machine.

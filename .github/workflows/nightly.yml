@@ -66,7 +66,7 @@ jobs:
             sim) search "--seed SEED --trace" --from "$first" --minutes 60 --keep-going ;;
             soak) search "--seed SEED" --seed "$first" --minutes 60 --keep-going ;;
             twin) search "--seed SEED --verbose" --first "$first" --seeds 400 --jobs 1 ;;
-            compare) search "--against REFERENCE --seed SEED" --first "$first" --seeds 2000 ;;
+            compare) search "--seed SEED" --first "$first" --seeds 2000 ;;
             remotes) tools/dev test platforms remotes ;;
             asan) tools/dev test --all asan ;;
             mutants) tools/dev sim --mutants ;;

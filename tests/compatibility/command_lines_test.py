@@ -14,7 +14,7 @@ from invocations import Invocation
 
 FACTS = {"cluster": "1111aaaa1111aaaa", "member": "2222bbbb2222bbbb", "learner": "3333cccc3333cccc"}
 SEEN = {"exit": 0, "output": "", "errors": "", "warns": False, "store": [{}, {}], "files": {}}
-GET = Invocation(1, "kvctl", "get", ["get", "a"])
+GET = Invocation(1, "etcdctl", "get", ["get", "a"])
 
 
 def differences(aspect, expected, actual):
@@ -38,27 +38,19 @@ class Comparisons(unittest.TestCase):
             self.assertEqual(differences(aspect, expected, actual), [], (expected, actual))
 
     def test_only_named_measurements_are_masked(self):
-        def is_same(program, command, expected, actual):
-            return Comparison(FACTS).has_same_output(Invocation(1, program, command, command.split()), expected, actual)
+        def is_same(command, expected, actual):
+            return Comparison(FACTS).has_same_output(Invocation(1, "etcdctl", command, command.split()), expected, actual)
 
-        status = ("127.0.0.1:2379, 2222bbbb2222bbbb, 3.7.1, 3.7.0, 4.8 kB, 23 B, 100%, 2.1 GB, true, false, 2, 5, 5, , , false, "
-                  "0.4.0, 2d813b5")
-        load = '{"streams":16,"calls":10,"failures":0,"latency_ms":{"p99.9":7.5}}'
-        for program, command, text, measured, stored in (
-                ("kvsnap", "info", '{"users":2,"bytes":544}', {}, {'"users":2': '"users":0', "544": "545"}),
-                ("kvsnap", "info", "auth  enabled, 2 users", {}, {"2 users": "0 users"}),
-                ("kvctl", "log", '{"time":"2026-12-30T02:00:01Z"}', {"02:00:01": "03:04:05.6"}, {"T02:00:01Z": "", "Z": ""}),
-                ("kvctl", "bench", load, {":10": ":99", "7.5": "8"}, {"16": "8", '"failures":0': '"failures":1', '"calls":10,': ""}),
-                ("kvctl", "bench", "put: 0 calls, 24 failed\nfailed 24 times: full", {"24": "102"},
-                 {"24 failed": "0 failed", "full": "down"}),
-                ("kvctl", "status", status, {"4.8 kB": "980 B", "2, 5, 5": "3, 7, 7", "0.4.0, 2d813b5": "0.5.0, 1234567-dirty"},
-                 {"2379": "2380", "3.7.1": "3.6.1", "true": "false"}),
-                ("kvctl", "endpoint status", '{"dbSize":10,"dbSizeQuota":20,"revision":3}', {":10": ":11"}, {":20": ":21", ":3": ":4"})):
+        status = "127.0.0.1:2379, 2222bbbb2222bbbb, 3.7.1, 3.7.0, 4.8 kB, 23 B, 100%, 2.1 GB, true, false, 2, 5, 5, , , false"
+        for command, text, measured, stored in (
+                ("snapshot status", '{"totalKey":2,"totalSize":544}', {}, {":2": ":0", "544": "545"}),
+                ("endpoint status", status, {"4.8 kB": "980 B", "2, 5, 5": "3, 7, 7"}, {"2379": "2380", "3.7.1": "3.6.1", "true": "false"}),
+                ("endpoint status", '{"dbSize":10,"dbSizeQuota":20,"revision":3}', {":10": ":11"}, {":20": ":21", ":3": ":4"})):
             for old, new in (measured | stored).items():
-                self.assertEqual(is_same(program, command, text, text.replace(old, new)), old in measured, (text, old, new))
+                self.assertEqual(is_same(command, text, text.replace(old, new)), old in measured, (text, old, new))
 
     def test_the_events_of_a_watch_may_gain_keys_between_the_lines_of_its_command(self):
-        watch, comparison = Invocation(1, "kvctl", "watch", ["watch", "a", "--", "echo", "ran"]), Comparison(FACTS)
+        watch, comparison = Invocation(1, "etcdctl", "watch", ["watch", "a", "--", "echo", "ran"]), Comparison(FACTS)
         self.assertTrue(comparison.has_same_output(watch, '{"a":1}\nran\n', '{"a":1,"b":2}\nran\n'))
         for actual in ('{"a":2}\nran\n', '{"a":1}\nrun\n', '{"a":1}\n', '{"a":1}\nran'):
             self.assertFalse(comparison.has_same_output(watch, '{"a":1}\nran\n', actual), actual)
@@ -68,7 +60,7 @@ class Comparisons(unittest.TestCase):
         for expected, actual in ((SEEN, SEEN | {"exit": 128, "errors": "Error: no"}), (failed, failed | {"exit": 2}), (failed, SEEN),
                                  (SEEN | {"exit": 128}, SEEN | {"exit": 64})):
             finding = Finding(GET, "exit", expected, actual, Comparison(FACTS))
-            self.assertEqual([one.row for one in exceptions.OF_RELEASES + exceptions.OF_ETCD if one.applies(finding)], [], finding)
+            self.assertEqual([one.row for one in exceptions.KNOWN if one.applies(finding)], [], finding)
 
     def test_silence_is_noticed_where_etcdctl_warns_or_refuses_a_change(self):
         warned, refused, changed = SEEN | {"warns": True}, SEEN | {"exit": 128}, SEEN | {"store": [{"keys": []}, {}]}

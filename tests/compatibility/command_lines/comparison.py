@@ -1,4 +1,4 @@
-"""Decides whether two builds have done the same, apart from what differs from run to run."""
+"""Decides whether two programs have done the same, apart from what differs from run to run."""
 
 import base64
 import json
@@ -9,15 +9,9 @@ from dataclasses import dataclass
 from invocations import Invocation
 from measurements import without_measurements
 
-# The exit codes with which a release answers: yes, no, and conflict.
-ANSWERS = (0, 1, 2)
 ERRORS_OF_ETCD = (1, 2, 3, 4, 5, 128)
 # Text for people, which may be reworded; JSON is compared all the same.
-REPORTS = re.compile(r"^(help|completion|options|doctor|top|(cluster|upgrade) status)")
-REPORTS_AT_A_TERMINAL = re.compile(r"status")
-RUNNING_MEMBER = re.compile(r"http://|\.\./main")
-# A server prepares these in the background, after it has begun to serve. LevelDB decides when it writes a table.
-SEGMENTS = re.compile(r"/(segment-\d+/|SEGMENTS|\d+\.ldb$)")
+REPORTS = re.compile(r"^(help|completion|options)")
 PROMPTS = re.compile(r"(((Destination |Type )?[Pp]assword|compares|\w+ requests).*: ?(\r?\n|$))*")
 
 
@@ -28,8 +22,6 @@ class Finding:
     expected: dict
     actual: dict
     comparison: "Comparison"
-    mode: str = ""
-    is_refused_by_later_release: bool = False
 
     @property
     def codes(self):
@@ -42,13 +34,13 @@ class Finding:
             return f"exit {seen['exit']}{part}" + (f"; said {errors[-1]!r:.250}" if errors else "")
 
         start = max(0, len(os.path.commonprefix([repr(seen[self.aspect]) for seen in (self.expected, self.actual)])) - 100)
-        return (f"seed {self.invocation.seed}{self.mode}: other {self.aspect}: {self.invocation}\n"
+        return (f"seed {self.invocation.seed}: other {self.aspect}: {self.invocation}\n"
                 f"    expected {shown(self.expected)}\n    actual   {shown(self.actual)}")
 
 
-def has_succeeded(invocation, seen, answers=ANSWERS):
+def has_succeeded(invocation, seen, answers=(0,)):
     code = seen["exit"]
-    return code in answers or code == "serves" or (isinstance(code, str) and invocation.may_go_on() and invocation.command != "")
+    return code in answers or (isinstance(code, str) and invocation.may_go_on() and invocation.command != "")
 
 
 def lacks_warning(of_etcdctl, ours):
@@ -127,22 +119,15 @@ class Comparison:
 
     def comparable(self, invocation, text):
         text = self.masked(text)
-        if "protobuf" in str(invocation) and re.match("lease|lock|elect|member add|member replace", invocation.command):
+        if "protobuf" in str(invocation) and re.match("lease|lock|elect|member add", invocation.command):
             return bool(text)  # it has drawn IDs in binary
-        if invocation.terminal and (invocation.program, invocation.command) == ("kvsnap", "test"):
-            text = re.sub(r"\n +", " ", text)  # it begins with the report of `status`, which is wrapped since 0.3.0
-        reads_running_member = invocation.program in ("kvsnap", "kvwal") and bool(RUNNING_MEMBER.search(str(invocation)))
-        text = without_measurements(f"{invocation.program} {invocation.command}", text, reads_running_member)
-        if invocation.command in ("member add", "member replace"):
+        text = without_measurements(invocation.command, text)
+        if invocation.command == "member add":
             return set(re.findall(r"[\w:/.=-]+", text)) if not documents(text) else sorted_members(documents(text))
         if invocation.command == "endpoint health":
             text = with_sorted_endpoints(text)
         if invocation.command.startswith("alarm"):
             text = text.replace("  ", " ")  # Go's protobuf library varies this on purpose
-        if invocation.program.endswith(".service"):
-            text = text.replace("//", "/")  # a path in the journal
-        if "--watch" in str(invocation):
-            text = "".join(dict.fromkeys(text.splitlines(keepends=True)))  # it is repeated until the interruption
         prompts = PROMPTS.match(text)[0]
         found = documents(text.removeprefix(prompts))
         if not found and invocation.command == "watch":  # its command prints between the events
@@ -153,16 +138,14 @@ class Comparison:
         expected, actual = self.comparable(invocation, expected), self.comparable(invocation, actual)
         if isinstance(expected, list):
             return has_all(actual, expected)
-        is_report = REPORTS.match(invocation.command) or invocation.terminal and REPORTS_AT_A_TERMINAL.search(invocation.command)
-        return bool(actual) == bool(expected) if is_report else actual == expected
+        return bool(actual) == bool(expected) if REPORTS.match(invocation.command) else actual == expected
 
     def aspects_that_differ(self, invocation, expected, actual):
         def same(aspect):
             return self.masked(json.dumps(expected[aspect], sort_keys=True)) == self.masked(json.dumps(actual[aspect], sort_keys=True))
 
         def files(seen):
-            return {(re.sub(r"(-?(\b[0-9a-f]+\b|\d+))+", "1", name), self.masked(content)) for name, content in seen["files"].items()
-                    if not (seen["exit"] == "serves" and SEGMENTS.search(name))}
+            return {(re.sub(r"(-?(\b[0-9a-f]+\b|\d+))+", "1", name), self.masked(content)) for name, content in seen["files"].items()}
 
         def keeps_files():
             """There may be more new files."""
@@ -170,7 +153,6 @@ class Comparison:
 
         if actual["exit"] != expected["exit"]:
             return ["exit"]
-        is_load = invocation.command in ("bench", "check perf")  # it writes as many keys as it can
         checks = {"output": self.has_same_output(invocation, expected["output"], actual["output"]),
-                  "store": is_load or same("store"), "files": keeps_files()}
+                  "store": same("store"), "files": keeps_files()}
         return [aspect for aspect, is_same in checks.items() if not is_same]

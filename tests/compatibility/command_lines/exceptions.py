@@ -1,13 +1,11 @@
-"""The differences that are known. Each names the row of a table in the manual that tells users about it."""
+"""The differences that are known. Each names its row in man/guides/differences-from-etcd.md."""
 
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
 
-import releases
 import testenv
 from comparison import ERRORS_OF_ETCD, PROMPTS, Finding, has_succeeded, with_sorted_endpoints
-from invocations import CONTEXTS
 
 DIFFERENCES = testenv.ROOT / "man/guides/differences-from-etcd.md"
 
@@ -19,7 +17,6 @@ class Known:
     says: str = ""
     aspects: tuple = ("exit",)
     holds: Callable[[Finding], bool] = lambda _: True
-    references: tuple = ("4c9a7d4",)
 
     def applies(self, finding):
         return (finding.aspect in self.aspects and re.search(self.invocation, str(finding.invocation))
@@ -27,11 +24,8 @@ class Known:
 
 
 def rows_that_are_missing():
-    def rows(path):
-        return "".join(line for line in path.read_text().splitlines() if line.startswith("|"))
-
-    tables = ((releases.changed_results(), OF_RELEASES), (rows(DIFFERENCES), OF_ETCD))
-    return [one.row for table, known in tables for one in known if one.row not in table]
+    rows = "".join(line for line in DIFFERENCES.read_text().splitlines() if line.startswith("|"))
+    return [one.row for one in KNOWN if one.row not in rows]
 
 
 def changes_nothing(finding):
@@ -39,7 +33,7 @@ def changes_nothing(finding):
 
 
 def is_refused(finding):
-    return finding.actual["exit"] in ERRORS_OF_ETCD + (64,) * bool(finding.mode) and changes_nothing(finding)
+    return finding.actual["exit"] in ERRORS_OF_ETCD and changes_nothing(finding)
 
 
 def is_from_server(seen):
@@ -79,11 +73,6 @@ def restores_same_keys(finding):
     return all(name.endswith(".wal") or name in actual and content in ("binary", actual[name]) for name, content in expected.items())
 
 
-def differs_only_in_files_of_leveldb(finding):
-    expected, actual = finding.expected["files"], finding.actual["files"]
-    return all(re.search(r"/(MANIFEST-\d+|\d+\.(log|ldb))$", name) or actual.get(name) == content for name, content in expected.items())
-
-
 def copies_same_values(finding):
     def copied(seen):
         return [(kv["key"], kv.get("value")) for kv in seen["store"][1].get("keys", [])]
@@ -105,44 +94,13 @@ def lacks_key(seen):
     return "key is not provided" in seen["errors"]
 
 
-def withholds_foreign_credentials(finding):
-    """A variable or a context has credentials, another source names a cluster, and the later release refuses that too."""
-    invocation = finding.invocation
-    sources = {prefix: " ".join(name for name in invocation.variables if name.startswith(prefix)) for prefix in ("KVCTL_", "ETCDCTL_")}
-    sources["file"] = " ".join(invocation.files.get(CONTEXTS, ()))
-    with_credentials = {name for name, text in sources.items() if re.search("(?i)user|password|token|cert|tls", text)}
-    sources["typed"] = " ".join(["", *invocation.words])
-    with_cluster = {name for name, text in sources.items() if re.search("(?i)endpoints|discovery.srv|context| -d|://", text)}
-    return finding.is_refused_by_later_release and any(with_cluster - {name} for name in with_credentials)
-
-
 def differs_only_in(pattern):
     """Returns a check that the outputs are equal without the text that matches."""
     return lambda finding: finding.comparison.has_same_output(
         finding.invocation, *(re.sub(pattern, "", seen["output"]) for seen in (finding.expected, finding.actual)))
 
 
-OF_RELEASES = [
-    Known("the commands in `next`", "doctor|status", aspects=("output",), references=("4c9a7d4", "019a5f7", "2d813b5"),
-          holds=differs_only_in(r'(?<="next":")(?:[^"\\]|\\.)*')),
-    Known("on a machine with saved contexts", says="is empty, so it is not clear which cluster|name of the context is empty"),
-    Known("credentials of one source for the cluster of another", holds=withholds_foreign_credentials),
-    Known("`--discovery-srv` on the command line", r" (-d|--discovery-srv[= ])", "dns lookup errors"),
-    Known("`kvctl restore-keys \"\"`", "restore-keys", "all keys"),
-    Known("under the name etcdctl, `put`", "etcdctl .*put", "standard input is empty"),
-    Known("looks like a misspelt", "kvd-backup.service", "unknown setting; write KEEP_DAYS"),
-    Known("is an invalid setting", "kvd-backup.service", "_DIR: must be an absolute path"),
-    Known("an empty NAME", "wait .*member", "MEMBER is empty"),
-    Known("`kvsnap test --identity`", "kvsnap test", "cannot test --identity"),
-    Known("a relative `--remote`", "kvsnap upload", "lacks the name of a remote"),
-    Known("the file `log/uploaded`", "kvsnap upload", aspects=("files",),
-          holds=lambda finding: len(finding.actual["files"]) == len(finding.expected["files"]) - 1),
-    Known("converts the data directory and the log", "kvsnap restore.*--wal-dir", aspects=("files",),
-          holds=differs_only_in_files_of_leveldb),
-    Known("its temporary directory", "kvsnap test", aspects=("output",), holds=differs_only_in(r"(?m)^.*/test-\w+/data: .*\n|last \w+")),
-]
-
-OF_ETCD = [
+KNOWN = [
     Known("`etcdctl downgrade validate`", "downgrade", "needs no preparation", holds=is_refused),
     Known("`etcdutl defrag`", "etcdutl .*(defrag|migrate)", "kvd (releases space|migrates)", holds=is_refused),
     Known("a command line that etcd's tools refuse", holds=only_kvctl_accepts),
@@ -161,9 +119,6 @@ OF_ETCD = [
     Known("`get --count-only` with", "count-only", aspects=("output",),
           holds=lambda finding: re.search(r"(?i)m(in|ax).(mod|create).rev", str(finding.invocation))
           and differs_only_in(r'"Count" : \d+|,"count":\d+')(finding)),
-    Known("the text of `version`", "move-leader", aspects=("output",), holds=lambda finding: finding.mode),
-    Known("a password while standard input is redirected", "terminal; input", "no password was entered",
-          holds=lambda finding: finding.mode and changes_nothing(finding)),
     Known("the end of the input at a prompt", "terminal$", "no password was entered", holds=changes_nothing),
     Known("a server that cannot be reached", holds=lambda finding: is_refused(finding) and "goes on" in str(finding.codes[0])
           and PROMPTS.fullmatch(finding.expected["output"]) and finding.expected["store"] == [{}, {}]
@@ -186,8 +141,6 @@ OF_ETCD = [
     Known("`watch -i`", "watch", "with --interactive, keys and commands are read", holds=is_refused),
     Known("`make-mirror --prefix` with `--rev`", "make-mirror", aspects=("store",), holds=only_keeps_the_prefix),
     Known("`make-mirror --prefix` with `--rev`", "(?i)make-mirror(?=.*prefix)(?=.*rev)", holds=lambda finding: lacks_key(finding.expected)),
-    Known('`make-mirror --dest-prefix ""`', r"(?i)dest.prefix(=| )(''| |$)", aspects=("exit", "store"),
-          holds=lambda finding: finding.mode and (finding.aspect == "store" or lacks_key(finding.actual))),
     Known("`make-mirror` within one cluster", "make-mirror", "same cluster, and the prefixes overlap", ("exit", "store"), is_refused),
     Known("`elect --listen` in a full store", "elect .*(--listen|-l).*store alarm", aspects=("exit", "output"),
           holds=lambda finding: "database space exceeded" in finding.expected["errors"] and changes_nothing(finding)),

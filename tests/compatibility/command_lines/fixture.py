@@ -1,4 +1,4 @@
-"""Makes the stores and files that all invocations begin with. Runs in a sandbox, with the programs of one build."""
+"""Makes the stores and files that all invocations begin with. Runs in a sandbox."""
 
 import json
 import shutil
@@ -14,20 +14,10 @@ user add root:secret; user grant-role root root; user add alice:secret; role add
 role grant-permission reader read app/ --prefix; role grant-permission reader readwrite a
 member add learner --learner --peer-urls http://127.0.0.1:2580
 """
-FILES = """
-kvctl snapshot save saved.snap; kvctl snapshot save saved.db --format etcd; kvsnap backup ../main --to backups --timeout 60s
-kvwal archive ../main --to backups/log; kvctl cert create --initial-cluster a=https://127.0.0.1:3380 --output-dir certs
-"""
 
 
 def lines_of(script):
     return [line.split() for line in script.strip().replace("\n", "; ").split("; ")]
-
-
-def damage(path, position):
-    data = bytearray(path.read_bytes())
-    data[position] ^= 0xFF
-    path.write_bytes(data)
 
 
 def save_with_etcd(etcd, here):
@@ -40,16 +30,16 @@ def save_with_etcd(etcd, here):
     member.stop()
 
 
-def make(programs, here, target, etcd=None):
+def make(here, target, etcd):
     """Fills `target` with the folders plain, login, alarm, other and work. Returns the IDs and paths that values refer to."""
     work = here / "work"
-    (work / "home/.config/kvd").mkdir(parents=True)
+    (work / "home").mkdir(parents=True)
     (work / "binary").write_bytes(b"\0\xff\n\x1b")
     (work / "value.txt").write_text("from a file\n")
     (work / "empty.pem").touch()
 
     def run(program, *words):
-        done = subprocess.run([programs / program, *words], cwd=work, capture_output=True, check=False,
+        done = subprocess.run([testenv.binary(program), *words], cwd=work, capture_output=True, check=False,
                               env=testenv.environment(KVCTL_TIMEOUT="60s", HOME=str(work / "home")))
         assert done.returncode == 0, done
         return done.stdout
@@ -58,17 +48,14 @@ def make(programs, here, target, etcd=None):
         member.stop(orderly=True)
         shutil.copytree(member.directory, target / name, symlinks=True)
 
-    main, other = Member(programs / "kvd", here / "main", 2379), Member(programs / "kvd", here / "other", 2479)
+    main, other = Member(testenv.binary("kvd"), here / "main", 2379), Member(testenv.binary("kvd"), here / "other", 2479)
     other.start()
     run("kvctl", "--endpoints=127.0.0.1:2479", "put", "app/x", "of the other cluster")
     keep(other, "other")
     main.start()
     for words in lines_of(CONTENT):
         run("kvctl", *words)
-    for words in lines_of(FILES):
-        run(*words)
-    (work / "export.jsonl").write_bytes(run("kvctl", "export").replace(b'"app/', b'"copy/'))
-    (work / "dump.jsonl").write_bytes(run("kvsnap", "dump", "saved.snap", "-w", "jsonl").replace(b'"4660"', b'"4661"'))
+    run("kvctl", "cert", "create", "--initial-cluster", "a=https://127.0.0.1:3380", "--output-dir", "certs")
     listed = json.loads(run("kvctl", "member", "list", "-w", "json"))
     ids = {"cluster": listed["header"]["cluster_id"]} | {"learner" if one.get("isLearner") else "member": one["ID"]
                                                          for one in listed["members"]}
@@ -80,13 +67,6 @@ def make(programs, here, target, etcd=None):
     assert "alarms" in main.post("maintenance/alarm", action="ACTIVATE", memberID=str(ids["member"]), alarm="NOSPACE")
     keep(main, "alarm")
 
-    for name in ("stopped", "damaged"):
-        shutil.copytree(target / "plain", work / name, symlinks=True)
-    log = max((path for path in (work / "damaged").rglob("*.log") if "wal" in path.parts), key=lambda path: path.stat().st_size)
-    damage(log, len(log.read_bytes().rstrip(b"\0")) // 2)
-    shutil.copy(work / "saved.snap", work / "damaged.snap")
-    damage(work / "damaged.snap", (work / "saved.snap").stat().st_size * 2 // 3)
-    if etcd:
-        save_with_etcd(etcd, here)
+    save_with_etcd(etcd, here)
     shutil.copytree(work, target / "work", symlinks=True)
     return {"work": str(work)} | {name: f"{number:x}" for name, number in ids.items()}

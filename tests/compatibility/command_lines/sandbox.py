@@ -1,6 +1,6 @@
-"""Runs invocations with one build, each on fresh stores and files, and observes what they do.
+"""Runs invocations with etcd's tools or with ours, each on fresh stores and files, and observes what they do.
 
-A sandbox is a process with its own network, mounts and children. So all builds have the same ports and paths, the default ones
+A sandbox is a process with its own network, mounts and children. So both have the same ports and paths, the default ones
 included, and nothing that they are given can reach the rest of the machine.
 """
 
@@ -9,44 +9,34 @@ import pickle
 import pty
 import re
 import select
-import shlex
 import shutil
 import signal
 import subprocess
 import sys
 import time
 import traceback
-from dataclasses import dataclass
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "support"))
 
 import fixture
 import testenv
-import values
-from invocations import BACKUP_SETTINGS, UNIT
-from member import Member, Notifications
+from member import Member
 
-OWN_NAMES = {"etcd": "kvd", "etcdctl": "kvctl", "etcdutl": "kvsnap"}
+ETCD = testenv.ROOT / "build/deps/etcd/bin"
+OWN_NAMES = {"etcdctl": "kvctl", "etcdutl": "kvsnap"}
 HIDDEN = ("/etc/kvd", "/etc/default", "/etc/systemd", "/var/lib/kvd", "/var/lib/kvd-backup", "/var/tmp", "/run/systemd", "/run/dbus")
 END_OF_INPUT = b"\x04"
-
-
-@dataclass(frozen=True)
-class Build:
-    name: str
-    programs: Path  # the directory of kvd, kvctl, kvsnap and kvwal
-    etcd: Path | None = None  # that of etcd's programs, if these answer to their own names
 
 
 class Sandbox:
     """Calls the methods of an Inside. `shared` is a temporary directory that is the same for all sandboxes."""
 
-    def __init__(self, build, shared, judge):
+    def __init__(self, shared, is_etcd):
         namespaces = ["--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc"]
         self.process = subprocess.Popen([testenv.tool("unshare", "util-linux"), *namespaces, sys.executable, "-B", __file__],
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        self.send((vars(build), shared, judge))
+        self.send((shared, is_etcd))
 
     def send(self, message):
         pickle.dump(message, self.process.stdin)
@@ -89,51 +79,37 @@ def scan(root):
 
 
 class Inside:
-    def __init__(self, build, shared, judge):
-        """`judge` is the kvsnap that reads the snapshots and data directories which an invocation leaves."""
+    def __init__(self, shared, is_etcd):
+        """The servers are kvd in either case."""
         isolate(shared)
-        self.build, self.here, self.judge = build, shared / "here", judge
+        self.is_etcd, self.here, self.stores = is_etcd, shared / "here", shared / "stores"
         self.work = self.here / "work"
         (self.here / "tmp").mkdir()
-        self.members = [Member(build.programs / "kvd", self.here / name, port) for name, port in (("main", 2379), ("other", 2479))]
+        self.members = [Member(testenv.binary("kvd"), self.here / name, port) for name, port in (("main", 2379), ("other", 2479))]
         self.pristine = None
 
-    def make_fixture(self, target, etcd):
-        return fixture.make(self.build.programs, self.here, target, etcd)
+    def make_fixture(self):
+        return fixture.make(self.here, self.stores, ETCD)
 
-    def command_of_unit(self, invocation):
-        """Does what systemd does for the unit of this build, which is in tools/systemd. Returns the words and the variables."""
-        pairs = (line.partition("=") for line in invocation.files[BACKUP_SETTINGS])
-        variables = {name: " ".join(shlex.split(value)) for name, equals, value in pairs if equals and re.fullmatch(r"\w+", name)}
-        if self.build.name != "4c9a7d4":
-            return ["backup"], variables
-        return ["backup", variables["DATA_DIR"], "--to", variables["BACKUP_DIR"], "--keep-days", variables["KEEP_DAYS"]], variables
-
-    def prepare(self, invocation, stores):
+    def prepare(self, invocation):
         if self.pristine is None:
             shutil.rmtree(self.work, ignore_errors=True)
-            shutil.copytree(stores / "work", self.work, symlinks=True)
-            Path(BACKUP_SETTINGS).unlink(missing_ok=True)
+            shutil.copytree(self.stores / "work", self.work, symlinks=True)
         for member, store in zip(self.members, (invocation.store, "other"), strict=True):
-            member.serve(stores / store)
+            member.serve(self.stores / store)
         for name, source in invocation.copies.items():
             (self.work / name).parent.mkdir(exist_ok=True)
             if source == "new":
                 (self.work / name).mkdir()
             else:
                 (shutil.copytree if (self.work / source).is_dir() else shutil.copy)(self.work / source, self.work / name)
-        for path, lines in invocation.files.items():
-            (self.work / path).write_text("".join(f"{line}\n" for line in lines))
-            (self.work / path).chmod(0o600)
-        if self.pristine is None or invocation.copies or invocation.files:
+        if self.pristine is None or invocation.copies:
             self.pristine = scan(self.work)
 
-    def start(self, invocation, more_variables):
+    def start(self, invocation):
         """Returns the process, and the descriptor of its output. Standard error goes to a file."""
-        name, words, variables = invocation.program, invocation.words, invocation.variables
-        if name == UNIT:
-            name, (words, variables) = "kvsnap", self.command_of_unit(invocation)
-        path = self.build.etcd / name if self.build.etcd else self.build.programs / OWN_NAMES.get(name, name)
+        name = invocation.program
+        path = ETCD / name if self.is_etcd else testenv.binary(OWN_NAMES.get(name, name))
         output, inside = pty.openpty() if invocation.terminal else os.pipe()
         given = subprocess.DEVNULL
         if invocation.input is not None:
@@ -143,23 +119,21 @@ class Inside:
         elif invocation.terminal:
             given = os.dup(inside)
         environment = {"PATH": os.environ["PATH"], "HOME": str(self.work / "home"), "TMPDIR": str(self.here / "tmp"), "TERM": "xterm",
-                       "LC_ALL": "C.UTF-8", "TZ": "UTC", "EDITOR": "sed -i s/3/edited/"} | variables | more_variables
+                       "LC_ALL": "C.UTF-8", "TZ": "UTC", "EDITOR": "sed -i s/3/edited/"} | invocation.variables
         # A session leader gets the first terminal that it opens.
         take_terminal = (lambda: os.close(os.open(os.ttyname(1), os.O_RDWR))) if invocation.terminal else None
         with open(self.here / "errors", "w") as errors:
-            process = subprocess.Popen([name, *words], executable=path, stdin=given, stdout=inside, stderr=errors, cwd=self.work,
+            process = subprocess.Popen([name, *invocation.words], executable=path, stdin=given, stdout=inside, stderr=errors, cwd=self.work,
                                        env=environment, start_new_session=True, preexec_fn=take_terminal)
         for descriptor in {inside, given} - {subprocess.DEVNULL}:
             os.close(descriptor)
         return process, output
 
-    def execute(self, invocation, seconds, more_variables):
+    def execute(self, invocation, seconds):
         """Returns the exit code and the output. A command that goes on is interrupted, and its code is a text."""
-        notifications = Notifications("invocation")
-        is_server = invocation.program in ("kvd", "etcd")
-        process, output = self.start(invocation, more_variables | (notifications.variables if is_server else {}))
+        process, output = self.start(invocation)
         ended, printed, state, deadline = os.pidfd_open(process.pid), b"", None, time.monotonic() + seconds
-        watched = [output, ended, notifications.socket]
+        watched = [output, ended]
         while True:
             ready = select.select(watched, [], [], max(0.0, min(0.2, deadline - time.monotonic())))[0]
             if output in ready:
@@ -174,10 +148,7 @@ class Inside:
                 break
             elif not ready and invocation.terminal and output in watched:
                 os.write(output, END_OF_INPUT)
-            if notifications.socket in ready and notifications.says_ready():
-                state = "serves"
-                process.kill()
-            elif time.monotonic() >= deadline:
+            if time.monotonic() >= deadline:
                 os.killpg(process.pid, signal.SIGKILL if state else signal.SIGINT)
                 state, deadline = "goes on", time.monotonic() + seconds
         try:
@@ -185,19 +156,19 @@ class Inside:
         except ProcessLookupError:
             pass
         code = process.wait()
-        notifications.socket.close()
         os.close(output)
         os.close(ended)
         if invocation.terminal:
             printed = printed.replace(b"\r\n", b"\n")
-        if state == "goes on" and not is_server:
+        if state:
             state += f", and exits with {128 - code if code < 0 else code} at SIGINT"
         return state or code, printed.decode("utf-8", "backslashreplace")
 
     def describe(self, path):
         """Returns what a user can read from a file or a data directory."""
         if path.is_dir() or b"\0" in path.read_bytes()[:100]:
-            done = subprocess.run([self.judge, "dump", path, "-w", "jsonl"], capture_output=True, check=False, env=testenv.environment())
+            done = subprocess.run([testenv.binary("kvsnap"), "dump", path, "-w", "jsonl"], capture_output=True, check=False,
+                                  env=testenv.environment())
             keys = re.findall(rb'(?m)^\{"key":"[^"]*","value(?:_b64)?":"[^"]*"', done.stdout)
             return b" ".join(keys).decode() if done.returncode == 0 else "binary"
         return "text" if path.stat().st_size else "empty"
@@ -217,18 +188,15 @@ class Inside:
                 changed[name] = self.describe(path) if path.exists() else "deleted"
         return changed
 
-    def observe(self, invocation, stores, seconds, more_variables):
-        reads_live_files = values.LIVE in str(invocation)
-        if reads_live_files:
-            self.members[0].store = None
-        self.prepare(invocation, stores)
-        code, output = self.execute(invocation, seconds, more_variables)
+    def observe(self, invocation, seconds):
+        self.prepare(invocation)
+        code, output = self.execute(invocation, seconds)
         errors = (self.here / "errors").read_text(errors="replace")
         seen = {"exit": code, "output": output, "errors": errors[-600:], "warns": bool(re.search(r"(?im)^warning", errors)),
                 "store": [member.changes() for member in self.members], "files": self.changed_files()}
-        if invocation.copies or invocation.files or invocation.command == "setup":
+        if invocation.copies:
             self.pristine = None
-        if reads_live_files or invocation.command in ("defrag", "upgrade confirm", "downgrade cancel"):
+        if invocation.command in ("defrag", "downgrade cancel"):
             self.members[0].store = None
         return seen
 
@@ -238,8 +206,7 @@ def serve():
     requests, responses = sys.stdin.buffer, os.fdopen(os.dup(1), "wb")
     os.dup2(2, 1)
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job ignores it, which the invocations would inherit
-    build, shared, judge = pickle.load(requests)
-    inside = Inside(Build(**build), shared, judge)
+    inside = Inside(*pickle.load(requests))
     while requests.peek(1):
         method, arguments = pickle.load(requests)
         try:

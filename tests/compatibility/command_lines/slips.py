@@ -31,7 +31,7 @@ def slips_in_input(text):
     return {*("".join(lines[:count]) for count in range(len(lines))), text.replace("app/x", "app/ x")} - {text}
 
 
-def invocations(program, facts):
+def invocations(facts):
     found = []
     for line in VALID:
         typed, has_input, text = line.format(**facts).partition(" < ")
@@ -41,5 +41,5 @@ def invocations(program, facts):
         variants = [([*words[:i], *slip, *words[i + 1:]], given) for i in range(length, len(words)) for slip in slips_in_word(words[i])]
         variants += [([*words, "more"], given), *((words, other) for other in sorted(slips_in_input(text)))]
         for slipped, other in variants:
-            found.append(Invocation(len(found) + 1, program, " ".join(words[:length]), slipped, input=other))
+            found.append(Invocation(len(found) + 1, "etcdctl", " ".join(words[:length]), slipped, input=other))
     return found

@@ -37,7 +37,7 @@ def options_in(text):
 
 
 def of_tool(path, name):
-    """The commands of kvctl, kvsnap or kvwal, also under another name."""
+    """The commands of kvctl or kvsnap, also under another name."""
     overview = help_of(path, name, "--help")
     common = options_in(overview)
     commands = []
@@ -49,17 +49,6 @@ def of_tool(path, name):
         arguments = tuple((word.replace("[:", ":"), is_required) for word, is_required in arguments)
         commands.append(Command(command, arguments, options_in(text), common, bool(separator)))
     return commands
-
-
-def of_server(path):
-    """kvd's help has no placeholders, so its defaults stand in for them."""
-    options = []
-    for name, default in re.findall(r"(?m)^  (--[\w-]*\w)  .*?(?: \[([^]]*)\])?$", help_of(path, "kvd", "--help")):
-        is_switch = default in ("true", "false")
-        kind = "" if is_switch else "N" if default.isdigit() else "TIME" if re.fullmatch(r"\d+(ms|s|m|h)", default) else "TEXT"
-        if name not in ALWAYS_LEFT_OUT | {"--config-file"}:
-            options.append(Option(name, "", "FILE" if name.endswith("-file") else kind))
-    return [Command(name, (), (), tuple(options)) for name in ("config check", "")]
 
 
 def of_etcd_tool(path, name, ours):

@@ -10,8 +10,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-from content import content
-from interface import run
+from content import content, run
 from ports import free_port
 from server import Server
 from waiting import wait_until
@@ -130,6 +129,10 @@ class Of2d813b5(Of019a5f7):
 
 class OfC385ed5(Of2d813b5):
     commit = "c385ed5"
+
+
+class Of215d890(OfC385ed5):
+    commit = "215d890"
 
 
 if __name__ == "__main__":

@@ -1,10 +1,20 @@
 """What clients can read from a server, in a form that can be stored and compared."""
 
 import hashlib
+import json
+import subprocess
 
+import testenv
 from api import SECONDS, Api, rpc_pb2
 
 COMPACTED = 4
+
+
+def run(line, server=None):
+    program, *words = line.split()
+    return subprocess.run([testenv.binary(program), *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False,
+                          cwd=server and server.directory, timeout=120 * testenv.time_scale(),
+                          env=testenv.environment(**{"KVCTL_ENDPOINTS": server.endpoint} if server else {}))
 
 
 def content(server):
@@ -18,3 +28,9 @@ def content(server):
         role = api.auth.RoleGet(rpc_pb2.AuthRoleGetRequest(role="reader"), timeout=SECONDS)
         return {"history": history, "lease": [lease.grantedTTL, [key.hex() for key in lease.keys]], "roles": list(user.roles),
                 "permissions": [permission.SerializeToString().hex() for permission in role.perm]}
+
+
+def members(server):
+    """Returns the ID of the cluster, and those of the members by their names."""
+    listed = json.loads(run("kvctl member list -w json", server).stdout)
+    return {"cluster": listed["header"]["cluster_id"]} | {one["name"]: one["ID"] for one in listed["members"]}

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Records samples of all that the released build in KVD_BIN_DIR stores. Usage: record.py COMMIT"""
+"""Records samples of all that the released build in KVD_BIN_DIR stores. Usage: unshare --net record.py COMMIT"""
 
 import json
 import shutil
@@ -9,45 +9,77 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import loopback
 from api import Api, rpc_pb2
 from cluster import Cluster
-from content import COMPACTED, content
-from interface import run
+from content import COMPACTED, content, members, run
+
+RELEASES = Path(__file__).resolve().parent / "releases"
 
 
-def store(server):
-    def do(lines):
-        for line in lines.split("; "):
-            run(line, server).check_returncode()
+def do(lines, server):
+    for line in lines.split("; "):
+        run(line, server).check_returncode()
 
-    stored = server.directory / "stored"
-    stored.mkdir()
-    do("kvctl put a 1; kvctl put gone 1; kvctl put a 2; kvctl incr counter; kvctl snapshot save stored/base")
-    do("kvctl user add root:r; kvctl user grant-role root root; kvctl user add alice:secret; kvctl role add reader")
-    do(f"kvctl role grant-permission reader read a --prefix; kvctl user grant-role alice reader; kvctl compaction {COMPACTED}")
+
+def write_first_part(server):
+    do("kvctl put a 1; kvctl put gone 1; kvctl put a 2; kvctl incr counter; kvctl snapshot save base", server)
+    do("kvctl user add root:r; kvctl user grant-role root root; kvctl user add alice:secret; kvctl role add reader", server)
+    do(f"kvctl role grant-permission reader read a --prefix; kvctl user grant-role alice reader; kvctl compaction {COMPACTED}", server)
     server.terminate()  # a part of the data is then in tables
     server.start().wait_healthy()
+
+
+def write_second_part(server):
     with Api(server.endpoint) as api:
         api.lease.LeaseGrant(rpc_pb2.LeaseGrantRequest(ID=7, TTL=86400))
         api.put(b"leased", b"", lease=7)
         api.put(b"\0\xffbinary", bytes(range(256)) * 300)
-    do("kvctl del gone; kvctl cas a 2 3; kvctl lease grant 86400; kvctl snapshot save stored/backup.kvd")
-    (stored / "content.json").write_text(json.dumps(content(server)))
-    (stored / "export").write_text(run("kvctl export", server).stdout)
-    do("kvctl snapshot save --format etcd stored/backup.etcd; kvwal archive data --to stored/archive")
-    server.kill()
-    shutil.copytree(server.data_dir, stored / "killed")
-    server.start().wait_healthy().terminate()
-    shutil.copytree(server.data_dir, stored / "stopped")
-    return stored
+    do("kvctl del gone; kvctl cas a 2 3; kvctl lease grant 86400", server)
 
 
-def main(commit):
-    target = Path(__file__).resolve().parent / "releases" / commit
+def pack(name, directory, *paths):
+    subprocess.run(["tar", "-cJf", RELEASES / f"{name}.tar.xz", "--numeric-owner", "-C", directory, *paths], check=True)
+
+
+def record_member(commit):
     with Cluster("kvd", 1, flags=("--data-dir=data",)) as cluster:
-        subprocess.run(["tar", "-cJf", target.with_suffix(".tar.xz"), "--numeric-owner", "-C", store(cluster.servers[0]), "."],
-                       check=True)
+        server = cluster.servers[0]
+        write_first_part(server)
+        write_second_part(server)
+        do("kvctl snapshot save backup.kvd; kvctl snapshot save --format etcd backup.etcd; kvwal archive data --to archive", server)
+        (server.directory / "content.json").write_text(json.dumps(content(server)))
+        (server.directory / "export").write_text(run("kvctl export", server).stdout)
+        server.kill()
+        shutil.copytree(server.data_dir, server.directory / "killed")
+        server.start().wait_healthy().terminate()
+        shutil.copytree(server.data_dir, server.directory / "stopped")
+        pack(commit, server.directory, "base", "backup.kvd", "backup.etcd", "archive", "content.json", "export", "killed", "stopped")
+
+
+def cluster_on_fixed_ports():
+    cluster = Cluster("kvd", 3)
+    for number, server in enumerate(cluster.servers, 1):
+        server.client_port, server.peer_port = 2379 + 100 * number, 2380 + 100 * number
+        server.initial_cluster = "n1=http://127.0.0.1:2480,n2=http://127.0.0.1:2580,n3=http://127.0.0.1:2680"
+    return cluster
+
+
+def record_cluster(commit):
+    """The third member is stopped first and lacks the last writes, and the second is killed."""
+    with cluster_on_fixed_ports() as cluster:
+        first, second, third = cluster.servers
+        write_first_part(first)
+        third.terminate()
+        first.wait_healthy()
+        write_second_part(first)
+        (cluster.directory / "content.json").write_text(json.dumps([content(first), members(first)]))
+        second.kill()
+        first.terminate()
+        pack(f"{commit}-cluster", cluster.directory, "content.json", "n1/data", "n2/data", "n3/data")
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    loopback.bring_up()
+    record_member(sys.argv[1])
+    record_cluster(sys.argv[1])

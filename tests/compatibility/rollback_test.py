@@ -11,8 +11,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-from content import content
-from interface import run
+from content import content, run
 from ports import free_port
 from server import Server
 

@@ -2,14 +2,14 @@
 # Builds kvd from the sources of COMMIT, as DIRECTORY/kvd, unless this file exists. Then runs COMMAND.
 # usage: baseline.sh COMMIT DIRECTORY [COMMAND...]
 # If KVD_CACHE names a directory, other clones find the program there. BASELINE_PROGRAMS names others to build instead;
-# node_program and register_node are today's test programs with the libraft of COMMIT.
+# register_node is today's test program with the libraft of COMMIT.
 set -euo pipefail
 
 DIRECTORY=$(realpath -m "$2")
 readonly COMMIT=$1 DIRECTORY
 SOURCE=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 readonly SOURCE WORK=$DIRECTORY/work
-declare -rA TEST_PROGRAMS=([node_program]=$SOURCE/tests/compatibility/node_program.cc [register_node]=$SOURCE/tests/chaos/register_node.cc)
+declare -rA TEST_PROGRAMS=([register_node]=$SOURCE/tests/chaos/register_node.cc)
 
 # cache_of PROGRAM: prints where KVD_CACHE keeps it, if there is a cache.
 cache_of() {
@@ -45,10 +45,7 @@ for program in "${missing[@]}"; do
     echo "kvd_tool($program STATIC_MODULES SOURCES \"${TEST_PROGRAMS[$program]}\" LINKS raft_node)" >>"$WORK/source/CMakeLists.txt"
 done
 common_headers >"$WORK/headers.h"
-hidden=()
-! grep -qs VISIBILITY_PRESET "$WORK"/source/{CMakeLists.txt,libraft/cmake/settings.cmake} ||
-  hidden=(-fvisibility=hidden -fvisibility-inlines-hidden)
-clang++-19 -std=c++23 -fPIC -w -isystem "$SOURCE/build/deps/usr/include" "${hidden[@]}" \
+clang++-19 -std=c++23 -fPIC -w -isystem "$SOURCE/build/deps/usr/include" -fvisibility=hidden -fvisibility-inlines-hidden \
   -Xclang -fno-pch-timestamp -fpch-instantiate-templates -x c++-header "$WORK/headers.h" -o "$WORK/headers.pch"
 # raft_core and the programs are compiled with other options, so they cannot use the precompiled headers.
 cat >"$WORK/options.cmake" <<'END'

@@ -1,8 +1,5 @@
 #!/usr/bin/env python3
-"""Upgrades a cluster under load from an older build, one member at a time.
-
-From 0.3.0 on, there is nothing to confirm, and the cluster is rolled back, upgraded and rolled back again. The upgrade from an earlier
-release is confirmed instead, and that release refuses to start.
+"""Upgrades a cluster under load from the last release and rolls it back, one member at a time. Then it does both again.
 
 Usage: upgrade_test.py --from KVD
 
@@ -14,7 +11,6 @@ No acknowledged write may be lost or applied twice, and no watch may miss an eve
 
 import argparse
 import contextlib
-import subprocess
 import sys
 import time
 from pathlib import Path
@@ -33,7 +29,6 @@ from waiting import wait_until  # noqa: E402
 FLAGS = ("--snapshot-count=100", "--snapshot-catchup-entries=10")
 MISSED_WRITES = 300
 VERSION = "kvd_command_version"  # the metric with the version that the cluster uses (libkv/machine/command_version.h)
-LOOKS_INTO_MEMBER_VERSION = 5  # the first release ignores that folder
 
 
 def revision(chaos_run: ChaosRun, server) -> int:
@@ -41,7 +36,7 @@ def revision(chaos_run: ChaosRun, server) -> int:
 
 
 def pod(key: bytes) -> bytes:
-    """Returns a value that is compressed with the dictionary once the upgrade is confirmed, and must not be before."""
+    """Returns a value that is compressed with the dictionary for the objects of Kubernetes."""
     return b"k8s\0" + (b"/dev/termination-log" + key) * 60
 
 
@@ -101,30 +96,6 @@ def replace_all(chaos_run: ChaosRun, program: str, version: int, what: str) -> N
         chaos_run.faults.append(f"{what}: not confirmed, and the cluster uses commands of version {versions}, not {version}")
 
 
-def confirm(chaos_run: ChaosRun, old: str, version: int) -> None:
-    servers = chaos_run.cluster.servers
-    command = [testenv.binary("kvctl"), "--endpoints", servers[0].endpoint, "downgrade", "cancel"]
-    wait_until(lambda: subprocess.run(command, env=testenv.environment(), check=False).returncode == 0, "it is confirmed")
-    wait_until(lambda: all(server.metric(VERSION) > version for server in servers), "all members use the new commands")
-    wait_until(lambda: all((server.log_dir / "SEGMENTS").exists() for server in servers), "all logs have segments")
-    for server in servers:
-        server.wait_for_log("event=data-directory-migrated")
-    chaos_run.expect_writes("confirmed", limit=1)
-    exchange_pods(chaos_run, "confirmed")
-    server = servers[0]
-    new = server.program
-    server.terminate(30)
-    server.program = old
-    if (status := server.start().wait_exit(30)) != 78:
-        chaos_run.faults.append(f"after the confirmation, the older build ended with {status}")
-    (server.data_dir / "identity").unlink()  # as if only the folder member had been copied
-    if version >= LOOKS_INTO_MEMBER_VERSION and (status := server.start().wait_exit(30)) != 78:
-        chaos_run.faults.append(f"on the folder member alone, the older build ended with {status}")
-    server.program = new
-    server.start().wait_healthy(30)
-    exchange_pods(chaos_run, "restarted")
-
-
 def agreed_version(cluster: Cluster) -> int:
     wait_until(lambda: cluster.servers[0].metric(VERSION) > 1, "the members agree on a version", 10)
     return cluster.servers[0].metric(VERSION)
@@ -132,20 +103,15 @@ def agreed_version(cluster: Cluster) -> int:
 
 def run(old: str) -> None:
     new = testenv.binary("kvd")
-    with Cluster("kvd", 1) as cluster:
-        new_version = agreed_version(cluster)
     with Cluster("kvd", 3, flags=FLAGS, program=old) as cluster:
         chaos_run = ChaosRun(cluster)
         chaos_run.begin()
         try:
             version = agreed_version(cluster)
             replace_all(chaos_run, new, version, "upgrade")
-            if version == new_version:
-                replace_all(chaos_run, old, version, "rollback")
-                replace_all(chaos_run, new, version, "second upgrade")
-                replace_all(chaos_run, old, version, "second rollback")
-            else:
-                confirm(chaos_run, old, version)
+            replace_all(chaos_run, old, version, "rollback")
+            replace_all(chaos_run, new, version, "second upgrade")
+            replace_all(chaos_run, old, version, "second rollback")
         finally:
             operations = chaos_run.end()
         for fault in check_results(chaos_run, operations)[:20]:

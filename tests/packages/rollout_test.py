@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Three members of 0.2.0 or 0.3.0 with backups are upgraded from the packages, rolled back, upgraded again and confirmed.
+"""Three members of the last release with backups are upgraded from the packages, rolled back, upgraded again and confirmed.
 
 usage: BARE_MACHINES='a b c client' tests/documents/debian.sh --bare /usr/bin/python3 tests/packages/rollout_test.py OLD NEW
 
@@ -21,7 +21,6 @@ from backup_machine import PATIENCE, SETTINGS, BackupMachine, Machine
 from steady_writer import SteadyWriter
 
 NEW, OLD = Path(sys.argv.pop()), Path(sys.argv.pop())
-NEEDS_CONFIRMATION = any(OLD.glob("kvd_0.2.*"))
 ADDRESSES = {"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3"}
 ENDPOINTS = ",".join(f"{address}:2379" for address in ADDRESSES.values())
 GUIDE = " ".join((testenv.ROOT / "man/guides/upgrading.md").read_text(encoding="utf-8").split())
@@ -58,7 +57,7 @@ class Rollout(unittest.TestCase):
         self.writer = self.enterContext(SteadyWriter(self.write))
 
     def write(self, number):
-        """The values look like objects of Kubernetes, which are stored in another form after the confirmation."""
+        """The values look like objects of Kubernetes, which are compressed with a dictionary."""
         key = f"/registry/pods/{number}"
         value = json.dumps({"kind": "Pod", "apiVersion": "v1", "metadata": [{"uid": os.urandom(8).hex()}] * 50}, separators=(",", ":"))
         self.client.run(f"kvctl --endpoints {ENDPOINTS} --timeout {PATIENCE}s put {key} '{value}'; sleep 0.1")
@@ -103,22 +102,18 @@ class Rollout(unittest.TestCase):
 
     def upgrade(self, stage):
         self.roll_out(NEW)
-        expected = "unconfirmed" if NEEDS_CONFIRMATION else "none"
-        self.a.wait_for(from_guide("kvctl upgrade status") + f""" -w json | grep '"{expected}"'""")
+        self.a.wait_for(from_guide("kvctl upgrade status") + """ -w json | grep -E '"(none|unconfirmed)"'""")
         self.a.wait_for(from_guide("kvsnap status"))
         self.check(stage)
 
     def test_no_write_is_lost_and_all_backups_restore(self):
         self.check("old")
         self.upgrade("upgraded")
-        if not NEEDS_CONFIRMATION:
-            self.roll_out(OLD)
-            self.check("rolled-back")
-            self.upgrade("upgraded-again")
-        answer = self.a.run(from_guide("kvctl upgrade confirm"))
-        self.assertIn("is confirmed" if NEEDS_CONFIRMATION else "No upgrade needs a confirmation", answer)
-        for machine in self.members.values() if NEEDS_CONFIRMATION else ():
-            machine.wait_for("journalctl --unit kvd | grep data-directory-migrated")
+        self.roll_out(OLD)
+        self.check("rolled-back")
+        self.upgrade("upgraded-again")
+        self.a.run(from_guide("kvctl upgrade confirm"))
+        self.a.wait_for(from_guide("kvctl upgrade status") + """ -w json | grep '"none"'""")
         self.writer.await_writes()
         self.check("confirmed")
         self.a.wait_for(from_guide("kvsnap status"))

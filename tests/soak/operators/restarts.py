@@ -75,9 +75,9 @@ def version_of_new_cluster(world) -> int:
 
 @operation(every=0, needs=("old-build",))
 def upgrade(world, numbers):
-    """Upgrades all members, and confirms that. From 0.3.0 on, it first rolls them back and upgrades them again."""
+    """Upgrades all members, rolls them back, upgrades them again, and confirms that."""
     version, newest = world.first_command_version, version_of_new_cluster(world)
-    for program in ("", world.old_program, "") if version == newest else ("",):
+    for program in ("", world.old_program, ""):
         install(world, numbers, program, version)
 
     def is_confirmed() -> bool:

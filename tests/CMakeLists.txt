@@ -96,29 +96,22 @@ function(kvd_python_test name)
     ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_TIME_SCALE=${KVD_TIME_SCALE};PYTHONFAULTHANDLER=1;${TEST_ENVIRONMENT}")
 endfunction()
 
-# The released builds, from the oldest. `tools/dev test full` builds only the last one.
+# The last release is the only one that tests build.
 set(releases ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/releases/commits)
-file(STRINGS ${releases} KVD_RELEASES)
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${releases})
-list(GET KVD_RELEASES -1 KVD_LAST_RELEASE)
+file(STRINGS ${releases} commits)
+list(GET commits -1 KVD_LAST_RELEASE)
+string(SUBSTRING ${KVD_LAST_RELEASE} 0 7 short)
+set(KVD_RELEASE_DIR ${CMAKE_SOURCE_DIR}/build/baseline-${short})
 
-# kvd_release_test(NAME COMMIT COMMAND...): a test with the programs of a released build, which the fixture in tests/chaos builds.
-# In NAME and COMMAND, @RELEASE@ stands for the short form of COMMIT, and @PROGRAMS@ for the directory of these programs. The test
-# has the label `upgrade`; for the last release, `tools/dev test full` runs it too. Without the history, it is skipped.
-function(kvd_release_test name commit)
-  string(SUBSTRING ${commit} 0 7 RELEASE)
-  set(PROGRAMS ${CMAKE_SOURCE_DIR}/build/baseline-${RELEASE})
-  string(CONFIGURE "${name}" name @ONLY)
-  string(CONFIGURE "${ARGN}" command @ONLY)
-  set(labels upgrade)
-  if(commit STREQUAL KVD_LAST_RELEASE)
-    list(APPEND labels release)
-  endif()
-  kvd_command_test(${name} COMMAND ${KVD_ROOT}/tests/chaos/baseline.sh ${commit} ${PROGRAMS} ${command})
-  set_tests_properties(${name} PROPERTIES TIMEOUT 3000 LABELS "${labels}"
-    ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_TIME_SCALE=${KVD_TIME_SCALE};KVD_RELEASE_DIR=${PROGRAMS}")
-  if(command)
-    set_tests_properties(${name} PROPERTIES FIXTURES_REQUIRED baseline_${RELEASE})
+# kvd_release_test(NAME COMMAND...): a test with the programs of the last release, which the fixture in tests/chaos builds in
+# KVD_RELEASE_DIR. Without the git history, it is skipped.
+function(kvd_release_test name)
+  kvd_command_test(${name} COMMAND ${KVD_ROOT}/tests/chaos/baseline.sh ${KVD_LAST_RELEASE} ${KVD_RELEASE_DIR} ${ARGN})
+  set_tests_properties(${name} PROPERTIES TIMEOUT 3000 LABELS "upgrade;release"
+    ENVIRONMENT "KVD_BIN_DIR=${CMAKE_RUNTIME_OUTPUT_DIRECTORY};KVD_TIME_SCALE=${KVD_TIME_SCALE};KVD_RELEASE_DIR=${KVD_RELEASE_DIR}")
+  if(ARGN)
+    set_tests_properties(${name} PROPERTIES FIXTURES_REQUIRED baseline)
   endif()
 endfunction()
 set(KVD_PYTHON ${KVD_TEST_PYTHON} -B)

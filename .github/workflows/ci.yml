@@ -29,7 +29,7 @@ jobs:
         run: apt-get update && apt-get install --yes --no-install-recommends bzip2 ca-certificates git
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # the tests build earlier releases
+          fetch-depth: 0 # the tests build the last release, and read its manual
           persist-credentials: false
       - uses: actions/setup-go@v5
         with:

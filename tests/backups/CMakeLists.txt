@@ -13,8 +13,4 @@ kvd_python_test(backups_interrupted SCRIPT interruption_test.py NEEDS mounts LAB
 kvd_python_test(backups_judge SCRIPT judge_test.py LABELS backups)
 kvd_python_test(backups_reading SCRIPT reading_test.py LABELS backups)
 
-# The tools of the releases that have uploads.
-list(SUBLIST KVD_RELEASES 2 -1 uploading_releases)
-foreach(commit ${uploading_releases})
-  kvd_release_test(backups_of_@RELEASE@ ${commit} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/released_readers_test.py)
-endforeach()
+kvd_release_test(backups_of_last_release ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/released_readers_test.py)

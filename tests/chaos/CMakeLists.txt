@@ -13,14 +13,11 @@ kvd_python_test(chaos_raft_node SCRIPT raft_node_test.py LABELS chaos
   ARGUMENTS --faults kill_leader cut lose_disk_of_majority replace_unseen)
 
 # A test of its own, so that other tests run while it compiles.
-string(SUBSTRING ${KVD_LAST_RELEASE} 0 7 short)
-kvd_release_test(baseline_${short} ${KVD_LAST_RELEASE})
-set_tests_properties(baseline_${short} PROPERTIES FIXTURES_SETUP baseline_${short} COST 950
-  ENVIRONMENT "BASELINE_PROGRAMS=kvd kvctl kvsnap kvwal register_node")
-kvd_release_test(upgrade_${short} ${KVD_LAST_RELEASE} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_test.py --from @PROGRAMS@/kvd)
-set_tests_properties(upgrade_${short} PROPERTIES RUN_SERIAL ON)
-kvd_release_test(node_upgrade_@RELEASE@ ${KVD_LAST_RELEASE}
-  ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/raft_node_test.py --from @PROGRAMS@/register_node)
+kvd_release_test(baseline)
+set_tests_properties(baseline PROPERTIES FIXTURES_SETUP baseline COST 950 ENVIRONMENT "BASELINE_PROGRAMS=kvd kvctl kvsnap kvwal register_node")
+kvd_release_test(upgrade ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_test.py --from ${KVD_RELEASE_DIR}/kvd)
+set_tests_properties(upgrade PROPERTIES RUN_SERIAL ON)
+kvd_release_test(node_upgrade ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/raft_node_test.py --from ${KVD_RELEASE_DIR}/register_node)
 
 kvd_python_test(chaos_checks SCRIPT checks_test.py LABELS chaos)
 kvd_python_test(chaos_watch_checks SCRIPT watch_checks_test.py LABELS chaos)

@@ -16,7 +16,7 @@ import testenv
 from cluster import Cluster
 from waiting import wait_until
 
-GUIDE = (testenv.ROOT / "man/guides/shell-recipes.md").read_text()
+GUIDE = (testenv.MANUAL / "man/guides/shell-recipes.md").read_text()
 RECIPES = dict(re.findall(r"^## ([^\n]+)\n.*?^```sh\n(.*?)^```", GUIDE, re.MULTILINE | re.DOTALL))
 HOSTS = ("a", "b", "c")
 # The programs of the reader. Each notes its calls in NAME.log; some go on only when the file `go` exists.

@@ -23,7 +23,7 @@ from server import flags_for_users
 from waiting import wait_until
 
 USAGE, DATA, NO_INPUT, UNAVAILABLE = 64, 65, 66, 69
-GUIDE = (Path(__file__).resolve().parents[2] / "man/guides/moving-from-etcd.md").read_text().replace("\\\n", "")
+GUIDE = (testenv.MANUAL / "man/guides/moving-from-etcd.md").read_text().replace("\\\n", "")
 ONLY_IN_THE_LOG = ("--backend-batch-interval=1h",)
 
 

@@ -26,7 +26,7 @@ from manual_page import Guide  # noqa: E402
 from service_test import MACHINES, SECONDS, Machine  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
-PAGE = testenv.ROOT / "man/guides/recovery.md"
+PAGE = testenv.MANUAL / "man/guides/recovery.md"
 MEMBERS = ",".join(f"{name}=https://10.0.0.{number}:2380" for number, name in enumerate("abc", 1))
 BACKUPS = "/var/lib/kvd-backup"
 BACKUP = f"{BACKUPS}/2026-12-23T020000Z.snap"

@@ -21,10 +21,14 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-import transcript
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-SOURCE = Path(__file__).resolve().parents[2]
-SECONDS = 600  # for a command: the slowest one needs 40 s on an idle machine
+import service_test
+import transcript
+from testenv import MANUAL
+from testenv import ROOT as SOURCE
+
+SECONDS = int(os.environ.get("KVD_COMMAND_SECONDS", "600"))  # for a command: the slowest one needs 40 s on an idle machine
 PASSWORD = "right"
 
 # Comments in the document that promise a result: the exit code, and what the terminal then shows.
@@ -43,6 +47,9 @@ GUIDES = {
 }
 # Commands that are not run, and the reason.
 NOT_RUN = {"tools/dev test": "takes minutes", "tools/dev test full": "runs this test"}
+# With the manual of a release, the machines have this build from the beginning. Today's manual shows that it builds and installs.
+IS_OF_RELEASE = MANUAL != SOURCE
+INSTALLATION = ("tools/dev ", "sudo apt install ./build/")
 
 
 @dataclass
@@ -209,6 +216,10 @@ class Reader:
         self.errors = []
         # Entries of the tables that have not occurred in the document yet.
         self.expected = {*self.steps, *(PROMISES if document == "README.md" else ())}
+        if IS_OF_RELEASE:
+            self.expected = set()
+            for name in self.machines:
+                service_test.Machine(name, (SOURCE / "tools/packaging/kvd.conf").read_text())
         if document != "README.md":  # the programs are installed together with their man pages
             for name in self.machines:
                 self.do(name, "export PATH=$PWD/build/release/bin:$PATH")
@@ -232,7 +243,7 @@ class Reader:
         """
         command, _, comment = line.partition(" # ")
         command, comment = command.strip(), comment.strip()
-        if command in NOT_RUN:
+        if command in NOT_RUN or IS_OF_RELEASE and command.startswith(INSTALLATION):
             return
         known = next((start for start in self.steps if command.startswith(start)), None)
         self.expected -= {known, comment}
@@ -289,9 +300,9 @@ def blocks(document: str) -> list:
     def indent_or_drop(fenced: re.Match) -> str:
         return textwrap.indent(fenced[2], "    ") if fenced[1] == "console" and GUIDES.get(document) else ""
 
-    text, indent = re.sub(r"(?ms)^```(\w*)\n(.*?)^```$", indent_or_drop, (SOURCE / document).read_text()), 4
+    text, indent = re.sub(r"(?ms)^```(\w*)\n(.*?)^```$", indent_or_drop, (MANUAL / document).read_text()), 4
     if not document.endswith(".md"):
-        page = subprocess.run(["mandoc", "-Tutf8", SOURCE / document], capture_output=True, text=True, check=True).stdout
+        page = subprocess.run(["mandoc", "-Tutf8", MANUAL / document], capture_output=True, text=True, check=True).stdout
         text, indent = re.search(r"^EXAMPLES\n(.*?)^\S", re.sub(".\b", "", page), re.MULTILINE | re.DOTALL)[1], 11
     found = re.findall(rf"(?:^ {{{indent}}}.*\n)+", text, re.MULTILINE)
     return [re.sub(rf"^ {{{indent}}}", "", block, flags=re.MULTILINE) for block in found]

@@ -11,7 +11,7 @@ class Guide:
     def __init__(self, name: str):
         self._blocks, self._used = {}, set()
         heading = ""
-        for language, block, title in PART.findall((testenv.ROOT / "man" / "guides" / name).read_text(encoding="utf-8")):
+        for language, block, title in PART.findall((testenv.MANUAL / "man" / "guides" / name).read_text(encoding="utf-8")):
             heading = title or heading
             if language == "sh":
                 self._blocks.setdefault(heading, []).append(block)

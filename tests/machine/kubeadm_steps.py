@@ -95,7 +95,7 @@ class KubeadmSteps(unittest.TestCase):
         self.assert_works_with(objects)
 
     def restore(self) -> None:
-        guide = (testenv.ROOT / "man/guides/kubernetes.md").read_text(encoding="utf-8")
+        guide = (testenv.MANUAL / "man/guides/kubernetes.md").read_text(encoding="utf-8")
         self.write()
         before = self.stored()
         self.machine.run(re.search(r"(?m)^0 \* \* \* \* root (.*)", guide)[1])

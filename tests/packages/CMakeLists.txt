@@ -11,8 +11,7 @@ if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")
   set_tests_properties(packages_made PROPERTIES LABELS packages FIXTURES_SETUP packages COST 1000)
   kvd_command_test(packages_lintian NEEDS dpkg COMMAND sh -c "lintian --allow-root --fail-on error,warning ${DIRECTORY}/*.deb")
   set_tests_properties(packages_lintian PROPERTIES LABELS packages FIXTURES_REQUIRED packages)
-  kvd_python_test(released_examples SCRIPT examples_test.py NEEDS dpkg LABELS packages
-    ARGUMENTS ${DIRECTORY} ${KVD_LAST_RELEASE})
+  kvd_python_test(released_examples SCRIPT examples_test.py NEEDS dpkg LABELS packages ARGUMENTS ${DIRECTORY})
   set_tests_properties(released_examples PROPERTIES FIXTURES_REQUIRED packages)
 
   set(DEBIAN ${CMAKE_SOURCE_DIR}/tests/documents/debian.sh --bare)

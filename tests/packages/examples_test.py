@@ -1,29 +1,41 @@
 #!/usr/bin/python3
-"""The examples of the released builds compile against the unpacked Debian packages, and run.
+"""The C++ examples of the last release compile against the unpacked Debian packages, and run.
 
-usage: examples_test.py DIRECTORY COMMIT...
+usage: examples_test.py DIRECTORY
 
-DIRECTORY contains the packages. Each COMMIT is a released build.
+DIRECTORY contains the packages. The examples get the upgrade steps of tests/compatibility/departures.py.
 """
 
 import os
+import re
 import subprocess
 import sys
-import tempfile
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "compatibility"))
 
 from cluster import Cluster
+from manual import released_manual
 from ports import free_port
-from testenv import ROOT, environment
+from testenv import environment
 
-PACKAGES, COMMITS = Path(sys.argv[1]), sys.argv[2:]
+PACKAGES = Path(sys.argv[1])
+# What the reader adds to the lines of C++ in libkv/README.md.
+SURROUNDINGS = """#include <iostream>
+#include "libkv/client/client.h"
+#include "libkv/client/lease.h"
+#include "libkv/client/txn.h"
+using namespace kv::client;
+Result<void> example(Client& client, Lease& lease) {{
+{}return {{}};
+}}
+"""
 
 
 class Examples(unittest.TestCase):
-    work: Path  # has a folder with the sources of each commit
+    work: Path  # the sources of the release
 
     def output(self, *command, stdin=""):
         done = subprocess.run(list(map(str, command)), input=stdin, capture_output=True, text=True, timeout=600, check=False,
@@ -45,15 +57,15 @@ class Examples(unittest.TestCase):
             self.assertEqual(self.output(program, cluster.servers[0].endpoint, stdin="once upon"), "once\nonce upon\n")
 
     def test_they_compile_and_run(self):
-        prefix = self.work / "root/usr"
+        prefix = self.work / "unpacked/usr"
         for package in PACKAGES.glob("*.deb"):
             self.output("dpkg-deb", "--extract", package, prefix.parent)
         os.environ.update(KVD_BIN_DIR=str(prefix / "bin"), LD_LIBRARY_PATH=str(next(prefix.rglob("libkv.so.*")).parent))
 
-        # An example that several releases have is built once.
-        examples = {tuple(path.read_text() for path in sorted(folder.iterdir())): folder for folder in self.work.glob("*/lib*/example")}
+        [lines] = re.findall(r"(?ms)^```cpp\n(.*?)^```", (self.work / "libkv/README.md").read_text())
+        self.output("c++", "-std=c++23", "-fsyntax-only", f"-I{prefix}/include/kvd", "-xc++", "-", stdin=SURROUNDINGS.format(lines))
         checks, checked = {"counter": self.check_counter, "member": self.check_member, "client": self.check_client}, set()
-        for folder in examples.values():
+        for folder in self.work.glob("lib*/example"):
             build = folder / "build"
             self.output("cmake", "-S", folder, "-B", build, "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={prefix}")
             self.output("cmake", "--build", build, "--parallel", 1)
@@ -65,9 +77,5 @@ class Examples(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory(prefix="kvd-examples-") as work:
-        Examples.work = Path(work)
-        for commit in COMMITS:
-            if code := subprocess.call([ROOT / "tests/support/sources_of.sh", commit, Examples.work / commit[:7]]):
-                sys.exit(code)
+    with released_manual() as Examples.work:
         unittest.main(argv=sys.argv[:1])

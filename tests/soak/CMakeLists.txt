@@ -11,7 +11,7 @@ kvd_python_test(soak_slow_disk SCRIPT soak.py NEEDS root LABELS soak ARGUMENTS -
   --only slow-disk compact defrag hashes local-backup)
 
 # An upgrade and a rollback, without the operations that provoke faults of the release itself.
-kvd_release_test(soak_upgrade_@RELEASE@ ${KVD_LAST_RELEASE} ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/soak.py --from @PROGRAMS@ --seed 19
+kvd_release_test(soak_upgrade ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/soak.py --from ${KVD_RELEASE_DIR} --seed 19
   --seconds 20 --require upgrade=1 --only upgrade kill pause cut-link compact hashes change-user local-backup)
 
 # Small enough for ThreadSanitizer.

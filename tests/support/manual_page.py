@@ -8,7 +8,7 @@ import testenv
 class Guide:
     def __init__(self, path: str):
         self.path = path
-        self.text = (testenv.ROOT / path).read_text(encoding="utf-8")
+        self.text = (testenv.MANUAL / path).read_text(encoding="utf-8")
 
     def blocks(self, language: str) -> str:
         return "".join(re.findall(rf"(?ms)^```{language}\n(.*?)^```", self.text))

@@ -9,6 +9,7 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+MANUAL = Path(os.environ.get("KVD_MANUAL") or ROOT)  # where tests read the commands that they follow
 UNPACKED = ROOT / "build" / "deps" / "usr"  # packages that tools/dev does not install
 sys.path.append(str(UNPACKED / "lib" / "python3" / "dist-packages"))
 SANITIZER_ENVIRONMENT = {

@@ -14,6 +14,7 @@ release_checks() {
   cat <<'END'
 asan test --all asan
 tsan test --all tsan
+manual test manual
 compare compare --seeds 2000
 life test life
 machine test machine

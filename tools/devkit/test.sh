@@ -348,7 +348,7 @@ test_all() {
     case $part in
       full) parts+=(twin asan tsan release) ;;
       quick | twin | asan | tsan | release | upgrade | kubernetes) parts+=("$part") ;;
-      *) usage_error "test: unknown part '$part'; it may be quick, full, twin, asan, tsan, release, upgrade, kubernetes, machine, disks, life or platforms" ;;
+      *) usage_error "test: unknown part '$part'; it may be quick, full, twin, asan, tsan, release, upgrade, manual, kubernetes, machine, disks, life or platforms" ;;
     esac
   done
   if [[ ${parts[*]} == quick ]]; then
@@ -365,6 +365,16 @@ test_all() {
   fi
   test_parts "${parts[@]}"
   if [[ ${parts[*]} == quick ]]; then report_tests --brief; else report_tests; fi
+}
+
+# test_manual [OPTION...] [TEST...]: follows the manual of the last release with this build.
+test_manual() {
+  local program=(/usr/bin/python3 -B "$ROOT/tests/compatibility/manual.py" "$@")
+  [[ ! " $* " =~ \ --(help|diff)\  ]] || exec "${program[@]}"
+  build_tools test clients package
+  keep_sudo
+  use_memory
+  exec "${program[@]}"
 }
 
 # test_machine [OPTION...] [STEP...]: the test in a virtual machine.

@@ -1,11 +1,25 @@
-"""Observes what the build in KVD_BIN_DIR offers to programs, as one line for each fact."""
+#!/usr/bin/python3
+"""The options, settings, exit codes, JSON keys, metrics and headers that the manual of the last release documents still exist.
+
+Each is a fact, in one line. Some are observed with the programs of the release, which are in KVD_RELEASE_DIR, and with those of this
+build. The others are read from both manuals, whose reference the programs generate.
+"""
 
 import json
+import os
 import re
-import subprocess
+import sys
+import unittest
+from pathlib import Path
+from unittest import mock
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
 from cluster import Cluster
+from content import run
+from departures import DEPARTURES
+from manual import released_manual
 
 # In this order, against a running server. Each is run once for every format in braces.
 ONLINE = """
@@ -34,23 +48,18 @@ ROUTES = ("/health", "/livez", "/readyz", "/version", "/metrics")
 USAGE = 64
 
 
-def run(line, server=None):
-    program, *words = line.split()
-    return subprocess.run([testenv.binary(program), *words], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False,
-                          cwd=server and server.directory, timeout=120 * testenv.time_scale(),
-                          env=testenv.environment(**{"KVCTL_ENDPOINTS": server.endpoint} if server else {}))
-
-
-def options():
+def commands():
     for program in ("kvd", "kvctl", "kvsnap", "kvwal"):
-        commands = re.findall(r"^  ([a-z][a-z-]*(?: [a-z-]+)?)  ", run(f"{program} --help").stdout, re.MULTILINE)
-        common = set()
-        for command in (program, *(f"{program} {name}" for name in commands)):
-            yield f"command {command}"
-            listed = re.findall(r"^  (?:(-\w), )?(--[\w-]*\w)\s", run(f"{command} --help").stdout, re.MULTILINE)
-            names = {name for pair in listed for name in pair if name}
-            yield from (f"option {command} {name}" for name in names - common)
-            common = common or names
+        yield program
+        yield from (f"{program} {name}" for name in re.findall(r"(?m)^  ([a-z][a-z-]*(?: [a-z-]+)?)  ", run(f"{program} --help").stdout))
+
+
+def options(of_commands):
+    for command in of_commands:
+        done = run(f"{command} --help")
+        yield f"exit {command} --help: {done.returncode}"
+        for names in re.findall(r"(?m)^  (?:(-\w), )?(--[\w-]*\w)\s", done.stdout):
+            yield from (f"option {command} {name}" for name in names if name)
 
 
 def is_hidden_option(fact):
@@ -85,20 +94,56 @@ def results(script, server):
             yield from json_keys(line, done.stdout)
 
 
-def pages(server):
+def routes(server):
     for route in ROUTES:
         status, body = server.http(route, timeout=60)
         yield f"route {route}: {status}"
         yield from json_keys(route, body)
-        yield from (f"metric {metric}" for metric in re.findall(r"^# TYPE (.*)", body, re.MULTILINE))
-        for name, labels in re.findall(r"^(\w+)\{(.*)\}", body, re.MULTILINE):
-            yield from (f"label {name} {label}" for label in re.findall(r'(\w+)="', labels))
+        for name, labels in re.findall(r"(?m)^(\w+)\{(.*)\}", body):
+            yield from (f"label {label} of {name}" for label in re.findall(r'(\w+)="', labels))
 
 
-def observe():
+def observed(of_commands):
     with Cluster("kvd", 1) as cluster:
         server = cluster.servers[0]
         (server.directory / "stars.conf").write_text("cors = *\nhost-whitelist = *\n")
-        facts = {*options(), *results(ONLINE, server), *pages(server)}
+        facts = {*options(of_commands), *results(ONLINE, server), *routes(server)}
         server.terminate()
         return facts | set(results(OFFLINE, server))
+
+
+def listed(manual):
+    for page in manual.glob("man/*.[18]"):
+        text = page.read_text()
+        yield from (f"metric {name} {kind}" for name, kind in re.findall(r"(?m)^\.It Li (\w+) Pq (\w+)$", text))
+        yield from (f"setting {name}" for line in re.findall(r"(?m)^\.It Ev (.*)", text) for name in re.findall(r"[A-Z_]{3,}", line))
+        yield from (f"exit code {page.stem} {code}" for code in re.findall(r"(?m)^\.It (\d+)$", text.partition(".Sh EXIT STATUS")[2]))
+    yield from (f"header {name}" for name in re.findall(r"(?m)^(\S+) documented$", (manual / "tests/install/headers.txt").read_text()))
+
+
+def is_documented(fact, words):
+    """A key of JSON or a label counts only if the manual has its name, or that of its metric."""
+    name = re.fullmatch(r"json .*\.(\w+)(?:\[\])* \w+|label \w+ of (\w+?)(?:_bucket|_sum|_count)?", fact)
+    return not name or (name[1] or name[2]) in words
+
+
+class Interface(unittest.TestCase):
+    maxDiff = None
+
+    def test_what_the_release_documents_still_holds(self):
+        with released_manual([]) as manual, mock.patch.dict(os.environ, KVD_BIN_DIR=os.environ["KVD_RELEASE_DIR"]):
+            of_release = list(commands())
+            pages = [*manual.glob("man/*.[1-8]"), *manual.glob("man/guides/*.md")]
+            words = set(re.findall(r"\w+", " ".join(page.read_text() for page in pages)))
+            promised = {fact for fact in observed(of_release) if is_documented(fact, words)} | set(listed(manual))
+        kinds = {fact.split()[0] for fact in promised}
+        self.assertEqual(kinds, {"option", "exit", "json", "route", "label", "metric", "setting", "header"})
+
+        lost = sorted(fact for fact in promised - observed(of_release) - set(listed(testenv.ROOT)) if not is_hidden_option(fact))
+        patterns = [one.facts for one in DEPARTURES if one.facts]
+        self.assertEqual([fact for fact in lost if not any(re.search(pattern, fact) for pattern in patterns)], [], "no longer true")
+        self.assertEqual([pattern for pattern in patterns if not any(re.search(pattern, fact) for fact in lost)], [], "no longer needed")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -163,7 +163,6 @@ struct Catalog {
   std::vector<KeyMarker> key_markers;
   std::vector<EndMarker> end_markers;
   std::vector<KeepMarker> keep_markers;
-  std::vector<Piece> fences;  ///< FORMAT.md#markers
   std::vector<std::string> damage;
   /// An idle cluster confirms its state in a directory every second, but leaves no trace on a remote.
   bool is_remote = false;

@@ -10,29 +10,18 @@
 namespace kv::backup {
 namespace {
 
-/// The highest index and time in the names of some files.
-struct Extent {
-  std::uint64_t index = 0;
-  std::uint64_t time = 0;
-
-  void add(std::uint64_t file_index, std::uint64_t file_time) {
-    index = std::max(index, file_index);
-    time = std::max(time, file_time);
-  }
-};
-
-Extent extent_of(const Catalog& files) {
-  Extent extent;
-  for (const Backup& one : files.backups) extent.add(one.index, one.time);
-  for (const Piece& one : files.pieces) extent.add(one.last.index, one.time);
-  return extent;
+/// Returns the highest index in the names of the files, for each key.
+std::map<std::uint64_t, std::uint64_t> last_entries(const Catalog& files) {
+  std::map<std::uint64_t, std::uint64_t> last;
+  for (const Backup& one : files.backups) last[one.key] = std::max(last[one.key], one.index);
+  for (const Piece& one : files.pieces) last[one.key] = std::max(last[one.key], one.last.index);
+  return last;
 }
 
-std::map<std::uint64_t, Extent> extents_by_key(const Catalog& files) {
-  std::map<std::uint64_t, Extent> extents;
-  for (const Backup& one : files.backups) extents[one.key].add(one.index, one.time);
-  for (const Piece& one : files.pieces) extents[one.key].add(one.last.index, one.time);
-  return extents;
+std::uint64_t last_entry(const Catalog& files) {
+  std::uint64_t last = 0;
+  for (const auto& [key, index] : last_entries(files)) last = std::max(last, index);
+  return last;
 }
 
 const KeyMarker* newest_key_marker(const Catalog& remote, const History& history) {
@@ -45,57 +34,18 @@ const KeyMarker* newest_key_marker(const Catalog& remote, const History& history
   return newest;
 }
 
-void plan_key_marker(const Catalog& remote, const History& history, std::uint64_t key, MarkerPlan& plan) {
-  const KeyMarker* const newest = newest_key_marker(remote, history);
-  for (const KeyMarker& one : remote.key_markers) {
-    if (history_of(one) == history && &one != newest) plan.obsolete.push_back(one.path);
-  }
-  const Catalog files = part_of(remote, history.cluster, history.branch);
-  const auto is_own = [key](const auto& one) { return one.first == key || one.first == 0; };
-  if (newest == nullptr ? std::ranges::all_of(extents_by_key(files), is_own) : newest->key == key) return;
-  plan.key = {.cluster = history.cluster,
-              .branch = history.branch,
-              .number = newest == nullptr ? 1 : newest->number + 1,
-              .key = key,
-              .index = extent_of(files).index,
-              .path = {}};
-}
-
-void plan_fence(const Catalog& remote, const History& history, MarkerPlan& plan) {
-  Catalog visible{.backups = remote.backups, .pieces = remote.pieces};
-  std::erase_if(visible.backups, [](const Backup& one) { return !has_short_name(one.path); });
-  std::erase_if(visible.pieces, [](const Piece& one) { return !has_short_name(one.path); });
-  const std::uint64_t time = extent_of(visible).time;
-  bool has_fence = false;
-  for (const Piece& one : remote.fences) {
-    const bool works = !visible.backups.empty() && one.time >= time;
-    if (!works) plan.obsolete.push_back(one.path);
-    has_fence = has_fence || works;
-  }
-  if (visible.backups.empty()) return;
-  const Catalog files = part_of(remote, history.cluster, history.branch);
-  const Catalog seen = part_of(visible, history.cluster, history.branch);
-  const std::uint64_t reached = newest_period(seen, history).value_or(Period()).last;
-  if (extent_of(files).index <= reached) return;
-  const std::uint64_t last = last_mark(files.pieces).index;
-  if (reached != 0 && last > reached && extent_of(seen).index == reached) plan.entry = last;
-  // Release 0.2 sees the fence too, and must find something newer.
-  if (!has_fence && extent_of(files).time > time)
-    plan.fence = {.cluster = kFenceCluster, .first = 1, .last = {.index = 1}, .time = time};
-}
-
 }  // namespace
 
 std::set<std::uint64_t> current_keys(const Catalog& remote, const History& history) {
   const Catalog files = part_of(remote, history.cluster, history.branch);
-  std::map<std::uint64_t, Extent> extents = extents_by_key(files);
-  const std::uint64_t last = extent_of(files).index;
-  // After a rollback, an uploader that writes no markers may have gone on with another key.
+  std::map<std::uint64_t, std::uint64_t> by_key = last_entries(files);
+  const std::uint64_t last = last_entry(files);
+  // An uploader may have gone on with another key, without writing a marker.
   const KeyMarker* const marker = newest_key_marker(remote, history);
-  if (marker != nullptr && std::max(marker->index, extents[marker->key].index) >= last) return {marker->key};
+  if (marker != nullptr && std::max(marker->index, by_key[marker->key]) >= last) return {marker->key};
   std::set<std::uint64_t> keys;
-  for (const auto& [key, extent] : extents) {
-    if (extent.index == last) keys.insert(key);
+  for (const auto& [key, index] : by_key) {
+    if (index == last) keys.insert(key);
   }
   // A key does not have to prove anything for copies of the same entries that are plain or have short names.
   for (const std::uint64_t weaker : {kNoKey, std::uint64_t{0}}) {
@@ -114,8 +64,19 @@ bool lacks_end_marker(const Catalog& remote, const EndMarker& end) {
 
 MarkerPlan plan_markers(const Catalog& remote, const History& history, std::uint64_t key) {
   MarkerPlan plan;
-  plan_key_marker(remote, history, key, plan);
-  plan_fence(remote, history, plan);
+  const KeyMarker* const newest = newest_key_marker(remote, history);
+  for (const KeyMarker& one : remote.key_markers) {
+    if (history_of(one) == history && &one != newest) plan.obsolete.push_back(one.path);
+  }
+  const Catalog files = part_of(remote, history.cluster, history.branch);
+  const auto is_own = [key](const auto& one) { return one.first == key || one.first == 0; };
+  if (newest == nullptr ? std::ranges::all_of(last_entries(files), is_own) : newest->key == key) return plan;
+  plan.key = {.cluster = history.cluster,
+              .branch = history.branch,
+              .number = newest == nullptr ? 1 : newest->number + 1,
+              .key = key,
+              .index = last_entry(files),
+              .path = {}};
   return plan;
 }
 

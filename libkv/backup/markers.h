@@ -17,8 +17,6 @@ KV_EXPORT std::set<std::uint64_t> current_keys(const Catalog& remote, const Hist
 
 struct MarkerPlan {
   std::optional<KeyMarker> key;
-  std::optional<Piece> fence;
-  std::optional<std::uint64_t> entry;  ///< to be uploaded once more, with a short name
   std::vector<std::string> obsolete;
   std::vector<EndMarker> ends;  ///< the caller adds these, because only the directory shows them
 };

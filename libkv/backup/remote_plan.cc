@@ -18,8 +18,9 @@ namespace {
 constexpr std::string_view kPieceFolder = "log/";
 constexpr std::string_view kKeyMarkerPrefix = "key-";
 constexpr std::string_view kEndMarkerPrefix = "end-";
-/// Releases 0.3 and 0.4 do not warn of an unknown name that begins with a dot.
 constexpr std::string_view kKeepMarkerPrefix = ".keep-";
+/// The cluster in the name of a fence, which looks like a piece but has no entries (FORMAT.md#markers).
+constexpr std::uint64_t kFenceCluster = ~std::uint64_t{0};
 /// Indexes and revisions are below this, so sums of them cannot overflow.
 constexpr std::uint64_t kNumberLimit = std::uint64_t{1} << 63U;
 
@@ -80,10 +81,9 @@ bool add_listed_piece(Catalog& catalog, std::string_view name, std::uint64_t byt
     piece.undated.index = take_number(rest, '-');
     piece.undated.time = take_number(rest, '-');
   }
-  std::vector<Piece>& pieces =
-      piece.cluster == kFenceCluster && has_short_name(name) ? catalog.fences : catalog.pieces;
+  if (piece.cluster == kFenceCluster && piece.key == 0) return true;
   return piece.first > 0 && piece.first <= piece.last.index && piece.branch > 0 &&
-         add_if_complete(catalog, pieces, std::move(piece), bytes);
+         add_if_complete(catalog, catalog.pieces, std::move(piece), bytes);
 }
 
 bool add_listed_backup(Catalog& catalog, std::string_view name, std::uint64_t bytes) {
@@ -254,11 +254,6 @@ std::string remote_stem(const EndMarker& marker) {
 
 std::string remote_stem(const KeepMarker& marker) {
   return std::string(kKeepMarkerPrefix) + std::to_string(marker.days) + "-" + raft::format_hex(marker.owner);
-}
-
-bool has_short_name(std::string_view name) {
-  return !name.starts_with(kKeyMarkerPrefix) &&
-         std::ranges::count(name, '-') == (name.starts_with(kPieceFolder) ? 3 : 5);
 }
 
 std::string stored_name(const std::string& stem, std::uint64_t bytes, bool is_encrypted,

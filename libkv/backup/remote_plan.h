@@ -18,17 +18,13 @@ namespace kv::backup {
 inline constexpr std::string_view kEncryptedSuffix = ".age";
 /// The key of files that are not encrypted.
 inline constexpr std::uint64_t kNoKey = 1;
-/// The cluster in the name of a fence.
-inline constexpr std::uint64_t kFenceCluster = ~std::uint64_t{0};
 
-/// Return the beginning of a name, for stored_name(). Without a key, it has the short form of older versions.
+/// Return the beginning of a name, for stored_name(). Without a key, it has the short form.
 KV_EXPORT std::string remote_stem(const Backup& backup);
 KV_EXPORT std::string remote_stem(const Piece& piece);
 KV_EXPORT std::string remote_stem(const KeyMarker& marker);
 KV_EXPORT std::string remote_stem(const EndMarker& marker);
 KV_EXPORT std::string remote_stem(const KeepMarker& marker);
-/// Whether the name or stem of a backup or piece has the short form.
-KV_EXPORT bool has_short_name(std::string_view name);
 /// `bytes` is the size of the file as it is uploaded. `writer` tells apart uploaders, unless it is 0.
 KV_EXPORT std::string stored_name(const std::string& stem, std::uint64_t bytes, bool is_encrypted,
                                   std::uint64_t writer = 0);

@@ -116,7 +116,7 @@ raft::Result<void> check_last_write(const Archive& archive, const std::string& d
 }
 
 /// A leader whose clock is behind the log repeats the last time. If the term that begins after `last` ends
-/// like that, the clock of its leader was ahead. Archivers of older versions have not noted that.
+/// like that, the clock of its leader was ahead. An archive may lack the note about that.
 std::optional<ClockFault> fault_in_next_term(const Archive& archive, const raft::EntryId& last,
                                              std::uint64_t time) {
   std::optional<ClockFault> fault;

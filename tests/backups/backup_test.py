@@ -211,7 +211,7 @@ class Backups(BackupTest):
         server.terminate()
         self.environment = {"LD_PRELOAD": FAKETIME, "FAKETIME": "+2h"}
         self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups / "log")
-        for note in self.backups.glob("log/*.clock"):  # older versions wrote none
+        for note in self.backups.glob("log/*.clock"):
             note.unlink()
         self.restored(self.backups, "--at", later, code=LIMIT)
         self.assertIn("clock", self.said)

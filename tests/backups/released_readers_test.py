@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The kvsnap of a release (KVD_RELEASE_DIR) restores everything or fails, through an upgrade, a rollback and a confirmation."""
+"""The kvsnap of the last release (KVD_RELEASE_DIR) restores everything or fails, through an upgrade, a rollback and a confirmation."""
 
 import contextlib
 import os
@@ -25,9 +25,7 @@ class ReleasedReaders(BackupTest):
         server, key, written = self.members("a")[0], self.directory / "key.txt", set()
         remote, public_key = f"rclone:{self.directory}/remote", self.make_key(key)
         self.environment = {"RCLONE_CONFIG": "", "TMPDIR": str(self.directory)}
-        # Releases before 0.3.0 cannot use a data directory that has been converted.
-        rollback = () if os.environ["KVD_RELEASE_DIR"].endswith(("fead8ac", "4c9a7d4")) else ("rolled-back", "upgraded-again")
-        for phase in ("before", "upgraded", *rollback, "confirmed", "saved"):
+        for phase in ("before", "upgraded", "rolled-back", "upgraded-again", "confirmed", "saved"):
             is_old = phase in ("before", "rolled-back")
             with released() if is_old else contextlib.nullcontext():
                 server.start().wait_healthy(60)

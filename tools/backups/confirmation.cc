@@ -49,11 +49,11 @@ Outcome<kv::Confirmation> confirm(const std::string& data_dir, std::chrono::mill
       return *answer;
   }
   ::unlink(request.c_str());
-  return refuse(kExitUnavailable,
-                data_dir + ": is not known to be current, because its member " +
-                    (runs ? "gets no answer from a majority of its cluster, or its disk is full"
-                          : "is not running, or runs an older version") +
-                    "; run: kvctl doctor");
+  return refuse(
+      kExitUnavailable,
+      data_dir + ": is not known to be current, because its member " +
+          (runs ? "gets no answer from a majority of its cluster, or its disk is full" : "is not running") +
+          "; run: kvctl doctor");
 }
 
 }  // namespace tools

@@ -158,8 +158,7 @@ Outcome<void> NewDirectory::create(const std::string& path, bool takes_back_all)
       exists && !fs::is_symlink(earlier, error) && is_there(earlier + kv::kRestoreMarker);
   if (UseLock other; has_earlier) TRY(claim_partial(earlier, other));
   const bool is_repeated = is_there(partial);
-  // Release 0.2 has left its marker empty, and does not list what it has moved. Its files stay as they are
-  // then.
+  // With an empty marker, there is no list of what has been moved, so the files stay as they are.
   if (exists && (!is_repeated || fs::file_size(marker, error) == 0)) TRY(check_empty(path_));
   if (!is_repeated) {
     if (auto created = raft::create_directories_durably(fs::path(partial).parent_path().string()); !created)

@@ -259,10 +259,8 @@ Outcome<std::string> Remote::upload(const std::string& file, const std::string& 
                                     const BeforeSending& before) const {
   if (recipients.encrypts()) TRY(recipients.encrypt(file, scratch));
   const std::string source = local_path(recipients.encrypts() ? scratch : file);
-  std::string name =
-      stored_name(stem, file_state(source).bytes, recipients.encrypts(), has_short_name(stem) ? 0 : writer_);
-  // Another member may store its own file under a short name.
-  if (before && !has_short_name(stem)) TRY(before(name, source));
+  std::string name = stored_name(stem, file_state(source).bytes, recipients.encrypts(), writer_);
+  if (before) TRY(before(name, source));
   const std::string target = as_folder(place_) + name;
   // By default, rclone first creates the bucket, even a misspelt one.
   // A complete file is never written again, because a restore may be reading it.

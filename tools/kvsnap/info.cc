@@ -119,7 +119,6 @@ Outcome<void> info(const ParsedOptions& parsed) {
   const auto owner = owner_of(parsed.arguments().front(), found);
   if (format == kSimple) {
     print_text(input->name(), found);
-    // The lines for a running member are those of earlier releases; a warning tells about it.
     if (has_unconfirmed_mark(parsed.arguments().front()))
       line("unconfirmed", "saved without a quorum; may lack acknowledged writes");
     std::fflush(stdout);

@@ -438,18 +438,11 @@ TEST(RemoteNames, TheLongestRetentionOnRecordAppliesAndOnlyItsOwnerShortensIt) {
   EXPECT_EQ(plan_retention(markers, 0xb2, 0).obsolete, Files());
 }
 
-TEST(RemoteNames, AFenceExistsWhileShortNamesShowAnOlderState) {
-  const std::string old = "5 1970-01-01T000010Z-c1-10-10.snap.5\n";
-  const std::string later = "5 log/c1-11-12-13000-1-1-a1-b2-12000.kvlog.7.5\n";
-  const auto plan = [](const std::string& listing) {
-    return plan_markers(parse_listing(listing), {0xc1}, kNoKey);
-  };
-  EXPECT_FALSE(plan(old).fence || plan(later).fence);
-  EXPECT_EQ(plan(old + later).entry, 12U);
-  const std::string fence = stored_name(remote_stem(plan(old + later).fence.value()), 5, false);
-  EXPECT_FALSE(plan(old + later + "5 " + fence).fence);
-  EXPECT_FALSE(plan(old + later + "5 log/c1-12-12-13000.kvlog.5").entry);
-  EXPECT_EQ(plan(later + "5 " + fence).obsolete, std::vector{fence});
+TEST(RemoteNames, AFenceIsNeitherAHistoryNorDamage) {
+  const Catalog listed =
+      parse_listing("5 1970-01-01T000010Z-c1-10-10.snap.5\n5 log/ffffffffffffffff-1-1-13000.kvlog.5.age\n");
+  EXPECT_EQ(newest_history(listed).cluster, 0xc1U);
+  EXPECT_TRUE(listed.pieces.empty() && listed.unreadable.empty() && listed.damage.empty());
 }
 
 TEST(RemoteNames, MergedPiecesDependOnThePieceWithTheirEntries) {

@@ -42,7 +42,7 @@ Outcome<Catalog> Sender::send(const IndexSet::Range& range, Form form) const {
               .undated = undated_for(local, range.first),
               .time = time,
               .written = time,
-              .key = form == Form::kShortName ? 0 : recipients.id(),
+              .key = recipients.id(),
               .bytes = packed.bytes};
   TRY_ASSIGN(piece.path, remote->send_piece(packed, remote_stem(piece), recipients));
   return Catalog{.pieces = {std::move(piece)}};
@@ -62,9 +62,6 @@ Outcome<void> Sender::send(const MarkerPlan& plan) const {
   for (const EndMarker& end : plan.ends)
     TRY(send_marker(remote_stem(end),
                     "The name of this file says that a restored cluster has replaced this one."));
-  if (plan.fence) TRY(send_marker(remote_stem(*plan.fence), "The newest backups need kvsnap 0.2 or later."));
-  if (plan.entry && IndexSet(local.pieces).reach(*plan.entry - 1) >= *plan.entry)
-    TRY(send(IndexSet::Range(*plan.entry, *plan.entry), Form::kShortName));
   return {};
 }
 

@@ -23,8 +23,8 @@ struct Sender {
   kv::backup::Catalog local;  ///< as remote_plan.h defines it, like the next one
   kv::backup::Catalog stored;
 
-  /// A piece can end before its range does, or must have all of it, or gets a name of the oldest format.
-  enum class Form : std::uint8_t { kLimited, kWhole, kShortName };
+  /// A piece can end before its range does, or must have all of it.
+  enum class Form : std::uint8_t { kLimited, kWhole };
 
   /// Both return a catalog with the new file.
   [[nodiscard]] Outcome<kv::backup::Catalog> send(kv::backup::Backup backup) const;

@@ -1,6 +1,5 @@
 // A real remote and the work directory for it, as the backup service uses them.
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <cerrno>
 #include <fstream>
@@ -104,14 +103,7 @@ class SystemTurn final : public UploadTurn {
     return lock_.take(lock_path_);
   }
   bool is_taken() override { return FileLock::is_held(lock_path_); }
-  void remove_leftovers() override {
-    remove_abandoned_scratch(work_);
-    for (const char* name : {"/backup", "/piece", "/older", "/merged"}) {  // of releases up to 0.2
-      for (const char* suffix : {"", ".age"}) ::unlink((work_ + name + suffix).c_str());
-    }
-    // Releases up to 0.2 had one note for all remotes.
-    ::unlink((BackupDirectory(work_ + "/..").archive() + "/uploaded").c_str());
-  }
+  void remove_leftovers() override { remove_abandoned_scratch(work_); }
 
  private:
   const std::string work_;

@@ -130,20 +130,6 @@ class Programs(unittest.TestCase):
         self.serve(*files)[0].wait_for_log("configuration-warning", "the certificate files for peers are ignored")
         self.run_line("kvd config check --initial-cluster default=http://localhost:2380,b=https://localhost:2480", *files, code=CONFIG)
 
-    def test_only_a_drop_in_with_settings_stops_the_backup_service(self):
-        (self.work / "kvd-backup.service.d").mkdir()
-        (self.work / "a monitor.env").write_text("HEALTHCHECK_URL=x\n#KEEP_DAYS=1\n")
-        (self.work / "other.env").write_text(" KEEP_DAYS=90\n")
-        (self.work / "remotes").write_text("RCLONE_CONFIG=/elsewhere\n")
-        lines = {f"EnvironmentFile={self.work}/remotes": CONFIG, f"EnvironmentFile={self.work}/a monitor.env": 0,
-                 "EnvironmentFile=-/missing": 0, "ExecStartPost=/bin/true": 0,
-                 "EnvironmentFile=/etc/default/kvd-backup": 0, "Environment=URL=x": 0, "Environment=KEEP_DAYS=90": CONFIG,
-                 f"EnvironmentFile=-{self.work}/*.env ": CONFIG, "EnvironmentFile=%E/backup": CONFIG, "ExecStart=": CONFIG}
-        for line, code in lines.items():
-            (self.work / "kvd-backup.service.d/own.conf").write_text(f"[Service]\n{line}\n")
-            done = subprocess.run(["/bin/sh", testenv.ROOT / "tools/packaging/check_drop_ins.sh", self.work], capture_output=True)
-            self.assertEqual(done.returncode, code, (line, done))
-
 
 if __name__ == "__main__":
     unittest.main()

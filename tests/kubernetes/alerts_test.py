@@ -74,7 +74,6 @@ CASES = [
     ({"a": {'kvd_backup_complete_timestamp_seconds{place="archive"}': "0+60x10 600+0x19"}}, ["KvdArchiveBehind"]),
     ({"a": {REMOTE: "0+0x30"}}, ["KvdArchiveBehind"]),
     ({"a": {REMOTE: "0+60x28 1739 1739"}}, ["KvdArchiveBehind"]),
-    ({"a": {REMOTE: "0+60x28 1739 1739", "kvd_backup_max_loss_seconds": "_x31"}}, ["KvdArchiveBehind"]),
     ({"a": {REMOTE: "0+60x28 1739 1739", "kvd_backup_max_loss_seconds": "300+0x30"}}, []),
     ({"a": {REMOTE: "0+60x29 0"}}, []),  # a restart
     ({"a": {REMOTE: "0+60x28 _ _"}}, []),  # rare scrapes

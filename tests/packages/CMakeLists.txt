@@ -20,9 +20,9 @@ if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")
   kvd_command_test(packages NEEDS machines COMMAND ${DEBIAN} ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/packages_test.py ${DIRECTORY})
   kvd_command_test(archive_and_rpm NEEDS machines
     COMMAND ${DEBIAN} ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/portable_test.py ${DIRECTORY})
-  set(OLD ${CMAKE_CURRENT_BINARY_DIR}/sources-0.2.0)
+  set(OLD ${CMAKE_CURRENT_BINARY_DIR}/sources-of-last-release)
   kvd_command_test(backup_units NEEDS machines COMMAND sh -c "
-    ${CMAKE_SOURCE_DIR}/tests/support/sources_of.sh 4c9a7d458550d10d5192f79f177eab6126880f2f ${OLD} && exec \"$@\"" sh
+    ${CMAKE_SOURCE_DIR}/tests/support/sources_of.sh ${KVD_LAST_RELEASE} ${OLD} && exec \"$@\"" sh
     ${DEBIAN} ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/backup_units_test.py ${DIRECTORY} ${OLD})
   # A sample. Beside other tests, the time until an alarm says nothing; `tools/dev accidents` checks it.
   kvd_command_test(backup_accidents NEEDS machines COMMAND ${KVD_TEST_PYTHON} -B ${CMAKE_CURRENT_SOURCE_DIR}/accidents_test.py

@@ -65,7 +65,6 @@ ACCIDENTS = {
     "remote-emptied": Accident(f"find {STORAGE}/bucket -ignore_readdir_race -type f -delete"),
     # Units
     "service-stopped": Accident("systemctl stop kvd-archive", "systemctl start kvd-archive", must_alarm=True),
-    "upload-stopped": Accident("systemctl stop kvd-upload", "systemctl start kvd-upload", must_alarm=True),
     "service-killed": Accident("systemctl kill --signal KILL --kill-who main kvd-archive"),
     "service-frozen": Accident("systemctl kill --signal STOP kvd-archive", "systemctl kill --signal CONT kvd-archive"),
     "member-restarted": Accident("systemctl restart kvd"),

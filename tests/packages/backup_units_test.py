@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests that backups go on through an upgrade from release 0.2.0 and a rollback, and tests `kvsnap setup` under systemd.
+"""Tests that backups go on through an upgrade from the last release and a rollback, and tests `kvsnap setup` under systemd.
 
 usage: debian.sh --bare /usr/bin/python3 -B backup_units_test.py PACKAGES OLD
 
@@ -31,9 +31,11 @@ def old_packages() -> Path:
         shutil.copy(unit, content / "usr/lib/systemd/system")
     for script in (OLD / "tools/packaging/debian/kv_tools").iterdir():
         Path(shutil.copy(script, content / "DEBIAN")).chmod(0o755)
-    shutil.copy(OLD / "tools/packaging/backup.default", content / SETTINGS[1:])
+    (content / "usr/lib/kvd").mkdir(exist_ok=True)
+    Path(shutil.copy(OLD / "tools/packaging/check_drop_ins.sh", content / "usr/lib/kvd/check-drop-ins")).chmod(0o755)
+    shutil.copy(OLD / "tools/packaging/backup.default", content / "usr/share/kvd/kvd-backup")
     control = content / "DEBIAN/control"
-    control.write_text(re.sub(r"(?m)^Version: .*", "Version: 0.2.0", control.read_text()))
+    control.write_text(re.sub(r"(?m)^Version: .*", "Version: 0.1", control.read_text()))
     subprocess.run(["dpkg-deb", "-Znone", "--build", content, directory], check=True, stdout=subprocess.DEVNULL)
     return directory
 
@@ -46,47 +48,35 @@ class BackupUnits(unittest.TestCase):
         cls.machine.directory = "/var/lib/kvd-backup"
         cls.shell = cls.machine.run
 
-    def assert_backups_go_on(self, *commands: str) -> None:
-        """`commands` are those that run as the main processes of the units."""
+    def assert_backups_go_on(self) -> None:
         key = self.machine.write()
         for place in self.machine.destinations():
             self.machine.wait_for(f"{self.machine.restore_command(place)}; kvsnap get restored {key}")
-        processes = set(self.shell("systemctl show --value --property MainPID kvd-archive kvd-upload").split()) - {"0"}
-        self.assertCountEqual([self.shell(f"cat /proc/{process}/cmdline").split("\0")[1] for process in processes], commands)
         self.assertEqual(self.machine.unencrypted_files(), [])
 
     def test_1_the_old_units_work(self):
         self.shell(f"printf '%s\\n' REMOTE={self.machine.remote} ENCRYPT_TO=$(age-keygen -y key) >>{SETTINGS}; chmod 600 {SETTINGS}")
         self.shell(f"systemctl enable --now {UNITS}")
-        self.assert_backups_go_on("archive", "upload")
+        self.assert_backups_go_on()
 
-    def test_2_after_an_upgrade_one_process_goes_on(self):
+    def test_2_after_an_upgrade_the_service_goes_on(self):
         self.machine.install(PACKAGES)
-        self.assert_backups_go_on("serve")
+        self.assert_backups_go_on()
         self.machine.wait_for("kvsnap status")
         self.shell("systemctl start kvd-backup; systemctl start kvd-backup-test")
-        self.assertEqual(self.shell(f"systemctl is-active {UNITS} kvd-upload"), "active\n" * 4)
+        self.assertEqual(self.shell(f"systemctl is-active {UNITS}"), "active\n" * 3)
         self.assertEqual(self.shell(f"stat -c '%U %G %a' {SETTINGS}"), "root kvd 640\n")
 
     def test_3_after_a_rollback_the_old_units_go_on(self):
         self.machine.install(self.old)
-        self.assert_backups_go_on("archive", "upload")
+        self.assert_backups_go_on()
         self.assertEqual(self.shell(f"systemctl is-enabled {UNITS}"), "enabled\n" * 3)
         self.shell("systemctl start kvd-backup")
 
     def test_4_a_machine_with_only_the_timer_gets_the_service(self):
         self.shell("systemctl disable --now kvd-archive")
         self.machine.install(PACKAGES)
-        self.assert_backups_go_on("serve")
-
-    def test_4_settings_in_a_drop_in_are_not_overridden(self):
-        folder = "/etc/systemd/system/kvd-backup.service.d"
-        self.shell(f"mkdir {folder}; printf '%s\\n' [Service] ExecStartPost=true >{folder}/own.conf; systemctl restart kvd-archive")
-        self.shell(f"printf '%s\\n' ExecStart= 'ExecStart=kvsnap backup --keep-days 90' >>{folder}/own.conf")
-        self.shell("! systemctl restart kvd-archive")
-        self.machine.wait_for("journalctl | grep 'own.conf replaces'")
-        self.shell(f"rm -r {folder}")
-        self.assert_backups_go_on("serve")
+        self.assert_backups_go_on()
 
     def test_5_a_failed_setup_leaves_the_settings_and_the_service(self):
         before = self.shell(f"cat {SETTINGS}*")
@@ -114,22 +104,22 @@ class BackupUnits(unittest.TestCase):
         self.assertIn("private key", self.shell("kvsnap setup --encrypt-to key", 78))
         self.assertIn("is empty", self.shell("kvsnap setup --encrypt-to ''", 64))
         self.assertEqual(self.shell(f"cat {SETTINGS}*"), before)
-        self.assert_backups_go_on("serve")
+        self.assert_backups_go_on()
 
     def test_6_setup_changes_only_what_it_is_given_and_enables_the_service(self):
         before = self.shell(f"cat {SETTINGS}")
         self.shell(f"echo ' export KEEP_DAYS=5 # mine' >>{SETTINGS}; systemctl stop kvd-archive")
-        self.shell("systemctl clean --what state kvd-archive kvd-backup kvd-backup-test kvd-upload || true")
+        self.shell("systemctl clean --what state kvd-archive kvd-backup kvd-backup-test || true")
         self.shell("ls /var/lib/kvd-backup/*.snap; mv /var/lib/kvd-backup /mnt/backup/kvd; ln -s /mnt/backup/kvd /var/lib/kvd-backup")
         self.assertIn("The private key was not tested", self.shell("kvsnap setup --keep-days 3"))
         self.assertEqual(self.shell(f"cat {SETTINGS}*"), before.replace("KEEP_DAYS=14", "KEEP_DAYS=3"))
         self.assertEqual(self.shell(f"systemctl is-enabled kvd-archive; stat -c '%G %a' {SETTINGS}"), "enabled\nkvd 640\n")
-        self.assert_backups_go_on("serve")
+        self.assert_backups_go_on()
 
     def test_7_a_restore_needs_no_paths(self):
         self.shell("systemctl stop kvd; mkdir lost; mv /var/lib/kvd/* lost; kvsnap restore; systemctl start kvd")
         self.assertCountEqual(self.shell("kvctl --timeout 5m get key- --prefix --keys-only").split(), self.machine.written)
-        self.assert_backups_go_on("serve")
+        self.assert_backups_go_on()
         self.machine.wait_for("kvsnap status")
 
     def test_8_the_units_run_as_root_only_while_the_data_belongs_to_root(self):
@@ -158,7 +148,7 @@ class BackupUnits(unittest.TestCase):
         self.shell(f"kvsnap setup --data-dir /var/lib/kvd --to /var/lib/kvd-backup --remote {self.machine.remote}")
         self.assertEqual(self.shell(f"{drop_ins}; {users}").split(), ["kvd"] * 3)
         self.assertEqual(self.shell(f"cat {SETTINGS}*"), before)
-        self.assert_backups_go_on("serve")
+        self.assert_backups_go_on()
 
 
 if __name__ == "__main__":

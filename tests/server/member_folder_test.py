@@ -342,7 +342,6 @@ class Upgrade(Base):
         self.server.terminate()
         self.assert_only_in_member("later")
         self.assertTrue(notes.exists())
-        self.assertIn("later", self.tool("kvwal", "dump", self.data / "wal"), "scripts still name the old place")
 
     def test_a_member_that_joins_before_the_confirmation_has_the_current_layout(self):
         self.unpack_release()

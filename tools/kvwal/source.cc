@@ -52,12 +52,7 @@ std::string Source::advice() const {
 }
 
 Source source_of(const std::string& argument, const ParsedOptions& parsed) {
-  const std::filesystem::path path = (std::filesystem::path(argument) / "").parent_path();
-  const std::string parent = path.has_parent_path() ? path.parent_path().string() : ".";
-  std::error_code ignored;
-  const bool has_moved = path.filename() == "wal" && !std::filesystem::exists(path, ignored) &&
-                         kv::DataDirectory(parent).has_log();
-  return {.path = has_moved ? parent : argument, .log = parsed.text("wal-dir")};
+  return {.path = argument, .log = parsed.text("wal-dir")};
 }
 
 Outcome<std::string> wal_directory(const Source& source) {

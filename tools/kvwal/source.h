@@ -21,8 +21,6 @@ struct Source {
   [[nodiscard]] std::string advice() const;
 };
 
-/// If `argument` names the place that the log had in a data directory up to 0.2, the result is that
-/// directory.
 Source source_of(const std::string& argument, const ParsedOptions& parsed);
 
 /// Returns the directory of the log: the path itself, or the log that belongs to it if it is a data

@@ -110,11 +110,10 @@ groups:
           summary: "Renew {{ $labels.file }} on {{ $labels.instance }}."
           runbook_url: "file:///usr/share/doc/kvd/guides/monitoring.md#kvdcertificateexpiressoon"
       # The age is taken at the time of the scrape. max_over_time bridges the seconds in which a restarted service has proven nothing yet.
-      # Members before release 0.3.0 do not report MAX_LOSS.
       - alert: KvdArchiveBehind
         expr: >-
           timestamp(kvd_backup_complete_timestamp_seconds) - max_over_time(kvd_backup_complete_timestamp_seconds[5m])
-          > ignoring (place) group_left () (kvd_backup_max_loss_seconds or 60 * group without (place) (kvd_backup_complete_timestamp_seconds))
+          > ignoring (place) group_left () kvd_backup_max_loss_seconds
         labels: {severity: warning}
         annotations:
           summary: "The {{ $labels.place }} of {{ $labels.instance }} lacks more writes than MAX_LOSS allows. Run kvsnap status."

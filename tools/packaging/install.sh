@@ -32,7 +32,7 @@ copy_files() {
       fail "nothing was installed or upgraded"
     }
     [[ -L $file ]] || chmod u=rwX,go=rX "$PREFIX/$file.new"
-    [[ $file != *.service ]] || sed -i "s|=/usr/bin/kv|=$PREFIX/bin/kv|; s| /usr/lib/kvd/| $PREFIX/lib/kvd/|" "$PREFIX/$file.new"
+    [[ $file != *.service ]] || sed -i "s|=/usr/bin/kv|=$PREFIX/bin/kv|" "$PREFIX/$file.new"
   done <<<"$files"
   while read -r file; do mv -f "$PREFIX/$file.new" "$PREFIX/$file"; done <<<"$files"
   [[ ! -e $MANIFEST ]] || sort $MANIFEST | comm -23 - <(echo "$files") | delete_files
@@ -58,7 +58,7 @@ install_kvd() {
   if systemd_runs; then
     systemctl daemon-reload
     # A start waits for a majority of the members, some of which may be down. After a minute, it continues in the background.
-    timeout 60 systemctl try-restart kvd.service 'kvd@*.service' kvd-archive.service kvd-upload.service kvd-backup.timer || (($? == 124)) ||
+    timeout 60 systemctl try-restart kvd.service 'kvd@*.service' kvd-archive.service kvd-backup.timer || (($? == 124)) ||
       fail "kvd was upgraded, but a service has not started again; see: journalctl -u 'kvd*'"
   fi
   echo "kvd is installed in $PREFIX, and its guides in $PREFIX/share/doc/kvd."
@@ -69,7 +69,7 @@ install_kvd() {
 remove_kvd() {
   local units=(kvd.service kvd-archive.service kvd-backup.timer kvd-backup-test.timer)
   [[ -e $MANIFEST ]] || fail "this script has not installed kvd here"
-  ! systemd_runs || systemctl stop "${units[@]}" 'kvd@*.service' kvd-upload.service
+  ! systemd_runs || systemctl stop "${units[@]}" 'kvd@*.service'
   systemctl --quiet --no-reload disable "${units[@]}" kvd@.service
   { cat $MANIFEST && echo $MANIFEST; } | delete_files
   ! systemd_runs || systemctl daemon-reload

@@ -48,7 +48,7 @@ systemd-tmpfiles --create kvd.conf || true
 %preun
 if [ "$1" = 0 ]; then
   units='kvd.service kvd-archive.service kvd-backup.timer kvd-backup-test.timer'
-  [ ! -d /run/systemd/system ] || systemctl stop $units 'kvd@*.service' kvd-upload.service || true
+  [ ! -d /run/systemd/system ] || systemctl stop $units 'kvd@*.service' || true
   systemctl --quiet --no-reload disable $units kvd@.service || true
 fi
 
@@ -59,8 +59,7 @@ fi
 # Restarts only what runs. A start waits for a majority of the members; after a minute, it continues in the background.
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || true
-  /usr/lib/kvd/check-drop-ins || true
-  timeout 60 systemctl try-restart kvd.service 'kvd@*.service' kvd-archive.service kvd-upload.service kvd-backup.timer || [ $? = 124 ] ||
+  timeout 60 systemctl try-restart kvd.service 'kvd@*.service' kvd-archive.service kvd-backup.timer || [ $? = 124 ] ||
     echo "kvd: a service has not started again; see: journalctl -u 'kvd*'" >&2
 fi
 

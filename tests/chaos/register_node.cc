@@ -2,7 +2,7 @@
 //
 // Usage: register_node DIRECTORY new|joins ID PORT [ID PORT]...    The first member is this one.
 // Each line of standard input is a request, "TAG VERB ARGUMENT...". Requests run concurrently. The response
-// is "TAG ok RESULT..." or "TAG ERROR-CODE TEXT". It also compiles with the headers of release 0.2.0.
+// is "TAG ok RESULT..." or "TAG ERROR-CODE TEXT". It also compiles with the headers of the last release.
 #include <libraft/node/node.h>
 
 #include <algorithm>

@@ -28,10 +28,8 @@ kvd_library(kv
   ON raft
   CLIENT_PART kv-client kv_client kv_json kv_proto kv_rpc kv_rpc_tls_loader kv_version
   DESCRIPTION "kvd's key-value store, server and client, for embedding"
-  HEADERS libkv/api/context.h libkv/api/http_pages.h libkv/gateway/gateway.h libkv/rpc/client.h libkv/rpc/server.h
-          libkv/server/replica_server.h libkv/api/proto/election.pb.h libkv/api/proto/health.pb.h
-          libkv/api/proto/lock.pb.h libkv/api/proto/rpc.pb.h libkv/api/proto/sessions.pb.h libkv/member/embed.h
-          libkv/client/lock.h libkv/client/pages.h libkv/client/snapshot.h libkv/client/txn.h libkv/client/watcher.h
+  HEADERS libkv/client/lock.h libkv/client/pages.h libkv/client/snapshot.h libkv/client/txn.h libkv/client/watcher.h
+          libkv/member/embed.h
   PKGCONFIG protobuf
   PACKAGES ${KVD_PROTOBUF_PACKAGE})
 target_include_directories(kv SYSTEM INTERFACE $<BUILD_INTERFACE:${PROJECT_BINARY_DIR}/proto>)

@@ -109,9 +109,6 @@ void add_raft(MetricsPage& page, const ServerStatus& status) {
   page.gauge("kvd_state_verified_index",
              "Index of the last log entry after which this member's state matched that of a majority.",
              status.agreed_index.value());
-  page.gauge("kvd_state_odd", "Deprecated: use kvd_state_diverged.", status.diverged);
-  page.gauge("kvd_state_agreed_index", "Deprecated: use kvd_state_verified_index.",
-             status.agreed_index.value());
   page.counter(
       "kvd_peer_lost_entries_total",
       "Number of times that another member's disk had lost log entries that it had acknowledged to this "
@@ -361,7 +358,8 @@ class PrometheusMetrics final : public Metrics {
     add_clients(page);
     add_versions(page, status, options);
     page.gauge("kvd_migration_postponed",
-               "Whether the data directory still has the layout of release 0.2: 1 or 0.",
+               "Whether the data directory still has the flat layout, with the data beside the folder "
+               "member: 1 or 0.",
                migration_postponed_.load());
     add_process(page);
     const std::lock_guard lock(mutex_);

@@ -79,7 +79,7 @@ class Metrics {
   /// Counts one request by the API version that the client reports; empty if it reports none.
   virtual void count_client(std::string_view api_version) = 0;
   /// The same for a call of a method with streams.
-  virtual void count_stream_client(std::string_view api_version) { count_client(api_version); }
+  virtual void count_stream_client(std::string_view api_version) = 0;
   /// Counts one request of /health.
   virtual void count_health(bool healthy) = 0;
   /// Counts one of the fixed checks of a page, which is "livez" or "readyz".
@@ -91,16 +91,16 @@ class Metrics {
   virtual void set_certificates(std::vector<CertificateMetrics> certificates) = 0;
   /// Sets the space on the disk of this member. Until then, the page does not contain it.
   virtual void set_disk_space(const raft::DiskSpace& space) = 0;
-  virtual void set_backups(const BackupMetrics& /*backups*/) {}
+  virtual void set_backups(const BackupMetrics& backups) = 0;
   /// `max_loss`: how far the backups may be behind.
-  virtual void set_backup_service(std::chrono::milliseconds /*max_loss*/,
-                                  const std::vector<BackupStepMetrics>& /*steps*/) {}
-  /// Sets whether the data directory still has the layout of an older release, although the upgrade is
+  virtual void set_backup_service(std::chrono::milliseconds max_loss,
+                                  const std::vector<BackupStepMetrics>& steps) = 0;
+  /// Sets whether the data directory still has the flat layout, although the upgrade is
   /// confirmed.
-  virtual void set_migration_postponed(bool /*is_postponed*/) {}
-  virtual void set_repairs(const RepairMetrics& /*repairs*/) {}
+  virtual void set_migration_postponed(bool is_postponed) = 0;
+  virtual void set_repairs(const RepairMetrics& repairs) = 0;
   /// Counts a transfer of a snapshot to `peer` that has ended.
-  virtual void count_snapshot(const std::string& /*peer*/, bool /*has_succeeded*/) {}
+  virtual void count_snapshot(const std::string& peer, bool has_succeeded) = 0;
 
   /// Returns the page in Prometheus' text format. Gauges have the current values of `server` and `peers`.
   virtual std::string page(KvServer& server, const std::vector<PeerMetrics>& peers,

@@ -216,7 +216,7 @@ Result<std::string> Client::open_session(CallState& state) {
   if (answer && !response.ParseFromString(*answer)) {
     return fail(ErrorCode::kProtocol, "invalid response from the server: not a message of kvd.Sessions");
   }
-  // All other errors mean that there are no sessions: the server is etcd or an older version of kvd, and each
+  // All other errors mean that there are no sessions: the server is etcd, and each
   // write is sent only once. If the user has no permission, the write itself fails with a more helpful error.
   if (!answer && (answer.error().is_temporary() || answer.error().code == ErrorCode::kCancelled))
     return answer;

@@ -1,10 +1,8 @@
 // The results of the client: a value, or an error. The client reports no error as an exception.
 #pragma once
 
-#include <cstddef>
 #include <expected>
 #include <string>
-#include <tuple>
 #include <utility>
 
 #include "libraft/base/error.h"
@@ -40,20 +38,6 @@ struct Error {
   [[nodiscard]] bool is_temporary() const {
     return code == ErrorCode::kUnreachable || code == ErrorCode::kTemporary || code == ErrorCode::kTimeout;
   }
-
-  // Released programs unpack an error by its first two fields.
-  template <std::size_t I>
-  constexpr auto& get() & {
-    return std::get<I>(std::tie(code, text));
-  }
-  template <std::size_t I>
-  [[nodiscard]] constexpr const auto& get() const& {
-    return std::get<I>(std::tie(code, text));
-  }
-  template <std::size_t I>
-  constexpr auto&& get() && {
-    return std::move(get<I>());
-  }
 };
 
 template <class T>
@@ -62,18 +46,9 @@ class [[nodiscard]] Result : public std::expected<T, Error> {
   using std::expected<T, Error>::expected;
 };
 
-inline std::unexpected<Error> fail(ErrorCode code, std::string text) {
-  return std::unexpected(Error{code, std::move(text)});
-}
-
-inline std::unexpected<Error> fail(ErrorCode code, std::string text, raft::Cause cause) {
+inline std::unexpected<Error> fail(ErrorCode code, std::string text,
+                                   raft::Cause cause = raft::Cause::kOther) {
   return std::unexpected(Error{code, std::move(text), cause});
 }
 
 }  // namespace kv::client
-
-template <>
-struct std::tuple_size<kv::client::Error> : std::integral_constant<std::size_t, 2> {};
-template <std::size_t I>
-struct std::tuple_element<I, kv::client::Error>
-    : std::tuple_element<I, std::tuple<kv::client::ErrorCode, std::string>> {};

@@ -23,7 +23,6 @@ namespace kv {
 
 using raft::Identity;
 
-class MemberFiles;
 struct DirectoryLayout;
 
 /// Returns a random number other than 0, such as the ID for a new cluster.
@@ -47,8 +46,8 @@ class KV_EXPORT DataDirectory {
   [[nodiscard]] const std::string& root() const { return root_; }
   /// The folder `member`, or root() if that is such a folder under any name.
   [[nodiscard]] std::string member() const;
-  /// Returns whether the data is beside member(), as releases up to 0.2 have it. A start moves it into
-  /// member(), so do not keep the paths below.
+  /// Returns whether the data is beside member() (FORMAT.md). A start moves it into member(),
+  /// so do not keep the paths below.
   [[nodiscard]] bool is_flat() const;
   /// The directory with everything but the log.
   [[nodiscard]] std::string home() const;
@@ -60,11 +59,8 @@ class KV_EXPORT DataDirectory {
   [[nodiscard]] std::string identity_file() const;
   [[nodiscard]] std::string founding_file() const;
   [[nodiscard]] std::string last_start_file() const;
-  [[nodiscard]] std::string promise_file() const;
-  [[nodiscard]] std::string resync_file() const;
   [[nodiscard]] std::string recovery_file() const;
   [[nodiscard]] std::string last_recovery_file() const;
-  [[nodiscard]] std::string former_cluster_file() const;
   [[nodiscard]] std::string move_file() const;
 
   [[nodiscard]] State state() const;
@@ -77,19 +73,10 @@ class KV_EXPORT DataDirectory {
   /// Returns kNotFound if the identity file cannot be opened, and kMismatch if its format is not supported.
   raft::Result<Identity> identity() const;
 
-  /// Creates the directory (mode 0700) if it does not exist. Returns kMismatch if it contains data without an
-  /// identity file, including that of etcd, or only the placeholders of a flat directory.
-  raft::Result<void> prepare() const;
-  /// Returns the errors of prepare(), without creating anything. Also refuses a backup that was copied onto
-  /// the place of etcd's database, where it would be ignored.
-  raft::Result<void> check_usable() const;
-  /// Also creates the identity file. Returns kMismatch, and changes nothing, if the directory belongs to
-  /// another member, or has a format that this version does not support.
-  raft::Result<void> claim(const Identity& identity) const;
   /// Puts home(), or a placeholder if is_flat(), where etcd keeps its database. etcd then refuses to start
   /// here, instead of serving an empty store, and installers see that the member is initialised. If etcd has
-  /// run here, its data is renamed first; returns its new path, or an empty one. Only after claim(), or in a
-  /// move.
+  /// run here, its data is renamed first; returns its new path, or an empty one. Only for a directory with an
+  /// identity, or in a move.
   raft::Result<std::string> lock_out_etcd() const;
   /// Undoes that for the data in `kept`, which it has renamed. Fails with kMismatch if etcd has other data.
   raft::Result<void> let_etcd_in(const std::string& kept) const;
@@ -97,30 +84,12 @@ class KV_EXPORT DataDirectory {
   [[nodiscard]] std::pair<std::string, std::string> etcd_data_renaming() const;
   /// Replaces the identity file when the directory gets the data of another cluster.
   raft::Result<void> replace_identity(const Identity& identity) const;
-  /// Records that the member has never voted, so that it may create a log. Only before claim().
-  raft::Result<void> begin_first_start() const;
-  [[nodiscard]] bool is_first_start() const;
-  /// Must be called before the member votes.
-  raft::Result<void> end_first_start() const;
-  /// Records in the log whose it is, and in the directory where the log is.
-  raft::Result<void> record_log(const Identity& identity) const;
   /// Records where the log will be when this directory has been renamed to `root`.
   raft::Result<void> record_log_place(const std::string& root, const std::string& log) const;
-  /// Returns kCorruption if the log is missing or outdated, and kMismatch if it is that of another member.
-  raft::Result<void> check_log(const Identity& identity) const;
-  /// For a running member: returns an error if a part has vanished, or now belongs to another member.
-  raft::Result<void> check_unchanged(const Identity& identity) const;
-  /// Orders that the data is moved out of the way, because the member was replaced.
-  raft::Result<void> order_set_aside() const;
-  /// Carries out or continues that order, if there is one. The directory is then empty.
-  raft::Result<void> set_aside_if_ordered() const;
   /// Keeps members from opening the log as long as the result exists. Errors: kUnavailable.
   raft::Result<std::shared_ptr<void>> lock_log() const;
 
-  /// Returns one of the small files, or nothing if it does not exist. One that cannot be read seems empty, so
-  /// this is only for released programs; use files().read().
-  [[nodiscard]] std::optional<std::string> read(const std::string& path) const;
-  /// Replaces one of them atomically.
+  /// Replaces one of the small files atomically.
   raft::Result<void> write(const std::string& path, std::string_view text) const;
 
   // The remaining functions are for the library itself. The header of FileSystem is not installed.
@@ -136,14 +105,12 @@ class KV_EXPORT DataDirectory {
   /// since.
   raft::Result<std::optional<std::string>> recorded_log() const;
   [[nodiscard]] bool has_only_placeholders(const std::string& directory) const;
-  /// lock_out_etcd() without the file beside `member` that stops older releases of kvd.
+  /// lock_out_etcd() without the guard, the file beside `member` (FORMAT.md).
   raft::Result<std::string> take_places_of_etcd() const;
   /// Removes what lock_out_etcd() has created in a flat directory.
   raft::Result<void> remove_placeholders() const;
 
  private:
-  /// Carries out the actions that released programs call (libkv/legacy).
-  [[nodiscard]] MemberFiles member_files() const;
   [[nodiscard]] DirectoryLayout current_layout() const;
   [[nodiscard]] std::string in_home(const char* name) const { return home() + "/" + name; }
   [[nodiscard]] bool exists(const std::string& path, bool if_unknown = false) const;
@@ -155,7 +122,6 @@ class KV_EXPORT DataDirectory {
   raft::Result<void> create_placeholders(const std::string& member, bool with_log) const;
   raft::Result<void> remove(const std::string& path) const;
   raft::Result<void> rename(const std::string& from, const std::string& to) const;
-  raft::Result<void> check_log_owner(const Identity& identity) const;
 
   std::string root_;
   std::string log_;  // as it was given

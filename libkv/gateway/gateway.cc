@@ -63,7 +63,7 @@ rpc::Metadata metadata_of(const rpc::Metadata& headers) {
 using Deadline = std::optional<rpc::ServerCall::Clock::time_point>;
 
 /// Unlike in gRPC, the number may have a sign and more than eight digits, and 0 means no deadline, as in
-/// etcd. A malformed header is ignored: etcd refuses it, but release 0.2.0 served such requests.
+/// etcd. A malformed header is ignored, whereas etcd refuses it.
 Deadline deadline_of(const rpc::Metadata& headers) {
   const std::string_view text = rpc::find(headers, "grpc-timeout").value_or("");
   if (text.empty()) return Deadline();

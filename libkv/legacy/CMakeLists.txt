@@ -1,1 +1,1 @@
-kvd_module(kv_legacy COLD SOURCES conversion.cc released_directory.cc LINKS kv_directory kv_machine raft_repair)
+kvd_module(kv_legacy COLD SOURCES conversion.cc LINKS kv_directory kv_machine raft_repair)

@@ -13,13 +13,16 @@
 #include "libkv/export.h"
 #include "libkv/machine/alarm.h"
 #include "libkv/machine/auth_command.h"
-#include "libkv/machine/member_info.h"
 #include "libkv/mvcc/range.h"
 #include "libkv/session/session.h"
 #include "libraft/base/result.h"
+#include "libraft/core/membership.h"
 #include "libraft/core/types.h"
 
 namespace kv {
+
+/// The fields of etcd's Member (ETCD_API.md#cluster), and how the member joins the cluster.
+using raft::MemberInfo;
 
 /// The maximum nesting depth of Txns, and the maximum number of comparisons, operations, URLs and other list
 /// elements in a command. The API has much lower limits. These bound the memory that decoding a damaged

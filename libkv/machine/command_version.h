@@ -65,13 +65,6 @@ inline constexpr std::uint32_t kTermVersion = 4;
 inline std::uint32_t required_version(const Operation& operation) {
   return info_of(operation).version;
 }
-/// Deprecated: use required_version().
-struct RequiredVersion {
-  template <class Type>
-  std::uint32_t operator()(const Type& /*operation*/) const {
-    return kInfoOf<Type>.version;
-  }
-};
 static_assert(kInfoOf<AuthEnableOp>.version == kAuthVersion &&
               std::ranges::max(kCommands, {}, &CommandInfo::version).version <= kSupportedVersion);
 

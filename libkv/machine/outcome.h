@@ -12,10 +12,12 @@
 
 #include "libkv/machine/alarm.h"
 #include "libkv/machine/command.h"
-#include "libkv/machine/member_info.h"
 #include "libkv/mvcc/range.h"
+#include "libraft/core/membership.h"
 
 namespace kv {
+
+using raft::MemberInfo;
 
 struct PutResult {
   static constexpr std::uint8_t kKind = 1;

@@ -139,7 +139,7 @@ CollectedChanges KvStateMachine::take_changes() {
   return state_->store->take_changes();
 }
 
-raft::Result<bool> KvStateMachine::compact_some(bool /*may_postpone*/) {
+raft::Result<bool> KvStateMachine::compact_some() {
   if (fault_) return raft::fail(*fault_);
   Store& store = *state_->store;
   if (state_->write_behind.is_full()) return false;
@@ -196,17 +196,6 @@ raft::Result<void> KvStateMachine::sync_published() const {
   const OperationTimer timer(options_.observer, options_.observer.synced);
   const std::shared_ptr<StoreCore> core = state_->view->load()->core();
   return core->database->sync();
-}
-
-raft::Result<std::optional<raft::Index>> KvStateMachine::try_sync() {
-  const raft::Index durable = stored();
-  RETURN_IF_ERROR(sync());
-  return durable;
-}
-
-raft::Result<void> KvStateMachine::skip_log(bool /*skips*/) {
-  if (fault_) return raft::fail(*fault_);
-  return {};
 }
 
 raft::Result<void> KvStateMachine::save_index() const {

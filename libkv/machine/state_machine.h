@@ -15,7 +15,6 @@
 #include "libkv/lease/shared_lease_table.h"
 #include "libkv/machine/command.h"
 #include "libkv/machine/command_version.h"
-#include "libkv/machine/member_info.h"
 #include "libkv/machine/outcome.h"
 #include "libkv/mvcc/change.h"
 #include "libkv/mvcc/database_snapshot.h"
@@ -82,7 +81,6 @@ struct KvStateMachineOptions {
   /// Must be the same on every member, and must never change.
   SessionLimits sessions;
   StateMachineObserver observer;
-  std::uint64_t postpone_deletion_from_bytes = UINT64_MAX;  ///< deprecated: has no effect
   /// Lets a ReplicaServer with a slow disk apply entries before its log has them. Another thread then writes
   /// them to `env` later, and until then they are missing from open_rows(), snapshots and sync().
   bool applies_early = false;
@@ -101,8 +99,8 @@ struct AppliedCommand {
 /// Returns whether a client of this member waits for the outcome of a command.
 using IsAwaited = std::function<bool(raft::NodeId origin, std::uint64_t sequence)>;
 
-/// open(), apply(), state_hashes(), collect(), take_changes(), install(), compact_some(), sync(), try_sync()
-/// and skip_log() must be called from one thread. All other methods are thread-safe, except where noted.
+/// open(), apply(), state_hashes(), collect(), take_changes(), install(), compact_some() and sync()
+/// must be called from one thread. All other methods are thread-safe, except where noted.
 class KV_EXPORT KvStateMachine {
  public:
   /// Opens the newest state from which the log continues and deletes all others, or creates a new state.
@@ -140,9 +138,8 @@ class KV_EXPORT KvStateMachine {
   [[nodiscard]] CollectedChanges take_changes();
 
   /// Deletes a limited number of compacted records. Returns false if there are none, and also while readers
-  /// of an older view need them; compacting() tells the difference. `may_postpone` is deprecated, and has no
-  /// effect.
-  [[nodiscard]] raft::Result<bool> compact_some(bool may_postpone = false);
+  /// of an older view need them; compacting() tells the difference.
+  [[nodiscard]] raft::Result<bool> compact_some();
 
   /// Returns how many calls of compact_some() keep pace with the writes since the last call. Only for its
   /// thread.
@@ -157,10 +154,6 @@ class KV_EXPORT KvStateMachine {
   /// The same for what was applied before the call, while another thread goes on applying. After an error,
   /// the caller must stop that.
   [[nodiscard]] raft::Result<void> sync_published() const;
-  /// Deprecated: calls sync(), and returns the last applied entry.
-  [[nodiscard]] raft::Result<std::optional<raft::Index>> try_sync();
-  /// Deprecated: has no effect.
-  [[nodiscard]] raft::Result<void> skip_log(bool skips);
 
   /// Saves the key index, so that the next start with use_saved_index is much faster. To be called before the
   /// state machine is destroyed.

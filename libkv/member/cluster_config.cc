@@ -41,9 +41,6 @@ raft::Wording wording_of(const std::string& name, const std::string& own_urls) {
           .after_removal = "run kvctl member add and use an empty --data-dir",
           .after_lost_history =
               "read them with kvwal dump, and see OLD DATA DIRECTORY STARTED in kvd-recovery(7)",
-          .with_older_version =
-              "a member that runs an older version of kvd cannot do this; stop this member, run kvctl member "
-              "replace, and start this member with the settings that the command prints",
           .import_source = "etcd",
           .to_import = "run kvd move",
           .after_earlier_import =

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "libkv/member/config.h"
-#include "libkv/server/membership/own_peer_urls.h"
 #include "libraft/base/result.h"
+#include "libraft/core/membership.h"
 
 namespace kv::member {
 
@@ -16,7 +16,7 @@ namespace kv::member {
 /// member update`, which an outdated configuration must not undo.
 struct LastStart {
   std::string name;  ///< empty after a recovery
-  kv::OwnPeerUrls peer_urls;
+  raft::OwnPeerUrls peer_urls;
 
   bool operator==(const LastStart&) const = default;
 };

@@ -73,7 +73,7 @@ DescriptorLimits descriptor_limits(std::size_t open_files_max) {
 }
 
 kv::ReplicaServerOptions server_options(const Config& config, const MemberList& member_list,
-                                        const kv::OwnPeerUrls& peer_urls) {
+                                        const raft::OwnPeerUrls& peer_urls) {
   kv::ReplicaServerOptions options;
   options.cluster_id = member_list.cluster;
   options.replica = replica_options(config, member_list);

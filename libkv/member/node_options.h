@@ -21,7 +21,7 @@ struct Adjustments {
 };
 
 kv::ReplicaServerOptions server_options(const Config& config, const MemberList& member_list,
-                                        const kv::OwnPeerUrls& peer_urls);
+                                        const raft::OwnPeerUrls& peer_urls);
 
 /// Adds the name of the option to an error about an address that cannot be used.
 raft::Error with_option_name(std::string_view option, raft::Error error);

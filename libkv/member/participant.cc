@@ -214,7 +214,7 @@ raft::Result<raft::RunningReplica*> Participant::start_replica() {
       !recorded)
     log_event(log(), raft::LogLevel::kError, "marker-write-failed", {{"error", recorded.error().text()}});
   serve_deadline_ = config_.environment.now() + scaled(cluster_config(), kPublishWaitMax);
-  // ReplicaServer is an installed class, so only its implementation has this internal base.
+  // Only the implementation of ReplicaServer has this base.
   return &dynamic_cast<raft::RunningReplica&>(*server_);
 }
 

@@ -10,11 +10,11 @@
 #include <string>
 #include <vector>
 
-#include "libkv/machine/member_info.h"
 #include "libkv/member/config.h"
 #include "libkv/session/session_limits.h"
 #include "libraft/base/result.h"
 #include "libraft/base/wall_clock.h"
+#include "libraft/core/membership.h"
 #include "libraft/core/types.h"
 
 namespace kv::member {

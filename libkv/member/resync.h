@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "libkv/machine/member_info.h"
 #include "libkv/member/config.h"
 #include "libraft/base/result.h"
+#include "libraft/core/membership.h"
 
 namespace kv::member {
 

@@ -10,7 +10,6 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -58,20 +57,6 @@ struct CallOptions {
   std::function<void()> on_received = nullptr;
   /// Lowers ChannelOptions::receive_message_bytes_max for this call.
   std::optional<std::size_t> receive_message_bytes_max = std::nullopt;
-
-  // A program that implements a Channel receives this struct, and may unpack it by its first three fields.
-  template <std::size_t I>
-  auto& get() & {
-    return std::get<I>(std::tie(timeout, metadata, on_progress));
-  }
-  template <std::size_t I>
-  [[nodiscard]] const auto& get() const& {
-    return std::get<I>(std::tie(timeout, metadata, on_progress));
-  }
-  template <std::size_t I>
-  auto&& get() && {
-    return std::move(get<I>());
-  }
 };
 
 struct UnaryResult {
@@ -128,18 +113,7 @@ class Channel {
   }
   /// Like unary(), but returns a function that cancels the call.
   virtual std::function<void()> start_call(std::string_view path, std::string request, CallOptions options,
-                                           const std::function<void(UnaryResult)>& done) {
-    done(call(path, std::move(request), std::move(options)));
-    return [] {};
-  }
+                                           const std::function<void(UnaryResult)>& done) = 0;
 };
 
 }  // namespace kv::rpc
-
-template <>
-struct std::tuple_size<kv::rpc::CallOptions> : std::integral_constant<std::size_t, 3> {};
-template <std::size_t I>
-struct std::tuple_element<I, kv::rpc::CallOptions>
-    : std::tuple_element<
-          I, std::tuple<std::optional<std::chrono::milliseconds>, kv::rpc::Metadata, std::function<void()>>> {
-};

@@ -15,10 +15,6 @@ namespace kv::rpc {
 /// "-bin" are transmitted in base64.
 using Metadata = std::vector<std::pair<std::string, std::string>>;
 
-/// What the user agent of libkv's client begins with (client.h). Only such a user agent is part of the
-/// metadata.
-inline constexpr std::string_view kOwnUserAgent = "kvd-client/";
-
 /// Returns the first value with this name.
 KV_EXPORT std::optional<std::string_view> find(const Metadata& metadata, std::string_view name);
 

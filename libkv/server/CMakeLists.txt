@@ -13,16 +13,3 @@ kvd_module(kv_server
     space/auto_compaction.cc space/disk_monitor.cc space/history_compactor.cc
     space/shared_quota.cc space/space_monitor.cc space/space_policy.cc
   LINKS kv_auth kv_lease kv_machine kv_watch raft_node OpenSSL::Crypto Boost::json PkgConfig::CRYPT)
-
-# Programs may also include these installed headers without their folder.
-foreach(header
-    authentication/auth_failure_log.h authentication/authenticator.h authentication/jwt.h
-    authentication/login_attempt_limiter.h authentication/password_thread.h authentication/passwords.h
-    authentication/token_table.h divergence/divergence_detector.h divergence/state_comparison.h
-    divergence/state_hash_history.h leases/lease_timers.h membership/own_peer_urls.h space/auto_compaction.h)
-  cmake_path(GET header FILENAME name)
-  file(CONFIGURE OUTPUT aliases/${name} CONTENT "#include \"libkv/server/${header}\"\n")
-endforeach()
-if(BUILD_SHARED_LIBS)
-  install(DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/aliases/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/kvd/libkv/server COMPONENT libkv-dev)
-endif()

@@ -107,8 +107,6 @@ std::string encode_state_hash_message(const StateHashMessage& message) {
     writer.u64(state_hash.index.value());
     writer.u64(state_hash.hash);
   }
-  // Older releases, which only know version 1, reject messages with this field, and so do not compare the
-  // hashes.
   if (message.hash_version != kFirstHashVersion) writer.varint(message.hash_version);
   return bytes;
 }

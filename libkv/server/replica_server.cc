@@ -197,7 +197,6 @@ class Member final : public ReplicaServer,
   std::uint64_t bytes_in_use() const override { return space_.bytes_in_use(); }
 
   // ReplicaServer
-  void make_own_token(AuthenticateDone done) override { auth_.make_own_token(std::move(done)); }
   void receive(raft::NodeId from, std::vector<raft::Message> messages) override;
   void disconnected(raft::NodeId peer) override;
   bool alive() override;
@@ -206,10 +205,6 @@ class Member final : public ReplicaServer,
     return membership_.replace_lost(lost, nonce);
   }
   bool removed() const override { return membership_.peers().is_removed(); }
-  void confirm_removal() override { membership_.confirm_removal(); }
-  void add_peer_urls(raft::NodeId member, const std::vector<std::string>& urls) override {
-    membership_.peers().add_urls(member, urls);
-  }
   void stop() override;
 
  private:

@@ -15,10 +15,8 @@
 #include "libkv/server/authentication/authenticator.h"
 #include "libkv/server/divergence/divergence_detector.h"
 #include "libkv/server/leases/lease_timers.h"
-#include "libkv/server/membership/own_peer_urls.h"
 #include "libkv/server/server.h"
 #include "libkv/server/space/auto_compaction.h"
-#include "libkv/server/space/write_load.h"
 #include "libraft/base/log_sink.h"
 #include "libraft/base/waiter.h"
 #include "libraft/disk/disk_env.h"
@@ -60,7 +58,7 @@ struct ReplicaServerOptions {
   std::chrono::milliseconds watch_progress_interval{600000};
   /// `request_timeout` is ignored and taken from above.
   AuthenticatorOptions auth;
-  OwnPeerUrls peer_urls;
+  raft::OwnPeerUrls peer_urls;
   /// Must be different each time the member starts, so that requests are not answered with the outcomes of
   /// old log entries.
   std::uint64_t first_sequence = 1;
@@ -71,7 +69,6 @@ struct ReplicaServerOptions {
   std::function<raft::TransportCounters()> peer_counters = nullptr;
   /// See raft::DriverParts::retained.
   std::function<std::optional<raft::RetainedEntries>()> retained = nullptr;
-  HighLoad high_load = {};  ///< deprecated: has no effect
   /// Verifies what a start needs besides the rows of the state, whose directories and last entry are passed.
   /// Called from time to time, on a thread of its own. May be null.
   std::function<raft::Result<void>(const std::vector<std::string>& state, raft::Index applied)> verify_files =
@@ -133,9 +130,6 @@ class ReplicaServer : public KvServer {
   /// If this member is the leader, transfers leadership to another voter and waits for that, but no longer
   /// than `limit`.
   virtual void resign_leadership(std::chrono::milliseconds limit) = 0;
-  /// Issues a token of the user root. Deprecated: members no longer send requests to each other's client
-  /// ports.
-  virtual void make_own_token(AuthenticateDone done) = 0;
   /// A server asks for the place of the member `lost`. It has the peer URLs of that member, but an empty data
   /// directory, which is identified by `nonce`. If this member is the leader and `lost` is not connected,
   /// adds a member with the ID successor_id() (libraft/membership/identity.h) that replaces it. Returns for
@@ -144,11 +138,6 @@ class ReplicaServer : public KvServer {
   virtual std::string replace_lost_member(raft::NodeId lost, std::uint64_t nonce) = 0;
   /// Whether this member knows that it was removed from the cluster. The process should then stop.
   [[nodiscard]] virtual bool removed() const = 0;
-  /// A peer has reported that the removal of this member is complete, which it cannot learn from its own log.
-  /// Answers the requests that wait for this.
-  virtual void confirm_removal() {}
-  /// The list of another member has these URLs for a member. They are tried as well.
-  virtual void add_peer_urls(raft::NodeId /*member*/, const std::vector<std::string>& /*urls*/) {}
   /// Fails all waiting requests with kStopped and stops all threads. Afterwards the parts can be destroyed.
   /// Can be called repeatedly.
   virtual void stop() = 0;

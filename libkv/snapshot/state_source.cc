@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "libkv/mvcc/rows/compressed_value.h"
 #include "libkv/mvcc/rows/configuration_row.h"
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/rows/recover.h"
@@ -24,9 +25,8 @@ constexpr std::size_t kChunkBytesMin = 4U << 10U;
 class StateSource final : public raft::SnapshotSource {
  public:
   StateSource(std::unique_ptr<DatabaseSnapshot> rows, const SnapshotHeader& header, const EndMark& mark,
-              ValueEncoding newest, bool is_whole = true)
+              bool is_whole = true)
       : rows_(std::move(rows)),
-        newest_(newest),
         is_whole_(is_whole),
         info_{.last = header.last, .configuration = header.configuration},
         mark_(mark),
@@ -44,8 +44,6 @@ class StateSource final : public raft::SnapshotSource {
   }
 
  private:
-  [[nodiscard]] bool converts() const { return newest_ < ValueEncoding::kDictionary; }
-
   raft::Result<void> step() {
     if (!rows_->valid()) {
       RETURN_IF_ERROR(rows_->status());
@@ -73,35 +71,23 @@ class StateSource final : public raft::SnapshotSource {
       return {};
     }
     ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
-    if (!parsed.is_mark) return take_record(parsed.revision, key, value);
-    ASSIGN_OR_RETURN(EndMark mark, decode_mark(value));
+    if (!parsed.is_mark) {
+      writer_.add(key, value);
+      return {};
+    }
+    ASSIGN_OR_RETURN(const EndMark mark, decode_mark(value));
     // An end mark that has come back can be equal to the last one.
     if (mark != mark_ || std::exchange(marked_, true)) return {};
-    // Readers verify the chain as long as they have all records.
-    if (converts() && mark.compacted == kNeverCompacted) mark.chain = converted_chain_;
     writer_.add(mark_key(mark.revision, is_whole_ ? kOnlyBatch : parsed.batch), encode_mark(mark));
     return {};
   }
 
-  raft::Result<void> take_record(const Revision& revision, std::string_view key, std::string_view value) {
-    std::string converted;
-    if (converts()) {
-      ASSIGN_OR_RETURN(DecodedRecord decoded, decode_record(revision, value));
-      if (encoding_of(decoded.record.compressed) > newest_) decoded.record.compressed = {};
-      converted_chain_ = extend_chain(converted_chain_, encode_record(revision, decoded.record, converted));
-    }
-    writer_.add(key, converts() ? converted : value);
-    return {};
-  }
-
   const std::unique_ptr<DatabaseSnapshot> rows_;
-  const ValueEncoding newest_;
   const bool is_whole_;  // false: the older history was sent as files, with its end marks
   const raft::SnapshotInfo info_;
   const EndMark mark_;
   Recovery check_;  // a damaged state does not become a complete snapshot
   StreamWriter writer_;
-  std::uint64_t converted_chain_ = 0;
   bool marked_ = false;
   bool finished_ = false;
 };
@@ -133,19 +119,16 @@ raft::Result<SnapshotHeader> read_snapshot_header(const DatabaseSnapshot& rows, 
 }
 
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::unique_ptr<DatabaseSnapshot> rows,
-                                                                      std::uint64_t cluster_id,
-                                                                      ValueEncoding newest) {
+                                                                      std::uint64_t cluster_id) {
   ASSIGN_OR_RETURN(const SnapshotHeader header, read_snapshot_header(*rows, cluster_id));
   ASSIGN_OR_RETURN(const EndMark mark, mark_of_state(*rows));
-  return std::unique_ptr<raft::SnapshotSource>(
-      std::make_unique<StateSource>(std::move(rows), header, mark, newest));
+  return std::unique_ptr<raft::SnapshotSource>(std::make_unique<StateSource>(std::move(rows), header, mark));
 }
 
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_rest_of_copy(std::unique_ptr<DatabaseSnapshot> rows,
                                                                       const SnapshotHeader& header) {
   ASSIGN_OR_RETURN(const EndMark mark, mark_of_state(*rows));
-  return std::make_unique<StateSource>(std::move(rows), header, mark, ValueEncoding::kDictionary,
-                                       /*is_whole=*/false);
+  return std::make_unique<StateSource>(std::move(rows), header, mark, /*is_whole=*/false);
 }
 
 bool may_be_decompressed(std::string_view key, std::string_view value) {

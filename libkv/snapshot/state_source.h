@@ -5,7 +5,6 @@
 
 #include "libkv/export.h"
 #include "libkv/mvcc/database_snapshot.h"
-#include "libkv/mvcc/rows/compressed_value.h"
 #include "libkv/snapshot/format.h"
 #include "libraft/base/result.h"
 #include "libraft/node/snapshot.h"
@@ -18,10 +17,8 @@ raft::Result<SnapshotHeader> read_snapshot_header(const DatabaseSnapshot& rows, 
 
 /// `rows` must be those of a complete state of the cluster `cluster_id`; otherwise this returns kCorruption.
 /// Damage that is found later is returned by SnapshotSource::read().
-/// Values in a later encoding than `newest` are decompressed, for programs that do not know it.
 KV_EXPORT raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(
-    std::unique_ptr<DatabaseSnapshot> rows, std::uint64_t cluster_id,
-    ValueEncoding newest = ValueEncoding::kDictionary);
+    std::unique_ptr<DatabaseSnapshot> rows, std::uint64_t cluster_id);
 /// For the rows that follow the files of a copy. Only the receiver can verify that these are complete.
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_rest_of_copy(std::unique_ptr<DatabaseSnapshot> rows,
                                                                       const SnapshotHeader& header);

@@ -5,7 +5,7 @@
 
 namespace kv {
 
-/// The version of the release, like "0.2.0".
+/// The version of the release, like "1.2.0".
 KV_EXPORT const char* build_version();
 /// The abbreviated commit from which this was built, or "unknown" if the sources do not tell.
 KV_EXPORT const char* build_commit();

@@ -1,12 +1,9 @@
 // Errors with a code for programs and a description for people.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
-#include <tuple>
-#include <utility>
 
 #include "libraft/export.h"
 
@@ -50,28 +47,7 @@ struct RAFT_EXPORT Error {
   /// Returns "where: what" on one line.
   [[nodiscard]] std::string text() const;
 
-  // Released programs compare and unpack an error by its first three fields.
-  constexpr bool operator==(const Error& other) const noexcept {
-    return code == other.code && where == other.where && what == other.what;
-  }
-  template <std::size_t I>
-  constexpr auto& get() & {
-    return std::get<I>(std::tie(code, where, what));
-  }
-  template <std::size_t I>
-  [[nodiscard]] constexpr const auto& get() const& {
-    return std::get<I>(std::tie(code, where, what));
-  }
-  template <std::size_t I>
-  constexpr auto&& get() && {
-    return std::move(get<I>());
-  }
+  bool operator==(const Error&) const = default;
 };
 
 }  // namespace raft
-
-template <>
-struct std::tuple_size<raft::Error> : std::integral_constant<std::size_t, 3> {};
-template <std::size_t I>
-struct std::tuple_element<I, raft::Error>
-    : std::tuple_element<I, std::tuple<raft::ErrorCode, std::string, std::string>> {};

@@ -49,7 +49,6 @@ struct Wording {
   std::string cluster_option;
   std::string after_removal;
   std::string after_lost_history;
-  std::string with_older_version;
   // For a cluster that takes over the data of another system (ImportedLog).
   std::string import_source;
   std::string to_import;

@@ -268,8 +268,7 @@ void FirstStart::on_response(Peer& peer, const Result<std::string>& bytes) {
   }
   peer.problem = report.founders.empty() ? "it waits as well" : "";
   peer.report = report;
-  const bool is_older = response->member_list == *bytes;
-  peer.replacement = is_older ? config_.wording.with_older_version : response->replacement;
+  peer.replacement = response->replacement;
   if (peer.member) founding_->on_report(*peer.member, report);
   if (!config_.joins && !founding_->excluded()) {
     cluster_.reset();

@@ -73,8 +73,7 @@ class JoinAnswers {
     const MemberInfo* const at_own_urls = find_lost_member(list->members, config_.is_own);
     const MemberInfo* const self = token ? find_member(list->members, NodeId(token->member)) : at_own_urls;
     if (self == nullptr) {
-      // After an earlier loss, another member has the place of the one in the token. Older versions gave it
-      // no name before it had started.
+      // After an earlier loss, another member has the place of the one in the token.
       has_successor_ |= at_own_urls != nullptr && (has_run(*list, *at_own_urls) || at_own_urls->replaces ||
                                                    config_.directory->is_first_start());
       is_absence_certain_ |= list->is_current;
@@ -350,14 +349,10 @@ Result<FoundingResponse> decode_founding_response(std::string_view bytes) {
   ByteReader from(bytes);
   FoundingResponse response;
   const std::uint8_t format = from.u8();
-  if (format != kFoundingResponseFormat && format != kMemberListFormat) {
+  if (format != kFoundingResponseFormat) {
     return fail(ErrorCode::kMismatch, "response", "unknown format " + std::to_string(format));
   }
   if (const std::uint64_t cluster = from.u64(); cluster != 0) response.report.cluster = cluster;
-  if (format == kMemberListFormat) {
-    response.member_list = bytes;
-    return response;
-  }
   response.report.sender = read_founder(from);
   const std::uint64_t count = from.varint();
   if (count > kMembersMax) from.reject();

@@ -49,7 +49,7 @@ RAFT_EXPORT std::string encode_join_request(std::uint64_t nonce);
 /// Returns the nonce, or nothing for other requests.
 std::optional<std::uint64_t> decode_join_request(std::string_view bytes);
 std::string encode_join_response(const MemberCodec& codec, const MemberList& list);
-/// Decodes both kinds of responses. A plain list, with which older versions respond, counts as current.
+/// Decodes both kinds of responses. A plain list counts as current.
 /// Returns kCorruption for invalid data, and kMismatch for a newer format. `self` and `is_initial_member` are
 /// not part of the encoding.
 RAFT_EXPORT Result<MemberList> decode_member_list(const MemberCodec& codec, std::string_view bytes);
@@ -122,7 +122,7 @@ std::optional<FoundingRequest> decode_founding_request(std::string_view bytes);
 
 struct FoundingResponse {
   FoundingReport report;
-  /// See ClusterConfig. Empty if the member was added to its cluster, or runs release 0.5 or older in it.
+  /// See ClusterConfig. Empty if the member was added to its cluster.
   std::string token;
   std::string initial_cluster;  ///< only if the member belongs to no cluster
   /// See encode_member_list(); only if the member belongs to a cluster.
@@ -136,8 +136,7 @@ struct FoundingResponse {
   bool operator==(const FoundingResponse&) const = default;
 };
 std::string encode_founding_response(const FoundingResponse& response);
-/// Also decodes a plain list of members, with which members of older versions respond. The texts may contain
-/// any bytes. Errors: kCorruption, kMismatch (an unknown format).
+/// The texts may contain any bytes. Errors: kCorruption, kMismatch (an unknown format).
 Result<FoundingResponse> decode_founding_response(std::string_view bytes);
 
 }  // namespace raft

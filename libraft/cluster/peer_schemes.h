@@ -11,7 +11,7 @@ namespace raft {
 
 /// Returns the URLs to try for a member of this cluster, or kInvalidArgument. An https URL is never tried
 /// without TLS. A member that listens only on https also tries each http URL with TLS: the others may have
-/// changed to https at the same time, and up to 0.2.0, they could do so without changing their URLs.
+/// changed to https at the same time, and their stored URLs may still say http.
 RAFT_EXPORT Result<std::vector<Url>> urls_to_dial(const ClusterConfig& config,
                                                   const std::vector<std::string>& peer_urls);
 

@@ -133,7 +133,6 @@ Result<RepairRecord> ask_for_plan(const ClusterConfig& config, const RepairReque
 
 /// Has the members at `urls` check their files. Plans again with the new report of each one that is done, so
 /// that a silent member does not delay a plan that the others allow.
-/// Releases up to 0.4 cannot check. They respond with the list of members at once, and so count as done.
 Result<RepairRecord> ask_for_checked_plan(const ClusterConfig& config, const RepairRequest& request,
                                           std::uint64_t nonce, const std::vector<std::string>& urls,
                                           RepairFacts& facts) {

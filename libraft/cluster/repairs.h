@@ -20,7 +20,7 @@ namespace raft {
 /// Asks a member for its PeerReport. The response ends with the list of members (FORMAT.md).
 inline constexpr std::string_view kReportRequest = "\x05";
 RAFT_EXPORT std::string encode_peer_report(const MemberCodec& codec, const PeerReport& report);
-/// Returns nothing if `bytes` is malformed, or is the response of an older release.
+/// Returns nothing if `bytes` is malformed.
 RAFT_EXPORT std::optional<PeerReport> decode_peer_report(const MemberCodec& codec, std::string_view bytes);
 
 /// Asks a member to check its files. It responds with kStillChecking until it has done so for this `nonce`,

@@ -56,7 +56,7 @@ struct AppendReply {
   /// If rejected: the newest entry of the follower that could match the leader's log, which is its last entry
   /// at or before previous.index whose term is at most previous.term. The leader continues there.
   /// On success, if its term is not 0: the sender understands kDurableAnnouncement, and none of its entries
-  /// after this index has been durable. Releases up to 0.4 leave it empty, and so may a transport.
+  /// after this index has been durable. A transport may leave it empty.
   EntryId hint;
   std::uint64_t round = 0;
   /// On success: for so many milliseconds the sender votes for no other member (CoreOptions::lease_reads).

@@ -1,6 +1,6 @@
 # The installation part of kvd_library(NAME [ON LIBRARY] DESCRIPTION ... HEADERS ... [PKGCONFIG ...] [PACKAGES ...]). It creates
 # two components:
-#   lib${NAME}      the library lib/lib${NAME}.so.0.6, and its client part
+#   lib${NAME}      the library lib/lib${NAME}.so.MAJOR.MINOR, and its client part
 #   lib${NAME}-dev  HEADERS and the headers that they include, in include/kvd; the linker script lib/kvd/lib${NAME}.so;
 #                   kvd-${NAME}.pc for pkg-config; and for find_package kvd-${NAME}, with the target kvd::${NAME}
 # Everything except the library itself has kvd in its path, because other packages also contain a libraft.so and a raft.h.
@@ -49,7 +49,7 @@ function(kvd_install_library)
 include(CMakeFindDependencyMacro)
 @dependencies@include(${CMAKE_CURRENT_LIST_DIR}/@package@-targets.cmake)
 ]])
-  # Sources that were written for an older version still compile, also if the SONAME has changed.
+  # Sources that use the documented headers still compile, also if the SONAME has changed.
   write_basic_package_version_file(${package}-config-version.cmake COMPATIBILITY AnyNewerVersion)
   install(FILES ${CMAKE_CURRENT_BINARY_DIR}/${package}-config.cmake
                 ${CMAKE_CURRENT_BINARY_DIR}/${package}-config-version.cmake

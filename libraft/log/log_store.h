@@ -88,10 +88,8 @@ struct LogOptions {
   /// A new segment is begun when the newest one has this size in bytes; at most 128 MiB are used. The newest
   /// one is also in memory. Segments are removed as a whole, when all of their entries are truncated.
   std::size_t file_bytes = 8U << 20U;
-  std::function<bool()> may_store_commit;  ///< deprecated: has no effect
   /// Called with the duration of each append, on the writer thread. May be empty.
   std::function<void(std::chrono::nanoseconds)> appended;
-  std::function<bool()> may_use_segments;  ///< deprecated: has no effect
   /// Whether segments are created and removed on a thread of the log. Otherwise the background thread of
   /// `env` does it, and the newest segment keeps growing in memory while that thread compacts another
   /// database.
@@ -102,7 +100,7 @@ struct LogOptions {
 
 /// Opens the log, or creates it if there is none. Removes an incomplete last write, which was never
 /// acknowledged. Any other damage is reported as kCorruption with its location, and nothing is changed.
-/// A log of release 588fb1c or earlier is converted, and that release cannot open it afterwards.
+/// A log in an older format is converted (FORMAT.md).
 RAFT_EXPORT Result<std::unique_ptr<LogStore>> open_log_store(const LogOptions& options);
 
 }  // namespace raft

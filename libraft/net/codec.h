@@ -31,18 +31,6 @@ void encode(const Message& message, std::string& out);
 /// the size of `body`, whatever counts and lengths it contains.
 Result<void> decode_messages(std::string_view body, std::vector<Message>& out);
 
-/// Returns the version of the peer protocol that introduced this message. It is not sent to peers that only
-/// support older versions.
-inline std::uint32_t protocol_version_of(const Message& message) {
-  return std::holds_alternative<ElectionPriority>(message) ? 2 : 1;
-}
-
-/// Removes the fields that a peer with this version of the protocol does not know.
-inline void restrict_to_version(Message& message, std::uint32_t version) {
-  auto* const reply = std::get_if<AppendReply>(&message);
-  if (reply != nullptr && reply->success && version < kDurableHintVersion) reply->hint = {};
-}
-
 /// Maximum size of a PeerMessage that is sent together with heartbeats and votes.
 inline constexpr std::size_t kSmallPeerMessageBytesMax = 4096;
 

@@ -75,10 +75,12 @@ Result<Refusal> decode_refusal(std::string_view body) {
 
 std::optional<Refusal> check_hello(const Hello& hello, const ExpectedHello& expected) {
   if (hello.oldest > kPeerProtocolNewest || hello.newest < kPeerProtocolOldest) {
-    return Refusal{RefusalCode::kVersion,
-                   "member " + describe(hello.sender) + " supports peer protocol versions " +
-                       versions(hello.oldest, hello.newest) + ", member " + describe(expected.self) +
-                       " supports " + versions(kPeerProtocolOldest, kPeerProtocolNewest)};
+    std::string reason = "member " + describe(hello.sender) + " supports peer protocol versions " +
+                         versions(hello.oldest, hello.newest) + ", member " + describe(expected.self) +
+                         " supports " + versions(kPeerProtocolOldest, kPeerProtocolNewest);
+    if (hello.newest < kPeerProtocolOldest)
+      reason += "; stop all members and upgrade them together, or upgrade to 0.6.0 first";
+    return Refusal{RefusalCode::kVersion, std::move(reason)};
   }
   if (expected.cluster_id == 0) {
     return Refusal{RefusalCode::kCluster,

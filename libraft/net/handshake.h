@@ -13,14 +13,9 @@
 namespace raft {
 
 /// The versions of the peer protocol that this program supports. Every change of the format needs a new
-/// version. The previous version has to be supported as long as the members of a cluster may be upgraded one
-/// at a time.
-inline constexpr std::uint32_t kPeerProtocolOldest = 1;
+/// version. That of the last release has to be supported, so that members can be upgraded one at a time.
+inline constexpr std::uint32_t kPeerProtocolOldest = 4;
 inline constexpr std::uint32_t kPeerProtocolNewest = 4;
-/// The versions that introduced pings, ConnectionKind::kEntries, and the hint of a successful AppendReply.
-inline constexpr std::uint32_t kPingVersion = 3;
-inline constexpr std::uint32_t kEntriesConnectionVersion = 3;
-inline constexpr std::uint32_t kDurableHintVersion = 4;
 
 /// What a connection is used for. A member has at most one connection of each kind to a peer. These numbers
 /// are sent to other members and must never change.
@@ -38,7 +33,7 @@ struct Hello {
   NodeId sender;
   NodeId receiver;
   ConnectionKind kind = ConnectionKind::kMessages;
-  std::uint64_t process = 0;  ///< a random number of the sender's process; 0: an older version sends none
+  std::uint64_t process = 0;  ///< a random number of the sender's process; 0: not known
   bool is_leader = false;     ///< see AsioTransportOptions::is_leader
 
   bool operator==(const Hello&) const = default;

@@ -82,21 +82,19 @@ void OutgoingConnection::check_connection() {
   const tcp_info statistics = tcp_statistics(stream_.socket());
   const bool is_main = target_.kind == ConnectionKind::kMessages;
   if (is_main) stats_->round_trip_us = statistics.tcpi_rtt;
-  if (liveness_) {
-    liveness_->on_interval(check_interval());
-    fell_silent_ = liveness_->is_dead(!is_main && statistics.tcpi_unacked > 0);
-    if (fell_silent_) return close_with_error("the connection is open, but the peer does not respond on it");
-    const auto now = Clock::now();
-    const auto delay = static_cast<std::uint64_t>(liveness_->delay(now) / std::chrono::microseconds(1));
-    publish_stall();
-    if (is_main) stats_->delay_us = delay;
-    if (target_.kind == ConnectionKind::kEntries) stats_->entries_delay_us = delay;
-    if (pings_to_skip_ > 0 && liveness_->delay(now) < check_interval()) {
-      --pings_to_skip_;
-    } else if (liveness_->begin_ping(now)) {
-      ping();
-      if (!is_main && !is_writing()) pings_to_skip_ = kPingsSkippedWhileUnused;
-    }
+  liveness_->on_interval(check_interval());
+  fell_silent_ = liveness_->is_dead(!is_main && statistics.tcpi_unacked > 0);
+  if (fell_silent_) return close_with_error("the connection is open, but the peer does not respond on it");
+  const auto now = Clock::now();
+  const auto delay = static_cast<std::uint64_t>(liveness_->delay(now) / std::chrono::microseconds(1));
+  publish_stall();
+  if (is_main) stats_->delay_us = delay;
+  if (target_.kind == ConnectionKind::kEntries) stats_->entries_delay_us = delay;
+  if (pings_to_skip_ > 0 && liveness_->delay(now) < check_interval()) {
+    --pings_to_skip_;
+  } else if (liveness_->begin_ping(now)) {
+    ping();
+    if (!is_main && !is_writing()) pings_to_skip_ = kPingsSkippedWhileUnused;
   }
   // The common time of all connections that is nearest to one interval from now.
   const Clock::duration interval = check_interval();
@@ -230,7 +228,6 @@ void OutgoingConnection::on_hello(std::string_view body) {
   if (target_.kind == ConnectionKind::kMessages) stats_->process = hello->process;
   if (stats_->is_other_process(hello->process))
     return close_with_error("a second process responds as this member");
-  version_ = std::min(hello->newest, kPeerProtocolNewest);
   hello_received_ = true;
   if (!is_writing()) establish();
 }
@@ -241,11 +238,9 @@ void OutgoingConnection::establish() {
   // exponential backoff.
   if (target_.kind == ConnectionKind::kMessages)
     set_option(stream_.socket(), IPPROTO_TCP, TCP_THIN_LINEAR_TIMEOUTS, 1);
-  if (version_ >= kPingVersion) {
-    liveness_.emplace(target_.silence_timeout, context_.limits.stall_timeout, Clock::now() - hello_sent_);
-    // The kernel would also end a connection whose window stays closed because a proxy forwards slowly.
-    set_option(stream_.socket(), IPPROTO_TCP, TCP_USER_TIMEOUT, 0);
-  }
+  liveness_.emplace(target_.silence_timeout, context_.limits.stall_timeout, Clock::now() - hello_sent_);
+  // The kernel would also end a connection whose window stays closed because a proxy forwards slowly.
+  set_option(stream_.socket(), IPPROTO_TCP, TCP_USER_TIMEOUT, 0);
   check_connection();
   events_.established();
 }

@@ -28,7 +28,7 @@ Peer::Peer(boost::asio::io_context& io, NetContext& context, NodeId id, std::vec
 }
 
 void Peer::send(ConnectionKind kind, std::vector<Message>&& messages) {
-  const bool is_data = kind == ConnectionKind::kEntries && separates_entries_ && !bypass_.admits(messages);
+  const bool is_data = kind == ConnectionKind::kEntries && !bypass_.admits(messages);
   (is_data ? entries_ : main_)->send(std::move(messages));
 }
 
@@ -114,14 +114,11 @@ void Peer::open(Sender& sender, ConnectionKind kind, Addresses addresses, std::f
 }
 
 void Peer::on_main_established() {
-  const OutgoingConnection& connection = *main_->connection();
-  const bool separates =
-      kind_ == ConnectionKind::kMessages && connection.version() >= kEntriesConnectionVersion;
-  if (separates) entries_->accept_messages();
-  separates_entries_ = separates;
+  const bool has_entries = kind_ == ConnectionKind::kMessages;
+  if (has_entries) entries_->accept_messages();
   main_->accept_messages();
-  if (!separates) return on_established();
-  open(*entries_, ConnectionKind::kEntries, {connection.address()}, [this] { on_established(); });
+  if (!has_entries) return on_established();
+  open(*entries_, ConnectionKind::kEntries, {main_->connection()->address()}, [this] { on_established(); });
 }
 
 void Peer::on_established() {

@@ -78,8 +78,7 @@ class ProposalBypass {
 class Peer : public std::enable_shared_from_this<Peer> {
  public:
   /// `urls` must not be empty. `kind` is kMessages or kSnapshots. Only a Peer for kMessages
-  /// updates the counters. It also opens the connection for kEntries if the other member supports it. The two
-  /// fail together.
+  /// updates the counters. It also opens the connection for kEntries. The two fail together.
   Peer(boost::asio::io_context& io, NetContext& context, NodeId id, std::vector<Url> urls,
        ConnectionKind kind, Random random);
 
@@ -133,7 +132,6 @@ class Peer : public std::enable_shared_from_this<Peer> {
   const std::shared_ptr<PeerCounters> stats_;
   const std::shared_ptr<Sender> main_;  // both are shared with their pending operations
   const std::shared_ptr<Sender> entries_;
-  std::atomic<bool> separates_entries_ = false;  // the peer supports the connection for entries
   ProposalBypass bypass_;
   const std::shared_ptr<OutgoingConnection::Stalls> stalls_ = std::make_shared<OutgoingConnection::Stalls>();
 

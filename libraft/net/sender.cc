@@ -141,8 +141,7 @@ void Sender::flush() {
     if (batch_.empty()) queue_.take(batch_);
     if (batch_.empty()) return;
     fill_frame();
-    const bool nothing = frame_.size() == kFrameHeaderBytes;  // the peer's version knows none of the messages
-    if (!nothing && !connection_->write(frame_)) return;
+    if (!connection_->write(frame_)) return;
     frame_written();
   }
   flush_later();
@@ -155,14 +154,9 @@ void Sender::fill_frame() {
   const std::size_t first = batch_next_;
   frame_bytes_ = 0;  // as the queue has counted them
   while (batch_next_ < batch_.size() && frame_.size() < kFrameHeaderBytes + kFrameTargetBytes) {
-    Message& next = batch_[batch_next_++];
+    const Message& next = batch_[batch_next_++];
     frame_bytes_ += encoded_size(next);
-    if (protocol_version_of(next) <= connection_->version()) {
-      restrict_to_version(next, connection_->version());
-      encode(next, frame_);
-    } else {
-      stats_->messages_dropped += 1;
-    }
+    encode(next, frame_);
   }
   frame_messages_ = batch_next_ - first;
   finish_frame(frame_, FrameType::kMessages);

@@ -472,28 +472,12 @@ bool NodeParticipant::has_data() const {
   return last.index.value() > last.term.value();
 }
 
-/// Only clusters that an older release has created have the configured ID.
-bool NodeParticipant::has_older_peer() const {
-  if (list().cluster != options_.cluster_id) return false;
-  return std::ranges::any_of(members(), [this](const MemberInfo& member) {
-    if (!connected(member.id)) return false;
-    const std::lock_guard lock(upgraded_mutex_);
-    return !upgraded_.contains(member.id);
-  });
-}
-
-std::string NodeParticipant::objection_to(const MemberChange& /*change*/, const MemberInfo& /*lost*/) const {
-  return has_older_peer() ? "the leader is waiting until all running members have libraft 0.3 or later" : "";
-}
-
 void NodeParticipant::receive(NodeId from, std::vector<Message> messages) {
   std::erase_if(messages, [&](const Message& message) {
     const auto* const own = std::get_if<PeerMessage>(&message);
     if (own == nullptr || own->bytes == nullptr || !own->bytes->starts_with(kUrlsMessage)) return false;
     if (auto urls = decode_peer_urls(std::string_view(*own->bytes).substr(kUrlsMessage.size())))
       membership_->announcer().on_urls(from, std::move(*urls));
-    const std::lock_guard lock(upgraded_mutex_);
-    if (upgraded_.size() < kMembersMax) upgraded_.insert(from);
     return true;
   });
   if (!messages.empty()) driver_->receive(from, std::move(messages));
@@ -501,8 +485,6 @@ void NodeParticipant::receive(NodeId from, std::vector<Message> messages) {
 
 void NodeParticipant::disconnected(NodeId peer) {
   driver_->disconnected(peer);
-  const std::lock_guard lock(upgraded_mutex_);
-  upgraded_.erase(peer);
 }
 
 void NodeParticipant::send_urls(NodeId to, const std::vector<std::string>& urls) {

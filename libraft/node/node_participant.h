@@ -58,8 +58,6 @@ class NodeParticipant : public Participant, public RunningReplica {
 
   /// The members, as far as they are known. Before there is a state, those that the start has found.
   [[nodiscard]] std::vector<MemberInfo> known_members() const;
-  /// Whether a connected member may run a release up to 0.2.
-  [[nodiscard]] bool has_older_peer() const;
   [[nodiscard]] const NodeOptions& options() const { return options_; }
   [[nodiscard]] Driver& driver() { return *driver_; }
   /// The following two functions require that a request has succeeded.
@@ -121,7 +119,9 @@ class NodeParticipant : public Participant, public RunningReplica {
   NodeId self() const override { return list().self; }
   std::vector<NodeId> removed_members() const override;
   bool inherits_urls() const override { return true; }
-  std::string objection_to(const MemberChange& change, const MemberInfo& lost) const override;
+  std::string objection_to(const MemberChange& /*change*/, const MemberInfo& /*lost*/) const override {
+    return "";
+  }
   bool is_leader() const override { return driver_->status().role == RoleName::kLeader; }
   bool connected(NodeId member) const override { return transport().connected(member); }
   void propose(const MemberChange& change, std::function<void()> done) override;
@@ -163,8 +163,6 @@ class NodeParticipant : public Participant, public RunningReplica {
   std::atomic<bool> is_holding_ = true;
   std::mutex held_mutex_;  // guards the following member, and changes of is_holding_
   std::deque<std::pair<std::uint64_t, Submit>> held_;  // at most ReplicaOptions::held_proposals_max
-  mutable std::mutex upgraded_mutex_;                  // guards the following member
-  std::set<NodeId> upgraded_;  // peers that have reported their URLs since they connected
 
   std::unique_ptr<leveldb::Env> env_;
   std::unique_ptr<LogStore> log_store_;

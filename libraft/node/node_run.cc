@@ -141,12 +141,9 @@ Result<void> NodeRun::await_safe_removal(NodeId id) {
 
 Result<void> NodeRun::propose_removal(NodeId id) {
   RETURN_IF_ERROR(await_safe_removal(id));
-  // Older releases do not tell a member that its removal is complete.
-  const bool can_know = id != options().self || !has_older_peer();
   RETURN_IF_ERROR(wait_for_result([&](Node::Done done) {
     propose_change({.kind = MemberCommand::Kind::kRemove, .member = {.id = id}}, std::move(done));
   }));
-  if (!can_know) return {};
   RETURN_IF_ERROR(wait_for_result([this](const Node::Done& done) {
     membership().await_configuration(std::nullopt, [this, done](const Result<void>& configured) {
       if (configured) return done(std::string());

@@ -15,7 +15,7 @@
 namespace raft {
 
 /// A SnapshotAck with this ID asks for a snapshot that reaches at least the entry in `next`. No transfer has
-/// the ID, so older releases ignore the message.
+/// the ID.
 inline constexpr TransferId kTransferRequest = 0;
 
 /// Open a snapshot of the current state. Result: SourceOpened.

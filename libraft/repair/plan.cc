@@ -16,7 +16,7 @@ std::unexpected<Error> no_repair(ErrorCode code, std::string why) {
 
 std::unexpected<Error> lack_of_peers(const char* why) {
   return fail(ErrorCode::kUnavailable, "this member does not repair itself yet",
-              std::string(why) + "; before any other remedy, start the others, with release 0.4 or later");
+              std::string(why) + "; before any other remedy, start the others");
 }
 
 /// A repair of the state may find that the log is damaged too, and one of the log may be interrupted before

@@ -23,11 +23,9 @@ from api import Api, rpc_pb2  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from ports import free_port  # noqa: E402
 from server import Server  # noqa: E402
-from waiting import wait_until  # noqa: E402
 
 OK, NO, USAGE, DATA, NO_INPUT, UNAVAILABLE, CANT_CREATE, NO_PERMISSION, LIMIT = 0, 1, 64, 65, 66, 69, 73, 77, 79
 BUMP = 1_000_000_000
-OBJECT = b"k8s\0" + b"o" * 60000  # is compressed with the dictionary
 
 
 def run(name: str, *arguments, code: int = OK, stdin: bytes = b"", **environment) -> bytes:
@@ -164,32 +162,6 @@ class Backup(Snapshots):
         self.assertLessEqual(max(len(m.blob) for m in messages), 32768)
         self.assertEqual((len(messages[-1].blob), messages[-1].remaining_bytes), (32, 0))
         self.assertFalse(any(m.HasField("header") for m in messages))
-
-    def rows_for(self, agent: str, metadata: list) -> int:
-        """Saves the snapshot that a program with this user agent gets, and returns the size of its rows."""
-        with Api(self.server.endpoint) as api:
-            api.channel.close()
-            api.use_channel(grpc.insecure_channel(self.server.endpoint, options=[("grpc.primary_user_agent", agent)]))
-            parts = api.maintenance.Snapshot(rpc_pb2.SnapshotRequest(), metadata=metadata, timeout=20)
-            self.file.write_bytes(b"".join(part.blob for part in parts))
-        self.assertTrue(self.file.read_bytes().startswith(b"kvd-snap"))
-        run("kvsnap", "verify", self.file)
-        self.assertIn(bytes(60000), run("kvsnap", "get", self.file, "zeros"))
-        self.assertIn(OBJECT, run("kvsnap", "get", self.file, "object"))
-        return json.loads(run("kvsnap", "info", self.file, "-w", "json"))["row_bytes"]
-
-    def test_programs_that_cannot_read_compressed_values_get_plain_ones(self):
-        wait_until(lambda: self.server.metric("kvd_command_version") >= 8, "values are compressed")
-        with Api(self.server.endpoint) as api:
-            api.put(b"object", OBJECT)
-            revision = api.put(b"zeros", bytes(60000)).header.revision
-            for is_compacted in (False, True):
-                if is_compacted:
-                    api.kv.Compact(rpc_pb2.CompactionRequest(revision=revision, physical=True), timeout=20)
-                for agent, plain_values in (("kvd-client/0.1", 2), ("kvd-client/0.2", 1), ("kvd-client/0.3", 0), ("kvd-client/0.10", 0)):
-                    for metadata in ([], [("snapshot-format", "kvd")]):
-                        with self.subTest(agent, is_compacted=is_compacted, metadata=metadata):
-                            self.assertEqual(self.rows_for(agent, metadata) // 60000, plain_values)
 
     def test_a_damaged_file_is_refused_and_the_position_named(self):
         fill(self.server, 50)

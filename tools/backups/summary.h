@@ -9,13 +9,13 @@
 #include <vector>
 
 #include "libkv/auth/auth_rows.h"
-#include "libkv/machine/member_info.h"
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/rows/recover.h"
 #include "libkv/snapshot/format.h"
 #include "libkv/snapshot/live_keys.h"
 #include "libkv/snapshot/stream_reader.h"
 #include "libraft/base/result.h"
+#include "libraft/core/membership.h"
 #include "tools/backups/input.h"
 #include "tools/backups/snapshot_keys.h"
 #include "tools/common/cli/options.h"
@@ -29,7 +29,7 @@ struct SnapshotSummary {
   kv::SnapshotHeader header;
   kv::SnapshotTotals totals;
   kv::EndMark mark;
-  std::vector<kv::MemberInfo> members;
+  std::vector<raft::MemberInfo> members;
   kv::AuthState auth;
   std::uint64_t users = 0;
   std::uint64_t roles = 0;

@@ -24,7 +24,7 @@ void read_cluster(SettingsReader& reader, Config& config) {
   config.initial_cluster = std::move(*cluster);
 }
 
-/// An invalid value is no error, because release 0.2.0 starts with it.
+/// An invalid value is no error: the log is still written and rotated.
 void read_log_rotation(SettingsReader& reader, Config& config) {
   if (!reader.options.is_on("enable-log-rotation")) return;
   const auto rotation = parse_log_rotation(reader.text("log-rotation-config-json"));

@@ -1,5 +1,5 @@
 // The method Snapshot of etcdserverpb.Maintenance (ETCD_API.md#snapshot). It sends this member's state as an
-// etcd snapshot or, to kvd's own programs, in kvd's format. All members serve it, including learners.
+// etcd snapshot or, on request, in kvd's format. All members serve it, including learners.
 #include <algorithm>
 #include <chrono>
 #include <thread>
@@ -32,21 +32,6 @@ constexpr std::size_t kQueuedBytesMin = 256U << 10U;
 constexpr std::size_t kSenderBytes = 8U << 20U;
 
 constexpr std::string_view kFormatMetadata = "snapshot-format";
-
-/// Clients can ask for a format. By default, kvd's own programs get kvd's, as some of them are older than
-/// this choice, and all others get etcd's.
-std::string_view format_of(const rpc::ServerCall& call) {
-  if (const auto format = rpc::find(call.metadata(), kFormatMetadata)) return *format;
-  return rpc::find(call.metadata(), "user-agent") ? "kvd" : "etcd";
-}
-
-/// The programs of older releases reject a record whose value has a later encoding.
-ValueEncoding newest_encoding_for(const rpc::ServerCall& call) {
-  const std::string_view agent = rpc::find(call.metadata(), "user-agent").value_or("");
-  const std::string_view program = agent.substr(0, agent.find(' '));
-  if (program == "kvd-client/0.1") return ValueEncoding::kPlain;
-  return program == "kvd-client/0.2" ? ValueEncoding::kLz4 : ValueEncoding::kDictionary;
-}
 
 /// The snapshot for one client. Used on the sending thread only.
 class SnapshotSender : private SnapshotCall {
@@ -96,8 +81,7 @@ class SnapshotSender : private SnapshotCall {
     if (has_etcd_format) {
       ASSIGN_OR_RETURN(etcd_, EtcdSnapshotStream::open(std::move(rows)));
     } else {
-      ASSIGN_OR_RETURN(own_, open_state_source(std::move(rows), context.state().origin().cluster_id,
-                                               newest_encoding_for(*call)));
+      ASSIGN_OR_RETURN(own_, open_state_source(std::move(rows), context.state().origin().cluster_id));
       own_bytes_left_ = std::max<std::uint64_t>(server.bytes_in_use(), 1);
     }
     return {};
@@ -126,7 +110,7 @@ class SnapshotSender : private SnapshotCall {
     const auto code =
         error.code == raft::ErrorCode::kUnavailable ? rpc::Code::kUnavailable : rpc::Code::kDataLoss;
     if (error.cause != raft::Cause::kNoDescriptor) return {code, error.text()};
-    // Not in the words of the system, which a released client would take for its own shortage.
+    // Not in the words of the system, which a client could take for its own shortage.
     return {rpc::Code::kUnavailable, "kvd: this member has no free file descriptor to read " + error.where};
   }
 
@@ -182,7 +166,7 @@ void SnapshotStreams::run(const std::stop_token& stop) {
 
 void serve_stream(SnapshotContext context, const rpc::CallPtr& call,
                   etcdserverpb::SnapshotRequest& /*request*/, SharedState& state) {
-  const std::string_view format = format_of(*call);
+  const std::string_view format = rpc::find(call->metadata(), kFormatMetadata).value_or("etcd");
   if (format != "etcd" && format != "kvd") {
     return refuse(call,
                   {rpc::Code::kInvalidArgument, "kvd: the metadata snapshot-format must be etcd or kvd"});

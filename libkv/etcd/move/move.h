@@ -13,7 +13,7 @@
 #include "libkv/directory/data_directory.h"
 #include "libkv/etcd/log_reader.h"
 #include "libkv/machine/command.h"
-#include "libkv/machine/member_info.h"
+#include "libraft/core/membership.h"
 
 namespace kv::move {
 

@@ -8,10 +8,10 @@
 
 #include "libkv/export.h"
 #include "libkv/machine/command.h"
-#include "libkv/machine/member_info.h"
 #include "libkv/mvcc/range.h"
 #include "libkv/mvcc/table_row.h"
 #include "libraft/base/result.h"
+#include "libraft/core/membership.h"
 #include "libraft/membership/member_table.h"
 
 namespace kv {

@@ -107,7 +107,7 @@ void apply_number_rules(Config& config, ConfigReport& report) {
   for_each_number([&]<class Field>(const std::string& option, Field Config::* field, const NumberRule& rule) {
     const std::int64_t given = number_in(config.*field);
     std::int64_t value = rule.effective(given, number_in(usual.*field));
-    // Programs for release 0.2.0 may ask for "no limit" with a huge number, and for "none" with -1.
+    // A program may ask for "no limit" with a huge number, and for "none" with -1.
     if (!config.uses_etcd_defaults)
       value = std::clamp(value, rule.min == 0 ? 0 : std::min(value, rule.max), rule.max);
     if (!rule.allows(value)) return report.refuse(option, rule.requirement());

@@ -147,7 +147,7 @@ std::optional<std::string> lack_of_open_files() {
 }
 
 std::optional<StartObstacle> find_obstacle(const Config& config, bool moves) {
-  // Programs for release 0.2.0 may run with a lower limit.
+  // Another program than kvd may run with a lower limit.
   if (const auto lack = lack_of_open_files(); lack && config.uses_etcd_defaults)
     return obstacle(ObstacleKind::kFewDescriptors, raft::ErrorCode::kLimit, "", *lack);
   for (const auto& file : certificate_files(config)) {

@@ -102,7 +102,7 @@ void apply_url_rules(Config& config, ConfigReport& report) {
     for (const Url& url : urls) {
       if (url.is_address()) continue;
       const std::string rule = " use an IP address or localhost, not '" + url.host + "'";
-      // Programs for release 0.2.0 may listen on host names.
+      // Another program than kvd may listen on host names.
       if (config.uses_etcd_defaults) {
         report.refuse(option, "must" + rule);
       } else {

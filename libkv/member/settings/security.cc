@@ -24,7 +24,7 @@ void check_origins(ConfigReport& report, const Config& config) {
     const bool is_origin = scheme != std::string::npos && scheme > 0 && scheme + 3 < origin.size() &&
                            origin.find('/', scheme + 3) == std::string::npos;
     if (origin == "*" || is_origin) continue;
-    // Programs written for release 0.2.0 may list an invalid origin, which is harmless: it matches nothing.
+    // Another program than kvd may list an invalid origin, which is harmless: it matches nothing.
     if (config.uses_etcd_defaults) {
       report.refuse("cors", "must have origins like https://example.com:8443, or *");
     } else {

@@ -12,7 +12,7 @@
 namespace kv::rpc {
 namespace {
 
-constexpr std::string_view kUserAgent = "kvd-client/0.3";
+constexpr std::string_view kUserAgent = "kvd-client";
 
 }  // namespace
 

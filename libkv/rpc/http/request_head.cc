@@ -98,10 +98,9 @@ bool RequestHead::add_reserved(std::string_view name, std::string_view value) {
     const auto length = raft::parse_number<std::uint64_t>(value);
     if (!length || (content_length_ && content_length_ != length)) has_bad_length_ = true;
     content_length_ = length;
-  } else if (name == "user-agent") {
-    return !value.starts_with(kOwnUserAgent);
   } else {
-    return name == "accept-encoding" || name == "grpc-message-type" || name == "grpc-accept-encoding";
+    return name == "user-agent" || name == "accept-encoding" || name == "grpc-message-type" ||
+           name == "grpc-accept-encoding";
   }
   return true;
 }

@@ -56,13 +56,6 @@ void Authenticator::authenticate(Credentials credentials, AuthenticateDone done)
       std::make_shared<Attempt>(std::move(credentials), std::move(done), Clock::now(), std::move(source)));
 }
 
-void Authenticator::make_own_token(AuthenticateDone done) {
-  auto attempt =
-      std::make_shared<Attempt>(Credentials{.user = std::string(kRootUser), .password = {}, .client = {}},
-                                std::move(done), Clock::now(), std::string(), 0, true);
-  register_token(attempt, context_.auth()->revision());
-}
-
 /// The linearizable read ensures that all changes of users that any member has acknowledged are taken into
 /// account.
 void Authenticator::start_attempt(const AttemptPtr& attempt) {
@@ -212,11 +205,9 @@ void Authenticator::register_token(const AttemptPtr& attempt, std::uint64_t revi
   if (!secret) return attempt->done(failure(ServerError::kNoRandomNumbers));
   AuthenticateOp op{
       .user = attempt->credentials.user, .token_digest = digest_of_secret(*secret), .revision = revision};
-  const auto on_outcome = [this, attempt, secret = std::move(*secret)](const auto& outcome) {
+  context_.write(std::move(op), [this, attempt, secret = std::move(*secret)](const auto& outcome) {
     on_token_registered(attempt, secret, outcome);
-  };
-  if (attempt->is_for_member) return context_.propose(op, on_outcome);
-  context_.write(std::move(op), on_outcome);
+  });
 }
 
 void Authenticator::on_token_registered(const AttemptPtr& attempt, const std::string& secret,
@@ -229,10 +220,7 @@ void Authenticator::on_token_registered(const AttemptPtr& attempt, const std::st
   }
   // If the token was removed again in the same batch, its user was changed in that batch, too.
   const bool users_changed = outcome->result || outcome->result.error() == KvError::kAuthOldRevision;
-  if (users_changed && ++attempt->tries < kTriesMax) {
-    return attempt->is_for_member ? register_token(attempt, context_.auth()->revision())
-                                  : start_attempt(attempt);
-  }
+  if (users_changed && ++attempt->tries < kTriesMax) return start_attempt(attempt);
   attempt->done(
       std::unexpected(AuthRefusal(outcome->result ? KvError::kAuthOldRevision : outcome->result.error())));
 }

@@ -52,9 +52,6 @@ class KV_EXPORT Authenticator final : public MemberComponent {
   /// See KvServer.
   void authenticate(Credentials credentials, AuthenticateDone done);
   void hash_password(std::string password, HashDone done);
-  /// Issues a token of the user root for this member itself. No password is needed, because a member can
-  /// propose any command anyway.
-  void make_own_token(AuthenticateDone done);
   [[nodiscard]] std::optional<Principal> principal_of(std::string_view token) const;
   void await_principal(std::string_view token, std::string_view client, PrincipalDone done);
   [[nodiscard]] std::uint64_t revision() const { return revision_.load(std::memory_order_acquire); }
@@ -79,7 +76,6 @@ class KV_EXPORT Authenticator final : public MemberComponent {
     Clock::time_point since;
     std::string source;  // see raft::source_of()
     int tries = 0;
-    bool is_for_member = false;
   };
   using AttemptPtr = std::shared_ptr<Attempt>;  // shared by the callbacks of its steps
   /// Attempts with the same user and password that wait for the password thread, which verifies it once.

@@ -6,8 +6,8 @@
 #include <span>
 #include <vector>
 
-#include "libkv/machine/member_info.h"
 #include "libkv/server/divergence/state_hash_history.h"
+#include "libraft/core/membership.h"
 
 namespace kv {
 

@@ -101,7 +101,7 @@ std::string VersionMonitor::describe_missing_support(Time now, const std::vector
                            : " supports version " + std::to_string(supported);
   }
   if (!text.empty()) return text;
-  // Released clients retry if the message ends like this (libkv/api/ETCD_API.md).
+  // Clients retry if the message ends like this (libkv/api/ETCD_API.md).
   if (cluster_() == kBaseVersion) return "all members support it, and are about to agree on it";
   return "all members support it, but the upgrade is not confirmed (see kvctl upgrade status)";
 }

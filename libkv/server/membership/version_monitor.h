@@ -25,7 +25,7 @@ namespace kv {
 
 /// The interval at which a member reports its version. It also does so immediately after a leader change. If
 /// a member has not reported for kVersionReportLifetime, its version is unknown, because it may be restarting
-/// with an older program that does not report any.
+/// with an older program.
 inline constexpr std::chrono::milliseconds kVersionReportInterval{1000};
 inline constexpr std::chrono::milliseconds kVersionReportLifetime{3500};
 /// The time after which an upgrade is confirmed automatically. During this time all members must support the

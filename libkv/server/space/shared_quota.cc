@@ -26,8 +26,8 @@ std::optional<std::uint64_t> SharedQuota::get() const {
   return quota == kUnlimited ? std::nullopt : std::optional(quota);
 }
 
-/// A voter that has had no time to answer may allow anything. One that does not answer, because it is down or
-/// runs an older release, is taken to have the same setting.
+/// A voter that has had no time to answer may allow anything. One that does not answer, because it is down,
+/// is taken to have the same setting.
 bool SharedQuota::update(Clock::time_point now) {
   const std::vector<MemberInfo> members = context_.members();
   const std::lock_guard lock(mutex_);

@@ -102,8 +102,11 @@ void Network::lose_connections(raft::NodeId id) {
 void Network::send(raft::NodeId from, raft::NodeId to, std::vector<raft::Message> messages) {
   messages_sent_ += messages.size();
   if (drops_proposals_) messages = without_proposals({{from, to}, std::move(messages)}).messages;
-  if (from.value() == options_.older_server || to.value() == options_.older_server) {
-    for (raft::Message& message : messages) raft::restrict_to_version(message, raft::kDurableHintVersion - 1);
+  if (from.value() == options_.without_hints || to.value() == options_.without_hints) {
+    for (raft::Message& message : messages) {
+      auto* const reply = std::get_if<raft::AppendReply>(&message);
+      if (reply != nullptr && reply->success) reply->hint = {};
+    }
   }
   while (!messages.empty()) {
     const raft::ConnectionKind kind = raft::connection_kind(messages.front());

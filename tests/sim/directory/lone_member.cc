@@ -44,7 +44,7 @@ raft::Result<void> LoneMember::start() {
   Disk::run_background();
   ASSIGN_OR_RETURN(storage_, std::move(opened));
   RETURN_IF_ERROR(kv::member::write_last_start(directory(), {.name = config.name, .peer_urls = {}}));
-  RETURN_IF_ERROR(directory().record_log(identity));
+  RETURN_IF_ERROR(kv::MemberFiles(directory()).record_log_and_place(identity));
 
   const raft::LogState& log = storage_->log().initial_state();
   // Terms must not be what tells two histories apart.

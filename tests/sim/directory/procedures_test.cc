@@ -47,7 +47,7 @@ struct Procedure {
 };
 
 raft::Result<void> set_aside(LoneMember& member) {
-  RETURN_IF_ERROR(member.directory().order_set_aside());
+  RETURN_IF_ERROR(kv::MemberFiles(member.directory()).order_set_aside());
   return member.start();
 }
 

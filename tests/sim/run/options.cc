@@ -179,7 +179,7 @@ SimOptions options_of_seed(std::uint64_t seed) {
   options.apply_typical =
       random.percent(70) ? random.between(50, 1000) : random.between(5, 100) * kMillisecond;
   draw_network(options.network, random);
-  if (seed % 5 == 0) options.network.older_server = 1 + (seed / 5 % options.members);
+  if (seed % 5 == 0) options.network.without_hints = 1 + (seed / 5 % options.members);
   options.load.clients = narrow(random.between(1, 6));
   options.load.keys = narrow(random.between(1, 6));
   options.load.value_bytes = narrow(random.percent(80) ? random.between(8, 64) : random.between(500, 3000));
@@ -246,7 +246,7 @@ std::string describe(const SimOptions& o) {
       << "network: delay_us=" << o.network.delay_min << "+" << o.network.delay_typical
       << " loss=" << o.network.loss_permille << " duplicate=" << o.network.duplicate_permille
       << " replay=" << o.network.replay_permille << " (permille) in_order=" << o.network.in_order
-      << " older_server=" << o.network.older_server << " bytes_per_second=" << o.network.bytes_per_second
+      << " without_hints=" << o.network.without_hints << " bytes_per_second=" << o.network.bytes_per_second
       << " queue_bytes_max=" << o.network.queue_bytes_max
       << " snapshot_bytes_per_second=" << o.network.snapshot_bytes_per_second << "\n"
       << "load: clients=" << o.load.clients << " keys=" << o.load.keys

@@ -27,8 +27,8 @@ struct NetworkOptions {
   /// restart of a member. 0: they are like the other connections.
   std::uint64_t snapshot_bytes_per_second = 0;
   bool in_order = true;  ///< the messages of a connection arrive in the order in which they were sent
-  /// The connections of the server with this address have version 3 of the peer protocol; 0: none has.
-  std::uint64_t older_server = 0;
+  /// The transport of the server with this address drops the hint of a successful AppendReply; 0: none does.
+  std::uint64_t without_hints = 0;
 };
 
 struct LoadOptions {

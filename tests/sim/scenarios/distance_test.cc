@@ -120,11 +120,11 @@ TEST(Distance, AFollowerOfFiveNeedsTwo) {
              });
 }
 
-TEST(Distance, AFollowerNeedsTwoIfItOrItsLeaderHasAnOlderRelease) {
+TEST(Distance, AFollowerNeedsTwoIfItsTransportOrThatOfItsLeaderDropsTheHint) {
   apart([](Cluster& cluster, Node& leader, Node& follower) {
-    for (const Node* older : {&follower, &leader}) {
+    for (const Node* node : {&follower, &leader}) {
       NetworkOptions network = cluster.network().options();
-      network.older_server = older->host().address().value();
+      network.without_hints = node->host().address().value();
       cluster.network().set_options(network);
       cluster.run_for(cluster.options().election_timeout());
       expect_all(cluster, leader, 1);

@@ -25,7 +25,7 @@ class Snapshot : public ServicesTest {
     }
   };
 
-  Received receive(int requests = 1, rpc::Metadata metadata = {}) {
+  Received receive(int requests = 1, rpc::Metadata metadata = {{"snapshot-format", "kvd"}}) {
     Received received;
     std::mutex mutex;
     std::condition_variable changed;
@@ -82,9 +82,9 @@ TEST_F(Snapshot, EndsWithTheDigestThatEtcdctlExpects) {
   EXPECT_EQ(received.messages.back().blob(), digest.value());
 }
 
-TEST_F(Snapshot, IsADatabaseOfEtcdIfTheClientAsksForIt) {
+TEST_F(Snapshot, IsADatabaseOfEtcdUnlessTheClientAsksForAnotherFormat) {
   for (int i = 0; i < 20; ++i) put("key" + std::to_string(i), std::string(10000, 'v'));
-  const Received received = receive(1, {{"snapshot-format", "etcd"}});
+  const Received received = receive(1, {});
   ASSERT_EQ(received.status, rpc::Status{});
   const std::string file = received.file();
   const std::string database = file.substr(0, file.size() - 32);

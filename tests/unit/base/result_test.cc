@@ -22,28 +22,6 @@ Result<void> must_be_even(int number) {
   return {};
 }
 
-constexpr bool can_be_compared_and_unpacked() {
-  // The texts are long, because libstdc++ 12 has no short strings in constant expressions.
-  Error error{ErrorCode::kIo, "/var/lib/kvd/member", "only a part was written"};
-  auto& [code, where, what] = error;
-  static_assert(noexcept(error == error));
-  return error == Error{code, where, what} && error != Error{ErrorCode::kTimeout, where, what};
-}
-static_assert(can_be_compared_and_unpacked());
-
-TEST(Error, IsUnpackedAndComparedWithoutItsCause) {
-  Error error{ErrorCode::kIo, "file", "lacking", Cause::kNoDescriptor};
-  EXPECT_EQ(error, (Error{ErrorCode::kIo, "file", "lacking"}));
-  auto& [code, where, what] = error;
-  what = "changed";
-  EXPECT_EQ(error.text(), "file: changed");
-  const auto [same_code, same_where, same_what] = error;
-  static_assert(std::is_same_v<decltype(same_where), const std::string>);
-  EXPECT_EQ(std::tie(same_code, same_where, same_what), std::tie(code, where, what));
-  auto [last_code, last_where, last_what] = half(1).error();
-  EXPECT_EQ((Error{last_code, last_where, last_what}), half(1).error());
-}
-
 TEST(Result, CarriesAValueThrough) {
   EXPECT_EQ(*quarter(8), 2);
 }

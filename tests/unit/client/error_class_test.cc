@@ -145,12 +145,6 @@ TEST(ErrorClass, AForgottenResultIsUnknownAndNotRetried) {
   }
 }
 
-TEST(ClientError, IsUnpackedWithoutItsCause) {
-  const auto [code, text] = Error{ErrorCode::kUnreachable, "lacking", raft::Cause::kNoDescriptor};
-  EXPECT_EQ(code, ErrorCode::kUnreachable);
-  EXPECT_EQ(text, "lacking");
-}
-
 TEST(ClientError, OnlyAShortageOfThisProcessIsNoOutage) {
   const auto before = raft::descriptor_wait();
   const Error own{ErrorCode::kUnreachable, "in any words", raft::Cause::kNoDescriptor};

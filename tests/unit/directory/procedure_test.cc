@@ -92,7 +92,7 @@ TEST_F(PendingProcedure, ARunningMemberRecordsItInItsOwnDirectoryAndNotInACopy) 
   const std::string original = parent_.path() + "/original";
   std::filesystem::rename(directory_.root(), original);
   std::filesystem::copy(original, directory_.root(), std::filesystem::copy_options::recursive);
-  ASSERT_TRUE(directory_.order_set_aside());
+  ASSERT_TRUE(kv::MemberFiles(directory_).order_set_aside());
   EXPECT_TRUE(kv::MemberFiles(original).has(kProcedureFile));
   EXPECT_FALSE(member_.has(kProcedureFile));
 }

@@ -23,11 +23,10 @@ using testing::entry;
 using testing::Model;
 using testing::Step;
 
-TEST(LogStoreOnFiles, ANewLogHasTheCurrentFormatWhateverAReleasedProgramForbids) {
+TEST(LogStoreOnFiles, ANewLogHasTheCurrentFormat) {
   testing::TemporaryDirectory directory;
   const auto env = make_posix_env({});
-  const auto no = [] { return false; };
-  const LogOptions options{.path = directory.path() + "/wal", .may_store_commit = no, .may_use_segments = no};
+  const LogOptions options{.path = directory.path() + "/wal"};
   ASSERT_TRUE((*open_log_store(options))->append({.entries = {entry(1, 1, "x")}, .commit = Index(1)}));
   EXPECT_EQ(inspect_log(*env, options.path)->log.state.commit, Index(1));
   EXPECT_TRUE(std::filesystem::exists(segment_path(options.path, 1)));

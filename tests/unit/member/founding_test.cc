@@ -4,6 +4,7 @@
 #include <fstream>
 #include <iterator>
 
+#include "libkv/directory/member_files.h"
 #include "libkv/member/cluster_config.h"
 #include "libraft/cluster/founding_file.h"
 #include "tests/support/temporary_directory.h"
@@ -47,7 +48,7 @@ TEST(Formats, PrecedeTheListOfMembers) {
 
 TEST(FoundingFile, IsReadAsItWasWritten) {
   const TemporaryDirectory directory;
-  ASSERT_TRUE(DataDirectory(directory.path()).prepare());
+  ASSERT_TRUE(MemberFiles(DataDirectory(directory.path())).prepare());
   EXPECT_FALSE(read_founding_file(MemberFiles(directory.path())).value());
   ASSERT_TRUE(write_founding_file(MemberFiles(directory.path()), sample_file()));
   EXPECT_EQ(read_founding_file(MemberFiles(directory.path())).value(), sample_file());
@@ -67,7 +68,7 @@ TEST(FoundingFile, IsReadAsItWasWritten) {
 
 TEST(FoundingFile, IsIgnoredIfItIsDamaged) {
   const TemporaryDirectory directory;
-  ASSERT_TRUE(DataDirectory(directory.path()).prepare());
+  ASSERT_TRUE(MemberFiles(DataDirectory(directory.path())).prepare());
   const std::string path = directory.path() + "/member/snap/db/founding";
   ASSERT_TRUE(write_founding_file(MemberFiles(directory.path()), sample_file()));
   const std::string whole = content(path);
@@ -116,16 +117,12 @@ TEST(FoundingMessage, AResponseIsEncodedAsDocumented) {
   EXPECT_EQ(raft::decode_founding_response(raft::encode_founding_response(founded)), founded);
 }
 
-TEST(FoundingMessage, AnOlderVersionRespondsWithItsListOfMembers) {
-  const std::string bytes("\x01\x09\0\0\0\0\0\0\0\0", 10);
-  const auto response = raft::decode_founding_response(bytes);
-  ASSERT_TRUE(response);
-  EXPECT_EQ(response->report.cluster, 9U);
-  EXPECT_EQ(response->member_list, bytes);
-  const std::string advice = make_cluster_config({}).wording.with_older_version;
-  EXPECT_TRUE(advice.contains("older version"));
-  EXPECT_TRUE(advice.ends_with("start this member with the settings that the command prints"));
-  EXPECT_FALSE(raft::decode_founding_response(std::string("\x03\x09\0\0\0\0\0\0\0\0", 10)));
+TEST(FoundingMessage, AnotherFormatIsRejected) {
+  for (const char format : {'\x01', '\x03'}) {
+    const auto response = raft::decode_founding_response(format + std::string("\x09\0\0\0\0\0\0\0\0", 9));
+    ASSERT_FALSE(response);
+    EXPECT_EQ(response.error().code, raft::ErrorCode::kMismatch);
+  }
 }
 
 }  // namespace

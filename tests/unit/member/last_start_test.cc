@@ -8,6 +8,7 @@
 #include <fstream>
 #include <iterator>
 
+#include "libkv/directory/member_files.h"
 #include "libkv/member/cluster_config.h"
 #include "libraft/base/checksum.h"
 #include "libraft/base/units.h"
@@ -78,7 +79,7 @@ class LastStartFile : public ::testing::Test {
   LastStartFile() {
     std::string pattern = ::testing::TempDir() + "last-start-XXXXXX";
     directory_ = ::mkdtemp(pattern.data());
-    EXPECT_TRUE(DataDirectory(directory_).prepare());
+    EXPECT_TRUE(MemberFiles(DataDirectory(directory_)).prepare());
   }
   ~LastStartFile() override { std::filesystem::remove_all(directory_); }
   std::string directory_;

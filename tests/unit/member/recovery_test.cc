@@ -11,6 +11,7 @@
 #include "libkv/member/last_start.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
+#include "tests/support/data_directory.h"
 #include "tests/support/temporary_directory.h"
 
 namespace kv::member {
@@ -26,7 +27,7 @@ constexpr std::uint64_t kApplied = 25;  // entries that the state contains; the 
 class RecoveryTest : public ::testing::Test {
  protected:
   RecoveryTest() {
-    EXPECT_TRUE(DataDirectory(data_dir_).claim(kOld));
+    EXPECT_TRUE(claim(DataDirectory(data_dir_), kOld));
     const auto log = raft::open_log_store(
         {.env = env_.get(), .path = data_dir_ + "/member/wal", .first_base = kFirstEntry});
     std::vector<raft::Entry> entries;
@@ -193,7 +194,7 @@ TEST_F(RecoveryTest, AnInterruptedRecoveryLeavesTheLogOfAnotherMemberAlone) {
   };
   EXPECT_FALSE(finish(foreign));
   const Identity other{.cluster = kOld.cluster, .member = kOld.member + 1};
-  ASSERT_TRUE(DataDirectory(data_dir_, foreign).record_log(other));
+  ASSERT_TRUE(MemberFiles(DataDirectory(data_dir_, foreign)).record_log_and_place(other));
   EXPECT_FALSE(finish(foreign));
   const auto log = raft::open_log_store({.env = env_.get(), .path = foreign});
   EXPECT_EQ((*log)->initial_state().base, kFirstEntry);

@@ -6,11 +6,10 @@
 #include <functional>
 #include <tuple>
 
-#include "libkv/machine/member_info.h"
 #include "libkv/member/last_start.h"
 #include "libkv/member/member.h"
 #include "libkv/member/settings/rules.h"
-#include "libkv/server/membership/own_peer_urls.h"
+#include "libraft/core/membership.h"
 #include "tests/support/certificates.h"
 #include "tests/support/temporary_directory.h"
 #include "tools/kvd/config.h"
@@ -93,10 +92,6 @@ TEST_F(SettingsOfAProgram, HarmlessValuesThatOnlyKvdRefusesAreAcceptedWithAWarni
   EXPECT_EQ(completed([](Config& c) { c.max_client_connections = SIZE_MAX; }).max_client_connections,
             1U << 24U);
 }
-
-// These were structs of libkv in release 0.2.0.
-static_assert(std::is_class_v<struct kv::MemberInfo> && std::is_class_v<struct kv::Identity> &&
-              std::is_class_v<struct kv::OwnPeerUrls>);
 
 TEST_F(SettingsOfAProgram, MistakesThatAParserWouldFindAreRefused) {
   EXPECT_EQ(start_error([](Config& c) { c.listen_peer_urls = urls("unix://peer"); }).where,

@@ -3,7 +3,6 @@
 #include <gtest/gtest.h>
 
 #include "libraft/base/bytes.h"
-#include "libraft/net/codec.h"
 #include "libraft/net/frame.h"
 #include "tests/unit/net/member.h"
 #include "tests/unit/net/raw_socket.h"
@@ -94,35 +93,41 @@ TEST(Handshake, OwnIdAndZeroIdAreRefused) {
 TEST(Handshake, VersionsMustOverlap) {
   Hello hello = kHello;
   hello.newest = 7;
-  EXPECT_EQ(check_hello(hello, expected()), std::nullopt) << "it speaks 1 to 7";
+  EXPECT_EQ(check_hello(hello, expected()), std::nullopt) << "it speaks 4 to 7";
   hello.oldest = 5;
   const auto refusal = check_hello(hello, expected());
   ASSERT_TRUE(refusal);
   EXPECT_EQ(refusal->code, RefusalCode::kVersion);
-  EXPECT_EQ(refusal->reason, "member a supports peer protocol versions 5 to 7, member b supports 1 to 4");
+  EXPECT_EQ(refusal->reason, "member a supports peer protocol versions 5 to 7, member b supports 4 to 4");
 }
 
-TEST(Handshake, MessagesThatThePeerDoesNotSupportAreNotSent) {
+TEST(Handshake, APeerWithAnOlderProtocolIsRefusedWithBothWaysToUpgrade) {
+  const Hello hello{
+      .newest = 3, .oldest = 1, .cluster_id = kTestCluster, .sender = NodeId(2), .receiver = NodeId(1)};
+  const std::string advice = "stop all members and upgrade them together, or upgrade to 0.6.0 first";
   Member a(1);
   RawListener listener;
   a.add_peer(2, listener.port());
   a.start();
-  for (const std::uint32_t version : {1U, 2U}) {
-    RawSocket socket = listener.accept();
-    ASSERT_TRUE(socket.receive());
-    socket.send(hello_frame(
-        {.newest = version, .cluster_id = kTestCluster, .sender = NodeId(2), .receiver = NodeId(1)}));
-    ASSERT_TRUE(a.wait_connected(NodeId(2)));
-    a.send(NodeId(2), ElectionPriority{Term(1), 7});
-    a.send(NodeId(2), TimeoutNow{Term(1)});
-    std::vector<Message> heard;
-    while (heard.empty() || !std::holds_alternative<TimeoutNow>(heard.back())) {
-      const auto frame = socket.receive();
-      ASSERT_TRUE(frame);
-      ASSERT_TRUE(decode_messages(frame->body, heard));
-    }
-    EXPECT_EQ(heard.size(), version);
-  }
+
+  RawSocket dialled = listener.accept();
+  ASSERT_TRUE(dialled.receive());
+  dialled.send(hello_frame(hello));
+  EXPECT_TRUE(a.wait_logged(advice));
+  EXPECT_FALSE(a.transport->connected(NodeId(2)));
+
+  RawSocket accepted = RawSocket::dial(a.port());
+  accepted.send(hello_frame(hello));
+  const Refusal refusal = decode_refusal(accepted.receive().value().body).value();
+  EXPECT_EQ(refusal.code, RefusalCode::kVersion);
+  EXPECT_TRUE(refusal.reason.ends_with(advice)) << refusal.reason;
+}
+
+TEST(Handshake, ThePreviousReleaseIsAccepted) {
+  Hello hello = kHello;
+  hello.newest = 4;
+  hello.oldest = 1;
+  EXPECT_EQ(check_hello(hello, expected()), std::nullopt);
 }
 
 TEST(Handshake, TheVersionIsCheckedFirst) {

@@ -21,6 +21,17 @@ Hello hello_to(const Member& member, std::uint64_t sender) {
   return {.cluster_id = kTestCluster, .sender = NodeId(sender), .receiver = member.id()};
 }
 
+/// Accepts the connections for messages and for entries as member 2.
+std::vector<RawSocket> accept_connections(RawListener& listener) {
+  std::vector<RawSocket> sockets;
+  while (sockets.size() < 2) {
+    RawSocket& socket = sockets.emplace_back(listener.accept());
+    EXPECT_TRUE(socket.receive());
+    socket.send(hello_frame({.cluster_id = kTestCluster, .sender = NodeId(2), .receiver = NodeId(1)}));
+  }
+  return sockets;
+}
+
 std::string messages_frame(const std::vector<Message>& messages) {
   std::string frame;
   begin_frame(frame);
@@ -84,7 +95,7 @@ TEST(HostilePeer, OfAnUnknownVersionIsRefused) {
   Hello hello = hello_to(a, 2);
   hello.oldest = hello.newest = 9;
   EXPECT_EQ(refusal_of(a, hello),
-            "member 2 supports peer protocol versions 9 to 9, member 1 supports 1 to 4");
+            "member 2 supports peer protocol versions 9 to 9, member 1 supports 4 to 4");
 }
 
 TEST(HostilePeer, WithOurOwnIdIsRefused) {
@@ -137,10 +148,7 @@ TEST(HostilePeer, ThatClosesTheConnectionIsDetectedWithoutSending) {
   a.add_peer(2, listener.port());
   a.start();
   {
-    RawSocket socket = listener.accept();
-    ASSERT_TRUE(socket.receive());
-    socket.send(
-        hello_frame({.newest = 2, .cluster_id = kTestCluster, .sender = NodeId(2), .receiver = NodeId(1)}));
+    const auto sockets = accept_connections(listener);
     ASSERT_TRUE(a.wait_connected(NodeId(2)));
   }
   EXPECT_TRUE(a.wait_logged("event=peer-disconnected peer=2"));
@@ -154,10 +162,7 @@ TEST(HostilePeer, ThatNeverReadsDoesNotBlockSend) {
   RawListener listener;
   a.add_peer(2, listener.port());
   a.start();
-  RawSocket socket = listener.accept();
-  ASSERT_TRUE(socket.receive());
-  socket.send(
-      hello_frame({.newest = 2, .cluster_id = kTestCluster, .sender = NodeId(2), .receiver = NodeId(1)}));
+  const auto sockets = accept_connections(listener);
   ASSERT_TRUE(a.wait_connected(NodeId(2)));
   const SharedBytes payload = shared(std::string(64U << 10U, 'x'));
   // The kernel's buffers fill first, then the queue.

@@ -22,13 +22,11 @@ constexpr NodeId kSelf{1};
 constexpr NodeId kOther{2};
 
 /// Accepts the next connection as member 2.
-RawSocket accept_connection(RawListener& listener, ConnectionKind kind,
-                            std::uint32_t version = kPeerProtocolNewest) {
+RawSocket accept_connection(RawListener& listener, ConnectionKind kind) {
   RawSocket socket = listener.accept();
   const auto frame = socket.receive();
   EXPECT_TRUE(frame && decode_hello(frame->body).value().kind == kind);
-  socket.send(
-      hello_frame({.newest = version, .cluster_id = kTestCluster, .sender = kOther, .receiver = kSelf}));
+  socket.send(hello_frame({.cluster_id = kTestCluster, .sender = kOther, .receiver = kSelf}));
   return socket;
 }
 
@@ -53,25 +51,6 @@ AppendEntries append_of(std::size_t bytes) {
   AppendEntries append{.term = Term(1), .previous = {Index(1), Term(1)}};
   append.entries = entries_from(2, 1, {std::string(bytes, 'e')});
   return append;
-}
-
-TEST(SlowLink, OnlyAPeerThatKnowsItIsSentTheHintOfASuccessfulResponse) {
-  const AppendReply reply{.term = Term(2), .success = true, .match = Index(3), .hint = {Index(5), Term(2)}};
-  for (const std::uint32_t version : {kDurableHintVersion - 1, kDurableHintVersion}) {
-    Member member(1);
-    RawListener listener;
-    member.add_peer(2, listener.port());
-    member.start();
-    RawSocket main = accept_connection(listener, ConnectionKind::kMessages, version);
-    const RawSocket entries = accept_connection(listener, ConnectionKind::kEntries, version);
-    ASSERT_TRUE(member.wait_connected(kOther));
-    member.send(kOther, Message(reply));
-    const std::vector<Message> received = read_messages(main, 1);
-    ASSERT_EQ(received.size(), 1U);
-    EXPECT_EQ(std::get<AppendReply>(received[0]).match, reply.match);
-    EXPECT_EQ(std::get<AppendReply>(received[0]).hint,
-              version < kDurableHintVersion ? EntryId() : reply.hint);
-  }
 }
 
 TEST(SlowLink, SmallMessagesPassEntriesAndProposalsThatAreNotRead) {
@@ -114,23 +93,6 @@ TEST(SlowLink, ProposalsWaitWhileTheirConnectionIsOpened) {
   ASSERT_TRUE(entries.receive());
   entries.send(hello_frame({.cluster_id = kTestCluster, .sender = kOther, .receiver = kSelf}));
   EXPECT_EQ(read_messages(entries, 1).size(), 1U);
-}
-
-TEST(SlowLink, AnOlderPeerGetsEverythingOnOneConnectionAndNoPings) {
-  AsioTransportOptions options = member_options(1);
-  options.limits.silence_timeout = 1ms;
-  Member member(std::move(options));
-  RawListener listener;
-  member.add_peer(2, listener.port());
-  member.start();
-  RawSocket socket = accept_connection(listener, ConnectionKind::kMessages, 2);
-  ASSERT_TRUE(member.wait_connected(kOther));
-  for (const Message& message : {Message(append_of(10)), Message(TimeoutNow{Term(1)})}) {
-    member.send(kOther, message);
-    const auto frame = socket.receive();
-    ASSERT_TRUE(frame);
-    EXPECT_EQ(frame->type, FrameType::kMessages);
-  }
 }
 
 TEST(SlowLink, AConnectionThatAcceptsWritesButIsSilentIsReplaced) {

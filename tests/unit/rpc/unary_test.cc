@@ -83,22 +83,13 @@ TEST(Unary, ErrorsContainTheUnknownServiceOrMethod) {
             (Status{Code::kUnimplemented, "unknown method Nothing for service test.Echo"}));
 }
 
-TEST(Unary, TransmitsMetadataAndTheUserAgentWithoutOtherHeadersOfHttp) {
+TEST(Unary, TransmitsMetadataWithoutTheHeadersOfHttp) {
   TestServer server;
   TestClient client(server.port);
   const std::string raw("\x00\xff,=", 4);
   CallOptions options;
   options.metadata = {{"token", "abc"}, {"raw-bin", raw}, {"token", "second"}};
-  EXPECT_EQ(client.call("Metadata", "", options).response,
-            "user-agent=kvd-client/0.3;token=abc;raw-bin=" + raw + ";token=second;");
-}
-
-TEST(Unary, TheOptionsOfACallAreUnpackedByTheirFirstThreeFields) {
-  CallOptions options;
-  auto& [timeout, metadata, on_progress] = options;
-  metadata = {{"token", "abc"}};
-  EXPECT_EQ(options.metadata, (Metadata{{"token", "abc"}}));
-  EXPECT_EQ(std::pair(&timeout, &on_progress), std::pair(&options.timeout, &options.on_progress));
+  EXPECT_EQ(client.call("Metadata", "", options).response, "token=abc;raw-bin=" + raw + ";token=second;");
 }
 
 TEST(Unary, RefusesMessagesAboveTheLimit) {

@@ -14,6 +14,7 @@
 #include "libkv/machine/state_machine.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/log/log_store.h"
+#include "tests/support/data_directory.h"
 #include "tests/support/temporary_directory.h"
 #include "tools/backups/input.h"
 #include "tools/backups/summary.h"
@@ -24,7 +25,7 @@ namespace tools::kvsnap {
 class DataDirectory {
  public:
   explicit DataDirectory(std::string path) : path_(std::move(path)) {
-    EXPECT_TRUE(kv::DataDirectory(path_).claim(kIdentity));
+    EXPECT_TRUE(kv::claim(kv::DataDirectory(path_), kIdentity));
     log_ = std::move(
         *raft::open_log_store({.env = env_.get(), .path = path_ + "/member/wal", .first_base = kFirst}));
     open();

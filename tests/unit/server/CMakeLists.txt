@@ -35,6 +35,5 @@ kvd_test(server_test
     version_monitor_test.cc
     pending_requests_test.cc
     watch_service_test.cc
-    write_load_test.cc
   LINKS kv_server node_support test_support leveldb::leveldb
   LABELS unit threads)

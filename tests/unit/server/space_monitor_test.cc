@@ -92,7 +92,7 @@ TEST(SpaceMonitor, AStateReleasesDeletedRecordsBesideASnapshot) {
     apply_next(*machine, PutOp{.key = "k", .value = std::string(kValueBytes, 'v')});
   const auto snapshot = machine->open_rows();
   apply_next(*machine, CompactOp{machine->view().revision()});
-  while (*machine->compact_some(false)) {
+  while (*machine->compact_some()) {
   }
   ASSERT_TRUE(machine->reclaim([] { return true; }));
   EXPECT_LT(machine->measure_bytes_on_disk(), 2 * kValueBytes);

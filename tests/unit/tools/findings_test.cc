@@ -277,10 +277,10 @@ TEST(Findings, AllMembersOfARestoredClusterVoteBeforeTheyHaveNames) {
   EXPECT_FALSE(describe(examine(ClusterReport())).contains("voting"));
 }
 
-TEST(Findings, ALowQuotaCountsOnlyIfAMajorityHasItOrTheMembersAreOld) {
-  const auto is_short = [](const std::string& version, const std::vector<std::string>& quotas) {
-    const std::string page =
-        "kvd_build_info{version=\"" + version + "\"} 1\netcd_mvcc_db_total_size_in_bytes 90\n";
+TEST(Findings, ALowQuotaCountsOnlyIfAMajorityHasItOrTheMembersAreEtcd) {
+  const auto is_short = [](bool is_kvd, const std::vector<std::string>& quotas) {
+    const std::string page = std::string(is_kvd ? "kvd_build_info{version=\"0.7.0\"} 1\n" : "") +
+                             "etcd_mvcc_db_total_size_in_bytes 90\n";
     ClusterReport cluster = healthy_cluster(quotas.size());
     for (std::size_t i = 0; i < quotas.size(); ++i)
       cluster.members[i].metrics =
@@ -288,11 +288,11 @@ TEST(Findings, ALowQuotaCountsOnlyIfAMajorityHasItOrTheMembersAreOld) {
     EXPECT_EQ(describe(examine(cluster)).contains("clients cannot add data"), is_short_of_quota(cluster));
     return is_short_of_quota(cluster);
   };
-  EXPECT_FALSE(is_short("0.4.0", {"100", "1000", "1000"}));
-  EXPECT_FALSE(is_short("0.4.0", {"100", "-1", "-1"}));
-  EXPECT_FALSE(is_short("0.4.0", {"100", "1000"}));
-  EXPECT_TRUE(is_short("0.4.0", {"100", "100", "1000"}));
-  EXPECT_TRUE(is_short("0.3.0", {"100", "1000", "1000"}));
+  EXPECT_FALSE(is_short(true, {"100", "1000", "1000"}));
+  EXPECT_FALSE(is_short(true, {"100", "-1", "-1"}));
+  EXPECT_FALSE(is_short(true, {"100", "1000"}));
+  EXPECT_TRUE(is_short(true, {"100", "100", "1000"}));
+  EXPECT_TRUE(is_short(false, {"100", "1000", "1000"}));
 }
 
 TEST(Findings, NoAdviceHasStoredTextThatAShellWouldRun) {

@@ -6,6 +6,7 @@
 #include <map>
 #include <random>
 
+#include "tests/support/data_directory.h"
 #include "tests/support/temporary_directory.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/options.h"
@@ -239,7 +240,7 @@ TEST(EtcdSettings, NoClusterIsFoundedBecauseOfSuchAVariable) {
   const Variables elsewhere{{"ETCD_DATA_DIR", parent.path() + "/other"}};
   const std::string data = parent.path() + "/a.etcd";
   EXPECT_EQ(errors(elsewhere, "data-dir: " + data), 0) << "there is no data yet";
-  ASSERT_TRUE(kv::DataDirectory(data).claim({1, 2}));
+  ASSERT_TRUE(kv::claim(kv::DataDirectory(data), {1, 2}));
   EXPECT_EQ(errors(elsewhere, "data-dir: " + data), 1);
   EXPECT_EQ(errors(elsewhere, "name: " + parent.path() + "/a"), 1) << "the default follows from the name";
 }

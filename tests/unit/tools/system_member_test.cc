@@ -8,6 +8,7 @@
 
 #include "libkv/directory/data_directory.h"
 #include "libraft/log/log_store.h"
+#include "tests/support/data_directory.h"
 #include "tests/support/temporary_directory.h"
 #include "tools/backups/service/system/system_host.h"
 
@@ -18,7 +19,7 @@ TEST(SystemMemberTest, ALongLogIsRefusedUntilItHasACommitIndex) {
   constexpr std::uint64_t kEntries = 100;
   const raft::testing::TemporaryDirectory directory;
   const kv::DataDirectory data(directory.path() + "/data");
-  ASSERT_TRUE(data.claim({.cluster = 0xc1, .member = 1}));
+  ASSERT_TRUE(kv::claim(data, {.cluster = 0xc1, .member = 1}));
   const auto log = raft::open_log_store({.path = data.log()});
   ASSERT_TRUE(log) << log.error().text();
   const auto append = [&log](std::uint64_t first, std::uint64_t last) {

@@ -141,12 +141,9 @@ std::optional<double> configured_quota(const MemberReport& member) {
   return *quota > 0 ? *quota : kNoQuota;
 }
 
-/// Members of etcd, and of kvd before 0.4, know only their own quota.
+/// Members of etcd know only their own quota.
 bool shares_quota(const MemberReport& member) {
-  const auto& builds = member.metrics.series("kvd_build_info");
-  if (builds.empty()) return false;
-  const std::string version = builds.front().label("version");
-  return !version.starts_with("0.1.") && !version.starts_with("0.2.") && !version.starts_with("0.3.");
+  return !member.metrics.series("kvd_build_info").empty();
 }
 
 }  // namespace

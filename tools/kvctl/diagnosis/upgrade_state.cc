@@ -28,9 +28,7 @@ std::string_view UpgradeState::name() const {
 std::string build_of(const MemberReport& member) {
   if (!member.status || member.metrics.empty()) return "";
   const auto& builds = member.metrics.series("kvd_build_info");
-  // The first release has no kvd_build_info, and the next two have no commit.
-  if (builds.empty())
-    return member.metrics.sum("kvd_command_version") ? "kvd 0.1.0" : "etcd " + member.status->version();
+  if (builds.empty()) return "etcd " + member.status->version();
   const std::string commit = builds.front().label("commit");
   return "kvd " + builds.front().label("version") + (commit.empty() ? "" : " " + commit);
 }

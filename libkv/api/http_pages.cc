@@ -45,7 +45,7 @@ using Check = std::pair<std::string, std::optional<std::string>>;
 
 /// Checks that the newest data can be read: linearizably, which needs a quorum, or from this member alone. A
 /// member that cannot serve fails the first kind without trying, unless the probe ignores a lack of progress.
-void check_read(ProbeContext context, ProbeChecks probed, const Target& target, bool serializable,
+void check_read(ProbeContext context, const Target& target, bool serializable,
                 std::function<void(std::optional<std::string>)> done) {
   const auto read = [](const ReadView& view) -> std::optional<std::string> {
     const auto result = view.range(RangeOp{.key = std::string(1, '\0'), .limit = 1, .keys_only = true});
@@ -54,8 +54,7 @@ void check_read(ProbeContext context, ProbeChecks probed, const Target& target, 
   };
   if (serializable) return done(read(context.reads().local_view()));
   const auto outage = context.health().serving_outage();
-  if (outage && probed != ProbeChecks::kOfEtcd && !target.has("exclude", "progress"))
-    return done(outage->text());
+  if (outage && !target.has("exclude", "progress")) return done(outage->text());
   context.reads().read([read, done = std::move(done)](std::expected<ReadView, RequestFailure> view) {
     done(view ? read(*view) : std::optional<std::string>(status_of(view.error()).message));
   });
@@ -72,11 +71,6 @@ HttpResponse health_page(const std::string& fault) {
   return response;
 }
 
-/// etcd's probes know no conditions.
-std::vector<Condition> probed_conditions(ProbeContext context, ProbeChecks probed) {
-  return probed == ProbeChecks::kOfEtcd ? std::vector<Condition>() : context.health().conditions();
-}
-
 void health(ProbeContext context, Metrics& metrics, ProbeChecks probed, const Target& target,
             const Answer& answer) {
   const auto count_and_answer = [&metrics, answer](const std::string& fault) {
@@ -88,7 +82,7 @@ void health(ProbeContext context, Metrics& metrics, ProbeChecks probed, const Ta
     if (!target.has("exclude", name)) return count_and_answer("ALARM " + std::string(name));
   }
   const bool is_startup_probe = probed == ProbeChecks::kForKubeadm && target.has("serializable", "false");
-  for (const Condition& condition : probed_conditions(context, probed)) {
+  for (const Condition& condition : context.health().conditions()) {
     if (condition.kind == Condition::Kind::kDisksFull && !target.has("exclude", "NOSPACE") &&
         !is_startup_probe)
       return count_and_answer("NOSPACE: " + condition.text());
@@ -100,10 +94,9 @@ void health(ProbeContext context, Metrics& metrics, ProbeChecks probed, const Ta
   if (context.state().has_diverged() && !target.has("exclude", "CORRUPT"))
     return count_and_answer("STATE DIVERGED");
   if (!serializable && !context.state().has_leader()) return count_and_answer("RAFT NO LEADER");
-  check_read(context, probed, target, serializable,
-             [count_and_answer](const std::optional<std::string>& fault) {
-               count_and_answer(fault ? "RANGE ERROR:" + *fault : "");
-             });
+  check_read(context, target, serializable, [count_and_answer](const std::optional<std::string>& fault) {
+    count_and_answer(fault ? "RANGE ERROR:" + *fault : "");
+  });
 }
 
 HttpResponse checks_page(const std::vector<Check>& checks, bool verbose) {
@@ -148,13 +141,12 @@ void probe(ProbeContext context, Metrics& metrics, ProbeChecks probed, bool read
                                                : std::nullopt);
   }
   if (wanted.contains("serializable_read")) {
-    check_read(context, probed, target, true, [&](std::optional<std::string> fault) {
+    check_read(context, target, true, [&](std::optional<std::string> fault) {
       checks.emplace_back("serializable_read", std::move(fault));
     });
   }
   // etcd does not have these checks, so they are listed only when they fail.
-  for (const Condition& condition :
-       probed_conditions(context, only.empty() ? probed : ProbeChecks::kOfEtcd)) {
+  for (const Condition& condition : only.empty() ? context.health().conditions() : std::vector<Condition>()) {
     if (condition.is_fatal() && !target.has("exclude", "progress"))
       checks.emplace_back("progress", condition.text());
     if (condition.kind == Condition::Kind::kDisksFull && ready && probed == ProbeChecks::kAll &&
@@ -170,7 +162,7 @@ void probe(ProbeContext context, Metrics& metrics, ProbeChecks probed, bool read
     answer(checks_page(all, verbose));
   };
   if (!wanted.contains("linearizable_read")) return finish(checks);
-  check_read(context, probed, target, false, [finish, checks](std::optional<std::string> fault) {
+  check_read(context, target, false, [finish, checks](std::optional<std::string> fault) {
     auto all = checks;
     all.emplace_back("linearizable_read", std::move(fault));
     finish(all);

@@ -17,8 +17,7 @@ enum class Pages : std::uint8_t { kClient, kMetrics };
 
 /// Which checks /health, /livez and /readyz make.
 enum class ProbeChecks : std::uint8_t {
-  kAll,     ///< also those for hangs and full disks
-  kOfEtcd,  ///< only etcd's
+  kAll,  ///< also those for hangs and full disks
   /// Like kAll, but kubeadm's startup probe passes on a full disk: /readyz, or /health?serializable=false in
   /// its older versions. A member that is killed again and again cannot be given the deletions that make
   /// room.

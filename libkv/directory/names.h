@@ -14,6 +14,7 @@ inline constexpr const char* kLastRecoveryFile = "last-recovery";
 inline constexpr const char* kFormerPeersFile = "former-peers";
 inline constexpr const char* kLogPlaceFile = "wal-dir";
 inline constexpr const char* kRestoredFile = "restored";
+inline constexpr const char* kKeepsHistoryFile = "keeps-history";
 inline constexpr const char* kMoveOrderFile = "move-from-etcd";
 inline constexpr const char* kMoveRecordFile = "moved-from-etcd";
 inline constexpr const char* kConvertedFolder = "converted-from-etcd";
@@ -34,7 +35,7 @@ inline constexpr std::array kMemberFileNames{
     raft::kFirstStartFile, raft::kFoundingFile, raft::kFormerClusterFile, raft::kPromiseFile,
     raft::kRepairsFile,    raft::kSetAsideFile, raft::kResyncFile,        raft::kProcedureFile,
     kLastStartFile,        kLastRecoveryFile,   kFormerPeersFile,         kLogPlaceFile,
-    kMoveRecordFile};
+    kMoveRecordFile,       kKeepsHistoryFile};
 inline constexpr std::array kMemberFilePrefixes{raft::kLostHistoryPrefix, kDivergedPrefix};
 
 }  // namespace kv

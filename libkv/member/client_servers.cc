@@ -69,8 +69,7 @@ bool same_address(const Url& a, const Url& b) {
 }
 
 api::ProbeChecks probe_checks(const Config& config) {
-  if (config.has_probes_for_kubeadm) return api::ProbeChecks::kForKubeadm;
-  return config.follows_etcd ? api::ProbeChecks::kOfEtcd : api::ProbeChecks::kAll;
+  return config.follows_etcd ? api::ProbeChecks::kForKubeadm : api::ProbeChecks::kAll;
 }
 
 }  // namespace

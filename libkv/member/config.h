@@ -116,13 +116,13 @@ struct Config {
   /// Empty URLs and an empty `data_dir` get the defaults of kvd(8), such as a client port on localhost, and
   /// certificates are only created where no files are named.
   bool uses_etcd_defaults = false;
-  /// /health, /livez and /readyz leave out the checks that etcd does not have: for hangs and full disks.
-  /// If the data directory has only the folder `member`, a start writes nothing beside it, and so does not
-  /// keep release 0.2 from starting there.
+  /// The behaviour of a server that is called etcd (man/guides/differences-from-etcd.md): kubeadm's startup
+  /// probe passes on a full disk, and a start writes nothing beside the folder `member` if that is all there
+  /// is.
   bool follows_etcd = false;
-  /// The probes report hangs and full disks even with `follows_etcd`, but kubeadm's startup probe passes on a
-  /// full disk.
-  bool has_probes_for_kubeadm = false;
+  /// `auto_compaction` is only a default. It does not apply to a store that was created with `follows_etcd`,
+  /// or moved from etcd: that keeps its history.
+  bool compacts_by_default = false;
 };
 
 }  // namespace kv::member

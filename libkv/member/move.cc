@@ -198,6 +198,7 @@ raft::Result<void> finish_move(const Config& config, const raft::LogSink& log, c
   const bool is_newest = founding.imported && identity.member == founding.state.self.member.value() &&
                          std::ranges::find_first_of(founders, founding.imported->newer) == founders.end();
   RETURN_IF_ERROR(is_newest ? adopt_state(files, founding.imported->converted) : remove_converted(files));
+  RETURN_IF_ERROR(MemberFiles(directory).write(kKeepsHistoryFile, ""));
   log_event(log, raft::LogLevel::kInfo, "moved-from-etcd",
             {{"msg", is_newest ? "the cluster starts from the data of this member"
                                : "the data comes from another member"},

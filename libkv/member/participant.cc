@@ -106,11 +106,22 @@ raft::Result<MemberList> Participant::check_owner(const Identity& owner) {
   return same || (!directory_.is_in_use() && !directory_.has_log()) ? initial : known;
 }
 
+/// Whether the history is kept by default belongs to the store, and not to the name under which a member
+/// runs: a store that has been compacted so far must not begin to grow because the program or the leader has
+/// changed. So it is decided when a store is created, recorded in a file, and passed on to each member that
+/// joins. A move from etcd writes that file itself.
 raft::Result<void> Participant::on_identified() {
-  if (!list().is_initial_member && directory_.files().has_links() && !directory_.has_log()) {
-    if (const auto version = ask_for_formats(cluster_config(), list().cluster))
-      RETURN_IF_ERROR(check_supported(*version, kSupportedVersion));
+  const raft::MemberDirectory& files = *cluster_config().directory;
+  std::optional<Formats> formats;
+  if (!list().is_initial_member && directory_.files().has_links() && !directory_.has_log())
+    formats = ask_for_formats(cluster_config(), list().cluster);
+  if (formats) RETURN_IF_ERROR(check_supported(formats->command_version, kSupportedVersion));
+  const bool is_new = (!directory_.is_in_use() && !directory_.has_log()) || files.has(kRestoredFile);
+  if (formats ? formats->keeps_history : config_.follows_etcd && is_new) {
+    RETURN_IF_ERROR(files.prepare());
+    RETURN_IF_ERROR(files.write(kKeepsHistoryFile, ""));
   }
+  keeps_history_ = files.has(kKeepsHistoryFile);
   was_diverged_ = cluster_config().directory->has(own_file(kDivergedPrefix));
   return {};
 }
@@ -128,7 +139,7 @@ void Participant::stop() {
 
 std::string Participant::respond(std::string_view request) const {
   if (request != kFormatsRequest) return "";
-  return encode_formats(machine().command_version());
+  return encode_formats({.command_version = machine().command_version(), .keeps_history = keeps_history_});
 }
 
 raft::Soundness Participant::soundness() const {
@@ -173,6 +184,7 @@ void Participant::write_last_start_file() {
 
 raft::Result<raft::RunningReplica*> Participant::start_replica() {
   ReplicaServerOptions options = server_options(config_, list(), last_start_.peer_urls);
+  if (keeps_history_ && config_.compacts_by_default) options.auto_compaction = {};
   if (config_.jwt) {
     ASSIGN_OR_RETURN(options.auth.jwt, Jwt::load(*config_.jwt));
   }

@@ -88,7 +88,8 @@ class Participant final : public raft::Participant {
   Clock::time_point next_publish_;
   std::optional<Clock::time_point> peers_retry_;  // set after a failed write of the file former-peers
   std::chrono::seconds publish_interval_;
-  bool was_diverged_ = false;  // before this start
+  bool keeps_history_ = false;  // the directory has the file keeps-history
+  bool was_diverged_ = false;   // before this start
 
   // Set by other threads.
   std::atomic<bool> peer_urls_updated_ = false;  // the cluster has the new peer URLs

@@ -122,7 +122,7 @@ class CheckPerf(AsEtcdctl):
         process = self.writing("--endpoints", f"{self.server.endpoint},unix://{self.directory}/none", "--dial-timeout=1s")
         self.assertEqual({(len(kv.key), len(kv.value)) for kv in self.keys()}, {(20 + 256, 1024)})
         process.terminate()
-        self.assertEqual((process.wait(), self.keys()), (-signal.SIGTERM, []))
+        self.assertEqual((process.wait(), self.keys()), (1, []))
 
     def test_a_prefix_with_keys_is_left_alone(self):
         self.kvctl("put", "mine/a", "v")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The programs under etcd's names, with and without KVD_AS_ETCD. The expected results are those of etcd 3.7's programs."""
+"""The programs under etcd's names, and kvd with KVD_AS_ETCD. The expected results are those of etcd 3.7's programs."""
 
 import json
 import os
@@ -8,27 +8,26 @@ import socket
 import subprocess
 import unittest
 
-from cli_test import NO, NO_PERMISSION, OK, USAGE, KvctlTestCase, testenv
+from cli_test import NO, OK, USAGE, KvctlTestCase, testenv
 from cluster import Cluster
 
 PROGRAMS = {"etcd": "kvd", "etcdctl": "kvctl", "etcdutl": "kvsnap"}
-# The exit codes without and with the switch.
 CODES = {
-    "etcdctl get missing": (NO, 0), "etcdctl get": (USAGE, 128), "etcdctl get a --nonsense": (USAGE, 1), "etcdctl nonsense": (USAGE, 1),
-    "etcdctl get a --limit x": (USAGE, 1), "etcdctl get a --prefix --from-key": (USAGE, 128), "etcdctl get a --order x": (USAGE, 4),
-    "etcdctl get a -w table": (USAGE, 4), "etcdctl get a -w x": (USAGE, 4), "etcdctl get a --rev 9999": (79, 1),
-    "etcdctl put a": (USAGE, 128), "etcdctl put a 1 --lease x": (USAGE, 128), "etcdctl put a 1 --lease 7": (NO, 1),
-    "etcdctl lease revoke 7": (NO, 1), "etcdctl lease keep-alive 7": (NO, 0), "etcdctl lease keep-alive 7 --once": (NO, 2),
-    "etcdctl comp x": (USAGE, 1), "etcdctl lock l false": (1, 1), "etcdctl lock l -- sh -c x": (127, 127),
-    "etcdctl lock l /no-such-program": (127, 1), "etcdctl get a --endpoints unix://none --dial-timeout 100ms": (69, 1),
-    "etcdctl snapshot save f --endpoints unix://none --dial-timeout 100ms": (69, 5), "etcdctl get a --dial-timeout 0": (NO, 0),
-    "etcdutl snapshot status": (USAGE, 128), "etcdutl snapshot status missing": (66, 1),
-    "etcd --nonsense": (USAGE, 2), "etcd --election-timeout 1": (78, 1), "etcd --name a nonsense": (USAGE, 1),
-    "etcd --election-timeout x": (78, 2), "etcd --pre-vote=x": (78, 2), "etcd --listen-peer-urls x": (78, 2),
-    "etcd nonsense": (USAGE, 1),
-    # The switch leaves kvd's own names and commands alone.
-    "kvctl get missing": (NO, NO), "etcdctl cas missing a b": (2, 2), "kvsnap info missing": (66, 66),
-    "kvd config check --election-timeout 1": (78, 78), "kvd join nonsense": (USAGE, USAGE),
+    "etcdctl get missing": 0, "etcdctl get": 128, "etcdctl get a --nonsense": 1, "etcdctl nonsense": 1,
+    "etcdctl get a --limit x": 1, "etcdctl get a --prefix --from-key": 128, "etcdctl get a --order x": 4,
+    "etcdctl get a -w table": 4, "etcdctl get a -w x": 4, "etcdctl get a --rev 9999": 1,
+    "etcdctl put a": 128, "etcdctl put a 1 --lease x": 128, "etcdctl put a 1 --lease 7": 1,
+    "etcdctl lease revoke 7": 1, "etcdctl lease keep-alive 7": 0, "etcdctl lease keep-alive 7 --once": 2,
+    "etcdctl comp x": 1, "etcdctl lock l false": 1, "etcdctl lock l -- sh -c x": 127,
+    "etcdctl lock l /no-such-program": 1, "etcdctl get a --endpoints unix://none --dial-timeout 100ms": 1,
+    "etcdctl snapshot save f --endpoints unix://none --dial-timeout 100ms": 5, "etcdctl get a --dial-timeout 0": 0,
+    "etcdutl snapshot status": 128, "etcdutl snapshot status missing": 1,
+    "etcd --nonsense": 2, "etcd --election-timeout 1": 1, "etcd --name a nonsense": 1,
+    "etcd --election-timeout x": 2, "etcd --pre-vote=x": 2, "etcd --listen-peer-urls x": 2,
+    "etcd nonsense": 1,
+    # kvd's own names and commands keep their codes.
+    "kvctl get missing": NO, "etcdctl cas missing a b": 2, "kvsnap info missing": 66,
+    "kvd config check --election-timeout 1": 78, "kvd join nonsense": USAGE, "etcd config check --election-timeout 1": 78,
 }
 
 
@@ -46,35 +45,34 @@ class Switch(KvctlTestCase):
         return done.stdout
 
     def test_the_exit_codes_of_common_mistakes(self):
-        for line, codes in CODES.items():
-            for switch, code in zip(("false", "true"), codes, strict=True):
+        for line, code in CODES.items():
+            for switch in (None, "false", "true"):
                 self.call(line, switch=switch, code=code)
-        self.call("etcdctl txn", switch="1", stdin="nonsense\n\n\n\n", code=3)
+        self.call("etcdctl txn", stdin="nonsense\n\n\n\n", code=3)
 
     def test_a_transaction_that_is_cut_off_changes_nothing(self):
-        self.call("etcdctl txn", switch="true", stdin="\nput cut hal", code=3)
-        self.call("etcdctl get cut", code=NO)
-        self.call("etcdctl txn", stdin="\nput cut whole")
+        self.call("etcdctl txn", stdin="\nput cut hal", code=3)
+        self.call("kvctl get cut", code=NO)
 
     def test_the_command_of_a_lock_leaves_the_input_to_the_script(self):
-        self.assertEqual(self.call("etcdctl lock l cat", switch="true", stdin="next job"), "")
-        self.assertEqual(self.call("etcdctl lock l cat", stdin="for the command"), "for the command")
+        self.assertEqual(self.call("etcdctl lock l cat", stdin="next job"), "")
+        self.assertEqual(self.call("kvctl lock l cat", stdin="for the command"), "for the command")
 
     def test_the_command_of_a_watch_gets_no_input_and_fails_like_any_other(self):
         self.call("etcdctl put watched 1")
         line = "etcdctl watch watched --rev 1 --once --"
-        self.assertEqual(self.call(line, "cat", switch="true"), "PUT\nwatched\n1\n")
-        self.assertIn('"type":"PUT"', self.call(line, "cat"))
-        self.call(line, "/no-such-program", switch="true", code=1)
+        self.assertEqual(self.call(line, "cat"), "PUT\nwatched\n1\n")
+        self.assertIn('"type":"PUT"', self.call(line.replace("etcdctl", "kvctl"), "cat"))
+        self.call(line, "/no-such-program", code=1)
         self.assertIn("/no-such-program", self.stderr)
 
     def test_repeated_endpoints_add_up(self):
         line = f"etcdctl --endpoints unix://none --dial-timeout 100ms endpoint health --endpoints {self.server.endpoint}"
-        self.call(line, switch="true", code=1)
-        self.call(line)
+        self.call(line, code=1)
+        self.call(line.replace("etcdctl", "kvctl"))
         line = f"etcdctl --endpoints {self.server.endpoint} --endpoints unix://none --dial-timeout 1s put both -- -1"
-        self.call(line, switch="true")
-        self.call(line, code=69)
+        self.call(line)
+        self.call(line.replace("etcdctl", "kvctl"), code=69)
 
     def test_the_path_of_an_endpoint_and_options_of_a_single_get_are_ignored(self):
         self.call(f"etcdctl put ignoring 1 --endpoints http://{self.server.endpoint}/v3")
@@ -83,7 +81,7 @@ class Switch(KvctlTestCase):
 
     def in_background(self, line, interrupt):
         process = subprocess.Popen(line.split(), executable=testenv.binary("kvctl"), stdout=subprocess.PIPE,
-                                   env=testenv.environment(ETCDCTL_ENDPOINTS=self.server.endpoint, KVD_AS_ETCD="true"),
+                                   env=testenv.environment(ETCDCTL_ENDPOINTS=self.server.endpoint),
                                    preexec_fn=lambda: signal.signal(signal.SIGINT, interrupt))
         self.enterContext(process)
         self.addCleanup(process.kill)
@@ -111,36 +109,39 @@ class Switch(KvctlTestCase):
         server = self.enterContext(Cluster("kvd", 1)).servers[0]
         for line in ("put a 1", "put a 2", "compact 3"):
             self.call(f"etcdctl {line}", server=server)
-        told = json.loads(self.call("etcdctl watch a --rev 1 -w json", switch="true", server=server, code=5))
+        told = json.loads(self.call("etcdctl watch a --rev 1 -w json", server=server, code=5))
         self.assertEqual((told["CompactRevision"], told["Canceled"]), (3, True))
-        self.assertEqual(self.call("etcdctl watch a --rev 1", switch="true", server=server, code=5), "")
+        self.assertEqual(self.call("etcdctl watch a --rev 1", server=server, code=5), "")
 
-    def test_another_value_of_the_switch_is_an_error(self):
-        for line in ("etcdctl version", "etcdutl version", "etcd --version"):
-            self.call(line, switch="yes", code=USAGE)
-            self.assertIn("KVD_AS_ETCD must be true or false", self.stderr)
+    def test_the_variable_affects_only_a_server_that_is_called_kvd(self):
+        self.call("kvd --nonsense", code=USAGE)
+        self.call("kvd --nonsense", switch="true", code=2)
+        self.call("kvd --version", switch="yes", code=USAGE)
+        self.assertIn("KVD_AS_ETCD must be true or false", self.stderr)
+        for line in ("etcdctl version", "etcdutl version", "etcd --version", "kvctl version"):
+            self.call(line, switch="yes")
 
-    def test_json_has_the_keys_of_etcdctl_beside_those_of_earlier_releases(self):
+    def test_json_has_the_keys_of_etcdctl(self):
         lease = json.loads(self.call("etcdctl lease grant 600 -w json"))["ID"]
         told = json.loads(self.call(f"etcdctl lease timetolive {lease:x} -w json"))
-        self.assertEqual([told[key] for key in ("id", "ID", "granted-ttl", "grantedTTL", "ttl", "revision")],
-                         [lease, lease, 600, 600, told["TTL"], told["header"]["revision"]])
-        self.assertIn({"id": lease, "ID": lease}, json.loads(self.call("etcdctl lease list -w json"))["leases"])
+        self.assertEqual(set(told), {"cluster_id", "member_id", "revision", "raft_term", "id", "ttl", "granted-ttl", "keys"})
+        self.assertEqual((told["id"], told["granted-ttl"]), (lease, 600))
+        self.assertIn({"id": lease}, json.loads(self.call("etcdctl lease list -w json"))["leases"])
         response = json.loads(self.call("etcdctl txn -w json", stdin="\nput t 1\n\n\n"))["responses"][0]["Response"]
         self.assertEqual(response["response_put"], response["ResponsePut"])
         self.assertNotIn("ttl", json.loads(self.call(f"kvctl lease timetolive {lease:x} -w json")))
 
     def test_all_keys_can_be_deleted_as_with_etcdctl(self):
-        for line, more, stdin in (("del", ("", "--prefix"), ""), ("del", ("", "--from-key=true"), ""), ("txn", (), '\ndel "" --prefix\n')):
+        for line, more, stdin in (("del", ("", "--prefix"), ""), ("del", ("", "--from-key=true"), ""), ("txn", (), '\ndel "" --prefix\n\n\n')):
             self.call("etcdctl put left over")
             self.call(f"kvctl {line}", *more, stdin=stdin, code=65 if stdin else USAGE)
             self.call(f"etcdctl {line}", *more, stdin=stdin)
-            self.call("etcdctl get left", code=NO)
+            self.call("kvctl get left", code=NO)
 
     def test_further_arguments_and_blank_values_are_ignored(self):
         self.call("etcdctl put words hello world")
         self.assertIn('ignores the argument "world"', self.stderr)
-        self.call("etcdctl put words other --if-mod-rev=-1", code=USAGE)
+        self.call("etcdctl put words other --if-mod-rev=-1", code=1)
         self.assertEqual(self.call("etcdctl get words --limit -1 --order= --password unused"), "words\nhello\n")
 
     def test_passwords_can_come_from_a_pipe(self):
@@ -148,15 +149,15 @@ class Switch(KvctlTestCase):
         self.call("etcdctl user add root", stdin="right\nright\n", server=server)
         # The value must not lose its first line to the prompt.
         self.call("etcdctl --user root put k", stdin="first\nsecond", server=server)
-        self.call("etcdctl --user root txn", stdin="\n\ndel k\n\n", server=server, code=NO_PERMISSION)
+        self.call("etcdctl --user root txn", stdin="\n\ndel k\n\n", server=server, code=3)
         self.call("etcdctl auth enable", server=server)
-        self.assertEqual(self.call("etcdctl --user root lock l cat", stdin="right\nfor the command", server=server), "for the command")
-        self.assertEqual(self.call("etcdctl --user root get k", stdin="right\n", server=server), "k\nfirst\nsecond\n")
+        self.assertEqual(self.call("etcdctl --user root lock l cat", stdin="right\nnext job", server=server), "Password: \n")
+        self.assertEqual(self.call("etcdctl --user root get k", stdin="right\n", server=server), "Password: \nk\nfirst\nsecond\n")
         self.call("etcdctl --user root user add app", stdin="new\nnew\nright\n", server=server)
-        self.call("etcdctl --user app:new get k", server=server, code=NO_PERMISSION)
+        self.call("etcdctl --user app:new get k", server=server, code=1)
         self.assertIn("permission denied", self.stderr)
-        self.assertEqual(self.call("etcdctl --user root get none", switch="true", stdin="right\n", server=server), "Password: \n")
-        self.call("etcdctl --user root:wrong get k", switch="true", server=server, code=2)
+        self.assertEqual(self.call("etcdctl --user root get none", stdin="right\n", server=server), "Password: \n")
+        self.call("etcdctl --user root:wrong get k", server=server, code=2)
 
     def test_a_removed_member_exits_with_0(self):
         with Cluster("kvd", 2, ("--strict-reconfig-check=false",), {"KVD_AS_ETCD": "true"}) as cluster:
@@ -174,14 +175,6 @@ class Switch(KvctlTestCase):
             self.assertEqual(server.wait_exit(), 2)
             self.assertIn("ended by SIGABRT", server.log())
             self.assertEqual(server.start().wait_healthy().terminate(), -signal.SIGTERM)
-
-    def test_a_member_without_a_setting_for_compaction_says_how_much_history_it_keeps(self):
-        for options, switch, is_told in (("", "true", True), ("", None, False), ("--auto-compaction-retention=1h", "true", False),
-                                         ("--auto-compaction-mode=revision", "true", False)):
-            self.call(f"kvd config check {options}", switch=switch)
-            self.assertEqual("older than one hour" in self.stderr, is_told, (options, switch))
-        with Cluster("kvd", 1, environment={"KVD_AS_ETCD": "true"}) as cluster:
-            cluster.servers[0].wait_for_log('"warn"', "older than one hour")
 
     def test_a_member_starts_with_a_key_that_etcd_ignores(self):
         file = self.directory / "etcd.yaml"
@@ -208,7 +201,7 @@ class Switch(KvctlTestCase):
             events = [json.loads(line) for line in cluster.servers[0].log().splitlines()[1:]]
         self.assertEqual({event["level"] for event in events}, {"info", "warn"})
         self.assertNotIn("KVD_AS_ETCD", str(events))
-        self.call("etcd --election-timeout 1", switch="true", code=1)
+        self.call("etcd --election-timeout 1", code=1)
         self.assertIn("election-timeout", json.loads(self.stderr)["msg"])
         with Cluster("kvd", 1, ("--log-format=console",), {"KVD_AS_ETCD": "true"}) as cluster:
             cluster.servers[0].wait_for_log("event=serving")

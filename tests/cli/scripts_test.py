@@ -156,7 +156,7 @@ class CommandLines(ScriptTestCase):
         etcdctl = self.directory / "etcdctl"
         etcdctl.symlink_to(testenv.binary("kvctl"))
         for line, code in (("pu k v", OK), ("--limit 1 g k --prefix=1", OK), ("compact 2", OK), ("mem l", OK), ("end he", OK),
-                           ("lea l", OK), ("lo name true --ttl 5", OK), ("l name", USAGE), ("de k", USAGE)):
+                           ("lea l", OK), ("lo name true --ttl 5", OK), ("l name", 1), ("de k", 1)):
             self.assertEqual(self.run_raw([etcdctl, *line.split()]).returncode, code, line)
         self.kvctl("pu", "k", "v", code=USAGE)
 

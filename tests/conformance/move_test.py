@@ -107,10 +107,9 @@ class OneMember(unittest.TestCase):
                 self.assertLess(int(found[1]), keys.header.revision, "the database was behind")
                 after = state(server)
                 self.assertEqual((after["keys"], after["leases"]), ([str(kv) for kv in keys.kvs], before["leases"]))
-                server.wait_for_log("configuration-warning", "older than one hour")
-                printed = move_stopped(server)
-                self.assertIn("older than one hour", printed)
-                self.assertNotIn("older than one hour", move_stopped(server, "--auto-compaction-retention=0"))
+                shown = subprocess.run([testenv.binary("kvd"), "config", "check", "--show", *server.command()[1:]],
+                                       capture_output=True, text=True, env=testenv.environment(), check=False).stdout
+                self.assertRegex(shown, r"auto-compaction-retention = 0 +# default of this store")
 
                 self.assertIn("running kvd", move_stopped(server, "--back", code=UNAVAILABLE))
                 server.kill()
@@ -346,7 +345,7 @@ class ThreeMembers(unittest.TestCase):
                     manifest.write_text(text)
                     command = start_from_guide("kvd move --manifest", server, {"/etc/kubernetes/manifests/etcd.yaml": manifest})
                     self.addCleanup(command.kill)
-                    moved = text.replace("etcd:3", "registry.example/kvd/etcd:3.7.0-kvd.0.6.0-etcd")
+                    moved = text.replace("etcd:3", "registry.example/kvd/etcd:3.7.0-kvd.0.7.0-etcd")
                     wait_until(lambda m=manifest, t=moved, c=command: m.read_text() == t or c.poll() is not None)
                     become("kvd", server)
                     self.assertIn("both have the hash", output_of(command))

@@ -53,7 +53,7 @@ class Node(Machine):
         """Any other image than kvd's has the real program of that name."""
         if not image.startswith(KVD_IMAGE) or command != "etcd":
             return [command]
-        return ["env", "KVD_AS_ETCD=true", "kvd"] if image.endswith("-etcd") else ["kvd"]
+        return ["env", "KVD_AS_ETCD=true", "kvd"]
 
     def api(self) -> Api | None:
         context = self._plane.credentials()

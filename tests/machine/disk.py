@@ -111,8 +111,7 @@ def make(disk: Path, kernel: Path, packages: Path, images: Path) -> None:
     install_debian(root, packages)
     add_programs(root)
     configure(root)
-    for name in ("kvd.tar", "kvd-etcd.tar"):
-        shutil.copy(images / name, root / "root")
+    shutil.copy(images / "kvd.tar", root / "root")
     decompress_kernel(next(root.glob("boot/vmlinuz-*")), kernel)
     machines.run("mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", "-d", root, disk, "16G")
     machines.run("rm", "-rf", "--one-file-system", root)

@@ -31,7 +31,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("steps", nargs="*", metavar="STEP", default=STEPS, help=f"{', '.join(STEPS)} (default: all)")
     parser.add_argument("--reuse", action="store_true", help="boot the disk that the last run has saved after kubeadm init")
     parser.add_argument("--images", type=Path, metavar="DIR", default=testenv.ROOT / "build/image",
-                        help="where kvd.tar and kvd-etcd.tar are; kvd is then not built")
+                        help="where kvd.tar is; kvd is then not built")
     parser.add_argument("--packages", type=Path, metavar="DIR", default=testenv.ROOT / "build/packages",
                         help="where the Debian packages are, with --images")
     options = parser.parse_args()

@@ -134,12 +134,17 @@ class ImageTest(unittest.TestCase):
         self.stop(server)
         self.assertTrue((self.image.root / "var/lib/etcd/from-environment.etcd").is_dir())
 
-    def test_only_the_second_tag_has_the_exit_codes_of_etcd(self):
-        as_etcd = Image(f"{LAYOUT}-etcd", Path(self.enterContext(tempfile.TemporaryDirectory(prefix="kvd-image-test-"))))
-        server = self.serve(["etcd", "--name=second-tag"])
-        codes = [image.start([program, "get", "missing"]).wait(SECONDS)
-                 for image in (self.image, as_etcd) for program in ("etcdctl", "kvctl")]
-        self.assertEqual(codes, [1, 1, 0, 1])
+    def test_both_tags_name_one_image(self):
+        index = json.loads((Path(LAYOUT) / "index.json").read_text(encoding="utf-8"))["manifests"]
+        names = sorted(one["annotations"]["io.containerd.image.name"] for one in index)
+        self.assertEqual(names, [names[0], names[0] + "-etcd"])
+        self.assertEqual(len({one["digest"] for one in index}), 1)
+        for_docker, = json.loads((Path(LAYOUT) / "manifest.json").read_text(encoding="utf-8"))
+        self.assertEqual([f"docker.io/library/{tag}" for tag in for_docker["RepoTags"]], names)
+
+    def test_the_name_of_a_program_decides_its_exit_codes(self):
+        server = self.serve(["etcd", "--name=names"])
+        self.assertEqual([self.image.start([program, "get", "missing"]).wait(SECONDS) for program in ("etcdctl", "kvctl")], [0, 1])
         self.stop(server)
 
 

@@ -39,6 +39,8 @@ kvd_python_test(healing_limits SCRIPT healing_test.py ARGUMENTS Refusals Setting
 kvd_python_test(embedded SCRIPT embedded_test.py LABELS server)
 kvd_python_test(progress SCRIPT progress_test.py LABELS server)
 kvd_python_test(distance SCRIPT distance_test.py LABELS release)
+# Sanitizers do not work with libfaketime.
+kvd_python_test(default_history SCRIPT default_history_test.py LABELS release)
 kvd_python_test(idle SCRIPT idle_test.py LABELS server)
 kvd_python_test(slow_parts SCRIPT slow_parts_test.py LABELS server)
 kvd_python_test(heavy_writes SCRIPT heavy_writes_test.py LABELS release)

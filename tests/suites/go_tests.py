@@ -66,7 +66,7 @@ def etcd_tests(programs: Path, logs: Path, minutes_max: int = 15, **variables: s
     """etcd's tests start kvd under the name etcd, and use it through etcd's own tools."""
     # They pass no variable of kvd on to a server, so a script sets them.
     program = shlex.quote(testenv.binary("kvd"))
-    (logs / "etcd").write_text(f'#!/bin/bash\nKVD_AS_ETCD=true KVD_CONVERT_RESTORED=true exec -a etcd {program} "$@"\n', encoding="utf-8")
+    (logs / "etcd").write_text(f'#!/bin/bash\nKVD_CONVERT_RESTORED=true exec -a etcd {program} "$@"\n', encoding="utf-8")
     (logs / "etcd").chmod(0o755)
     for name in ("etcdctl", "etcdutl"):
         (logs / name).symlink_to(testenv.tool(name, "etcd-client"))

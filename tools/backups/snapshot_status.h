@@ -60,7 +60,7 @@ class SnapshotVerifier {
 };
 
 /// Verifies the snapshot in the file `path`, or in `in` if that is "-". Prints the same information as
-/// etcdutl 3.5. With `follows_etcd` (etcd_switch.h), text also has the storage version, as since 3.6.
+/// etcdutl 3.5. With `follows_etcd`, text also has the storage version, as since 3.6.
 Outcome<void> print_snapshot_status(const std::string& path, std::istream& in, std::ostream& out,
                                     Format format, bool follows_etcd);
 

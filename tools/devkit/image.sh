@@ -2,7 +2,7 @@
 # Builds a container image of kvd from its Debian packages. No container engine is required.
 # usage: image.sh PACKAGES OUTPUT
 # PACKAGES: the directory of the .deb files. OUTPUT: the directory for the results: `kvd`, an OCI layout, and `kvd.tar`, the
-# same for `docker load`. `kvd-etcd` and `kvd-etcd.tar` have the tag VERSION-etcd, which differs only in setting KVD_AS_ETCD.
+# same for `docker load`. The image has the tags VERSION and VERSION-etcd.
 #
 # The image contains the programs and the shared libraries that they need, but no shell and no package manager. It can replace
 # etcd's image, because it has the same paths, ports, working directory and default command. The same packages and installed
@@ -66,9 +66,9 @@ make_rootfs() {
   printf '%s\n' '127.0.0.1 localhost' '::1 localhost' >"$ROOTFS/etc/hosts"
 }
 
-# make_image LAYOUT TAG [OPTION...]: creates the OCI layout. The options are for umoci config.
+# make_image LAYOUT: creates the OCI layout.
 make_image() {
-  local image=$1:$2
+  local image=$1:$VERSION
   tar --create --file "$WORK/layer.tar" --directory "$ROOTFS" --sort=name --format=gnu --numeric-owner --owner=0 --group=0 \
     --mtime="@$EPOCH" .
   umoci init --layout "$1"
@@ -78,32 +78,31 @@ make_image() {
     --config.env PATH=/usr/local/bin:/usr/bin --config.workingdir /var/lib/etcd --config.cmd /usr/local/bin/etcd \
     --config.exposedports 2379/tcp --config.exposedports 2380/tcp \
     --config.label org.opencontainers.image.title=kvd --config.label "org.opencontainers.image.version=$VERSION" \
-    --config.label org.opencontainers.image.licenses=Apache-2.0 "${@:3}"
+    --config.label org.opencontainers.image.licenses=Apache-2.0
+  umoci tag --image "$image" "$VERSION-etcd"
   umoci gc --layout "$1"
 }
 
-# make_archive LAYOUT TAG TAR: adds the name of the image, and a manifest for versions of Docker that do not support OCI
+# make_archive LAYOUT TAR: adds the names of the image, and a manifest for versions of Docker that do not support OCI
 # layouts.
 make_archive() {
   local manifest
-  jq -c --arg name "docker.io/library/kvd:$2" '.manifests[0].annotations["io.containerd.image.name"] = $name' \
+  jq -c '.manifests[].annotations |= . + {"io.containerd.image.name": "docker.io/library/kvd:\(.["org.opencontainers.image.ref.name"])"}' \
     "$1/index.json" >"$WORK/index.json"
   mv "$WORK/index.json" "$1/index.json"
   manifest=$(jq -r '.manifests[0].digest | sub(":"; "/")' "$1/index.json")
-  jq -c --arg tag "kvd:$2" 'def blob: "blobs/" + (.digest | sub(":"; "/"));
-    [{Config: (.config | blob), RepoTags: [$tag], Layers: [.layers[] | blob]}]' "$1/blobs/$manifest" >"$1/manifest.json"
-  tar --create --file "$3" --directory "$1" --sort=name --numeric-owner --owner=0 --group=0 --mtime="@$EPOCH" \
+  jq -c --arg tag "kvd:$VERSION" 'def blob: "blobs/" + (.digest | sub(":"; "/"));
+    [{Config: (.config | blob), RepoTags: [$tag, $tag + "-etcd"], Layers: [.layers[] | blob]}]' "$1/blobs/$manifest" >"$1/manifest.json"
+  tar --create --file "$2" --directory "$1" --sort=name --numeric-owner --owner=0 --group=0 --mtime="@$EPOCH" \
     --mode=u+rw,a+rX blobs index.json manifest.json oci-layout
 }
 
 main() {
-  rm -rf "$OUTPUT"/kvd{,-etcd}{,.tar}
+  rm -rf "$OUTPUT"/kvd{,.tar}
   make_rootfs
-  make_image "$OUTPUT/kvd" "$VERSION"
-  make_archive "$OUTPUT/kvd" "$VERSION" "$OUTPUT/kvd.tar"
-  make_image "$OUTPUT/kvd-etcd" "$VERSION-etcd" --config.env KVD_AS_ETCD=true
-  make_archive "$OUTPUT/kvd-etcd" "$VERSION-etcd" "$OUTPUT/kvd-etcd.tar"
-  echo "images kvd:$VERSION and kvd:$VERSION-etcd, $(du -sh "$ROOTFS" | cut -f 1): $OUTPUT/kvd.tar, $OUTPUT/kvd-etcd.tar" >&2
+  make_image "$OUTPUT/kvd"
+  make_archive "$OUTPUT/kvd" "$OUTPUT/kvd.tar"
+  echo "image kvd:$VERSION, $(du -sh "$ROOTFS" | cut -f 1): $OUTPUT/kvd.tar" >&2
 }
 
 main

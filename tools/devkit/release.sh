@@ -38,7 +38,6 @@ make_release() {
     cp "$DEBS"/*deb "$DIST"
     archive=kvd-v$(dpkg-deb --field "$DEBS"/kvd_*.deb Version)-linux-$(dpkg --print-architecture)
     cp "$ROOT/build/image/kvd.tar" "$DIST/$archive-image.tar"
-    cp "$ROOT/build/image/kvd-etcd.tar" "$DIST/$archive-image-etcd.tar"
   else
     say "the Debian packages and the image are left out, because they need Debian's toolchain"
   fi

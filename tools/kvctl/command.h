@@ -25,10 +25,9 @@ struct Io {
   AskSecret ask_secret;  ///< empty if kvctl cannot prompt
   bool in_is_terminal = false;
   bool out_is_terminal = false;
-  bool is_called_etcdctl = false;   ///< the program was started under this name
+  /// The program was started as etcdctl. run() clears it for a command that etcdctl does not have.
+  bool follows_etcd = false;
   bool has_warned_of_slip = false;  ///< set by warn_of_slip()
-  bool follows_etcd =
-      false;  ///< set by run(): it is, the command is etcdctl's, and the switch in etcd_switch.h is on
 };
 
 /// Everything that a command can use. The referenced objects outlive the command.
@@ -55,7 +54,7 @@ struct Context {
   /// Whether the output goes to a pipe or a file, in a format that nobody has asked for. Where a terminal
   /// would get other lines, a hint says so.
   [[nodiscard]] bool is_piped_by_default() const {
-    return !io.out_is_terminal && !io.is_called_etcdctl && !options.is_set("write-out");
+    return !io.out_is_terminal && !io.follows_etcd && !options.is_set("write-out");
   }
   /// Flushes standard output. Fails if it cannot be written.
   Outcome<void> flush() const {

@@ -8,9 +8,8 @@ namespace tools::kvctl {
 namespace {
 
 Outcome<ExitCode> run_version(Context& context) {
-  if (context.io.is_called_etcdctl) context.io.out << "etcdctl version: " << kv::api::kEtcdVersion << '\n';
   if (context.io.follows_etcd) {
-    context.io.out << "API version: 3.7\n";
+    context.io.out << "etcdctl version: " << kv::api::kEtcdVersion << "\nAPI version: 3.7\n";
     return kExitOk;
   }
   context.io.out << "kvctl version: " << kv::build_version()

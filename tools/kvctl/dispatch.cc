@@ -8,7 +8,6 @@
 
 #include "libraft/base/text.h"
 #include "libraft/base/url.h"
-#include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/cli/option_advice.h"
 #include "tools/common/cluster/contexts.h"
@@ -196,7 +195,7 @@ Outcome<const Command*> take_command(std::vector<std::string>& words, bool as_et
   if (is_restore(names)) return restore_with_kvsnap(remove_words(words, positions));
   if (names.size() == 2 && names[0] == "downgrade" && (names[1] == "validate" || names[1] == "enable")) {
     return refuse_usage(
-        "a rollback of kvd needs no preparation: restart each member with the older release, 0.3.0 or later. "
+        "a rollback of kvd needs no preparation: restart each member with the previous release. "
         "To go back to etcd, restore the file from: kvctl snapshot save --format etcd FILE");
   }
   if (!names.empty() && find_command(names[0]) == nullptr && verbs_of(names[0]).empty()) {
@@ -270,12 +269,10 @@ Outcome<ClientOptions> parse_command(const CommandSpec& command, std::span<const
 }
 
 Outcome<ClientOptions> options_of(const CommandSpec& command, const std::vector<std::string>& words,
-                                  const Environment& environment, Io& io) {
-  if (!io.is_called_etcdctl || !etcdctl::has_command(command.name))
-    return parse_command(command, command.options, words, environment, io.is_called_etcdctl);
+                                  const Environment& environment, bool as_etcdctl, Io& io) {
+  if (!io.follows_etcd) return parse_command(command, command.options, words, environment, as_etcdctl);
   const std::vector<OptionSpec> own = etcdctl::loosened(command.options);
-  const std::vector<std::string> given =
-      io.follows_etcd ? etcdctl::with_joined_endpoints(words, {own, common_options()}) : words;
+  const std::vector<std::string> given = etcdctl::with_joined_endpoints(words, {own, common_options()});
   TRY_ASSIGN(ClientOptions parsed, parse_command(command, own, given, environment, true));
   etcdctl::translate(command.name, command.options, parsed, io);
   return parsed;
@@ -283,16 +280,15 @@ Outcome<ClientOptions> options_of(const CommandSpec& command, const std::vector<
 
 Outcome<void> read_login_of(const CommandSpec& command, const ParsedOptions& parsed, Io& io,
                             Settings& settings) {
-  if (!io.is_called_etcdctl || !etcdctl::has_command(command.name))
-    return read_credentials(parsed, "user", "password", io.ask_secret, settings);
+  if (!io.follows_etcd) return read_credentials(parsed, "user", "password", io.ask_secret, settings);
   io.ask_secret = etcdctl::prompt_for(command.name, parsed, io);
-  return etcdctl::logs_in_last(command.name, io) ? Outcome<void>()
-                                                 : etcdctl::read_login(parsed, "", io, settings);
+  return etcdctl::logs_in_last(command.name) ? Outcome<void>()
+                                             : etcdctl::read_login(parsed, "", io, settings);
 }
 
 /// A command that kvctl runs does not inherit --endpoints, as with etcdctl: it would lack the credentials.
 void note_cluster_of_child(const Context& context, const Environment& environment) {
-  if (context.command.empty() || context.io.is_called_etcdctl) return;
+  if (context.command.empty() || context.io.follows_etcd) return;
   const auto child = parse_with_saved_settings({}, {}, environment);
   if (!child) return;
   const std::string ours = context.options.text("endpoints");
@@ -367,10 +363,10 @@ bool only_reads(const CommandSpec& command, const ParsedOptions& parsed) {
 
 Outcome<ExitCode> run_command(const Command& command, const std::vector<std::string>& words,
                               const std::vector<std::string>& to_run, const Environment& environment,
-                              Io& io) {
+                              bool as_etcdctl, Io& io) {
   TRY_ASSIGN(const auto misread, check_option_names("kvctl", command.spec, common_options(), words));
   for (const std::string& warning : misread) io.err << "warning: " << warning << '\n';
-  TRY_ASSIGN(const ClientOptions parsed, options_of(command.spec, words, environment, io));
+  TRY_ASSIGN(const ClientOptions parsed, options_of(command.spec, words, environment, as_etcdctl, io));
   if (!parsed.unread_choice.empty() && !only_reads(command.spec, parsed) &&
       !parsed.is_set("expect-cluster")) {
     return refuse(kExitNoInput,
@@ -381,9 +377,8 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   for (const std::string& warning : parsed.context_warnings) io.err << "warning: " << warning << '\n';
   TRY(check_arguments("kvctl", command.spec, parsed.arguments().size()));
   TRY_ASSIGN(Settings settings, read_settings(parsed));
-  settings.is_called_etcdctl = io.is_called_etcdctl;
   settings.follows_etcd = io.follows_etcd;
-  set_shows_hints(io.err, io.err_is_terminal && !settings.quiet && !io.is_called_etcdctl);
+  set_shows_hints(io.err, io.err_is_terminal && !settings.quiet && !io.follows_etcd);
   // A format in the environment is meant for the commands that have it.
   if (std::ranges::count(command.formats, settings.format) == 0 &&
       parsed.origin("write-out") != "--write-out")
@@ -392,7 +387,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
                      std::vector(command.formats.begin(), command.formats.end())));
   if (settings.format == Format::kSimple && parsed.origin("write-out") == "--write-out")
     set_layout_columns(io.out, 0);
-  const bool discovers = uses_discovery(command.spec, parsed, io.is_called_etcdctl);
+  const bool discovers = uses_discovery(command.spec, parsed, as_etcdctl);
   if (discovers) TRY(discover_endpoints(parsed, io.err, settings));
   if (!command.spec.offline) TRY(read_login_of(command.spec, parsed, io, settings));
   settings.login_endpoints = parsed.login_endpoints;
@@ -459,10 +454,7 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
     io.out << completion_output("kvctl", words, completion_tables(words, environment)).value_or("");
     return kExitOk;
   }
-  if (io.is_called_etcdctl) {
-    TRY_ASSIGN(io.follows_etcd, read_etcd_switch(environment));
-    if (words.empty()) words = {"help"};
-  }
+  if (io.follows_etcd && words.empty()) words = {"help"};
   if (words.empty()) {
     set_layout_columns(io.err, layout_columns(io.out));
     TRY(print_short_help(io.err));
@@ -478,11 +470,14 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
     if (positions.size() == 1 && !verbs_of(words[positions[0]]).empty())
       return print_help(io.out, {words[positions[0]]});
   }
-  TRY_ASSIGN(const Command* command, take_command(words, io.is_called_etcdctl));
-  io.follows_etcd = io.follows_etcd && etcdctl::has_command(command->spec.name);
-  const std::vector<std::string> to_run = split_off_command(*command, words, io.is_called_etcdctl);
+  TRY_ASSIGN(const Command* command, take_command(words, io.follows_etcd));
+  // Under the name etcdctl, kvctl's own commands keep their behaviour, but choose the same cluster as the
+  // others.
+  const bool as_etcdctl = io.follows_etcd;
+  io.follows_etcd = as_etcdctl && etcdctl::has_command(command->spec.name);
+  const std::vector<std::string> to_run = split_off_command(*command, words, io.follows_etcd);
   if (asks_for_help(words)) return print_help(io.out, {std::string(command->spec.name)});
-  return run_command(*command, words, to_run, environment, io);
+  return run_command(*command, words, to_run, environment, as_etcdctl, io);
 } catch (const std::bad_alloc&) {
   return refuse(kExitOs, "out of memory");
 }
@@ -534,7 +529,7 @@ bool needs_only_known_command(const std::vector<std::string>& words) {
 
 int run(std::vector<std::string> words, const Environment& environment, Io& io) {
   set_terminal(io.out, io.out_is_terminal);
-  if (io.out_is_terminal && !io.is_called_etcdctl) set_layout_columns(io.out, terminal_columns());
+  if (io.out_is_terminal && !io.follows_etcd) set_layout_columns(io.out, terminal_columns());
   choose_colours(io.out, environment);
   auto outcome = run_with_descriptors([&] { return run_words(std::move(words), environment, io); });
   io.out.flush();

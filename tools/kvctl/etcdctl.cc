@@ -94,8 +94,7 @@ const Habits* find_habits(std::string_view name) {
 std::string expand_word(const std::string& before, const std::string& word) {
   std::optional<std::string_view> found;
   for (const Habits& command : kHabits) {
-    // Release 0.3.0 takes "comp" for compaction.
-    if (!command.name.starts_with(before + word) || command.name == "completion") continue;
+    if (!command.name.starts_with(before + word)) continue;
     const std::string_view rest = command.name.substr(before.size());
     const std::string_view next = rest.substr(0, rest.find(' '));
     if (found && *found != next) return word;
@@ -191,12 +190,10 @@ void translate(std::string_view command, std::span<const OptionSpec> options, Pa
     unset("password");
   }
   if (command == "del") set("all", "true");
-  if (command == "get" && io.follows_etcd) set("allow-missing", "true");
+  if (command == "get") set("allow-missing", "true");
   if (command == "user add" && parsed.is_on("no-password")) unset("new-user-password");
   if (command == "lock" && parse_integer(parsed.text("ttl")).value_or(1) <= 0) set("ttl", "60");
-  if (command == "make-mirror" && parsed.text("dest-prefix").empty() &&
-      (io.follows_etcd || parsed.is_on("no-dest-prefix")))
-    unset("dest-prefix");
+  if (command == "make-mirror" && parsed.text("dest-prefix").empty()) unset("dest-prefix");
 }
 
 AskSecret prompt_for(std::string_view command, const ParsedOptions& parsed, const Io& io) {
@@ -204,29 +201,22 @@ AskSecret prompt_for(std::string_view command, const ParsedOptions& parsed, cons
       command == "put" && parsed.arguments().size() == 1 && !parsed.is_on("ignore-value");
   return [&io, has_value_in_input,
           at_terminal = io.ask_secret](const std::string& prompt) -> Outcome<std::string> {
-    // Earlier releases ask at the terminal even if the input is redirected.
-    if (at_terminal && (io.in_is_terminal || !io.follows_etcd || has_value_in_input)) {
+    if (at_terminal && (io.in_is_terminal || has_value_in_input)) {
       auto answer = at_terminal(prompt);
       if (answer || answer.error().exit != kExitUsage) return answer;
     }
-    if (io.follows_etcd) io.out << prompt << '\n';
+    io.out << prompt << '\n';
     if (has_value_in_input) return refuse_usage("there is no terminal, and standard input has the value");
-    Outcome<std::string> line = read_password_line(io.in);
-    // It may be the first line of a transaction, which would then mean something else.
-    if (line && line->empty() && !io.follows_etcd)
-      return refuse(kExitNoPermission, "the password is read from standard input, but that line is empty");
-    return line;
+    return read_password_line(io.in);
   };
 }
 
 Outcome<void> read_login(const ParsedOptions& parsed, const std::string& prefix, const Io& io,
                          Settings& settings) {
   // A colon without a password must not take one from the input.
-  const bool may_ask = !parsed.text(prefix + "user").contains(':') || (io.in_is_terminal && !io.follows_etcd);
-  const AskSecret ask = [&](const std::string& prompt) {
-    return io.ask_secret(!io.follows_etcd ? prompt
-                         : prefix.empty() ? "Password: "
-                                          : "Destination Password: ");
+  const bool may_ask = !parsed.text(prefix + "user").contains(':');
+  const AskSecret ask = [&](const std::string& /*prompt*/) {
+    return io.ask_secret(prefix.empty() ? "Password: " : "Destination Password: ");
   };
   Outcome<void> read =
       read_credentials(parsed, prefix + "user", prefix + "password", may_ask ? ask : nullptr, settings);
@@ -237,10 +227,8 @@ Outcome<void> read_login(const ParsedOptions& parsed, const std::string& prefix,
   return {};
 }
 
-bool logs_in_last(std::string_view command, const Io& io) {
-  if (command == "make-mirror") return io.follows_etcd;
-  return io.is_called_etcdctl && (command == "user add" || command == "user passwd") &&
-         (io.follows_etcd || !io.in_is_terminal);
+bool logs_in_last(std::string_view command) {
+  return command == "make-mirror" || command == "user add" || command == "user passwd";
 }
 
 Outcome<ExitCode> with_login(const Context& context,

@@ -1,6 +1,5 @@
-// kvctl under the name etcdctl: accepts what etcdctl accepts, and turns it into a command line of kvctl. With
-// the switch in etcd_switch.h, it also has etcdctl's exit codes. man/guides/differences-from-etcd.md lists
-// what remains.
+// kvctl under the name etcdctl: accepts what etcdctl accepts, and turns it into a command line of kvctl. It
+// also has etcdctl's exit codes. man/guides/differences-from-etcd.md lists what remains.
 #pragma once
 
 #include <functional>
@@ -44,7 +43,7 @@ Outcome<void> read_login(const ParsedOptions& parsed, const std::string& prefix,
                          Settings& settings);
 
 /// Whether `command` reads another password before that of its login, and therefore calls with_login().
-bool logs_in_last(std::string_view command, const Io& io);
+bool logs_in_last(std::string_view command);
 /// Reads the login, and calls `action` with a context that has it.
 Outcome<ExitCode> with_login(const Context& context,
                              const std::function<Outcome<ExitCode>(Context&)>& action);

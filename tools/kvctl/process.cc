@@ -27,7 +27,7 @@ int kvctl_main(int argc, char** argv) {
                       .ask_secret = tools::read_password_from_terminal,
                       .in_is_terminal = isatty(STDIN_FILENO) == 1,
                       .out_is_terminal = isatty(STDOUT_FILENO) == 1,
-                      .is_called_etcdctl = std::string_view(argv[0]).ends_with("etcdctl")};
+                      .follows_etcd = std::string_view(argv[0]).ends_with("etcdctl")};
   const int exit = tools::kvctl::run({argv + 1, argv + argc}, tools::process_environment, io);
   tools::end_by_caught_signal(exit);
   return exit;

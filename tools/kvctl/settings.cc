@@ -114,7 +114,7 @@ std::string login_advice(const Settings& settings, std::string_view error) {
   const bool is_refused =
       error.contains("etcdserver: permission denied") || error.contains(": authentication failed") ||
       error.contains("etcdserver: user name not found") || error.contains("etcdserver: invalid auth token");
-  if (!is_refused || settings.is_called_etcdctl) return "";
+  if (!is_refused || settings.follows_etcd) return "";
   if (!settings.user.empty() || !settings.token.empty())
     return settings.user_origin.starts_with("--") ? "" : "; the user comes from " + settings.user_origin;
   if (settings.tls.cert_file.empty()) return "";

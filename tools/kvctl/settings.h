@@ -24,7 +24,6 @@ struct Settings : kv::client::Settings {
   bool serializable = false;
   bool debug = false;
   bool quiet = false;
-  bool is_called_etcdctl = false;               ///< see Io
   bool follows_etcd = false;                    ///< see Io
   std::optional<std::string> login_endpoints;   ///< see ClientOptions
   std::string user_origin;                      ///< see ClientOptions

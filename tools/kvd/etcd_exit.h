@@ -1,4 +1,4 @@
-// The exit codes of etcd's server, which kvd uses under the switch in tools/common/cli/etcd_switch.h.
+// The exit codes of etcd's server, which kvd uses under that name.
 #pragma once
 
 #include "tools/common/cli/options.h"

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "libkv/api/context.h"
+#include "libkv/directory/member_files.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/member.h"
 #include "libkv/member/recovery.h"
@@ -28,7 +29,6 @@
 #include "libraft/base/thread.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/pem_mistakes.h"
-#include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
@@ -69,10 +69,10 @@ int exit_code(const raft::Error& error) {
   return failure_of(error).exit;
 }
 
-/// Set at the start if the switch in etcd_switch.h is on.
-bool has_etcd_switch = false;
-/// The same, if this process is a server.
+/// Set at the start if the program is called etcd, or kEtcdSwitch is on.
 bool follows_etcd = false;
+/// Whether the log and the exit codes are etcd's. kvd's own commands, which etcd lacks, keep theirs.
+bool reports_as_etcd = false;
 
 /// Set once the settings are read, if this process is a server that has log files.
 std::optional<LogOptions> log_files;
@@ -80,7 +80,7 @@ std::optional<LogOptions> log_files;
 void copy_errors_to_log_files(const Config& config) {
   if (std::ranges::none_of(config.log_outputs, is_log_file)) return;
   log_files = LogOptions{.json = config.log_json,
-                         .has_etcd_levels = follows_etcd,
+                         .has_etcd_levels = reports_as_etcd,
                          .outputs = config.log_outputs,
                          .rotation = config.log_rotation,
                          .only_files = true};
@@ -92,7 +92,7 @@ void log_fatal_error(const LogOptions& options, const std::string& text) {
 }
 
 int print_error(const std::string& text, int code) {
-  if (follows_etcd) {
+  if (reports_as_etcd) {
     log_fatal_error({.json = true, .has_etcd_levels = true}, text);
   } else {
     std::fprintf(stderr, "%skvd: %s\n", stderr_is_journal() ? "<3>" : "", raft::printable_text(text).c_str());
@@ -101,7 +101,7 @@ int print_error(const std::string& text, int code) {
   return code;
 }
 int print_error(const Failure& start_error) {
-  const bool aborts = follows_etcd && start_error.cause == raft::Cause::kNoThread;
+  const bool aborts = reports_as_etcd && start_error.cause == raft::Cause::kNoThread;
   return print_error(start_error.text, aborts ? kEtcdExitAbort : static_cast<int>(start_error.exit));
 }
 int print_error(const raft::Error& error) {
@@ -141,7 +141,7 @@ Outcome<Settings> read_config_file(const Settings& settings, std::vector<std::st
   if (read_all(in, kConfigFileBytesMax, text) == ReadAll::kTooLong)
     return refuse(kExitConfig, path + ": is larger than 1 MiB; see --config-file");
   // etcd ignores unknown keys, so the files that installers write for it can have some.
-  const UnknownKeys unknown = has_etcd_switch ? UnknownKeys::kWarn : UnknownKeys::kRefuse;
+  const UnknownKeys unknown = follows_etcd ? UnknownKeys::kWarn : UnknownKeys::kRefuse;
   if (auto added = add_file(of_file, text, path, &warnings, unknown); !added) {
     return refuse(kExitConfig, added.error().text());
   }
@@ -160,7 +160,7 @@ Outcome<Collected> collect_settings(const std::vector<std::string>& arguments) {
   auto settings = parse_arguments(arguments);
   if (!settings) {
     // For etcd, a word that is no option is an invalid setting.
-    const bool is_setting = follows_etcd && !settings.error().where.starts_with('-');
+    const bool is_setting = reports_as_etcd && !settings.error().where.starts_with('-');
     return refuse(is_setting ? kExitConfig : kExitUsage, settings.error().text());
   }
   add_environment(*settings, process_environment);
@@ -168,7 +168,7 @@ Outcome<Collected> collect_settings(const std::vector<std::string>& arguments) {
   TRY_ASSIGN(Settings of_file, read_config_file(*settings, warnings));
   Settings fallback = of_file;
   add_service_defaults(fallback, process_environment);
-  if (follows_etcd) fallback.try_emplace("log-format", Setting{"json", kEtcdSwitch});
+  if (reports_as_etcd) fallback.try_emplace("log-format", Setting{"json", "the default of etcd"});
   for (std::string& warning : drop_foreign_variables(*settings, fallback))
     warnings.push_back(std::move(warning));
   settings->merge(fallback);
@@ -176,21 +176,11 @@ Outcome<Collected> collect_settings(const std::vector<std::string>& arguments) {
       .settings = std::move(*settings), .of_file = std::move(of_file), .warnings = std::move(warnings)};
 }
 
-/// For those who come from etcd. Returns nothing if the settings say how much history to keep.
-std::optional<std::string> history_notice(const Settings& settings, const Config& config) {
-  if (settings.contains("auto-compaction-retention") ||
-      config.auto_compaction.mode != kv::AutoCompactionOptions::Mode::kPeriodic)
-    return std::nullopt;
-  return "--auto-compaction-retention is not set, so kvd compacts history that is older than one hour, "
-         "whereas etcd keeps it; set the option to 0 to keep all history, or to 1h to confirm the default";
-}
-
 /// Checks the settings. Includes errors that only matter for the first start if the data directory is not in
 /// use yet, and warns of unknown environment variables.
 CheckedConfig check_settings_and_environment(const Collected& collected, bool moves = false) {
   CheckedConfig checked = check_settings(collected.settings, kv::member::look_up_host);
-  checked.parsed.follows_etcd = follows_etcd;
-  checked.parsed.has_probes_for_kubeadm = follows_etcd;
+  checked.config.follows_etcd = checked.parsed.follows_etcd = follows_etcd;
   report_contradictions(collected.settings, collected.of_file, checked);
   if (!moves && is_first_start(checked.config) && !must_convert_restored(checked.config)) {
     checked.errors.insert(checked.errors.end(), checked.first_start_errors.begin(),
@@ -306,7 +296,7 @@ std::optional<int> run_until_stopped(std::unique_ptr<Member> node, Process& proc
       node->stop(milliseconds(0));
       process.log.flush();
       const int code = print_error(running.error());
-      return follows_etcd && is_removed ? 0 : code;  // for etcd, that is no failure
+      return reports_as_etcd && is_removed ? 0 : code;  // for etcd, that is no failure
     }
     if (signal == SIGHUP) {
       reload(process);
@@ -331,7 +321,7 @@ int run(std::vector<std::string> arguments, Settings settings, const CheckedConf
                   .settings = std::move(settings),
                   .log = Log({.level = checked.config.log_level,
                               .json = checked.config.log_json,
-                              .has_etcd_levels = follows_etcd,
+                              .has_etcd_levels = reports_as_etcd,
                               .journal = stderr_is_journal(),
                               .send_to_journal = find_journal(),
                               .outputs = checked.config.log_outputs,
@@ -432,7 +422,11 @@ int report_check(const CheckedConfig& checked, bool moves = false) {
 }
 
 /// `kvd config check`. Without --show, scripts get only the exit code and the warnings.
-int check_command(const Settings& settings, const CheckedConfig& checked, bool shows) {
+int check_command(Settings settings, const CheckedConfig& checked, bool shows) {
+  if (const kv::DataDirectory data = checked.config.directory();
+      (follows_etcd && !data.is_in_use()) || data.is_moving() ||
+      kv::MemberFiles(data).has(kv::kKeepsHistoryFile))
+    settings.try_emplace("auto-compaction-retention", Setting{"0", "default of this store"});
   if (shows && (std::fputs(effective_settings(settings, checked.config).c_str(), stdout) < 0 ||
                 std::fflush(stdout) != 0))
     return print_error("cannot write to standard output", kExitIo);
@@ -493,18 +487,13 @@ int main_with(std::vector<std::string> arguments) {
   if (!check_only && !moves && !recover) copy_errors_to_log_files(checked.config);
   for (const std::string& error : checked.errors) print_error(error, kExitConfig);
   if (!checked.errors.empty())
-    return follows_etcd && has_malformed_option(settings) ? kExitUsage : kExitConfig;
-  const auto notice = history_notice(settings, checked.config);
-  if (notice && !moves &&
-      (has_etcd_switch || checked.config.directory().is_moving() || must_convert_restored(checked.config)))
-    checked.warnings.push_back(*notice);
+    return reports_as_etcd && has_malformed_option(settings) ? kExitUsage : kExitConfig;
   if (check_only) return check_command(settings, checked, shows);
   if (moves_back && !manifest->path.empty())
     return print_error("--back cannot be used with --image", kExitUsage);
   if (moves_back) return run_as_tool([&] { return move_back_command(checked.config); });
   if (moves) {
     const int code = report_check(checked, true);
-    if (code == kExitOk && notice) std::fprintf(stderr, "kvd: %s\n", notice->c_str());
     return code != kExitOk ? code : run_as_tool([&] { return move_command(checked.config, *manifest); });
   }
   if (recover) {
@@ -515,14 +504,17 @@ int main_with(std::vector<std::string> arguments) {
   return run(std::move(arguments), std::move(settings), checked);
 }
 
-int main_with_switch(const std::vector<std::string>& arguments) {
-  const Outcome<bool> is_on = read_etcd_switch(process_environment);
-  if (!is_on) return print_error(is_on.error());
-  has_etcd_switch = *is_on;
-  follows_etcd = *is_on && (arguments.empty() || std::ranges::count(kCommandWords, arguments.front()) == 0);
-  follows_etcd ? crash_as_etcd() : exit_on_lack_of_threads();
+int main_as(std::string_view name, const std::vector<std::string>& arguments) {
+  const std::string value = raft::lower_case(process_environment(kEtcdSwitch).value_or(""));
+  follows_etcd = name.ends_with("etcd") || value == "true" || value == "t" || value == "1";
+  if (!follows_etcd && !value.empty() && value != "false" && value != "f" && value != "0")
+    return print_error(std::string("environment variable ") + kEtcdSwitch + " must be true or false",
+                       kExitUsage);
+  reports_as_etcd =
+      follows_etcd && (arguments.empty() || std::ranges::count(kCommandWords, arguments.front()) == 0);
+  reports_as_etcd ? crash_as_etcd() : exit_on_lack_of_threads();
   const int code = main_with(arguments);
-  return follows_etcd ? etcd_exit_code(code) : code;
+  return reports_as_etcd ? etcd_exit_code(code) : code;
 }
 
 }  // namespace
@@ -533,5 +525,5 @@ int main(int argc, char** argv) {
   tools::kvd::tune_allocator();
   // protobuf would write a line to standard error for every invalid string that a client sends.
   tools::silence_protobuf();
-  return tools::kvd::main_with_switch(std::vector<std::string>(argv + 1, argv + argc));
+  return tools::kvd::main_as(argv[0], std::vector<std::string>(argv + 1, argv + argc));
 }

@@ -262,7 +262,8 @@ const auto kOptions = std::to_array<Option>({
     parsed("auto-compaction-retention", kRetention, duration_text(kDefaults.auto_compaction.period),
            "history to keep; 0: all"),
     note("With periodic, it is a duration or a number of hours. With revision, it is a number of revisions, "
-         "and all are kept by default."),
+         "and all are kept by default. The default of one hour does not apply to a store that was created "
+         "under the name etcd, or moved from etcd: that keeps all history."),
     heading("Client requests"),
     supported("max-request-bytes", kCount, &Config::max_request_bytes, "maximum request size, in bytes",
               {.measure = Measure::kBytes}),

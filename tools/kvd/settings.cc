@@ -6,7 +6,6 @@
 #include <string_view>
 
 #include "libraft/base/text.h"
-#include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/help.h"
 #include "tools/kvd/options.h"
 

@@ -14,6 +14,9 @@
 
 namespace tools::kvd {
 
+/// This variable gives a server that is called kvd the behaviour that it has under the name etcd.
+inline constexpr const char* kEtcdSwitch = "KVD_AS_ETCD";
+
 /// The first words of the commands that take the options of the server.
 inline constexpr auto kCommandWords =
     std::to_array<std::string_view>({"config", "join", "move", "recover", "help"});

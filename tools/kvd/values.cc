@@ -129,6 +129,7 @@ void read_retention(SettingsReader& reader, std::string_view name, Config& confi
   const bool unset = by_revision && !reader.is_set(name);
   const std::string text = unset ? "0" : reader.text(name);
   const std::int64_t number = parse_integer(text).value_or(-1);
+  config.compacts_by_default = !reader.is_set(name);
   kv::AutoCompactionOptions& options = config.auto_compaction;
   options = {};
   if (by_revision) {

@@ -8,10 +8,8 @@
 
 #include "libkv/api/context.h"
 #include "libkv/directory/layout.h"
-#include "libkv/version/version.h"
 #include "tools/backups/input.h"
 #include "tools/backups/snapshot_status.h"
-#include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/program.h"
 #include "tools/common/output/format.h"
 #include "tools/kvsnap/commands.h"
@@ -45,9 +43,8 @@ Outcome<void> etcdutl_restore(const ParsedOptions& parsed) {
   settings.try_emplace("bump-revision", Setting{.value = "0", .origin = "--bump-revision"});
   if (parsed.text("data-dir").empty() && !parsed.is_set("output-dir"))
     settings["data-dir"] = {.value = parsed.text("name") + ".etcd", .origin = "--data-dir"};
-  TRY_ASSIGN(const bool follows_etcd, read_etcd_switch(process_environment));
   const ParsedOptions options(std::move(settings), {kRestoreOptions, kEtcdutlCommon}, parsed.arguments());
-  TRY(restore_with(options, std::nullopt, follows_etcd ? std::cerr : std::cout));
+  TRY(restore_with(options, std::nullopt, std::cerr));
   // Scripts for etcd move the folder `member` away, and expect nothing else. kvd writes the file
   // `identity` again at its start.
   const auto guard = std::filesystem::path(options.text("data-dir")) / "identity";
@@ -65,8 +62,8 @@ Outcome<Format> result_format(const ParsedOptions& parsed) {
 
 Outcome<void> etcdutl_status(const ParsedOptions& parsed) {
   TRY_ASSIGN(const Format format, result_format(parsed));
-  TRY_ASSIGN(const bool follows_etcd, read_etcd_switch(process_environment));
-  return print_snapshot_status(parsed.arguments().front(), std::cin, std::cout, format, follows_etcd);
+  return print_snapshot_status(parsed.arguments().front(), std::cin, std::cout, format,
+                               /*follows_etcd=*/true);
 }
 
 Outcome<void> etcdutl_hash(const ParsedOptions& parsed) {
@@ -104,8 +101,6 @@ Outcome<void> etcdutl_version(const ParsedOptions& /*parsed*/) {
   const std::string version(kv::api::kEtcdVersion);
   std::cout << "etcdutl version: " << version << "\nAPI version: " << version.substr(0, version.rfind('.'))
             << '\n';
-  TRY_ASSIGN(const bool follows_etcd, read_etcd_switch(process_environment));
-  if (!follows_etcd) std::cout << "kvsnap version: " << kv::build_version() << '\n';
   return {};
 }
 
@@ -131,8 +126,7 @@ constexpr auto kEtcdutlCommands = std::to_array<Command>({
      .run = etcdutl_defrag},
     {.spec = {.name = "migrate", .summary = "Not supported: use kvsnap convert", .options = kEtcdutlMigrate},
      .run = etcdutl_migrate},
-    {.spec = {.name = "version", .summary = "Print the versions of the API and of kvsnap"},
-     .run = etcdutl_version},
+    {.spec = {.name = "version", .summary = "Print the version of etcd's API"}, .run = etcdutl_version},
 });
 
 }  // namespace

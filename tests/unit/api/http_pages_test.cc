@@ -98,16 +98,6 @@ TEST_F(HttpPagesTest, AMemberThatRefusesWritesForFullDisksIsAliveButNeitherHealt
   EXPECT_EQ(get("/readyz?exclude=disk_space").status, 200);
 }
 
-TEST_F(HttpPagesTest, TheChecksOfEtcdIgnoreHangsAndFullDisks) {
-  pages_ = http_pages(
-      context_, *metrics_, [] { return std::vector<PeerMetrics>(); }, Pages::kMetrics, ProbeChecks::kOfEtcd);
-  member_.present_conditions = {{.kind = Condition::Kind::kDisksFull}, {.kind = Condition::Kind::kDiskHung}};
-  member_.outage = ServingOutage{.reason = "behind"};
-  for (const char* page : {"/livez", "/readyz", "/health"}) EXPECT_EQ(get(page).status, 200) << page;
-  member_.learner = true;
-  EXPECT_EQ(get("/readyz").status, 503);
-}
-
 TEST_F(HttpPagesTest, ForKubeadmOnlyTheStartupProbeIgnoresAFullDisk) {
   pages_ = http_pages(
       context_, *metrics_, [] { return std::vector<PeerMetrics>(); }, Pages::kMetrics,

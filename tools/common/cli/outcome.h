@@ -36,7 +36,7 @@ enum ExitCode : int {
   kExitNotFound = 127,   ///< a command does not exist
 };
 
-/// The exit codes of etcdctl and etcdutl, which replace ours if a program follows etcd (etcd_switch.h).
+/// The exit codes of etcdctl and etcdutl, which replace ours under those names.
 enum class EtcdExit : std::uint8_t {
   kError = 1,
   kBadConnection = 2,  ///< also a login that has failed

@@ -14,7 +14,6 @@
 
 #include "libkv/version/version.h"
 #include "tools/common/cli/completion.h"
-#include "tools/common/cli/etcd_switch.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/cli/option_advice.h"
 #include "tools/common/cluster/contexts.h"
@@ -128,10 +127,8 @@ int run_program(const Program& program, int argc, char** argv) {
   set_shows_hints(std::cerr, ::isatty(STDERR_FILENO) == 1 && !is_etcdutl);
   choose_colours(std::cout, process_environment);
   const std::string name(program.name);
-  const Outcome<bool> follows_etcd = is_etcdutl ? read_etcd_switch(process_environment) : false;
-  Outcome<void> done =
-      follows_etcd ? dispatch(program, {argv + 1, argv + argc}) : refuse(follows_etcd.error());
-  if (!done && done.error().exit != kExitOk && follows_etcd.value_or(false))
+  Outcome<void> done = dispatch(program, {argv + 1, argv + argc});
+  if (!done && done.error().exit != kExitOk && is_etcdutl)
     done.error().exit = static_cast<ExitCode>(done.error().of_etcd);
   if (!done && !done.error().text.empty()) {
     std::fflush(stdout);

@@ -129,7 +129,7 @@ Outcome<ExitCode> run_grant_permission(Context& context) {
   request.set_name(context.options.arguments()[0]);
   TRY_ASSIGN(const auto type, permission_type(context.options.arguments()[1]));
   TRY_ASSIGN(KeyRange range, permission_range(context.options, 2));
-  if (context.options.arguments()[2].empty() && !range.range_end.empty() && !context.io.is_called_etcdctl) {
+  if (context.options.arguments()[2].empty() && !range.range_end.empty() && !context.io.follows_etcd) {
     context.io.err << "warning: KEY is empty, so the permission is for all keys"
                    << (covers_all_keys(range) ? "\n" : " before RANGE_END\n");
   }
@@ -225,15 +225,14 @@ Outcome<etcdserverpb::AuthUserAddRequest> new_user_request(Context& context) {
 }
 
 /// Like call_and_show(), for a request with a new password.
-Outcome<ExitCode> set_password(Context& context, std::string_view command, const auto& request,
-                               const std::string& text) {
+Outcome<ExitCode> set_password(Context& context, const auto& request, const std::string& text) {
   const auto send = [&](Context& logged_in) { return call_and_show(logged_in, request, text); };
-  return etcdctl::logs_in_last(command, context.io) ? etcdctl::with_login(context, send) : send(context);
+  return context.io.follows_etcd ? etcdctl::with_login(context, send) : send(context);
 }
 
 Outcome<ExitCode> run_user_add(Context& context) {
   TRY_ASSIGN(const auto request, new_user_request(context));
-  return set_password(context, "user add", request, "User " + request.name() + " created\n");
+  return set_password(context, request, "User " + request.name() + " created\n");
 }
 
 Outcome<ExitCode> run_user_delete(Context& context) {
@@ -268,7 +267,7 @@ Outcome<ExitCode> run_user_passwd(Context& context) {
   etcdserverpb::AuthUserChangePasswordRequest request;
   request.set_name(context.options.arguments()[0]);
   TRY_ASSIGN(*request.mutable_password(), new_password(context, request.name()));
-  return set_password(context, "user passwd", request, "Password updated\n");
+  return set_password(context, request, "Password updated\n");
 }
 
 Outcome<ExitCode> run_grant_role(Context& context) {

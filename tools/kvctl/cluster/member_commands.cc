@@ -128,7 +128,7 @@ Outcome<std::uint64_t> member_to_change(Context& context) {
   const auto member = find_member(*members, context.options.arguments()[0]);
   if (member) return member->id();
   // Scripts that repeat a removal look for these words.
-  if (context.io.is_called_etcdctl && member.error().exit == kExitNo)
+  if (context.io.follows_etcd && member.error().exit == kExitNo)
     return refuse(kExitNo, "etcdserver: member not found: " + member.error().text);
   return refuse(member.error());
 }
@@ -155,7 +155,7 @@ void print_added(Context& context, const MemberAddResponse& response, const std:
     context.io.out << '\n' << start_settings(response, name, context.options.text("peer-urls"));
     if (!context.io.follows_etcd) context.io.out << '\n' << join_command(response, name);
   }
-  if (context.io.is_called_etcdctl) return;
+  if (context.io.follows_etcd) return;
   warn_of_loopback_peers(context, response);
   if (name.empty()) return;
   for (const Member& member : response.members()) {

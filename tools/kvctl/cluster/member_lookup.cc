@@ -79,7 +79,7 @@ Outcome<Targets> endpoints_to_query(Context& context) {
     for (const std::string& url : member.clienturls()) {
       TRY_ASSIGN(targets.endpoints.emplace_back(), parse_endpoint(url));
       // Probes written for etcdctl pass where all members advertise 0.0.0.0 or a load balancer.
-      if (!context.io.is_called_etcdctl) targets.owners.push_back(member);
+      if (!context.io.follows_etcd) targets.owners.push_back(member);
     }
   }
   if (targets.endpoints.empty()) return refuse(kExitUnavailable, "no member has published its client URLs");

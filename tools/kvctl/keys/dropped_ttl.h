@@ -22,7 +22,7 @@ inline bool leaves_no_lease(const etcdserverpb::PutRequest& request) {
 inline void report_dropped_ttls(const Context& context, const std::vector<std::string>& keys,
                                 std::int64_t revision) {
   constexpr std::chrono::seconds kLookUpTimeout{5};
-  if (context.notices() == nullptr || context.io.is_called_etcdctl) return;
+  if (context.notices() == nullptr || context.io.follows_etcd) return;
   context.io.out.flush();
   const Until until{SteadyTime::clock::now() + kLookUpTimeout};
   etcdserverpb::RangeRequest request;

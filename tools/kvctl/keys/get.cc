@@ -27,7 +27,7 @@ Outcome<Style> read_style(const Context& context) {
   style.values_only = options.is_on("print-value-only");
   style.nul_terminated = options.is_on("print0");
   style.count_only = options.is_on("count-only");
-  if (style.keys_only && style.values_only && !context.io.is_called_etcdctl) {
+  if (style.keys_only && style.values_only && !context.io.follows_etcd) {
     return refuse_usage("--keys-only and --print-value-only cannot be used together");
   }
   if (style.nul_terminated && style.format != Format::kSimple) {

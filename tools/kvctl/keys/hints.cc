@@ -51,7 +51,7 @@ bool hint_at_similar_keys(const Context& context, const KeyRange& range, std::in
 
 bool explain_missing_key(const Context& context, const KeyRange& range, std::int64_t revision) {
   const bool is_directory = range.range_end.empty() && range.key.ends_with('/');
-  if (!is_directory || context.notices() == nullptr || context.io.is_called_etcdctl)
+  if (!is_directory || context.notices() == nullptr || context.io.follows_etcd)
     return hint_at_similar_keys(context, range, revision);
   context.io.out.flush();
   const std::string hint = describe_similar_keys(context, range.key, false, revision);

@@ -35,7 +35,7 @@ bool is_read_only(const TxnRequest& request) {
 
 Outcome<ParsedOptions> parse_request_words(Io& io, std::string_view verb, std::span<const OptionSpec> options,
                                            const std::vector<std::string>& words) {
-  if (!io.is_called_etcdctl) return parse_options({options, {}}, words);
+  if (!io.follows_etcd) return parse_options({options, {}}, words);
   auto parsed = parse_options({etcdctl::loosened_in_transaction(verb, options), {}}, words);
   if (parsed) etcdctl::translate(verb, options, *parsed, io);
   return parsed;

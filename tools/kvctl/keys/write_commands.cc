@@ -87,8 +87,8 @@ Outcome<std::string> value_to_put(const Context& context) {
     if (arguments.size() > 1) return refuse_usage("--ignore-value and VALUE cannot be used together");
     return std::string();
   }
-  if (arguments.size() > 1) return context.io.is_called_etcdctl ? arguments[1] : read_value(context, 1);
-  if (!context.io.is_called_etcdctl) return read_produced_value(context, context.input(), "standard input");
+  if (arguments.size() > 1) return context.io.follows_etcd ? arguments[1] : read_value(context, 1);
+  if (!context.io.follows_etcd) return read_produced_value(context, context.input(), "standard input");
   TRY_ASSIGN(std::string value, read_stream(context.input(), "standard input"));
   if (value.empty())
     return refuse_usage("VALUE is missing, and standard input is empty; for an empty value, write \"\"");

@@ -41,8 +41,6 @@ void write_as_etcdctl(JsonWriter& json, const etcdserverpb::LeaseGrantResponse& 
   json.key("ID").id(response.id()).key("TTL").number(response.ttl()).key("Error").string(response.error());
 }
 void write_as_etcdctl(JsonWriter& json, const etcdserverpb::LeaseTimeToLiveResponse& response) {
-  json.key("ID").id(response.id()).key("TTL").number(response.ttl());
-  if (response.grantedttl() != 0) json.key("grantedTTL").number(response.grantedttl());
   json.key("id").id(response.id()).key("ttl").number(response.ttl());
   json.key("granted-ttl").number(response.grantedttl()).key("keys");
   if (response.keys().empty()) {
@@ -55,20 +53,18 @@ void write_as_etcdctl(JsonWriter& json, const etcdserverpb::LeaseTimeToLiveRespo
 }
 void write_as_etcdctl(JsonWriter& json, const etcdserverpb::LeaseLeasesResponse& response) {
   json.key("leases").begin_array();
-  for (const auto& lease : response.leases())
-    json.begin_object().key("ID").id(lease.id()).key("id").id(lease.id()).end_object();
+  for (const auto& lease : response.leases()) json.begin_object().key("id").id(lease.id()).end_object();
   json.end_array();
 }
 
-/// Like show_response(). Under the name etcdctl, JSON has the keys of that program beside those of the API.
+/// Like show_response(). Under the name etcdctl, JSON has the keys of that program.
 void show_leases(const Context& context, const auto& response, const std::string& text,
                  const std::string& fields) {
-  if (!context.io.is_called_etcdctl || context.settings.format != Format::kJson)
+  if (!context.io.follows_etcd || context.settings.format != Format::kJson)
     return show_response(context, response, text, fields);
   const etcdserverpb::ResponseHeader& header = response.header();
   JsonWriter json(JsonEscapes::kGo, style_of(context.settings).hex_in_json());
-  write_json(json.begin_object().key("header"), header);
-  json.key("cluster_id").id(header.cluster_id()).key("member_id").id(header.member_id());
+  json.begin_object().key("cluster_id").id(header.cluster_id()).key("member_id").id(header.member_id());
   json.key("revision").number(header.revision()).key("raft_term").unsigned_number(header.raft_term());
   write_as_etcdctl(json, response);
   context.io.out << json.end_object().text() << std::endl;

@@ -145,7 +145,7 @@ std::string response_json(const google::protobuf::Message& response, const Style
 /// etcdctl 3.4 names the response to a request as in Go, and 3.7 as in the API. Under its name, both are
 /// there.
 std::string response_json(const etcdserverpb::TxnResponse& response, const Style& style) {
-  if (!style.is_called_etcdctl || response.responses().empty()) return to_json(response, style.hex_in_json());
+  if (!style.follows_etcd || response.responses().empty()) return to_json(response, style.hex_in_json());
   JsonWriter json(JsonEscapes::kGo, style.hex_in_json());
   write_json(json.begin_object().key("header"), response.header());
   if (response.succeeded()) json.key("succeeded").boolean(true);
@@ -182,7 +182,7 @@ std::string response_json(const etcdserverpb::WatchResponse& response, const Sty
   json.key("CompactRevision").number(response.compact_revision());
   json.key("Canceled").boolean(response.canceled());
   json.key("Created").boolean(response.created());
-  if (style.is_called_etcdctl) json.key("CancelReason").string(response.cancel_reason());
+  if (style.follows_etcd) json.key("CancelReason").string(response.cancel_reason());
   return json.end_object().take();
 }
 
@@ -236,7 +236,6 @@ Style style_of(const Settings& settings) {
   return {.format = settings.format,
           .hex = settings.hex,
           .decode = settings.decode,
-          .is_called_etcdctl = settings.is_called_etcdctl,
           .follows_etcd = settings.follows_etcd};
 }
 

@@ -25,8 +25,7 @@ struct Style {
   bool values_only = false;
   bool nul_terminated = false;  ///< --print0: end keys and values with a NUL byte instead of a newline
   bool count_only = false;
-  bool is_called_etcdctl = false;  ///< JSON also has the keys of etcdctl 3.7
-  bool follows_etcd = false;       ///< see Io
+  bool follows_etcd = false;  ///< see Io
 
   /// Whether IDs are hexadecimal. etcdctl applies --hex to those in the format fields, but not to most in
   /// JSON.

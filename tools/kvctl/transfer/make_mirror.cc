@@ -69,7 +69,7 @@ Outcome<Settings> destination_settings(const Context& context) {
   if (settings.tls.cert_file.empty() != settings.tls.key_file.empty()) {
     return refuse_usage("--dest-cert and --dest-key must be used together");
   }
-  TRY(context.io.is_called_etcdctl
+  TRY(context.io.follows_etcd
           ? etcdctl::read_login(options, "dest-", context.io, settings)
           : read_credentials(options, "dest-user", "dest-password", context.io.ask_secret, settings));
   return settings;
@@ -83,7 +83,7 @@ Outcome<PrefixMapping> prefix_mapping(const Context& context) {
   }
   if (options.is_on("no-dest-prefix")) mapping.destination.clear();
   if (options.is_set("dest-prefix")) mapping.destination = options.text("dest-prefix");
-  if (context.io.is_called_etcdctl || !mapping.destination.empty()) return mapping;
+  if (context.io.follows_etcd || !mapping.destination.empty()) return mapping;
   if (options.is_set("prefix") && mapping.prefix.empty()) {
     context.io.err << "warning: --prefix is empty, so all keys are copied\n";
   } else if (options.is_set("dest-prefix")) {
@@ -180,7 +180,7 @@ class Mirror {
   }
 
   void warn_of_lease(const mvccpb::KeyValue& kv) {
-    if (kv.lease() == 0 || context_.io.is_called_etcdctl || std::exchange(has_warned_, true)) return;
+    if (kv.lease() == 0 || context_.io.follows_etcd || std::exchange(has_warned_, true)) return;
     context_.io.err << "warning: keys with a lease, such as " << quote(kv.key())
                     << ", have no TTL in the destination: they only expire there while make-mirror runs"
                     << std::endl;
@@ -234,7 +234,7 @@ Outcome<ExitCode> run_make_mirror(Context& context) {
   TRY_ASSIGN(const PrefixMapping mapping, prefix_mapping(context));
   TRY_ASSIGN(const Settings settings, destination_settings(context));
   const auto run = [&](Context& source) { return mirror_to(settings, mapping, source); };
-  return etcdctl::logs_in_last("make-mirror", context.io) ? etcdctl::with_login(context, run) : run(context);
+  return context.io.follows_etcd ? etcdctl::with_login(context, run) : run(context);
 }
 
 }  // namespace

@@ -40,7 +40,7 @@ void warn_of_several_endpoints(const Context& context, const SnapshotSourceChoic
 Outcome<ExitCode> run_save(Context& context) {
   const std::string& path = context.options.arguments()[0];
   // A container image has kvctl under the name etcdctl, for existing backup jobs.
-  const bool is_chosen = context.options.is_set("format") || !context.io.is_called_etcdctl;
+  const bool is_chosen = context.options.is_set("format") || !context.io.follows_etcd;
   const std::string format = is_chosen ? context.options.text("format") : "etcd";
   AtomicFile file(path);
   TRY(file.open(context.settings.quiet));

@@ -121,7 +121,7 @@ Outcome<WatchResult> run_watch_loop(const Context& context, Watcher& watcher, st
   WatchResult result;
   while (limit == 0 || result.event_count < limit) {
     auto next = watcher.next(until);
-    if (!next && next.error().code == ErrorCode::kCompacted && context.io.is_called_etcdctl)
+    if (!next && next.error().code == ErrorCode::kCompacted && context.io.follows_etcd)
       next.error().text.insert(0, "etcdserver: mvcc: required revision has been compacted: ");
     if (!next && context.io.follows_etcd && watcher.cancellation() &&
         context.settings.format != Format::kSimple) {

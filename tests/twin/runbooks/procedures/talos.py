@@ -17,7 +17,7 @@ def _nodes(lab, count):
     nodes = lab.secure(lab.machines(count))
     for node in nodes:
         # etcd ignores the variable, whereas it would refuse the option.
-        node.style = lambda options: f"KVD_AS_ETCD=true KVD_CONVERT_RESTORED=true {CONFINED} etcd {flags(options)} {GATES}"
+        node.style = lambda options: f"KVD_CONVERT_RESTORED=true {CONFINED} etcd {flags(options)} {GATES}"
         node.options.update(auto_tls="false", peer_auto_tls="false", listen_client_http_urls=f"https://{node.address}:2383",
                             watch_progress_notify_interval="5s", tls_min_version="TLS1.3")
         lab.run(f"mkdir -m 700 {node.data}; mount --bind {node.data} {node.data}")

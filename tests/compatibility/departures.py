@@ -16,6 +16,8 @@ class Departure:
 
 
 DEPARTURES: list[Departure] = [
+    Departure("No metrics `kvd_state_odd`", facts=r"^metric kvd_state_(odd|agreed_index) "),
+    Departure("No file `kvd-etcd.tar`", "man/guides/kubernetes.md", old="kvd-etcd.tar", new="kvd.tar"),
 ]
 
 

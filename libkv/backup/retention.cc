@@ -155,13 +155,13 @@ std::uint64_t expiry_cutoff(const Catalog& catalog, std::uint64_t days) {
   return now - std::min(now, kept);
 }
 
-std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cutoff) {
+std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cutoff, std::uint64_t since) {
   std::vector<std::string> files;
   const std::set<const Backup*> needed = needed_backups(catalog, cutoff);
   std::map<History, std::uint64_t> oldest_kept;  // the index
   for (const Backup& backup : catalog.backups) {
     if (!needed.contains(&backup)) {
-      files.push_back(backup.path);
+      if (backup.time >= since) files.push_back(backup.path);
       continue;
     }
     std::uint64_t& oldest = oldest_kept.try_emplace(history_of(backup), backup.index).first->second;
@@ -174,7 +174,7 @@ std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cut
   std::map<std::string, bool> is_needed;  // a damaged segment has several pieces
   for (const Piece& piece : catalog.pieces) {
     is_needed[piece.path] |=
-        (piece.written >= cutoff && catalog.is_past(piece.written)) ||
+        piece.written < since || (piece.written >= cutoff && catalog.is_past(piece.written)) ||
         piece.last.index >= std::min(oldest_kept[history_of(piece)], last[history_of(piece)]);
     // Retention never removes the last entry of a backup that it keeps, or a later one.
     RAFT_CHECK(is_needed[piece.path] || piece.last.index < oldest_kept[history_of(piece)]);

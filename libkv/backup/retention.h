@@ -29,7 +29,8 @@ KV_EXPORT RetentionPlan plan_retention(const std::vector<KeepMarker>& markers, s
 /// are counted from the time before that.
 KV_EXPORT std::uint64_t expiry_cutoff(const Catalog& catalog, std::uint64_t days);
 /// Returns the files that no state after `cutoff` needs, backups first. So each history keeps its newest
-/// backup before that time, and all later files.
-KV_EXPORT std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cutoff);
+/// backup before that time, and all later files. Backups and pieces from before `since` are left out.
+KV_EXPORT std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cutoff,
+                                                 std::uint64_t since = 0);
 
 }  // namespace kv::backup

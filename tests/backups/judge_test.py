@@ -263,22 +263,32 @@ class Judge(BackupTest):
             self.run_tool("kvsnap", command, self.backups, code=os.EX_NOINPUT)
             self.assertIn("kvsnap status", self.said)
 
+    def add_old_backups(self):
+        """The first one has expired after 14 days."""
+        content = max(self.local_backups()).read_bytes()
+        copies = [self.backups / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(time.time() - days * 86400)) for days in (40, 20, 1)]
+        for copy in copies:
+            copy.write_bytes(content)
+        return copies
+
+    def choose_once(self, days):
+        """Makes a backup with this retention, and puts the settings back."""
+        settings = self.file.read_text()
+        self.file.write_text(f"{settings}KEEP_DAYS={days}\n")
+        self.run_tool("kvsnap", "backup")
+        self.file.write_text(settings)
+
     def test_the_trial_of_setup_leaves_the_default_retention(self):
+        self.choose_once(7)
         self.run_tool("kvsnap", "setup")
         self.assertEqual(list(self.storage.glob(".keep-*")), [])
-        newest = max(self.backups.rglob("*.snap"))
-        copies = [newest.parent / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(time.time() - days * 86400)) for days in (40, 20, 1)]
-        for copy in copies:
-            copy.write_bytes(newest.read_bytes())
+        copies = self.add_old_backups()
         self.run_tool("kvsnap", "prune")
         self.assertEqual([copy.exists() for copy in copies], [False, True, True])
 
     def test_the_retention_of_a_trial_ends_with_it_even_if_setup_is_killed(self):
-        self.run_tool("kvsnap", "backup")
-        [newest] = self.backups.glob("*.snap")
-        copies = [self.backups / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(time.time() - days * 86400)) for days in (40, 20, 1)]
-        for copy in copies:
-            copy.write_bytes(newest.read_bytes())
+        self.choose_once(7)
+        copies = self.add_old_backups()
         for line, keeps_oldest in (("KEEP_DAYS=4294967295\n", True), ("", False)):
             self.file.write_text(f"DATA_DIR={self.server.data_dir}\nBACKUP_DIR={self.backups}\n{line}")
             self.run_tool("kvsnap", "serve", "--once")
@@ -292,47 +302,74 @@ class Judge(BackupTest):
         self.run_tool("kvsnap", "upload")
         self.assertEqual(list(self.storage.glob(".keep-*")), [])
 
-    def test_setup_asks_before_the_default_retention_deletes_backups_on_the_remote(self):
+    def test_the_default_retention_spares_the_earlier_backups_on_the_remote(self):
         self.run_tool("kvsnap", "backup")
         self.run_tool("kvsnap", "upload")
         [stored] = self.storage.glob("*.snap.*")
         cluster, index, revision, branch, key, rest = stored.name.partition("Z-")[2].split("-")
-        for days in (60, 40):
+        for days in (60, 40, 1):
             then = int(time.time()) - days * 86400
             fields = (time.strftime("%Y-%m-%dT%H%M%SZ", time.gmtime(then)), cluster, index, revision, branch, key, f"{then}000")
             shutil.copy(stored, self.storage / f"{'-'.join(fields)}.{rest.partition('.')[2]}")
-        self.run_tool("kvsnap", "setup", code=USAGE)
-        self.assertIn("--keep-days", self.said)
-        self.run_tool("kvsnap", "setup", "--keep-days=90")
-        self.assertGreaterEqual(len(list(self.storage.glob("*.snap.*"))), 3)
+        earlier = set(self.storage.glob("*.snap.*"))
+        for marker in self.storage.glob(".keep-*"):
+            marker.unlink()
+        for command in (("setup",), ("upload",), ("serve", "--once")):
+            self.run_tool("kvsnap", *command)
+            self.assertLessEqual(earlier, set(self.storage.glob("*.snap.*")), command)
+        self.run_tool("kvsnap", "upload", "--keep-days=14")
+        self.assertFalse(min(earlier).exists())
 
-    def test_setup_asks_before_the_default_retention_deletes_backups_in_the_directory(self):
-        def configure(days):
-            self.file.write_text(f"DATA_DIR={self.server.data_dir}\nBACKUP_DIR={self.backups}\nKEEP_DAYS={days}\n")
+    def test_the_default_retention_spares_the_earlier_backups_in_the_directory(self):
+        self.run_tool("kvsnap", "backup", self.server.data_dir, "--to", self.backups)
+        copies = self.add_old_backups()
+        self.file.write_text(f"DATA_DIR={self.server.data_dir}\nBACKUP_DIR={self.backups}\nKEEP_DAYS=14\n")
+        for command in (("setup",), ("serve", "--once"), ("serve", "--once"), ("backup",), ("prune",)):
+            printed = self.run_tool("kvsnap", *command)
+            self.assertTrue(copies[0].exists(), command)
+        self.run_tool(*printed.partition("run: ")[2].split())
+        self.assertEqual([copy.exists() for copy in copies], [False, True, True])
 
-        self.run_tool("kvsnap", "backup")
-        [newest] = self.backups.glob("*.snap")
-        copies = [self.backups / time.strftime("%Y-%m-%dT%H%M%SZ.snap", time.gmtime(time.time() - days * 86400)) for days in (40, 20, 1)]
-        for copy in copies:
-            copy.write_bytes(newest.read_bytes())
-        configure(14)
-        self.run_tool("kvsnap", "setup", code=USAGE)
-        configure(90)
+    def test_a_longer_retention_outlasts_the_settings_until_a_shorter_one_is_chosen(self):
+        def configure(line):
+            self.file.write_text(f"DATA_DIR={self.server.data_dir}\nBACKUP_DIR={self.backups}\n{line}\n")
+
+        configure("KEEP_DAYS=90")
         self.run_tool("kvsnap", "serve", "--once")
-        configure(14)  # the package was installed again
+        copies = self.add_old_backups()
+        configure("KEEP_DAYS=14")
         self.run_tool("kvsnap", "setup", code=USAGE)
-        self.assertRegex(self.said, "has 1 backup that .* --keep-days")
+        self.assertRegex(self.said, "kept for 90 days.* --keep-days")
+        configure("")
+        (self.server.home / "archiver-service").unlink()
+        self.run_tool("kvsnap", "serve", "--once")
         self.assertTrue(copies[0].exists())
-        # Once the default was chosen, a backup that has just expired is no reason to ask again.
         self.run_tool("kvsnap", "setup", "--keep-days=14")
         self.run_tool("kvsnap", "serve", "--once")
         self.assertFalse(copies[0].exists())
-        copies[0].write_bytes(newest.read_bytes())
-        self.run_tool("kvsnap", "setup")
 
-    def test_setup_asks_for_the_retention_if_it_cannot_list_the_remote(self):
-        self.run_tool("kvsnap", "setup", "--remote=nowhere:bucket", code=os.EX_UNAVAILABLE)
-        self.assertIn("--keep-days", self.said)
+    def test_the_backups_of_another_cluster_are_only_pruned_by_its_id(self):
+        [stranger] = self.members("b")
+        start([stranger])
+        self.run_tool("kvsnap", "backup", stranger.data_dir, "--to", self.backups)
+        cluster, copies = self.status()["cluster"], self.add_old_backups()
+        self.choose_once(1)
+        self.run_tool("kvsnap", "prune", "--keep-days=1")
+        self.run_tool("kvsnap", "prune", self.backups, "--keep-days=14", code=USAGE)
+        self.assertRegex(self.said, f"cluster {cluster}.* --history ID")
+        self.assertTrue(all(copy.exists() for copy in copies))
+        self.run_tool("kvsnap", "prune", self.backups, "--keep-days=14", "--history", cluster)
+        self.assertEqual([copy.exists() for copy in copies], [False, True, True])
+
+    def test_a_directory_is_pruned_as_a_whole_after_a_restore(self):
+        self.run_tool("kvsnap", "backup")
+        copies = self.add_old_backups()
+        self.server.kill()
+        shutil.rmtree(self.server.data_dir)
+        self.restore_member(self.server, self.backups)
+        self.run_tool("kvsnap", "backup")
+        self.run_tool("kvsnap", "prune", self.backups, "--keep-days=14")
+        self.assertEqual([copy.exists() for copy in copies], [False, True, True])
 
     def test_a_failed_setup_keeps_the_backups_of_others_in_a_directory_that_it_has_created(self):
         self.run_tool("kvsnap", "backup")

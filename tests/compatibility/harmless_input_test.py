@@ -120,7 +120,7 @@ class Programs(unittest.TestCase):
             os.utime(copy, (then, then))
         self.run_line("kvsnap prune")
         self.assertEqual(len(list(backups.glob("*.snap"))), 4)
-        (self.work / "settings").write_text(f"{lines}KEEP_DAYS=14\n")
+        (self.work / "settings").write_text(f"{lines}KEEP_DAYS=15\n")
         self.run_line("kvsnap prune")
         self.assertFalse(copy.exists())
 

@@ -8,10 +8,12 @@
 #include <iostream>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
 #include "libkv/backup/remote_plan.h"
+#include "libkv/directory/data_directory.h"
 #include "libraft/base/durable_file.h"
 #include "tools/backups/backups.h"
 #include "tools/backups/service/configuration.h"
@@ -19,6 +21,7 @@
 #include "tools/backups/service/steps/uploader.h"
 #include "tools/backups/service/system/system_host.h"
 #include "tools/common/cli/outcome.h"
+#include "tools/common/cluster/id.h"
 #include "tools/common/output/text.h"
 #include "tools/kvsnap/commands.h"
 
@@ -34,9 +37,26 @@ Outcome<BackupSettings> valid_machine_settings() {
   return settings;
 }
 
-std::optional<std::uint64_t> keep_days_or(const ParsedOptions& parsed,
-                                          std::optional<std::uint64_t> otherwise) {
-  return parsed.is_set("keep-days") ? static_cast<std::uint64_t>(parsed.number("keep-days")) : otherwise;
+std::optional<Retention> given_retention(const ParsedOptions& parsed) {
+  if (!parsed.is_set("keep-days")) return std::nullopt;
+  return Retention{.days = static_cast<std::uint64_t>(parsed.number("keep-days"))};
+}
+
+Retention configured_retention(const BackupSettings& settings) {
+  return settle_retention(system_host(), settings,
+                          first_retention(system_host(), settings, days_to_keep(settings)));
+}
+
+/// One number of days must not apply to clusters that only share the directory.
+Outcome<void> check_has_one_cluster(const std::string& directory, std::uint64_t days) {
+  const Catalog catalog = BackupDirectory(directory).read_backups();
+  std::set<std::uint64_t> clusters;
+  for (const Backup& one : catalog.backups) clusters.insert(one.cluster);
+  for (const EndMarker& replaced : succeeded_histories(catalog)) clusters.erase(replaced.cluster);
+  if (clusters.size() < 2) return {};
+  return refuse_usage(directory + ": has the backups of several clusters; " + describe_periods(catalog) +
+                      "; to prune those of one, run: kvsnap prune " + shell_word(directory) +
+                      " --keep-days " + std::to_string(days) + " --history ID");
 }
 
 /// The configured remote only ever gets files for the configured keys.
@@ -70,7 +90,7 @@ Outcome<UploadJob> read_upload_job(const ParsedOptions& parsed) {
   UploadJob job{.interval = parsed.milliseconds("interval")};
   if (parsed.arguments().empty()) {
     TRY_ASSIGN(const BackupSettings settings, valid_machine_settings());
-    job = upload_job(settings, days_to_keep(settings));
+    job = upload_job(settings);
     job.remote_id = 0;
   } else {
     job.directory = parsed.arguments().front();
@@ -78,7 +98,6 @@ Outcome<UploadJob> read_upload_job(const ParsedOptions& parsed) {
   if (parsed.is_set("remote")) job.remote = Remote(parsed.text("remote")).place();
   if (!parsed.text("encrypt-to").empty()) job.recipients = parsed.text("encrypt-to");
   if (parsed.is_set("interval")) job.interval = parsed.milliseconds("interval");
-  job.keep_days = keep_days_or(parsed, job.keep_days);
   job.may_lack_key = job.may_lack_key && job.recipients.empty();
   if (job.recipients == kSettingOff) job.recipients.clear();
   if (job.remote.empty()) return refuse_usage("--remote is missing: a path of rclone, such as s3:bucket/kvd");
@@ -178,34 +197,46 @@ Outcome<std::unique_ptr<Input>> open_state(const std::string& argument, const Pa
 
 Outcome<void> backup(const ParsedOptions& parsed) {
   SaveJob job{.to = parsed.text("to"), .timeout = parsed.milliseconds("timeout")};
+  std::optional<BackupSettings> settings;
   if (parsed.arguments().empty()) {
-    TRY_ASSIGN(const BackupSettings settings, valid_machine_settings());
-    job.data_dir = settings.data_dir;
-    if (!parsed.is_set("to")) {
-      job.to = settings.backup_dir;
-      job.keep_days = days_to_keep(settings);
-    }
-  } else {
-    job.data_dir = parsed.arguments().front();
+    TRY_ASSIGN(settings, valid_machine_settings());
+    if (!parsed.is_set("to")) job.to = settings->backup_dir;
   }
+  job.data_dir = settings ? settings->data_dir : parsed.arguments().front();
   if (job.to.empty()) return refuse_usage("--to is missing: the directory of the backups");
   TRY(check_local(job.to, "--to"));
-  job.keep_days = keep_days_or(parsed, job.keep_days);
   TRY(begin_writing_to(job.to, job.data_dir));
+  job.retention = given_retention(parsed);
+  if (!job.retention && settings && !parsed.is_set("to")) {
+    TRY(raft::create_directories_durably(job.to));
+    job.retention = configured_retention(*settings);
+  }
   return save_backup(job, std::cout);
 }
 
 Outcome<void> prune(const ParsedOptions& parsed) {
-  BackupSettings settings;
-  if (parsed.arguments().empty()) {
-    TRY_ASSIGN(settings, valid_machine_settings());
-  } else if (parsed.is_set("keep-days")) {
-    settings.backup_dir = parsed.arguments().front();
-  } else {
+  std::optional<Retention> retention = given_retention(parsed);
+  std::optional<std::uint64_t> cluster = parse_id(parsed.text("history"));
+  if (parsed.is_set("history") && !cluster)
+    return refuse_usage("--history must be the hexadecimal ID of a cluster, as kvsnap status lists it");
+  if (!retention && (cluster || !parsed.arguments().empty()))
     return refuse_usage("--keep-days is missing: how many days must remain restorable");
+  std::string directory;
+  if (parsed.arguments().empty()) {
+    TRY_ASSIGN(const BackupSettings settings, valid_machine_settings());
+    directory = settings.backup_dir;
+    TRY(begin_writing_to(directory));
+    if (!cluster) {
+      TRY(check_readable(settings.data_dir));
+      TRY_ASSIGN(const auto identity, kv::DataDirectory(settings.data_dir).identity());
+      cluster = identity.cluster;
+    }
+    if (!retention) retention = configured_retention(settings);
+  } else {
+    directory = parsed.arguments().front();
+    if (!cluster) TRY(check_has_one_cluster(directory, retention->days));
   }
-  TRY(prune_directory(settings.backup_dir, *keep_days_or(parsed, days_to_keep(settings)), std::nullopt,
-                      std::cout));
+  TRY(prune_directory(directory, *retention, cluster, std::cout));
   return {};
 }
 
@@ -217,6 +248,15 @@ Outcome<void> upload(const ParsedOptions& parsed) {
     act_as_service(*settings);
   }
   TRY(begin_writing_to(job.directory));
+  std::optional<Retention> retention = given_retention(parsed);
+  if (!retention && parsed.arguments().empty()) {
+    TRY_ASSIGN(const BackupSettings settings, machine_settings());
+    retention = configured_retention(settings);
+  }
+  if (retention) {
+    job.keep_days = retention->days;
+    job.since = retention->since;
+  }
   const Supervision supervision = supervision_by_hand(job.directory, job.remote_id != 0);
   if (parsed.is_on("follow")) return keep_uploading(system_host(), job, supervision);
   TRY(supervision.may_run());

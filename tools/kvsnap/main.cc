@@ -80,7 +80,9 @@ constexpr auto kRestore = concat(kRestoreOptions, std::array{kConfig});
 constexpr std::array kBackup = {
     text_option("to", "DIR", "directory of the backups; it is created if it does not exist"), kKeepDays,
     kTimeout, kConfig};
-constexpr std::array kPrune = {kKeepDays, kConfig};
+constexpr std::array kPrune = {
+    kKeepDays, text_option("history", "ID", "prune the backups of this cluster, as kvsnap status lists it"),
+    kConfig};
 constexpr auto kStatus = std::to_array<OptionSpec>({
     text_option("data-dir", "DIR", "compare with the cluster of the running member in DIR"),
     duration_option("max-loss", "fail if more is at risk (default: 1m, or 26h without an archive)"),
@@ -280,9 +282,9 @@ constexpr auto kCommands = std::to_array<Command>({
     {{.name = "prune",
       .arguments = "[DIR]",
       .summary = "Delete expired backups and logs",
-      .details = "This includes the backups of clusters from before a restore, which the service\n"
-                 "prunes only on a full disk. The last backup of each such cluster is never deleted.\n"
-                 "Without an argument, the command follows /etc/default/kvd-backup.",
+      .details = "Without an argument, the command follows /etc/default/kvd-backup, and prunes only the\n"
+                 "member's cluster. In DIR, it also prunes the clusters from before a restore; if DIR\n"
+                 "has others, choose one with --history. The last backup of a cluster is never deleted.",
       .options = kPrune,
       .examples = "kvsnap prune /backup --keep-days 14"},
      configured<prune>},

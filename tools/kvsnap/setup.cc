@@ -23,8 +23,6 @@
 
 #include "libkv/backup/backup_directory.h"
 #include "libkv/backup/remote_plan.h"
-#include "libkv/backup/report.h"
-#include "libkv/backup/retention.h"
 #include "libkv/backup/service_record.h"
 #include "libkv/backup/settings.h"
 #include "libkv/directory/backup_notes.h"
@@ -136,48 +134,14 @@ Outcome<void> check_key_pair(const std::string& encrypt_to, const std::string& i
                 "--identity does not open what is encrypted to ENCRYPT_TO: " + opened.error().text);
 }
 
-/// Fails if the default retention of `days` would delete any of the backups in `place`.
-Outcome<void> check_none_expires(const std::string& place, const kv::backup::Catalog& files,
-                                 std::uint64_t days) {
-  using namespace kv::backup;
-  const auto expired = expired_files(files, expiry_cutoff({.now = files.now}, days));
-  const auto count = std::ranges::count_if(
-      files.backups, [&](const Backup& one) { return std::ranges::count(expired, one.path) != 0; });
-  if (count == 0) return {};
-  return refuse_usage(place + ": has " + std::to_string(count) + (count == 1 ? " backup" : " backups") +
-                      " that the default retention of " + std::to_string(days) +
-                      " days would delete; choose the retention with --keep-days DAYS");
-}
-
-/// The settings of a new or reinstalled machine have the default retention, which must not delete what has
-/// been kept for longer. A place is only exempt if the service has applied the default to it already. In the
-/// directory, the backups of all clusters count, because a full disk and kvsnap prune affect them all.
-Outcome<void> check_default_retention(const std::string& path, const kv::backup::Settings& settings) {
-  using namespace kv::backup;
+/// Settings that were put back to their defaults must not shorten the retention.
+Outcome<void> check_default_retention(const kv::backup::Settings& settings) {
   const std::uint64_t days = BackupSettings().keep_days;
-  if (days_to_keep(settings) != days) return {};
-  const kv::DataDirectory member(settings.data_dir);
-  const auto record = read_service_record(member.home());
-  const bool had_default = record && record->keep_days == days;
-  if (!had_default || record->archive != archive_id(settings))
-    TRY(check_none_expires(settings.backup_dir, BackupDirectory(settings.backup_dir).read_backups(), days));
-  if (settings.remote.empty()) return {};
-  const auto old = read_settings(path);
-  if (had_default && old && old->remote == settings.remote && record->remote == remote_id(*old)) return {};
-  TRY_ASSIGN(const auto identity, member.identity());
-  // The PATH of the settings is meant for rclone, and may lack the programs that run later.
-  const char* const programs = std::getenv("PATH");
-  const std::string own_programs = programs == nullptr ? "/usr/bin:/bin" : programs;
-  export_environment(settings);
-  const Outcome<Catalog> listing = Remote(settings.remote).list();
-  ::setenv("PATH", own_programs.c_str(), 1);
-  if (!listing) {
-    return refuse(listing.error().exit, listing.error().text +
-                                            "; so it is not known whether the default retention would delete "
-                                            "backups there; correct that, or specify --keep-days DAYS; " +
-                                            path + " is unchanged");
-  }
-  return check_none_expires(settings.remote, part_of(*listing, identity.cluster), days);
+  const auto record = kv::backup::read_service_record(kv::DataDirectory(settings.data_dir).home());
+  if (days_to_keep(settings) != days || !record || record->keep_days <= days) return {};
+  return refuse_usage("the backups have been kept for " + std::to_string(record->keep_days) +
+                      " days, but the settings now have the default of " + std::to_string(days) +
+                      "; choose the retention with --keep-days DAYS");
 }
 
 /// What a trial changes outside of the backups themselves. It is undone at the end, unless keep() was called.
@@ -538,7 +502,7 @@ Outcome<void> setup(const ParsedOptions& parsed) {
                   settings.data_dir + ": has no member; start kvd first, or specify --data-dir");
   if (owner.st_nlink == 0 || (::geteuid() != 0 && ::geteuid() != owner.st_uid))
     return refuse(kExitNoPermission, settings.data_dir + ": run this command as its owner, or as root");
-  if (!parsed.is_set("keep-days")) TRY(check_default_retention(path, settings));
+  if (!parsed.is_set("keep-days")) TRY(check_default_retention(settings));
 
   const Setup run(path, settings, owner);
   TRY(run.apply(text, identity));

@@ -130,7 +130,7 @@ void Life::work_by_hand(Service& service) {
 void Life::maintain_by_hand(Service& service) {
   service.run_command([this, days = service.machine.settings.keep_days](BackupHost& host) -> Outcome<void> {
     TRY(host.member(kDataDir)->save_to(kBackupDir));
-    TRY(prune_folder(*host.folder(kBackupDir), days, std::nullopt, [](const std::string&) {}));
+    TRY(prune_folder(*host.folder(kBackupDir), {.days = days}, std::nullopt, [](const std::string&) {}));
     return read_back(host, settings_);
   });
 }

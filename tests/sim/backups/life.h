@@ -46,8 +46,11 @@ class Life {
   /// All members get older copies of their data directories, which have at least `kept` entries.
   void put_cluster_back(Cluster& cluster, std::uint64_t kept);
 
-  tools::BackupSettings settings_{
-      .data_dir = kDataDir, .backup_dir = kBackupDir, .remote = "s3:bucket", .encrypt_to = "age1key"};
+  tools::BackupSettings settings_{.data_dir = kDataDir,
+                                  .backup_dir = kBackupDir,
+                                  .remote = "s3:bucket",
+                                  .encrypt_to = "age1key",
+                                  .has_keep_days = true};
   std::list<Service> services_;  // the members, and then at most one rehearsal
   std::size_t members_ = 0;
   bool is_busy_ = true;

@@ -14,7 +14,6 @@
 #include "tools/backups/confirmation.h"
 #include "tools/backups/input.h"
 #include "tools/backups/room.h"
-#include "tools/backups/service/steps/pruning.h"
 #include "tools/backups/service/system/system_host.h"
 #include "tools/backups/summary.h"
 #include "tools/common/files/atomic_file.h"
@@ -98,21 +97,19 @@ Outcome<void> write_backup(const SaveJob& job, kv::Confirmation& confirmed, std:
 Outcome<void> save_backup(const SaveJob& job, std::ostream& out) {
   kv::Confirmation confirmed;
   Outcome<void> saved = write_backup(job, confirmed, out);
-  if (!job.keep_days || confirmed.cluster == 0) return saved;
-  if (!saved && saved.error().is_out_of_space) {
-    const auto cluster = is_from_full_disk(saved.error()) ? std::nullopt : std::optional(confirmed.cluster);
-    if (prune_directory(job.to, *job.keep_days, cluster, out).value_or(1) != 0)
-      saved = write_backup(job, confirmed, out);
-  }
-  if (saved) TRY(prune_directory(job.to, *job.keep_days, confirmed.cluster, out));
+  if (!job.retention || confirmed.cluster == 0) return saved;
+  const auto prune = [&] { return prune_directory(job.to, *job.retention, confirmed.cluster, out); };
+  if (!saved && saved.error().is_out_of_space && prune().value_or(1) != 0)
+    saved = write_backup(job, confirmed, out);
+  if (saved) TRY(prune());
   return saved;
 }
 
-Outcome<std::size_t> prune_directory(const std::string& directory, std::uint64_t keep_days,
+Outcome<std::size_t> prune_directory(const std::string& directory, const Retention& retention,
                                      std::optional<std::uint64_t> cluster, std::ostream& out) {
   if (is_remote(directory))
     return refuse_usage("kvsnap upload --keep-days deletes the expired files of a remote");
-  return prune_folder(*system_host().folder(directory), keep_days, cluster,
+  return prune_folder(*system_host().folder(directory), retention, cluster,
                       [&out](const std::string& line) { out << line + "\n"; });
 }
 

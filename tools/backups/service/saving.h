@@ -8,6 +8,7 @@
 #include <ostream>
 #include <string>
 
+#include "tools/backups/service/steps/pruning.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools {
@@ -16,7 +17,7 @@ struct SaveJob {
   std::string data_dir;
   std::string to;
   /// The files of the cluster are pruned afterwards, and before if there is no room.
-  std::optional<std::uint64_t> keep_days;
+  std::optional<Retention> retention;
   std::chrono::milliseconds timeout = std::chrono::seconds(10);  ///< for the member's confirmation
 };
 
@@ -24,7 +25,7 @@ struct SaveJob {
 Outcome<void> save_backup(const SaveJob& job, std::ostream& out);
 
 /// See prune_folder().
-Outcome<std::size_t> prune_directory(const std::string& directory, std::uint64_t keep_days,
+Outcome<std::size_t> prune_directory(const std::string& directory, const Retention& retention,
                                      std::optional<std::uint64_t> cluster, std::ostream& out);
 
 }  // namespace tools

@@ -24,7 +24,8 @@ extraArgs: []
 backup:
   # An existing PersistentVolumeClaim for the backups. Without it, there are none.
   claim: ""
-  keepDays: 14
+  # The retention. Without a value, it is 14 days, unless it has been longer on this claim.
+  keepDays: null
   # More settings of the backup service, from kvsnap(1). REMOTE and ENCRYPT_TO need an image to which you have added rclone and age.
   settings: {}
   # A secret with rclone.conf, for REMOTE.

@@ -17,15 +17,21 @@ namespace tools {
 Outcome<void> inspect_needed_backups(kv::backup::Catalog& catalog, BackupFolder& folder,
                                      std::optional<std::uint64_t> cutoff = {});
 
-/// Only a disk that is really full justifies pruning the files of other clusters, which may have a longer
-/// retention. A refusal by RoomCheck does not.
-inline bool is_from_full_disk(const Failure& failure) {
-  return failure.is_out_of_space && failure.cause != raft::Cause::kNoRoom;
-}
+/// Which files of a cluster may be deleted.
+struct Retention {
+  std::uint64_t days = 0;
+  std::uint64_t since = 0;           ///< files from before this time stay
+  std::uint64_t days_of_others = 0;  ///< the longest retention that other members have noted in the directory
+};
+
+/// Returns the retention of `days` for a directory that has no notes yet. Call it before adding files.
+Retention first_retention(BackupHost& host, const BackupSettings& settings, std::uint64_t days);
+/// Returns what applies in BACKUP_DIR if the result of first_retention() is `first`, and notes it there.
+Retention settle_retention(BackupHost& host, const BackupSettings& settings, const Retention& first);
 
 /// Without a cluster, the files of all are pruned. Returns how many were deleted, and passes a line about
 /// each to `print`. Fails with kExitData, after pruning, if a backup that is needed is damaged.
-Outcome<std::size_t> prune_folder(BackupFolder& folder, std::uint64_t keep_days,
+Outcome<std::size_t> prune_folder(BackupFolder& folder, const Retention& retention,
                                   std::optional<std::uint64_t> cluster,
                                   const std::function<void(const std::string&)>& print);
 

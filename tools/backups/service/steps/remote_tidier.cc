@@ -42,7 +42,11 @@ void RemoteTidier::follow_retention(const RemoteView& view, const std::string& w
   const bool may_record = identify_owner(work);
   const RetentionPlan earlier =
       std::exchange(retention_, plan_retention(view.stored().keep_markers, owner_, chosen_days()));
-  if (!may_record) retention_.missing.reset();
+  const auto is_of_other = [this](const KeepMarker& one) { return one.owner != owner_; };
+  since_ = std::ranges::any_of(view.stored().keep_markers, is_of_other) ? 0 : job_.since;
+  // A marker would tell the other machines that the backups from before `since_` may expire.
+  const auto is_spared = [this](const Backup& one) { return one.time < since_; };
+  if (!may_record || std::ranges::any_of(view.stored().backups, is_spared)) retention_.missing.reset();
   if (retention_.longer.empty() || retention_.longer == earlier.longer) return;
   host_.inform(job_.remote + ": keeps backups for " + std::to_string(retention_.days.value_or(0)) +
                " days, because an uploader has asked for that with the file " + retention_.longer +
@@ -54,11 +58,11 @@ void RemoteTidier::start(const Sender& sender, const RemoteView& view, MarkerPla
   std::ranges::copy(retention_.obsolete, std::back_inserter(markers.obsolete));
   // A file only replaces others when a listing has shown it.
   task_.start([this, sender, plan = std::move(markers), keep = retention_.missing,
-               expiry = chosen_days() ? std::optional(cutoff) : std::nullopt,
+               expiry = chosen_days() ? std::optional(cutoff) : std::nullopt, since = since_,
                listed = view.listed(sender.own.cluster),
                damaged = part_of(view.damaged(), sender.own.cluster)] {
     send_markers(sender, plan);
-    delete_obsolete(sender, listed, damaged, plan.obsolete, expiry);
+    delete_obsolete(sender, listed, damaged, plan.obsolete, expiry, since);
     if (keep) record(sender, *keep);  // a full remote may only have room for it now
     return merge(sender);
   });
@@ -94,13 +98,14 @@ void RemoteTidier::start_deleting_damaged(const Sender& sender, const RemoteView
 }
 
 void RemoteTidier::delete_obsolete(const Sender& sender, Catalog listed, const Catalog& damaged,
-                                   std::vector<std::string> markers, std::optional<std::uint64_t> cutoff) {
+                                   std::vector<std::string> markers, std::optional<std::uint64_t> cutoff,
+                                   std::uint64_t since) {
   // Damaged files without a replacement expire like incomplete ones.
   for (const Backup& one : damaged.backups) listed.unfinished.push_back({one.cluster, one.time, one.path});
   for (const Piece& one : damaged.pieces) listed.unfinished.push_back({one.cluster, one.written, one.path});
   std::vector<std::string> names =
       merged_files(part_of(listed, sender.own.cluster, sender.branch, sender.recipients.id()));
-  if (cutoff) std::ranges::copy(expired_files(listed, *cutoff), std::back_inserter(names));
+  if (cutoff) std::ranges::copy(expired_files(listed, *cutoff, since), std::back_inserter(names));
   std::ranges::move(markers, std::back_inserter(names));
   for (const std::string& name : replaced_files(damaged, listed)) {
     if (std::ranges::count(names, name) == 0) names.push_back(name);

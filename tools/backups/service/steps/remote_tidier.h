@@ -46,7 +46,8 @@ class RemoteTidier {
   void send_markers(const Sender& sender, kv::backup::MarkerPlan plan);
   void record(const Sender& sender, const kv::backup::KeepMarker& marker);
   void delete_obsolete(const Sender& sender, kv::backup::Catalog listed, const kv::backup::Catalog& damaged,
-                       std::vector<std::string> markers, std::optional<std::uint64_t> cutoff);
+                       std::vector<std::string> markers, std::optional<std::uint64_t> cutoff,
+                       std::uint64_t since);
   void delete_replaced(RemoteCopy& remote, const kv::backup::Catalog& listed,
                        const std::vector<std::string>& names);
   Outcome<void> remove_and_log(RemoteCopy& remote, const std::vector<std::string>& names);
@@ -57,6 +58,7 @@ class RemoteTidier {
   std::uint64_t number_ = host_.random_number();  // of the directory, unless a note has an earlier one
   std::uint64_t owner_ = number_;                 // of its KeepMarker; at first, it matches none
   kv::backup::RetentionPlan retention_;
+  std::uint64_t since_ = job_.since;  // earlier files stay
   std::atomic<bool> has_lost_files_ = false;
   // Only the task uses the next two.
   std::optional<Runner::Instant> deletion_refused_;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
-#include <limits>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -37,8 +36,13 @@ class StepRunner {
   using Attempt = Outcome<std::optional<std::uint64_t>>;
 
   StepRunner(BackupHost& host, Step step, const BackupSettings& settings, StepRecorder& recorder,
-             RestoreTest restore)
-      : host_(host), step_(step), settings_(settings), recorder_(recorder), restore_(std::move(restore)) {}
+             RestoreTest restore, const Retention& first)
+      : host_(host),
+        step_(step),
+        settings_(settings),
+        recorder_(recorder),
+        restore_(std::move(restore)),
+        first_retention_(first) {}
 
   [[noreturn]] void repeat(Attempt (StepRunner::*attempt)()) {
     for (;;) {
@@ -66,14 +70,11 @@ class StepRunner {
     return refuse(archive_log(host_, job, supervision()).error());
   }
 
-  [[nodiscard]] std::uint64_t keep_days() const {
-    if (settings_.keeps_all) return std::numeric_limits<std::uint64_t>::max();
-    // The longer retention of a trial is only in the settings.
-    return std::max(settings_.keep_days, recorder_.record().keep_days);
-  }
-
   Attempt upload() {
-    UploadJob job = upload_job(settings_, keep_days());
+    TRY(prepare_directory());
+    const Retention retention = settle_retention(host_, settings_, first_retention_);
+    UploadJob job = upload_job(settings_, retention.days);
+    job.since = retention.since;
     job.needs_member = true;
     Failure failure = keep_uploading(host_, job, supervision()).error();
     if (constexpr std::string_view kOption = "--encrypt-to"; failure.text.starts_with(kOption))
@@ -113,8 +114,7 @@ class StepRunner {
     // A full disk may have no room for the archive's directory.
     if (!is_full) TRY(prepare_directory());
     TRY_ASSIGN(const History history, current_history());
-    const bool prunes_all = std::ranges::any_of(failures, is_from_full_disk);
-    TRY(prune_folder(*folder(), keep_days(), prunes_all ? std::nullopt : std::optional(history.cluster),
+    TRY(prune_folder(*folder(), settle_retention(host_, settings_, first_retention_), history.cluster,
                      [this](const std::string& line) { host_.inform(line); }));
     return std::optional(host_.wall_time());
   }
@@ -205,6 +205,7 @@ class StepRunner {
   const BackupSettings& settings_;
   StepRecorder& recorder_;
   RestoreTest restore_;
+  const Retention first_retention_;
   std::chrono::seconds retry_pause_ = kStepPause;
   std::optional<std::uint64_t> last_save_;  // at the last call of prune()
   FileId archive_;
@@ -223,10 +224,14 @@ ReportInput read_report_input(BackupHost& host, const BackupSettings& settings) 
 
 std::vector<std::unique_ptr<Runner::Job>> start_steps(BackupHost& host, const BackupSettings& settings,
                                                       StepRecorder& recorder, const RestoreTest& restore) {
+  // The longer retention of a trial is only in the settings.
+  const Retention first = first_retention(
+      host, settings,
+      settings.keeps_all ? kUndecidedKeepDays : std::max(settings.keep_days, recorder.record().keep_days));
   std::vector<std::unique_ptr<Runner::Job>> jobs;
   const auto start = [&](Step step, StepRunner::Attempt (StepRunner::*attempt)()) {
-    jobs.push_back(host.start(
-        std::bind_front(&StepRunner::repeat, StepRunner(host, step, settings, recorder, restore), attempt)));
+    jobs.push_back(host.start(std::bind_front(
+        &StepRunner::repeat, StepRunner(host, step, settings, recorder, restore, first), attempt)));
   };
   start(Step::kArchive, &StepRunner::archive);
   start(Step::kSave, &StepRunner::save);

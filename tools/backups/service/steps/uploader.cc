@@ -174,6 +174,7 @@ Outcome<std::uint64_t> Uploader::run_once() {
 Outcome<void> Uploader::run_round() {
   keep_listing();
   next_round_ = host_.now() + job_.interval;
+  if (!last_listing_ && last_listing_.error().exit == kExitNoInput) return last_listing_;  // no such bucket
   TRY(look());
   Outcome<void> sent = send_newest([this] { note_progress(); });  // under load, a round has several
   if (sent && needs_tidying_) sent = confirm_if_needed();         // after each listing

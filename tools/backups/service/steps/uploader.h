@@ -16,6 +16,7 @@ struct UploadJob {
   std::string remote;
   std::string recipients;  ///< as Recipients::read() takes them
   std::optional<std::uint64_t> keep_days;
+  std::uint64_t since = 0;  ///< earlier files stay, unless another machine has recorded a retention there
   std::chrono::milliseconds interval{0};
   std::uint64_t remote_id = 0;  ///< of the settings; 0: the remote is not configured
   bool may_lack_key = false;    ///< the settings neither name a key nor turn encryption off

@@ -10,7 +10,9 @@ data:
   {{ $name }}-0: |
     DATA_DIR=/data/kvd
     BACKUP_DIR={{ if $enabled }}/backup{{ else }}none{{ end }}
-    KEEP_DAYS={{ .Values.backup.keepDays }}
+    {{- with .Values.backup.keepDays }}
+    KEEP_DAYS={{ . }}
+    {{- end }}
     {{- range $setting, $value := .Values.backup.settings }}
     {{ $setting }}={{ quote $value }}
     {{- end }}

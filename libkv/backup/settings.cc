@@ -38,6 +38,7 @@ constexpr auto kLookAlikes = std::to_array<std::string_view>(
     {"\u00a0", "\u200b", "\u202f", "\u3000", "\ufeff", "\u2018", "\u2019", "\u201c", "\u201d", "\u201e"});
 
 bool is_passed_on(std::string_view name) {
+  if (name == "RCLONE_REMOTE") return false;  // rclone has no such variable, so REMOTE is meant
   return std::ranges::count(kPassedNames, name) != 0 ||
          std::ranges::any_of(kPassedPrefixes, [name](std::string_view one) { return name.starts_with(one); });
 }
@@ -240,15 +241,17 @@ bool is_setting(std::string_view name) {
   return std::ranges::count(kKnownSettings, name, &KnownSetting::name) != 0;
 }
 
-/// The settings whose defaults could lose backups, send them to another place, or leave them unencrypted.
+/// The settings whose defaults could lose backups or writes, send them to another place, leave them
+/// unencrypted, or hide that they are behind.
 constexpr auto kVitalSettings =
-    std::to_array<std::string_view>({"DATA_DIR", "BACKUP_DIR", "KEEP_DAYS", "REMOTE", "ENCRYPT_TO"});
+    std::to_array<std::string_view>({"DATA_DIR", "BACKUP_DIR", "KEEP_DAYS", "REMOTE", "ENCRYPT_TO",
+                                     "BACKUP_INTERVAL", "TEST_INTERVAL", "UPLOAD_INTERVAL", "MAX_LOSS"});
 
 /// Returns the vital setting that `word` is, or is a misspelling of; otherwise an empty string.
 std::string_view vital_setting_like(std::string_view word) {
   const std::string name = raft::upper_case(std::string(word));
   for (const std::string_view vital : kVitalSettings) {
-    const std::size_t typos_max = vital.size() / 4;
+    const std::size_t typos_max = std::min<std::size_t>(vital.size() / 4, 2);
     if (name.size() <= vital.size() + typos_max && raft::edit_distance(name, vital) <= typos_max)
       return vital;
   }
@@ -283,6 +286,12 @@ std::string_view setting_meant(const std::string& name, const Assignments& all) 
     if (keys == all.end() || keys->second.second.empty() || keys->second.second == kSettingOff)
       return "ENCRYPT_TO";
   }
+  if (all.contains("ENCRYPT_TO") && !all.contains("REMOTE") && value.find(':') < value.find('/') &&
+      !value.contains("://"))
+    return "REMOTE";
+  for (const std::string_view vital : kVitalSettings) {
+    if (name.ends_with(std::string(vital).insert(0, 1, '_')) && !all.contains(vital)) return vital;
+  }
   const std::string_view like = vital_setting_like(name);
   return all.contains(like) && name.starts_with(like) ? "" : like;  // REMOTE2 is fine beside REMOTE
 }
@@ -291,12 +300,10 @@ std::string_view setting_meant(const std::string& name, const Assignments& all) 
 /// passed on. One that seems meant as a vital setting is an error, because another value would apply instead.
 Parsed<void> apply_variable(Settings& settings, const std::string& name, const Assignments& all) {
   const auto& [line, value] = all.at(name);
-  // A value can hide a setting, as in Environment=KEEP_DAYS=90. In a variable of rclone, it gets a warning.
+  // A value can hide a setting, as in Environment=KEEP_DAYS=90.
   for (const std::string_view vital : kVitalSettings) {
-    if (!value.contains(std::string(vital) + "=")) continue;
-    const std::string problem = std::string(vital) + " needs its own line";
-    if (!is_passed_on(name)) return std::unexpected(problem);
-    settings.warnings.push_back("line " + std::to_string(line) + ": " + problem + ", and has no effect here");
+    if (value.contains(std::string(vital) + "="))
+      return std::unexpected(std::string(vital) + " needs its own line");
   }
   if (!is_passed_on(name)) {
     if (const std::string_view meant = setting_meant(name, all); !meant.empty())

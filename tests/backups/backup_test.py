@@ -127,7 +127,7 @@ class Backups(BackupTest):
         wait_until(lambda: self.back_up(server).name.replace("Z.snap", "") > idle.replace(":", ""), "a later backup")
         self.assertEqual(self.restored(self.backups, "--at", idle), {"k": "second"})
         check_edges(self.backups, "first", "second")
-        self.run_tool("kvsnap", "upload", self.backups, "--remote", self.directory / "remote")
+        self.run_tool("kvsnap", "upload", self.backups, "--remote", self.directory / "remote", "--encrypt-to=none")
         check_edges(f"rclone:{self.directory}/remote", "first", "second")
 
     def check_promises(self, location, times: dict) -> dict:
@@ -149,7 +149,7 @@ class Backups(BackupTest):
     def archive_and_upload(self, server) -> tuple:
         self.follow(server)
         self.wait_until_restorable(moment())
-        self.run_tool("kvsnap", "upload", self.backups, "--remote", self.directory / "remote")
+        self.run_tool("kvsnap", "upload", self.backups, "--remote", self.directory / "remote", "--encrypt-to=none")
         return self.backups, f"rclone:{self.directory}/remote"
 
     def test_a_period_whose_entries_have_no_times_is_named(self):

@@ -3,6 +3,7 @@
 
 import contextlib
 import http.server
+import os
 import shutil
 import subprocess
 import sys
@@ -13,7 +14,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
-from backups import DATA, LIMIT, NO, NO_INPUT, NO_PERMISSION, OK, UNAVAILABLE, USAGE, BackupTest, moment
+from backups import CONFIG, DATA, LIMIT, NO, NO_INPUT, NO_PERMISSION, OK, UNAVAILABLE, USAGE, BackupTest, moment
 from ports import free_port
 
 REMOTE, IO_ERROR = "far:kvd", 74
@@ -41,14 +42,15 @@ class Reading(BackupTest):
         self.run_tool("kvsnap", "backup", self.server.data_dir, "--to", self.backups)
 
     def upload(self, *options, remote=REMOTE, code=OK):
-        self.run_tool("kvsnap", "upload", self.backups, "--remote", remote, *options, code=code)
+        keys = () if "--encrypt-to" in options else ("--encrypt-to=none",)
+        self.run_tool("kvsnap", "upload", self.backups, "--remote", remote, *keys, *options, code=code)
 
     def try_key(self, key, code):
         self.run_tool("kvsnap", "test", REMOTE, "--identity", key, "--max-loss=1h", code=code)
 
     def test_a_place_means_the_same_to_all_commands(self):
         self.upload(remote="bucket/kvd", code=USAGE)
-        for place in (REMOTE, f"rclone:{REMOTE}"):
+        for place in (REMOTE, f"rclone:{REMOTE}", "fra:kvd"):
             self.run_tool("kvsnap", "backup", self.server.data_dir, "--to", place, code=USAGE)
             self.run_tool("kvwal", "archive", self.server.data_dir, "--to", place, code=USAGE)
         self.upload()
@@ -128,7 +130,24 @@ class Reading(BackupTest):
         self.wrap("age", 'case "$*" in *--output=/dev/null*) ;; *) echo disk quota exceeded >&2; exit 1 ;; esac')
         self.try_key("one", IO_ERROR)
 
-    def test_an_upload_that_lacks_the_earlier_key_warns(self):
+    def test_a_copy_is_only_unencrypted_on_request_and_then_only_its_owner_can_read_it(self):
+        self.addCleanup(os.umask, os.umask(0))
+        for options in ((), ("--encrypt-to=",), ("--follow",)):
+            self.run_tool("kvsnap", "upload", self.backups, "--remote", REMOTE, *options, code=CONFIG)
+        self.assertEqual((self.storage.exists(), list(self.backups.glob(".upload-*"))), (False, []))
+        self.upload()
+        settings = f"DATA_DIR={self.server.data_dir}\nBACKUP_DIR={self.backups}\nREMOTE={REMOTE}\n"
+        Path("settings").write_text(settings)
+        self.run_tool("kvsnap", "serve", "--once", "--config=settings", code=CONFIG)
+        Path("settings").write_text(f"{settings}ENCRYPT_TO=none\n")
+        self.run_tool("kvsnap", "upload", "--config=settings", "--remote=far:other", code=CONFIG)
+        self.archive_keys(self.server, "second")
+        self.run_tool("kvsnap", "serve", "--once", "--config=settings")
+        self.assertEqual(set(self.restored(REMOTE)), {"first", "second"})
+        copies = [*self.storage.rglob("*"), *self.backups.rglob("*.snap"), *self.backups.rglob("*.kvlog")]
+        self.assertEqual([path for path in copies if path.stat().st_mode & 0o077], [])
+
+    def test_an_upload_that_gives_up_the_earlier_key_warns(self):
         self.upload("--encrypt-to", self.make_key(self.directory / "key"))
         self.upload()
         self.assertIn("new files are NOT encrypted", self.said)
@@ -160,8 +179,10 @@ class Reading(BackupTest):
             subprocess.run([testenv.tool("ssh-keygen", "openssh-client"), "-q", "-t", kind, "-N", "", "-C", "Doe, J", "-f", kind],
                            check=True)
         self.environment |= {"RCLONE_VERBOSE": "1", "RCLONE_DRY_RUN": "true", "RCLONE_EXCLUDE": "*.age", "RCLONE_LOG_FILE": "log"}
-        self.upload("--encrypt-to", f"{Path('ed25519.pub').read_text().strip()}, ecdsa.pub")
-        self.assertEqual(self.said.count("ecdsa"), 1, self.said)
+        first = Path("ed25519.pub").read_text().partition(",")[0]
+        for dropped in (", ecdsa.pub", ",misspelt.pub", f" {self.make_key(self.directory / 'key')}"):
+            self.upload("--encrypt-to", first + dropped, code=CONFIG)
+        self.upload("--encrypt-to", "ed25519.pub")
         self.assertRegex(self.said, "(?s)RCLONE_DRY_RUN is ignored.*rclone: INFO")
         self.try_key("ed25519", OK)
         self.wrap("rclone", '"$real" "$@" | sed "s/^/GLACIER/"; exit')
@@ -210,7 +231,7 @@ class Reading(BackupTest):
         Path("settings").write_text(f"DATA_DIR={self.server.data_dir}\nBACKUP_DIR={self.backups}\nREMOTE={REMOTE}\nENCRYPT_TO=none\n")
         as_service = ("kvsnap", "upload", "--config", self.directory / "settings")
         other = shutil.copytree(self.backups, self.unused_path())
-        by_other = ("kvsnap", "upload", other, "--remote", REMOTE, "--keep-days=0")
+        by_other = ("kvsnap", "upload", other, "--remote", REMOTE, "--encrypt-to=none", "--keep-days=0")
         self.upload("--keep-days=3650")
         self.assertEqual(markers(), [], "only the settings are recorded")
         self.run_tool(*as_service, "--keep-days=90")

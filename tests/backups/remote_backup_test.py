@@ -219,7 +219,7 @@ class RemoteBackups(BackupTest):
         self.assertEqual(set(self.restored(remote, "--identity", key, "--history", old)), {"common", "abandoned", "too"})
 
         uploader = self.launch(testenv.binary("kvsnap"), "upload", self.backups, "--remote", self.storage, "--follow",
-                               "--interval", "200ms")
+                               "--interval", "200ms", "--encrypt-to=none")
         for _ in range(2):
             wait_until(lambda: [path for path in self.storage.glob("*.snap.*") if path.suffix[1:].isdigit()], "the backup")
             for path in (*self.storage.glob("*.snap.*"), *self.backups.glob(".upload-*/lock")):
@@ -238,7 +238,7 @@ class RemoteBackups(BackupTest):
             wait_until(lambda: self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups / "log") and
                        self.run_tool("kvwal", "grep", keys[-1], self.backups / "log", code=None), "the write")
 
-        upload = ("upload", self.backups, "--remote", self.storage)
+        upload = ("upload", self.backups, "--remote", self.storage, "--encrypt-to=none")
         server.terminate()
         copies = {path: shutil.copytree(path, self.unused_path()) for path in (server.data_dir, self.backups)}
         start([server])
@@ -283,7 +283,7 @@ exec {testenv.tool("rclone", "rclone")} "$@"
         for key in ("first", "second"):
             self.run_tool("kvctl", "put", key, "v", "--endpoints", server.endpoint)
             self.run_tool("kvsnap", "backup", server.data_dir, "--to", self.backups)
-            self.run_tool("kvsnap", "upload", self.backups, "--remote", self.storage, "--keep-days", "0")
+            self.run_tool("kvsnap", "upload", self.backups, "--remote", self.storage, "--keep-days", "0", "--encrypt-to=none")
         self.assertIn("cannot be deleted", self.said)
         self.assertEqual(len(self.stored()), 2)
         self.assertEqual(set(self.restored(f"rclone:{self.storage}")), {"first", "second"})

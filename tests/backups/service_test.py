@@ -140,7 +140,7 @@ class Service(BackupTest):
         self.run_tool("kvsnap", "backup")
         self.run_tool("kvsnap", "upload")
         older = shutil.copytree(self.backups, self.unused_path())
-        self.configure(f"REMOTE={self.storage}", "KEEP_DAYS=90")  # as on an upgraded machine
+        self.configure(f"REMOTE={self.storage}", "ENCRYPT_TO=none", "KEEP_DAYS=90")
         self.put("k")
         self.assertIn("was read back", self.run_tool("kvsnap", "serve", "--once"))
         self.configure(f"REMOTE={self.storage}")

@@ -80,12 +80,10 @@ class Programs(unittest.TestCase):
             self.assertIn(f"--{option} is empty, and is ignored", self.said)
         self.run_line("kvsnap test backups --identity=")
 
-    def test_a_name_with_a_colon_is_a_folder_unless_rclone_knows_it(self):
+    def test_a_folder_with_a_colon_is_read_unless_rclone_knows_the_name(self):
         server = self.serve()[0]
-        for line in (f"kvsnap backup {server.data_dir} --timeout 60s --to 02:00", f"kvwal archive {server.data_dir} --to 02:00/log"):
-            self.run_line(line)
-            self.assertIn("is a directory on this machine", self.said)
-        for line in ("status 02:00 --max-loss 1h", "restore 02:00 --data-dir restored", "upload 02:00 --remote ./copy"):
+        self.run_line(f"kvsnap backup {server.data_dir} --timeout 60s --to ./02:00")
+        for line in ("status 02:00 --max-loss 1h", "restore 02:00 --data-dir restored"):
             self.run_line(f"kvsnap {line}")
         (self.work / "rclone.conf").write_text(f"[02]\ntype = alias\nremote = {self.work}/far\n")
         (self.work / "far/00").mkdir(parents=True)

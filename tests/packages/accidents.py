@@ -74,7 +74,7 @@ ACCIDENTS = {
                               f" kvsnap backup /var/lib/kvd --to {{directory}}; {UPLOAD}; {RESTART}"),
     "service-as-root": Accident(f"systemctl stop kvd-archive; kvsnap serve --once; {RESTART}"),
     "second-archive": Accident("timeout 5 kvwal archive /var/lib/kvd --to /srv/archive{n}/log --follow || true"),
-    "second-remote": Accident("mkdir /srv/{n}; systemd-run --unit second{n} kvsnap upload {directory} --remote /srv/{n} --follow;"
-                              " systemctl stop storage", "systemctl stop second{n}; systemctl start storage"),
+    "second-remote": Accident("mkdir /srv/{n}; systemd-run --unit second{n} kvsnap upload {directory} --remote /srv/{n} --follow"
+                              " --encrypt-to none; systemctl stop storage", "systemctl stop second{n}; systemctl start storage"),
     "failed-setup": Accident("! kvsnap setup --remote nowhere:bucket/kvd"),
 }

@@ -97,16 +97,10 @@ bool leads_to_configured_remote(const kv::backup::Settings& settings, const std:
 
 Outcome<void> check_local(const std::string& place, const std::string& option) {
   if (!has_remote_name(place)) return {};
-  if (is_known_remote(place)) {
-    return refuse_usage(
-        option + ": " + place +
-        " is a remote, but a local directory is needed, which kvsnap upload then copies to the "
-        "remote; for a directory with this name, write ./" +
-        place);
-  }
-  warn_hourly(option + ": rclone has no such remote, so " + place +
-              " is a directory on this machine; to make that clear, write ./" + place);
-  return {};
+  return refuse_usage(option + ": " + place +
+                      " is written like a remote, but a local directory is needed, which kvsnap upload then "
+                      "copies to the remote; for a directory with this name, write ./" +
+                      place);
 }
 
 Outcome<void> check_remote(const std::string& place, const std::string& option) {

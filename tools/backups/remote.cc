@@ -88,26 +88,6 @@ bool is_literal_key(const std::string& text) {
          ::access(text.c_str(), F_OK) != 0;
 }
 
-/// Returns the keys and files in a list. The comment of an SSH key can contain commas.
-std::vector<std::string> split_recipients(const std::string& list) {
-  std::vector<std::string> all;
-  std::istringstream parts(list);
-  for (std::string part; std::getline(parts >> std::ws, part, ',');) {
-    part.erase(part.find_last_not_of(" \t") + 1);
-    if (part.empty()) continue;
-    const bool follows_comment =
-        !all.empty() && is_ssh_key(all.back()) && std::ranges::count(all.back(), ' ') > 1;
-    if (follows_comment && !is_literal_key(part) && !part.contains('/') &&
-        ::access(part.c_str(), F_OK) != 0) {
-      warn_hourly("--encrypt-to: '" + part +
-                  "' is no key and no file, so it counts as the comment of the SSH key before it");
-    } else {
-      all.push_back(part);
-    }
-  }
-  return all;
-}
-
 /// Shows whether age accepts `keys`. It writes to standard output, because since version 1.2 it refuses an
 /// output that is also its input.
 Outcome<FinishedProgram> encrypt_nothing(const char* option, std::string_view keys) {
@@ -117,8 +97,12 @@ Outcome<FinishedProgram> encrypt_nothing(const char* option, std::string_view ke
 }  // namespace
 
 Outcome<Recipients> Recipients::read(const std::string& list) {
+  if (list == kSettingOff) return Recipients();
   std::string text;
-  for (std::string one : split_recipients(list)) {
+  std::istringstream parts(list);
+  for (std::string one; std::getline(parts >> std::ws, one, ',');) {
+    one.erase(one.find_last_not_of(" \t") + 1);
+    if (one.empty()) continue;
     if (!is_literal_key(one)) {
       TRY_ASSIGN(one, read_small_file(one, kExitConfig));
     }
@@ -134,8 +118,12 @@ Outcome<Recipients> Recipients::read(const std::string& list) {
     line.erase(0, line.find_first_not_of(" \t"));
     if (line.empty() || line.starts_with('#')) continue;
     if (is_ssh_key(line) && (line.contains(" age1") || line.find(" AAAA") != line.rfind(" AAAA")))
-      warn_hourly(
-          "--encrypt-to: a key in the comment of an SSH key is not used; separate keys by commas or lines");
+      return refuse(kExitConfig,
+                    "--encrypt-to: has a key in the comment of an SSH key; separate keys by commas or lines");
+    // age would leave it out with a warning, so its owner could not read the backups.
+    if (line.starts_with("ecdsa-") || line.starts_with("sk-"))
+      return refuse(kExitConfig, "--encrypt-to: age cannot use a key of the type " +
+                                     line.substr(0, line.find(' ')) + "; remove it");
     keys.insert(line);
   }
   if (keys.empty() && !list.empty()) return refuse(kExitConfig, "--encrypt-to: contains no key");

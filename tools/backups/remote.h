@@ -17,8 +17,8 @@ namespace tools {
 /// The public keys to which files are encrypted.
 class Recipients {
  public:
-  /// `list` has keys of age and files with such keys, separated by commas. If it is empty, nothing is
-  /// encrypted. Fails with kExitConfig.
+  /// `list` has keys of age and files with such keys, separated by commas. If it is empty or `none`,
+  /// there are no keys. Fails with kExitConfig.
   static Outcome<Recipients> read(const std::string& list);
 
   [[nodiscard]] bool encrypts() const { return !keys_.empty(); }

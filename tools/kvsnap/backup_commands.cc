@@ -66,8 +66,7 @@ Outcome<void> adopt_configured_remote(const BackupSettings& settings, UploadJob&
   job.remote = configured.remote;
   if (settings_of_directory(job.directory)) job.remote_id = configured.remote_id;
   if (job.recipients.empty()) job.recipients = configured.recipients;
-  job.may_lack_key = configured.may_lack_key && job.recipients.empty();
-  if (configured.may_lack_key || job.recipients == configured.recipients) return {};
+  if (configured.recipients.empty() || job.recipients == configured.recipients) return {};
   TRY_ASSIGN(const Recipients given, Recipients::read(job.recipients));
   TRY_ASSIGN(const Recipients wanted, Recipients::read(configured.recipients));
   job.recipients = configured.recipients;
@@ -76,30 +75,20 @@ Outcome<void> adopt_configured_remote(const BackupSettings& settings, UploadJob&
                                  "; change the keys there, or upload to another remote");
 }
 
-/// rclone can reach the configured remote under other names, so only its files show that a key was forgotten.
-Outcome<void> check_key_is_not_forgotten(const std::string& remote) {
-  const Catalog listing = Remote(remote).list().value_or(Catalog());
-  if (std::ranges::none_of(listing.backups,
-                           [](const Backup& one) { return one.path.ends_with(kEncryptedSuffix); }))
-    return {};
-  return refuse(kExitConfig,
-                remote + ": has encrypted backups; specify --encrypt-to KEYS, or --encrypt-to none");
-}
-
 Outcome<UploadJob> read_upload_job(const ParsedOptions& parsed) {
   UploadJob job{.interval = parsed.milliseconds("interval")};
   if (parsed.arguments().empty()) {
     TRY_ASSIGN(const BackupSettings settings, valid_machine_settings());
     job = upload_job(settings);
     job.remote_id = 0;
+    // The settings only say that of their own remote.
+    if (job.recipients == kSettingOff) job.recipients.clear();
   } else {
     job.directory = parsed.arguments().front();
   }
   if (parsed.is_set("remote")) job.remote = Remote(parsed.text("remote")).place();
   if (!parsed.text("encrypt-to").empty()) job.recipients = parsed.text("encrypt-to");
   if (parsed.is_set("interval")) job.interval = parsed.milliseconds("interval");
-  job.may_lack_key = job.may_lack_key && job.recipients.empty();
-  if (job.recipients == kSettingOff) job.recipients.clear();
   if (job.remote.empty()) return refuse_usage("--remote is missing: a path of rclone, such as s3:bucket/kvd");
   TRY(check_remote(job.remote, "--remote"));
   TRY(check_local(job.directory, "DIR"));
@@ -110,9 +99,7 @@ Outcome<UploadJob> read_upload_job(const ParsedOptions& parsed) {
   if (settings && job.recipients.empty() && (is_configured || settings_of_directory(job.directory)))
     TRY(check_settings(*settings));
   if (is_configured) TRY(adopt_configured_remote(*settings, job));
-  if (settings && !upload_job(*settings).recipients.empty() && job.recipients.empty() &&
-      parsed.text("encrypt-to") != kSettingOff)
-    TRY(check_key_is_not_forgotten(job.remote));
+  TRY(check_encryption_is_chosen(job));
   return job;
 }
 
@@ -242,6 +229,8 @@ Outcome<void> prune(const ParsedOptions& parsed) {
 
 Outcome<void> upload(const ParsedOptions& parsed) {
   TRY_ASSIGN(UploadJob job, read_upload_job(parsed));
+  // rclone gives the files in a local folder the default permissions.
+  if (job.recipients == kSettingOff) ::umask(S_IRWXG | S_IRWXO);
   TRY(check_readable(job.directory));
   if (const auto settings = settings_of_directory(job.directory); settings && job.remote_id != 0) {
     job.directory = settings->backup_dir;

@@ -92,7 +92,7 @@ constexpr auto kStatus = std::to_array<OptionSpec>({
 constexpr auto kTest = concat(kStatus, std::array{kIdentityOption});
 constexpr auto kUpload = std::to_array<OptionSpec>({
     text_option("remote", "PATH", "where to, as a path of rclone: s3:bucket/kvd"),
-    text_option("encrypt-to", "KEYS", "public keys of age, separated by commas, or a file with them"),
+    text_option("encrypt-to", "KEYS", "public keys of age, separated by commas, a file with them, or none"),
     {.name = "follow", .letter = 'f', .help = "go on with new backups and entries"},
     duration_option("interval", "with --follow: upload when the remote is so far behind", "5s"),
     kKeepDays,
@@ -305,7 +305,7 @@ constexpr auto kCommands = std::to_array<Command>({
     {{.name = "upload",
       .arguments = "[DIR]",
       .summary = "Copy backups and the archive to a remote, with rclone and age",
-      .details = "Without --encrypt-to or the setting ENCRYPT_TO, the copy is not encrypted.\n"
+      .details = "It needs --encrypt-to, or the setting ENCRYPT_TO for this remote.\n"
                  "Without an argument, the command follows /etc/default/kvd-backup.",
       .options = kUpload,
       .examples = "kvsnap upload /backup --remote s3:bucket/kvd --encrypt-to /etc/kvd/backup.pub --follow"},

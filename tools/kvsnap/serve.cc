@@ -1,6 +1,7 @@
 // kvsnap serve: starts the steps, watches them and the settings, and tells the member about both. This thread
 // never touches BACKUP_DIR or the remote, so it can report that they hang.
 #include <signal.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -261,6 +262,8 @@ Outcome<void> serve(const ParsedOptions& parsed) {
     const auto limit = parsed.milliseconds("timeout");
     TRY(confirm(settings.data_dir, limit, limit));
   }
+  // rclone gives the files in a local folder the default permissions.
+  if (settings.encrypt_to == kSettingOff) ::umask(S_IRWXG | S_IRWXO);
   std::setvbuf(stdout, nullptr, _IOLBF, 0);
   if (!parsed.is_on("once")) {
     ::signal(SIGTERM, [](int) { is_asked_to_stop = true; });

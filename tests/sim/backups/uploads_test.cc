@@ -96,5 +96,16 @@ TEST(Backups, MachinesWithDifferentKeysDoNotReplaceEachOthersMarkerForEver) {
   EXPECT_EQ(life.world.failure, "");
 }
 
+TEST(Backups, NothingIsUploadedUnencryptedUnlessTheSettingsSaySo) {
+  auto life = ScriptedLife::with_one_member();
+  life.stop_writing();
+  for (const std::string keys : {"", "none", ""}) {
+    life.change_settings([&](tools::BackupSettings& one) { one.encrypt_to = keys; });
+    life.world.surprise();
+    EXPECT_EQ(life.write_and_upload().empty(), keys.empty()) << "ENCRYPT_TO=" << keys;
+  }
+  EXPECT_EQ(life.world.failure, "");
+}
+
 }  // namespace
 }  // namespace sim::backups

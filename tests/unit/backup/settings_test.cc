@@ -109,9 +109,10 @@ TEST(BackupSettings, MistakesAreNamedWithTheirLineAndWithoutTheValue) {
 
 TEST(BackupSettings, LinesOfTheOperatorAreWarningsWithoutTheValue) {
   for (const std::string line :
-       {"HEALTHCHECK_URL=https://secret/$ID;a=1", "COPY=$BACKUP_DIR/secret", "MAX_LOGS=secret",
-        "REMOTE_HOST='secret'", "a secret note about the remote", "OWN=\"secret", "KEEP_DAYS2=secret",
-        "PATH=/secret:$PATH", "AWS_REGION secret"}) {
+       {"HEALTHCHECK_URL=https://secret/$ID;a=1", "COPY=$BACKUP_DIR/secret", "MAX_FILES=secret",
+        "HTTP_TIMEOUT=secret", "PING_INTERVAL=secret", "OFFSITE_KEEP_DAYS=secret", "REMOTE_HOST='secret'",
+        "a secret note about the remote", "OWN=\"secret", "KEEP_DAYS2=secret", "PATH=/secret:$PATH",
+        "AWS_REGION secret"}) {
     const Settings settings = parse_settings("KEEP_DAYS=7\n" + line + "\nDATA_DIR=/found\n");
     EXPECT_TRUE(settings.errors.empty()) << line;
     ASSERT_EQ(settings.warnings.size(), 1U) << line;
@@ -130,22 +131,32 @@ TEST(BackupSettings, TheDefaultRetentionDeletesNothingBesideAnUnknownLine) {
   EXPECT_FALSE(parse_settings("AWS_REGION=x").keeps_all);
 }
 
-/// Release 0.3.0 ran with such lines.
-TEST(BackupSettings, ASettingInsideAVariableForOtherProgramsGetsAWarningAndNothingIsDeleted) {
-  for (const char* line : {"AWS_REGION=x;KEEP_DAYS=90", "AWS_REGION=xENCRYPT_TO=age1key"}) {
-    const Settings settings = parse_settings(line);
-    EXPECT_TRUE(settings.errors.empty() && settings.keeps_all) << line;
-    ASSERT_FALSE(settings.warnings.empty()) << line;
-    EXPECT_TRUE(settings.warnings[0].contains("needs its own line")) << line;
-  }
-}
-
 TEST(BackupSettings, ALineThatSeemsMeantAsAVitalSettingIsAnError) {
-  for (const char* line : {"KEEP_DAY=90", "KEEP_DAYS=14\nkeep_days=90", "KEEP-DAYS=90", "KEEP DAYS=90",
-                           "REMOTES=a:b", "RECIPIENT=age1key", "export keep_days 90", "OWN=1 REMOTE=a:b",
-                           "Environment=KEEP_DAYS=90", "OWN=x;KEEP_DAYS=90", "OWN=xENCRYPT_TO=age1key",
-                           "Environment=\"REMOTE=a:b\"", "ENCRYPT_TO=none\nKEY=age1key"})
+  for (const char* line : {"KEEP_DAY=90",
+                           "KEEP_DAYS=14\nkeep_days=90",
+                           "KEEP-DAYS=90",
+                           "KEEP DAYS=90",
+                           "REMOTES=a:b",
+                           "RECIPIENT=age1key",
+                           "export keep_days 90",
+                           "OWN=1 REMOTE=a:b",
+                           "Environment=KEEP_DAYS=90",
+                           "OWN=x;KEEP_DAYS=90",
+                           "OWN=xENCRYPT_TO=age1key",
+                           "Environment=\"REMOTE=a:b\"",
+                           "ENCRYPT_TO=none\nKEY=age1key",
+                           "AWS_REGION=x;KEEP_DAYS=90",
+                           "AWS_REGION=xENCRYPT_TO=age1key",
+                           "MAX_LOS=10s",
+                           "BACKUP_INTERVALL=1h",
+                           "KVD_BACKUP_DIR=/mnt",
+                           "BACKUP_REMOTE=a:b",
+                           "RCLONE_REMOTE=a:b",
+                           "ENCRYPT_TO=age1key\nDESTINATION=a:b"})
     EXPECT_EQ(parse_settings(line).errors.size(), 1U) << line;
+  for (const char* line : {"RCLONE_CONFIG_FAR_REMOTE=a:b", "REMOTE=a:b\nGIT_REMOTE=origin",
+                           "ENCRYPT_TO=age1key\nPING=https://monitor"})
+    EXPECT_TRUE(parse_settings(line).errors.empty()) << line;
 }
 
 }  // namespace

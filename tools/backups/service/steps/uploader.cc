@@ -480,23 +480,9 @@ void Uploader::note_progress() {
     next_round_ = std::min(next_round_, host_.now() + job_.interval - age);
 }
 
-/// A line that is missing from the settings must not turn encryption off, but a remote that has never been
-/// encrypted goes on.
-Outcome<void> check_unencrypted_is_meant(BackupHost& host, const UploadJob& job) {
-  TRY_ASSIGN(const Catalog listing, host.remote(job.remote, host.folder(job.directory)->root())->list());
-  const auto is_encrypted = [](const auto& file) { return file.path.ends_with(kEncryptedSuffix); };
-  if (!listing.backups.empty() && std::ranges::none_of(listing.backups, is_encrypted) &&
-      std::ranges::none_of(listing.pieces, is_encrypted))
-    return {};
-  return refuse(kExitConfig,
-                settings_path() +
-                    ": ENCRYPT_TO is not set, so nothing is uploaded; set it to a public key, or to "
-                    "none for a copy that is not encrypted");
-}
-
 Outcome<void> prepare_upload(BackupHost& host, const UploadJob& job, UploadTurn& turn) {
   turn.remove_leftovers();
-  if (job.may_lack_key) return check_unencrypted_is_meant(host, job);
+  TRY(check_encryption_is_chosen(job));
   TRY_ASSIGN(const Recipients recipients, host.read_keys(job.recipients));
   return host.try_keys(recipients);
 }
@@ -507,11 +493,17 @@ UploadJob upload_job(const BackupSettings& settings, std::optional<std::uint64_t
   return {.data_dir = settings.data_dir,
           .directory = settings.backup_dir,
           .remote = settings.remote,
-          .recipients = settings.encrypt_to == kSettingOff ? "" : settings.encrypt_to,
+          .recipients = settings.encrypt_to,
           .keep_days = keep_days,
           .interval = settings.upload_interval,
-          .remote_id = remote_id(settings),
-          .may_lack_key = settings.encrypt_to.empty()};
+          .remote_id = remote_id(settings)};
+}
+
+Outcome<void> check_encryption_is_chosen(const UploadJob& job) {
+  if (!job.recipients.empty()) return {};
+  return refuse(kExitConfig,
+                "--encrypt-to is not set, so nothing is uploaded; set it to a public key of age, or to none "
+                "for a copy that is not encrypted");
 }
 
 Outcome<std::uint64_t> upload_once(BackupHost& host, const UploadJob& job) {

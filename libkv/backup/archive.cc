@@ -32,6 +32,7 @@ class SegmentReader {
   raft::Result<void> open() {
     if (!in_) return raft::fail(raft::ErrorCode::kIo, path_, "cannot be read");
     const std::string header = raft::read_up_to(in_, kSegmentHeaderBytes);
+    if (in_.bad()) report(id_.first);
     // Interrupted before the header was written.
     if (header.size() < kSegmentHeaderBytes) return {};
     auto checked = check_segment_header(id_, header);
@@ -48,8 +49,9 @@ class SegmentReader {
     if (!in_) return std::nullopt;
     at_ = in_.tellg();
     const std::string bytes = raft::read_up_to(in_, kRunHeadBytes);
-    if (bytes.size() < kRunHeadBytes) return std::nullopt;
     const raft::Index expected = head_ ? head_->last().next() : id_.first;
+    if (in_.bad()) report(expected);
+    if (bytes.size() < kRunHeadBytes) return std::nullopt;
     head_ = decode_run_head(id_, bytes);
     if (!head_) report(expected);
     return head_;
@@ -60,6 +62,7 @@ class SegmentReader {
   /// Returns the entries of the run, or nothing if they are damaged or incomplete.
   std::optional<std::vector<raft::Entry>> entries() {
     const std::string data = raft::read_up_to(in_, head_->compressed);
+    if (in_.bad()) report(head_->last());
     if (data.size() < head_->compressed) return std::nullopt;
     auto entries = decode_run(*head_, data);
     if (!entries) report(head_->last());
@@ -69,6 +72,7 @@ class SegmentReader {
   /// The same without decompressing them.
   std::optional<std::string> verified_data() {
     std::string data = raft::read_up_to(in_, head_->compressed);
+    if (in_.bad()) report(head_->last());
     if (data.size() < head_->compressed) return std::nullopt;
     if (raft::checksum(data) == head_->data_checksum) return data;
     report(head_->last());

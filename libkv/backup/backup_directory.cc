@@ -28,6 +28,11 @@ raft::Paths paths_in(const std::string& directory) {
   return raft::list_directory(directory).value_or(raft::Paths());
 }
 
+bool is_broken_link(const std::string& path) {
+  std::error_code ignored;
+  return std::filesystem::is_symlink(path, ignored) && !std::filesystem::exists(path, ignored);
+}
+
 std::string subdirectory_name(const History& history) {
   return std::string(kHistoryPrefix) + raft::format_hex(history.cluster) + "-" +
          std::to_string(history.branch);
@@ -73,7 +78,7 @@ void add_backup_file(Catalog& catalog, const std::filesystem::path& file) {
   }
   const auto header = read_backup_header(path);
   if (!header) {
-    if (file_state(path) == FileState()) return;  // it was pruned in the meantime
+    if (file_state(path) == FileState() && !is_broken_link(path)) return;  // it was pruned in the meantime
     catalog.unreadable.push_back({.time = *time, .path = path});
     catalog.damage.push_back(path + ": cannot be read as a snapshot of kvd");
     return;
@@ -107,7 +112,9 @@ BackupDirectory::BackupDirectory(const std::string& path) : root_(path) {
 
 std::string BackupDirectory::archive() const {
   std::error_code ignored;
-  return std::filesystem::is_directory(root_ + "/log", ignored) ? root_ + "/log" : root_;
+  const std::string log = root_ + "/log";
+  // The target of a link may be on a disk that is not mounted.
+  return std::filesystem::is_directory(log, ignored) || is_broken_link(log) ? log : root_;
 }
 
 std::vector<BackupDirectory::Subdirectory> BackupDirectory::subdirectories() const {

@@ -208,7 +208,7 @@ raft::Result<void> roll_forward(const WorkingState& state, const Target& target,
 /// Returns the revision at the time of the target if it is not the newest one. Fails unless the recorded
 /// times prove which one it is.
 raft::Result<std::optional<std::int64_t>> revision_at(const ReadView& view, const Target& target,
-                                                      const Evidence& evidence, const Observer& observer) {
+                                                      const Evidence& evidence) {
   const std::uint64_t time = *target.time;
   const auto around = view.revisions_around(time);
   if (!around) return raft::fail(*around.error().storage_error);
@@ -235,13 +235,6 @@ raft::Result<std::optional<std::int64_t>> revision_at(const ReadView& view, cons
   const std::uint64_t until = std::max(evidence.until, newest->before ? newest->before->time : 0);
   const bool has_begun = around->before || (evidence.from != 0 && evidence.from <= time);
   if (!around->after && has_begun && time <= until) return std::optional<std::int64_t>();
-  if (view.revision() == kRevisionOfEmptyStore && time <= until) {
-    observer.warning(
-        raft::format_timestamp(time) +
-        " is before all recorded times, so the result has no keys; if you expect some, check the "
-        "date, and see kvsnap status for the times that can be restored");
-    return std::optional<std::int64_t>();
-  }
   std::string text = "the state at " + raft::format_timestamp(time) + " is not known; ";
   if (from == 0 || until == 0)
     return raft::fail(
@@ -257,8 +250,7 @@ raft::Result<std::optional<std::int64_t>> revision_at(const ReadView& view, cons
 
 /// Returns the revision to which the state has to go back, or nothing if it is the right one.
 raft::Result<std::optional<std::int64_t>> earlier_revision(const KvStateMachine& machine,
-                                                           const Target& target, const Evidence& evidence,
-                                                           const Observer& observer) {
+                                                           const Target& target, const Evidence& evidence) {
   const ReadView view = machine.view();
   if (target.revision) {
     if (*target.revision == view.revision()) return std::optional<std::int64_t>();
@@ -269,7 +261,7 @@ raft::Result<std::optional<std::int64_t>> earlier_revision(const KvStateMachine&
                           (target.archive.empty() ? "; continue with a log: --archive DIR" : ""));
   }
   if (!target.time) return std::optional<std::int64_t>();
-  return revision_at(view, target, evidence, observer);
+  return revision_at(view, target, evidence);
 }
 
 }  // namespace
@@ -306,8 +298,7 @@ raft::Result<std::unique_ptr<raft::SnapshotSource>> open_target_state(KvStateMac
                           " are missing; to restore the last state before them, add --rev " +
                           std::to_string(machine.view().revision()));
   }
-  ASSIGN_OR_RETURN(const std::optional<std::int64_t> revision,
-                   earlier_revision(machine, target, evidence, observer));
+  ASSIGN_OR_RETURN(const std::optional<std::int64_t> revision, earlier_revision(machine, target, evidence));
   return revision ? open_past_state(machine.open_rows(), cluster, *revision) : machine.open_snapshot();
 }
 

@@ -7,6 +7,7 @@ import os
 import re
 import shutil
 import signal
+import subprocess
 import sys
 import time
 import unittest
@@ -17,7 +18,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
 from api import Api
-from backups import DATA, LIMIT, NO, NO_INPUT, OK, UNAVAILABLE, USAGE, BackupTest, end, moment, start
+from backups import CANT_CREATE, DATA, LIMIT, NO, NO_INPUT, OK, UNAVAILABLE, USAGE, BackupTest, end, moment, start
 from waiting import wait_until
 
 SHORT_LOG = ("--snapshot-count=50", "--snapshot-catchup-entries=5")
@@ -82,22 +83,50 @@ class Backups(BackupTest):
         self.run_tool("kvctl", "compaction", revision, "--endpoints", server.endpoint)
         self.restored(server.data_dir, "--at", wanted, code=LIMIT)
 
-    def test_a_time_before_the_backup_of_an_empty_store_gets_a_warning(self):
+    def test_a_time_before_the_backup_of_an_empty_store_is_refused(self):
         too_early = moment()
         time.sleep(1)  # the name of a backup has whole seconds
         server = self.one_member()
         self.back_up(server)
         empty = moment()
-        warning = "is before all recorded times"
-        self.assertEqual(self.restored(self.backups, "--at", too_early), {})
-        self.assertIn(warning, self.said)
+        self.restored(self.backups, "--at", too_early, code=LIMIT)
         self.archive_keys(server, "k")
-        self.assertEqual(self.restored(self.backups, "--at", too_early), {})
-        self.assertIn(warning, self.said)
-        self.run_tool("kvsnap", "get", self.backups, "k", "--at", too_early, code=1)
-        self.assertIn(warning, self.said)
+        self.restored(self.backups, "--at", too_early, code=LIMIT)
         self.assertEqual(self.restored(self.backups, "--at", empty), {})
-        self.assertNotIn(warning, self.said)
+
+    def test_an_archive_that_cannot_be_read_is_not_left_out(self):
+        server, log, elsewhere = self.one_member(), self.backups / "log", self.directory / "elsewhere"
+        revision = put(server, "saved")
+        self.back_up(server)
+        self.archive_keys(server, "archived")
+        log.rename(elsewhere)
+        log.symlink_to(self.directory / "unmounted")
+        self.restored(self.backups, code=NO_INPUT)
+        log.unlink()
+        log.symlink_to(elsewhere)
+        self.assertEqual(set(self.restored(self.backups)), {"saved", "archived"})
+        self.restored(next(self.backups.glob("*.snap")), "--archive=", code=USAGE)
+
+        segments = list(log.glob("*.kvlog"))
+        for segment in segments:
+            segment.unlink()
+        self.restored(self.backups, code=DATA)
+        self.assertIn(f"--rev {revision}", self.said)
+        for note in log.glob("*.confirmed"):
+            note.unlink()
+        segments[0].with_name(re.sub(r"-\d{20}-", f"-{99:020}-", segments[0].name)).mkdir()  # which can be opened, but not read
+        self.restored(self.backups, code=DATA)
+        self.assertEqual(set(self.restored(self.backups, "--rev", revision)), {"saved"})
+
+    def test_a_data_directory_without_its_log_is_only_restored_to_a_chosen_revision(self):
+        server = self.one_member()
+        revision = put(server, "k")
+        server.terminate()
+        shutil.rmtree(server.log_dir)
+        for command in (("restore", "--data-dir", self.unused_path()), ("convert", self.unused_path()), ("dump",), ("verify",)):
+            self.run_tool("kvsnap", command[0], server.data_dir, *command[1:], code=DATA)
+            self.assertIn("run: kvsnap salvage", self.said)
+        self.assertEqual(set(self.restored(server.data_dir, "--rev", revision)), {"k"})
 
     def test_the_edges_of_periods_are_restored_although_backups_cannot_go_back(self):
         server = self.one_member()
@@ -411,36 +440,39 @@ class Backups(BackupTest):
         self.run_tool("kvsnap", "test", self.backups, "--data-dir", a.data_dir, "--timeout", "100ms", code=UNAVAILABLE)
         self.assertEqual(list(self.backups.glob("*.snap*")), [backup])
 
-    def test_a_snapshot_is_current_or_marked(self):
+    def test_a_snapshot_is_current_or_is_not_saved(self):
         a, b = pair = self.members("ab")
         [healthy] = self.members("c")
         start([*pair, healthy])
         put(a, "stale", "stale")
         put(healthy, "current")
         b.kill()
-        file, converted = self.directory / "saved", self.directory / "converted"
-
-        def save(*servers) -> bool:
-            """Returns whether the file is marked."""
-            printed = self.run_tool("kvctl", "snapshot", "save", file, "--endpoints", ",".join(one.endpoint for one in servers))
-            self.assertRegex(printed, r"^Snapshot saved at \S+\nServer version \S+\n$")
-            has_warned = "may lack acknowledged writes" in self.said
-            self.assertEqual("\nunconfirmed " in self.run_tool("kvsnap", "info", file), has_warned)
-            return has_warned
-
-        self.assertTrue(save(b, a))
-        self.assertEqual({one.name for one in self.directory.glob("*saved*")}, {"saved", ".saved.unconfirmed"})
-        self.assertEqual(set(self.restored(file)), {"stale"})
-        self.assertIn("may lack acknowledged writes", self.said)
-        self.run_tool("kvsnap", "convert", file, converted, "--format=etcd")
-        self.assertTrue(json.loads(self.run_tool("kvsnap", "info", converted, "-w", "json"))["unconfirmed"])
+        file, other, url = self.directory / "saved", self.directory / "other", f"http://127.0.0.1:{a.client_port}"
         # The member without a quorum comes first, and has the higher revision.
-        self.assertFalse(save(a, healthy))
-        self.assertEqual(set(self.keys_in(file)), {"current"})
-        shutil.copy(file, converted)
-        self.assertNotIn("unconfirmed", self.run_tool("kvsnap", "info", converted), "the mark is that of another file")
+        self.run_tool("kvctl", "snapshot", "save", file, "--endpoints", f"{a.endpoint},{healthy.endpoint}")
+        for target in (file, "-"):
+            self.assertEqual(self.run_tool("kvctl", "snapshot", "save", target, "--endpoints", a.endpoint, code=UNAVAILABLE), "")
+            self.assertIn("kvsnap convert DATA_DIR", self.said)
+        self.run_tool("kvsnap", "convert", url, file, code=UNAVAILABLE)
+        self.restored(url, code=UNAVAILABLE)
+        (self.directory / "etcdctl").symlink_to(testenv.binary("kvctl"))
+        for target, is_saved in ((file, False), (other, True)):
+            done = subprocess.run([self.directory / "etcdctl", "snapshot", "save", target, "--endpoints", a.endpoint], check=False,
+                                  capture_output=True, text=True, env=testenv.environment(KVD_AS_ETCD="true"))
+            self.assertEqual((done.returncode == 0, "may lack acknowledged writes" in done.stderr), (is_saved, True), done.stderr)
+        self.assertEqual((set(self.keys_in(file)), set(self.keys_in(other))), ({"current"}, {"stale"}))
+        self.run_tool("kvsnap", "convert", a.data_dir, other)
+        self.assertEqual(set(self.restored(other)), {"stale"})
 
-    def test_a_snapshot_from_a_learner_is_not_marked(self):
+    def test_a_conversion_does_not_replace_a_later_state_of_its_cluster(self):
+        server, older, file = self.one_member(), self.unused_path(), self.unused_path()
+        for target, key in ((older, "first"), (file, "second"), (file, "third")):
+            put(server, key)
+            self.run_tool("kvsnap", "convert", server.data_dir, target)
+        self.run_tool("kvsnap", "convert", older, file, code=CANT_CREATE)
+        self.assertEqual(set(self.keys_in(file)), {"first", "second", "third"})
+
+    def test_a_learner_gives_a_snapshot(self):
         voter, [learner] = self.one_member(), self.members("b", "--initial-cluster-state=existing")
         put(voter, "k")
         self.run_tool("kvctl", "member", "add", "b", "--learner", "--peer-urls", f"http://127.0.0.1:{learner.peer_port}",
@@ -451,7 +483,7 @@ class Backups(BackupTest):
                    learner.log_tail, seconds=60)
         file = self.unused_path()
         self.run_tool("kvctl", "snapshot", "save", file, "--endpoints", learner.endpoint)
-        self.assertNotIn("unconfirmed", self.run_tool("kvsnap", "info", file))
+        self.assertEqual(set(self.keys_in(file)), {"k"})
 
     def test_only_own_files_expire_and_never_the_last_backup_that_can_be_restored(self):
         server = self.one_member()

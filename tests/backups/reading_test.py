@@ -74,6 +74,9 @@ class Reading(BackupTest):
         self.environment |= {f"RCLONE_CONFIG_MOCK_{name}": value for name, value in settings.items()} | {"AWS_CA_BUNDLE": ""}
         self.upload(remote="mock:bukcet/kvd", code=NO_INPUT)
         self.assertIn("bucket does not exist", self.said)
+        self.run_tool("kvsnap", "setup", "--config=settings", "--data-dir", self.server.data_dir, "--to", self.backups,
+                      "--remote=mock:bukcet/kvd", "--encrypt-to=none", code=NO_INPUT)
+        self.assertIn("bucket does not exist", self.said)
         self.assertEqual(s3.methods, {"GET"})
 
     def test_earlier_states_are_read_without_a_restore(self):
@@ -118,8 +121,9 @@ class Reading(BackupTest):
         keys = {name: self.make_key(self.directory / name) for name in ("one", "two")}
         self.upload()
         self.try_key("one", NO_PERMISSION)
-        self.try_key("", OK)
-        self.assertIn("--identity is empty, and is ignored", self.said)
+        self.try_key("", USAGE)
+        for option in ("history", "initial-cluster", "cluster-id"):
+            self.restored(REMOTE, f"--{option}=", code=USAGE)
         self.run_tool("kvsnap", "test", self.backups, "--identity=one", code=USAGE)
         for current, other in (("one", "two"), ("two", "one"), ("one", "two")):
             self.upload("--encrypt-to", keys[current])
@@ -258,6 +262,16 @@ class Reading(BackupTest):
         self.upload()
         self.assertIn("keeps backups for 1 days", self.said)
         self.assertEqual(len(list(self.storage.glob("2020-*.snap.*"))), 2)
+
+    def test_salvage_does_not_leave_out_backups_that_may_have_more(self):
+        self.server.terminate()
+        Path("settings").write_text(f"DATA_DIR={self.server.data_dir}\nBACKUP_DIR={self.directory}/unmounted\n")
+        self.environment["KVSNAP_CONFIG"] = str(self.directory / "settings")
+        self.run_tool("kvsnap", "salvage", self.server.data_dir, "whole")
+        shutil.rmtree(self.server.log_dir)
+        self.run_tool("kvsnap", "salvage", self.server.data_dir, "saved", code=NO_INPUT)
+        self.environment["KVSNAP_CONFIG"] = self.said.strip().rpartition("KVSNAP_CONFIG=")[2]
+        self.run_tool("kvsnap", "salvage", self.server.data_dir, "saved")
 
     def test_salvage_without_the_log_keeps_strangers_out(self):
         self.server.terminate()

@@ -148,11 +148,21 @@ class Service(BackupTest):
             shutil.copy(next(older.glob("*.snap")), self.backup_of(days))
         self.assertEqual(self.run_tool("kvsnap", "prune"), "", "a missing line must not delete backups")
         self.server.kill()
-        for lost in (self.server.data_dir, self.backups):
-            shutil.rmtree(lost)
-            self.run_tool("kvsnap", "restore")
+        shutil.rmtree(self.server.data_dir)
+
+        def restore(*source: str) -> None:
+            self.run_tool("kvsnap", "restore", *source)
             self.assertEqual(self.keys_in(self.server.data_dir), {"k": "v"})
             shutil.rmtree(self.server.data_dir)
+
+        restore()
+        self.configure("REMOTE=unknown:kvd")
+        self.run_tool("kvsnap", "restore", code=os.EX_UNAVAILABLE)
+        restore(self.said.split()[-1])
+        self.configure(f"REMOTE={self.storage}")
+        shutil.rmtree(self.backups)
+        self.run_tool("kvsnap", "restore", code=NO_INPUT)
+        restore(self.said.split()[-1])
         older.rename(self.backups)
         self.run_tool("kvsnap", "restore", code=USAGE)
         self.assertIn("has writes that", self.said)

@@ -329,6 +329,9 @@ class UncommittedEntries(Snapshots):
                               env=testenv.environment(), check=True)
         self.assertEqual(len(done.stdout.splitlines()), 20)
         self.assertRegex(done.stderr, r"the log has \d+ more commands, up to entry \d+, .*kvd recover includes them")
+        run("kvsnap", "restore", leader.data_dir, "--data-dir", self.directory / "new", code=DATA)
+        run("kvsnap", "salvage", leader.data_dir, self.file)
+        run("kvsnap", "get", self.file, "uncommitted")
 
 
 class Restore(Snapshots):

@@ -70,16 +70,6 @@ class Programs(unittest.TestCase):
         self.run_line("kvctl import --ttl 1h old")
         self.assertEqual([one["lease"] for one in json.loads(self.run_line("kvctl get a z -w json"))["kvs"]], [4660, 0x20])
 
-    def test_empty_options_of_a_restore_mean_their_defaults(self):
-        server = self.serve()[0]
-        self.run_line("kvctl snapshot save file")
-        self.run_line(f"kvsnap backup {server.data_dir} --to backups --timeout 60s")
-        for number, (source, option) in enumerate((("backups", "history"), ("file", "history"), ("file", "archive"),
-                                                   ("file", "cluster-id"), ("file", "initial-cluster"))):
-            self.run_line(f"kvsnap restore {source} --data-dir restored{number} --{option}=")
-            self.assertIn(f"--{option} is empty, and is ignored", self.said)
-        self.run_line("kvsnap test backups --identity=")
-
     def test_a_folder_with_a_colon_is_read_unless_rclone_knows_the_name(self):
         server = self.serve()[0]
         self.run_line(f"kvsnap backup {server.data_dir} --timeout 60s --to ./02:00")

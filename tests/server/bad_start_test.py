@@ -227,7 +227,7 @@ class WrongDirectories(unittest.TestCase):
             self.assert_exits_with(self.server, DATA)
             self.assertRegex(self.server.log_tail(1), "CURRENT.*run: kvsnap salvage")
             status = subprocess.run([testenv.binary("kvsnap"), "verify", self.server.data_dir], capture_output=True, text=True, check=False)
-            self.assertIn("to save them, run: kvsnap salvage", status.stderr)
+            self.assertIn("to save what is readable, run: kvsnap salvage", status.stderr)
             subprocess.run([testenv.binary("kvwal"), "repair", "--yes", self.server.data_dir], check=True, stdout=subprocess.DEVNULL)
             with Api(self.server.start().wait_healthy().endpoint) as api:
                 self.assertEqual(api.range(b"late/", range_end=b"late0", timeout=30).count, number + 1)

@@ -130,7 +130,9 @@ class Folder(Base):
         self.assert_refused("does not restore it")
         self.restore(backup, code=CANT_CREATE)
         empty(self.member)
-        self.assertIn("the log cannot be used", self.restore(backup))
+        self.assertIn("the log cannot be used", self.restore(backup, code=DATA))
+        self.tool("kvsnap", "salvage", backup, self.work / "salvaged", "--auth=off")
+        self.restore(self.work / "salvaged")
         self.assert_serves("saved")
 
     def test_a_volume_in_a_read_only_directory_is_moved_from_etcd_and_back_and_restored(self):

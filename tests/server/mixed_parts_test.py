@@ -82,7 +82,7 @@ class Base(unittest.TestCase):
 
 class Histories(Base):
     def assert_tools_leave_out_the_log(self, *keys: str) -> None:
-        self.assertEqual(self.tool("kvsnap", "ls", self.data).split(), list(keys))
+        self.tool("kvsnap", "ls", self.data, code=DATA)
         self.assertIn("the log cannot be used", self.said)
         saved = self.work / "salvaged"
         self.assertIn("the log is left out", self.tool("kvsnap", "salvage", self.data, saved))
@@ -224,7 +224,7 @@ class Histories(Base):
         self.run_and_write("only-in-the-log")
         self.put_back(older, self.server.states_dir)
         moved, option = self.data.rename(self.work / "moved"), f"--wal-dir={self.log}"
-        self.assertEqual(self.tool("kvsnap", "ls", moved).split(), ["first"])
+        self.tool("kvsnap", "ls", moved, code=DATA)
         self.assertIn("name it with --wal-dir", self.said)
         self.tool("kvsnap", "salvage", moved, self.work / "salvaged", option)
         self.tool("kvsnap", "restore", moved, f"--source-wal-dir={self.log}", "--data-dir", self.work / "restored")

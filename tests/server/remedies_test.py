@@ -5,6 +5,7 @@ Each row of CASES is a test. `-k WORD` selects rows by their accident or their a
 """
 
 import hashlib
+import json
 import re
 import shlex
 import shutil
@@ -99,8 +100,12 @@ class Member:
 
     def records(self) -> set:
         """Like files(), but with the entries and the keys instead of the files of LevelDB."""
-        dumps = {subprocess.run([testenv.binary(name), "dump", path], capture_output=True, check=False, env=testenv.environment()).stdout
-                 for name, path in (("kvwal", self.log), ("kvsnap", self.data))}
+        def printed(name: str, *words) -> bytes:
+            return subprocess.run([testenv.binary(name), *words], capture_output=True, check=False, env=testenv.environment()).stdout
+
+        # Without a usable log, only a chosen revision is read.
+        revision = json.loads(printed("kvsnap", "info", self.data, "-w", "json") or "{}").get("revision", 0)
+        dumps = {printed("kvwal", "dump", self.log), printed("kvsnap", "dump", self.data, f"--rev={revision}")}
         assert any(self.keys[0] in dump for dump in dumps), dumps
         return dumps | {file for file in self.files() if not re.search(r"/(\d+\.\w+|MANIFEST-\d+|CURRENT|LOCK|SEGMENTS)$", file[0])}
 

@@ -278,8 +278,11 @@ Outcome<std::string> prepare(Backups& backups, Target& target, const std::string
     target.clock_faults = clock_faults_of(part);
     if (backups.remote) {
       TRY(fetch_log(backups, backup, target, key, work, trial.has_value()));
-    } else if (!part.pieces.empty()) {
-      target.archive = backups.directory->archive_of(history_of(backup));
+    } else if (const std::string archive = backups.directory->archive_of(history_of(backup));
+               Archive::open(archive, backup.cluster)) {
+      target.archive = archive;
+    } else if (const std::uint64_t known = target.confirmations.back().index; known > backup.index) {
+      target.archive_end = raft::Index(known);  // all segments are gone
     }
     break;
   }
@@ -347,11 +350,8 @@ std::string format_time_and_age(std::uint64_t time) {
 
 Outcome<Target> read_target(const ParsedOptions& parsed) {
   Target target;
-  if (parsed.exists("archive")) {
-    warn_of_empty(parsed, {"archive"});
-    target.archive = parsed.text("archive");
-  }
-  warn_of_empty(parsed, {"history"});
+  TRY(check_not_empty(parsed, {"archive", "history"}));
+  if (parsed.exists("archive")) target.archive = parsed.text("archive");
   if (parsed.is_set("at") && parsed.is_set("rev"))
     return refuse_usage("--at and --rev cannot be used together");
   if (parsed.is_set("at")) {

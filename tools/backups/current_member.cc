@@ -1,7 +1,5 @@
 #include "tools/backups/current_member.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
@@ -20,7 +18,6 @@
 #include "libraft/base/checksum.h"
 #include "libraft/base/units.h"
 #include "tools/common/cluster/connection.h"
-#include "tools/common/files/atomic_file.h"
 
 namespace tools {
 namespace {
@@ -90,7 +87,6 @@ std::vector<MemberState> ask_members(kv::client::Client& cluster) {
   return {states.begin(), states.end()};
 }
 
-/// The mark is hidden, so that scripts which list a directory do not take it for a snapshot.
 std::string mark_path(const std::string& path) {
   std::error_code error;
   std::filesystem::path target = std::filesystem::canonical(path, error);
@@ -123,15 +119,10 @@ Outcome<SnapshotSourceChoice> choose_snapshot_source(kv::client::Client& client)
   return choice;
 }
 
-Outcome<void> set_unconfirmed_mark(const std::string& path, bool is_unconfirmed) {
-  if (!is_unconfirmed) {
-    ::unlink(mark_path(path).c_str());
-    return {};
-  }
-  AtomicFile mark(mark_path(path));
-  TRY(mark.open());
-  TRY(mark.write(mark_line(path) + "\n"));
-  return mark.finish();
+std::unexpected<Failure> refuse_unconfirmed(const std::string& subject) {
+  return refuse(kExitUnavailable, subject + kUnconfirmedText +
+                                      "; nothing was saved; to save what a member has all the same, run on "
+                                      "its machine: kvsnap convert DATA_DIR NEW-FILE");
 }
 
 bool has_unconfirmed_mark(const std::string& path) {

@@ -1,4 +1,4 @@
-// Finds a member whose snapshot has all acknowledged writes, and marks the files of those that may not.
+// Finds a member whose snapshot has all acknowledged writes.
 #pragma once
 
 #include <cstdint>
@@ -25,8 +25,11 @@ inline constexpr const char* kUnconfirmedText =
     ": may lack acknowledged writes, because its member could not confirm with a majority that it was "
     "current";
 
-/// Writes or deletes the mark beside a complete snapshot file (libkv/snapshot/FORMAT.md#snapshot-files).
-Outcome<void> set_unconfirmed_mark(const std::string& path, bool is_unconfirmed);
+/// The refusal to save or restore such a snapshot of `subject`.
+std::unexpected<Failure> refuse_unconfirmed(const std::string& subject);
+
+/// Whether a snapshot file has the mark that it was saved without that proof
+/// (libkv/snapshot/FORMAT.md#snapshot-files).
 bool has_unconfirmed_mark(const std::string& path);
 
 }  // namespace tools

@@ -1,5 +1,7 @@
 // Reads the state of a member as a snapshot.
+#include <fcntl.h>
 #include <leveldb/env.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <optional>
@@ -34,14 +36,32 @@ struct DirectoryInput final : Input {
       : Input(root), directory(find_directory(root, log)), identity(owner) {}
 
   Outcome<std::string> next() override { return outcome_of(source->read(kReadBytes)); }
+  [[nodiscard]] Outcome<void> check_whole(Use use) const override {
+    if (log_fault) {
+      const bool is_elsewhere = log_fault->code == raft::ErrorCode::kNotFound || foreign_log;
+      return refuse(is_elsewhere ? kExitData : failure_of(*log_fault).exit,
+                    name() + ": may lack changes of keys and users after entry " +
+                        std::to_string(machine->applied().index.value()) +
+                        ", because the log cannot be used: " + log_fault->text() +
+                        (is_elsewhere ? "; if the log is elsewhere, name it with --wal-dir, or for a restore "
+                                        "with --source-wal-dir"
+                                      : "") +
+                        "; to save what is readable, run: " + salvage_command(name()),
+                    log_fault->cause);
+    }
+    // A running member always has writes under way. Those of a stopped one may have been acknowledged.
+    if (use == Use::kLook || uncertain == 0 || is_log_locked(paths.log)) return {};
+    return refuse(
+        kExitData,
+        name() +
+            ": the last commands in its log may have been acknowledged; to save the state with them, run: " +
+            salvage_command(name(), directory.has_separate_log() ? paths.log : ""));
+  }
   Outcome<void> verify_rest() override {
     if (foreign_log) return refuse(kExitData, foreign_log->error().text());
-    const raft::Result<void> log = log_fault ? raft::fail(*log_fault) : verify_files(paths.log);
-    // The log can be elsewhere (--wal-dir of kvd). The warning says that it was not found.
-    if (!log && log.error().code != raft::ErrorCode::kNotFound) return refuse(damage_in(name(), log.error()));
-    if (const auto own =
-            log ? kv::MemberFiles(directory).check_log(identity, std::nullopt) : raft::Result<void>();
-        !own)
+    TRY(check_whole(Use::kLook));
+    if (const auto log = verify_files(paths.log); !log) return refuse(damage_in(name(), log.error()));
+    if (const auto own = kv::MemberFiles(directory).check_log(identity, std::nullopt); !own)
       return refuse(kExitData, own.error().text());
     TRY(verify_proof());
     TRY_ASSIGN(const auto states, kv::stored_states(files, paths.states));
@@ -107,17 +127,11 @@ struct DirectoryInput final : Input {
   raft::OverlayEnv applied{&files, raft::OverlayWork::kRun};    // with the entries of the log
   std::unique_ptr<kv::KvStateMachine> machine;
   std::unique_ptr<raft::SnapshotSource> source;  // opened by rewind()
-  std::string warning;
+  std::uint64_t uncertain = 0;                   // commands in the log that are not known to be committed
+  raft::Index log_end;
   std::optional<raft::Error> log_fault;  // why the log could not be applied
   std::optional<kv::Refusal> foreign_log;
 };
-
-std::string describe_rest(const kv::CompleteState& state) {
-  if (state.uncertain == 0) return "";
-  return "the log has " + std::to_string(state.uncertain) + " more commands, up to entry " +
-         std::to_string(state.log.last.value()) + ", which are not known to be committed and are left out; " +
-         "if all other members are lost, kvd recover includes them";
-}
 
 raft::Result<void> open_machine(DirectoryInput& state) {
   RETURN_IF_ERROR(kv::pin_member(state.files, state.paths));
@@ -135,7 +149,8 @@ raft::Result<void> open_machine(DirectoryInput& state) {
   auto complete = own ? kv::open_complete_state(options) : raft::fail(own.error());
   if (complete) {
     state.machine = std::move(complete->machine);
-    state.warning = describe_rest(*complete);
+    state.uncertain = complete->uncertain;
+    state.log_end = complete->log.last;
     return {};
   }
   // The state may still be readable without the log.
@@ -143,14 +158,6 @@ raft::Result<void> open_machine(DirectoryInput& state) {
   if (!machine) return raft::fail(std::move(complete.error()));
   state.machine = std::move(*machine);
   state.log_fault = std::move(complete.error());
-  state.warning = "only the entries up to " + std::to_string(state.machine->applied().index.value()) +
-                  " are included, because the log cannot be used: " + state.log_fault->text() +
-                  "; if there were later changes of keys, users, roles and authentication, they are missing";
-  if (state.log_fault->code == raft::ErrorCode::kCorruption && !state.foreign_log)
-    state.warning += "; to save them, run: " + salvage_command(state.name());
-  if (state.log_fault->code == raft::ErrorCode::kNotFound || state.foreign_log)
-    state.warning +=
-        "; if the log is elsewhere, name it with --wal-dir, or for a restore with --source-wal-dir";
   return {};
 }
 
@@ -168,6 +175,16 @@ raft::Result<std::unique_ptr<DirectoryInput>> open_state(const std::string& dire
 
 }  // namespace
 
+bool is_log_locked(const std::string& log) {
+  const int fd = ::open((log + "/LOCK").c_str(), O_RDONLY | O_CLOEXEC);
+  if (fd < 0) return false;
+  struct flock whole{};
+  whole.l_type = F_WRLCK;
+  const bool is_held = ::fcntl(fd, F_GETLK, &whole) == 0 && whole.l_type != F_UNLCK;
+  ::close(fd);
+  return is_held;
+}
+
 kv::DataDirectory find_directory(const std::string& root, const std::string& log) {
   kv::DataDirectory found = kv::DataDirectory::find(root);
   return log.empty() ? std::move(found) : kv::DataDirectory(found.root(), log);
@@ -182,8 +199,12 @@ Outcome<std::unique_ptr<Input>> open_directory(const std::string& directory, con
   if (!log.empty() && (*state)->foreign_log) return refuse(kExitData, (*state)->foreign_log->fault.text());
   if (!log.empty() && (*state)->log_fault) return refuse(failure_of(*(*state)->log_fault));
   TRY((*state)->rewind());
-  if (const std::string& warning = (*state)->warning; !warning.empty())
-    print_warning(directory + ": " + warning);
+  if ((*state)->uncertain != 0) {
+    print_warning(directory + ": the log has " + std::to_string((*state)->uncertain) +
+                  " more commands, up to entry " + std::to_string((*state)->log_end.value()) +
+                  ", which are not known to be committed and are left out; if all other members are lost, "
+                  "kvd recover includes them");
+  }
   return std::move(*state);
 }
 

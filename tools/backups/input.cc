@@ -94,6 +94,9 @@ class MemberInput final : public Input {
         client_(cluster, source.settings) {}
 
   [[nodiscard]] bool is_unconfirmed() const override { return !is_confirmed_; }
+  [[nodiscard]] Outcome<void> check_whole(Use use) const override {
+    return is_confirmed_ || use == Use::kLook ? Outcome<void>() : refuse_unconfirmed(name());
+  }
 
   Outcome<std::string> next() override {
     for (;;) {

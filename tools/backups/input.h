@@ -28,13 +28,17 @@ inline void print_warning(const std::string& text) {
   std::fprintf(stderr, "%s: warning: %s\n", program_invocation_short_name, text.c_str());
 }
 
-/// An empty value of these options means their default, but the script may have forgotten to set a variable.
-inline void warn_of_empty(const ParsedOptions& parsed, std::initializer_list<std::string> names) {
+/// A script that has forgotten to set a variable must not get the default of these options.
+inline Outcome<void> check_not_empty(const ParsedOptions& parsed, std::initializer_list<std::string> names) {
   for (const std::string& name : names) {
-    if (parsed.is_set(name) && parsed.text(name).empty())
-      print_warning("--" + name + " is empty, and is ignored");
+    if (parsed.exists(name) && parsed.is_set(name) && parsed.text(name).empty())
+      return refuse_usage("--" + name + " is empty; give it a value, or leave it out");
   }
+  return {};
 }
+
+/// Whether the newest state of an input is only looked at, or is saved or restored.
+enum class Use : std::uint8_t { kLook, kCopy };
 
 /// The bytes of a snapshot, from beginning to end.
 class Input {
@@ -52,6 +56,9 @@ class Input {
   [[nodiscard]] virtual Outcome<void> rewind() {
     return refuse_usage(name() + ": can only be read once, and this command reads it twice; specify a file");
   }
+  /// Fails if the state may lack acknowledged writes, and names the way to get the most. A time or a revision
+  /// can be read all the same.
+  [[nodiscard]] virtual Outcome<void> check_whole(Use /*use*/) const { return {}; }
   /// Checks what read() does not read. Called after the end.
   [[nodiscard]] virtual Outcome<void> verify_rest() { return {}; }
   /// Whether it comes from a member that could not prove that it was current (current_member.h).
@@ -150,13 +157,16 @@ Outcome<std::unique_ptr<Input>> open_etcd(const std::string& path, WrongChecksum
 /// Whether `path` is a database of etcd without a checksum and without its log, so that it may be incomplete.
 bool is_copied_etcd_database(const std::string& path);
 
+/// Whether a running member has locked this log.
+bool is_log_locked(const std::string& log);
+
 /// Returns the data directory `root`. `log` is as for open_input().
 kv::DataDirectory find_directory(const std::string& root, const std::string& log);
 
 /// Opens the state in a data directory, and applies the committed entries of its log in memory. Changes no
-/// file and takes no lock, so the member can be running, and can start and stop at any time. Writes a warning
-/// to standard error if the log has more entries, or cannot be used, unless that is a given `log`: this is an
-/// error. Exit codes of failures: 65 if the state is damaged, 66 if there is none, 77 without permission.
+/// file and takes no lock, so the member can be running, and can start and stop at any time. If the log
+/// cannot be used, Input::check_whole() fails, or this function if that is a given `log`. Exit codes of
+/// failures: 65 if the state is damaged, 66 if there is none, 77 without permission.
 Outcome<std::unique_ptr<Input>> open_directory(const std::string& directory, const std::string& log);
 
 }  // namespace tools

@@ -1,8 +1,6 @@
 #include "tools/backups/salvage_sources.h"
 
-#include <fcntl.h>
 #include <leveldb/env.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -10,6 +8,7 @@
 #include <utility>
 
 #include "libkv/backup/backup_directory.h"
+#include "libkv/backup/service_record.h"
 #include "libkv/backup/settings.h"
 #include "libkv/directory/member_files.h"
 #include "libkv/machine/states/state_directory.h"
@@ -24,24 +23,13 @@ namespace {
 using kv::backup::Mark;
 using Kind = kv::SourceState::Kind;
 
-/// Asks for the lock of a log without taking it.
-bool is_locked(const std::string& log) {
-  const int fd = ::open((log + "/LOCK").c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) return false;
-  struct flock whole{};
-  whole.l_type = F_WRLCK;
-  const bool is_held = ::fcntl(fd, F_GETLK, &whole) == 0 && whole.l_type != F_UNLCK;
-  ::close(fd);
-  return is_held;
-}
-
 }  // namespace
 
 MemberSources::MemberSources(const std::string& root, const std::string& log, std::string work)
     : directory_(find_directory(root, log)), work_parent_(std::move(work)) {}
 
 Outcome<void> MemberSources::open() {
-  is_running_ = is_locked(paths_.log);
+  is_running_ = is_log_locked(paths_.log);
   find_identities();
   // These come before the member's files, so that they are not ahead of the log of a running member.
   confirmed_ = kv::read_confirmation(directory_.home() + kv::kConfirmationFile);
@@ -93,12 +81,14 @@ void MemberSources::find_backups() {
   }
   backup_dir_ = settings->backup_dir;
   auto all = backups.read();
-  if (!all) {
-    // Every installation has the settings, but not everybody has backups.
-    if (all.error().code != raft::ErrorCode::kNotFound || settings->asks_for_backups())
-      print_warning("the backups cannot be read completely: " + all.error().text());
-    all = backups.read_backups();
-  }
+  // Every installation has the settings, but not everybody has backups. An empty directory may be a mount
+  // point.
+  const bool has_service = kv::backup::read_service_record(directory_.home()).has_value();
+  if (!all && (all.error().code != raft::ErrorCode::kNotFound || has_service || settings->asks_for_backups()))
+    unread_backups_ = all.error().text();
+  if (all && has_service && all->backups.empty() && all->pieces.empty() && all->damage.empty())
+    unread_backups_ = backup_dir_ + ": contains no backup";
+  if (!all) all = backups.read_backups();
   for (const std::string& damage : all->damage) print_warning(damage);
   // If the files of the member disagree on the cluster, the backups show which of them is damaged.
   std::ranges::stable_partition(identities_, [&](const kv::Identity& one) {

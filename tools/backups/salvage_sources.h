@@ -62,6 +62,8 @@ class MemberSources {
   [[nodiscard]] const std::optional<kv::DamagedDatabase>& database() const { return database_; }
   /// Empty unless the settings of the backups name this member.
   [[nodiscard]] const std::string& backup_dir() const { return backup_dir_; }
+  /// Why those backups could not be read; empty if they could.
+  [[nodiscard]] const std::string& unread_backups() const { return unread_backups_; }
   /// Those of the member and, unless it is foreign, those of the archive.
   [[nodiscard]] std::vector<kv::Confirmation> confirmations(bool is_archive_foreign) const;
   /// What was found to be damaged so far, as sentences.
@@ -109,6 +111,7 @@ class MemberSources {
   std::vector<kv::backup::Mark> log_marks_;  // in ascending order
   std::optional<kv::Confirmation> confirmed_;
   std::string backup_dir_;
+  std::string unread_backups_;
   std::optional<kv::backup::Archive> archive_;
   std::vector<std::string> damage_;
 };

@@ -117,6 +117,12 @@ Outcome<SalvagedMember> salvage_member(const std::string& directory, const std::
       .separate_log = sources.directory().has_separate_log() ? sources.directory().log() : ""};
   TRY_ASSIGN(member.report, report_salvage(sources, plan, *used, *input->machine,
                                            rebuilds ? &input->rebuilt.content : nullptr));
+  if (!member.report.has_all_of_member && !sources.unread_backups().empty()) {
+    return refuse(
+        kExitNoInput,
+        "the backups may have what " + directory + " has lost, but " + sources.unread_backups() +
+            "; mount their disk or, to do without them, run the command with KVSNAP_CONFIG=/nonexistent");
+  }
   TRY(input->rewind());
   member.input = std::move(input);
   return member;

@@ -35,7 +35,7 @@ struct SalvagedMember {
 
 /// Combines the database of the member in `directory`, its log and, if the settings of the backups name this
 /// directory, the backups. Changes none of them. `log` and `work` are as for MemberSources. Fails with
-/// kExitData if there is nothing to salvage.
+/// kExitData if there is nothing to salvage, and with kExitNoInput if backups that may help cannot be read.
 Outcome<SalvagedMember> salvage_member(const std::string& directory, const std::string& log,
                                        const std::string& work = "");
 

@@ -103,24 +103,23 @@ Outcome<UploadJob> read_upload_job(const ParsedOptions& parsed) {
   return job;
 }
 
-/// Prefers the directory, which is ahead of the remote unless it is an old copy or that of a new machine.
+/// Prefers the directory, which is ahead of the remote unless it is an old copy. So both must be readable.
 Outcome<std::string> choose_restore_source(const BackupSettings& settings) {
   const std::string& directory = settings.backup_dir;
-  std::string remote = std::string(kRemotePrefix) + settings.remote;
+  const std::string remote = std::string(kRemotePrefix) + settings.remote;
   Outcome<void> usable = check_backup_dir(settings);
   if (usable) usable = check_readable(directory);
   if (usable && !names_backups(directory)) usable = refuse(kExitNoInput, directory + ": contains no backup");
-  if (!usable) {
-    if (settings.remote.empty() || usable.error().exit == kExitNoPermission) return refuse(usable.error());
-    print_warning(usable.error().text + "; restoring from " + settings.remote);
-    return remote;
-  }
-  if (settings.remote.empty()) return directory;
+  if (settings.remote.empty()) return usable ? Outcome<std::string>(directory) : refuse(usable.error());
+  const auto refuse_one = [](const Failure& unread, const std::string& other) {
+    return refuse(unread.exit,
+                  unread.text +
+                      "; it may have later writes, but to restore without it, run: kvsnap restore " +
+                      shell_word(other));
+  };
+  if (!usable) return refuse_one(usable.error(), settings.remote);
   const Outcome<Catalog> stored = Remote(remote).list();
-  if (!stored) {
-    print_warning(stored.error().text + "; restoring from " + directory + " without comparing the two");
-    return directory;
-  }
+  if (!stored) return refuse_one(stored.error(), directory);
   TRY_ASSIGN(const Backups local, Backups::open(directory));
   const auto far = newest_period(*stored, newest_history(*stored));
   if (!far) return directory;

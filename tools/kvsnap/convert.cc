@@ -1,11 +1,11 @@
 // kvsnap convert: writes a snapshot in the format of kvd or of etcd.
+#include <filesystem>
 #include <functional>
 #include <iostream>
 #include <optional>
 
 #include "libkv/etcd/database_writer.h"
 #include "libkv/snapshot/digest.h"
-#include "tools/backups/current_member.h"
 #include "tools/backups/input.h"
 #include "tools/backups/summary.h"
 #include "tools/common/files/atomic_file.h"
@@ -56,12 +56,29 @@ Outcome<void> write_for_etcd(Input& input, AtomicFile& file) {
   return file.write(digest.value());
 }
 
+/// A member that is behind must not replace a later backup of its cluster.
+Outcome<void> check_is_not_behind(Input& input, const std::string& path) {
+  std::error_code ignored;
+  if (!std::filesystem::is_regular_file(path, ignored) || is_from_etcd(path) || is_from_etcd(input.name()))
+    return {};
+  const auto file = open_input(path);
+  if (!file) return {};
+  const auto kept = (*file)->header();
+  TRY_ASSIGN(const kv::SnapshotHeader next, input.header());
+  if (!kept || kept->cluster_id != next.cluster_id || kept->revision <= next.revision) return {};
+  return refuse(kExitCantCreate, path + ": has revision " + std::to_string(kept->revision) +
+                                     " of this cluster, but " + input.name() + " has only " +
+                                     std::to_string(next.revision) + "; choose a new file");
+}
+
 }  // namespace
 
 Outcome<void> convert(const ParsedOptions& parsed) {
   const std::string& from = parsed.arguments()[0];
   const std::string& to = parsed.arguments()[1];
   TRY_ASSIGN(const auto input, open_input(from, parsed));
+  TRY(input->check_whole(Use::kCopy));
+  TRY(check_is_not_behind(*input, to));
   AtomicFile file(to);
   TRY(file.open());
   if (parsed.text("format") == "etcd") {
@@ -69,11 +86,8 @@ Outcome<void> convert(const ParsedOptions& parsed) {
   } else {
     TRY(read_summary(*input, {.activity = "converting", .copy = &file}));
   }
-  const bool is_unconfirmed = input->is_unconfirmed();  // the file may replace its source
   TRY(file.finish());
   if (file.is_stream()) return {};
-  if (const auto marked = set_unconfirmed_mark(to, is_unconfirmed); !marked)
-    print_warning(marked.error().text);
   std::cout << to << ": saved\n";
   return {};
 }

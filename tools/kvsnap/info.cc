@@ -115,6 +115,7 @@ Outcome<void> info(const ParsedOptions& parsed) {
   const Format format = format_of(parsed);
   TRY(require_format("kvsnap info", format, {kSimple, kJson, kJsonl}));
   TRY_ASSIGN(const auto input, open_single_snapshot(parsed));
+  if (const auto whole = input->check_whole(Use::kLook); !whole) print_warning(whole.error().text);
   TRY_ASSIGN(const SnapshotSummary found, read_summary(*input));
   const auto owner = owner_of(parsed.arguments().front(), found);
   if (format == kSimple) {

@@ -68,8 +68,8 @@ Outcome<void> print_keys(const ParsedOptions& parsed, const SnapshotKeys& keys, 
   return {};
 }
 
-/// Reads a member whose database is damaged as a salvage would. If that may lack something, a list of keys
-/// would mislead, and so would the absence of a key: `failure` stays the result then.
+/// Reads a member whose database or log is damaged as a salvage would. If that may lack something, a list of
+/// keys would mislead, and so would the absence of a key: `failure` stays the result then.
 Outcome<SnapshotKeys> salvaged_keys(const std::string& path, const ParsedOptions& parsed,
                                     std::int64_t revision, const kv::LiveKeyOptions& options,
                                     const Failure& failure) {
@@ -89,7 +89,9 @@ Outcome<SnapshotKeys> keys_in(const ParsedOptions& parsed, const kv::LiveKeyOpti
   const std::string& path = parsed.arguments()[argument];
   // In a comparison with backups, those are opened at --rev or --at, and the other side is read as it is.
   const std::int64_t revision = is_beside_backups ? 0 : parsed.number("rev");
-  const auto input = open_state(path, parsed, is_beside_backups);
+  auto input = open_state(path, parsed, is_beside_backups);
+  if (const auto whole = input && revision == 0 ? (*input)->check_whole(Use::kLook) : Outcome<void>(); !whole)
+    input = refuse(whole.error());
   if (input) return read_keys_at(**input, revision, options);
   std::error_code ignored;
   const bool is_damaged_member = input.error().exit == kExitData &&

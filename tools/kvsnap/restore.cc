@@ -280,7 +280,7 @@ Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Tria
   const std::string& source = parsed.arguments().front();
   const std::string parent = parsed.text(restores_all(parsed) ? "output-dir" : "data-dir");
   if (source.empty()) return refuse_usage("SNAPSHOT is empty");
-  warn_of_empty(parsed, {"initial-cluster", "cluster-id"});
+  TRY(check_not_empty(parsed, {"initial-cluster", "cluster-id"}));
   const bool chooses = names_backups(source);
   TRY_ASSIGN(const kv::backup::Target target, read_target(parsed));
   TRY(check_directories(parsed));
@@ -329,6 +329,7 @@ Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Tria
   std::unique_ptr<Input> input;
   if (!chooses) {
     TRY_ASSIGN(input, open_snapshot(parsed, source));
+    if (!target.time && !target.revision) TRY(input->check_whole(Use::kCopy));
     TRY_ASSIGN(const kv::SnapshotHeader old, input->header());
     if (is_one_of_several && parsed.text("cluster-id").empty()) {
       TRY_ASSIGN(const std::string variant,

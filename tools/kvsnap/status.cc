@@ -340,7 +340,7 @@ Outcome<void> status(const ParsedOptions& parsed) {
 /// The result is that of this test, whatever the service reports about its own.
 Outcome<void> test_restore(const ParsedOptions& parsed) {
   TRY(require_format("kvsnap test", format_of(parsed), {kSimple}));
-  warn_of_empty(parsed, {"identity"});
+  TRY(check_not_empty(parsed, {"identity"}));
   TRY_ASSIGN(const Question question, read_question(parsed));
   if (parsed.arguments().empty()) TRY(check_settings(*question.settings));
   TRY_ASSIGN(const Examined found, examine(question));

@@ -89,6 +89,18 @@ TEST(Backups, TheTestDoesNotTakeAnAbandonedBranchForTheLostOne) {
   EXPECT_EQ(life.world.failure, "");
 }
 
+TEST(Backups, ARestoreOfTheNewestStateDoesNotLeaveOutAFileThatItCannotRead) {
+  auto life = ScriptedLife::with_one_member();
+  World& world = life.world;
+  life.stop_writing();
+  life.write_and_upload();
+  life.apply("stop");
+  world.store(backup_name(world.now() + kMinute) + ".of-a-later-format", 1, {});
+  const Catalog listed = list_remote(world, world.now());
+  EXPECT_EQ(restore(listed, world.remote, {}, nullptr), nullptr);
+  EXPECT_NE(restore(listed, world.remote, {.revision = listed.backups.back().revision}, nullptr), nullptr);
+}
+
 TEST(Backups, AnOrderlyStopSendsTheLastWritesOrWarns) {
   for (const bool hangs : {false, true}) {
     SCOPED_TRACE(hangs ? "the remote hangs" : "the remote works");

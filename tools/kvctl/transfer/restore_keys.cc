@@ -261,6 +261,7 @@ Outcome<SnapshotKeys> backup_keys(const ParsedOptions& options, const kv::backup
     TRY_ASSIGN(input, open_from_backups(source, options, target, scratch.path()));
   } else {
     TRY_ASSIGN(input, open_input(source, options));
+    if (!target.time && options.number("rev") == 0) TRY(input->check_whole(Use::kCopy));
     if (!target.archive.empty() || target.time) {
       TRY_ASSIGN(input, open_target(*input, target, scratch.path()));
     }

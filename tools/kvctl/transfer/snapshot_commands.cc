@@ -1,6 +1,7 @@
 // snapshot save, snapshot status: backups of a cluster. libkv/snapshot/FORMAT.md describes the format.
 #include <algorithm>
 #include <array>
+#include <filesystem>
 #include <ostream>
 #include <string>
 
@@ -46,6 +47,10 @@ Outcome<ExitCode> run_save(Context& context) {
   TRY(file.open(context.settings.quiet));
   TRY_ASSIGN(const SnapshotSourceChoice source, choose_snapshot_source(context.client));
   warn_of_several_endpoints(context, source);
+  // etcd's procedures save a snapshot of a cluster without a quorum, or with an alarm.
+  std::error_code ignored;
+  const bool may_be_stale =
+      context.io.follows_etcd && (file.is_stream() || !std::filesystem::exists(path, ignored));
   SnapshotVerifier verifier;
   std::string version;
   {
@@ -54,6 +59,8 @@ Outcome<ExitCode> run_save(Context& context) {
     SnapshotDownload download(member, {.format = format});
     for (;;) {
       TRY_ASSIGN(const auto part, download.next());
+      // An error of the server comes first, because it says more.
+      if (!source.confirmed && !may_be_stale) return refuse_unconfirmed("the snapshot");
       if (!part) break;
       TRY(verifier.push(part->blob()));
       version = part->version();
@@ -67,14 +74,12 @@ Outcome<ExitCode> run_save(Context& context) {
                   "this server does not support --format etcd; save the snapshot without it, and "
                   "convert it: kvsnap convert --format etcd");
   }
-  TRY(file.finish());
   // Behind a load balancer, the snapshot can come from another member than the proof.
   const bool is_current = source.confirmed && (verifier.is_etcd() || end.revision >= *source.confirmed);
+  if (!is_current && !may_be_stale) return refuse_unconfirmed("the snapshot");
+  TRY(file.finish());
   if (!is_current)
     context.io.err << "warning: " << (path == "-" ? "the snapshot" : path) << kUnconfirmedText << std::endl;
-  if (const auto marked = file.is_stream() ? Outcome<void>() : set_unconfirmed_mark(path, !is_current);
-      !marked)
-    context.io.err << "warning: " << marked.error().text << std::endl;
   std::ostream* const notices = file.is_stream() ? context.notices() : &context.io.out;
   if (notices != nullptr) {
     *notices << "Snapshot saved at " << (path == "-" ? "standard output" : path) << "\nServer version "
@@ -104,14 +109,13 @@ extern const CommandList kSnapshotCommands = {
                     "If FILE is -, the snapshot is written to standard output.\n"
                     "\n"
                     "It comes from a member that confirms with a majority that it is current. If none can,\n"
-                    "it is saved with a warning, and .FILE.unconfirmed marks it.\n"
+                    "the command fails; kvsnap convert can still save the data directory of a member.\n"
+                    "Under the name etcdctl, it then only warns, unless it would replace a file.\n"
                     "\n"
                     "Use kvsnap to read a snapshot and to restore a cluster from it. Snapshots with\n"
                     "--format etcd can also be restored with etcd's tools.\n\n"
                     "With several endpoints in --endpoints or ETCDCTL_ENDPOINTS, kvctl says on standard\n"
-                    "error which one it has used. Without a quorum, the snapshot may lack acknowledged\n"
-                    "writes, and a login with a password fails; run kvsnap convert on the data directory\n"
-                    "then.",
+                    "error which one it has used.",
          .options = kSaveOptions,
          .examples = "kvctl snapshot save backup.snap\n"
                      "kvsnap restore backup.snap --data-dir /var/lib/kvd\n"

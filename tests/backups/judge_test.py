@@ -263,6 +263,15 @@ class Judge(BackupTest):
             self.run_tool("kvsnap", command, self.backups, code=os.EX_NOINPUT)
             self.assertIn("kvsnap status", self.said)
 
+    def test_the_service_finds_silent_damage_in_its_archive(self):
+        self.serve()
+        self.put(self.server, "later")
+        self.wait_until_well()
+        before = len(self.local_backups())
+        rot(max(self.backups.glob("log/*.kvlog")))
+        wait_until(lambda: len(self.local_backups()) > before or time.sleep(0.2), "a new backup", seconds=300)
+        self.assertEqual(self.restored(self.backups), {"owner": "later"})
+
     def add_old_backups(self):
         """The first one has expired after 14 days."""
         content = max(self.local_backups()).read_bytes()

@@ -101,6 +101,29 @@ TEST(Backups, ARestoreOfTheNewestStateDoesNotLeaveOutAFileThatItCannotRead) {
   EXPECT_NE(restore(listed, world.remote, {.revision = listed.backups.back().revision}, nullptr), nullptr);
 }
 
+TEST(Backups, SilentDamageInTheDirectoryIsRepairedOrReportedWithinAMinute) {
+  for (const bool hits_backup : {false, true}) {
+    for (const bool can_save : {true, false}) {
+      SCOPED_TRACE(std::string(hits_backup ? "a backup" : "a segment") + (can_save ? "" : ", without room"));
+      auto life = ScriptedLife::with_one_member();
+      World& world = life.world;
+      Machine& machine = life.first_machine();
+      life.stop_writing();
+      life.write_and_upload();
+      for (auto& [path, file] : machine.folder.files) {
+        if (file.is_backup() == hits_backup) file.damaged_until = file.writes.back()->mark.index;
+      }
+      if (!can_save) machine.faults.shared_bytes = machine.folder.bytes() + kReserveBytes;
+      life.run_for(kMinute);
+      const Report report = report_of(world, machine);
+      const Write* const restored = restore(read_folder(world, machine), machine.folder.files, {}, nullptr);
+      EXPECT_EQ(restored == &world.writes.back(), can_save);
+      EXPECT_EQ(report.is_current(report.archive.value_or(0), world.now()), can_save);
+      EXPECT_EQ(world.failure, "");
+    }
+  }
+}
+
 TEST(Backups, AnOrderlyStopSendsTheLastWritesOrWarns) {
   for (const bool hangs : {false, true}) {
     SCOPED_TRACE(hangs ? "the remote hangs" : "the remote works");

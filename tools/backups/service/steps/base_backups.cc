@@ -1,5 +1,6 @@
 #include "tools/backups/service/steps/base_backups.h"
 
+#include <algorithm>
 #include <chrono>
 
 namespace tools {
@@ -10,6 +11,10 @@ namespace {
 
 /// The check for a usable backup is repeated, because files can be damaged later.
 constexpr std::chrono::hours kBaseCheckInterval{1};
+/// Reading back takes a hundredth of the time, so the pause between these limits grows with the data.
+constexpr int kPausePerReadingTime = 100;
+constexpr std::chrono::seconds kReadingPauseMin{15};
+constexpr std::chrono::hours kReadingPauseMax{24};
 /// A backup that keeps failing must not keep the disk busy.
 constexpr int kBasePausePerFailedTime = 3;
 
@@ -62,7 +67,8 @@ bool BaseBackups::poll(ClusterArchive& archive, std::uint64_t last, std::size_t 
   }
   if (gaps != gaps_) has_base_ = false;
   if (running_.is_started()) return has_base_;
-  if (const bool has_lost = has_lost_files(); has_lost || gaps != gaps_ || now >= next_check_) {
+  const bool is_damaged = has_read_damage(last);
+  if (const bool has_lost = has_lost_files() || is_damaged; has_lost || gaps != gaps_ || now >= next_check_) {
     // Damage in the open segment can hide all that is appended to it, also after the next backup.
     if (has_lost || has_base_) archive.end_segment();
     gaps_ = gaps;
@@ -76,6 +82,23 @@ bool BaseBackups::poll(ClusterArchive& archive, std::uint64_t last, std::size_t 
     });
   }
   return has_base_;
+}
+
+bool BaseBackups::has_read_damage(std::uint64_t last) {
+  if (!reading_.is_started() && has_base_ && host_.now() >= next_reading_) {
+    reading_.start([this, last]() -> std::optional<Runner::Duration> {
+      const auto began = host_.now();
+      if (!has_base_backup(host_, places_, last, /*verifies=*/true)) return std::nullopt;
+      return host_.now() - began;
+    });
+  }
+  if (!reading_.has_ended()) return false;
+  const auto took = reading_.take();
+  next_reading_ =
+      host_.now() + std::clamp<Runner::Duration>(kPausePerReadingTime * took.value_or(Runner::Duration()),
+                                                 kReadingPauseMin, kReadingPauseMax);
+  doubts_backup_ = doubts_backup_ || !took;
+  return !took;
 }
 
 bool BaseBackups::has_lost_files() {

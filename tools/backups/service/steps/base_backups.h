@@ -5,6 +5,7 @@
 #include <atomic>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -34,6 +35,9 @@ class BaseBackups {
  private:
   /// Whether a file was deleted, overwritten or found to be damaged since the last call.
   bool has_lost_files();
+  /// A disk changes neither the size nor the time of a file that it damages. So this keeps reading back what
+  /// the entry `last` is restored from. Returns whether that has failed since the last call.
+  bool has_read_damage(std::uint64_t last);
 
   BackupHost& host_;
   const ArchivePlaces places_;
@@ -45,6 +49,8 @@ class BaseBackups {
   bool doubts_backup_ = false;  // the next check has to read the whole backup
   Outcome<void> last_attempt_;
   std::atomic<bool> has_base_ = false;
+  Runner::Instant next_reading_;
+  Background<std::optional<Runner::Duration>> reading_{host_};  // how long it took, unless it has failed
   Background<Outcome<void>> running_{host_};
 };
 

@@ -77,7 +77,9 @@ TEST(Backups, TheTestDoesNotTakeAnAbandonedBranchForTheLostOne) {
   auto life = ScriptedLife::with_one_member();
   life.settle();
   life.stop_writing();
-  life.suffer("put back");
+  life.write_and_upload();
+  life.replace_last_entry();
+  life.settle();
   life.write_and_upload();
   EXPECT_TRUE(life.passes_check_of_listing());
   const auto is_of_new_branch = [](const auto& one) {

@@ -1,16 +1,23 @@
 #include "libraft/socket/certificate_files.h"
 
+#include <fcntl.h>
 #include <openssl/bio.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <ctime>
+#include <fstream>
+#include <new>
 
 #include "libraft/base/system_error.h"
+#include "libraft/socket/pem_text.h"
 
 namespace raft {
 namespace {
@@ -24,28 +31,66 @@ using Owned = std::unique_ptr<Item, void (*)(Item*)>;
 template <typename Item>
 using ReadPem = Item* (*)(BIO*, Item**, pem_password_cb*, void*);
 
-Result<File> open(const std::string& path) {
-  File file(BIO_new_file(path.c_str(), "rb"), BIO_free);
-  if (!file) {
-    const Error error = system_error(path, errno);
-    ERR_clear_error();
-    return fail(ErrorCode::kInvalidArgument, path, error.what, error.cause);
+constexpr std::size_t kCertificateFileBytesMax = 256U << 20U;
+
+Result<std::string> read_whole(const std::string& path) {
+  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  int failure = fd < 0 ? errno : 0;
+  std::string text;
+  std::array<char, 16384> buffer{};
+  while (failure == 0) {
+    const ssize_t count = ::read(fd, buffer.data(), buffer.size());
+    if (count == 0) break;
+    if (count < 0 && errno != EINTR) failure = errno;
+    if (count > 0) text.append(buffer.data(), static_cast<std::size_t>(count));
+    if (text.size() > kCertificateFileBytesMax) failure = EFBIG;
   }
+  if (fd >= 0) ::close(fd);
+  if (failure == 0) return text;
+  if (failure == EISDIR)
+    return fail(ErrorCode::kInvalidArgument, path, "is a directory, but must be a file in PEM format");
+  const Error error = system_error(path, failure);
+  return fail(ErrorCode::kInvalidArgument, path, error.what, error.cause);
+}
+
+Result<std::string> as_pem(const std::string& path, std::string_view text, PemItem wanted) {
+  auto plain = plain_pem(text, wanted);
+  if (!plain) return fail(ErrorCode::kInvalidArgument, path, plain.error());
+  return std::move(*plain);
+}
+
+/// `text` must exist longer than the result.
+File reader_of(const std::string& text) {
+  File file(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free);
+  if (!file) throw std::bad_alloc();
   return file;
 }
 
-/// Returns all items in PEM format up to the end of the file. An incomplete item is an error, because the
-/// file may still be being written.
+constexpr const char* kUnreadableBlock =
+    "contains a PEM block that is damaged, incomplete or of an unsupported type";
+
+/// `pem` is a result of as_pem(), in which the first and the last line of each item end with `ending`.
 template <typename Item>
-Result<std::vector<Owned<Item>>> read_all(const std::string& path, BIO& file, ReadPem<Item> read,
+Result<std::vector<Owned<Item>>> read_all(const std::string& path, const std::string& pem,
+                                          std::string_view ending, ReadPem<Item> read_one,
                                           void (*release)(Item*)) {
+  const File file = reader_of(pem);
   std::vector<Owned<Item>> items;
-  while (Item* const item = read(&file, nullptr, nullptr, nullptr)) items.emplace_back(item, release);
-  const unsigned long error = ERR_peek_last_error();
-  const bool at_end = ERR_GET_LIB(error) == ERR_LIB_PEM && ERR_GET_REASON(error) == PEM_R_NO_START_LINE;
+  while (Item* const item = read_one(file.get(), nullptr, nullptr, nullptr))
+    items.emplace_back(item, release);
   ERR_clear_error();
-  if (at_end) return items;
-  return fail(ErrorCode::kInvalidArgument, path, "contains a PEM block that is damaged or incomplete");
+  std::size_t markers = 0;
+  for (auto at = pem.find(ending); at != std::string::npos; at = pem.find(ending, at + 1)) ++markers;
+  if (markers != 2 * items.size()) return fail(ErrorCode::kInvalidArgument, path, kUnreadableBlock);
+  return items;
+}
+
+/// OpenSSL asks at the terminal, or else reads standard input. A service has neither, and gets no prompt.
+int ask_for_passphrase(char* buffer, int size, int is_for_writing, void* /*argument*/) {
+  struct stat input{};
+  const bool has_input = ::fstat(STDIN_FILENO, &input) == 0 && !S_ISCHR(input.st_mode);
+  const bool can_ask = has_input || ::isatty(STDIN_FILENO) == 1 || std::ifstream("/dev/tty").is_open();
+  return can_ask ? PEM_def_callback(buffer, size, is_for_writing, nullptr) : -1;
 }
 
 /// The last second that ASN.1 can express.
@@ -71,15 +116,41 @@ Validity validity_of(const X509_CRL* list) {
 
 }  // namespace
 
-Result<std::vector<RevocationList>> read_revocation_lists(const std::string& path) {
-  ASSIGN_OR_RETURN(const File file, open(path));
-  ASSIGN_OR_RETURN(auto lists, read_all<X509_CRL>(path, *file, PEM_read_bio_X509_CRL, X509_CRL_free));
-  if (!lists.empty()) return lists;
-  static_cast<void>(BIO_reset(file.get()));
-  lists.emplace_back(d2i_X509_CRL_bio(file.get(), nullptr), X509_CRL_free);
+Result<CertificateBundle> read_certificates(const std::string& path) {
+  ASSIGN_OR_RETURN(const std::string text, read_whole(path));
+  ASSIGN_OR_RETURN(const std::string pem, as_pem(path, text, PemItem::kCertificate));
+  ASSIGN_OR_RETURN(auto all, read_all<X509>(path, pem, "CERTIFICATE-----", PEM_read_bio_X509_AUX, X509_free));
+  return CertificateBundle{.certificates = std::move(all), .has_revocation_list = pem.contains("X509 CRL-")};
+}
+
+Result<OwnedPrivateKey> read_private_key(const std::string& path) {
+  ASSIGN_OR_RETURN(const std::string text, read_whole(path));
+  ASSIGN_OR_RETURN(const std::string pem, as_pem(path, text, PemItem::kPrivateKey));
+  OwnedPrivateKey key(PEM_read_bio_PrivateKey(reader_of(pem).get(), nullptr, ask_for_passphrase, nullptr),
+                      EVP_PKEY_free);
   ERR_clear_error();
-  if (!lists.front())
-    return fail(ErrorCode::kInvalidArgument, path, "contains no certificate revocation list");
+  if (key) return key;
+  return fail(ErrorCode::kInvalidArgument, path,
+              pem.contains("ENCRYPTED")
+                  ? "contains an encrypted private key; remove its passphrase with openssl pkey"
+                  : kUnreadableBlock);
+}
+
+Result<std::vector<RevocationList>> read_revocation_lists(const std::string& path) {
+  ASSIGN_OR_RETURN(const std::string text, read_whole(path));
+  if (!is_der(text)) {
+    ASSIGN_OR_RETURN(const std::string pem, as_pem(path, text, PemItem::kRevocationList));
+    return read_all<X509_CRL>(path, pem, "X509 CRL-----", PEM_read_bio_X509_CRL, X509_CRL_free);
+  }
+  std::vector<RevocationList> lists;
+  const auto* next = reinterpret_cast<const unsigned char*>(text.data());
+  const auto* const end = next + text.size();
+  while (std::any_of(next, end, [](unsigned char c) { return c != '\r' && c != '\n'; })) {
+    if (lists.emplace_back(d2i_X509_CRL(nullptr, &next, end - next), X509_CRL_free)) continue;
+    ERR_clear_error();
+    return fail(ErrorCode::kInvalidArgument, path,
+                "has a part that is no certificate revocation list in DER format");
+  }
   return lists;
 }
 
@@ -89,10 +160,9 @@ Result<Validity> validity_of(const std::string& file, CertificateUse use) {
     ASSIGN_OR_RETURN(const auto lists, read_revocation_lists(file));
     for (const RevocationList& list : lists) all.push_back(validity_of(list.get()));
   } else {
-    ASSIGN_OR_RETURN(const File opened, open(file));
-    ASSIGN_OR_RETURN(const auto certificates, read_all<X509>(file, *opened, PEM_read_bio_X509, X509_free));
-    if (certificates.empty()) return fail(ErrorCode::kInvalidArgument, file, "contains no certificate");
-    for (const auto& certificate : certificates) all.push_back(validity_of(certificate.get()));
+    ASSIGN_OR_RETURN(const CertificateBundle bundle, read_certificates(file));
+    for (const OwnedCertificate& certificate : bundle.certificates)
+      all.push_back(validity_of(certificate.get()));
   }
   return use == CertificateUse::kAuthorities ? std::ranges::max(all, {}, &Validity::until)
                                              : std::ranges::min(all, {}, &Validity::until);

@@ -9,15 +9,28 @@
 #include "libraft/base/result.h"
 #include "libraft/export.h"
 
-// OpenSSL's X509_CRL. Its headers are not needed here.
+// OpenSSL's X509, EVP_PKEY and X509_CRL. Its headers are not needed here.
+struct x509_st;
+struct evp_pkey_st;
 struct X509_crl_st;
 
 namespace raft {
 
+using OwnedCertificate = std::unique_ptr<x509_st, void (*)(x509_st*)>;
+using OwnedPrivateKey = std::unique_ptr<evp_pkey_st, void (*)(evp_pkey_st*)>;
 using RevocationList = std::unique_ptr<X509_crl_st, void (*)(X509_crl_st*)>;
 
-/// Returns the content of a file, which is never empty. kInvalidArgument names the file if it cannot be read,
-/// or has something else in it.
+struct CertificateBundle {
+  std::vector<OwnedCertificate> certificates;
+  bool has_revocation_list = false;
+};
+
+// These return all items of their kind in a file, and at least one. They read it once, so it can be a pipe.
+// kInvalidArgument names the file if any part of it cannot be read.
+
+Result<CertificateBundle> read_certificates(const std::string& file);
+/// Asks for a passphrase if the key has one, and there is a terminal or standard input.
+Result<OwnedPrivateKey> read_private_key(const std::string& file);
 Result<std::vector<RevocationList>> read_revocation_lists(const std::string& file);
 
 /// What the certificates or lists in a file are used for.

@@ -142,8 +142,8 @@ struct CertificateRules {
   }
   [[nodiscard]] bool has_allowed_name(const X509* certificate) const {
     if (common_names.empty() && hosts.empty() && uris.empty()) return true;
-    return has_allowed_uri(certificate) ||
-           std::ranges::count(common_names, common_name_of(certificate)) > 0 ||
+    const std::string name = common_name_of(certificate);
+    return has_allowed_uri(certificate) || (!name.empty() && std::ranges::count(common_names, name) > 0) ||
            std::ranges::any_of(hosts,
                                [&](const std::string& host) { return is_valid_for_host(certificate, host); });
   }

@@ -1,18 +1,15 @@
 #include "libraft/socket/tls_context.h"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509_vfy.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <boost/asio/ssl/context.hpp>
 #include <chrono>
 #include <cstdint>
 #include <cstring>
-#include <fstream>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -25,11 +22,9 @@
 
 #include "libraft/base/check.h"
 #include "libraft/base/detached.h"
-#include "libraft/base/system_error.h"
 #include "libraft/base/text.h"
 #include "libraft/socket/certificate_rules.h"
 #include "libraft/socket/openssl_session.h"
-#include "libraft/socket/pem_mistakes.h"
 #include "libraft/socket/revocations.h"
 #include "libraft/socket/system_cas.h"
 #include "libraft/socket/tls_options.h"
@@ -47,7 +42,6 @@ struct LoadedContexts {
 namespace {
 
 using AsioTlsContext = boost::asio::ssl::context;
-using boost::system::error_code;
 
 constexpr std::chrono::milliseconds kLoadRetryDelay{50};
 /// A longer list is not sent, because Java refuses handshake messages of more than 32 KiB.
@@ -73,44 +67,16 @@ int choose_protocol(SSL*, const unsigned char** chosen, unsigned char* chosen_si
   return SSL_TLSEXT_ERR_OK;
 }
 
-/// Returns whether `error` has this reason in this part of OpenSSL.
-bool has_reason(const error_code& error, int library, int reason) {
-  const unsigned long packed = static_cast<unsigned>(error.value());
-  return error.category() == boost::asio::error::get_ssl_category() && ERR_GET_LIB(packed) == library &&
-         ERR_GET_REASON(packed) == reason;
-}
-
-std::string describe_content(const error_code& error, const std::string& file, PemItem wanted) {
-  if (has_reason(error, ERR_LIB_SSL, SSL_R_EE_KEY_TOO_SMALL) ||
-      has_reason(error, ERR_LIB_SSL, SSL_R_CA_KEY_TOO_SMALL))
-    return "contains a certificate whose key is too small for OpenSSL; use 2048 bits or more for RSA";
-  if (has_reason(error, ERR_LIB_SSL, SSL_R_CA_MD_TOO_WEAK))
-    return "contains a certificate whose signature is too weak for OpenSSL; have it signed with SHA-256";
-  return find_pem_mistake(file, wanted)
-      .value_or("contains a PEM block that is damaged, incomplete or of an unsupported type");
-}
-
-Result<void> check_file(const error_code& error, const std::string& file, PemItem wanted) {
-  if (!error) return {};
+/// For a certificate that was read, but that OpenSSL has just refused.
+std::unexpected<Error> refuse_certificate(const std::string& file) {
+  const int reason = ERR_GET_REASON(ERR_peek_last_error());
   ERR_clear_error();
-  // Older versions of Asio leave an errno in OpenSSL's own format.
-  const unsigned long packed = static_cast<unsigned>(error.value());
-  const bool is_of_openssl = error.category() == boost::asio::error::get_ssl_category();
-  if (is_of_openssl && !ERR_SYSTEM_ERROR(packed))
-    return fail(ErrorCode::kInvalidArgument, file, describe_content(error, file, wanted));
-  const std::error_code plain = is_of_openssl
-                                    ? std::error_code(ERR_GET_REASON(packed), std::generic_category())
-                                    : std::error_code(error);
-  if (cause_of(plain) != Cause::kOther) return fail(socket_error(file, plain));
-  return fail(ErrorCode::kInvalidArgument, file, plain.message());
-}
-
-/// OpenSSL asks at the terminal, or else reads standard input. A service has neither, and gets no prompt.
-int ask_for_passphrase(char* buffer, int size, int is_for_writing, void* /*argument*/) {
-  struct stat input{};
-  const bool has_input = ::fstat(STDIN_FILENO, &input) == 0 && !S_ISCHR(input.st_mode);
-  const bool can_ask = has_input || ::isatty(STDIN_FILENO) == 1 || std::ifstream("/dev/tty").is_open();
-  return can_ask ? PEM_def_callback(buffer, size, is_for_writing, nullptr) : -1;
+  const char* what = "contains a certificate of an unsupported type";
+  if (reason == SSL_R_EE_KEY_TOO_SMALL || reason == SSL_R_CA_KEY_TOO_SMALL)
+    what = "contains a certificate whose key is too small for OpenSSL; use 2048 bits or more for RSA";
+  if (reason == SSL_R_CA_MD_TOO_WEAK)
+    what = "contains a certificate whose signature is too weak for OpenSSL; have it signed with SHA-256";
+  return fail(ErrorCode::kInvalidArgument, file, what);
 }
 
 Result<void> apply(const TlsPolicy& policy, SSL_CTX* context) {
@@ -135,15 +101,17 @@ Result<void> apply(const TlsPolicy& policy, SSL_CTX* context) {
 
 Result<void> use_certificate(AsioTlsContext& context, const std::string& cert_file,
                              const std::string& key_file) {
-  error_code error;
-  context.use_certificate_chain_file(cert_file, error);
-  RETURN_IF_ERROR(check_file(error, cert_file, PemItem::kCertificate));
-  SSL_CTX_set_default_passwd_cb(context.native_handle(), ask_for_passphrase);
-  context.use_private_key_file(key_file, AsioTlsContext::pem, error);
-  if (!has_reason(error, ERR_LIB_X509, X509_R_KEY_VALUES_MISMATCH))
-    RETURN_IF_ERROR(check_file(error, key_file, PemItem::kPrivateKey));
-  // OpenSSL has only compared them if they are of the same type.
-  if (!error && SSL_CTX_check_private_key(context.native_handle()) == 1) return {};
+  SSL_CTX* const native = context.native_handle();
+  ASSIGN_OR_RETURN(const CertificateBundle chain, read_certificates(cert_file));
+  for (const OwnedCertificate& one : chain.certificates) {
+    const bool is_first = one == chain.certificates.front();
+    if ((is_first ? SSL_CTX_use_certificate(native, one.get())
+                  : SSL_CTX_add1_chain_cert(native, one.get())) != 1)
+      return refuse_certificate(cert_file);
+  }
+  ASSIGN_OR_RETURN(const OwnedPrivateKey key, read_private_key(key_file));
+  // The first call only compares them if they are of the same type.
+  if (SSL_CTX_use_PrivateKey(native, key.get()) == 1 && SSL_CTX_check_private_key(native) == 1) return {};
   ERR_clear_error();
   return fail(ErrorCode::kInvalidArgument, key_file, "is not the key of the certificate in " + cert_file);
 }
@@ -160,20 +128,22 @@ Result<void> copy_certificate(AsioTlsContext& context, AsioTlsContext& source, c
   return fail(ErrorCode::kInvalidArgument, cert_file, "its previous certificate cannot be kept");
 }
 
-Result<void> trust(AsioTlsContext& context, const std::string& ca_file) {
-  error_code error;
-  context.load_verify_file(ca_file, error);
-  return check_file(error, ca_file, PemItem::kCertificate);
-}
-
-/// Tells clients which authorities are trusted, so that one with several certificates can choose.
-void name_authorities(SSL_CTX* context, const std::string& ca_file) {
-  STACK_OF(X509_NAME)* const names = SSL_load_client_CA_file(ca_file.c_str());
-  int bytes = 0;
-  for (int i = 0; i < sk_X509_NAME_num(names); ++i)
-    bytes += 2 + i2d_X509_NAME(sk_X509_NAME_value(names, i), nullptr);
-  SSL_CTX_set_client_CA_list(context, names);
-  if (bytes > kAuthorityNamesBytesMax) SSL_CTX_set_client_CA_list(context, nullptr);
+/// A server also tells clients which authorities it trusts, so that one with several certificates can choose.
+Result<void> trust(SSL_CTX* context, const TlsOptions& options, TlsRole role) {
+  const std::string& file = options.trusted_ca_file;
+  ASSIGN_OR_RETURN(const CertificateBundle bundle, read_certificates(file));
+  if (role == TlsRole::kServer && bundle.has_revocation_list && options.crl_file.empty()) {
+    return fail(ErrorCode::kInvalidArgument, file,
+                "contains a revocation list, which has no effect there; name it as the CRL file too");
+  }
+  int name_bytes = 0;
+  for (const OwnedCertificate& one : bundle.certificates) {
+    if (X509_STORE_add_cert(SSL_CTX_get_cert_store(context), one.get()) != 1) return refuse_certificate(file);
+    if (role == TlsRole::kServer && SSL_CTX_add_client_CA(context, one.get()) == 1)
+      name_bytes += 2 + i2d_X509_NAME(X509_get_subject_name(one.get()), nullptr);
+  }
+  if (name_bytes > kAuthorityNamesBytesMax) SSL_CTX_set_client_CA_list(context, nullptr);
+  return {};
 }
 
 /// Here and in load_client(), the certificate and its key are those of `older`, unless that is null.
@@ -192,8 +162,7 @@ Result<AsioTlsContext> load_server(const TlsOptions& options, const char* protoc
     return fail(ErrorCode::kInvalidArgument, "trusted_ca_file", "client_cert_auth needs one");
   }
   if (!options.trusted_ca_file.empty()) {
-    RETURN_IF_ERROR(trust(context, options.trusted_ca_file));
-    name_authorities(native, options.trusted_ca_file);
+    RETURN_IF_ERROR(trust(native, options, TlsRole::kServer));
     const bool is_required = options.client_cert_auth || !options.allowed_uris.empty();
     const int required = is_required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
     SSL_CTX_set_verify(native, SSL_VERIFY_PEER | required, nullptr);
@@ -221,7 +190,7 @@ Result<AsioTlsContext> load_client(const TlsOptions& options, const char* protoc
   if (options.trusted_ca_file.empty()) {
     RETURN_IF_ERROR(trust_system_cas(native));
   } else {
-    RETURN_IF_ERROR(trust(context, options.trusted_ca_file));
+    RETURN_IF_ERROR(trust(native, options, TlsRole::kClient));
   }
   SSL_CTX_set_verify(native, options.skip_verification ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, nullptr);
   RETURN_IF_ERROR(add_certificate_rules(native, options, revoked));
@@ -290,16 +259,6 @@ Result<LoadedContexts> load_for_peers(const PeerTlsOptions& options,
   return kept;
 }
 
-/// Returns what to say about the parts of the files that OpenSSL skips.
-std::vector<std::string> find_skipped_blocks(const TlsOptions& options) {
-  std::vector<std::string> warnings;
-  for (const std::string& file :
-       {options.cert_file, options.client_cert_file, options.trusted_ca_file, options.crl_file}) {
-    if (auto warning = find_skipped_pem_block(file)) warnings.push_back(std::move(*warning));
-  }
-  return warnings;
-}
-
 /// The cipher suites with certificates that both OpenSSL and Go support.
 constexpr const char* kKnownCiphers = "kECDHE:kRSA:!aNULL:!eNULL:!ARIA:!CAMELLIA:!AESCCM";
 
@@ -354,7 +313,7 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
       if (!loaded && Clock::now() < deadline && has_changed_within(replacement_time)) continue;
       if (!loaded) return fail(loaded.error());
       contexts_ = std::make_shared<LoadedContexts>(std::move(*loaded));
-      if (log_) log_warnings(find_skipped_blocks(options_));
+      if (log_) log_refusal();
       next_check_ = Clock::now() + kCheckInterval;
       return {};
     }
@@ -432,7 +391,6 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
     std::vector<FileState> states;
     std::optional<Result<LoadedContexts>> loaded;  // none if the files are unchanged, or still changing
     Lists lists;
-    std::vector<std::string> skipped;
   };
 
   /// The files may be on a network file system that hangs, and the caller serves other connections as well.
@@ -445,7 +403,6 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
           if (check.states == known) return check;
           check.loaded = loader(revoked, in_use.lock().get());
           check.lists = read_lists(options);
-          check.skipped = find_skipped_blocks(options);
           // The first half of a bundle can be a valid file.
           if (current_states(files) != check.states) check.loaded.reset();
           return check;
@@ -467,12 +424,10 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
     states_ = std::move(check.states);
     last_error_.clear();
     log_event(log_, LogLevel::kInfo, "certificates-reloaded", {{"files", joined(files_, ",")}});
-    log_warnings(check.skipped);
+    log_refusal();
   }
 
-  void log_warnings(const std::vector<std::string>& skipped) const {
-    for (const std::string& warning : skipped)
-      log_event(log_, LogLevel::kWarning, "certificate-ignored", {{"msg", warning}});
+  void log_refusal() const {
     if (contexts_->refusal.reason.empty()) return;
     log_event(
         log_, LogLevel::kWarning, "peer-certificate-unusable",

@@ -171,11 +171,11 @@ class CertificateRules(unittest.TestCase):
         Authority.openssl("pkey", "-in", key, "-aes256", "-passout", "pass:secret", "-out", self.path("encrypted"))
         Authority.openssl("pkey", "-in", key, "-pubout", "-out", self.path("public"))
         Authority.openssl("pkcs12", "-export", "-in", self.path("server.pem"), "-inkey", key, "-passout", "pass:", "-out", self.path("p12"))
-        for name, content in {"empty": b"", "cut": pem[:200].encode(), "indented": textwrap.indent(pem, "  ").encode(),
+        for name, content in {"empty": b"", "cut": pem[:200].encode(), "quoted": textwrap.indent(pem, "> ").encode(),
                               "wide": pem.encode("utf-16"), "encoded": base64.b64encode(pem.encode()), "text": b"hello"}.items():
             (self.directory / name).write_bytes(content)
         certificates = {"server.key": "a private key, but no certificate", "p12": "PKCS#12", "empty": "is empty", "cut": "incomplete",
-                        "indented": "line 1 is ignored", "wide": "UTF-16", "encoded": "base64", "text": "no certificate in PEM format"}
+                        "quoted": "line 1 is damaged", "wide": "UTF-16", "encoded": "base64", "text": "no certificate in PEM format"}
         keys = {"server.pem": "a certificate, but no private key", "der": "DER", "encrypted": "passphrase", "public": "a public key",
                 "root.key": "is not the key of the certificate"}
         for option, mistakes in (("cert-file", certificates), ("trusted-ca-file", certificates), ("key-file", keys)):
@@ -186,18 +186,13 @@ class CertificateRules(unittest.TestCase):
                 self.assertNotRegex(done.stderr, "routines|Enter PEM")
 
     @unittest.skipIf(KIND == "etcd", "it says nothing")
-    def test_an_indented_authority_is_not_trusted_and_gets_a_warning(self):
+    def test_an_indented_authority_is_trusted(self):
         self.make("second", None, AUTHORITY)
         first, second = ((self.directory / f"{name}.pem").read_text() for name in ("root", "second"))
-        bundle, warning = self.directory / "bundle", f"the PEM block at line {len(first.splitlines()) + 1} is ignored"
+        bundle = self.directory / "bundle"
         bundle.write_text(first + textwrap.indent(second, "  "))
         server = self.server(f"--trusted-ca-file={bundle}").start().wait_healthy()
-        server.wait_for_log("event=certificate-ignored", warning)
-        self.assertEqual([self.admits(server, self.make(f"of-{name}", name)) for name in ("root", "second")], [True, False])
-        for done in (self.run_tool("kvd", "config", "check", *server.command()[1:]),
-                     self.run_tool("kvctl", f"--endpoints=https://127.0.0.1:{server.tls_port}", f"--cacert={bundle}", "--timeout=60s",
-                                   "--cert=of-root.pem", "--key=of-root.key", "put", "k", "v")):
-            self.assertEqual((done.returncode, warning in done.stderr), (0, True), done.stderr)
+        self.assertEqual([self.admits(server, self.make(f"of-{name}", name)) for name in ("root", "second")], [True, True])
 
 
 if __name__ == "__main__":

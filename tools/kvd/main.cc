@@ -28,7 +28,6 @@
 #include "libraft/base/text.h"
 #include "libraft/base/thread.h"
 #include "libraft/disk/open_files.h"
-#include "libraft/socket/pem_mistakes.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/line_reader.h"
@@ -406,10 +405,6 @@ int report_check(const CheckedConfig& checked, bool moves = false) {
   for (const auto& expiry : read_expiries(checked.config)) {
     if (const auto warning = expiry_warning(expiry, now))
       warnings.push_back("--" + expiry.file.option + ": " + expiry.file.path + " " + *warning);
-  }
-  for (const auto& file : certificate_files(checked.config)) {
-    if (const auto skipped = file.use ? raft::find_skipped_pem_block(file.path) : std::nullopt)
-      warnings.push_back("--" + file.option + ": " + *skipped);
   }
   if (const auto refusal = peer_certificate_warning(checked.config)) warnings.push_back(*refusal);
   for (const std::string& warning : warnings) std::fprintf(stderr, "kvd: warning: %s\n", warning.c_str());

@@ -45,7 +45,8 @@ TEST_F(CertificateFilesTest, AChainExpiresWithItsFirstCertificateAndAuthoritiesW
 
 TEST_F(CertificateFilesTest, ErrorsNameTheFile) {
   const std::string key = certificate_file("server.key");
-  EXPECT_EQ(validity_of(key, CertificateUse::kIdentity).error().text(), key + ": contains no certificate");
+  EXPECT_EQ(validity_of(key, CertificateUse::kIdentity).error().text(),
+            key + ": contains a private key, but no certificate; check whether the files are swapped");
   EXPECT_EQ(validity_of(key, CertificateUse::kRevocations).error().text(),
             key + ": contains no certificate revocation list");
   EXPECT_EQ(validity_of("/none", CertificateUse::kIdentity).error().text(),
@@ -53,6 +54,51 @@ TEST_F(CertificateFilesTest, ErrorsNameTheFile) {
   const std::string cut = directory_.path() + "/cut.pem";
   std::ofstream(cut) << "-----BEGIN CERTIFICATE-----\nMIIB";
   EXPECT_FALSE(validity_of(cut, CertificateUse::kAuthorities));
+}
+
+TEST_F(CertificateFilesTest, EveryBlockIsReadOrTheFileIsRefused) {
+  const auto text_of = [](const std::string& name) {
+    std::ifstream in(certificate_file(name));
+    return std::string(std::istreambuf_iterator<char>(in), {});
+  };
+  const auto replaced = [](std::string text, const std::string& from, const std::string& to) {
+    for (auto at = text.find(from); at != std::string::npos; at = text.find(from, at + to.size()))
+      text.replace(at, from.size(), to);
+    return text;
+  };
+  const std::string path = directory_.path() + "/bundle";
+  const auto count = [&path](const std::string& text, bool has_lists) {
+    std::ofstream(path) << text;
+    const auto lists = read_revocation_lists(path);
+    const auto bundle = read_certificates(path);
+    if (has_lists) return lists ? lists->size() : 0;
+    return bundle ? bundle->certificates.size() : 0;
+  };
+  for (const bool has_lists : {false, true}) {
+    const std::string one = text_of(has_lists ? "ca.crl" : "ca.pem");
+    for (const std::string& second :
+         {"# new\n\xef\xbb\xbf" + one, "  " + replaced(one, "\n", "\n  "), replaced(one, "\n", "\r\n"),
+          replaced(one, "\n", "\n\n"), replaced(one, "\n", " "), "subject=CN = a\n" + one, one + '\0',
+          text_of("server.key") + one})
+      EXPECT_EQ(count(one + second, has_lists), 2U) << second;
+    EXPECT_EQ(count(one.substr(0, one.size() - 1) + one, has_lists), 2U);
+    for (const std::string& disabled : {"# " + replaced(one, "\n", "\n# "), "#" + one})
+      EXPECT_EQ(count(one + disabled, has_lists), 1U) << disabled;
+    for (const std::string& second :
+         {one.substr(1), one.substr(40), one.substr(0, 100), one.substr(0, 100) + "\n" + one, "# new" + one,
+          replaced(one, "\n", "\\n"), replaced(one, "-----\nMI", "-----\n"), "> " + one,
+          replaced(replaced(one, "CERTIFICATE", "CERT"), "X509 CRL", "CRL"), std::string("0\x82\x01\x02")})
+      EXPECT_EQ(count(one + second, has_lists), 0U) << second;
+  }
+}
+
+TEST_F(CertificateFilesTest, ARevocationListAmongTheAuthoritiesIsNotIgnored) {
+  TlsOptions options{.cert_file = certificate_file("server.pem"),
+                     .key_file = certificate_file("server.key"),
+                     .trusted_ca_file = joined("ca.pem", "ca.crl")};
+  EXPECT_FALSE(TlsContext::for_server(options));
+  options.crl_file = options.trusted_ca_file;
+  EXPECT_TRUE(TlsContext::for_server(options));
 }
 
 TEST_F(CertificateFilesTest, ASelfSignedCertificateIsValidForItsHosts) {

@@ -1,10 +1,8 @@
 #include "tools/common/cluster/connection.h"
 
 #include <algorithm>
-#include <iostream>
 
 #include "libraft/base/url.h"
-#include "libraft/socket/pem_mistakes.h"
 #include "libraft/socket/uri_pattern.h"
 
 namespace tools {
@@ -68,9 +66,6 @@ Outcome<void> read_connection(const ParsedOptions& parsed, kv::client::Settings&
                   .key_file = parsed.text("key"),
                   .skip_verify = parsed.is_on("insecure-skip-tls-verify")};
   set_advice(settings, kTlsOptionNames);
-  for (const std::string& file : {settings.tls.trusted_ca_file, settings.tls.cert_file}) {
-    if (const auto skipped = raft::find_skipped_pem_block(file)) std::cerr << "warning: " << *skipped << '\n';
-  }
   TRY(read_allowed_uris(parsed, "server-cert-allowed-uri", settings.tls));
   if (settings.tls.cert_file.empty() == settings.tls.key_file.empty()) return {};
   return refuse_usage("--cert and --key must be used together");

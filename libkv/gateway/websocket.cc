@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/api/auth/http_access.h"
 #include "libkv/gateway/websocket_frames.h"
 #include "libraft/base/base64.h"
 #include "libraft/base/check.h"
@@ -99,24 +100,12 @@ bool has_header_item(const rpc::Metadata& headers, std::string_view name, std::s
   });
 }
 
-/// Many libraries make an origin of the URL that they connect to. Its scheme is not compared: some always use
-/// http, and a proxy may have removed TLS.
-bool is_own_origin(std::string_view origin, const rpc::HttpRequest& request) {
-  const std::size_t scheme_end = origin.find("://");
-  std::string_view authority = origin.substr(scheme_end == std::string_view::npos ? 0 : scheme_end + 3);
-  if (authority.ends_with('/')) authority.remove_suffix(1);
-  const bool has_port = authority.contains(':') && !authority.ends_with(']');
-  if (request.has_tls && origin.starts_with("http://") && !has_port) return false;  // port 80, not 443
-  const std::string_view host = rpc::find(request.headers, "host").value_or("");
-  return !host.empty() && raft::lower_case(std::string(authority)) == raft::lower_case(std::string(host));
-}
-
 enum class OriginAccess : std::uint8_t { kNone, kWithoutCookie, kFull };
 
 /// As in CORS, "*" does not let a page use the credentials that the browser adds by itself.
 OriginAccess origin_access(const rpc::HttpRequest& request) {
   const auto origin = rpc::find(request.headers, "origin");
-  if (!origin || is_own_origin(*origin, request)) return OriginAccess::kFull;
+  if (!origin || api::is_own_origin(*origin, request)) return OriginAccess::kFull;
   const auto allowed = rpc::find(request.exchange->added_headers, "Access-Control-Allow-Origin");
   if (allowed == "*") return OriginAccess::kWithoutCookie;
   return allowed == origin ? OriginAccess::kFull : OriginAccess::kNone;

@@ -334,6 +334,8 @@ def origins_and_hosts(transcript, server, _) -> None:
 
 
 ORIGINS_AND_HOSTS = [
+    Allowed(r"^POST .*'Origin': '(?!http://a\.example:8080'|https://b\.example:443')", "answer", r"(?s)^(200|403) .*$", "",
+            "kvd refuses a foreign origin, whereas etcd only hides the response from its page"),
     Allowed("", "answer", r"(?s)^421 .*$", "421", "the explanation has other words"),
     Allowed("GET /(version|health)", "answer", r'\{"(etcdserver|health)".*$', "", "these pages differ in their content"),
 ]

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "libkv/export.h"
@@ -11,13 +12,17 @@ namespace kv::api {
 
 /// "*" stands for everything.
 struct HttpAccess {
-  /// The origins whose web pages may read responses, as browsers send them: "https://example.com:8443". The
-  /// others get no CORS headers.
+  /// The foreign origins whose web pages may send requests, as browsers name them:
+  /// "https://example.com:8443".
   std::vector<std::string> origins;
-  /// The host names and addresses to which requests without TLS may be addressed. This protects a server that
-  /// only its own machine can reach from web pages that resolve their own name to its address.
+  /// The host names and addresses to which requests without TLS may be addressed.
   std::vector<std::string> hosts = {"*"};
+  /// Names that are known to be those of this server, like the ones that `hosts` lists.
+  std::vector<std::string> own_hosts = {};
 };
+
+/// Whether `origin` has the host and the port to which the request is addressed.
+bool is_own_origin(std::string_view origin, const rpc::HttpRequest& request);
 
 /// Returns a handler that passes permitted requests to `next`. Answers OPTIONS requests itself, as etcd does.
 KV_EXPORT rpc::HttpHandler with_http_access(HttpAccess access, rpc::HttpHandler next);

@@ -38,10 +38,43 @@ TEST(HttpAccess, OnlyPermittedOriginsGetCorsHeaders) {
             "https://b.example");
   for (const char* const other : {"", "http://a.example", "https://a.example:1", "https://a.example.org"}) {
     const auto response = ask(access, request_from(other));
-    EXPECT_EQ(response.body, "served");
+    EXPECT_EQ(response.status, 403) << other;
     EXPECT_TRUE(response.headers.empty()) << other;
   }
   EXPECT_EQ(allowed_origin(ask({.origins = {"*"}}, request_from("https://c.example")).headers), "*");
+}
+
+TEST(HttpAccess, APageCannotPassForTheServerUnderANameOfItsOwn) {
+  const auto status = [](const std::string& host, rpc::Metadata more = {},
+                         const char* client = "127.0.0.1:1") {
+    more.emplace_back("host", host);
+    more.emplace_back("origin", "http://" + host);
+    return ask({.own_hosts = {"Kvd.example"}},
+               {.method = "POST", .target = "/", .body = {}, .headers = std::move(more), .client = client})
+        .status;
+  };
+  for (const char* const own : {"localhost:2379", "127.0.0.1:2379", "[::1]:2379", "kvd.example:2379"})
+    EXPECT_EQ(status(own), 200) << own;
+  for (const char* const foreign : {"page.example:2379", "127.0.0.1.example", "localhost.example", "*"})
+    EXPECT_EQ(status(foreign), 403) << foreign;
+  EXPECT_EQ(status("page.example", {{"x-forwarded-for", "10.0.0.9"}}, "10.0.0.9:1"), 403);
+  EXPECT_EQ(status("page.example", {{"sec-websocket-key", "a"}}), 403);
+  EXPECT_EQ(status("page.example", {{"sec-websocket-key", "a"}, {"user-agent", "Mozilla/5.0"}}, "10.0.0.9:1"),
+            403);
+  EXPECT_EQ(status("service", {{"sec-websocket-key", "a"}}, "10.0.0.9:1"), 200);
+  EXPECT_EQ(status("service", {{"sec-websocket-key", "a"}, {"x-forwarded-for", "10.0.0.9"}}), 200);
+}
+
+TEST(HttpAccess, ProgramsAndProxiesCanUseAnyName) {
+  const auto status = [](rpc::Metadata headers) {
+    return ask({}, {.method = "POST", .target = "/", .body = {}, .headers = std::move(headers)}).status;
+  };
+  EXPECT_EQ(status({{"host", "proxy.example"}}), 200);
+  EXPECT_EQ(
+      status({{"host", "upstream"}, {"origin", "https://ui.example"}, {"sec-fetch-site", "same-origin"}}),
+      200);
+  EXPECT_EQ(status({{"host", "upstream"}, {"origin", "https://ui.example"}, {"sec-fetch-site", "same-site"}}),
+            403);
 }
 
 TEST(HttpAccess, ResponsesInPiecesHaveCorsHeaders) {

@@ -107,21 +107,25 @@ raft::Result<void> ClientServers::check_ports() const {
 }
 
 raft::Result<void> ClientServers::listen(kv::KvServer& server,
-                                         std::function<std::vector<kv::api::PeerMetrics>()> peers) {
+                                         std::function<std::vector<kv::api::PeerMetrics>()> peers,
+                                         std::function<void(api::PortsChecked)> check_cluster) {
   using enum kv::api::Pages;
-  const kv::api::Context& context = context_.emplace(kv::api::Context{.server = server,
-                                                                      .options = api_options(config_),
-                                                                      .metrics = &metrics_,
-                                                                      .audit = audit_.get(),
-                                                                      .requests = &requests_});
+  const kv::api::Context& context =
+      context_.emplace(kv::api::Context{.server = server,
+                                        .options = api_options(config_),
+                                        .metrics = &metrics_,
+                                        .audit = audit_.get(),
+                                        .requests = &requests_,
+                                        .check_ports = std::move(check_cluster)});
   clients_ = kv::rpc::Server::create(rpc_options(config_, kClient), metrics_.observer(), log_);
   kv::api::register_services(*clients_, context);
   const api::ProbeChecks checks = probe_checks(config_);
   auto pages = kv::api::http_pages(context, metrics_, peers, kClient, checks);
   if (config_.enable_grpc_gateway)
     pages = kv::gateway::with_gateway(*clients_, {message_bytes_max(config_)}, std::move(pages));
-  http_.pages = kv::api::with_http_access({.origins = config_.cors_origins, .hosts = config_.host_whitelist},
-                                          kv::rpc::with_clean_paths(std::move(pages)));
+  kv::api::HttpAccess access{.origins = config_.cors_origins, .hosts = config_.host_whitelist};
+  for (const Url& url : config_.advertise_client_urls) access.own_hosts.push_back(url.host);
+  http_.pages = kv::api::with_http_access(std::move(access), kv::rpc::with_clean_paths(std::move(pages)));
   if (!http_.server) clients_->set_http(std::exchange(http_.pages, nullptr));
   RETURN_IF_ERROR(bind(*clients_, "listen-client-urls", config_.listen_client_urls));
   if (monitoring_.server) {

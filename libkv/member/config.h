@@ -74,6 +74,8 @@ struct Config {
   bool uses_peer_tls = false;  ///< set by the start
   /// Whether the certificates of other members must be valid for the host in a peer URL of a member.
   bool verify_peer_hosts = true;
+  /// Allows ports beyond loopback that bypass the login or the certificates that clients need.
+  bool trusted_network = false;
   /// --auto-tls and --peer-auto-tls: this member creates the files in client_tls and peer_tls, by default in
   /// its data directory. It never replaces a certificate that a CA has signed.
   bool creates_client_certificate = false;

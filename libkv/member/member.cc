@@ -14,6 +14,7 @@
 
 #include "libkv/api/metrics.h"
 #include "libkv/legacy/conversion.h"
+#include "libkv/member/access.h"
 #include "libkv/member/advice.h"
 #include "libkv/member/backup_support.h"
 #include "libkv/member/certificates.h"
@@ -145,7 +146,7 @@ class RunningNode final : public Member {
   raft::Result<void> tick_unless_replaced();
   void watch_directories();
   Adjustments monitors();
-  void serve_clients_if_due();
+  raft::Result<void> serve_clients_if_due();
   void report_repairs();
   void check_certificates();
   void report_expiries(const std::vector<CertificateExpiry>& expiries);
@@ -164,6 +165,7 @@ class RunningNode final : public Member {
   std::optional<bool> sees_file_changes_;  // not set until the directories are watched
   std::chrono::steady_clock::time_point next_backup_update_ = std::chrono::steady_clock::time_point::max();
   std::unique_ptr<Participant> participant_;
+  PortChecks port_checks_;
   std::optional<ClientServers> client_servers_;
   bool accepts_clients_ = false;
   bool serving_ = false;
@@ -191,10 +193,14 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
   participant_ = std::move(participant);
   metrics_->set_migration_postponed(legacy::awaits_conversion(participant_->directory()));
   report_repairs();
-  RETURN_IF_ERROR(client_servers_->listen(participant_->server(),
-                                          [this] { return peer_metrics(participant_->transport()); }));
+  const auto check_cluster = [this](api::PortsChecked done) {
+    port_checks_.add(std::move(done));
+    waiter_.wake();
+  };
+  RETURN_IF_ERROR(client_servers_->listen(
+      participant_->server(), [this] { return peer_metrics(participant_->transport()); }, check_cluster));
   rearm_force_option(config_, log_);
-  serve_clients_if_due();
+  RETURN_IF_ERROR(serve_clients_if_due());
   participant_->descriptor_wait()->resume();
   return {};
 }
@@ -247,14 +253,16 @@ void RunningNode::report_repairs() {
                          .snapshot_bytes = storage.received_bytes() + storage.machine().abandoned_bytes()});
 }
 
-void RunningNode::serve_clients_if_due() {
-  if (serving_ || !participant_->may_serve()) return;
+raft::Result<void> RunningNode::serve_clients_if_due() {
+  if (serving_ || !participant_->may_serve()) return {};
+  // The log or a snapshot can enable authentication after the stored state was checked.
+  if (server().auth_enabled()) RETURN_IF_ERROR(check_ports_protect(config_, true));
   const bool is_first = !std::exchange(accepts_clients_, true);
   if (is_first) client_servers_->serve_clients();
   if (!server().has_state()) {
     if (is_first)
       log_event(log_, raft::LogLevel::kWarning, "waiting-for-state", {{"msg", std::string(kWaitsForState)}});
-    return;
+    return {};
   }
   serving_ = true;
   const std::vector<Url>& urls = config_.listen_client_urls;
@@ -268,6 +276,7 @@ void RunningNode::serve_clients_if_due() {
              {"data_dir", config_.data_dir},
              {"version", build_version()},
              {"commit", build_commit()}});
+  return {};
 }
 
 /// Certificates that this member created itself are renewed before they expire. The listeners then load them.
@@ -375,7 +384,8 @@ raft::Result<void> RunningNode::tick() {
   const auto now = config_.environment.now();
   if (participant_->is_replaced()) return {};
   report_repairs();
-  serve_clients_if_due();
+  RETURN_IF_ERROR(serve_clients_if_due());
+  port_checks_.answer([this] { return participant_->check_ports_of_cluster(); });
   if (backups_) next_backup_update_ = backups_->update(participant_->server(), *metrics_, now);
   if (now >= next_certificate_check_) {
     next_certificate_check_ = now + kCertificateCheckInterval;
@@ -397,6 +407,7 @@ void RunningNode::save_index() {
 }
 
 void RunningNode::stop(milliseconds limit) {
+  port_checks_.close();
   if (participant_) participant_->descriptor_wait()->suspend();
   const bool is_orderly = participant_ && participant_->failure() == nullptr && limit.count() > 0;
   // Transfer leadership while the peers can still be informed, then close the connections of clients.

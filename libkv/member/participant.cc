@@ -8,6 +8,7 @@
 #include "libkv/legacy/conversion.h"
 #include "libkv/machine/command_version.h"
 #include "libkv/machine/tables/ids.h"
+#include "libkv/member/access.h"
 #include "libkv/member/advice.h"
 #include "libkv/member/cluster_config.h"
 #include "libkv/member/peer_schemes.h"
@@ -113,8 +114,10 @@ raft::Result<MemberList> Participant::check_owner(const Identity& owner) {
 raft::Result<void> Participant::on_identified() {
   const raft::MemberDirectory& files = *cluster_config().directory;
   std::optional<Formats> formats;
-  if (!list().is_initial_member && directory_.files().has_links() && !directory_.has_log())
+  if (!list().is_initial_member && directory_.files().has_links() && !directory_.has_log()) {
+    RETURN_IF_ERROR(check_ports_for_joining(config_, cluster_config(), list().cluster));
     formats = ask_for_formats(cluster_config(), list().cluster);
+  }
   if (formats) RETURN_IF_ERROR(check_supported(formats->command_version, kSupportedVersion));
   const bool is_new = (!directory_.is_in_use() && !directory_.has_log()) || files.has(kRestoredFile);
   if (formats ? formats->keeps_history : config_.follows_etcd && is_new) {
@@ -138,8 +141,14 @@ void Participant::stop() {
 }
 
 std::string Participant::respond(std::string_view request) const {
+  if (request == kAccessRequest) return encode_access(config_, machine().auth_enabled());
   if (request != kFormatsRequest) return "";
   return encode_formats({.command_version = machine().command_version(), .keeps_history = keeps_history_});
+}
+
+raft::Result<void> Participant::check_ports_of_cluster() const {
+  return member::check_ports_of_cluster(config_, cluster_config(), server_->origin(), server_->members(),
+                                        [this](raft::NodeId id) { return transport().connected(id); });
 }
 
 raft::Soundness Participant::soundness() const {

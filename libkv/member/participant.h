@@ -48,6 +48,8 @@ class Participant final : public raft::Participant {
   /// Whether this is a learner that the leader will make a voter by itself.
   [[nodiscard]] bool awaits_promotion() const;
   [[nodiscard]] std::string status_line() const;
+  /// See access.h.
+  [[nodiscard]] raft::Result<void> check_ports_of_cluster() const;
   [[nodiscard]] ReplicaServer& server() const { return *server_; }
   [[nodiscard]] Storage& storage() const { return *storage_; }
   [[nodiscard]] const DataDirectory& directory() const { return directory_; }

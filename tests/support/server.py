@@ -114,6 +114,7 @@ class Server:
         guard = [testenv.tool("setpriv", "util-linux"), "--pdeathsig", "KILL", "--"]
         if self.namespace:
             guard += [testenv.tool("ip", "iproute2"), "netns", "exec", self.namespace]
+        trust = {"KVD_TRUSTED_NETWORK": "true"} if self.namespace else {}  # there is always an http URL for clients
         with open(self.log_path, "ab") as log:
             log.write(f"---- start {self.starts + 1}\n".encode())
             log.flush()  # before the lines of the server
@@ -123,7 +124,7 @@ class Server:
                 stdout=subprocess.PIPE if self.has_pipes else log,
                 stderr=log,
                 cwd=self.directory,
-                env=testenv.environment(**self.environment),
+                env=testenv.environment(**{**trust, **self.environment}),
             )
         self.starts += 1
         return self

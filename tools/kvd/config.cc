@@ -46,6 +46,16 @@ void read_advertised_urls(SettingsReader& reader, Config& config) {
   }
 }
 
+/// Old versions of etcd required certificates with these options, which are now ignored.
+void check_old_ca_options(SettingsReader& reader, const Settings& settings) {
+  for (const std::string prefix : {"", "peer-"}) {
+    const auto old = settings.find(prefix + "ca-file");
+    if (old != settings.end() && !old->second.value.empty() && !reader.text(prefix + "cert-file").empty() &&
+        reader.text(prefix + "trusted-ca-file").empty())
+      reader.add_error(prefix + "trusted-ca-file", "must be set in place of " + old->second.origin);
+  }
+}
+
 /// Adds errors of libkv, with the source and the text of each value. One that could not be parsed has its
 /// error already.
 void add_errors(const SettingsReader& reader, const std::vector<kv::member::ConfigError>& errors,
@@ -77,6 +87,7 @@ CheckedConfig check_settings(const Settings& given, const kv::member::LookUp& lo
   read_advertised_urls(reader, config);
   read_cluster(reader, config);
   read_log_rotation(reader, config);
+  check_old_ca_options(reader, settings);
   read_join_token(settings, checked);
   if (!config.join_token) reader.unparsed.emplace("peer");
   if (config.audit_log && config.log_level > raft::LogLevel::kInfo)

@@ -16,7 +16,7 @@ constexpr auto kNotInEtcd = std::to_array<std::string_view>(
     {"audit-log", "bootstrap-expect", "client-cert-allowed-uri", "client-cert-user", "convert-restored",
      "discovery", "election-priority", "io-threads", "lease-reads", "max-client-connections",
      "max-connections-per-address", "member-list-without-login", "peer", "peer-cert-allowed-uri",
-     "replace-lost-members", "token"});
+     "replace-lost-members", "token", "trusted-network"});
 
 bool is_foreign(std::string_view name, const Setting& setting) {
   if (!is_from_environment(setting) || !setting.origin.starts_with("ETCD_")) return false;

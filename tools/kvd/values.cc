@@ -197,7 +197,7 @@ void read_token_type(SettingsReader& reader, std::string_view option, Config& co
     } else if (name == "priv-key") {
       jwt.private_key_file = value;
     } else if (name != "ttl") {
-      reader.warn("--auth-token: " + name + " is unknown and has no effect");
+      reader.add_error(option, "must not set " + name + "; it takes sign-method, priv-key, pub-key and ttl");
     } else if (const auto ttl = parse_milliseconds(value)) {
       jwt.ttl = *ttl;
     } else if (!value.empty()) {

@@ -108,7 +108,16 @@ std::vector<Permission> effective_permissions(const Role& role) {
 }  // namespace
 
 void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthEnableRequest&) {
-  change_auth<etcdserverpb::AuthEnableResponse>(context, call, AuthEnableOp());
+  const auto enable = [context, call] {
+    change_auth<etcdserverpb::AuthEnableResponse>(context, call, AuthEnableOp());
+  };
+  if (!context.check_ports() || context.access().auth_enabled()) return enable();
+  context.check_ports()([call, enable](const raft::Result<void>& checked) {
+    if (checked) return call->post_urgent(enable);
+    if (checked.error().code == raft::ErrorCode::kCancelled)
+      return refuse(call, status_of(ServerError::kStopped));
+    refuse(call, {rpc::Code::kFailedPrecondition, "kvd: " + checked.error().text()});
+  });
 }
 
 void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthDisableRequest&) {

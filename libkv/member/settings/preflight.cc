@@ -1,6 +1,7 @@
 #include "libkv/member/settings/preflight.h"
 
 #include <fcntl.h>
+#include <leveldb/env.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -11,11 +12,20 @@
 #include <utility>
 #include <vector>
 
+#include "libkv/auth/auth_rows.h"
 #include "libkv/directory/member_files.h"
+#include "libkv/etcd/bbolt/database.h"
+#include "libkv/etcd/format.h"
+#include "libkv/etcd/move/move.h"
+#include "libkv/machine/states/state_directory.h"
+#include "libkv/member/access.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/node_options.h"
 #include "libkv/member/peer_schemes.h"
+#include "libkv/mvcc/rows/record.h"
+#include "libkv/mvcc/storage/database.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/disk/member_env.h"
 #include "libraft/disk/open_files.h"
 #include "libraft/socket/tls_context.h"
 
@@ -136,6 +146,46 @@ std::optional<StartObstacle> check_directory_options(const DataDirectory& direct
   return StartObstacle{ObstacleKind::kWrongContent, refusal->error()};
 }
 
+/// Returns whether authentication is enabled in the data of kvd or of etcd, either of which may be running.
+raft::Result<bool> has_stored_login(const DataDirectory& directory, bool moves) {
+  const move::MoveFiles of_move(directory);
+  if ((moves || directory.is_moving()) && directory.has_etcd_database()) {
+    ASSIGN_OR_RETURN(const auto of_etcd,
+                     bbolt::open_database(of_move.etcd_states + "/db", bbolt::Access::kBusy));
+    bool is_enabled = false;
+    RETURN_IF_ERROR(for_each(of_etcd, etcd::kAuthBucket, [&](std::string_view key, std::string_view value) {
+      is_enabled |= key == etcd::kAuthEnabled && value == "\1";
+      return raft::Result<void>();
+    }));
+    return is_enabled;
+  }
+  const auto env = raft::make_checking_env();
+  const std::string states = directory.is_moving() ? of_move.converted() : directory.states();
+  ASSIGN_OR_RETURN(const auto installed, state_directories(*env, states));
+  if (installed.empty()) return false;
+  ASSIGN_OR_RETURN(const auto database,
+                   Database::open(env.get(), state_path(states, installed.back()), Database::Access::kRead));
+  ASSIGN_OR_RETURN(const auto row, database->get(kAuthStateKey));
+  if (!row) return false;
+  ASSIGN_OR_RETURN(const AuthState state, decode_auth_state(*row));
+  return state.enabled;
+}
+
+/// Reads the data only if the result depends on it. If it cannot be read, the member checks again when it has
+/// a state.
+std::optional<StartObstacle> check_access(const Config& config, bool moves) {
+  const DataDirectory directory = config.directory();
+  const bool is_new =
+      !config.joins && directory.state() == DataDirectory::State::kEmpty && !moves && !directory.is_moving();
+  auto checked = check_ports_protect(config, false, is_new);
+  auto with_login = check_ports_protect(config, true, is_new);
+  if (checked.has_value() != with_login.has_value() && config.environment.disk == nullptr &&
+      has_stored_login(directory.resolved(), moves).value_or(false))
+    checked = std::move(with_login);
+  if (checked) return std::nullopt;
+  return StartObstacle{ObstacleKind::kWrongContent, checked.error()};
+}
+
 }  // namespace
 
 std::optional<std::string> lack_of_open_files() {
@@ -155,6 +205,7 @@ std::optional<StartObstacle> find_obstacle(const Config& config, bool moves) {
   }
   if (auto found = check_tls_files(config)) return found;
   if (auto found = check_token_keys(config)) return found;
+  if (auto found = check_access(config, moves)) return found;
   if (config.environment.disk != nullptr) return std::nullopt;
   const DataDirectory directory = config.directory().resolved();
   if (auto found = check_writable("data-dir", directory.top())) return found;

@@ -20,8 +20,9 @@ struct StartObstacle {
 std::optional<std::string> lack_of_open_files();
 
 /// Returns the first problem found: the process may open too few files; a file that an option names is
-/// missing, cannot be read or used; the data directory is not a directory, cannot be written, or belongs to
-/// etcd, unless this member `moves` from etcd. `config` must have passed apply_rules().
+/// missing, cannot be read or used; a port lacks its protection (access.h); the data directory is not a
+/// directory, cannot be written, or belongs to etcd, unless this member `moves` from etcd. `config` must have
+/// passed apply_rules().
 KV_EXPORT std::optional<StartObstacle> find_obstacle(const Config& config, bool moves = false);
 
 /// Looks for a file that this user may not access, to explain a start that has failed with kIo. It also

@@ -9,8 +9,8 @@
 #include <memory>
 #include <utility>
 
+#include "libkv/member/access.h"
 #include "libkv/member/peer_schemes.h"
-#include "libraft/base/url_spelling.h"
 #include "libraft/socket/tls_context.h"
 #include "libraft/socket/uri_pattern.h"
 
@@ -96,15 +96,6 @@ bool use_own_certificate(ConfigReport& report, const std::string& prefix, const 
   return true;
 }
 
-/// Warns of http URLs beside https URLs that require a certificate.
-void check_plain_urls(ConfigReport& report, const std::string& option, const std::vector<Url>& urls) {
-  for (const Url& url : urls) {
-    if (url.scheme != "http") continue;
-    report.warn("clients need no certificate at " + url.text() + ", because this URL of --" + option +
-                " does not use TLS");
-  }
-}
-
 void secure_clients(ConfigReport& report, Config& config) {
   raft::TlsOptions& tls = config.client_tls;
   // As in etcd, a CA alone is enough to request certificates (ETCD_API.md#certificates).
@@ -115,26 +106,13 @@ void secure_clients(ConfigReport& report, Config& config) {
   const bool http = std::ranges::any_of(config.listen_client_http_urls, &Url::has_tls);
   const bool metrics = std::ranges::any_of(config.listen_metrics_urls, &Url::has_tls);
   const bool any = clients || http || metrics;
+  if (config.creates_client_certificate && !any && !config.trusted_network &&
+      !std::ranges::all_of(config.listen_client_urls, is_local_url))
+    report.refuse("auto-tls", "needs an https URL in --listen-client-urls");
   config.creates_client_certificate =
       config.creates_client_certificate && use_own_certificate(report, "", config, any, tls);
   const char* const other_option = http ? "listen-client-http-urls" : "listen-metrics-urls";
   check_tls(report, "", tls, clients || !any ? "listen-client-urls" : other_option, any);
-  if (!(clients || http) || !tls.client_cert_auth) return;
-  check_plain_urls(report, "listen-client-urls", config.listen_client_urls);
-  check_plain_urls(report, "listen-client-http-urls", config.listen_client_http_urls);
-}
-
-/// Without TLS, anyone who can reach the peer port can act as a member. Only this machine reaches loopback.
-void warn_of_open_peer_port(ConfigReport& report, const Config& config) {
-  for (const Url& url : config.listen_peer_urls) {
-    const bool is_loopback =
-        url.host == "localhost" || raft::canonical_url(url).host == "::1" || url.host.starts_with("127.");
-    if (url.has_tls() || is_loopback) continue;
-    report.warn("anyone who can reach " + url.text() +
-                " can change all data, because this URL of --listen-peer-urls does not use TLS; "
-                "kvctl cert create makes the certificates for https");
-    return;
-  }
 }
 
 /// Ignores invalid files while no configured peer URL needs them: they may be placeholders for a later change
@@ -182,7 +160,11 @@ void secure_peers(ConfigReport& report, Config& config) {
                 "removes TLS");
   }
   check_tls(report, "peer-", tls, "listen-peer-urls", config.uses_peer_tls);
-  warn_of_open_peer_port(report, config);
+  if (const auto open = open_peer_url(config)) {
+    report.warn("anyone who can reach " + open->text() +
+                " can change all data, because this URL of --listen-peer-urls verifies no certificates; "
+                "kvctl cert create makes them");
+  }
 }
 
 }  // namespace

@@ -575,12 +575,15 @@ TEST(Config, AMemberCanCreateItsOwnCertificates) {
   EXPECT_TRUE(mentions(checked({"--auto-tls"}).warnings, "--auto-tls has no effect"));
 }
 
-TEST(Config, AnHttpUrlBesideOnesThatRequireCertificatesCausesAWarning) {
-  const std::vector<std::string> both{
-      "--listen-client-urls=https://127.0.0.1:1,http://127.0.0.1:1,http://127.0.0.1:3"};
-  const CheckedConfig result = checked_with_tls(certificates_and(both));
-  EXPECT_EQ(result.errors, std::vector<std::string>{});
-  EXPECT_TRUE(mentions(result.warnings, "clients need no certificate at http://127.0.0.1:3"));
+TEST(Config, OptionsThatAskForAProtectionWithoutGivingItAreRejected) {
+  EXPECT_TRUE(mentions(checked({"--auto-tls", "--listen-client-urls=http://10.0.0.1:1"}).errors,
+                       "needs an https URL"));
+  EXPECT_TRUE(mentions(checked({"--cert-file=c", "--key-file=k", "--ca-file=ca"}).errors,
+                       "must be set in place of --ca-file"));
+  EXPECT_TRUE(mentions(checked({"--peer-cert-file=c", "--peer-key-file=k", "--peer-ca-file=ca"}).errors,
+                       "--peer-trusted-ca-file is not set"));
+  EXPECT_EQ(checked_with_tls(certificates_and({"--ca-file=ca"})).errors, std::vector<std::string>{});
+  EXPECT_TRUE(mentions(checked({"--auth-token=jwt,sign-method=RS256,tll=1m"}).errors, "must not set tll"));
 }
 
 TEST(Config, AnHttpPeerUrlBeyondLoopbackCausesAWarning) {
@@ -623,9 +626,8 @@ TEST(Config, TheAuditLogNeedsTheLogLevelOfItsLines) {
 
 TEST(Config, JwtHasTheOptionsOfEtcd) {
   const CheckedConfig all =
-      checked({"--auth-token=jwt,pub-key=a.pem,priv-key=b.key,sign-method=PS256,ttl=10m,other=1"});
+      checked({"--auth-token=jwt,pub-key=a.pem,priv-key=b.key,sign-method=PS256,ttl=10m"});
   EXPECT_EQ(all.errors, std::vector<std::string>{});
-  EXPECT_TRUE(mentions(all.warnings, "other is unknown"));
   ASSERT_TRUE(all.config.jwt);
   EXPECT_EQ(all.config.jwt->method, "PS256");
   EXPECT_EQ(all.config.jwt->public_key_file, "a.pem");

@@ -87,9 +87,9 @@ class ChartSteps(unittest.TestCase):
 
     def install(self) -> None:
         (commands,) = self.guide.blocks("Install")
-        self.type("helm lint --strict tools/packaging/chart --set image=any")
+        self.type("helm lint --strict tools/packaging/chart --set image=any,tlsSecret=any")
         without_ids = ",".join(f"podSecurityContext.{name}=null" for name in ("runAsUser", "runAsGroup", "fsGroup"))
-        rendered = self.type(f"helm template store tools/packaging/chart --set image=any,backup.claim=any,{without_ids}")
+        rendered = self.type(f"helm template store tools/packaging/chart --set image=any,tlsSecret=any,backup.claim=any,{without_ids}")
         self.assertEqual((rendered.count('"runAsNonRoot":true'), rendered.count("65534")), (3, 0), "as OpenShift needs it")
         self.node.machine.run("ctr --namespace k8s.io images import kvd.tar\n"
                               f"ctr --namespace k8s.io images tag docker.io/library/{self.image.partition('/')[2]} {self.image}")
@@ -191,7 +191,7 @@ class ChartSteps(unittest.TestCase):
         self.type("helm uninstall store")
 
     def without_tls(self) -> None:
-        self.type(f"helm install plain tools/packaging/chart --set image={self.image} --wait")
+        self.type(f"helm install plain tools/packaging/chart --set image={self.image},trustedNetwork=true --wait")
         self.type("kubectl exec plain-0 -- kvctl put greeting hello")
         self.await_members(3, "plain")
         self.type("helm uninstall plain")

@@ -250,7 +250,7 @@ provide_programs() {
   install_npm
   install_ruff
   [[ ! $* =~ release|kubernetes ]] || fetch_kubernetes
-  [[ $* != *kubernetes* ]] || fetch_promtool
+  [[ $* != *kubernetes* ]] || { fetch_promtool && fetch_helm; }
   if [[ $* == *kubernetes* || (($* =~ release|twin || $EVERY == yes) && -n $(command -v go)) ]]; then build_etcd >/dev/null; fi
 }
 

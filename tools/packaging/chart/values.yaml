@@ -14,9 +14,11 @@ storage:
   size: 8Gi
   className: ""
 
-# A secret with ca.crt, tls.crt and tls.key. If it is set, all connections use TLS, and clients need a certificate. It cannot be
+# A secret with ca.crt, tls.crt and tls.key. All connections then use TLS, and clients need a certificate. It cannot be
 # turned on or off later.
 tlsSecret: ""
+# Required without tlsSecret: every pod that can reach the members may read and change all data, even if users have passwords.
+trustedNetwork: false
 
 # More options of kvd, for example --member-list-without-login for Patroni.
 extraArgs: []

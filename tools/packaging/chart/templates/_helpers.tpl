@@ -83,7 +83,7 @@ spec:
   volumes:
     - {name: data, persistentVolumeClaim: {claimName: data-{{ $name }}-0}}
     - {name: backup, persistentVolumeClaim: {claimName: {{ quote .Values.backup.claim }}}}
-    - {name: settings, configMap: {name: {{ $name }}-backup}}
+    - {name: settings, secret: {secretName: {{ $name }}-backup}}
     - {name: tmp, emptyDir: {}}
     {{- with .Values.backup.rcloneSecret }}
     - {name: rclone, secret: {secretName: {{ quote . }}, defaultMode: 288}}  # 0440

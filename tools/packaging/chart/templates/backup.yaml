@@ -1,12 +1,13 @@
 {{- $name := include "kvd.name" . }}
 {{- $enabled := and .Values.backup.claim (not .Values.backup.restore) -}}
 # Each member looks for settings under its own name. So the first one also reports a backup service that has never started.
+# They can contain the credentials of a remote.
 apiVersion: v1
-kind: ConfigMap
+kind: Secret
 metadata:
   name: {{ $name }}-backup
   labels: {{- include "kvd.labels" . | nindent 4 }}
-data:
+stringData:
   {{ $name }}-0: |
     DATA_DIR=/data/kvd
     BACKUP_DIR={{ if $enabled }}/backup{{ else }}none{{ end }}
@@ -14,7 +15,13 @@ data:
     KEEP_DAYS={{ . }}
     {{- end }}
     {{- range $setting, $value := .Values.backup.settings }}
-    {{ $setting }}={{ quote $value }}
+    {{- /* The service's own settings have one line, and a shell's rules apply between the quotes. */}}
+    {{- if eq $setting "ENCRYPT_TO" }}
+      {{- $value = regexReplaceAll "\\s*\n\\s*" (regexReplaceAll "(?m)^\\s*#.*$" $value "" | trim) "," }}
+    {{- else if eq $setting "REMOTE" }}
+      {{- $value = trim $value }}
+    {{- end }}
+    {{- printf "%s=\"%s\"" $setting (regexReplaceAll "[\"\\\\$`]" $value "\\${0}") | nindent 4 }}
     {{- end }}
 {{- if $enabled }}
 {{- $pod := include "kvd.backupPod" (list . "backup-service" "[kvsnap, serve, --until-member-stops]") }}

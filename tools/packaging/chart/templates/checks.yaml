@@ -23,3 +23,6 @@
     {{- fail "TLS cannot be turned on or off while the cluster runs, as members with and without it cannot connect; restore a backup into a new release" }}
   {{- end }}
 {{- end }}
+{{- if not (or .Values.tlsSecret .Values.trustedNetwork) }}
+  {{- fail "without TLS, every pod that can reach the members can read and change all data. For a new release, set tlsSecret to a secret with ca.crt, tls.crt and tls.key. If you trust all these pods, add --set trustedNetwork=true" }}
+{{- end }}

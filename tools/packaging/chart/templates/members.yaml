@@ -95,6 +95,9 @@ spec:
             - {name: MEMBERS, valueFrom: {configMapKeyRef: {name: {{ include "kvd.name" . }}-members, key: initial-cluster}}}
             - {name: STATE, valueFrom: {configMapKeyRef: {name: {{ include "kvd.name" . }}-members, key: initial-cluster-state}}}
             - {name: KVSNAP_CONFIG, value: /settings/$(POD)}
+            {{- if and .Values.trustedNetwork (not .Values.tlsSecret) }}
+            - {name: KVD_TRUSTED_NETWORK, value: "true"}
+            {{- end }}
             # For `kubectl exec POD -- kvctl`.
             - {name: KVCTL_ENDPOINTS, value: "{{ $url }}:2379"}
             {{- if .Values.tlsSecret }}
@@ -123,7 +126,7 @@ spec:
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
       volumes:
-        - {name: settings, configMap: {name: {{ include "kvd.name" . }}-backup}}
+        - {name: settings, secret: {secretName: {{ include "kvd.name" . }}-backup}}
         {{- with .Values.tlsSecret }}
         - {name: tls, secret: {secretName: {{ quote . }}, defaultMode: 288}}  # 0440
         {{- end }}

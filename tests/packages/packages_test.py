@@ -115,6 +115,18 @@ class Packages(unittest.TestCase):
         run("systemctl stop kvd-archive.service")
         self.assertEqual(len(run("ls /var/lib/kvd-backup/*.snap").split()), 1)
 
+    def test_5_a_refused_upgrade_leaves_the_members_running(self):
+        before = main_process()
+        run("echo KVD_LISTEN_PEER_URLS=http://0.0.0.0:3380 KVD_TRUSTED_CA_FILE=/none | xargs -n 1 >/etc/default/kvd-second")
+        self.assertIn("KVD_TRUSTED_NETWORK=true >>/etc/default/kvd-second", run("! dpkg -i new/kvd_*.deb"))
+        self.assertEqual(run("dpkg-query --show --showformat '${Status}' kvd"), "install ok installed")
+        run("echo KVD_ELECTION_TIMEOUT=never >/etc/default/kvd-second")
+        self.assertIn("KVD_ELECTION_TIMEOUT is 'never'", run("! dpkg -i new/kvd_*.deb"))
+        self.assertEqual(main_process(), before)
+        self.assertEqual(run("kvctl --endpoints 127.0.0.1:3379 get c"), "c\nd\n")
+        run("rm /etc/default/kvd-second && dpkg --configure kvd")
+        self.assertNotIn(main_process(), (before, "0"))
+
     def test_5_an_upgrade_restarts_services_and_keeps_settings_and_data(self):
         run("echo '# mine' >>/etc/kvd/kvd.conf")
         before = main_process()

@@ -20,6 +20,7 @@ kvd_python_test(http2_floods SCRIPT bad_input_test.py ARGUMENTS Floods LABELS re
 kvd_python_test(log_files SCRIPT log_files_test.py LABELS server)
 kvd_python_test(kvd_process SCRIPT process_test.py LABELS server)
 kvd_python_test(addresses SCRIPT addresses_test.py NEEDS mounts LABELS server)
+kvd_python_test(open_ports SCRIPT open_ports_test.py NEEDS mounts LABELS server)
 kvd_python_test(transfer SCRIPT transfer_test.py LABELS release)
 kvd_python_test(bad_start SCRIPT bad_start_test.py LABELS server)
 kvd_python_test(full_disk SCRIPT full_disk_test.py NEEDS mounts LABELS server)

@@ -85,6 +85,7 @@ cp -a "$UNPACKED"/usr/{bin,share} "$TOP"
 cp -a "$UNPACKED"/usr/lib/{kvd,systemd,sysusers.d,tmpfiles.d} "$TOP/lib"
 mv "$TOP"/share/zsh/{vendor-completions,site-functions} # the first is Debian's alone
 cp "$SOURCE"/{LICENSE,README.md,tools/packaging/install.sh} "$TOP"
+sed -i -e "\|^\. \./check_members.sh\$|{r $SOURCE/tools/packaging/check_members.sh" -e 'd}' "$TOP/install.sh"
 cp "$SOURCE/LICENSE" "$LICENSES"
 cp -r "$SOURCE/man" "$TOP" # for the links in README.md
 for program in "${PROGRAMS[@]}"; do

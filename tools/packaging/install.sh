@@ -12,6 +12,9 @@ fail() {
   exit 1
 }
 
+# shellcheck source=tools/packaging/check_members.sh
+. ./check_members.sh
+
 systemd_runs() { [[ -d /run/systemd/system ]]; }
 
 # delete_files: deletes the files below PREFIX that standard input lists, and then kvd's empty directories.
@@ -50,6 +53,7 @@ install_kvd() {
   [[ ! -e /usr/bin/kvd ]] || fail "a package of kvd is installed; upgrade it, or remove it first"
   command -v systemd-sysusers >/dev/null || fail "this system has no systemd; the programs in $PWD also run without installation"
   bin/kvd --version >/dev/null || fail "the programs do not run here; nothing was installed"
+  ! systemd_runs || check_members "$PWD/bin/kvd" || fail "nothing was installed or upgraded"
   [[ -e $MANIFEST ]] || install_default /etc/kvd/kvd.conf
   install_default /etc/default/kvd-backup
   copy_files

@@ -17,6 +17,7 @@ License: Apache-2.0
 # The bundled libraries must not satisfy the dependencies of other packages.
 AutoReqProv: no
 Requires: glibc >= %{kvd_glibc}
+Requires(pre): bash, coreutils, findutils, grep, sed
 Requires(post): coreutils, systemd
 
 %description
@@ -35,6 +36,8 @@ if [ -e /usr/local/share/kvd/installed-files ]; then
   echo "kvd: the installation from the archive would hide this package; first run its install.sh --remove, which keeps settings and data" >&2
   exit 1
 fi
+%include %{kvd_checks}
+[ "$1" = 1 ] || [ ! -d /run/systemd/system ] || check_ports /usr/bin/kvd
 
 %post
 # The settings are not files of the package: rpm would reset their permissions, and rename them at a removal.
@@ -56,9 +59,11 @@ fi
 [ ! -d /run/systemd/system ] || systemctl daemon-reload || true
 
 %posttrans
+%include %{kvd_checks}
 # Restarts only what runs. A start waits for a majority of the members; after a minute, it continues in the background.
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload || true
+  check_members /usr/bin/kvd || exit 1
   timeout 60 systemctl try-restart kvd.service 'kvd@*.service' kvd-archive.service kvd-backup.timer || [ $? = 124 ] ||
     echo "kvd: a service has not started again; see: journalctl -u 'kvd*'" >&2
 fi

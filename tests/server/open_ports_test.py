@@ -1,0 +1,247 @@
+#!/usr/bin/env python3
+"""No port bypasses a login or client certificates, and the upgrade of a package stops no member for that.
+
+The tests run in a network namespace of their own, where members can listen beyond loopback.
+"""
+
+import os
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+import loopback
+import testenv
+from certificates import LOOPBACK, Authority
+from ports import free_port
+from server import Server
+from waiting import wait_until
+
+CONFIG, INSIDE, ADDRESS = 78, "--inside", "10.0.0.1"
+TRUST, ADVICE = "--trusted-network", "echo KVD_TRUSTED_NETWORK=true >>/etc/default/kvd\n"
+# Answers for one unit, from the files in its own directory.
+SYSTEMCTL = """#!/bin/sh
+case $1 in
+list-units) echo "kvd.service loaded active running kvd" ;;
+show) cat "$(dirname "$0")/$4" ;;
+esac
+"""
+
+
+def run(*words, **variables) -> subprocess.CompletedProcess:
+    return subprocess.run([str(word) for word in words], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False,
+                          env=testenv.environment(**variables), timeout=120 * testenv.time_scale())
+
+
+class WithMembers(unittest.TestCase):
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.authority = Authority(self.directory / "pki")
+        self.files = self.authority.issue("root", f"IP:{ADDRESS},{LOOPBACK}")
+
+    def member(self, name: str = "a", *flags: str, kind: str = "kvd") -> Server:
+        server = Server(kind, name, self.directory / name, free_port(), free_port(), flags=("--bcrypt-cost=4", *flags), ip_address=ADDRESS)
+        self.addCleanup(server.kill)
+        return server
+
+    def cluster(self, *flags: tuple) -> list:
+        servers = [self.member(name, *own) for name, own in zip("abc", flags, strict=False)]
+        for server in servers:
+            server.initial_cluster = ",".join(f"{one.name}=http://{ADDRESS}:{one.peer_port}" for one in servers)
+            server.start()
+        return [server.wait_healthy(60) for server in servers]
+
+    def ctl(self, server: Server, *words: str) -> subprocess.CompletedProcess:
+        return run(testenv.binary("kvctl"), f"--endpoints={server.endpoint}", f"--timeout={30 * testenv.time_scale():g}s", *words)
+
+    def succeeds(self, server: Server, *words: str) -> str:
+        done = self.ctl(server, *words)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
+    def require_login(self, server: Server) -> None:
+        self.succeeds(server, "user", "add", "root:secret")
+        self.succeeds(server, "auth", "enable")
+
+    def check(self, server: Server, *flags: str, **variables) -> subprocess.CompletedProcess:
+        return run(testenv.binary("kvd"), "config", "check", *server.command()[1:], *flags, **variables)
+
+    def assert_start_is_refused(self, server: Server) -> None:
+        self.assertEqual(server.start().wait_exit(60), CONFIG, server.log_tail())
+        self.assertIn(ADVICE, server.log().rpartition("---- start")[2])
+
+    def settings(self, server: Server) -> list:
+        """Returns options, and whether they are refused without and with a login."""
+        def clients(*urls: str) -> tuple:
+            return (f"--listen-client-urls={','.join(urls)}",)
+
+        def peers(url: str) -> tuple:
+            return (f"--listen-peer-urls={url}:{server.peer_port}",)
+
+        plain, secure, local = f"http://{server.endpoint}", f"https://{ADDRESS}:1", "http://127.0.0.1:2"
+        metrics = (f"--listen-metrics-urls=http://{server.endpoint}",)
+        certificates, verified = self.files.flags(), (*peers(f"https://{ADDRESS}"), *self.files.flags("peer-"))
+        return [
+            ((), False, True),
+            (peers("http://0.0.0.0"), False, True),
+            (peers("http://[::]"), False, True),
+            (peers("http://127.0.0.1"), False, False),
+            (peers("http://localhost"), False, False),
+            (verified, False, False),
+            (verified[:3], False, True),
+            ((*verified[:1], "--peer-auto-tls"), False, True),
+            ((*verified, f"--listen-peer-urls=https://{ADDRESS}:3,http://{ADDRESS}:4"), False, True),
+            (self.files.flags("peer-"), False, True),  # the first step of a change to https
+            ((*clients(secure), *certificates), True, True),
+            ((*clients(secure), *certificates[:3]), True, True),
+            ((*clients(secure, local), *certificates, *verified, *metrics), False, False),  # as kubeadm and Kubespray have it
+            ((*clients(secure, plain), *certificates, *verified), True, False),
+            ((*clients(secure), f"--listen-client-http-urls={plain}", *certificates, *verified), True, False),
+            ((*clients(secure, plain), *certificates[:2], *verified), False, False),
+            ((*certificates, *verified), True, True),
+            ((*clients(local), *certificates, *verified), True, True),
+            ((*certificates[:2], *verified), True, True),
+            ((*clients(local), *certificates[:2], *verified), False, False),
+        ]
+
+
+class Ports(WithMembers):
+    def test_a_login_needs_the_option_from_any_source(self):
+        server = self.member("a", TRUST).start().wait_healthy()
+        self.require_login(server)
+        server.flags = ()
+        wait_until(lambda: self.check(server).returncode == CONFIG, "the check reads the data of the running member")
+        self.assertIn(f"\n  kvctl cert create --initial-cluster a=https://{ADDRESS}:{server.peer_port}\n", self.check(server).stderr)
+        (self.directory / "kvd.conf").write_text("trusted-network = true\n")
+        self.assertEqual(self.check(server, f"--config-file={self.directory}/kvd.conf").returncode, 0)
+        server.kill()
+        self.assert_start_is_refused(server)
+        server.environment = {"KVD_TRUSTED_NETWORK": "true"}
+        self.succeeds(server.start().wait_healthy(), "--user=root:secret", "put", "a", "b")
+
+    def test_a_single_server_with_the_packaged_settings_can_require_a_login(self):
+        server = Server("kvd", "default", self.directory, 2379, 2380)
+        packaged = testenv.ROOT / "tools/packaging/kvd.conf"
+        server.command = lambda: [testenv.binary("kvd"), f"--config-file={packaged}", f"--data-dir={server.data_dir}"]
+        self.addCleanup(server.kill)
+        self.require_login(server.start().wait_healthy())
+        server.terminate()
+        self.succeeds(server.start().wait_healthy(), "--user=root:secret", "put", "a", "b")
+
+    def test_authentication_is_not_enabled_while_any_member_is_open(self):
+        a, b, c = self.cluster((TRUST,), (TRUST,), ())
+        self.succeeds(a, "user", "add", "root:secret")
+        for server in (a, c):
+            wait_until(lambda one=server: one.http("/metrics", 30)[1].count('etcd_network_active_peers{') == 2, "it knows its peers")
+            refused = self.ctl(server, "auth", "enable")
+            self.assertRegex(refused.stderr, "the peer port of c could read .*\n  kvctl cert create ")
+        self.assertIn("Status: false", self.succeeds(b, "auth", "status"))
+        c.flags += (TRUST,)
+        c.terminate()
+        self.succeeds(c.start().wait_healthy(60), "auth", "enable")
+
+    def test_an_open_member_does_not_join_a_cluster_with_logins(self):
+        a, b = self.member("a", TRUST).start().wait_healthy(), self.member("b", "--initial-cluster-state=existing")
+        self.succeeds(a, "member", "add", "b", "--learner", f"--peer-urls=http://{ADDRESS}:{b.peer_port}")
+        self.require_login(a)
+        b.initial_cluster = f"a=http://{ADDRESS}:{a.peer_port},b=http://{ADDRESS}:{b.peer_port}"
+        self.assert_start_is_refused(b)
+        self.assertFalse(b.log_dir.exists())
+        b.flags += (TRUST,)
+        b.start().wait_for_log("event=serving")
+
+    def test_a_new_cluster_does_not_ignore_the_authority_of_its_peers(self):
+        server = self.member("a", *self.files.flags("peer-"))
+        self.assert_start_is_refused(server)
+        self.assertFalse(server.data_dir.exists())
+
+    def test_the_password_of_root_is_recovered_with_a_certificate(self):
+        server = self.member()
+        server.flags += (f"--listen-peer-urls=http://127.0.0.1:{server.peer_port}",)
+        self.require_login(server.start().wait_healthy())
+        server.terminate()
+        url = f"https://{ADDRESS}:{free_port()}"
+        server.flags += (f"--listen-client-urls=http://{server.endpoint},{url}", *self.files.flags())
+        server.start().wait_healthy()
+        done = run(testenv.binary("kvctl"), f"--endpoints={url}", f"--cacert={self.files.authority}", f"--cert={self.files.certificate}",
+                   f"--key={self.files.key}", "--timeout=60s", "user", "list")
+        self.assertEqual(done.stdout, "root\n", done.stderr)
+
+    def test_etcd_with_logins_and_an_open_port_is_not_moved(self):
+        etcd = self.member(kind="etcd").start().wait_healthy()
+        self.require_login(etcd)
+        move = [testenv.binary("kvd"), "move", *etcd.command()[1:]]
+        for stop in (etcd.terminate, etcd.kill):
+            refused = run(*move)
+            self.assertEqual((refused.returncode, ADVICE in refused.stderr), (CONFIG, True), refused.stderr)
+            self.assertEqual([path.name for path in etcd.data_dir.iterdir()], ["member"])
+            stop()
+        self.assertEqual(run(*move, TRUST).returncode, 0)
+        etcd.kind = "kvd"
+        self.assertEqual(self.check(etcd).returncode, CONFIG)
+        etcd.flags += (TRUST,)
+        self.succeeds(etcd.start().wait_healthy(), "--user=root:secret", "put", "a", "b")
+
+
+class Packages(WithMembers):
+    """The functions of the maintainer scripts. tests/packages runs them with dpkg and systemd."""
+
+    def setUp(self):
+        super().setUp()
+        self.server = self.member("a")
+        self.server.environment = {"KVD_TRUSTED_NETWORK": "true"}
+        self.server.start().wait_healthy()
+        self.defaults = self.directory / "defaults"
+        for name, text in {"systemctl": SYSTEMCTL, "join": "read -r line\n", "StateDirectory": "kvd\n",
+                           "Environment": 'KVD_LOG_LEVEL=warn "OTHER=a b"\n',
+                           "EnvironmentFiles": f"/missing (ignore_errors=yes)\n{self.defaults} (ignore_errors=yes)\n"}.items():
+            (self.directory / name).write_text(text)
+        (self.directory / "systemctl").chmod(0o755)
+
+    def script(self, function: str, *flags: str) -> subprocess.CompletedProcess:
+        """A shell that runs the script `join` stands for the member, so that it can have any options."""
+        words = ["kvd", "join", *self.server.command()[1:], *flags]
+        with subprocess.Popen(words, executable=testenv.tool("bash", "bash"), cwd=self.directory, stdin=subprocess.PIPE) as process:
+            (self.directory / "MainPID").write_text(f"{process.pid}\n")
+            return run("sh", "-ec", f'. "$0"; {function} "$1"', testenv.ROOT / "tools/packaging/check_members.sh", testenv.binary("kvd"),
+                       PATH=f"{self.directory}:{testenv.shell_path()}")
+
+    def test_the_check_before_an_upgrade_refuses_what_kvd_refuses(self):
+        for has_login in (False, True):
+            if has_login:
+                self.require_login(self.server)
+                wait_until(lambda: self.check(self.server).returncode == CONFIG, "the database has the change")
+            for flags, *verdicts in self.settings(self.server):
+                with self.subTest(flags=flags, has_login=has_login):
+                    of_kvd, of_script = self.check(self.server, *flags), self.script("check_ports", *flags)
+                    self.assertEqual((of_kvd.returncode, of_script.returncode), (CONFIG, 1) if verdicts[has_login] else (0, 0),
+                                     of_kvd.stderr + of_script.stderr)
+                    self.assertEqual([ADVICE in done.stderr for done in (of_kvd, of_script)], [verdicts[has_login]] * 2)
+
+    def test_the_variables_are_those_of_the_next_start(self):
+        self.require_login(self.server)
+        wait_until(lambda: self.check(self.server).returncode == CONFIG, "the database has the change")
+        for text, code in {"": 1, "#KVD_TRUSTED_NETWORK=true\n": 1, "KVD_TRUSTED_NETWORK=true\nKVD_TRUSTED_NETWORK=false\n": 1,
+                           "KVD_TRUSTED_NETWORK=true": 0, 'A=b c\n KVD_TRUSTED_NETWORK = "true" \r\n': 0,
+                           "KVD_TRUSTED_NETWORK=\\\n'1'\n": 0}.items():
+            self.defaults.write_text(text)
+            self.assertEqual([self.script(function).returncode for function in ("check_ports", "check_members")], [code] * 2, text)
+
+    def test_no_member_is_restarted_with_any_other_invalid_setting(self):
+        self.assertEqual(self.script("check_members").returncode, 0)
+        self.defaults.write_text("KVD_ELECTION_TIMEOUT=never\n")
+        refused = self.script("check_members")
+        self.assertEqual((refused.returncode, "KVD_ELECTION_TIMEOUT is 'never'" in refused.stderr), (1, True), refused.stderr)
+
+
+if __name__ == "__main__":
+    if INSIDE not in sys.argv:
+        unshare = testenv.tool("unshare", "util-linux")
+        os.execv(unshare, [unshare, "--net", sys.executable, "-B", __file__, INSIDE, *sys.argv[1:]])
+    sys.argv.remove(INSIDE)
+    loopback.bring_up()
+    subprocess.run([testenv.tool("ip", "iproute2"), "address", "add", f"{ADDRESS}/32", "dev", "lo"], check=True)
+    unittest.main()

@@ -31,6 +31,7 @@ constexpr std::chrono::milliseconds kProofHeadStart{250};
 struct MemberState {
   bool is_confirmed = false;
   std::int64_t revision = -1;  // -1: unknown
+  std::string failure;         // of the linearizable read
 
   auto operator<=>(const MemberState&) const = default;
 };
@@ -51,8 +52,8 @@ MemberState ask_member(const kv::client::Client& cluster, const kv::client::Endp
   // Such a member can be current in memory, but a snapshot is made from its files.
   if (status && std::ranges::count(status->errors(), "kvd: the disk hangs") > 0) return {.revision = 0};
   if (proof) return {.is_confirmed = true, .revision = proof->header().revision()};
-  if (!status) return {};
-  if (!status->islearner()) return {.revision = status->header().revision()};
+  if (!status) return {.failure = proof.error().text};
+  if (!status->islearner()) return {.revision = status->header().revision(), .failure = proof.error().text};
   // A learner refuses the linearizable reads of clients, but makes one for this health check.
   const auto page = kv::rpc::http_get(channel_options(cluster.settings(), endpoint, kProofTimeMax),
                                       "/readyz/linearizable_read");
@@ -113,14 +114,15 @@ Outcome<SnapshotSourceChoice> choose_snapshot_source(kv::client::Client& client)
   const std::vector<MemberState> states = ask_members(client);
   SnapshotSourceChoice choice{.settings = client.settings()};
   const auto best = std::ranges::max_element(states);
+  if (best != states.end()) choice.failure = best->failure;
   if (best == states.end() || best->revision < 0) return choice;
   choice.settings.endpoints = {client.settings().endpoints[static_cast<std::size_t>(best - states.begin())]};
   if (best->is_confirmed) choice.confirmed = best->revision;
   return choice;
 }
 
-std::unexpected<Failure> refuse_unconfirmed(const std::string& subject) {
-  return refuse(kExitUnavailable, subject + kUnconfirmedText +
+std::unexpected<Failure> refuse_unconfirmed(const std::string& subject, const std::string& failure) {
+  return refuse(kExitUnavailable, subject + kUnconfirmedText + (failure.empty() ? "" : ": ") + failure +
                                       "; nothing was saved; to save what a member has all the same, run on "
                                       "its machine: kvsnap convert DATA_DIR NEW-FILE");
 }

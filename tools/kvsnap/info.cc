@@ -104,7 +104,12 @@ void print_json(const SnapshotSummary& found, const std::optional<kv::MemberInfo
 
 Outcome<std::unique_ptr<Input>> open_single_snapshot(const ParsedOptions& parsed) {
   const std::string& place = parsed.arguments().front();
-  if (!reads_backups(place)) return open_input(place, parsed);
+  if (!reads_backups(place)) {
+    TRY_ASSIGN(auto input, open_input(place, parsed));
+    // The result names the revision that it describes.
+    if (const auto whole = input->check_whole(Use::kLook); !whole) print_warning(whole.error().text);
+    return input;
+  }
   return refuse(kExitNoInput, place + ": holds backups, and is no single snapshot; run: kvsnap status " +
                                   shell_word(place));
 }
@@ -115,7 +120,6 @@ Outcome<void> info(const ParsedOptions& parsed) {
   const Format format = format_of(parsed);
   TRY(require_format("kvsnap info", format, {kSimple, kJson, kJsonl}));
   TRY_ASSIGN(const auto input, open_single_snapshot(parsed));
-  if (const auto whole = input->check_whole(Use::kLook); !whole) print_warning(whole.error().text);
   TRY_ASSIGN(const SnapshotSummary found, read_summary(*input));
   const auto owner = owner_of(parsed.arguments().front(), found);
   if (format == kSimple) {

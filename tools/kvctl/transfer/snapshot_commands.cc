@@ -60,7 +60,7 @@ Outcome<ExitCode> run_save(Context& context) {
     for (;;) {
       TRY_ASSIGN(const auto part, download.next());
       // An error of the server comes first, because it says more.
-      if (!source.confirmed && !may_be_stale) return refuse_unconfirmed("the snapshot");
+      if (!source.confirmed && !may_be_stale) return refuse_unconfirmed("the snapshot", source.failure);
       if (!part) break;
       TRY(verifier.push(part->blob()));
       version = part->version();

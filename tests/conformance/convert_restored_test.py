@@ -50,7 +50,7 @@ class ConvertRestored(unittest.TestCase):
         put(self.server, b"later", 1)
         self.assert_serves(4, OPTION)
         self.server.kill()
-        move_stopped(self.server, "--back")
+        move_stopped(self.server, "--back", "--discard-writes")
         self.assertIn("etcd has run here after kvd", run("kvd", *self.server.command()[1:], code=CONFIG))
         log = f"--wal-dir={self.server.directory / 'other disk'}"
         self.restore(log)
@@ -70,7 +70,7 @@ class ConvertRestored(unittest.TestCase):
         self.assert_serves(3, OPTION)
         put(self.server, b"later", 1)
         self.server.kill()
-        move_stopped(self.server, "--back")
+        move_stopped(self.server, "--back", "--discard-writes")
         self.assertIn(".replaced-N", run("kvd", "move", *self.server.command()[1:]))
         copy = self.server.directory / "earlier"
         copy.mkdir()

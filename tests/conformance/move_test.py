@@ -111,6 +111,7 @@ class OneMember(unittest.TestCase):
                                        capture_output=True, text=True, env=testenv.environment(), check=False).stdout
                 self.assertRegex(shown, r"auto-compaction-retention = 0 +# default of this store")
 
+                printed = move_stopped(server)
                 self.assertIn("running kvd", move_stopped(server, "--back", code=UNAVAILABLE))
                 server.kill()
                 self.assertIn(f"  kvd move --back --data-dir {server.data_dir}\n", printed)
@@ -140,6 +141,30 @@ class OneMember(unittest.TestCase):
             self.assertIn("keys([a])", etcdctl("alice:secret", "lease", "timetolive", lease, "--keys"))
             self.assertIn("permission denied", etcdctl("alice:secret", "get", "z", code=1))
             self.assertIn("user name is empty", etcdctl("", "get", "a", code=1))
+            server.kill()
+            self.assertIn("are back", move_stopped(server, "--back"), "logins and reads are no writes")
+            move_stopped(server)
+            server.start().wait_healthy(60)
+            etcdctl("root:r", "user", "delete", "alice")
+            server.kill()
+            self.assertIn("users, roles or authentication have changed", move_stopped(server, "--back", code=CONFIG))
+
+    def test_the_way_back_loses_writes_only_on_request(self):
+        server = self.server
+        with self.cluster:
+            put(server, b"before", 1)
+            move_running(server)
+            become("kvd", server)
+            wait_healthy(server)
+            put(server, b"after", 1)
+            server.kill()
+            before = files_in(server.data_dir)
+            self.assertIn("kvd has the revision 3, but etcd's files end at 2", move_stopped(server, "--back", code=CONFIG))
+            self.assertEqual(files_in(server.data_dir), before)
+            self.assertIn("are back", move_stopped(server, "--back", "--discard-writes"))
+            become("etcd", server)
+            wait_healthy(server)
+            self.assertEqual(len(state(server)["keys"]), 1)
 
     def test_what_cannot_be_moved_is_left_as_it_is(self):
         server = self.server

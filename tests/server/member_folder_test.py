@@ -147,7 +147,7 @@ class Folder(Base):
             self.tool("kvd", "move", *self.server.command()[1:])
             self.assert_serves("of etcd")
             self.store("of kvd")
-            said = self.tool("kvd", "move", "--back", "--data-dir", self.data)
+            said = self.tool("kvd", "move", "--back", "--discard-writes", "--data-dir", self.data)
             self.assert_refused("etcd has run here")
             shell("mount", "-o", "remount,bind,rw", self.data)  # etcd needs that
             self.server.kind = "etcd"

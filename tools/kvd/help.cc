@@ -33,7 +33,8 @@ constexpr auto kMoveOptions = std::to_array<OptionSpec>({
     text_option("pid", "PID", "take the settings of this process of etcd"),
     text_option("manifest", "FILE", "take the settings of this static pod"),
     text_option("image", "IMAGE", "put this image of kvd in the manifest, and wait for it"),
-    {.name = "back", .help = "put etcd's files back, without later writes; kvd must be stopped"},
+    {.name = "back", .help = "put etcd's files back; kvd must be stopped"},
+    {.name = "discard-writes", .help = "with --back: even if clients have written to kvd"},
 });
 
 constexpr auto kExitCodes = std::to_array<ExitStatus>({

@@ -461,6 +461,7 @@ int main_with(std::vector<std::string> arguments) {
   if (join || recover || moves) arguments.erase(arguments.begin());
   const bool shows = check_only && std::erase(arguments, "--show") > 0;
   const bool moves_back = moves && std::erase(arguments, "--back") > 0;
+  const bool discards = moves_back && std::erase(arguments, "--discard-writes") > 0;
   const Outcome<Manifest> manifest = moves ? use_settings_of_etcd(arguments) : Manifest();
   if (!manifest) return print_error(manifest.error());
   auto collected = collect_settings(arguments);
@@ -486,7 +487,7 @@ int main_with(std::vector<std::string> arguments) {
   if (check_only) return check_command(settings, checked, shows);
   if (moves_back && !manifest->path.empty())
     return print_error("--back cannot be used with --image", kExitUsage);
-  if (moves_back) return run_as_tool([&] { return move_back_command(checked.config); });
+  if (moves_back) return run_as_tool([&] { return move_back_command(checked.config, discards); });
   if (moves) {
     const int code = report_check(checked, true);
     return code != kExitOk ? code : run_as_tool([&] { return move_command(checked.config, *manifest); });

@@ -158,9 +158,9 @@ Outcome<Manifest> use_settings_of_etcd(std::vector<std::string>& arguments) {
   return manifest;
 }
 
-raft::Result<void> move_back_command(const Config& config) {
+raft::Result<void> move_back_command(const Config& config, bool discards_writes) {
   ASSIGN_OR_RETURN(const std::string done,
-                   as_owner(config, [&] { return kv::move::move_back(config.data_dir); }));
+                   as_owner(config, [&] { return kv::move::move_back(config.data_dir, discards_writes); }));
   std::fputs(done.c_str(), stdout);
   return {};
 }

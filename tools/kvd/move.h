@@ -26,7 +26,7 @@ Outcome<Manifest> use_settings_of_etcd(std::vector<std::string>& arguments);
 /// until the data is converted.
 raft::Result<void> move_command(const Config& config, const Manifest& manifest);
 /// Runs `kvd move --back`.
-raft::Result<void> move_back_command(const Config& config);
+raft::Result<void> move_back_command(const Config& config, bool discards_writes);
 
 /// Returns whether --convert-restored decides about the start: there is data of etcd, and none of kvd.
 bool must_convert_restored(const Config& config);

@@ -296,7 +296,8 @@ raft::Result<Converted> convert(const EtcdMember& from, const std::vector<Member
   return Converted{.stored_revision = (*hashed)->revision,
                    .hash = expected,
                    .revision = machine->view().revision(),
-                   .applied = machine->applied()};
+                   .applied = machine->applied(),
+                   .users = describe_users(*machine->auth())};
 }
 
 }  // namespace kv::move

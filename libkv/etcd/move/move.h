@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "libkv/auth/auth_table.h"
 #include "libkv/directory/data_directory.h"
 #include "libkv/etcd/log_reader.h"
 #include "libkv/machine/command.h"
@@ -57,7 +58,11 @@ struct Converted {
   std::uint32_t hash = 0;            ///< HashKV at that revision, which is the same in etcd and in kvd
   std::int64_t revision = 0;         ///< after the requests in the log
   raft::EntryId applied;             ///< the entry after which the log of kvd must begin
+  std::string users;                 ///< see describe_users()
 };
+
+/// Returns a line that changes with each change of users, roles and authentication.
+std::string describe_users(const AuthTable& auth);
 
 /// Finds what convert() would refuse, without writing anything. etcd may be running.
 raft::Result<void> check_convertible(const EtcdMember& from);
@@ -103,8 +108,8 @@ raft::Result<void> remove_converted(const MoveFiles& files);
 
 /// Puts the files of etcd back in their place, and cancels an ordered move. The data of kvd stays, but kvd no
 /// longer starts with it. Can be repeated, also where nothing was moved. Returns what was done, in several
-/// lines. Errors: kUnavailable (kvd is running), kNotFound (etcd's files are not there), kMismatch,
-/// kCorruption, and those of the disk.
-KV_EXPORT raft::Result<std::string> move_back(const std::string& data_dir);
+/// lines. Errors: kUnavailable (kvd is running), kNotFound (etcd's files are not there), kMismatch (also if
+/// kvd has writes that they lack, unless `discards_writes`), kCorruption, and those of the disk.
+KV_EXPORT raft::Result<std::string> move_back(const std::string& data_dir, bool discards_writes);
 
 }  // namespace kv::move

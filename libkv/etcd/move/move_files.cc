@@ -6,12 +6,14 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <charconv>
 #include <cstring>
 #include <filesystem>
 
 #include "libkv/directory/names.h"
 #include "libkv/etcd/format.h"
 #include "libkv/etcd/move/move.h"
+#include "libkv/machine/states/complete_state.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/escape.h"
 #include "libraft/base/system_error.h"
@@ -21,12 +23,15 @@
 #include "libraft/disk/budget.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/member_env.h"
+#include "libraft/disk/overlay_env.h"
 #include "libraft/log/log_store.h"
 
 namespace kv::move {
 namespace {
 
 constexpr std::string_view kWayBackBegins = "To go back to etcd";
+constexpr std::string_view kRevisionBegins = "up to revision ";
+constexpr std::string_view kUsersBegin = "Users and roles have the revision ";
 constexpr std::string_view kKeptName = "member.of-etcd-";
 /// For the first files of the log and of the state, and what a start writes.
 constexpr std::uint64_t kStartBytes = 32U << 20U;
@@ -53,10 +58,10 @@ raft::Result<void> check_space(const std::string& path, std::uint64_t data) {
 std::string describe_way_back(const std::string& data_dir) {
   std::error_code ignored;
   return std::string(kWayBackBegins) +
-         ", without what clients have written to kvd, stop kvd on all machines and run:\n"
+         " before clients have written to kvd, stop kvd on all machines and run:\n"
          "  kvd move --back --data-dir " +
          raft::shell_word(std::filesystem::absolute(data_dir, ignored).string()) +
-         "\nTo keep those writes, see MIGRATION FROM ETCD in kvd(8).\n";
+         "\nTo go back later, see MIGRATION FROM ETCD in kvd(8).\n";
 }
 
 /// Returns the description of the last conversion.
@@ -80,7 +85,48 @@ raft::Result<std::string> kept_directory(const DataDirectory& directory) {
          name;
 }
 
+/// Returns how the data of kvd differs from what was converted here, or an empty string. Entries that are not
+/// known to be committed count, because they may have been acknowledged. Changes nothing.
+raft::Result<std::string> find_later_writes(const DataDirectory& directory, const std::string& record) {
+  ASSIGN_OR_RETURN(const Identity identity, directory.identity());
+  const auto disk = raft::make_posix_env({});
+  raft::OverlayEnv files(disk.get(), raft::OverlayWork::kRun);
+  ASSIGN_OR_RETURN(const CompleteState state,
+                   open_complete_state({.env = &files,
+                                        .paths = {.states = directory.states(), .log = directory.log()},
+                                        .cluster_id = identity.cluster,
+                                        .self = raft::NodeId(identity.member),
+                                        .uncommitted = true}));
+  if (state.machine->members().empty()) return "";  // it has not received a snapshot yet
+  std::int64_t converted = 0;
+  if (const std::size_t at = record.find(kRevisionBegins); at != std::string::npos)
+    std::from_chars(record.data() + at + kRevisionBegins.size(), record.data() + record.size(), converted);
+  if (const std::int64_t revision = state.machine->view().revision(); revision > converted)
+    return "kvd has the revision " + std::to_string(revision) + ", but etcd's files end at " +
+           std::to_string(converted);
+  const bool has_other_users =
+      record.contains(kUsersBegin) && !record.contains(describe_users(*state.machine->auth()));
+  return has_other_users ? "users, roles or authentication have changed since the move" : "";
+}
+
+raft::Result<void> check_no_later_writes(const DataDirectory& directory) {
+  if (!directory.is_in_use() || directory.is_moving()) return {};
+  ASSIGN_OR_RETURN(const auto record, read_move_record(directory));
+  const auto writes = find_later_writes(directory, record.value_or(""));
+  if (writes && writes->empty()) return {};
+  return raft::fail(
+      raft::ErrorCode::kMismatch, directory.root(),
+      (writes ? *writes : "may have writes that etcd's files lack: " + writes.error().text()) +
+          "; nothing was changed; to keep the writes, start kvd again, and go back with a snapshot "
+          "(Rollback in moving-from-etcd.md); to lose them, add --discard-writes");
+}
+
 }  // namespace
+
+std::string describe_users(const AuthTable& auth) {
+  return std::string(kUsersBegin) + std::to_string(auth.revision()) + ", and authentication is " +
+         (auth.enabled() ? "enabled" : "disabled") + ".\n";
+}
 
 MoveFiles::MoveFiles(const DataDirectory& data)
     : directory(data),
@@ -129,11 +175,11 @@ raft::Result<void> check_etcd_files(const MoveFiles& files) {
 
 std::string describe_conversion(const MoveFiles& files, const EtcdMember& etcd, const Converted& converted) {
   const std::size_t voters = etcd.voters.size();
-  return "Converted member " + raft::describe(raft::NodeId(etcd.id)) + " of etcd, up to revision " +
-         std::to_string(converted.revision) + ".\n" + "At revision " +
-         std::to_string(converted.stored_revision) + ", etcd's database and its copy both have the hash " +
-         std::to_string(converted.hash) + ".\n" + "etcd's files are kept in " +
-         files.directory.etcd_data_renaming().second + ".\n" +
+  return "Converted member " + raft::describe(raft::NodeId(etcd.id)) + " of etcd, " +
+         std::string(kRevisionBegins) + std::to_string(converted.revision) + ".\n" + converted.users +
+         "At revision " + std::to_string(converted.stored_revision) +
+         ", etcd's database and its copy both have the hash " + std::to_string(converted.hash) + ".\n" +
+         "etcd's files are kept in " + files.directory.etcd_data_renaming().second + ".\n" +
          (voters > 1 ? "kvd serves clients once it runs in place of " + std::to_string(voters / 2 + 1) +
                            " of the " + std::to_string(voters) + " members.\n"
                      : "") +
@@ -174,7 +220,7 @@ raft::Result<void> adopt_state(const MoveFiles& files, raft::Index applied) {
   return raft::rename_durably(files.converted(), files.directory.states());
 }
 
-raft::Result<std::string> move_back(const std::string& data_dir) {
+raft::Result<std::string> move_back(const std::string& data_dir, bool discards_writes) {
   ASSIGN_OR_RETURN(const auto lock, lock_move(data_dir));
   const DataDirectory directory = DataDirectory::find(data_dir);
   ASSIGN_OR_RETURN(const auto none_waits, lock_order(directory, LOCK_EX | LOCK_NB));
@@ -192,6 +238,7 @@ raft::Result<std::string> move_back(const std::string& data_dir) {
       return raft::fail(raft::ErrorCode::kNotFound, kept.empty() ? data_dir : kept,
                         "has no readable data of etcd from before a move; nothing was changed");
     }
+    if (!discards_writes) RETURN_IF_ERROR(check_no_later_writes(directory));
     done = "etcd's files are back in their place.\n";
   }
   RETURN_IF_ERROR(directory.let_etcd_in(kept));
@@ -201,7 +248,7 @@ raft::Result<std::string> move_back(const std::string& data_dir) {
     RETURN_IF_ERROR(raft::rename_durably(directory.move_file(), directory.home() + "/" + kMoveRecordFile));
   }
   if (directory.is_in_use())
-    done += "etcd lacks what clients have written to kvd. That stays in " + directory.home() +
+    done += "The data of kvd stays in " + directory.home() +
             ", where kvsnap can read it. Save it before another kvd move, which sets it aside.\n";
   return done + "Next, start etcd. kvd does not start here before another kvd move.\n";
 }

@@ -224,7 +224,7 @@ class SettingsFiles(AtTerminal):
     def test_a_semicolon_begins_no_comment(self):
         file = self.directory / "settings"
         file.write_text("name = a ; me\n")
-        self.assertIn("the text from ; on", self.screen("kvd config check --config-file settings"))
+        self.assertIn("comments begin with #", self.screen("kvd config check --config-file settings", (os.EX_CONFIG,)))
         self.assertIn("no file was read", self.screen("kvd config check"))
         file.write_text(f"endpoints = {self.server.endpoint}\nuser = a:b ; me\n")
         file.chmod(0o600)

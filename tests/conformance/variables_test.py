@@ -57,9 +57,9 @@ class Variables(unittest.TestCase):
             return "not defined" in done.stderr
 
         options = set(re.findall(r"^ +--([a-z0-9-]+)", run("kvd", "--help"), re.MULTILINE)) | {"discovery", "experimental-max-learners"}
-        own = [option for option in options if etcd_lacks(option)]
+        own = [option for option in options if etcd_lacks(option) and "-cert-" not in option]
         self.assertIn("token", own)
-        for value in ("yes", "true", "-1", "3", "keys", "tcp://127.0.0.1:1"):
+        for value in ("yes", "true", "-1", "3", "/var/log/audit", "tcp://127.0.0.1:1"):
             self.check("--log-level=warn", **{"ETCD_" + option.upper().replace("-", "_"): value for option in own})
 
     def test_valid_values_are_used_beside_those_that_are_ignored(self):
@@ -76,6 +76,8 @@ class Variables(unittest.TestCase):
 
     def test_what_is_meant_for_kvd_is_still_checked(self):
         self.assertIn("KVD_IO_THREADS", self.check(code=CONFIG, KVD_IO_THREADS="all"))
+        for name, value in (("ETCD_AUDIT_LOG", "key"), ("ETCD_CLIENT_CERT_ALLOWED_URI", "spiffe"), ("ETCD_TRUSTED_CAFILE", "ca.crt")):
+            self.assertIn(name, self.check(code=CONFIG, **{name: value}))
         (self.directory / "kvd.conf").write_text("io-threads = some\n")
         self.assertIn("line 1", self.check("--config-file", self.directory / "kvd.conf", code=CONFIG, ETCD_IO_THREADS="all"))
 

@@ -1,8 +1,12 @@
 #include "tools/kvd/config.h"
 
+#include <algorithm>
+#include <filesystem>
 #include <utility>
 
+#include "libraft/base/escape.h"
 #include "tools/common/cluster/url.h"
+#include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
 #include "tools/kvd/options.h"
 #include "tools/kvd/settings.h"
@@ -56,6 +60,43 @@ void check_old_ca_options(SettingsReader& reader, const Settings& settings) {
   }
 }
 
+/// Returns what a shell, an editor or a template has evidently left in a path, or an empty string. Files of
+/// variables keep comments and quotes in the value, depending on the program that reads them.
+std::string_view find_slip(const std::string& path, bool is_variable) {
+  if (std::ranges::any_of(path, [](unsigned char c) { return c < 0x20; }))
+    return "has a control character, such as the end of a line from Windows";
+  if (path.starts_with(' ') || path.ends_with(' ') || (is_variable && with_plain_spaces(path) != path))
+    return "has a space at one end, or a no-break space";
+  if (path.find_first_of("\"'-=") == 0 || path.starts_with("\u201c") || path.starts_with("\u2018") ||
+      path.ends_with(';') || path.ends_with(','))
+    return "has quotes or other punctuation around it";
+  if (path.starts_with('~') || path.starts_with('$') || path.contains("/$"))
+    return "has a ~ or a variable that nothing has expanded";
+  const std::size_t comment = path.find_first_of("#;");
+  if (comment == std::string::npos || comment == 0) return "";
+  const std::string before = path.substr(0, path.find_last_not_of(' ', comment - 1) + 1);
+  const bool follows_data =
+      !before.empty() && kv::DataDirectory(before).state() != kv::DataDirectory::State::kEmpty;
+  return follows_data || (is_variable && before.size() < comment) ? "has a comment in it" : "";
+}
+
+/// A member would create a misread directory, and serve an empty store from it. One that exists is meant.
+void check_directories(SettingsReader& reader, const Settings& settings, const Config& config) {
+  const auto check = [&](const std::string& option, const std::string& path) {
+    const auto set = settings.find(option);
+    if (std::error_code error; set == settings.end() || std::filesystem::exists(path, error)) return;
+    const std::string& value = set->second.value;
+    const std::string_view slip =
+        value.empty() ? "is empty" : find_slip(value, is_from_environment(set->second));
+    if (slip.empty()) return;
+    reader.checked.errors.push_back(
+        set->second.origin + " is '" + raft::printable(value) + "'; it " + std::string(slip) +
+        "; correct it, or if you mean it, first create the directory " + raft::printable(path));
+  };
+  check(reader.is_set("data-dir") ? "data-dir" : "name", config.data_dir);
+  if (!config.wal_dir.empty()) check("wal-dir", config.wal_dir);
+}
+
 /// Adds errors of libkv, with the source and the text of each value. One that could not be parsed has its
 /// error already.
 void add_errors(const SettingsReader& reader, const std::vector<kv::member::ConfigError>& errors,
@@ -88,6 +129,8 @@ CheckedConfig check_settings(const Settings& given, const kv::member::LookUp& lo
   read_cluster(reader, config);
   read_log_rotation(reader, config);
   check_old_ca_options(reader, settings);
+  if (const std::string mode = reader.text("proxy"); mode == "on" || mode == "readonly")
+    reader.add_error("proxy", "must be off: kvd is no proxy, and would serve a store of its own");
   read_join_token(settings, checked);
   if (!config.join_token) reader.unparsed.emplace("peer");
   if (config.audit_log && config.log_level > raft::LogLevel::kInfo)
@@ -95,6 +138,7 @@ CheckedConfig check_settings(const Settings& given, const kv::member::LookUp& lo
 
   checked.parsed = static_cast<const kv::member::Config&>(config);
   kv::member::ConfigReport report = apply_rules(config, look_up);
+  check_directories(reader, settings, config);
   add_errors(reader, report.errors, checked.errors);
   add_errors(reader, report.first_start_errors, checked.first_start_errors);
   checked.warnings.insert(checked.warnings.end(), report.warnings.begin(), report.warnings.end());

@@ -232,7 +232,7 @@ class FileReader {
       if (std::ranges::none_of(used_, [&node](const YAML::Node& one) { return one.is(node); }))
         RETURN_IF_ERROR(report_unknown(key.Scalar(), key, node));
     }
-    check_indentation(entries);
+    RETURN_IF_ERROR(check_indentation(entries));
     return std::move(settings_);
   }
 
@@ -277,9 +277,9 @@ class FileReader {
     return {};
   }
 
-  /// Warns of keys that directly follow a section and may have lost their indentation: in the section, they
+  /// Refuses keys that directly follow a section and may have lost their indentation: in the section, they
   /// would be other options, which nothing sets. The settings for peers would then apply to clients.
-  void check_indentation(const Entries& entries) {
+  raft::Result<void> check_indentation(const Entries& entries) {
     std::string section;
     for (const auto& [key, node] : entries) {
       const std::string& name = key.Scalar();
@@ -287,11 +287,11 @@ class FileReader {
       if (inside.empty()) {
         section = name;
       } else if (inside != name && !node.IsNull() && !settings_.contains(inside)) {
-        warnings_.push_back(place_of(path_, key.Mark()) + ": '" + name + "' follows " + section +
-                            ", but is not indented; indent it to set " + inside +
-                            ", or else move it above that section");
+        return refuse(key, "'" + name + "' follows " + section + ", but is not indented; indent it to set " +
+                               inside + ", or else move it above that section");
       }
     }
+    return {};
   }
 
   /// Returns the entries of a mapping, with those that its merge keys stand for (yaml.org/type/merge.html).
@@ -356,16 +356,20 @@ class FileReader {
     const std::string place = place_of(path_, key.Mark());
     const std::string origin = place + ": " + key.Scalar();
     if (const auto earlier = settings_.find(setting);
-        earlier != settings_.end() && earlier->second.value != value)
+        earlier != settings_.end() && earlier->second.value != value) {
+      if (is_protection(setting))
+        return refuse(key, "contradicts " + earlier->second.origin + "; remove one of the two lines");
       warnings_.push_back(earlier->second.origin + " is ignored, because " + place + " sets it again");
+    }
     const bool is_quoted = node.Tag() == "!";
-    if (!is_quoted && (value.contains(" ;") || value.contains("\t;")))
-      warnings_.push_back(origin + ": the text from ; on is part of the value; comments begin with #");
+    if (!is_quoted && (value.contains(" ;") || value.contains("\t;") || value.contains(" //")))
+      return refuse(
+          key, "comments begin with #; if all of the text is the value of " + name + ", put it in quotes");
     // as_yaml() puts quotes around a value with a colon.
     const bool is_meant = is_quoted && !(equals_signs_ && value.contains(": "));
     if (const std::string_view other = is_meant ? "" : option_assigned_in(value); !other.empty())
-      warnings_.push_back(origin + ": the text from " + std::string(other) +
-                          " on is part of the value; each setting needs its own line, without indentation");
+      return refuse(key, "the value of " + name + " runs on into " + std::string(other) +
+                             "; each setting needs its own line, without indentation");
     settings_.erase(setting);
     if (!value.empty()) settings_.emplace(setting, Setting{std::move(value), origin});
     return {};
@@ -424,13 +428,13 @@ raft::Result<void> add_file(Settings& settings, std::string_view text, const std
   yaml.erase(yaml.find_last_not_of(" \t\r\n") + 1);
   FileReader reader(path, unknown, has_equals_signs(plain));
   ASSIGN_OR_RETURN(Settings found, reader.read(YAML::Load(yaml)));
-  settings.merge(found);  // keeps the settings that are already there
-  if (warnings == nullptr) return {};
-  warnings->insert(warnings->end(), reader.warnings().begin(), reader.warnings().end());
   if (const int line = line_of_second_document(yaml); line != 0) {
-    warnings->push_back(path + " line " + std::to_string(line) +
-                        ": the rest of the file is ignored, because it is a second YAML document");
+    return fail(ErrorCode::kInvalidArgument, path + " line " + std::to_string(line),
+                "is in a second YAML document, which would be ignored; remove the line --- or ... above it");
   }
+  settings.merge(found);  // keeps the settings that are already there
+  if (warnings != nullptr)
+    warnings->insert(warnings->end(), reader.warnings().begin(), reader.warnings().end());
   return {};
 } catch (const YAML::Exception& error) {
   const std::string hint = text.contains("\n\t") ? "; lines must be indented with spaces, not with tabs" : "";

@@ -186,9 +186,7 @@ CheckedConfig check_settings_and_environment(const Collected& collected, bool mo
                           checked.first_start_errors.end());
   }
   checked.warnings.insert(checked.warnings.end(), collected.warnings.begin(), collected.warnings.end());
-  for (const std::string& name : unknown_variables(environment_list())) {
-    checked.warnings.push_back("environment variable " + name + " matches no option and is ignored");
-  }
+  report_unknown_variables(environment_list(), collected.settings, checked);
   return checked;
 }
 

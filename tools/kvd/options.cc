@@ -444,6 +444,8 @@ const auto kOptions = std::to_array<Option>({
     ignored("compaction-sleep-interval", kDuration),
     ignored("bootstrap-defrag-threshold-megabytes", kCount),
     ignored("downgrade-check-time", kDuration),
+    ignored("ca-file", kText),
+    ignored("peer-ca-file", kText),
 
     alias("experimental-max-learners", "max-learners"),
     alias("experimental-peer-skip-client-san-verification", "peer-skip-client-san-verification"),
@@ -467,8 +469,6 @@ constexpr auto kObsoleteOptions = std::to_array<OptionSpec>({
     ignored("snapshot", kSwitch),
     ignored("v", kSwitch),
     ignored("vv", kSwitch),
-    ignored("ca-file", kText),
-    ignored("peer-ca-file", kText),
     ignored("log-output", kText),
     ignored("wait-cluster-ready-timeout", kDuration),
     ignored("grpc-additional-server-options", kText),
@@ -494,6 +494,13 @@ const OptionTables& option_tables() {
   static const std::vector<OptionSpec> specs = make_specs();
   static const OptionTables tables(kObsoleteOptions, specs);
   return tables;
+}
+
+bool is_protection(std::string_view name) {
+  const OptionSpec* const option = option_tables().find(name);
+  if (option == nullptr || name.ends_with("cert-file") || name.ends_with("key-file")) return false;
+  return option->group == "TLS" || option->group == "Authentication" || name == "audit-log" ||
+         name == "host-whitelist";
 }
 
 std::string_view note_on(std::string_view name) {

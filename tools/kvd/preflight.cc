@@ -72,6 +72,11 @@ void report_contradictions(const Settings& settings, const Settings& of_file, Ch
     if (!is_from_environment(setting) || setting.value == in_file.value) continue;
     // The values are not printed, because some are secret.
     const std::string text = setting.origin + " contradicts " + in_file.origin;
+    const bool drops_tls = in_file.value.contains("https:") && !setting.value.contains("https:");
+    if (setting.origin.starts_with("ETCD_") && (is_protection(name) || drops_tls)) {
+      checked.errors.push_back(text + ", which asks for a protection" + kRemedy);
+      continue;
+    }
     checked.warnings.push_back(text + "; kvd uses the variable, whereas etcd would use the file");
     if (checked.config.joins) continue;
     const bool omits_members = name == "initial-cluster" &&

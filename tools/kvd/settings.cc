@@ -2,10 +2,8 @@
 
 #include <algorithm>
 #include <array>
-#include <set>
 #include <string_view>
 
-#include "libraft/base/text.h"
 #include "tools/common/cli/help.h"
 #include "tools/kvd/options.h"
 
@@ -16,13 +14,6 @@ using raft::ErrorCode;
 using raft::fail;
 
 constexpr auto kPrefixes = std::to_array<std::string_view>({"KVD_", "ETCD_"});
-
-/// Converts the name of a variable to that of an option, e.g. DATA_DIR to data-dir.
-std::string option_name(std::string_view variable) {
-  std::string name = raft::lower_case(std::string(variable));
-  std::ranges::replace(name, '_', '-');
-  return name;
-}
 
 /// They are applied by reload() in main.cc.
 constexpr auto kReloadable = std::to_array<std::string_view>({"log-level"});
@@ -109,21 +100,6 @@ void add_service_defaults(Settings& settings, const Environment& environment) {
   const auto directories = environment(kVariable);
   if (!directories || directories->empty()) return;
   settings.try_emplace("data-dir", Setting{directories->substr(0, directories->find(':')), kVariable});
-}
-
-std::vector<std::string> unknown_variables(std::span<const std::string> environment) {
-  // Variables of kvd, of etcd and of scripts that start it, which are not options.
-  static const std::set<std::string_view> known{"ETCD_VERSION", "ETCD_UNSUPPORTED_ARCH", kEtcdSwitch};
-  std::vector<std::string> unknown;
-  for (std::string_view variable : environment) {
-    const std::string_view name = variable.substr(0, variable.find('='));
-    for (std::string_view prefix : kPrefixes) {
-      if (!name.starts_with(prefix) || known.contains(name)) continue;
-      if (option_tables().find(option_name(name.substr(prefix.size()))) == nullptr)
-        unknown.emplace_back(name);
-    }
-  }
-  return unknown;
 }
 
 SettingChanges find_changes(const Settings& before, const Settings& after) {

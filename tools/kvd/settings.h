@@ -42,7 +42,7 @@ enum class UnknownKeys : std::uint8_t { kRefuse, kWarn };
 /// The text is YAML: `name: value` for each option, or etcd's sections such as client-transport-security. If
 /// the first setting has the form `name = value`, every line must be one setting, with = instead of the
 /// colon. An option without a value counts as not set. Errors: kInvalidArgument, with the number of the line.
-/// `warnings` gets the parts of the file that are ignored, or probably not read as they were meant.
+/// `warnings` gets the parts of the file that are ignored without harm.
 raft::Result<void> add_file(Settings& settings, std::string_view text, const std::string& path,
                             std::vector<std::string>* warnings = nullptr,
                             UnknownKeys unknown = UnknownKeys::kRefuse);
@@ -50,10 +50,6 @@ raft::Result<void> add_file(Settings& settings, std::string_view text, const std
 /// Adds the defaults of the service manager: --data-dir is the first directory that StateDirectory= created
 /// for the service (systemd.exec(5)). Must be called last, as the configuration file takes precedence.
 void add_service_defaults(Settings& settings, const Environment& environment);
-
-/// Returns the names of variables that begin like options but are none, so that misspelled ones are noticed.
-/// `environment` has all variables, each as NAME=value.
-std::vector<std::string> unknown_variables(std::span<const std::string> environment);
 
 /// Options whose values differ between two sets of settings, sorted by name.
 struct SettingChanges {

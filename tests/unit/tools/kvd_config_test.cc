@@ -62,13 +62,6 @@ TEST(Settings, ExperimentalOptionsDoNotTakeTheNextOptionAsTheirValue) {
   EXPECT_EQ(settings->at("experimental-last").value, "true");
 }
 
-TEST(Settings, UnknownVariablesAreReported) {
-  const std::vector<std::string> environment{
-      "KVD_NAME=a", "KVD_NMAE=a",          "ETCD_DATA_DIR=/d",     "ETCD_FOO=",
-      "HOME=/",     "ETCD_VERSION=3.6.14", "ETCD_EXPERIMENTAL_X=1"};
-  EXPECT_EQ(unknown_variables(environment), (std::vector<std::string>{"KVD_NMAE", "ETCD_FOO"}));
-}
-
 TEST(Settings, TheCommandLineOverridesTheEnvironmentWhichOverridesTheFile) {
   auto settings = *parse_arguments(std::vector<std::string>{"--name", "line"});
   const std::map<std::string, std::string> variables{
@@ -134,13 +127,15 @@ TEST(ConfigFile, NoPartIsIgnoredInSilence) {
     return warnings.empty() ? "" : warnings.front();
   };
   EXPECT_EQ(warnings_of("name = a\nname = b\n"), "f line 1: name is ignored, because f line 2 sets it again");
-  EXPECT_TRUE(warnings_of("name: a\n---\n# more\ndata-dir: d\n").starts_with("f line 4: the rest"));
-  EXPECT_TRUE(warnings_of("name = a ; me\n").contains("from ; on"));
+  EXPECT_TRUE(
+      fault_in_file("name: a\n---\n# more\ndata-dir: d\n").starts_with("kvd.conf line 4: is in a second"));
+  for (const char* const text : {"name = a ; me\n", "name: a\t; me\n", "name = a // me\n"})
+    EXPECT_TRUE(fault_in_file(text).contains("comments begin with #")) << text;
   for (const char* const text :
        {"name: a\n  data-dir = d\n", "name = a data-dir=d\n", "name = a data-dir: d\n"})
-    EXPECT_TRUE(warnings_of(text).contains("from data-dir on")) << text;
-  EXPECT_TRUE(warnings_of("peer-transport-security:\n  cert-file: c\nkey-file: k\n")
-                  .starts_with("f line 3: 'key-file' follows"));
+    EXPECT_TRUE(fault_in_file(text).contains("runs on into data-dir")) << text;
+  EXPECT_TRUE(fault_in_file("trusted-ca-file: ca\nclient-transport-security:\n  trusted-ca-file:\n")
+                  .starts_with("kvd.conf line 3: contradicts kvd.conf line 1"));
   for (const char* const text : {"name = a\nname = a\n", "name = 'a ; me'\n", "---\nname: a\n...\n# end\n"})
     EXPECT_EQ(warnings_of(text), "") << text;
 }
@@ -217,18 +212,11 @@ TEST(ConfigFile, FullNamesBelowAHeadingKeepTheirMeaning) {
             (std::map<std::string, std::string>{{"name", "a"}, {"peer-cert-file", "p"}, {"data-dir", "d"}}));
 }
 
-TEST(ConfigFile, ASectionThatHasLostItsIndentationCausesAWarning) {
-  const auto warnings_of = [](const std::string& text) {
-    Settings settings;
-    std::vector<std::string> warnings;
-    EXPECT_TRUE(add_file(settings, text, "f", &warnings));
-    return warnings;
-  };
+TEST(ConfigFile, ASectionThatHasLostItsIndentationIsRefused) {
   for (const std::string first : {"name = a\n", "name: a\n"}) {
-    const auto warnings = warnings_of(first + "peer-transport-security:\ncert-file:\ntrusted-ca-file: ca\n");
-    ASSERT_EQ(warnings.size(), 1U);
-    EXPECT_TRUE(warnings[0].starts_with("f line 4: 'trusted-ca-file' follows peer-transport-security"));
-    EXPECT_TRUE(warnings_of(first + "peer-transport-security:\ncert-file: c\npeer-cert-file: p\n").empty());
+    EXPECT_TRUE(fault_in_file(first + "peer-transport-security:\ncert-file:\ntrusted-ca-file: ca\n")
+                    .starts_with("kvd.conf line 4: 'trusted-ca-file' follows peer-transport-security"));
+    EXPECT_EQ(fault_in_file(first + "peer-transport-security:\ncert-file: c\npeer-cert-file: p\n"), "");
   }
 }
 

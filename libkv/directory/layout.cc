@@ -103,6 +103,7 @@ raft::Result<void> survey_misplaced_files(const DataDirectory& directory, Survey
     if (is_named_like_backup(path)) survey.copied_backup = path;
   }
   if (has_identity) return {};
+  survey.was_emptied = state == kEmpty && is_guard(files, identity_in(survey.root));
   survey.unfinished_restore = find_unfinished_restore(files, survey.root);
   survey.has_only_placeholders = directory.has_only_placeholders(survey.member);
   survey.has_ignored_identity = files.exists(ignored_identity_in(survey.root));

@@ -21,6 +21,9 @@ struct Survey {
   raft::Result<std::optional<raft::Procedure>> pending;  ///< an error stops only a start
   bool is_moving = false;
 
+  /// The folder `member` has no data, but the file beside it shows that a member has run here.
+  bool was_emptied = false;
+
   // Files of etcd.
   bool is_of_etcd = false;  ///< the directory has data of etcd, and no member of kvd
   bool has_etcd_database = false;

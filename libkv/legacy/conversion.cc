@@ -261,15 +261,7 @@ raft::Result<void> convert_and_tidy(const DataDirectory& directory, const raft::
 }  // namespace
 
 void convert_directory(const DataDirectory& directory, const raft::LogSink& log) {
-  raft::FileSystem& files = directory.files();
-  if (!files.has_links()) return;
-  if (!files.exists(directory.home()) && layout::is_guard(files, layout::identity_in(directory.root()))) {
-    log_event(
-        log, raft::LogLevel::kWarning, "member-folder-empty",
-        {{"msg",
-          "a member has run here, but its data is gone; unless it was reset, check that its disk is mounted"},
-         {"path", directory.member()}});
-  }
+  if (!directory.files().has_links()) return;
   if (!directory.identity() || !directory.has_log() || !directory.lock_log()) return;
   if (const auto done = convert_and_tidy(directory, log); !done) {
     log_event(log, raft::LogLevel::kWarning, "migration-postponed",

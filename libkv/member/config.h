@@ -32,7 +32,8 @@ struct Environment {
 };
 
 /// kvd(8) describes the options of the same names. Only `data_dir` and `listen_peer_urls` are required: the
-/// member then advertises the URLs that it listens on, founds a cluster alone, and has no port for clients.
+/// member then advertises the URLs that it listens on, is the only member (see `creates_cluster`), and has no
+/// port for clients.
 /// Member::start() completes and checks the fields by the rules of those options.
 struct Config {
   [[nodiscard]] DataDirectory directory() const { return {data_dir, wal_dir, environment.disk}; }
@@ -59,6 +60,9 @@ struct Config {
   std::size_t bootstrap_expect = 0;
   /// --initial-cluster-state=existing: this member was added to a running cluster.
   bool joins = false;
+  /// --initial-cluster-state=new, for the first start only. Without it, a member that lists only itself, at a
+  /// peer URL that other machines can reach, takes an empty directory for a lost disk, and waits.
+  bool creates_cluster = false;
   /// --token: says which member of which cluster this one is.
   std::optional<Identity> join_token;
   std::vector<std::string> join_peers;

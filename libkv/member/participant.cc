@@ -10,6 +10,7 @@
 #include "libkv/machine/tables/ids.h"
 #include "libkv/member/access.h"
 #include "libkv/member/advice.h"
+#include "libkv/member/bootstrap.h"
 #include "libkv/member/cluster_config.h"
 #include "libkv/member/peer_schemes.h"
 #include "libkv/member/recovery.h"
@@ -72,6 +73,7 @@ raft::Result<void> prepare_start(Config& config, const raft::LogSink& log, const
   }
   RETURN_IF_ERROR(add_former_peers(config));
   RETURN_IF_ERROR(complete_config(config));
+  RETURN_IF_ERROR(check_bootstrap(config));
   return raft::check_former_cluster(MemberFiles(config.directory()));
 }
 
@@ -86,6 +88,7 @@ raft::Result<void> Participant::start(const std::stop_token& stop) {
   legacy::convert_directory(directory_, log());
   raft::ClusterConfig cluster = make_cluster_config(config_);
   cluster.directory = std::make_shared<MemberFiles>(directory_);  // hold() then covers directory_ too
+  if (const auto objection = judge_bootstrap(config_)) cluster.objection_to_bootstrap = objection->text;
   RETURN_IF_ERROR(begin_start(std::move(cluster)));
   if (!raft::FirstStart::is_due(cluster_config()) && !directory_.is_in_use())
     progress_.step("contacting the other members of the cluster");

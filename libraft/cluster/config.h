@@ -85,8 +85,9 @@ struct ClusterConfig {
   std::size_t bootstrap_expect = 0;
   /// With that, the other initial members get this time to start, so that they do not have to join later.
   std::chrono::milliseconds wait_for_all{3000};
-  /// Whether those that are later begin as learners, and so can keep their IDs. Otherwise they are replaced.
-  bool late_members_join = false;
+  /// If not empty: why this member must not help to create a cluster, and what to do. It then waits for one
+  /// that exists.
+  std::string objection_to_bootstrap;
   /// Whether a member that bootstraps alone on localhost gives former peers on this machine time to connect.
   bool awaits_local_peers = false;
   /// If not empty, a cluster is another one unless one of these IDs is or was that of a member, or it reports

@@ -57,6 +57,13 @@ bool is_of_other_cluster(const ClusterConfig& config, const std::string& token,
 
 }  // namespace
 
+bool are_on_loopback(const std::vector<Url>& urls) {
+  return std::ranges::all_of(urls, [](const Url& url) {
+    const std::string host = canonical_url(url).host;
+    return host == "localhost" || host == "::1" || (url.is_address() && host.starts_with("127."));
+  });
+}
+
 std::string describe_former_cluster(const ClusterConfig& config, std::uint64_t cluster) {
   return "members of cluster " + describe(NodeId(cluster)) +
          " expect one of theirs at this address, so it has probably lost its data; to join them again, start "
@@ -108,7 +115,7 @@ Result<void> FirstStart::open() {
   }
   std::vector<NodeId> members;
   for (const MemberInfo& member : initial_.members) members.push_back(member.id);
-  if (config_.joins) members.emplace_back();  // never responds, so nothing is founded
+  if (!may_bootstrap()) members.emplace_back();  // never responds, so nothing is founded
   founding_.emplace(members, file_.state);
   file_.state = founding_->state();
   RETURN_IF_ERROR(write_founding_file(*config_.directory, file_));
@@ -134,7 +141,8 @@ void FirstStart::add_peer(const std::string& name, const std::vector<std::string
 Result<MemberList> FirstStart::run(const std::stop_token& stop) {
   RETURN_IF_ERROR(open());
   const std::stop_callback wake_at_stop(stop, [this] { client_->wake(); });
-  if (initial_.members.size() == 1 && !config_.joins && !imported_) {
+  const bool is_alone = initial_.members.size() == 1 && !config_.joins && !imported_;
+  if (is_alone) {
     // Members on other machines cannot have had a peer with one of these addresses.
     const auto is_local = [](const Url& url) {
       const std::string host = canonical_url(url).host;
@@ -145,13 +153,14 @@ Result<MemberList> FirstStart::run(const std::stop_token& stop) {
     } else if (config_.awaits_local_peers) {
       config_.sleep(2 * config_.limits.reconnect_delay_max);
     }
-    if (former_cluster_ != 0)
-      return fail(ErrorCode::kMismatch, config_.data_dir, describe_former_cluster(config_, former_cluster_));
   }
-  while (!founding_->cluster() && !joined_) {
+  for (;;) {
+    if (is_alone && former_cluster_ != 0)
+      return fail(ErrorCode::kMismatch, config_.data_dir, describe_former_cluster(config_, former_cluster_));
+    if (founding_->cluster() || joined_) break;
     if (stop.stop_requested()) return fail(ErrorCode::kCancelled, config_.data_dir, waits_for());
     // During an import, clients wait, so those that do not respond at once are added later.
-    if (!config_.joins && config_.bootstrap_expect > 0 &&
+    if (may_bootstrap() && config_.bootstrap_expect > 0 &&
         (imported_ || config_.now() - started_ >= scaled(config_, config_.wait_for_all)))
       founding_->accept(config_.bootstrap_expect);
     ask_peers();
@@ -336,7 +345,10 @@ std::string FirstStart::on_cluster(const FoundingReport& report, const std::stri
   }
   const MemberInfo* const own = find_lost_member(members, config_.is_own);
   if (own == nullptr || joined_) return "";
-  if (config_.late_members_join && !config_.joins && own->name.empty()) {
+  // A member that was added, or is a learner because it is late, keeps its ID if it has never run.
+  // member_list_for_joining() finds that out.
+  const bool was_added = own->learner || own->id != initial_.self;
+  if (!config_.joins && !imported_ && was_added && !is_named(*own)) {
     joined_ = MemberList{.is_late = true};
   } else {
     replaces_ = own->id;
@@ -373,6 +385,7 @@ std::string FirstStart::waits_for() const {
            (imported_ ? "; " + words.after_earlier_import : "");
   }
   if (config_.joins) return "the data directory is empty; waiting for the other members to respond";
+  if (!may_bootstrap()) return config_.objection_to_bootstrap;
   std::string list;
   const std::vector<NodeId> awaited = founding_->awaited();
   for (const Peer& peer : peers_) {

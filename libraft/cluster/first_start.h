@@ -30,6 +30,9 @@
 
 namespace raft {
 
+/// Whether no other machine can reach any of these URLs.
+RAFT_EXPORT bool are_on_loopback(const std::vector<Url>& urls);
+
 /// Says that members of `cluster` look for a peer at the address of a member that is alone, and what to do.
 std::string describe_former_cluster(const ClusterConfig& config, std::uint64_t cluster);
 
@@ -71,6 +74,9 @@ class RAFT_EXPORT FirstStart {
     std::string replacement = {};  // what it said about the replacement of this member
   };
 
+  [[nodiscard]] bool may_bootstrap() const {
+    return !config_.joins && config_.objection_to_bootstrap.empty();
+  }
   void add_peer(const std::string& name, const std::vector<std::string>& urls, std::optional<NodeId> member);
   void ask_peers();
   void ask(Peer& peer);

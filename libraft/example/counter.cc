@@ -51,7 +51,6 @@ void start(Cluster& cluster, std::size_t at, const std::string& directory, const
   for (std::size_t i = 0; i < ports.size(); ++i) {
     options.members.push_back({raft::NodeId(i + 1), {{"127.0.0.1", ports[i]}}});
   }
-  options.bootstrap_expect = ports.size();  // nodes that have lost their disks never start a second cluster
   options.directory = directory + "/node" + std::to_string(at + 1);
   cluster[at].counter = std::make_unique<Counter>();
   cluster[at].node = raft::Node::start(options, *cluster[at].counter).value();

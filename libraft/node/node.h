@@ -62,9 +62,10 @@ struct NodeOptions {
   /// This is not an initial member. It gets the state from the others, once Node::add_member was called
   /// there.
   bool joins = false;
-  /// How many initial members are enough to start a new cluster, after waiting two seconds for the rest. 0: a
-  /// majority, which is the minimum. The size of `members` is safest: otherwise, a majority of nodes with
-  /// empty disks that reaches none of the others starts a second cluster.
+  /// Only for the first start: how many initial members are enough to create the cluster, after waiting two
+  /// seconds for the rest. It must be a majority. 0: all are needed, and a node that lists only itself
+  /// creates a cluster only at a loopback address. With another value, nodes that have lost their disks and
+  /// reach none of the others create a second cluster.
   std::size_t bootstrap_expect = 0;
 };
 

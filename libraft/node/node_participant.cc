@@ -30,6 +30,11 @@ constexpr EntryId kInitialBase{Index(1), Term(1)};
 /// Short enough for the first request to succeed within the default timeout.
 constexpr std::chrono::seconds kWaitForInitialMembers{2};
 
+constexpr const char* kAloneWithoutData =
+    "the directory is empty, and `members` lists only this node, which may have lost the data of a cluster; "
+    "to "
+    "join that again, list all members; to create a new cluster, start it once with bootstrap_expect = 1";
+
 constexpr std::chrono::seconds kRepairRetryInterval{3};
 
 /// The first byte of a PeerMessage with the URLs of its sender.
@@ -130,6 +135,8 @@ ClusterConfig NodeParticipant::make_config() const {
   const std::vector<Url> own =
       urls_at(std::ranges::find(options_.members, options_.self, &PeerAddress::id)->endpoints,
               options_.tls.has_value());
+  const bool awaits_former_peers =
+      listed_.size() == 1 && options_.bootstrap_expect == 0 && !are_on_loopback(own);
   ClusterConfig config{
       .now = Clock::now,
       .sleep = environment_.sleep,
@@ -145,10 +152,9 @@ ClusterConfig NodeParticipant::make_config() const {
       .election_timeout = options_.replica.core.election_ticks * options_.replica.tick,
       .lease_reads = options_.replica.core.lease_reads,
       .token = token,
-      .bootstrap_expect =
-          options_.bootstrap_expect > 0 ? options_.bootstrap_expect : (listed_.size() / 2) + 1,
+      .bootstrap_expect = options_.bootstrap_expect,
       .wait_for_all = kWaitForInitialMembers,
-      .late_members_join = true,
+      .objection_to_bootstrap = awaits_former_peers ? kAloneWithoutData : "",
       .awaits_local_peers = true,
       .joins = options_.joins,
       .waits_until_added = true,
@@ -184,7 +190,8 @@ Result<bool> NodeParticipant::prepare() {
   RETURN_IF_ERROR(begin_start(std::move(config)));
   const auto identity = directory_->identity();
   if (!identity && identity.error().code != ErrorCode::kNotFound) return fail(identity.error());
-  return !identity && (options_.joins || listed_.size() > 1);
+  return !identity &&
+         (options_.joins || listed_.size() > 1 || !cluster_config().objection_to_bootstrap.empty());
 }
 
 Result<void> NodeParticipant::open(const std::stop_token& stop) {

@@ -80,7 +80,7 @@ STOPPED_MEMBER = (
 INSTALL = "apt install ./build/packages/{kvd,kvctl,kv-tools,libkvd-*0.7}_*.deb"
 SERVER = (
     "kvd --data-dir /var/lib/kvd --listen-client-urls http://{0}:2379 --advertise-client-urls http://{0}:2379"
-    " --listen-peer-urls http://{0}:2380 --initial-advertise-peer-urls http://{0}:2380 &"
+    " --listen-peer-urls http://{0}:2380 --initial-advertise-peer-urls http://{0}:2380 --initial-cluster-state new &"
 )
 
 BEFORE = {

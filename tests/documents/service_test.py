@@ -118,7 +118,7 @@ class Commands(unittest.TestCase):
         (cls.machine.root / "family").write_text("sleep 9999 & setsid sleep 9999 & echo began >/run/$1; wait")
         cls.machine.run("kvctl cert create --initial-cluster d=https://10.0.0.4:2380 --output-dir /root/certs && "
                         f"echo 'timeout = {SECONDS}s' >>/root/certs/d/kvctl.conf && cp /root/certs/d/* /etc/kvd && chown kvd: /etc/kvd/* && "
-                        "systemctl start kvd && kvctl put event 1")
+                        "echo initial-cluster-state = new >>/etc/kvd/kvd.conf && systemctl start kvd && kvctl put event 1")
 
     def until(self, condition: str) -> None:
         self.machine.run(f"until {condition}; do [ $SECONDS -lt 60 ] || exit 1; sleep 0.05; done")

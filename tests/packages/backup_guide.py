@@ -64,7 +64,9 @@ class BackupGuide(unittest.TestCase):
         cls.addClassCleanup(server.wait)
         cls.addClassCleanup(server.kill)
         cls.a.wait_for(f": </dev/tcp/{S3.replace(':', '/')}")
+        cls.a.run("systemctl set-environment KVD_INITIAL_CLUSTER_STATE=new")
         cls.a.run(f"mkdir /mnt/backup; mount -t tmpfs -o mode=755 disk /mnt/backup; systemctl enable --now kvd; {KVCTL} put cfg/x first")
+        cls.a.run("systemctl unset-environment KVD_INITIAL_CLUSTER_STATE")
 
     def command(self, beginning: str) -> str:
         """Returns the one command of the guide that begins like this."""

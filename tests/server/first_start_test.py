@@ -285,6 +285,105 @@ class FirstStart(unittest.TestCase):
             kvctl("member", "remove", f"{successor['ID']:x}")
             self.assertEqual(unstarted(), [before])
 
+    def test_an_added_member_keeps_its_id_with_the_settings_of_an_initial_one(self):
+        with prepared_cluster(2) as (cluster, kvctl):
+            first, added = cluster.servers
+            first.initial_cluster = ""
+            serve(first)
+            ident = kvctl("member", "add", "n2", f"--peer-urls=http://127.0.0.1:{added.peer_port}", endpoints=first.endpoint).split()[1]
+            serve(added)
+            kvctl("wait", "member", ident, "voter")
+            self.assertNotIn("member-lost", first.log())
+            kill(added)
+            serve(added)
+            self.assertEqual(int(identity(added)["member"], 16), int(ident, 16))
+
+    def test_members_whose_disks_are_all_not_mounted_wait_and_one_alone_is_replaced(self):
+        with prepared_cluster(3) as (cluster, kvctl):
+            serve(*cluster.servers)
+            kvctl("put", "k", "v")
+            kill(*cluster.servers)
+            for server in cluster.servers:
+                (server.data_dir / "member").rename(server.directory / "disk")
+                (server.data_dir / "member").mkdir()
+            start(*cluster.servers)
+            for server in cluster.servers:
+                server.wait_for_log("event=waiting-for-members", "check that its disk is mounted")
+                self.assertEqual(identity(server), {})
+            unmounted, *others = cluster.servers
+            kill(*others)
+            for server in others:
+                shutil.rmtree(server.data_dir / "member")
+                (server.directory / "disk").rename(server.data_dir / "member")
+            serve(*others)
+            unmounted.wait_healthy(HEAL_SECONDS)
+            self.assertEqual(kvctl("get", "k", endpoints=unmounted.endpoint), "k\nv\n")
+
+    def test_all_directories_can_be_moved_at_once(self):
+        with prepared_cluster(3) as (cluster, kvctl):
+            serve(*cluster.servers)
+            kvctl("put", "k", "v")
+            kill(*cluster.servers)
+            for server in cluster.servers:
+                moved = shutil.copytree(server.data_dir, server.directory / "disk #2")
+                shutil.rmtree(server.data_dir)
+                server.flags = (f"--data-dir={moved}",)
+            serve(*cluster.servers)
+            self.assertEqual(kvctl("get", "k"), "k\nv\n")
+
+
+class Alone(unittest.TestCase):
+    """A member lists only itself, and announces a peer URL for other machines. Nothing connects to that URL."""
+
+    URL = "http://192.0.2.1:2380"
+
+    def setUp(self):
+        cluster, self.kvctl = self.enterContext(prepared_cluster(1, (f"--initial-advertise-peer-urls={self.URL}",)))
+        [self.server] = cluster.servers
+        self.server.initial_cluster = f"n1={self.URL}"
+
+    def check(self) -> str:
+        return subprocess.run([testenv.binary("kvd"), "config", "check", *self.server.command()[1:]], check=True, capture_output=True,
+                              text=True, env=testenv.environment(**self.server.environment)).stderr
+
+    def test_it_creates_a_cluster_only_at_a_start_that_says_so(self):
+        server, advice = self.server, "start kvd once with --initial-cluster-state=new"
+        self.assertIn(advice, self.check())
+        server.start().wait_for_log("event=waiting-for-members", advice)
+        self.assertEqual((server.is_healthy(), identity(server)), (False, {}))
+        kill(server)
+        server.environment = {"KVD_INITIAL_CLUSTER_STATE": "new"}
+        self.assertEqual(self.check(), "")
+        serve(server)
+        self.kvctl("put", "k", "v")
+        kill(server)
+        server.environment = {}
+        self.assertEqual(self.check(), "")
+        serve(server)
+        self.assertEqual(self.kvctl("get", "k"), "k\nv\n")
+
+    def test_the_options_of_kubeadm_start_etcd(self):
+        self.server.flags += ("--snapshot-count=10000", "--feature-gates=InitialCorruptCheck=true", "--watch-progress-notify-interval=5s")
+        self.server.program = self.server.directory.with_name("etcd")
+        self.server.program.symlink_to(testenv.binary("kvd"))
+        serve(self.server)
+
+    def test_the_option_of_the_chart_starts_a_single_replica(self):
+        template = (testenv.ROOT / "tools/packaging/chart/templates/members.yaml").read_text()
+        [state] = re.findall(r'initial-cluster-state: {{ ternary "existing" "(\w+)" \$grows }}', template)
+        [option] = re.findall(r"- (--\S+)\$\(STATE\)", template)
+        self.server.flags += (option + state,)
+        serve(self.server)
+
+    def test_the_defaults_and_the_wildcard_address_need_no_option(self):
+        plain = subprocess.run([testenv.binary("kvd"), "config", "check"], cwd=self.server.directory.parent, check=True,
+                               capture_output=True, text=True, env=testenv.environment())
+        self.assertEqual(plain.stderr, "")
+        for url in ("http://localhost:2380", "http://0.0.0.0:2380"):
+            self.server.flags, self.server.initial_cluster = (f"--initial-advertise-peer-urls={url}",), f"n1={url}"
+            serve(self.server)
+            lose_disk(self.server)
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2)

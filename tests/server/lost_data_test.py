@@ -73,6 +73,8 @@ class LostData(unittest.TestCase):
                     remove(parts[name])
                 with self.subTest(lost=lost):
                     if lost >= {"identity", "snap", "log"}:
+                        self.assert_refused(server, CONFIG, "a member has run here")
+                        remove(server.data_dir / "identity")
                         serve(server)
                         self.assertNotEqual(identity(server), before)
                     elif lost & {"identity", "log"} or lost >= {"founding", "snap"}:

@@ -106,8 +106,9 @@ class Folder(Base):
         shutil.copytree(saved, self.member / "member")
         self.assert_refused("one level too deep")
         remove(self.member)
+        self.assert_refused("a member has run here")
+        remove(self.data / "identity")
         serve(self.server)
-        self.server.wait_for_log("event=member-folder-empty")
         self.assertEqual(self.server.metric("etcd_debugging_mvcc_keys_total"), 0)
         self.server.terminate()
         remove(self.member)
@@ -119,6 +120,20 @@ class Folder(Base):
         remove(saved)
         self.assertNotEqual(self.server.start().wait_exit(), 0)
         self.server.wait_for_log("check that its disk is mounted")
+
+    def test_an_empty_mount_point_is_refused_and_left_empty(self):
+        self.store("saved")
+        disk = self.member.rename(self.work / "disk")
+        self.member.mkdir()
+        for environment in ({}, {"KVD_INITIAL_CLUSTER_STATE": "new"}, {"KVD_AS_ETCD": "true"}):
+            self.server.environment = environment
+            self.assertNotEqual(self.server.start().wait_exit(), 0, environment)
+        self.assertIn("check that its disk is mounted", self.tool("kvd", "config", "check", *self.server.command()[1:], code=CONFIG))
+        self.member.rmdir()
+        disk.rename(self.member)
+        self.assert_serves("saved")
+        remove(self.member)  # as scripts for etcd do to reset it
+        self.store("new")
 
     def test_a_copy_of_the_database_fails_or_is_a_backup(self):
         self.store("saved")

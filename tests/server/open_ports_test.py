@@ -43,7 +43,8 @@ class WithMembers(unittest.TestCase):
         self.files = self.authority.issue("root", f"IP:{ADDRESS},{LOOPBACK}")
 
     def member(self, name: str = "a", *flags: str, kind: str = "kvd") -> Server:
-        server = Server(kind, name, self.directory / name, free_port(), free_port(), flags=("--bcrypt-cost=4", *flags), ip_address=ADDRESS)
+        flags = ("--bcrypt-cost=4", "--initial-cluster-state=new", *flags)
+        server = Server(kind, name, self.directory / name, free_port(), free_port(), flags=flags, ip_address=ADDRESS)
         self.addCleanup(server.kill)
         return server
 

@@ -18,6 +18,7 @@ void read_cluster(SettingsReader& reader, Config& config) {
   constexpr std::string_view kState = "initial-cluster-state";
   const std::string error = find_choice_error(*option_tables().find(kState), reader.text(kState));
   if (!error.empty()) reader.add_first_start_error(kState, error);
+  config.creates_cluster = reader.is_set(kState) && reader.text(kState) == "new";
   const std::string text = reader.text("initial-cluster");
   // etcd takes its default for no value, even if it is set.
   if (text == "default=http://localhost:2380" && config.name != "default") return;

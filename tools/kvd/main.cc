@@ -18,6 +18,7 @@
 
 #include "libkv/api/context.h"
 #include "libkv/directory/member_files.h"
+#include "libkv/member/bootstrap.h"
 #include "libkv/member/certificates.h"
 #include "libkv/member/member.h"
 #include "libkv/member/recovery.h"
@@ -405,10 +406,14 @@ int report_check(const CheckedConfig& checked, bool moves = false) {
       warnings.push_back("--" + expiry.file.option + ": " + expiry.file.path + " " + *warning);
   }
   if (const auto refusal = peer_certificate_warning(checked.config)) warnings.push_back(*refusal);
+  const auto objection = moves ? std::nullopt : kv::member::judge_bootstrap(checked.config);
+  if (objection && !objection->is_refusal) warnings.push_back("a start would wait: " + objection->text);
   for (const std::string& warning : warnings) std::fprintf(stderr, "kvd: warning: %s\n", warning.c_str());
   const bool converts = !moves && must_convert_restored(checked.config);
   if (const auto start_error = find_start_error(checked.config, moves || converts))
     return print_error(*start_error);
+  if (objection && objection->is_refusal)
+    return print_error(checked.config.data_dir + ": " + objection->text, kExitConfig);
   if (!converts) return kExitOk;
   const auto restored = check_restored(checked.config);
   return restored ? kExitOk : print_error(restored.error());

@@ -212,6 +212,9 @@ const auto kOptions = std::to_array<Option>({
          "data."),
     choice("initial-cluster-state", &Config::joins, {{"new", false}, {"existing", true}},
            "new, or existing to join a running cluster", {.kind = kText}),  // only the first start checks it
+    note("A member that lists only itself, at a peer URL beyond loopback, creates a cluster only if new is "
+         "set "
+         "explicitly. Set it for the first start only."),
     supported("initial-cluster-token", kText, &Config::initial_cluster_token, "name of the cluster"),
     note("It must be the same for all initial members."),
     supported("bootstrap-expect", kCount, &Config::bootstrap_expect,

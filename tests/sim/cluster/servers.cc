@@ -97,13 +97,15 @@ void Servers::start_founder(Machine& machine) {
 }
 
 void Servers::join(raft::NodeId id) {
-  Server& server = *add(id, random_.percent(50) ? Peers::kAllAsExisting : Peers::kAllWithToken).server;
+  const Peers as_advised = random_.percent(50) ? Peers::kAllAsExisting : Peers::kAllWithToken;
+  Server& server = *add(id, habits_.gives_existing ? as_advised : Peers::kAllAsFounders).server;
   server.set_member(&cluster_.add_node(id, server));
   server.start();
 }
 
 void Servers::configure(const Machine& machine, kv::member::Config& config) {
   config.joins = machine.joins();
+  config.creates_cluster = !config.joins && habits_.gives_new;
   if (machine.peers == Peers::kAllWithToken)
     config.join_token = kv::Identity{.cluster = cluster_id_, .member = machine.number.value()};
   for (const Machine& other : machines_) {
@@ -151,7 +153,7 @@ void Servers::on_identified(Machine& machine, std::uint64_t cluster, raft::NodeI
   if (cluster_id_ == 0) cluster_id_ = cluster;
   if (cluster != cluster_id_) {
     const bool is_alone = machine.peers == Peers::kFounders && founders_.size() == 1 && machine.lost_data;
-    if (!is_alone || machine.data == Data::kStoppedCluster)
+    if (!is_alone || !habits_.gives_new || machine.data == Data::kStoppedCluster)
       return cluster_.fail("member " + describe(id) + " runs a second cluster");
     cluster_.coverage().hit(CoverageEvent::kSecondClusterFounded);
     machine.data = Data::kSecondCluster;

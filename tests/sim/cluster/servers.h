@@ -22,6 +22,13 @@ class Servers {
  public:
   explicit Servers(Cluster& cluster);
 
+  /// How the operator uses --initial-cluster-state at the next starts.
+  struct Habits {
+    bool gives_new = true;       ///< to initial members, as the chart does at every start
+    bool gives_existing = true;  ///< or a token, to members that were added
+  };
+  Habits& habits() { return habits_; }
+
   /// Starts a server for each of `members`. With SimOptions::founding, their disks are empty, and they
   /// compute other IDs. Otherwise they have the directories of a cluster, and those in `later` are only
   /// started by start_all().
@@ -145,6 +152,7 @@ class Servers {
 
   Cluster& cluster_;
   Random random_;
+  Habits habits_;
   std::vector<raft::NodeId> founders_;
   std::list<Machine> machines_;
   std::list<Clone> clones_;

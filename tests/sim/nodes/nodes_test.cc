@@ -54,6 +54,11 @@ bool bootstrap(World& world, int count) {
   return true;
 }
 
+/// Lets a majority of the initial members create the cluster, also at later starts.
+void expect_majority(World& world) {
+  for (auto& [name, host] : world.hosts) host.options.bootstrap_expect = (world.hosts.size() / 2) + 1;
+}
+
 void propose_change(Host& host, const raft::MemberCommand& command) {
   if (host.node() != nullptr) host.node()->propose_change(command, [](const auto&) {});
 }
@@ -105,6 +110,7 @@ void survive_faults(World& world) {
 TEST(SimulatedNodes, LateOnesJoinAmidCrashesCutsAndLostDisks) {
   for (const int size : {3, 5}) {
     for_seeds(size, [size](World& world) {
+      expect_majority(world);
       ASSERT_TRUE(bootstrap(world, (size / 2) + 1));
       survive_faults(world);
     });
@@ -125,6 +131,7 @@ TEST(SimulatedNodes, OneThatWasAddedSurvivesFaultsAndLearnsOfItsRemoval) {
 
 TEST(SimulatedNodes, ALateOneKeepsItsIdAndCountsAsSoonAsItServes) {
   for_seeds(3, [](World& world) {
+    expect_majority(world);
     ASSERT_TRUE(bootstrap(world, 2));
     Host& late = world.host(3);
     late.start();
@@ -137,6 +144,7 @@ TEST(SimulatedNodes, ALateOneKeepsItsIdAndCountsAsSoonAsItServes) {
 
 TEST(SimulatedNodes, ALateOneThatHasVotedDoesNotVoteWithAnEmptyDisk) {
   for_seeds(3, [](World& world) {
+    expect_majority(world);
     ASSERT_TRUE(bootstrap(world, 2) && bootstrap(world, 3));
     world.host(2).stop();
     ASSERT_TRUE(writes(world.host(3)));
@@ -148,9 +156,39 @@ TEST(SimulatedNodes, ALateOneThatHasVotedDoesNotVoteWithAnEmptyDisk) {
   });
 }
 
+TEST(SimulatedNodes, AMajorityWithEmptyDisksWaitsForTheNodeThatHasTheData) {
+  for_seeds(3, [](World& world) {
+    ASSERT_TRUE(bootstrap(world, 3));
+    world.host(1).stop();
+    for (const int id : {2, 3}) world.host(id).wipe();
+    for (const int id : {2, 3}) world.host(id).start();
+    EXPECT_FALSE(writes(world.host(2), 30 * kSecond));
+    EXPECT_EQ(world.clusters.size(), 1U);
+  });
+}
+
+TEST(SimulatedNodes, TheFirstNodeCreatesAClusterOnlyIfItsOptionsSaySo) {
+  for_seeds(1, [](World& world) {
+    Host& first = world.host(1);
+    expect_majority(world);
+    ASSERT_TRUE(bootstrap(world, 1));
+    first.stop();
+    first.options.bootstrap_expect = 0;
+    ASSERT_TRUE(bootstrap(world, 1) && add_voter(world, 2) && add_voter(world, 3));
+    for (const int id : {2, 3}) world.host(id).stop();
+    first.wipe();
+    first.start();
+    EXPECT_FALSE(writes(first, 30 * kSecond));
+    for (const int id : {2, 3}) world.host(id).start();
+    EXPECT_TRUE(ending_of(first).contains("expect one of theirs"));
+    EXPECT_EQ(world.clusters.size(), 1U);
+  });
+}
+
 TEST(SimulatedNodes, FormerPeersStopTheFirstNodeEvenAfterItHasWrittenAlone) {
   for (const int size : {2, 3}) {
     for_seeds(1, [size](World& world) {
+      expect_majority(world);
       ASSERT_TRUE(bootstrap(world, 1));
       for (int id = 2; id <= size; ++id) ASSERT_TRUE(add_voter(world, id));
       Host& first = world.host(1);
@@ -168,6 +206,7 @@ TEST(SimulatedNodes, FormerPeersStopTheFirstNodeEvenAfterItHasWrittenAlone) {
 
 TEST(SimulatedNodes, TheFirstNodeNeverBootstrapsAgainOnceItsOptionsSayThatItJoins) {
   for_seeds(1, [](World& world) {
+    expect_majority(world);
     ASSERT_TRUE(bootstrap(world, 1) && add_voter(world, 2) && add_voter(world, 3));
     Host& first = world.host(1);
     first.stop();
@@ -185,6 +224,7 @@ TEST(SimulatedNodes, TheFirstNodeNeverBootstrapsAgainOnceItsOptionsSayThatItJoin
 
 TEST(SimulatedNodes, OneStopsWhenFilesVanishFromTheDirectoryOfItsLog) {
   for_seeds(1, [](World& world) {
+    expect_majority(world);
     ASSERT_TRUE(bootstrap(world, 1));
     ASSERT_TRUE(world.host(1).disk.RemoveFile("/node/log/owner").ok());
     EXPECT_TRUE(ending_of(world.host(1)).contains("was removed while"));

@@ -2,6 +2,7 @@
 // no member may take part again without its data.
 #include <algorithm>
 
+#include "libkv/directory/member_files.h"
 #include "libkv/machine/command_version.h"
 #include "libkv/server/membership/membership_manager.h"
 #include "libraft/core/describe.h"
@@ -214,6 +215,57 @@ TEST(GrownCluster, FormerPeersThatConnectLaterStopTheSecondClusterForGood) {
     await_replacement(s, first);
     EXPECT_EQ(count_of(s, CoverageEvent::kStoppedByFormerPeers), 1U);
   });
+}
+
+TEST(GrownCluster, ItsFirstMemberWaitsForTheOthersUnlessItIsToldThatTheClusterIsNew) {
+  for_grown_clusters([](Scenario& s, NodeId first) {
+    s.cluster().servers().habits().gives_new = false;
+    s.cluster().isolate(first);
+    lose_disk(s, first);
+    s.cluster().run_for(30 * kSecond);
+    s.cluster().reconnect(first);
+    await_replacement(s, first);
+    EXPECT_EQ(count_of(s, CoverageEvent::kStoppedByFormerPeers), 1U);
+  });
+}
+
+TEST(GrownCluster, AnAddedMemberKeepsItsIdWithTheSettingsOfAnInitialOne) {
+  for_grown_clusters([](Scenario& s, NodeId /*first*/) {
+    s.cluster().servers().habits().gives_existing = false;
+    const NodeId id = s.cluster().next_id();
+    const std::uint64_t write = s.cluster().clients().write(s.leader(), addition_of(id), kSecond);
+    await(s, "the member is not added", [&] { return s.cluster().clients().done(write); });
+    s.cluster().join(id);
+    await(s, "the member does not start", [&] { return s.cluster().node(id)->running(); });
+  });
+}
+
+/// Only the file beside the folder `member` is left. Servers fails the run if a second cluster starts.
+TEST(Volume, ThatNoMemberHasMountedIsNotReplacedByANewCluster) {
+  for_seeds_with([](SimOptions& options) { options.founding = true; },
+                 [](Scenario& s) {
+                   s.put_to_leader(3);
+                   await(s, "a member does not run", [&] { return s.cluster().running().size() == 3; });
+                   std::vector<std::pair<Server*, std::unique_ptr<Server::Disk>>> volumes;
+                   for (Node* const member : s.cluster().running()) {
+                     Server& server = member->host();
+                     server.stop(false);
+                     const std::string beside = server.settings().data_dir + "/identity";
+                     const std::string text = server.disk().image().at(beside);
+                     volumes.emplace_back(&server, server.replace_disk(std::make_unique<Server::Disk>()));
+                     const kv::MemberFiles empty(server.settings().directory());
+                     ASSERT_TRUE(empty.prepare() && empty.directory().write(beside, text));
+                     server.start();
+                   }
+                   s.cluster().run_for(30 * kSecond);
+                   EXPECT_TRUE(s.cluster().running().empty());
+                   for (auto& [server, volume] : volumes) {
+                     server->stop(false);
+                     server->replace_disk(std::move(volume));
+                     server->start();
+                   }
+                   s.put_to_leader(1);
+                 });
 }
 
 TEST(GrownCluster, AMemberThatHasJoinedIsReplacedAfterEachLossOfItsDisk) {

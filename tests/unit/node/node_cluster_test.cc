@@ -55,7 +55,7 @@ class NodeCluster : public ::testing::Test {
     own.replica.core.heartbeat_ticks = 2;
     own.replica.compaction = compaction_;
     own.tls = tls_;
-    own.bootstrap_expect = needs_all_ ? initial_ : 0;
+    own.bootstrap_expect = needs_all_ ? 0 : (initial_ / 2) + 1;
     own.log = [this, id](LogLevel, std::string_view line) {
       const std::lock_guard lock(mutex_);
       logs_[id].append(line).append("\n");

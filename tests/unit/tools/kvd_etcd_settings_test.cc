@@ -9,6 +9,7 @@
 #include "tests/support/data_directory.h"
 #include "tests/support/temporary_directory.h"
 #include "tools/kvd/config.h"
+#include "tools/kvd/foreign_variables.h"
 #include "tools/kvd/options.h"
 #include "tools/kvd/settings.h"
 
@@ -34,6 +35,10 @@ CheckedConfig from_sources(const Lines& arguments, const Variables& variables = 
     return url.host == "gone.example" ? Lines() : Lines{url.host == "a.example" ? "10.0.0.1" : url.host};
   });
   report_contradictions(settings, of_file, result);
+  Lines environment;
+  for (const auto& [name, value] : variables)
+    environment.push_back(std::string(name).append("=").append(value));
+  report_unknown_variables(environment, settings, result);
   return result;
 }
 
@@ -168,6 +173,8 @@ TEST(EtcdSettings, ThoseOfInstallersAreAccepted) {
                                                   {"ETCD_MAX_WALS", "5"},
                                                   {"ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK", "True"},
                                                   {"ETCD_METRICS", "basic"},
+                                                  {"ETCD_UNSUPPORTED_ARCH", "arm64"},
+                                                  {"ETCDCTL_CACERT", "ca.crt"},
                                                   {"ETCD_AUTO_COMPACTION_RETENTION", "8"}});
   EXPECT_EQ(kubespray.auto_compaction.period, std::chrono::hours(8));
 
@@ -243,6 +250,127 @@ TEST(EtcdSettings, NoClusterIsFoundedBecauseOfSuchAVariable) {
   ASSERT_TRUE(kv::claim(kv::DataDirectory(data), {1, 2}));
   EXPECT_EQ(errors(elsewhere, "data-dir: " + data), 1);
   EXPECT_EQ(errors(elsewhere, "name: " + parent.path() + "/a"), 1) << "the default follows from the name";
+}
+
+TEST(EtcdSettings, NoProtectionIsLostBecauseOfSuchAVariable) {
+  const std::string file =
+      "tls-min-version: TLS1.3\nauto-tls: true\nlisten-client-urls: https://127.0.0.1:1\n";
+  EXPECT_EQ(from_sources({}, {{"ETCD_TLS_MIN_VERSION", "TLS1.2"}}, file).errors.size(), 1);
+  EXPECT_EQ(from_sources({"--advertise-client-urls=http://a:1"},
+                         {{"ETCD_LISTEN_CLIENT_URLS", "http://127.0.0.1:1"}}, file)
+                .errors.size(),
+            1);
+  EXPECT_EQ(accepted({}, {{"KVD_TLS_MIN_VERSION", "TLS1.2"}}, file).client_tls.policy.min,
+            raft::TlsVersion::kTls12);
+}
+
+TEST(EtcdSettings, AnIgnoredOptionIsRefusedIfItsLossDoesHarm) {
+  const Lines with_tls{"--cert-file=c", "--key-file=k", "--listen-metrics-urls=https://127.0.0.1:1"};
+  EXPECT_EQ(from_sources(with_tls, {{"ETCD_CA_FILE", "ca.crt"}}).errors.size(), 1);
+  EXPECT_EQ(from_sources(with_tls, {}, "client-transport-security:\n  ca-file: ca.crt\n").errors.size(), 1);
+  accepted(secured({"--ca-file=ca.crt", "--peer-ca-file=ca.crt"}));
+  EXPECT_EQ(from_sources({"--proxy=on"}).errors.size(), 1);
+}
+
+TEST(Variables, AMisspeltOneThatMattersIsRefusedWithItsRightName) {
+  const std::vector<std::array<std::string, 3>> table{
+      {"ETCD_TRUSTED_CA_FIEL", "ca.crt", "ETCD_TRUSTED_CA_FILE"},
+      {"ETCD_PEER_TRUSTED_CA", "ca.crt", "ETCD_PEER_TRUSTED_CA_FILE"},
+      {"ECTD_CLIENT_CRL_FILE", "crl", "ETCD_CLIENT_CRL_FILE"},
+      {"etcd_tls_min_version", "TLS1.3", "ETCD_TLS_MIN_VERSION"},
+      {"KVD_CLIENT_CERT_AUTHENTICATION", "1", "KVD_CLIENT_CERT_AUTH"},
+      {"KVD_audit_log", "keys", "KVD_AUDIT_LOG"},
+      {"KVD_CONFIG", "kvd.conf", "KVD_CONFIG_FILE"},
+      {"KVD_NMAE", "a", "KVD_NAME"},
+      {"ETCD_DATA_DIRECTORY", "/d", "ETCD_DATA_DIR"},
+      {"ETCD_INITIAL_CLUSTER_STATUS", "existing", "ETCD_INITIAL_CLUSTER_STATE"}};
+  for (const auto& [name, value, meant] : table) {
+    const Lines errors = from_sources({}, {{name, value}}).errors;
+    ASSERT_EQ(errors.size(), 1) << name;
+    EXPECT_TRUE(errors[0].contains("rename it to " + meant + ",")) << errors[0];
+  }
+  EXPECT_EQ(from_sources({}, {{"KVD_DATADIR", "/ssd"}}, "data-dir: /var/lib/kvd").errors.size(), 1);
+  accepted({}, {{"KVD_DATADIR", "/ssd"}}, "data-dir: /ssd");
+  accepted({"--data-dir=/d/a"}, {{"ETCD_DATA", "/d"}});
+  EXPECT_EQ(from_sources({}, {{"KVD_LOG_LEVL", "debug"}}).warnings,
+            Lines{"environment variable KVD_LOG_LEVL matches no option and is ignored"});
+}
+
+TEST(Variables, ThoseThatKubernetesInjectsCauseNoWarning) {
+  Variables variables;
+  for (const std::string service :
+       {"KVD", "KVD_MEMBERS", "ETCD", "ETCD_CLIENT", "ETCD_PEER", "ETCD_DATA", "ETCD_AUTH"}) {
+    for (const char* address : {"_PORT", "_PORT_2379_TCP"})
+      variables[service + address] = "tcp://10.96.0.9:2379";
+    for (const char* host : {"_SERVICE_HOST", "_PORT_2379_TCP_ADDR"}) variables[service + host] = "10.96.0.9";
+    for (const char* port : {"_SERVICE_PORT", "_SERVICE_PORT_CLIENT", "_PORT_2379_TCP_PORT"})
+      variables[service + port] = "2379";
+    variables[service + "_PORT_2379_TCP_PROTO"] = "tcp";
+  }
+  const CheckedConfig result = from_sources({}, variables);
+  EXPECT_EQ(result.errors, Lines());
+  EXPECT_EQ(result.warnings, Lines());
+}
+
+TEST(Variables, ThoseOfPatroniOfImagesAndOfScriptsAreAccepted) {
+  Variables variables{
+      {"ETCD_INITIAL_CLUSTER_SIZE", "3"}, {"ETCD_SNAPSHOT_COUNTER", "10000"}, {"ETCD_CLIENT_PORT", "2379"}};
+  for (const std::string name : {"HOST",
+                                 "HOSTS",
+                                 "URL",
+                                 "SRV",
+                                 "PROXY",
+                                 "PROTOCOL",
+                                 "CACERT",
+                                 "CERT",
+                                 "KEY",
+                                 "USERNAME",
+                                 "PASSWORD",
+                                 "ENDPOINTS",
+                                 "CA_CERT_FILE",
+                                 "CLIENT_CERT",
+                                 "PEER_CERT",
+                                 "CLIENT_URLS",
+                                 "DISCOVERY_DOMAIN",
+                                 "CONF_FILE",
+                                 "CONF_DIR",
+                                 "BASE_DIR",
+                                 "BIN_DIR",
+                                 "LOG_DIR",
+                                 "CERT_DIR",
+                                 "DAEMON_USER",
+                                 "CLUSTER_DOMAIN",
+                                 "ROOT_PASSWORD",
+                                 "IMAGE"})
+    variables["ETCD_" + name] = "/value";
+  accepted({}, variables);
+  // The cluster of Patroni's demonstration.
+  EXPECT_TRUE(accepted({"--name=etcd1", "--initial-advertise-peer-urls=http://etcd1:2380"},
+                       {{"ETCD_LISTEN_PEER_URLS", "http://0.0.0.0:2380"},
+                        {"ETCD_INITIAL_CLUSTER", "etcd1=http://etcd1:2380,etcd2=http://etcd2:2380"},
+                        {"ETCD_INITIAL_CLUSTER_STATE", "new"},
+                        {"ETCD_INITIAL_CLUSTER_TOKEN", "tutorial"},
+                        {"ETCD_UNSUPPORTED_ARCH", "arm64"}})
+                  .creates_cluster);
+}
+
+TEST(Directories, OneThatWasMisreadIsRefusedUnlessItExists) {
+  const raft::testing::TemporaryDirectory parent;
+  const std::string data = parent.path() + "/data";
+  for (const std::string& path : {data + "\r", data + " ", data + "\u00a0", data + " # fast", data + ";",
+                                  '"' + data + '"', parent.path() + "/${NAME}", std::string("~/data")}) {
+    for (const char* variable : {"ETCD_DATA_DIR", "KVD_WAL_DIR"})
+      EXPECT_EQ(from_sources({}, {{variable, path}}).errors.size(), 1) << variable << "=" << path;
+  }
+  EXPECT_EQ(from_sources({}, {{"ETCD_NAME", "a\r"}}).errors.size(), 1) << "the default follows from the name";
+  EXPECT_EQ(from_sources({"--data-dir", "--name=a"}).errors.size(), 1);
+  EXPECT_EQ(from_sources({"--data-dir="}).errors.size(), 1);
+  accepted({}, {}, "data-dir = " + data + "#1");
+  accepted({}, {}, "data-dir = '" + data + " ; 1'");
+  ASSERT_TRUE(kv::claim(kv::DataDirectory(data), {1, 2}));
+  EXPECT_EQ(from_sources({}, {}, "data-dir = " + data + "#fast").errors.size(), 1);
+  std::filesystem::create_directory(data + "\r");
+  accepted({}, {{"ETCD_DATA_DIR", data + "\r"}});
 }
 
 }  // namespace

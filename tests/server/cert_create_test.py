@@ -130,11 +130,32 @@ class CertCreate(unittest.TestCase):
         programs = """scp() { local to=${*: -1}; cp "${@:1:$#-1}" "${to/:/}"; }
                       ssh() { (cd "$1" && eval "${2//\\/etc/etc}"); }
                       chown() { :; }
-                      systemctl() { touch started; }
+                      systemctl() { cp etc/kvd/kvd.conf started; }
                       kvctl() { echo "$*"; }
                    """
         commands = re.search(r"To set up the machines, run:\n((  .*\n)+)", printed)[1]
         return subprocess.check_output(["bash", "-ec", programs + commands], cwd=self.directory, text=True)
+
+    def test_a_single_server_gets_the_option_for_a_new_cluster_only_at_its_first_start(self):
+        machine = self.machine(1, (testenv.ROOT / "tools/packaging/kvd.conf").read_text())
+        self.paste(self.create("n1=https://10.0.0.1:2380"))
+        settings = (self.certs / "n1/kvd.conf").read_text()
+        self.assertNotIn("initial-cluster-state", settings)
+        self.assertEqual((machine.parents[1] / "started").read_text(), settings + "initial-cluster-state = new\n")
+        self.assertEqual((machine / "kvd.conf").read_text(), settings)
+
+    def test_settings_that_were_changed_on_a_machine_are_never_replaced(self):
+        own = (testenv.ROOT / "tools/packaging/kvd.conf").read_text().replace("/var/lib/kvd", "/ssd/kvd")
+        machine = self.machine(1, own)
+        # With a new CA, with the same CA and no settings, and for a member that is added.
+        for removed, members in (((), "n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380"),
+                                 (("n1", "n2"), "n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380"), ((), "n3=https://10.0.0.1:2390")):
+            for name in removed:
+                shutil.rmtree(self.certs / name)
+            with self.assertRaises(subprocess.CalledProcessError) as stopped:
+                self.paste(self.create(members))
+            self.assertEqual(stopped.exception.output, "data-dir = /ssd/kvd\n")
+            self.assertEqual((machine / "kvd.conf").read_text(), own)
 
     def test_a_server_that_was_renewed_is_joined_by_new_members(self):
         self.create("n1=https://10.0.0.1:2380")

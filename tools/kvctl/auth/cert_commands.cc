@@ -38,9 +38,17 @@ constexpr std::string_view kUsersSetting = "client-cert-auth = true";
 constexpr std::string_view kClient = "client";
 /// Where the members expect their files.
 constexpr std::string_view kInstalled = "/etc/kvd/";
-constexpr const char* kSettingsAreReplaced =
-    "note: the following commands replace kvd.conf; to a machine that is a member already, copy only the "
-    ".crt and .key files";
+/// Prints the settings on a machine that are not those of the package, and succeeds if there are none.
+constexpr std::string_view kHasNoOwnSettings =
+    R"(! grep -svE "^ *(#|$)|= (default|/var/lib/kvd|http://127.0.0.1:23(79|80))$" /etc/kvd/kvd.conf)";
+/// The member must not have this setting when it has lost its disk.
+constexpr std::string_view kForFirstStart =
+    R"(trap "sed -i /^initial-cluster-state/d /etc/kvd/kvd.conf" EXIT; )"
+    "echo initial-cluster-state = new >>/etc/kvd/kvd.conf; ";
+constexpr std::string_view kAboutOwnSettings =
+    "If a command prints settings, that machine has its own kvd.conf, which is not replaced. Put the\n"
+    "settings that it needs, above all data-dir, into its new kvd.conf here. Then move the old file away,\n"
+    "and repeat the commands for that machine.\n";
 
 /// Creates a file that only its owner can read. Never replaces one.
 Outcome<void> create_file(const fs::path& path, std::string_view text) {
@@ -226,30 +234,35 @@ std::string initial_cluster_of(const std::vector<CertifiedMember>& members) {
   });
 }
 
-/// Whether the commands for a machine copy kvd.conf and kvctl.conf, which the operator may have changed
-/// there.
+/// Whether the commands for a machine copy kvd.conf and kvctl.conf. They never replace a kvd.conf that was
+/// changed there.
 enum class CopySettings : std::uint8_t { kAlways, kToNewMachine, kNever };
 
 /// Returns the commands that install the files of a member. `add` is the one that adds it to its cluster, if
-/// any. It runs only if the settings are copied.
-std::string setup_commands(const Identity& identity, CopySettings settings, const std::string& add) {
+/// any. It runs only if the settings are copied. `is_alone`: the member creates a cluster by itself.
+std::string setup_commands(const Identity& identity, CopySettings settings, const std::string& add,
+                           bool is_alone) {
   const std::string& host = identity.subject.hosts.front();
   const std::string installed(kInstalled);
   const std::string from = shell_word(identity.directory.string());
   const std::string to =
       shell_word((host.contains(':') ? "root@[" + host + "]" : "root@" + host) + ':') + installed;
   const std::string ssh = "ssh " + shell_word("root@" + host);
-  const std::string chown = ssh + " 'chown kvd: " + installed + "*";
-  const std::string start =
-      chown + (identity.server_settings.empty() ? "'" : " && systemctl enable --now kvd'");
-  if (settings == CopySettings::kAlways)
-    return (add.empty() ? "" : "  " + add + "\n") + "  scp " + from + "/* " + to + "\n  " + start + "\n";
-  std::string commands = "  scp " + from + "/*.crt " + from + "/*.key " + to + "\n  " + chown + "'\n";
+  const std::string chown = "chown kvd: " + installed + "*";
+  const std::string start = ssh + " '" + std::string(is_alone ? kForFirstStart : "") + chown +
+                            (identity.server_settings.empty() ? "'" : " && systemctl enable --now kvd'");
+  if (settings == CopySettings::kAlways) {
+    return "  if " + ssh + " '" + std::string(kHasNoOwnSettings) + "'; then\n" +
+           (add.empty() ? "" : "  " + add + "\n") + "  scp " + from + "/* " + to + "\n  " + start +
+           "\n  else false; fi\n";
+  }
+  std::string commands =
+      "  scp " + from + "/*.crt " + from + "/*.key " + to + "\n  " + ssh + " '" + chown + "'\n";
   if (settings == CopySettings::kNever) return commands;
-  // If ssh itself fails, so must the line.
-  return commands + "  if " + ssh + " '! grep -qs member.crt " + installed + "kvd.conf'; then " +
-         (add.empty() ? "" : add + " && ") + "scp " + from + "/*.conf " + to + " && " + start +
-         "; else test $? = 1; fi\n";
+  // Exit code 1 means that the machine is set up already. If ssh itself fails, so must the line.
+  return commands + "  if " + ssh + " '! grep -qs member.crt " + installed + "kvd.conf && { " +
+         std::string(kHasNoOwnSettings) + " || exit 2; }'; then " + (add.empty() ? "" : add + " && ") +
+         "scp " + from + "/*.conf " + to + " && " + start + "; else test $? = 1; fi\n";
 }
 
 void print_client_steps(std::ostream& out, const fs::path& directory, const std::string& endpoints) {
@@ -388,7 +401,8 @@ Outcome<ExitCode> run_create(Context& context) {
       add = "kvctl member add " + shell_word(member.name) + " --peer-urls " + shell_word(urls) + guard;
     }
     const CopySettings if_new = asks_machines ? CopySettings::kToNewMachine : CopySettings::kAlways;
-    steps += setup_commands(identity, is_renewal ? CopySettings::kNever : if_new, add);
+    steps += setup_commands(identity, is_renewal ? CopySettings::kNever : if_new, add,
+                            is_new_cluster && members.size() == 1);
   }
   identities.emplace_back(directory / kClient, "client",
                           raft::CertificateSubject{.common_name = "client", .hosts = {}});
@@ -425,10 +439,8 @@ Outcome<ExitCode> run_create(Context& context) {
         "one, or add "
         "--expect-cluster");
   }
-  if (!steps.empty()) {
-    if (is_new_ca || (adds_members && !asks_machines)) context.notify(kSettingsAreReplaced);
-    context.io.out << "To set up the machines, run:\n" << steps;
-  }
+  if (!steps.empty()) context.io.out << "To set up the machines, run:\n" << steps;
+  if (steps.contains(kHasNoOwnSettings)) context.io.out << kAboutOwnSettings;
   if (adds_members)
     context.io.out
         << "If a new member takes the place of another, use member replace instead of member add.\n";

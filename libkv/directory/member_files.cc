@@ -182,6 +182,10 @@ raft::Result<void> MemberFiles::end_restore(const Identity& owner, std::uint64_t
   return record_start(id, last);
 }
 
+bool MemberFiles::is_restored() const {
+  return has(kRestoredFile);
+}
+
 raft::Result<bool> MemberFiles::was_recovered_from(std::uint64_t cluster) const {
   if (layout::has_older_recovery(directory_)) return true;
   ASSIGN_OR_RETURN(const auto pending, pending_procedure());

@@ -58,6 +58,7 @@ class KV_EXPORT MemberFiles final : public raft::MemberDirectory {
   [[nodiscard]] std::string permanent_part() const override { return state(); }
   [[nodiscard]] std::span<const char* const> order_files() const override { return raft::Procedure::kNames; }
   raft::Result<bool> was_recovered_from(std::uint64_t cluster) const override;
+  [[nodiscard]] bool is_restored() const override;
   raft::Result<std::optional<Identity>> owner_of(const std::string& log) const;
   /// Returns the logs that are set aside with this member: the configured one, unless it belongs to another
   /// member, and those with which the member has run before.

@@ -207,7 +207,8 @@ raft::Result<raft::RunningReplica*> Participant::start_replica() {
                            .machine = &machine(),
                            .transport = &transport(),
                            .waiter = &transport(),
-                           .state_sources = repairs().state_sources()};
+                           .state_sources = repairs().state_sources(),
+                           .copy_caught_up = on_copy_caught_up()};
   adjust_.server(options, parts);
   ReplicaServerEvents events{.failed = [this](const raft::Error& error) { on_failure(error); },
                              .diverged =
@@ -397,9 +398,10 @@ std::string Participant::election_line() const {
     return one.id == list().self || transport().connected(one.id);
   });
   if (voters == 0) return "waiting for the leader of the cluster to connect";
-  return (connected > voters / 2 ? "waiting for the election of a leader: "
-                                 : "waiting for a majority of the members: ") +
-         std::to_string(connected) + " of " + std::to_string(voters) + " connected";
+  std::string awaited = connected > voters / 2 ? "the election of a leader" : "a majority of the members";
+  if (is_copy() && connected < voters) awaited = "all members, because the files of this one were copied";
+  return "waiting for " + awaited + ": " + std::to_string(connected) + " of " + std::to_string(voters) +
+         " connected";
 }
 
 /// Returns the name of a member, or its ID if the name is not known.

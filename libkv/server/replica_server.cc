@@ -395,7 +395,8 @@ raft::Result<void> Member::start() {
       .retained = options_.retained,
       .log_room = options_.log_room,
       .state_sources = parts_.state_sources,
-      .shares_steps = true};
+      .shares_steps = true,
+      .copy_caught_up = parts_.copy_caught_up};
   ASSIGN_OR_RETURN(driver_, raft::Driver::start(options_.replica, parts, std::move(events), log_));
   requests_.set_driver(*driver_);
   started_driver_.store(driver_.get(), std::memory_order_release);

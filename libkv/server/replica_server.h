@@ -87,9 +87,10 @@ struct ReplicaServerParts {
   raft::LogStore* log = nullptr;
   KvStateMachine* machine = nullptr;
   raft::Transport* transport = nullptr;
-  raft::Waiter* waiter = nullptr;                ///< see raft::DriverParts
-  ServerRunner* runner = nullptr;                ///< only in the simulator
-  std::vector<raft::NodeId> state_sources = {};  ///< see raft::DriverParts
+  raft::Waiter* waiter = nullptr;                  ///< see raft::DriverParts
+  ServerRunner* runner = nullptr;                  ///< only in the simulator
+  std::vector<raft::NodeId> state_sources = {};    ///< see raft::DriverParts
+  std::function<void()> copy_caught_up = nullptr;  ///< see raft::DriverParts
 };
 
 /// Notifications for the owner of the server. They must not block.

@@ -27,6 +27,11 @@ constexpr std::size_t kJoinRequestsMax = 64;
 /// The longest election timeout for which a start waits.
 constexpr std::chrono::milliseconds kPromiseMax{50000};
 
+/// A member with a copied log says what it waits for after so many election timeouts without a leader, and
+/// repeats that at this interval.
+constexpr int kCopyWarningTimeouts = 5;
+constexpr std::chrono::minutes kCopyWarningInterval{1};
+
 }  // namespace
 
 Result<void> check_former_cluster(const MemberDirectory& directory) {
@@ -42,12 +47,15 @@ Result<void> claim_directory(const MemberDirectory& directory, const Identity& i
 }
 
 Result<void> accept_parts(const MemberDirectory& directory, const Identity& identity,
-                          const OpenedParts& opened, std::uint64_t random) {
+                          const OpenedParts& opened, std::uint64_t random, bool is_copy) {
   RETURN_IF_ERROR(directory.check_log(identity, opened));
   // A member only runs with a log that continues its state.
   RAFT_CHECK(opened.base.index <= opened.applied.index && opened.applied.index <= opened.last);
   RETURN_IF_ERROR(directory.end_procedure());  // a record that is still there is for another member
-  return directory.record_start(random, opened.last);
+  // First, because the next two steps remove the evidence.
+  if (is_copy) RETURN_IF_ERROR(directory.files().write(directory.copied_file(), ""));
+  RETURN_IF_ERROR(directory.record_start(random, opened.last));
+  return directory.record_log_origin();
 }
 
 Result<void> keep_earlier_promise(const ClusterConfig& config) {
@@ -96,6 +104,8 @@ Result<void> Participant::finish_start(const std::stop_token& stop) {
   if (!first_start_) RETURN_IF_ERROR(open_peer_port());
   RETURN_IF_ERROR(open_storage(first_start_.has_value()));
   opened_ = config_.directory->inodes();
+  is_copy_ = config_.directory->files().has_file(config_.directory->copied_file());
+  next_copy_warning_ = config_.now() + (kCopyWarningTimeouts * config_.election_timeout);
   held_directory_ = config_.directory->hold();
   RETURN_IF_ERROR(keep_earlier_promise(config_));
   if (first_start_) {
@@ -160,7 +170,7 @@ void Participant::on_failure(const Error& error) {
 
 bool Participant::is_settled() const {
   const std::vector<MemberInfo> known = replica_->members();
-  return replica_->has_leader() && has_asked_leader_ && !peers_->is_looking_up() &&
+  return replica_->has_leader() && has_asked_leader_ && !is_copy_ && !peers_->is_looking_up() &&
          !repairs_.record().is_under_way && find_member(known, list_.self) != nullptr;
 }
 
@@ -283,6 +293,7 @@ Result<void> Participant::maintain() {
   }
   // The answer shows whether the leader lacks entries that are committed here, even if their terms agree.
   if (replica_->has_leader() && !std::exchange(has_asked_leader_, true)) replica_->read([](bool) {});
+  if (is_copy_) maintain_copy();
   if (repairs_.record().is_under_way && replica_->has_leader() && is_whole()) repairs_.complete(log_);
   const std::vector<MemberInfo> known = replica_->members();
   peers_->log_names(known);
@@ -291,6 +302,31 @@ Result<void> Participant::maintain() {
                   std::bind_front(&PeerDirectory::add_urls, &replica_->membership().peers()),
                   known.empty() ? list_.members : known, config_.now());
   return {};
+}
+
+std::function<void()> Participant::on_copy_caught_up() {
+  if (!is_copy_) return nullptr;
+  return [this] {
+    has_copy_caught_up_ = true;
+    wake();
+  };
+}
+
+void Participant::maintain_copy() {
+  const std::string file = config_.directory->copied_file();
+  if (has_copy_caught_up_) {
+    is_copy_ = !config_.directory->files().remove(file);  // otherwise the next call tries again
+  } else if (!replica_->has_leader() && config_.now() >= next_copy_warning_) {
+    next_copy_warning_ = config_.now() + kCopyWarningInterval;
+    log_event(
+        log_, LogLevel::kWarning, "waiting-for-members",
+        {{"msg",
+          "the files of this member were copied and may lack writes that it has acknowledged, so it votes "
+          "only once it has heard from all voting members; start the others"},
+         {"action",
+          "if one is lost, and these files are the newest that this member has had, restart it after: rm " +
+              shell_word(file)}});
+  }
 }
 
 /// If this server has run without its volume, or was removed and added again, a new member has

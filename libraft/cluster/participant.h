@@ -37,9 +37,9 @@ RAFT_EXPORT Result<void> check_former_cluster(const MemberDirectory& directory);
 RAFT_EXPORT Result<void> claim_directory(const MemberDirectory& directory, const Identity& identity);
 
 /// Follows claim_directory(), once the log and the state are open: checks that they belong together, and
-/// records this start in both.
+/// records this start in both. `is_copy` is the result of MemberDirectory::was_log_copied().
 RAFT_EXPORT Result<void> accept_parts(const MemberDirectory& directory, const Identity& identity,
-                                      const OpenedParts& opened, std::uint64_t random);
+                                      const OpenedParts& opened, std::uint64_t random, bool is_copy);
 
 /// With lease reads, a member promises the leader not to vote for an election timeout. If the last start
 /// promised more than this one does, waits until that has passed. Records the promise of this start.
@@ -118,6 +118,10 @@ class RAFT_EXPORT Participant {
   [[nodiscard]] bool is_replaced() const { return is_replaced_; }
   /// The program has ordered that itself.
   void set_replaced() { is_replaced_ = true; }
+  /// For DriverParts::copy_caught_up.
+  [[nodiscard]] std::function<void()> on_copy_caught_up();
+  /// Whether the log is a copy that has not caught up with a leader yet.
+  [[nodiscard]] bool is_copy() const { return is_copy_ && !has_copy_caught_up_; }
   /// The name of a file that no longer applies after a recovery or a replacement.
   [[nodiscard]] std::string own_file(const char* prefix) const;
 
@@ -153,6 +157,7 @@ class RAFT_EXPORT Participant {
   [[nodiscard]] bool knows_members() const;
   void on_other_cluster(bool is_current, std::uint64_t cluster, NodeId wanted);
   Result<void> on_removed();
+  void maintain_copy();
 
   const LogSink log_;
   const FirstStart::Progress waiting_;
@@ -168,6 +173,8 @@ class RAFT_EXPORT Participant {
   Clock::time_point probation_end_;
   bool is_replaced_ = false;
   bool has_asked_leader_ = false;
+  bool is_copy_ = false;  // MemberDirectory::copied_file() exists
+  Clock::time_point next_copy_warning_;
 
   // Set by other threads.
   Error failure_{};  // once, before has_failed_
@@ -175,6 +182,7 @@ class RAFT_EXPORT Participant {
   std::atomic<bool> removed_ = false;              // reported by a peer
   std::atomic<std::uint64_t> former_cluster_ = 0;  // whose members look for this one, which is alone
   std::atomic<bool> is_running_ = false;
+  std::atomic<bool> has_copy_caught_up_ = false;
   std::mutex mutex_;                             // guards the following member
   std::map<std::uint64_t, bool> join_requests_;  // by nonce: whether the read for it has succeeded
 

@@ -1,6 +1,7 @@
 kvd_module(raft_core
   SOURCES
     candidate.cc
+    copied_log.cc
     core.cc
     describe.cc
     follower.cc
@@ -15,6 +16,7 @@ kvd_module(raft_core
     priority.cc
     progress.cc
     shared_state.cc
+    term_starts.cc
   LINKS raft_base)
 target_compile_options(raft_core PRIVATE -fno-exceptions)
 set_target_properties(raft_core PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)

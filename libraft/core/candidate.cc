@@ -1,5 +1,4 @@
 // Elections: how a candidate asks for votes, and how members in any role answer it.
-#include <tuple>
 #include <utility>
 
 #include "libraft/core/handlers.h"
@@ -8,6 +7,10 @@
 namespace raft {
 namespace {
 
+bool may_elect(const SharedState& shared, Term term, EntryId last) {
+  return !shared.copied || shared.copied->may_elect(shared.membership(), shared.self, term, last);
+}
+
 /// Returns the next role if the votes received so far decide the election.
 RoleChange count_votes(Candidate& candidate, SharedState& shared) {
   const auto voted = [&](NodeId id, bool wanted) {
@@ -15,6 +18,8 @@ RoleChange count_votes(Candidate& candidate, SharedState& shared) {
     return vote != candidate.votes.end() && vote->second == wanted;
   };
   if (quorum_of(shared.membership(), [&](NodeId id) { return voted(id, true); })) {
+    if (!may_elect(shared, candidate.pre_vote ? shared.term().next() : shared.term(), shared.log.last()))
+      return std::nullopt;
     return candidate.pre_vote ? campaign(shared, Campaign::kElection)
                               : make_leader(shared, candidate.predecessor);
   }
@@ -23,12 +28,6 @@ RoleChange count_votes(Candidate& candidate, SharedState& shared) {
     return make_follower(shared, std::nullopt);
   }
   return std::nullopt;
-}
-
-/// Whether the candidate's log is at least as up-to-date as this member's: the last entry with the higher
-/// term wins, then the longer log (§5.4.1).
-bool is_log_up_to_date(EntryId candidate, EntryId own) {
-  return std::tie(candidate.term, candidate.index) >= std::tie(own.term, own.index);
 }
 
 }  // namespace
@@ -69,7 +68,9 @@ RoleChange on_vote(Candidate& candidate, SharedState& shared, NodeId from, const
 
 RoleChange answer_vote(SharedState& shared, NodeId from, const RequestVote& request, bool sticks_to_leader) {
   const bool may_vote = !sticks_to_leader || request.transfer || !shared.options.check_quorum;
-  const bool is_up_to_date = is_log_up_to_date(request.last, shared.log.last());
+  if (shared.copied && shared.membership().is_voter(from)) shared.copied->on_vote_request(from, request);
+  const bool is_up_to_date =
+      is_log_up_to_date(request.last, shared.log.last()) && may_elect(shared, request.term, request.last);
   if (request.pre_vote) {
     const bool granted = may_vote && is_up_to_date && request.term > shared.term();
     shared.send(from, VoteReply{granted ? request.term : shared.term(), true, granted}, When::kNow);

@@ -5,6 +5,7 @@
 
 #include "libraft/base/check.h"
 #include "libraft/core/handlers.h"
+#include "libraft/core/term_starts.h"
 
 namespace raft {
 namespace {
@@ -40,6 +41,11 @@ Effects Core::step(std::vector<Event> events) {
   for (Event& event : events) handle(std::move(event));
   if (auto* leader = std::get_if<Leader>(&role_)) change_role(flush(*leader, shared_));
   if (const auto* follower = std::get_if<Follower>(&role_)) commit_announced(*follower, shared_);
+  if (shared_.copied && (std::holds_alternative<Leader>(role_) ||
+                         shared_.copied->has_caught_up(std::min(shared_.commit, shared_.durable)))) {
+    shared_.copied.reset();
+    shared_.out.has_copy_caught_up = true;
+  }
   Effects effects = shared_.finish_step();
   shared_.log.trim_cache(effects.apply, shared_.options.cache_bytes_max);
   return effects;
@@ -157,6 +163,7 @@ void Core::receive(NodeId from, Message&& message) {
           // The index is valid whatever has happened since the request was sent, also if there is a new
           // leader.
           [&](ReadIndexReply& reply) {
+            if (shared_.copied && shared_.copied->on_read_index(reply)) return;
             if (reply.id == kDurableAnnouncement) {
               if (follower != nullptr) on_announcement(*follower, shared_, from, reply);
             } else if (follower == nullptr || check_read_index(*follower, shared_, from, reply)) {
@@ -206,7 +213,15 @@ void Core::restore_snapshot(Restore&& restore) {
                       (restore.last.index > shared_.commit || (shared_.lacks_state && is_in_log));
   const bool is_valid = restore.last.term <= shared_.term() && restore.last.index < Index(kCountMax) &&
                         restore.configuration.index <= restore.last.index;
-  if (useful && is_valid) shared_.restore(restore.last, std::move(restore.configuration));
+  if (useful && is_valid)
+    shared_.restore(restore.last, std::move(restore.configuration), std::move(restore.term_starts));
+}
+
+std::optional<LostHistory> Core::check_snapshot(NodeId from, const SnapshotChunk& chunk) const {
+  const EntryId committed{shared_.commit, shared_.log.term_at(shared_.commit).value_or(Term())};
+  const auto lost = find_lost_entry(shared_.term_starts, committed, chunk.term_starts, chunk.last);
+  if (!lost) return std::nullopt;
+  return LostHistory{.leader = from, .first = *lost, .last = shared_.commit};
 }
 
 bool Core::sticks_to_leader() const {

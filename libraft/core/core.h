@@ -32,6 +32,9 @@ class Core {
   /// member still led after the request began. The index may not be committed yet.
   [[nodiscard]] std::optional<Index> read_index_for(NodeId asker, Term term) const;
 
+  /// Returns the entries that this member has committed, and would lose with the snapshot of this chunk.
+  [[nodiscard]] std::optional<LostHistory> check_snapshot(NodeId from, const SnapshotChunk& chunk) const;
+
   [[nodiscard]] CoreStatus status() const;
   /// The log, for example to get the entries to apply. Valid until the next step.
   [[nodiscard]] const LogView& log() const { return shared_.log; }

@@ -23,6 +23,8 @@ struct Persist {
   std::vector<Entry> entries;  ///< replace all entries from the first one's index on
   /// The commit index at the end of the step. Alone, it is not worth a write.
   Index commit;
+  std::vector<TermStart> term_starts =
+      {};  ///< with `base`: those up to it, to be kept in place of the entries
 };
 
 /// Send `message` as soon as Persist number `after` is durable, or at once if `after` is 0
@@ -92,6 +94,8 @@ struct Effects {
   Index apply;
   /// If set, the member must stop and keep its data. No other action of this step may be carried out.
   std::optional<LostHistory> lost_history;
+  /// The log was a copy, and now has everything that this member may have acknowledged (copied_log.h).
+  bool has_copy_caught_up = false;
 };
 
 }  // namespace raft

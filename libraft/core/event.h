@@ -101,6 +101,7 @@ struct Compact {
 struct Restore {
   EntryId last;
   Configuration configuration;
+  std::vector<TermStart> term_starts = {};  ///< see SnapshotChunk
 };
 
 /// The snapshot transfer that Effects::snapshot_peers requested for `peer` has ended. `match` is the last

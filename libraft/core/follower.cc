@@ -176,6 +176,10 @@ void on_append(Follower& follower, SharedState& shared, NodeId from, AppendEntri
   const Index match = append.previous.index + append.entries.size();
   const bool heartbeat = append.entries.empty();
   append_new_entries(shared, append.entries);
+  if (shared.copied) {
+    if (const auto id = shared.copied->next_read(shared.tick, shared.options.heartbeat_ticks))
+      shared.send(from, ReadIndexRequest{shared.term(), *id}, When::kAtOnce);
+  }
   const Index committed_before = shared.commit;
   shared.commit_to(std::min(append.commit, match));
   const bool is_new_round = append.round > std::exchange(follower.newest_round, append.round);
@@ -213,7 +217,7 @@ void commit_announced(const Follower& follower, SharedState& shared) {
 }
 
 RoleChange on_timeout_now(SharedState& shared, NodeId from) {
-  if (!shared.may_campaign()) return std::nullopt;
+  if (!shared.may_campaign() || shared.copied) return std::nullopt;
   Role next = campaign(shared, Campaign::kTransfer);
   if (auto* candidate = std::get_if<Candidate>(&next)) candidate->predecessor = from;
   return next;

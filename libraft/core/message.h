@@ -111,6 +111,9 @@ struct SnapshotChunk {
   EntryId last;                ///< the last entry that the snapshot includes
   std::uint64_t number = 0;    ///< starts at 0
   SharedBytes bytes;           ///< null after the last chunk; `number` is then the number of chunks
+  /// With the first chunk, and without bytes: where the terms up to `last` begin, as far as the sender knows.
+  /// If a transport leaves them out, the snapshot may replace entries that its history lacks.
+  std::vector<TermStart> term_starts = {};
 };
 
 /// The response to SnapshotChunk.

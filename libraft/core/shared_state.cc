@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "libraft/base/check.h"
+#include "libraft/core/term_starts.h"
 
 namespace raft {
 namespace {
@@ -37,6 +38,7 @@ SharedState::SharedState(CoreStart start)
       lacks_state(start.lacks_state),
       configurations(std::move(start.configurations)),
       log(std::move(start.log)),
+      term_starts(std::move(start.term_starts)),
       durable(log.last().index),
       durable_max(durable),
       random(start.seed),
@@ -45,6 +47,7 @@ SharedState::SharedState(CoreStart start)
   RAFT_CHECK(log.base().index <= start.applied && start.applied <= log.last().index);
   RAFT_CHECK(log.last().term <= hard_state_.term);
   out.apply = start.applied;
+  if (start.is_copy) copied.emplace(random.next() >> 1U);
   commit_to(std::max(start.applied, start.commit));
   // A member that has never taken part in the cluster cannot have confirmed a lease.
   if (options.lease_reads && term() > Term()) granted_lease_ticks = options.election_ticks;
@@ -77,6 +80,8 @@ void SharedState::reject_proposals(std::vector<SharedBytes> payloads) {
 }
 
 void SharedState::append(Entry entry) {
+  if (const Term previous = log.last().term; entry.term != previous)
+    term_starts.push_back({entry.index, entry.term, previous, entry.time});
   log.append(entry);
   if (entry.type == EntryType::kConfiguration) {
     auto members = decode_membership(entry.bytes());
@@ -98,6 +103,7 @@ void SharedState::append_new(EntryType type, SharedBytes payload) {
 void SharedState::truncate_from(Index first) {
   RAFT_CHECK(first > commit);
   log.truncate_from(first);
+  while (!term_starts.empty() && term_starts.back().index >= first) term_starts.pop_back();
   configurations.truncate_from(first);
   durable = std::min(durable, first.previous());
   // The writes in progress no longer make entries from `first` on durable, even if the same entry is appended
@@ -119,7 +125,7 @@ void SharedState::compact(Index upto) {
   unwritten_base_ = log.base();
 }
 
-void SharedState::restore(EntryId last, Configuration configuration) {
+void SharedState::restore(EntryId last, Configuration configuration, std::vector<TermStart> starts) {
   RAFT_CHECK(last.index > commit || (lacks_state && log.matches(last)));
   lacks_state = false;
   // The writes in progress make no entries after the old commit index durable, until the new base is durable.
@@ -132,7 +138,10 @@ void SharedState::restore(EntryId last, Configuration configuration) {
   } else {
     log = LogView(last, last.index, {});
     unwritten_.clear();
+    term_starts = term_starts_until(term_starts, commit);
   }
+  std::erase_if(starts, [&](const TermStart& one) { return one.index > last.index; });
+  term_starts = merge_term_starts(std::move(starts), term_starts);
   unwritten_base_ = last;
   commit = std::max(commit, last.index);
   if (!kept || configuration.index > configurations.newest().index) {
@@ -188,6 +197,13 @@ Effects SharedState::finish_step() {
                     .base = std::exchange(unwritten_base_, std::nullopt),
                     .entries = std::exchange(unwritten_, {}),
                     .commit = commit};
+    if (persist.base) {
+      persist.term_starts = term_starts_until(term_starts, persist.base->index);
+      if (!persist.term_starts.empty()) {
+        const Index oldest = persist.term_starts.front().index;
+        std::erase_if(term_starts, [&](const TermStart& one) { return one.index < oldest; });
+      }
+    }
     if (std::exchange(hard_state_dirty_, false)) {
       persist.hard_state = hard_state_;
       hard_state_sequence_ = sequence_;

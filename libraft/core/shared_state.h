@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "libraft/base/random.h"
+#include "libraft/core/copied_log.h"
 #include "libraft/core/effects.h"
 #include "libraft/core/log_view.h"
 #include "libraft/core/options.h"
@@ -90,6 +91,8 @@ struct CoreStart {
   std::uint64_t newest_time = 0;  ///< of the last entry in the log
   std::uint64_t seed = 0;         ///< for election timeouts
   bool lacks_state = false;       ///< see SharedState; `applied` is the base of the log then
+  bool is_copy = false;           ///< see copied_log.h
+  std::vector<TermStart> term_starts = {};
 };
 
 struct SharedState {
@@ -102,6 +105,8 @@ struct SharedState {
   bool lacks_state;
   ConfigurationLog configurations;
   LogView log;
+  std::vector<TermStart> term_starts;  ///< of the log, and of the history before it
+  std::optional<CopiedLog> copied;     ///< set while the log may lack what this member has promised
   Index commit;
   Index durable;  ///< the last entry that is known to be durable on this member
   /// The highest value that `durable` has had. A restart can lower the commit index, but never loses such an
@@ -157,8 +162,8 @@ struct SharedState {
   void commit_to(Index index);
   /// Removes the entries up to `upto` from the log. They must be applied and durable.
   void compact(Index upto);
-  /// Replaces everything up to `last` with a snapshot.
-  void restore(EntryId last, Configuration configuration);
+  /// Replaces everything up to `last` with a snapshot, whose history has the terms `starts`.
+  void restore(EntryId last, Configuration configuration, std::vector<TermStart> starts = {});
   /// All writes up to `sequence` are durable.
   void persisted(std::uint64_t sequence);
   /// Called once at the end of a step. Numbers the step's write, determines for which write each message must

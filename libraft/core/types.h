@@ -87,4 +87,15 @@ struct TermRun {
   bool operator==(const TermRun&) const = default;
 };
 
+/// The first entry of a term. A member remembers it after the entry has left its log, so that it can compare
+/// its history with that of a snapshot (term_starts.h).
+struct TermStart {
+  Index index;
+  Term term;
+  Term previous_term;      ///< of the entry before it
+  std::uint64_t time = 0;  ///< Entry::time
+
+  bool operator==(const TermStart&) const = default;
+};
+
 }  // namespace raft

@@ -13,6 +13,7 @@
 #include "libraft/base/durable_file.h"
 #include "libraft/base/ownership.h"
 #include "libraft/base/result.h"
+#include "libraft/directory/copies.h"
 #include "libraft/export.h"
 
 namespace leveldb {
@@ -71,6 +72,10 @@ class RAFT_EXPORT FileSystem {
   /// The sum of size() for a tree.
   [[nodiscard]] std::uint64_t bytes_in(const std::string& path) const;
   [[nodiscard]] virtual Inode inode(const std::string& path) const = 0;
+  /// Unlike inode(), it can be compared across a reboot. Nothing if it is not known.
+  [[nodiscard]] virtual std::optional<FileOrigin> origin(const std::string& /*path*/) const {
+    return std::nullopt;
+  }
   /// Empty unless the path is a symbolic link.
   [[nodiscard]] virtual std::string link_target(const std::string& path) const = 0;
   /// Absolute, and without links. Empty if the path does not exist.

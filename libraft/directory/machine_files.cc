@@ -9,6 +9,7 @@
 #include <cstdio>
 #include <filesystem>
 #include <mutex>
+#include <ratio>
 #include <system_error>
 
 #include "libraft/base/system_error.h"
@@ -91,6 +92,18 @@ class MachineFiles final : public FileSystem {
     struct stat found{};
     if (::stat(path.c_str(), &found) != 0) return std::nullopt;
     return std::pair(found.st_dev, found.st_ino);
+  }
+
+  [[nodiscard]] std::optional<FileOrigin> origin(const std::string& path) const override {
+    struct statx found{};
+    if (::statx(AT_FDCWD, path.c_str(), 0, STATX_INO | STATX_BTIME | STATX_MTIME, &found) != 0)
+      return std::nullopt;
+    const auto nanoseconds = [](const statx_timestamp& time) {
+      return (static_cast<std::uint64_t>(time.tv_sec) * std::nano::den) + time.tv_nsec;
+    };
+    return FileOrigin{.inode = found.stx_ino,
+                      .born = (found.stx_mask & STATX_BTIME) != 0 ? nanoseconds(found.stx_btime) : 0,
+                      .modified = nanoseconds(found.stx_mtime)};
   }
 
   [[nodiscard]] std::string link_target(const std::string& path) const override {

@@ -7,6 +7,7 @@
 
 #include "libraft/base/check.h"
 #include "libraft/disk/database.h"
+#include "libraft/disk/file_names.h"
 #include "libraft/membership/identity.h"
 
 namespace raft {
@@ -109,6 +110,38 @@ Result<void> MemberDirectory::record_start(std::uint64_t id, Index last) const {
   }
   RETURN_IF_ERROR(files_->write(log_lineage_file(), encode_lineage(lineage)));
   return files_->write(state_lineage_file(), encode_lineage({lineage.back()}));
+}
+
+Result<std::optional<LogOrigin>> MemberDirectory::log_origin() const {
+  const auto directory = files_->origin(log());
+  if (!directory) return std::nullopt;
+  ASSIGN_OR_RETURN(const auto lineage, read_lineage_at(log_lineage_file()));
+  return LogOrigin{.start = lineage.is_valid() ? lineage.value.back().number : 0,
+                   .directory = *directory,
+                   .lineage = files_->origin(log_lineage_file()).value_or(FileOrigin())};
+}
+
+Result<bool> MemberDirectory::was_log_copied() const {
+  ASSIGN_OR_RETURN(const auto found, log_origin());
+  if (!found || is_restored()) return false;
+  ASSIGN_OR_RETURN(const auto text, files_->read(log() + "/" + kInodesFile));
+  if (const auto recorded = decode_log_origin(text.value_or(""));
+      recorded && has_other_files(*recorded, *found))
+    return true;
+  ASSIGN_OR_RETURN(Paths paths, files_->list(log()));
+  for (const auto& path : Paths(paths)) {
+    if (!path.filename().string().starts_with(kSegmentPrefix)) continue;
+    ASSIGN_OR_RETURN(const Paths of_segment, files_->list_if_exists(path));
+    paths.insert(paths.end(), of_segment.begin(), of_segment.end());
+  }
+  std::vector<FileOrigin> origins;
+  for (const auto& path : paths) origins.push_back(files_->origin(path).value_or(FileOrigin()));
+  return has_backdated_file(*found, origins);
+}
+
+Result<void> MemberDirectory::record_log_origin() const {
+  ASSIGN_OR_RETURN(const auto found, log_origin());
+  return found ? files_->write(log() + "/" + kInodesFile, encode_log_origin(*found)) : Result<void>();
 }
 
 Result<void> MemberDirectory::check_log_owner(const Identity& owner) const {

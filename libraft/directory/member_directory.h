@@ -62,6 +62,13 @@ class RAFT_EXPORT MemberDirectory {
   /// Ties the log and the state together by the random number `id` (lineage.h). Call it after check_log() has
   /// passed, and before either of them is changed. `last` is the end of the log.
   Result<void> record_start(std::uint64_t id, Index last) const;
+  /// Whether the log was copied since the last start (copies.h). Call it before the log is opened, which
+  /// replaces some of its files.
+  Result<bool> was_log_copied() const;
+  /// Records which files the log consists of. It follows record_start().
+  Result<void> record_log_origin() const;
+  /// This file exists from the start of a copied log until the member has caught up.
+  [[nodiscard]] std::string copied_file() const { return log() + "/" + kCopiedFile; }
   /// The part of check_log() that needs only the file `owner`. It passes if that file cannot be read.
   Result<void> check_log_owner(const Identity& owner) const;
   /// For a running member: returns an error if a part has vanished, or now belongs to another member.
@@ -104,11 +111,14 @@ class RAFT_EXPORT MemberDirectory {
   [[nodiscard]] virtual std::span<const char* const> order_files() const = 0;
   /// Whether the member may have taken its log along from that cluster to its present one.
   virtual Result<bool> was_recovered_from(std::uint64_t /*cluster*/) const { return false; }
+  /// Whether a restore has written the directory, and no member has run on it yet.
+  [[nodiscard]] virtual bool is_restored() const { return false; }
 
   Result<void> compare(const Identity& found, const Identity& owner) const;
   [[nodiscard]] Paths order_paths() const;
   /// Removes these files in reverse order.
   Result<void> remove_orders(const Paths& orders) const;
+  Result<std::optional<LogOrigin>> log_origin() const;
   Result<void> read_owner(MemberParts& parts) const;
   Result<StoredRecord<Lineage>> read_lineage_at(const std::string& file) const;
 

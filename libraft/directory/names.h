@@ -9,6 +9,8 @@ namespace raft {
 inline constexpr const char* kIdentityFile = "identity";
 inline constexpr const char* kOwnerFile = "owner";      ///< in the log
 inline constexpr const char* kLineageFile = "lineage";  ///< in the log, and with the state
+inline constexpr const char* kInodesFile = "inodes";    ///< in the log
+inline constexpr const char* kCopiedFile = "copied";    ///< in the log
 inline constexpr const char* kFirstStartFile = "first-start";
 inline constexpr const char* kFoundingFile = "founding";
 inline constexpr const char* kFormerClusterFile = "former-cluster";

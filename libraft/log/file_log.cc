@@ -67,12 +67,15 @@ class FileLog final : public LogStore {
   [[nodiscard]] Result<std::vector<Entry>> read(Index first, Index last,
                                                 std::size_t bytes_max) const override;
   [[nodiscard]] Result<void> truncate_prefix(EntryId base) override;
+  [[nodiscard]] Result<void> keep_term_starts(const std::vector<TermStart>& starts) override;
 
  private:
   [[nodiscard]] Result<std::vector<EntryRecord>> read_records(Index first, Index last,
                                                               std::size_t bytes) const;
   Result<LoadedLog> load();
   void initialise();
+  [[nodiscard]] std::string terms_path() const { return options_.path + "/TERMS"; }
+  Result<void> load_term_starts();
   Result<void> open_root();
   Result<void> close_root_to_older_releases();
   Result<void> start_segment(std::uint64_t last_written);
@@ -98,6 +101,7 @@ class FileLog final : public LogStore {
   // Used by the writer thread only. The buffers are reused, so that a batch needs no allocation once they
   // have grown.
   StateRecord state_;
+  std::vector<TermStart> kept_terms_;  // the content of their file
   std::unique_ptr<Segment> segment_;
   std::optional<SegmentWorker> worker_;
   std::optional<leveldb::WriteBatch> batch_{std::in_place};
@@ -124,6 +128,7 @@ Result<void> FileLog::start() {
   files_->use_root(nullptr);
   loaded.root.reset();
   if (is_new) initialise();
+  RETURN_IF_ERROR(load_term_starts());
   if (loaded.last_written == kRootSegment || !loaded.root_is_marked) RETURN_IF_ERROR(open_root());
   if (!is_new && !loaded.root_is_marked) RETURN_IF_ERROR(close_root_to_older_releases());
   RETURN_IF_ERROR(start_segment(loaded.last_written));
@@ -143,6 +148,25 @@ void FileLog::initialise() {
   state_.base = options_.first_base;
   state_.last = options_.first_base.index;
   initial_state_ = log_without_entries(state_).state;
+}
+
+/// The file is ahead of the base if the truncation for which it was written did not happen.
+Result<void> FileLog::load_term_starts() {
+  if (!options_.env->FileExists(terms_path())) return {};
+  ASSIGN_OR_RETURN(const std::string bytes, read_file(*options_.env, terms_path()));
+  kept_terms_ = decode_term_starts(bytes);
+  const auto ahead =
+      std::ranges::find_if(kept_terms_, [&](const TermStart& one) { return one.index > state_.base.index; });
+  initial_state_.term_starts.insert(initial_state_.term_starts.begin(), kept_terms_.begin(), ahead);
+  return {};
+}
+
+Result<void> FileLog::keep_term_starts(const std::vector<TermStart>& starts) {
+  if (failed_) return fail(*failed_);
+  if (starts == kept_terms_) return {};
+  kept_terms_ = starts;
+  return remember_error(
+      replace_file(*options_.env, terms_path(), terms_path() + ".new", encode_term_starts(starts)));
 }
 
 /// LevelDB copies the log files to a table, which makes them durable even if the last process has not synced

@@ -45,7 +45,8 @@ struct LogState {
   std::vector<TermRun> runs;  ///< where each term begins, in ascending order; empty if the log is empty
   std::vector<Configuration> configurations;  ///< the configuration entries of the log, in ascending order
   std::uint64_t payload_bytes = 0;
-  std::uint64_t newest_time = 0;  ///< Entry::time of the last entry; 0 if the log is empty
+  std::uint64_t newest_time = 0;            ///< Entry::time of the last entry; 0 if the log is empty
+  std::vector<TermStart> term_starts = {};  ///< those that were kept, followed by those of the entries
 };
 
 class DescriptorWait;
@@ -73,6 +74,11 @@ class LogStore {
   /// result durable. If `base` is not an entry of this log, because a snapshot was received from another
   /// member, the whole log is removed.
   [[nodiscard]] virtual Result<void> truncate_prefix(EntryId base) = 0;
+
+  /// Called by the writer thread before truncate_prefix. Durably replaces what the log remembers of the terms
+  /// up to its new base. With a log that does not keep them, a member may not notice that a snapshot lacks
+  /// entries which it has committed.
+  [[nodiscard]] virtual Result<void> keep_term_starts(const std::vector<TermStart>& /*starts*/) { return {}; }
 
   /// Lets a Driver that stops end the wait of a write for a file descriptor. Other logs need not override it.
   [[nodiscard]] virtual DescriptorWait* descriptor_wait() const { return nullptr; }

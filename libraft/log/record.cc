@@ -136,4 +136,26 @@ Result<StateRecord> decode_state(std::uint64_t sequence, std::string_view bytes)
   return state;
 }
 
+std::string encode_term_starts(const std::vector<TermStart>& starts) {
+  std::string bytes;
+  ByteWriter writer(bytes);
+  writer.u8(kLogFormat);
+  for (const auto& [index, term, previous_term, time] : starts) {
+    for (const std::uint64_t field : {index.value(), term.value(), previous_term.value(), time})
+      writer.u64(field);
+  }
+  writer.u64(checksum(bytes));
+  return bytes;
+}
+
+std::vector<TermStart> decode_term_starts(std::string_view bytes) {
+  ByteReader reader(bytes);
+  reader.u8();
+  std::vector<TermStart> starts;
+  while (reader.ok() && reader.rest().size() > sizeof(std::uint64_t))
+    starts.push_back({Index(reader.u64()), Term(reader.u64()), Term(reader.u64()), reader.u64()});
+  if (bytes != encode_term_starts(starts)) starts.clear();
+  return starts;
+}
+
 }  // namespace raft

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "libraft/base/result.h"
 #include "libraft/core/types.h"
@@ -68,5 +69,9 @@ void encode_state(const StateRecord& state, std::string& out);
 /// kCorruption if `bytes` is not a valid record of the state with this sequence number; kMismatch if a newer
 /// version wrote it.
 Result<StateRecord> decode_state(std::uint64_t sequence, std::string_view bytes);
+
+std::string encode_term_starts(const std::vector<TermStart>& starts);
+/// Returns none if `bytes` is damaged or has another format, because a log can do without them.
+std::vector<TermStart> decode_term_starts(std::string_view bytes);
 
 }  // namespace raft

@@ -259,6 +259,9 @@ Result<void> note_entry(RecoveredLog& log, const Entry& entry) {
   state.last = entry.index;
   state.payload_bytes += entry.bytes().size();
   state.newest_time = entry.time;
+  if (const Term previous = state.runs.empty() ? state.base.term : state.runs.back().term;
+      entry.term != previous)
+    state.term_starts.push_back({entry.index, entry.term, previous, entry.time});
   if (state.runs.empty() || state.runs.back().term != entry.term)
     state.runs.push_back({entry.index, entry.term});
   if (entry.type != EntryType::kConfiguration) return {};

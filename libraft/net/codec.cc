@@ -16,6 +16,7 @@ namespace {
 /// can contain, before any memory is allocated for them.
 constexpr std::size_t kEntryBytesMin = 10;  // term, type, length of an empty payload
 constexpr std::size_t kProposalBytesMin = 1;
+constexpr std::size_t kTermStartBytes = 32;
 /// Maximum number of elements for which memory is reserved in advance, so that a small frame cannot reserve
 /// much. Longer lists grow as they are read.
 constexpr std::size_t kReservedElementsMax = 65536;
@@ -79,9 +80,14 @@ void layout(auto& io, MaybeConst<ReadIndexReply> auto& m) {
 
 void layout(auto& io, MaybeConst<SnapshotChunk> auto& m) {
   bool is_end = m.bytes == nullptr;
-  io.flags(is_end);
+  bool has_terms = !m.term_starts.empty();
+  io.flags(is_end, has_terms);
   io.numbers(m.transfer, m.last.index, m.last.term, m.number);
   io.chunk(m.bytes, is_end);
+  if (!has_terms) return;
+  io.count(m.term_starts);
+  io.require(!m.term_starts.empty(), "the list of terms is empty");
+  for (auto& start : m.term_starts) io.numbers(start.index, start.term, start.previous_term, start.time);
 }
 
 void layout(auto& io, MaybeConst<SnapshotAck> auto& m) {
@@ -131,6 +137,7 @@ struct FieldWriter {
     to.bytes(bytes ? std::string_view(*bytes) : std::string_view());
   }
   void chunk(const SharedBytes& bytes, bool /*is_end*/) { payload(bytes); }
+  void count(const std::vector<TermStart>& starts) { to.varint(starts.size()); }
   void proposals(const std::vector<SharedBytes>& payloads) {
     to.varint(payloads.size());
     for (const SharedBytes& bytes : payloads) payload(bytes);
@@ -202,6 +209,10 @@ struct FieldReader {
     require(count <= from.rest().size() / element_bytes_min, too_many);
     if (from.ok()) list.reserve(std::min<std::size_t>(count, kReservedElementsMax));
     return count;
+  }
+  void count(std::vector<TermStart>& starts) {
+    const std::size_t found = begin_list(starts, kTermStartBytes, "more terms than bytes");
+    if (from.ok()) starts.resize(found);
   }
   void proposals(std::vector<SharedBytes>& payloads) {
     const std::size_t count = begin_list(payloads, kProposalBytesMin, "more proposals than bytes");

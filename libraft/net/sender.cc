@@ -154,8 +154,11 @@ void Sender::fill_frame() {
   const std::size_t first = batch_next_;
   frame_bytes_ = 0;  // as the queue has counted them
   while (batch_next_ < batch_.size() && frame_.size() < kFrameHeaderBytes + kFrameTargetBytes) {
-    const Message& next = batch_[batch_next_++];
+    Message& next = batch_[batch_next_++];
     frame_bytes_ += encoded_size(next);
+    if (auto* chunk = std::get_if<SnapshotChunk>(&next);
+        chunk != nullptr && connection_->version() < kTermStartsVersion)
+      chunk->term_starts.clear();
     encode(next, frame_);
   }
   frame_messages_ = batch_next_ - first;

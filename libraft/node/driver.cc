@@ -83,6 +83,7 @@ Result<void> write_log(LogStore& log, std::vector<Persist>& writes) {
     if (write.base) {
       if (write.hard_state) batch.hard_state = std::exchange(write.hard_state, std::nullopt);
       RETURN_IF_ERROR(log.append(std::exchange(batch, {})));
+      RETURN_IF_ERROR(log.keep_term_starts(write.term_starts));
       RETURN_IF_ERROR(log.truncate_prefix(*write.base));
     }
     merge(batch, std::move(write));
@@ -95,8 +96,8 @@ Error lost_history_error(const LostHistory& lost) {
       ErrorCode::kCorruption, std::string(LostHistory::kPlace),
       "has lost committed entries: the leader, member " + describe(lost.leader) + ", lacks the entries " +
           std::to_string(lost.first.value()) + " to " + std::to_string(lost.last.value()) +
-          " of this member, and possibly earlier ones, because a member was started with an old copy of its "
-          "data, or its disk ignores flushes; this member may have the only copy of them, and keeps its "
+          " of this member, and possibly earlier ones, because the disk of a member was reverted to an older "
+          "state, or ignores flushes; this member may have the only copy of them, and keeps its "
           "data"};
 }
 
@@ -117,7 +118,7 @@ Result<std::unique_ptr<Driver>> Driver::start(const ReplicaOptions& options, Dri
   ASSIGN_OR_RETURN(
       Replica replica,
       Replica::create(options, *parts.log, {parts.machine->applied(), parts.machine->configuration()},
-                      parts.state_sources));
+                      parts.state_sources, parts.copy_caught_up != nullptr));
   auto driver = std::make_unique<Driver>(
       std::make_unique<Impl>(options, parts, std::move(events), std::move(log), std::move(replica)));
   Impl& impl = *driver->impl_;
@@ -343,6 +344,7 @@ void Driver::Impl::step(ReplicaInput& input) {
   }
   ReplicaWork work = replica.step(std::move(input));
   if (work.lost_history) return fail_stop(lost_history_error(*work.lost_history));
+  if (work.has_copy_caught_up) parts.copy_caught_up();
   publish_status();
   if (write_behind != nullptr)
     write_behind->set_log(replica.logged(), replica.core().shared().has_slow_disk());

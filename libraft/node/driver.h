@@ -83,6 +83,9 @@ struct DriverParts {
   /// would meet a queue. That is the log thread, or an I/O thread of libkv. Where a callback says "Thread:
   /// raft", it then means one thread at a time, which may run beside the handlers of the transport.
   bool shares_steps = false;
+  /// Set this if the log may be an old copy. Until the member has caught up with a leader, it then takes part
+  /// only in elections in which it has heard from all voters. Called once when that ends. Thread: raft.
+  std::function<void()> copy_caught_up = nullptr;
 };
 
 /// Thread: all methods may be called from any thread.

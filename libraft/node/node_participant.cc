@@ -342,6 +342,7 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   const Identity owner{.cluster = list().cluster, .member = self().value()};
   ASSIGN_OR_RETURN(const auto founding, read_founding_file(*directory_));
   RETURN_IF_ERROR(claim_directory(*directory_, owner));
+  ASSIGN_OR_RETURN(const bool was_copied, directory_->was_log_copied());
   env_ = directory_->files().member_env({options_.directory, directory_->log()}, descriptor_wait());
   repair_steps().opening_log();
   ASSIGN_OR_RETURN(log_store_,
@@ -376,7 +377,8 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
     requests_.complete(id.number, std::move(result));
   };
   ASSIGN_OR_RETURN(machine_, MemoryStateMachine::open(std::move(machine), state_, applied));
-  RETURN_IF_ERROR(accept_parts(*directory_, owner, repair_steps().opened(machine_->applied()), run_));
+  RETURN_IF_ERROR(
+      accept_parts(*directory_, owner, repair_steps().opened(machine_->applied()), run_, was_copied));
   inodes_ = directory_->inodes();
   // The options could not tell these voters if the file `founding` were lost.
   return has_late_members && machine_->applied() == kInitialBase ? machine_->sync() : Result<void>();
@@ -399,7 +401,8 @@ Result<RunningReplica*> NodeParticipant::start_replica() {
                           .transport = &transport(),
                           .waiter = &transport(),
                           .has_threads = environment_.has_threads,
-                          .state_sources = repairs().state_sources()};
+                          .state_sources = repairs().state_sources(),
+                          .copy_caught_up = on_copy_caught_up()};
   update_proposals(
       [this](Clock::time_point now) { proposals_.set_paused(true, now); });  // until a leader is known
   ASSIGN_OR_RETURN(auto started, Driver::start(replica, parts, events(), log()));

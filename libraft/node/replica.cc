@@ -7,6 +7,7 @@
 
 #include "libraft/base/check.h"
 #include "libraft/core/handlers.h"
+#include "libraft/core/term_starts.h"
 
 namespace raft {
 
@@ -34,7 +35,7 @@ Error mismatch_error(const SnapshotInfo& state, const LogState& log) {
 }  // namespace
 
 Result<Replica> Replica::create(const ReplicaOptions& options, const LogStore& log, SnapshotInfo state,
-                                std::vector<NodeId> state_sources) {
+                                std::vector<NodeId> state_sources, bool is_copy) {
   const LogState& found = log.initial_state();
   if (state.last.index != Index() || found.base.index == Index()) state_sources.clear();
   if (!state_sources.empty()) state.last = found.base;
@@ -52,7 +53,9 @@ Result<Replica> Replica::create(const ReplicaOptions& options, const LogStore& l
                   .commit = found.commit,
                   .newest_time = found.newest_time,
                   .seed = options.seed,
-                  .lacks_state = !state_sources.empty()};
+                  .lacks_state = !state_sources.empty(),
+                  .is_copy = is_copy,
+                  .term_starts = found.term_starts};
   start.options.tick = options.tick;
   if (!start.log.matches(state.last)) {
     return fail(ErrorCode::kCorruption, "data directory",
@@ -114,6 +117,9 @@ void Replica::process_snapshot_messages(ReplicaInput& input) {
       const auto* chunk = std::get_if<SnapshotChunk>(&message);
       const auto* ack = std::get_if<SnapshotAck>(&message);
       if (chunk != nullptr) receiver_.receive(from, *chunk, core_.status(), snapshot_output_);
+      // Before the received state is complete, because a start might then prefer it to the present one.
+      if (chunk != nullptr && !lost_history_ && receiver_.is_receiving(from, *chunk))
+        lost_history_ = core_.check_snapshot(from, *chunk);
       if (ack != nullptr && ack->transfer == kTransferRequest) on_transfer_request(from, Index(ack->next));
       if (ack != nullptr) senders_.acknowledged(from, *ack, snapshot_output_);
       return (chunk != nullptr && chunk->term <= core_.status().term) || ack != nullptr;
@@ -275,13 +281,21 @@ ReplicaWork Replica::step(ReplicaInput input) {
   work.sync = compaction_.is_due(stored_);
   work.transfers = senders_.take_verdicts();
   work.jobs = std::exchange(snapshot_output_.jobs, {});
+  send_snapshot_messages(work);
+  return work;
+}
+
+/// The first chunk spares a useless transfer. Only the end reaches a receiver that has restarted meanwhile.
+void Replica::send_snapshot_messages(ReplicaWork& work) {
   for (auto& [to, messages] : snapshot_output_.outgoing) {
-    auto& outgoing = work.outgoing[to];
-    outgoing.insert(outgoing.end(), std::make_move_iterator(messages.begin()),
-                    std::make_move_iterator(messages.end()));
+    for (Message& message : messages) {
+      if (auto* chunk = std::get_if<SnapshotChunk>(&message);
+          chunk != nullptr && (chunk->number == 0 || !chunk->bytes))
+        chunk->term_starts = term_starts_until(core_.shared().term_starts, chunk->last.index);
+      work.outgoing[to].push_back(std::move(message));
+    }
   }
   snapshot_output_.outgoing.clear();
-  return work;
 }
 
 /// Processes the core's decision about the snapshot that this step has offered to it.
@@ -302,7 +316,8 @@ void Replica::handle_effects(Effects effects, ReplicaWork& work) {
   outbox_.add(std::move(effects.sends), work.outgoing);
   for (const ReadReady& ready : effects.reads_ready) reads_.answered(ready.id, ready.index);
   if (!effects.reads_failed.empty()) reads_.retry();
-  work.lost_history = effects.lost_history;
+  work.lost_history = lost_history_ ? lost_history_ : effects.lost_history;
+  work.has_copy_caught_up = effects.has_copy_caught_up;
   work.lost_entries = std::move(effects.lost_entries);
   for (NodeId peer : effects.snapshot_peers) senders_.begin(peer, snapshot_output_);
   work.log_reads = std::move(effects.log_reads);

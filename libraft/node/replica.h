@@ -85,6 +85,7 @@ struct ReplicaWork {
   std::vector<LogReadRequest> log_reads;
   std::optional<LostHistory> lost_history;  ///< see Effects
   std::vector<SnapshotEnded> transfers;     ///< from this member, that have succeeded or failed
+  bool has_copy_caught_up = false;          ///< see Effects
 };
 
 /// Thread: one.
@@ -92,9 +93,9 @@ class Replica {
  public:
   /// `log` is only used in this call. `state` is the position of the state machine. Fails
   /// with kInvalidArgument for invalid options, and with kCorruption if the log and the state do not belong
-  /// together. For `state_sources`, see DriverParts.
+  /// together. For `state_sources` and `is_copy`, see DriverParts.
   static Result<Replica> create(const ReplicaOptions& options, const LogStore& log, SnapshotInfo state,
-                                std::vector<NodeId> state_sources = {});
+                                std::vector<NodeId> state_sources = {}, bool is_copy = false);
 
   /// While the disk is slow, committed entries for which `may_apply_early` is true do not wait for the log.
   void allow_early_apply(std::function<bool(const Entry&)> may_apply_early) {
@@ -132,6 +133,7 @@ class Replica {
   void process_snapshot_messages(ReplicaInput& input);
   void process_snapshots(ReplicaInput& input, std::vector<Event>& events);
   void compact_log(const ReplicaInput& input, std::vector<Event>& events);
+  void send_snapshot_messages(ReplicaWork& work);
   void handle_restore_result(const Effects& effects);
   std::optional<Index> match_of_late_peer(NodeId peer) const;
   void process_entries_read(ReplicaInput& input, std::vector<Event>& events, ReplicaWork& work);
@@ -165,8 +167,9 @@ class Replica {
   CompactionPolicy compaction_;
   SnapshotSenders senders_;
   SnapshotReceiver receiver_;
-  SnapshotOutput snapshot_output_;  // of the current step
-  std::optional<Index> restoring_;  // the last entry of a snapshot that this step offers to the core
+  SnapshotOutput snapshot_output_;           // of the current step
+  std::optional<Index> restoring_;           // the last entry of a snapshot that this step offers to the core
+  std::optional<LostHistory> lost_history_;  // that an incoming snapshot has shown
 };
 
 }  // namespace raft

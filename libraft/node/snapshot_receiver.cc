@@ -74,7 +74,7 @@ void SnapshotReceiver::ask_for_state(const CoreStatus& status, SnapshotOutput& o
 void SnapshotReceiver::receive(NodeId from, const SnapshotChunk& chunk, const CoreStatus& status,
                                SnapshotOutput& output) {
   const IncomingSnapshot snapshot{.from = from, .transfer = chunk.transfer, .last = chunk.last};
-  if (!incoming_ || incoming_->snapshot != snapshot) return consider(snapshot, chunk, status, output);
+  if (!is_receiving(from, chunk)) return consider(snapshot, chunk, status, output);
   Incoming& incoming = *incoming_;
   silent_ticks_ = 0;
   incoming.is_overdue = false;
@@ -90,6 +90,7 @@ void SnapshotReceiver::receive(NodeId from, const SnapshotChunk& chunk, const Co
     output.jobs.emplace_back(WriteChunk{chunk.transfer, incoming.next++, chunk.bytes});
   } else {
     incoming.finishing = true;
+    incoming.term_starts = chunk.term_starts;
     output.jobs.emplace_back(FinishSink{chunk.transfer});
   }
 }
@@ -127,7 +128,7 @@ std::optional<Restore> SnapshotReceiver::handle(const SinkFinished& finished, Sn
     refused(incoming_->term, output);  // the sender has announced another one
     return std::nullopt;
   }
-  return Restore{finished.info.last, finished.info.configuration};
+  return Restore{finished.info.last, finished.info.configuration, incoming_->term_starts};
 }
 
 void SnapshotReceiver::failed(TransferId transfer, Term term, SnapshotOutput& output) {

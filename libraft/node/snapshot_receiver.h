@@ -45,6 +45,10 @@ class SnapshotReceiver {
   /// The state machine contains the entries up to `upto`.
   void applied(Index upto);
 
+  /// Whether the chunk belongs to the transfer that is in progress.
+  [[nodiscard]] bool is_receiving(NodeId from, const SnapshotChunk& chunk) const {
+    return incoming_ && incoming_->snapshot == IncomingSnapshot{from, chunk.transfer, chunk.last};
+  }
   /// True from the time when the core has accepted a snapshot until its installation is requested.
   [[nodiscard]] bool installing() const { return incoming_ && incoming_->install_after != 0; }
 
@@ -56,9 +60,10 @@ class SnapshotReceiver {
     std::uint64_t next = 0;     // the next chunk that is expected
     std::uint64_t written = 0;  // the number of chunks that are stored
     bool finishing = false;
-    std::uint64_t install_after = 0;  // the write with which the log accepts it; 0: not accepted yet
-    std::uint64_t ticks = 0;          // since it began
-    bool is_overdue = false;          // another member has been asked since the last chunk
+    std::uint64_t install_after = 0;          // the write with which the log accepts it; 0: not accepted yet
+    std::uint64_t ticks = 0;                  // since it began
+    bool is_overdue = false;                  // another member has been asked since the last chunk
+    std::vector<TermStart> term_starts = {};  // from the end of the transfer
   };
 
   [[nodiscard]] bool lacks_state() const { return !sources_.empty(); }

@@ -206,7 +206,7 @@ class Sweep(SingleServer):
         return command
 
     def check(self, backups: str, is_compacted: bool, path: Path) -> None:
-        is_small_file = path.name in ("owner", "lineage", ".lineage")
+        is_small_file = path.name in ("owner", "lineage", ".lineage", "inodes", "TERMS")
         in_log = self.server.log_dir in path.parents and not is_small_file
         in_database = self.server.states_dir in path.parents and not is_small_file
         report = self.salvage(self.first_advice(not in_log and not in_database))

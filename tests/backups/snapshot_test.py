@@ -281,7 +281,7 @@ class DataDirectory(Snapshots):
         self.server.kill()
         chance = random.Random(1)
         files = [p for part in (self.server.log_dir, self.server.states_dir) for p in part.rglob("*") if p.is_file()]
-        unused = ("LOG", "index")  # the server ignores a damaged index, and builds it from the records
+        unused = ("LOG", "index", "inodes")  # the server ignores damage in these, and writes them anew
         for path in files:
             data = path.read_bytes()
             used = len(data.rstrip(b"\0"))  # log files are preallocated

@@ -4,12 +4,14 @@
 import dataclasses
 import re
 import shutil
+import subprocess
 import sys
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import testenv
 from api import Api, grpc
 from member_test import add_server, join, started_cluster, url
 from ports import free_port
@@ -18,6 +20,8 @@ from watch_stream import Ended, WatchStream
 
 WAIT_SECONDS = 40
 DAMAGED = 65  # the exit code
+SHORT_LOG = ("--snapshot-count=20", "--snapshot-catchup-entries=2")
+WAITS = "the files of this member were copied"
 
 
 def copy_of(cluster, server):
@@ -36,6 +40,125 @@ def connected_peers(server) -> int:
 def await_peer_url(kvctl, server, asked) -> None:
     row = f", {server.name}, http://127.0.0.1:{server.peer_port}, "
     wait_until(lambda: row in kvctl.run("member", "list", endpoints=asked.endpoint).stdout, server.log_tail, WAIT_SECONDS)
+
+
+def shell(script: str, server) -> None:
+    subprocess.run(["sh", "-ec", script], cwd=server.directory, check=True)
+
+
+def stop_all(cluster) -> None:
+    for server in cluster.servers:
+        server.kill()
+
+
+def await_catching_up(server) -> None:
+    server.wait_healthy(WAIT_SECONDS)
+    wait_until(lambda: not (server.log_dir / "copied").exists(), server.log_tail, WAIT_SECONDS)
+
+
+def lose_write(cluster, kvctl, put_back, restarts: bool = True) -> None:
+    """The second member goes back to its copy `old`, so only the first has the key `lock`. All are stopped afterwards."""
+    complete, copied, behind = cluster.servers
+    copied.pause()
+    shell("cp -a data old", copied)
+    copied.resume()
+    if restarts:
+        copied.terminate()
+        copied.start().wait_healthy()
+    behind.terminate()
+    wait_until(lambda: kvctl.run("put", "lock", "first", endpoints=complete.endpoint).returncode == 0, "a write", WAIT_SECONDS)
+    copied.kill()
+    complete.terminate()
+    put_back(copied)
+
+
+def revert_disk(server) -> None:
+    shell("rm -r data; mv old data", server)
+    server.hide_copy()
+
+
+class OldFiles(unittest.TestCase):
+    def assert_no_write_is_lost(self, script: str, restarts: bool = True) -> None:
+        with started_cluster(3) as (cluster, kvctl):
+            complete, copied, behind = cluster.servers
+            lose_write(cluster, kvctl, lambda server: shell(script, server), restarts)
+            behind.start()
+            copied.start().wait_for_log(WAITS)
+            self.assertFalse(behind.is_healthy())
+            complete.start()
+            await_catching_up(copied)
+            self.assertEqual(kvctl("get", "lock", "--print-value-only", endpoints=copied.endpoint), "first\n")
+            complete.kill()
+            wait_until(lambda: kvctl.run("put", "k", "v", endpoints=copied.endpoint).returncode == 0, "it votes", WAIT_SECONDS)
+
+    def test_in_the_place_of_the_directory(self):
+        self.assert_no_write_is_lost("rm -r data/member; cp -r old/. data")
+
+    def test_written_over_the_files(self):
+        self.assert_no_write_is_lost("rm -r data/member/snap data/member/wal/segment-*; cp -r old/. data")
+
+    def test_in_the_place_of_the_changed_files_only(self):
+        self.assert_no_write_is_lost("rm -r data/member/snap; cd old; find . -type f | while read -r file; do"
+                                     " cmp -s $file ../data/$file || cp -a --parents --remove-destination $file ../data; done", restarts=False)
+
+    def test_of_a_release_that_records_no_inodes(self):
+        self.assert_no_write_is_lost("rm -r data old/member/wal/inodes; mv old data")
+
+
+class MovedFiles(unittest.TestCase):
+    """Nothing is lost here, so the members must go on."""
+
+    def assert_two_members_suffice(self, script: str) -> None:
+        with started_cluster(3) as (cluster, kvctl):
+            kvctl("put", "k", "v")
+            stop_all(cluster)
+            for server in cluster.servers[:2]:
+                shell(script, server)
+                server.start()
+            for server in cluster.servers[:2]:
+                server.wait_healthy(WAIT_SECONDS)
+                self.assertEqual(kvctl("get", "k", "--print-value-only", endpoints=server.endpoint), "v\n")
+
+    def test_a_volume_at_another_path_and_with_other_modes(self):
+        self.assert_two_members_suffice("mv data volume; ln -s volume data; chmod -R g+r volume; chgrp -R $(id -g) volume")
+
+    def test_directories_of_a_release_that_records_no_inodes(self):
+        self.assert_two_members_suffice("rm data/member/wal/inodes")
+
+    def test_all_directories_at_once_and_one_step_if_a_member_is_lost(self):
+        move = "cp -a data new; rm -r data; mv new data"
+        with started_cluster(3) as (cluster, kvctl):
+            kvctl("put", "k", "v")
+            stop_all(cluster)
+            for server in cluster.servers:
+                shell(move, server)
+                server.start()
+            for server in cluster.servers:
+                await_catching_up(server)
+            stop_all(cluster)
+            moved, other, _ = cluster.servers
+            shell(move, moved)
+            other.start()
+            shell(re.search(r'after: (rm [^"]+)', moved.start().wait_for_log(WAITS)[0])[1], moved)
+            moved.terminate()
+            moved.start().wait_healthy(WAIT_SECONDS)
+            self.assertEqual(kvctl("get", "k", "--print-value-only", endpoints=moved.endpoint), "v\n")
+
+    def test_the_upgrade_and_the_rollback_of_kubeadm(self):
+        for size, value in ((1, "before"), (3, "after")):
+            with self.subTest(size), started_cluster(size) as (cluster, kvctl):
+                server = cluster.leader()
+                kvctl("put", "k", "before")
+                server.pause()  # or a file may vanish between the listing and its copy
+                shell("cp -r data saved", server)
+                server.resume()
+                server.terminate()
+                server.start().wait_healthy(WAIT_SECONDS)
+                kvctl("put", "k", "after")
+                server.terminate()
+                shell("rm -r data/member; cp -r saved/. data", server)
+                await_catching_up(server.start())
+                self.assertEqual(kvctl("get", "k", "--print-value-only", endpoints=server.endpoint), value + "\n")
 
 
 class Copies(unittest.TestCase):
@@ -60,18 +183,24 @@ class Copies(unittest.TestCase):
             original.start()
             await_peer_url(kvctl, original, others[0])
 
-    def test_a_member_stops_if_an_old_copy_has_cost_the_cluster_its_entries(self):
+    def test_a_snapshot_does_not_replace_the_only_copy_of_writes(self):
+        with started_cluster(3, flags=SHORT_LOG) as (cluster, kvctl):
+            complete, reverted, behind = cluster.servers
+            lose_write(cluster, kvctl, revert_disk)
+            reverted.start()
+            behind.start().wait_healthy(WAIT_SECONDS)
+            with Api(behind.endpoint) as api:
+                for number in range(200):
+                    api.put(b"k", b"%d" % number)
+            self.assertEqual(complete.start().wait_exit(WAIT_SECONDS), DAMAGED)
+            self.assertIn("has lost committed entries", complete.log_tail(3))
+            kept = subprocess.run([testenv.binary("kvsnap"), "get", complete.data_dir, "lock"], check=True, capture_output=True, text=True)
+            self.assertIn("first", kept.stdout)
+
+    def test_a_member_stops_if_a_reverted_disk_has_cost_the_cluster_its_entries(self):
         with started_cluster(3) as (cluster, kvctl):
             complete, copied, behind = cluster.servers
-            copied.terminate()
-            old = shutil.copytree(copied.data_dir, cluster.directory / "old")
-            copied.start().wait_healthy()
-            behind.terminate()
-            kvctl("put", "lock", "first", endpoints=complete.endpoint)
-            copied.kill()
-            complete.terminate()
-            shutil.rmtree(copied.data_dir)
-            old.rename(copied.data_dir)
+            lose_write(cluster, kvctl, revert_disk)
             copied.start()
             behind.start()
             kvctl("put", "lock", "second", "--if-absent")

@@ -157,7 +157,7 @@ class Machine(Server):
                 self.resume()
 
     def replace_data(self, source: Path | None = None) -> None:
-        """Switches the machine off and empties its disk. Then it gets a copy of `source`."""
+        """Switches the machine off and empties its disk. Then it gets the content of `source`, as if that were the same disk."""
         with self.lock:
             self.switch_off()
             self.disks += 1
@@ -167,6 +167,7 @@ class Machine(Server):
             shutil.rmtree(self.data_dir, ignore_errors=True)
             if source:
                 copy(source, self.data_dir)
+                self.hide_copy()
             if self.disk:
                 subprocess.run(["sync", "--file-system", self.disk.path], check=True)
 

@@ -86,6 +86,12 @@ class Server:
     def log_path(self) -> Path:
         return self.directory / "log"
 
+    def hide_copy(self) -> None:
+        """Removes the signs that the log was copied. The member then starts as on a disk that was reverted to a snapshot."""
+        (self.log_dir / "inodes").unlink(missing_ok=True)
+        for path in self.log_dir.rglob("*"):
+            path.touch()
+
     def command(self) -> list:
         program = self.program or (
             testenv.binary("kvd") if self.kind == "kvd" else testenv.tool("etcd", "etcd-server")

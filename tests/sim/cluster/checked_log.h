@@ -30,6 +30,9 @@ class CheckedLog final : public raft::LogStore {
     coverage_.hit(CoverageEvent::kLogCompacted);
     return {};
   }
+  [[nodiscard]] raft::Result<void> keep_term_starts(const std::vector<raft::TermStart>& starts) override {
+    return log_->keep_term_starts(starts);
+  }
 
  private:
   raft::Result<void> complete(raft::Result<void> written) {

@@ -16,6 +16,8 @@ using leveldb::Status;
 // The contents of `p/.`. That of a plain directory is empty.
 constexpr const char* kMountMarker = "mount point";
 constexpr std::string_view kLinkMarker = "link to ";
+/// Its size is the number of times that the files were copied.
+constexpr const char* kCopiesFile = "/.copies";
 
 std::string parent_of(const std::string& path) {
   RAFT_CHECK(path.starts_with('/'));
@@ -31,6 +33,10 @@ Status no_such_file(const std::string& path) {
 void Disk::mount(const std::string& directory) {
   RAFT_CHECK(create_directory(directory, raft::Owner::kCaller));
   set_content(followed(directory) + "/.", kMountMarker);
+}
+
+void Disk::replace_by_copy() {
+  set_content(kCopiesFile, content(kCopiesFile) + "+");
 }
 
 std::string Disk::followed(const std::string& path) const {
@@ -152,6 +158,11 @@ Disk::Inode Disk::inode(const std::string& path) const {
   const std::string place = followed(path);
   const auto file = find(is_directory(place) ? place + "/." : place);
   return file ? Inode({0, std::bit_cast<std::uintptr_t>(file.get())}) : std::nullopt;
+}
+
+std::optional<raft::FileOrigin> Disk::origin(const std::string& path) const {
+  if (!shows_origins_ || !exists(path)) return std::nullopt;
+  return raft::FileOrigin{.inode = content(kCopiesFile).size()};
 }
 
 std::string Disk::link_target(const std::string& path) const {

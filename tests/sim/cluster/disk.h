@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -18,8 +19,13 @@ class Disk final : public raft::testing::FaultEnv, public raft::EnvFiles {
  public:
   Disk() : EnvFiles(static_cast<leveldb::Env&>(*this)) {}
 
+  /// Makes origin() answer, so that a member can tell its files from a copy.
+  void show_origins() { shows_origins_ = true; }
   /// Makes the directory a file system of its own, with the files that it has.
   void mount(const std::string& directory);
+
+  /// Gives all files other inodes, as `cp` does. restore() alone is like the snapshot of a virtual machine.
+  void replace_by_copy();
 
   /// Makes one of the next calls that open a file for reading or list a directory find no free descriptor.
   void refuse_open(std::uint64_t opens_from_now) { refused_open_ = opens_ + opens_from_now; }
@@ -43,6 +49,7 @@ class Disk final : public raft::testing::FaultEnv, public raft::EnvFiles {
   [[nodiscard]] bool has_links() const override { return true; }
   raft::Result<Kind> kind(const std::string& path) const override;
   [[nodiscard]] Inode inode(const std::string& path) const override;
+  [[nodiscard]] std::optional<raft::FileOrigin> origin(const std::string& path) const override;
   [[nodiscard]] std::string link_target(const std::string& path) const override;
   [[nodiscard]] std::string real_path(const std::string& path) const override;
   [[nodiscard]] bool is_mount_point(const std::string& path) const override;
@@ -65,6 +72,7 @@ class Disk final : public raft::testing::FaultEnv, public raft::EnvFiles {
   leveldb::Status create(const std::string& place, std::string marker);
   leveldb::Status take_descriptor(const std::string& path);
 
+  bool shows_origins_ = false;
   std::uint64_t opens_ = 0;
   std::uint64_t refused_open_ = UINT64_MAX;
   const std::shared_ptr<void> registration_ = stand_for(this);

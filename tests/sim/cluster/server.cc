@@ -65,6 +65,7 @@ Server::Server(raft::NodeId number, const SimContext& context, Events events)
 
 std::unique_ptr<Server::Disk> Server::replace_disk(std::unique_ptr<Disk> disk) {
   RAFT_CHECK(!participant_);
+  disk->show_origins();
   settings_.environment.disk = disk.get();
   return std::exchange(disk_, std::move(disk));
 }

@@ -8,6 +8,7 @@ namespace {
 
 constexpr NodeId kSender(2);
 constexpr Term kNewTerm(5);
+constexpr TermStart kOwnTerm{Index(11), Term(3), Term(2), 1000};
 
 /// Its log has the entries 11 to 20 of term 3, after a base of term 2. Those up to 18 are committed.
 class CommittedEntries : public ::testing::Test {
@@ -17,13 +18,18 @@ class CommittedEntries : public ::testing::Test {
     return receive(AppendEntries{
         .term = kNewTerm, .previous = {Index(index), Term(term)}, .entries = std::move(entries)});
   }
+  std::optional<Index> lost_with_snapshot(std::vector<TermStart> starts, Term last = kNewTerm) {
+    const SnapshotChunk chunk{.term = kNewTerm, .last = {Index(99), last}, .term_starts = std::move(starts)};
+    return core_.check_snapshot(kSender, chunk).transform([](const LostHistory& lost) { return lost.first; });
+  }
 
   Core core_{{.self = NodeId(1),
               .configurations = {{Index(1), {.voters = {NodeId(1), kSender, NodeId(3)}}}},
               .hard_state = {.term = kNewTerm},
               .log = LogView({Index(10), Term(2)}, Index(20), {{Index(11), Term(3)}}),
               .applied = Index(10),
-              .commit = Index(18)}};
+              .commit = Index(18),
+              .term_starts = {kOwnTerm}}};
 };
 
 TEST_F(CommittedEntries, MayBeSentAgain) {
@@ -54,6 +60,30 @@ TEST_F(CommittedEntries, ThatAReadIndexDoesNotReachAreReported) {
   const Effects effects = receive(ReadIndexReply{kNewTerm, 7, Index(12)});
   EXPECT_TRUE(effects.lost_history);
   EXPECT_TRUE(effects.reads_ready.empty());
+}
+
+TEST_F(CommittedEntries, MayBeReplacedByASnapshotThatHasThem) {
+  EXPECT_FALSE(lost_with_snapshot({}));
+  EXPECT_FALSE(lost_with_snapshot({kOwnTerm, {Index(19), kNewTerm, Term(3)}}))
+      << "19 and 20 are not committed";
+  EXPECT_FALSE(lost_with_snapshot({{Index(2), Term(2), Term(1)}, {Index(50), kNewTerm, Term(4)}})) << "a gap";
+  EXPECT_FALSE(lost_with_snapshot({{Index(11), Term(3), Term(2), 0}})) << "a time that is not known";
+}
+
+TEST_F(CommittedEntries, ThatASnapshotLacksAreReported) {
+  EXPECT_EQ(lost_with_snapshot({kOwnTerm, {Index(18), kNewTerm, Term(3)}}), Index(18));
+  EXPECT_EQ(lost_with_snapshot({{Index(19), kNewTerm, Term(2)}}), Index(11));
+  EXPECT_EQ(lost_with_snapshot({}, Term(2)), Index(11));
+  EXPECT_EQ(lost_with_snapshot({{Index(12), Term(3), Term(2), 0}}), Index(11));
+  EXPECT_EQ(lost_with_snapshot({{Index(11), Term(3), Term(2), 2000}}), Index(11));
+}
+
+TEST_F(CommittedEntries, AreFollowedByTheTermsOfASnapshotAndNotByThoseThatItReplaces) {
+  static_cast<void>(append_after(20, 3, {{Index(21), Term(4)}}));
+  const TermStart theirs{Index(19), kNewTerm, Term(3), 2000};
+  const Effects effects =
+      core_.step({Restore{{Index(99), kNewTerm}, {Index(1), core_.membership()}, {theirs}}});
+  EXPECT_EQ(effects.persist.value().term_starts, (std::vector{kOwnTerm, theirs}));
 }
 
 }  // namespace

@@ -323,5 +323,24 @@ TEST_F(LogStoreTest, RandomOperationsWithRestartsLoseNothing) {
   }
 }
 
+TEST_F(LogStoreTest, RemembersTheTermsThatItNoLongerHas) {
+  const auto reopened = [&] {
+    EXPECT_TRUE(log_.open());
+    return log_.store().initial_state().term_starts;
+  };
+  for (const std::uint64_t term : {1, 2, 3}) fill(2, term);
+  const std::vector<TermStart> all = reopened();
+  ASSERT_EQ(all.size(), 3U);
+  EXPECT_EQ(all[1], (TermStart{Index(3), Term(2), Term(1), entry(3, 2, "payload 0").time}));
+  ASSERT_TRUE(log_.store().keep_term_starts({all[0], all[1]}));
+  EXPECT_EQ(reopened(), all) << "the truncation has not happened";
+  ASSERT_TRUE(log_.store().truncate_prefix({Index(4), Term(2)}));
+  EXPECT_EQ(reopened(), all);
+  for (const std::string& path : disk_.files()) {
+    if (path.ends_with("/TERMS")) disk_.set_content(path, disk_.content(path).replace(1, 1, "x"));
+  }
+  EXPECT_EQ(reopened(), std::vector{all[2]}) << "a damaged file is ignored";
+}
+
 }  // namespace
 }  // namespace raft

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "libraft/base/bytes.h"
+#include "libraft/net/codec.h"
 #include "libraft/net/frame.h"
 #include "tests/unit/net/member.h"
 #include "tests/unit/net/raw_socket.h"
@@ -94,11 +95,11 @@ TEST(Handshake, VersionsMustOverlap) {
   Hello hello = kHello;
   hello.newest = 7;
   EXPECT_EQ(check_hello(hello, expected()), std::nullopt) << "it speaks 4 to 7";
-  hello.oldest = 5;
+  hello.oldest = 6;
   const auto refusal = check_hello(hello, expected());
   ASSERT_TRUE(refusal);
   EXPECT_EQ(refusal->code, RefusalCode::kVersion);
-  EXPECT_EQ(refusal->reason, "member a supports peer protocol versions 5 to 7, member b supports 4 to 4");
+  EXPECT_EQ(refusal->reason, "member a supports peer protocol versions 6 to 7, member b supports 4 to 5");
 }
 
 TEST(Handshake, APeerWithAnOlderProtocolIsRefusedWithBothWaysToUpgrade) {
@@ -128,6 +129,35 @@ TEST(Handshake, ThePreviousReleaseIsAccepted) {
   hello.newest = 4;
   hello.oldest = 1;
   EXPECT_EQ(check_hello(hello, expected()), std::nullopt);
+}
+
+TEST(Handshake, TheTermsOfASnapshotAreOnlySentToPeersThatKnowThem) {
+  for (const std::uint32_t version : {4U, 5U}) {
+    Member a(1);
+    RawListener listener;
+    a.add_peer(2, listener.port());
+    a.start();
+    std::vector<RawSocket> sockets;
+    const auto accept = [&] {
+      RawSocket& socket = sockets.emplace_back(listener.accept());
+      const ConnectionKind kind = decode_hello(socket.receive().value().body).value().kind;
+      socket.send(hello_frame({.newest = version,
+                               .cluster_id = kTestCluster,
+                               .sender = NodeId(2),
+                               .receiver = NodeId(1),
+                               .kind = kind}));
+      return kind;
+    };
+    while (accept() != ConnectionKind::kEntries) continue;
+    ASSERT_TRUE(a.wait_connected(NodeId(2)));
+    a.send(NodeId(2), SnapshotChunk{.term = Term(2), .term_starts = {{Index(2), Term(2), Term(1)}}});
+    ASSERT_EQ(accept(), ConnectionKind::kSnapshots);
+    auto frame = sockets.back().receive();
+    while (frame.value().type != FrameType::kMessages) frame = sockets.back().receive();
+    std::vector<Message> heard;
+    ASSERT_TRUE(decode_messages(frame->body, heard));
+    EXPECT_EQ(std::get<SnapshotChunk>(heard.at(0)).term_starts.size(), version - 4);
+  }
 }
 
 TEST(Handshake, TheVersionIsCheckedFirst) {

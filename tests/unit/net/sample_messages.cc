@@ -76,6 +76,12 @@ std::vector<Message> sample_messages() {
   all.push_back(ReadIndexReply{Term(7), kLargest, Index(kLargest)});
   all.push_back(SnapshotChunk{Term(7), 3, {Index(9), Term(6)}, 4, shared(std::string("\0x", 2))});
   all.push_back(SnapshotChunk{Term(7), kLargest, {Index(kLargest), Term(7)}, kLargest, nullptr});
+  all.push_back(SnapshotChunk{Term(7),
+                              3,
+                              {Index(9), Term(6)},
+                              5,
+                              nullptr,
+                              {{Index(2), Term(2), Term(1), 0}, {Index(8), Term(6), Term(2), kLargest}}});
   for (const auto verdict :
        {SnapshotAck::Verdict::kContinue, SnapshotAck::Verdict::kInstalled, SnapshotAck::Verdict::kRefused}) {
     all.push_back(SnapshotAck{Term(7), 3, kLargest, verdict});
@@ -107,8 +113,12 @@ std::string dump(const Message& message) {
               escaped(entry.bytes());
     }
   }
-  if (const auto* chunk = std::get_if<SnapshotChunk>(&message); chunk != nullptr && chunk->bytes) {
-    text += "\n" + escaped(*chunk->bytes);
+  if (const auto* chunk = std::get_if<SnapshotChunk>(&message); chunk != nullptr) {
+    if (chunk->bytes) text += "\n" + escaped(*chunk->bytes);
+    for (const auto& [index, term, previous_term, time] : chunk->term_starts) {
+      for (const std::uint64_t field : {index.value(), term.value(), previous_term.value(), time})
+        text += " " + std::to_string(field);
+    }
   }
   if (const auto* note = std::get_if<PeerMessage>(&message)) text += "\n" + escaped(*note->bytes);
   if (const auto* forward = std::get_if<ForwardProposals>(&message)) {

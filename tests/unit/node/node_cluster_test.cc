@@ -331,17 +331,57 @@ TEST_F(NodeCluster, TwoClustersWithTheSameOptionsDoNotMix) {
   EXPECT_TRUE(logs(4, "`cluster_id`: is 2"));
 }
 
-TEST_F(NodeCluster, ANodeKeepsCommittedCommandsThatAnOldCopyHasMadeTheOthersLose) {
-  start_cluster();
-  stop(3);
-  stop(2);
-  fs::copy(path(2), path(9), fs::copy_options::recursive);
-  start(2);
-  for (const char* letter : {"b", "c", "d"}) write(1, letter);
-  const Term last_term = node(1).driver().status().term;
-  running_.clear();
-  wipe(2);
-  fs::rename(path(9), path(2));
+class NodeWithOldCopy : public NodeCluster {
+ protected:
+  /// Afterwards no node runs, and only the first one has "bcd". Returns its term.
+  Term put_back_old_copy() {
+    start_cluster();
+    stop(3);
+    stop(2);
+    fs::copy(path(2), path(9), fs::copy_options::recursive);
+    start(2);
+    for (const char* letter : {"b", "c", "d"}) write(1, letter);
+    const Term last_term = node(1).driver().status().term;
+    running_.clear();
+    wipe(2);
+    fs::rename(path(9), path(2));
+    return last_term;
+  }
+  /// The same, as if the whole disk were reverted.
+  Term revert_disk() {
+    const Term last_term = put_back_old_copy();
+    fs::remove(path(2) + "/log/inodes");
+    return last_term;
+  }
+};
+
+TEST_F(NodeWithOldCopy, ThereIsNoLeaderUntilAllVotersRun) {
+  put_back_old_copy();
+  for (const int id : {2, 3}) start(id);
+  ASSERT_TRUE(logs(2, "the files of this member were copied"));
+  EXPECT_FALSE(node(3).propose("e"));
+  EXPECT_EQ(node(3).leader(), std::nullopt);
+  start(1);
+  EXPECT_TRUE(read(2).starts_with("abcd"));
+  EXPECT_TRUE(eventually([&] { return !fs::exists(path(2) + "/log/copied"); }));
+  stop(1);
+  write(2, "f");
+}
+
+TEST_F(NodeWithOldCopy, ASnapshotDoesNotReplaceCommandsThatTheOthersHaveLost) {
+  compaction_ = {.entries = 10, .keep_entries = 2};
+  revert_disk();
+  for (const int id : {2, 3}) start(id);
+  const auto has_compacted = [&](int id) { return node(id).driver().status().base > Index(50); };
+  while (!(has_compacted(2) && has_compacted(3)) && !HasFailure()) write(2, "e");
+  start(1);
+  ASSERT_TRUE(logs(1, "FAILED"));
+  EXPECT_TRUE(has_logged(1, "has lost committed entries"));
+  EXPECT_TRUE(running_.at(1).letters.text == "abcd");
+}
+
+TEST_F(NodeWithOldCopy, ANodeKeepsCommittedCommandsThatTheOthersHaveLost) {
+  const Term last_term = revert_disk();
   for (const int id : {2, 3}) start(id);
   // With a later term in their logs, they never elect node 1.
   for (int id = 2; node(2).driver().status().term <= last_term.next() && !HasFailure(); id = 5 - id)

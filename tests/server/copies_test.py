@@ -99,7 +99,8 @@ class OldFiles(unittest.TestCase):
 
     def test_in_the_place_of_the_changed_files_only(self):
         self.assert_no_write_is_lost("rm -r data/member/snap; cd old; find . -type f | while read -r file; do"
-                                     " cmp -s $file ../data/$file || cp -a --parents --remove-destination $file ../data; done", restarts=False)
+                                     " cmp -s $file ../data/$file || cp -a --parents --remove-destination $file ../data; done",
+                                     restarts=False)
 
     def test_of_a_release_that_records_no_inodes(self):
         self.assert_no_write_is_lost("rm -r data old/member/wal/inodes; mv old data")

@@ -44,6 +44,7 @@ Server::Server(raft::NodeId number, const SimContext& context, Events events)
   settings_.name = name_of(number);
   settings_.data_dir = kDataDirectory;
   settings_.sets_peer_urls = true;
+  settings_.trusted_network = true;  // clients log in, and the simulated network has no TLS
   move_to(name_of(number));
   settings_.heartbeat_interval = milliseconds_of(all.tick * core.heartbeat_ticks);
   const std::uint64_t more_ticks = all.mixed_settings ? random_.below(core.election_ticks) : 0;

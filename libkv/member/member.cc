@@ -25,6 +25,7 @@
 #include "libkv/member/node_options.h"
 #include "libkv/member/participant.h"
 #include "libkv/member/recovery.h"
+#include "libkv/member/restored_start.h"
 #include "libkv/member/settings/preflight.h"
 #include "libkv/member/settings/rules.h"
 #include "libkv/member/space_gauge.h"
@@ -138,7 +139,7 @@ class RunningNode final : public Member {
     return ran;
   }
   raft::Result<int> open_socket() { return client_servers_->open_socket(); }
-  /// Whether a run has ended because of must_restart().
+  /// Whether a run has ended because of must_restart(), or a start has to begin again.
   [[nodiscard]] bool awaits_restart() const { return awaits_restart_; }
 
  private:
@@ -184,6 +185,9 @@ raft::Result<void> RunningNode::start(StartProgress progress, const std::stop_to
   RETURN_IF_ERROR(client_servers_->serve_probes());
   RETURN_IF_ERROR(finish_move(config_, log_, progress, stop));
   RETURN_IF_ERROR(recover_if_forced(config_, log_, progress.step, [this] { return check_ports(); }));
+  ASSIGN_OR_RETURN(const RestoredStart restored, start_restored(config_, log_, progress, stop));
+  awaits_restart_ = restored == RestoredStart::kIsLate;
+  if (awaits_restart_) return {};
   auto participant = std::make_unique<Participant>(config_, log_, std::move(progress), monitors());
   participant->set_wake([this] { waiter_.wake(); });
   if (auto started = participant->start(stop); !started) {
@@ -463,14 +467,17 @@ class InterimProbes {
   std::optional<ClientServers> servers_;
 };
 
-raft::Result<std::unique_ptr<Member>> start_once(Config config, const raft::LogSink& log,
+raft::Result<std::unique_ptr<Member>> start_once(const Config& config, const raft::LogSink& log,
                                                  const StartProgress& progress, const std::stop_token& stop,
                                                  InterimProbes& probes, raft::OpenAttempt& attempt) {
-  RETURN_IF_ERROR(prepare_start(config, log, probes.opened_by(progress)));
-  probes.close();
-  auto node = std::make_unique<RunningNode>(std::move(config), log);
-  RETURN_IF_ERROR(node->start(progress, stop, attempt));
-  return node;
+  for (;;) {
+    Config completed = config;
+    RETURN_IF_ERROR(prepare_start(completed, log, probes.opened_by(progress)));
+    probes.close();
+    auto node = std::make_unique<RunningNode>(std::move(completed), log);
+    RETURN_IF_ERROR(node->start(progress, stop, attempt));
+    if (!node->awaits_restart()) return node;
+  }
 }
 
 /// `config` has passed all checks.

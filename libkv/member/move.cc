@@ -4,10 +4,14 @@
 #include <set>
 
 #include "libkv/etcd/move/move.h"
+#include "libkv/machine/states/state_directory.h"
 #include "libkv/machine/tables/ids.h"
 #include "libkv/member/cluster_config.h"
 #include "libkv/member/last_start.h"
+#include "libkv/member/restored_start.h"
+#include "libkv/snapshot/snapshot_rewriter.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/wall_clock.h"
 #include "libraft/cluster/first_start.h"
 #include "libraft/core/describe.h"
 #include "libraft/directory/file_system.h"
@@ -21,6 +25,11 @@ using raft::FoundingFile;
 
 /// How often the files of a running etcd are read before an error counts.
 constexpr int kLiveReadsMax = 5;
+
+/// etcdutl writes the entries of term 1.
+bool has_run(const move::EtcdMember& etcd) {
+  return etcd.last.term > raft::Term(1);
+}
 
 /// Nothing shows whether the option is meant or was left in the settings of etcd.
 raft::Result<void> check_not_forced(const Config& config, std::size_t voters) {
@@ -36,8 +45,7 @@ raft::Result<void> check_not_forced(const Config& config, std::size_t voters) {
 /// forced, has no peers that know it, so its options decide.
 raft::Result<std::vector<std::string>> urls_after_move(const move::EtcdMember& etcd, const Config& config) {
   const move::EtcdPeer& self = etcd.voters.at(etcd.id);
-  const bool has_run = etcd.last.term > raft::Term(1);  // etcdutl writes the entries of term 1
-  if (etcd.voters.size() == 1 && (!has_run || are_default_urls(self.urls) || config.force_new_cluster))
+  if (etcd.voters.size() == 1 && (!has_run(etcd) || are_default_urls(self.urls) || config.force_new_cluster))
     return config.sets_peer_urls ? texts(config.initial_advertise_peer_urls) : self.urls;
   RETURN_IF_ERROR(check_owner(self.name, self.urls, config));
   return self.urls;
@@ -86,6 +94,19 @@ raft::Result<DataCheck> check_running_member(const Config& config, const MoveFil
   return raft::fail(checked.error());
 }
 
+/// What etcdutl has restored is older than what clients have seen, so its revision jumps as after any
+/// restore. The cluster starts from the state of one member, so the members need not agree on it.
+raft::Result<move::Converted> convert_state(const move::EtcdMember& etcd, const FoundingFile& founding,
+                                            const MoveFiles& files) {
+  const auto env = raft::make_member_env({files.directory.top()});
+  ASSIGN_OR_RETURN(move::Converted converted, move::convert(etcd, founding.members, *env, files.converted()));
+  if (has_run(etcd) || converted.ends_with_bump) return converted;
+  converted.revision += increase_for_restore(converted.revision, raft::wall_clock_now());
+  RETURN_IF_ERROR(
+      raise_revision(*env, state_path(files.converted(), kBootstrapEntry.index), converted.revision));
+  return converted;
+}
+
 /// Begins anew until the last step has locked etcd out, because etcd may have run in between.
 raft::Result<move::Converted> convert_member(const Config& config, const MoveFiles& files) {
   const DataDirectory& directory = files.directory;
@@ -94,8 +115,7 @@ raft::Result<move::Converted> convert_member(const Config& config, const MoveFil
   ASSIGN_OR_RETURN(FoundingFile founding, members_of(etcd, config));
   RETURN_IF_ERROR(remove_converted(files));
   RETURN_IF_ERROR(raft::create_directories_durably(directory.home(), raft::Owner::kOfDirectory));
-  auto converted =
-      move::convert(etcd, founding.members, *raft::make_member_env({directory.top()}), files.converted());
+  auto converted = convert_state(etcd, founding, files);
   if (!converted) {
     RETURN_IF_ERROR(remove_converted(files));
     return converted;

@@ -14,6 +14,7 @@
 #include "libkv/member/cluster_config.h"
 #include "libkv/member/peer_schemes.h"
 #include "libkv/member/recovery.h"
+#include "libkv/member/restored_start.h"
 #include "libkv/member/resync.h"
 #include "libkv/member/settings/rules.h"
 #include "libraft/base/escape.h"
@@ -128,6 +129,9 @@ raft::Result<void> Participant::on_identified() {
     RETURN_IF_ERROR(files.write(kKeepsHistoryFile, ""));
   }
   keeps_history_ = files.has(kKeepsHistoryFile);
+  if (const auto restore = read_restore_record(MemberFiles(directory_)).value_or(std::nullopt);
+      restore && restore->is_founded && restore->cluster() == list().cluster)
+    restore_response_ = encode_restore_response(*restore);
   was_diverged_ = cluster_config().directory->has(own_file(kDivergedPrefix));
   return {};
 }
@@ -145,6 +149,7 @@ void Participant::stop() {
 
 std::string Participant::respond(std::string_view request) const {
   if (request == kAccessRequest) return encode_access(config_, machine().auth_enabled());
+  if (request == kRestoreRequest) return restore_response_;
   if (request != kFormatsRequest) return "";
   return encode_formats({.command_version = machine().command_version(), .keeps_history = keeps_history_});
 }

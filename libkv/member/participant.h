@@ -84,7 +84,8 @@ class Participant final : public raft::Participant {
   const StartProgress progress_;
   const Adjustments adjust_;
   const DataDirectory directory_ = config_.directory().resolved();
-  LastStart last_start_;  // content of the file last-start
+  std::string restore_response_;  // for restored members that are still at their first start
+  LastStart last_start_;          // content of the file last-start
   Clock::time_point next_scheme_warning_;
   Clock::time_point serve_deadline_;
   Clock::time_point next_publish_;

@@ -2,6 +2,11 @@
 
 #include <limits>
 
+#include "libkv/mvcc/rows/recover.h"
+#include "libkv/mvcc/storage/database.h"
+#include "libkv/mvcc/storage/row_batch.h"
+#include "libraft/disk/database.h"
+
 namespace kv {
 
 /// Alarms name members that do not exist in the new cluster. The sessions belong to clients of the old
@@ -34,6 +39,24 @@ raft::Result<SnapshotHeader> SnapshotRewriter::rewrite(const SnapshotHeader& hea
                         .revision = mark.revision,
                         .compacted = mark.compacted,
                         .configuration = configuration};
+}
+
+raft::Result<void> raise_revision(leveldb::Env& env, const std::string& path, std::int64_t revision) {
+  if (!raft::database_exists(env, path))
+    return raft::fail(raft::ErrorCode::kCorruption, path, "contains no database");
+  ASSIGN_OR_RETURN(const auto database, Database::open(&env, path));
+  ASSIGN_OR_RETURN(const bool is_empty, is_new_state(*database));
+  ASSIGN_OR_RETURN(const auto last_row, database->snapshot()->last(kRecordPrefix));
+  if (is_empty || !last_row) return raft::fail(raft::ErrorCode::kCorruption, path, "contains no state");
+  ASSIGN_OR_RETURN(const ParsedKey last, parse_key(last_row->first));
+  ASSIGN_OR_RETURN(EndMark mark, last_mark(*database->snapshot()));
+  if (mark.revision < revision) {
+    mark.revision = mark.compacted = revision;
+    RowBatch batch;
+    batch.put(mark_key(revision, last.batch + 1), encode_mark(mark));
+    RETURN_IF_ERROR(database->write(batch));
+  }
+  return database->sync();  // also if a process that crashed has written the mark
 }
 
 }  // namespace kv

@@ -10,6 +10,10 @@
 #include "libkv/snapshot/format.h"
 #include "libraft/base/result.h"
 
+namespace leveldb {
+class Env;
+}
+
 namespace kv {
 
 /// What a StateSink changes in the snapshot that it reads. Keys, values and versions do not change, nor do
@@ -33,5 +37,10 @@ struct SnapshotRewriter {
   [[nodiscard]] raft::Result<SnapshotHeader> rewrite(const SnapshotHeader& header,
                                                      std::uint64_t cluster_id) const;
 };
+
+/// Increases the revision of the closed state in `path` durably to `revision`, as `bump` does, unless it is
+/// that high already. Only for the first state of a cluster, before any member has run.
+[[nodiscard]] raft::Result<void> raise_revision(leveldb::Env& env, const std::string& path,
+                                                std::int64_t revision);
 
 }  // namespace kv

@@ -131,12 +131,4 @@ raft::Result<std::unique_ptr<raft::SnapshotSource>> open_rest_of_copy(std::uniqu
   return std::make_unique<StateSource>(std::move(rows), header, mark, /*is_whole=*/false);
 }
 
-bool may_be_decompressed(std::string_view key, std::string_view value) {
-  const auto parsed = parse_key(key);
-  if (!parsed || parsed->is_mark) return false;
-  const auto decoded = verify_record(parsed->revision, value);
-  return decoded && decoded->record.compressed.empty() &&
-         !compress_value(decoded->record.value, ValueEncoding::kDictionary).empty();
-}
-
 }  // namespace kv

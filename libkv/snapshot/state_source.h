@@ -23,7 +23,4 @@ KV_EXPORT raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_rest_of_copy(std::unique_ptr<DatabaseSnapshot> rows,
                                                                       const SnapshotHeader& header);
 
-/// Whether a row is a record with a plain value that a member would have compressed.
-KV_EXPORT bool may_be_decompressed(std::string_view key, std::string_view value);
-
 }  // namespace kv

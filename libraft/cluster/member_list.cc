@@ -368,4 +368,18 @@ Result<FoundingResponse> decode_founding_response(std::string_view bytes) {
   return response;
 }
 
+std::string respond_without_replica(const MemberCodec& codec, std::uint64_t cluster,
+                                    const std::vector<MemberInfo>& members, std::string_view request,
+                                    const std::string& reason) {
+  if (decode_join_request(request)) {
+    MemberList list{.cluster = cluster, .members = members, .is_current = false};
+    for (const MemberInfo& member : members) list.voters.push_back(member.id);
+    return encode_join_response(codec, list);
+  }
+  std::string listed = encode_member_list(codec, cluster, members);
+  if (!decode_founding_request(request)) return listed;
+  return encode_founding_response(
+      {.report = {.cluster = cluster}, .member_list = std::move(listed), .replacement = reason});
+}
+
 }  // namespace raft

@@ -139,4 +139,10 @@ std::string encode_founding_response(const FoundingResponse& response);
 /// The texts may contain any bytes. Errors: kCorruption, kMismatch (an unknown format).
 Result<FoundingResponse> decode_founding_response(std::string_view bytes);
 
+/// Responds for one of the voters `members` that has data, but does not run Raft yet. Servers without data
+/// then wait for `reason`, and found no cluster of their own.
+RAFT_EXPORT std::string respond_without_replica(const MemberCodec& codec, std::uint64_t cluster,
+                                                const std::vector<MemberInfo>& members,
+                                                std::string_view request, const std::string& reason);
+
 }  // namespace raft

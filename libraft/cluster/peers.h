@@ -21,11 +21,11 @@
 namespace raft {
 
 /// The options for the connections to peers. Returns kInvalidArgument if a peer URL is invalid.
-Result<AsioTransportOptions> transport_options(const ClusterConfig& config, const MemberList& member_list,
-                                               LogSink log);
+RAFT_EXPORT Result<AsioTransportOptions> transport_options(const ClusterConfig& config,
+                                                           const MemberList& member_list, LogSink log);
 /// Creates the transport. An error about an address names the setting.
-Result<std::unique_ptr<PeerTransport>> bind_peer_port(const ClusterConfig& config,
-                                                      AsioTransportOptions options);
+RAFT_EXPORT Result<std::unique_ptr<PeerTransport>> bind_peer_port(const ClusterConfig& config,
+                                                                  AsioTransportOptions options);
 /// Binds the port for as long as the result exists.
 RAFT_EXPORT Result<std::unique_ptr<PeerTransport>> check_peer_port(const ClusterConfig& config,
                                                                    const LogSink& log);

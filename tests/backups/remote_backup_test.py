@@ -305,7 +305,7 @@ exec {testenv.tool("rclone", "rclone")} "$@"
         self.addCleanup(end, terminal.process)
         terminal.wait_for(b"passphrase.*: ")
         terminal.type(f"{SECRET}\n".encode())
-        terminal.wait_for(b"member .* of cluster")
+        terminal.wait_for(b"member .* of a new cluster")
         self.assertEqual((self.keys_in(target), key.read_bytes()), ({"k": "v"}, locked))
 
     def test_a_restore_through_a_link_onto_a_volume_can_be_repeated(self):

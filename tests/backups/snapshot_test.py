@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Backups under load, kvsnap, clusters that are restored from backups, and snapshots that members send each other."""
 
+import contextlib
 import hashlib
 import json
 import os
@@ -23,6 +24,7 @@ from api import Api, rpc_pb2  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from ports import free_port  # noqa: E402
 from server import Server  # noqa: E402
+from waiting import wait_until  # noqa: E402
 
 OK, NO, USAGE, DATA, NO_INPUT, UNAVAILABLE, CANT_CREATE, NO_PERMISSION, LIMIT = 0, 1, 64, 65, 66, 69, 73, 77, 79
 BUMP = 1_000_000_000
@@ -439,35 +441,135 @@ class Restore(Snapshots):
             run("kvsnap", "restore", self.file, "--output-dir", restored, "--initial-cluster", members, code=USAGE)
         self.assertFalse(restored.exists())
 
-    def test_every_restore_creates_another_cluster(self):
-        self.save()
-        clusters = set()
-        for name in ("x", "y"):
-            run("kvsnap", "restore", self.file, "--data-dir", self.directory / name, "--initial-cluster-token", "same")
-            clusters.add((self.directory / name / "member/snap/db/identity").read_text())
-        self.assertEqual(len(clusters), 2)
+    def restored_members(self, *more) -> list:
+        for server in self.cluster.servers:
+            server.kill()
+        servers = self.new_members(self.directory)
+        for server in servers:
+            self.addCleanup(server.kill)
+            self.restore(server, *more)
+        return servers
 
-    def test_members_that_are_restored_one_by_one_compute_the_same_id(self):
-        self.save()
-        server = self.new_members(self.directory)[0]
+    def start_together(self, *servers: Server):
+        """Returns the header of a linearizable read, which must be the same at all of them."""
+        for server in servers:
+            server.start()
 
-        def cluster_id(name: str, *more, source=self.file) -> str:
-            done = subprocess.run([testenv.binary("kvsnap"), "restore", source, "--name", name, "--data-dir", server.data_dir,
-                                   "--initial-cluster", server.initial_cluster, *more],
-                                  input=self.file.read_bytes(), capture_output=True, env=testenv.environment(), check=True)
-            self.assertIn(b"new --initial-cluster-token", done.stderr)
-            found = (server.home / "identity").read_text().splitlines()[1]
+        headers = []
+
+        def reads(server: Server) -> bool:
+            with Api(server.wait_healthy(60).endpoint) as api, contextlib.suppress(grpc.RpcError):  # a late member is a learner at first
+                headers.append(api.range(b"k").header)
+                return True
+            return False
+
+        for server in servers:
+            wait_until(lambda one=server: reads(one), "a linearizable read", 60)
+        self.assertEqual(len({(one.cluster_id, one.revision) for one in headers}), 1)
+        return headers[0]
+
+    def test_each_start_of_a_copy_of_restored_directories_is_another_cluster_with_higher_revisions(self):
+        self.save()
+        servers = self.restored_members()
+        alone = Server(kind="kvd", name="alone", directory=self.directory / "alone", client_port=free_port(), peer_port=free_port())
+        alone.initial_cluster = f"alone=http://127.0.0.1:{alone.peer_port}"
+        self.addCleanup(alone.kill)
+        self.restore(alone)
+        for members in (servers, [alone]):
+            for server in members:
+                shutil.copytree(server.data_dir, server.directory / "copy")
+            first = self.start_together(*members)
+            with Api(members[0].endpoint) as api:
+                seen = api.put(b"k", b"v").header.revision
+            for server in members:
+                server.kill()
+                shutil.rmtree(server.data_dir)
+                (server.directory / "copy").rename(server.data_dir)
+            second = self.start_together(*members)
+            self.assertNotEqual(second.cluster_id, first.cluster_id)
+            with Api(members[0].endpoint) as api, self.assertRaisesRegex(Exception, "compacted"):
+                api.range(b"k", revision=seen + 1)
+
+    def test_a_member_of_an_earlier_restore_of_the_same_backup_does_not_undo_the_next_one(self):
+        self.save()
+        *again, old = servers = self.restored_members()
+        self.start_together(*servers)
+        run("kvctl", "put", "k", "bad", KVCTL_ENDPOINTS=old.endpoint)
+        for server in again:  # one machine after the other
+            server.kill()
             shutil.rmtree(server.data_dir)
-            return found
+            self.restore(server)
+            if server is again[0]:
+                server.start().wait_for_log("which is not from this restore")
+                server.kill()
+        self.start_together(*again)
+        self.assertEqual(self.keys_of(again[0].endpoint), {})
 
-        same = {cluster_id("r0"), cluster_id("r1"), cluster_id("r2", source="-")}
-        self.assertEqual(len(same), 1)
-        others = {(self.server.home / "identity").read_text().splitlines()[1],
-                  cluster_id("r0", "--initial-cluster-token=again"), cluster_id("r0", "--bump-revision=7")}
-        fill(self.server, 1)
-        self.file.unlink()
+    def test_a_majority_is_enough_and_the_last_member_joins_whenever_it_starts(self):
+        fill(self.server, 20)
         self.save()
-        self.assertEqual(len({*same, *others, cluster_id("r0")}), 5)
+        expected = self.keys_of(self.server.endpoint)
+        first, second, late = self.restored_members()
+        first.start().wait_for_log("waiting for a majority of the restored members")
+        first.kill()
+        cluster = self.start_together(first, second).cluster_id
+        late.initial_cluster = f"{late.name}=http://127.0.0.1:{late.peer_port}"  # the directory knows the others
+        self.assertEqual(self.start_together(late).cluster_id, cluster)
+        self.assertEqual(self.keys_of(late.endpoint), expected)
+
+    def test_members_without_data_wait_for_a_restored_one_and_then_join(self):
+        fill(self.server, 20)
+        self.save()
+        expected = self.keys_of(self.server.endpoint)
+        first, second, empty = self.restored_members()
+        for server in (second, empty):
+            shutil.rmtree(server.data_dir)
+            server.flags = ("--bootstrap-expect=2",)
+        first.start().wait_for_log("waiting for a majority of the restored members")
+        for server in (second, empty):
+            server.start()
+        for server in (second, empty):
+            server.wait_for_log("a majority of the restored members has yet to start")
+        second.kill()
+        shutil.rmtree(second.data_dir)
+        self.restore(second)
+        self.start_together(second)
+        self.assertEqual(self.keys_of(empty.wait_healthy(60).endpoint, serializable=True), expected)
+
+    def test_only_members_with_the_same_backup_and_options_form_a_cluster(self):
+        self.save()
+        first, second, _ = self.new_members(self.directory)
+        self.restore(first)
+        for server in (first, second):
+            self.addCleanup(server.kill)
+        first.start()
+        for more in (("--initial-cluster-token=other",), ("--bump-revision=7",), ("--cluster-id=1f",), ()):
+            if not more:
+                fill(self.server, 1)
+                self.file.unlink()
+                self.save()
+            self.restore(second, *more)
+            second.start().wait_for_log("was restored from another backup, or with other options")
+            second.kill()
+            shutil.rmtree(second.directory)
+
+    def test_options_give_an_exact_revision_and_an_exact_id(self):
+        self.save()
+        header = self.start_together(*self.restored_members("--bump-revision=7", "--cluster-id=1f"))
+        self.assertEqual((header.cluster_id, header.revision), (0x1f, 8))
+
+    def test_directories_without_the_record_of_the_restore_start_as_they_are(self):
+        """Older releases write none."""
+        self.save()
+        servers = self.restored_members("--bump-revision=7", "--cluster-id=1f")
+        record = servers[0].home / "founding"
+        record.write_text(record.read_text().replace("keeps revision\n", ""))
+        self.assertEqual(servers[0].start().wait_exit(), DATA)
+        self.assertIn("restore it again", servers[0].log())
+        for server in servers:
+            (server.home / "founding").unlink()
+        header = self.start_together(*servers)
+        self.assertEqual((header.cluster_id, header.revision), (0x1f, 8))
 
     def test_existing_data_is_never_overwritten(self):
         self.save()

@@ -43,11 +43,14 @@ class Names(KvctlTestCase):
         self.call("etcdctl snapshot save b.db")
         self.assertEqual(json.loads(self.call("etcdutl snapshot -w json status b.db"))["revision"], revision)
         live = json.loads(self.call("etcdctl endpoint hashkv -w json"))[0]["HashKV"]
-        self.call("etcdutl snapshot restore b.db --name one --initial-memory-map-size 1")
+        self.call("etcdutl snapshot restore b.db --name one --initial-memory-map-size 1 --bump-revision 0")
         self.assertEqual([path.name for path in (self.directory / "one.etcd").iterdir()], ["member"])
         for source in ("b.db", "one.etcd"):
             self.assertEqual(json.loads(self.call(f"etcdutl hashkv {source} -w json")),
                              {"hash": live["hash"], "hashRevision": revision, "compactRevision": live["compact_revision"]})
+        self.call("etcdutl snapshot restore b.db")
+        jumped = json.loads(self.call("etcdutl hashkv default.etcd -w json"))
+        self.assertGreater(jumped["compactRevision"], revision + 10**9)
         self.call("etcdutl --data-dir two snapshot restore b.db --bump-revision 10 --mark-compacted")
         self.assertEqual(self.call("etcdutl hashkv two").strip().split(", ")[1:], 2 * [str(revision + 10)])
 

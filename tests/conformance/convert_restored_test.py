@@ -9,6 +9,8 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import testenv
+from api import Api
 from cluster import Cluster
 from etcd_snapshot_test import run
 from move_test import CONFIG, NO_INPUT, become, files_in, move_stopped, put, state, wait_healthy
@@ -55,6 +57,19 @@ class ConvertRestored(unittest.TestCase):
         log = f"--wal-dir={self.server.directory / 'other disk'}"
         self.restore(log)
         self.assert_serves(3, OPTION, log, "--initial-cluster-state=existing")
+
+    def test_the_revision_jumps_unless_etcdutl_has_increased_it(self):
+        def revision(*more) -> int:
+            self.restore(*more)
+            self.assert_serves(3, OPTION)
+            with Api(self.server.endpoint) as api:
+                return api.put(b"later", b"").header.revision
+
+        first = revision()
+        self.assertGreater(first, 10**9)
+        self.assertGreater(revision(), first + 1)
+        if testenv.etcd_is("3.7"):
+            self.assertEqual(revision("--bump-revision=100", "--mark-compacted"), 105)
 
     def test_nothing_is_converted_beside_the_log_of_an_earlier_member(self):
         log = f"--wal-dir={self.server.directory / 'other disk'}"

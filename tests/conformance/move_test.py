@@ -510,11 +510,12 @@ class ThreeMembers(unittest.TestCase):
                 file = server.directory / "etcd.yml"
                 file.write_text("".join(option[2:].replace("=", ": ", 1) + "\n" for option in server.command()[1:]))
                 printed = from_guide("kvd move --config-file", server, {"/etc/etcd/etcd.yml": file})
-                self.assertIn(f"up to revision {before['revision']}.", printed)
+                self.assertIn(f"At revision {before['revision']}, etcd's database and its copy both have the hash", printed)
             become("kvd", *servers)
             wait_healthy(*servers)
             self.assertEqual([state(server)["keys"] for server in servers], [before["keys"]] * 3)
-            self.assertIn(f"have the hash {state(servers[0])['hash']}.", printed)
+            [(revision, _)] = {(found["revision"], found["hash"]) for found in map(state, servers)}
+            self.assertGreater(revision, before["revision"] + 10**9)
 
             put(servers[0], b"new", 3)
             after = state(servers[0])

@@ -337,10 +337,11 @@ class Life(Operator):
         self.connect_to_remote(first)
         first.path("/root/key.txt").write_text(self.home.path("/root/key.txt").read_text())
         first.type(BACKUP_GUIDE.command("export RCLONE_CONFIG"))
-        restored = first.type(adapt(BACKUP_GUIDE.command("kvsnap restore s3:"), {"--name a": "--name default", " a=": " default="}))
-        # The remote does not show that the old cluster is lost, so kvsnap asks which one is meant.
-        self.history = "--history " + re.search(r"member \w+ of cluster (\w+)", restored)[1]
+        first.type(adapt(BACKUP_GUIDE.command("kvsnap restore s3:"), {"--name a": "--name default", " a=": " default="}))
         first.type(BACKUP_GUIDE.command("systemctl enable"))
+        # The remote does not show that the old cluster is lost, so kvsnap asks which one is meant.
+        identity = first.run("cat /var/lib/kvd/member/snap/db/identity")
+        self.history = "--history " + re.search(r"cluster 0*(\w+)", identity)[1]
         for name, host in hosts.items():
             first.type(adapt(BACKUP_GUIDE.command("kvctl member add"), {" b ": f" {name} ", "10.0.0.2": host.address}))
             host.type(BACKUP_GUIDE.command("systemctl enable"))

@@ -91,7 +91,7 @@ class KubeadmSteps(unittest.TestCase):
         """restore.snap must have these objects."""
         stop, restore = self.blocks("Restore the whole cluster")
         self.type(stop)
-        self.type(restore.replace("restore-1", f"restore-{time.time_ns()}"))
+        self.type(restore)
         self.assert_works_with(objects)
 
     def restore(self) -> None:

@@ -2,6 +2,7 @@
 """A database is used only with its own log, by kvd and by the tools, and on ordinary machines."""
 
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -14,7 +15,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 import testenv
 from api import CHANNEL_OPTIONS, Api, grpc
 from api import rpc_pb2 as pb
-from first_start_test import identity, prepared_cluster, serve
+from first_start_test import prepared_cluster, serve
 from lost_data_test import DATA, remove
 from mounts import enter_namespace
 from waiting import wait_until
@@ -295,7 +296,7 @@ class Restores(Base):
         wait_until(lambda: self.server.metric("kvd_command_version") >= 8, "values are compressed")
         with Api(self.server.endpoint) as api:
             api.put(b"pod", b"k8s\0" + b"".join(b"name: container-%d\n" % number for number in range(300)))
-        clusters = []
+        sources = []
         for number, (agent, is_piped) in enumerate((("0.4", False), ("0.4", True), ("0.2", False), ("0.2", True), ("0.1", False))):
             options = [*CHANNEL_OPTIONS, ("grpc.primary_user_agent", f"kvd-client/{agent}")]
             with Api(self.server.endpoint) as api, grpc.insecure_channel(self.server.endpoint, options=options) as channel:
@@ -305,9 +306,9 @@ class Restores(Base):
             self.stranger.directory = self.work / f"restored-{number}"
             self.tool("kvsnap", "restore", "-" if is_piped else self.work / "backup", "--data-dir", self.stranger.data_dir, "--name=a",
                       "--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2", given=backup if is_piped else b"")
-            clusters.append(identity(self.stranger)["cluster"])
-        self.assertEqual([cluster == clusters[0] for cluster in clusters], [True, True, False, False, False])
-        self.assertEqual(len(set(clusters)), 2)
+            sources.append(re.search(r"source (\w+)", (self.stranger.home / "founding").read_text())[1])
+        self.assertEqual([source == sources[0] for source in sources], [True, True, False, False, False])
+        self.assertEqual(len(set(sources)), 2)
 
 
 class Machines(Base):

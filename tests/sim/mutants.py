@@ -86,7 +86,8 @@ def write(path: Path, content: bytes) -> None:
 
 def program_of(scenario: str) -> str:
     programs = {"": "sim", "Backups": "sim_backups_test", "MixedParts": "sim_directory_test", "All/Procedures": "sim_directory_test",
-                "SimulatedNodes": "sim_nodes_test"}
+                "SimulatedNodes": "sim_nodes_test",
+                "RestoredMembers": "sim_directory_test"}
     return programs.get(scenario.partition(".")[0], "sim_scenarios_test")
 
 

@@ -40,7 +40,6 @@ Outcome<void> etcdutl_restore(const ParsedOptions& parsed) {
       settings.emplace(option.name,
                        Setting{.value = parsed.text(option.name), .origin = parsed.origin(option.name)});
   }
-  settings.try_emplace("bump-revision", Setting{.value = "0", .origin = "--bump-revision"});
   if (parsed.text("data-dir").empty() && !parsed.is_set("output-dir"))
     settings["data-dir"] = {.value = parsed.text("name") + ".etcd", .origin = "--data-dir"};
   const ParsedOptions options(std::move(settings), {kRestoreOptions, kEtcdutlCommon}, parsed.arguments());
@@ -105,13 +104,12 @@ Outcome<void> etcdutl_version(const ParsedOptions& /*parsed*/) {
 }
 
 constexpr auto kEtcdutlCommands = std::to_array<Command>({
-    {.spec =
-         {.name = "snapshot restore",
-          .arguments = "SNAPSHOT",
-          .summary = "Create the data directory of a member of a new cluster",
-          .details =
-              "This is kvsnap restore with two other defaults: --data-dir NAME.etcd and --bump-revision 0.",
-          .options = kEtcdutlRestore},
+    {.spec = {.name = "snapshot restore",
+              .arguments = "SNAPSHOT",
+              .summary = "Create the data directory of a member of a new cluster",
+              .details = "This is kvsnap restore with the default --data-dir NAME.etcd. Unlike etcd's tool, "
+                         "it increases\nthe revision unless --bump-revision is 0.",
+              .options = kEtcdutlRestore},
      .run = etcdutl_restore},
     {.spec = {.name = "snapshot status",
               .arguments = "FILE",

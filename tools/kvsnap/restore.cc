@@ -1,12 +1,11 @@
 // kvsnap restore: creates the data directories of a new cluster from a snapshot.
 #include <leveldb/env.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <filesystem>
 #include <iostream>
-#include <map>
 #include <set>
-#include <sstream>
 #include <string>
 #include <vector>
 
@@ -17,7 +16,11 @@
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/machine/tables/ids.h"
 #include "libkv/machine/tables/member_table.h"
+#include "libkv/member/restored_start.h"
+#include "libkv/mvcc/rows/recover.h"
+#include "libkv/mvcc/storage/database.h"
 #include "libkv/snapshot/format.h"
+#include "libraft/base/checksum.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/wall_clock.h"
 #include "libraft/core/membership.h"
@@ -26,7 +29,6 @@
 #include "tools/backups/backups.h"
 #include "tools/backups/input.h"
 #include "tools/backups/new_directory.h"
-#include "tools/backups/variant.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/cluster/id.h"
@@ -38,21 +40,25 @@ namespace tools::kvsnap {
 namespace {
 
 struct NewCluster {
-  std::uint64_t id = 0;
+  std::uint64_t id = 0;               ///< provisional, unless it is that of --cluster-id
   InitialCluster initial;             ///< the names and the peer URLs of all members
   std::vector<std::string> restored;  ///< the names of the members whose directories are to be created
+  /// The same for all members of this restore. Their IDs follow from it, and so differ from those of the old
+  /// cluster, although the URLs may be the same.
+  std::string token;
 
   [[nodiscard]] std::uint64_t member_id(const std::string& name) const {
-    // The IDs differ from those of the old cluster, although the URLs may be the same.
-    return kv::member_id(initial.at(name), id_text(id));
+    return kv::member_id(initial.at(name), token);
+  }
+  /// In ascending order, and without names: a member announces its own through the log once it has started.
+  [[nodiscard]] std::vector<kv::MemberInfo> members() const {
+    std::vector<kv::MemberInfo> all;
+    for (const auto& [name, urls] : initial)
+      all.push_back({.id = raft::NodeId(member_id(name)), .peer_urls = urls});
+    std::ranges::sort(all, {}, &kv::MemberInfo::id);
+    return all;
   }
 };
-
-using kv::backup::kFixedIncrease;
-
-std::int64_t fixed_increase(const ParsedOptions& parsed) {
-  return parsed.is_set("bump-revision") ? parsed.number("bump-revision") : kFixedIncrease;
-}
 
 bool restores_all(const ParsedOptions& parsed) {
   return !parsed.text("output-dir").empty();
@@ -102,21 +108,11 @@ Outcome<InitialCluster> read_members(const ParsedOptions& parsed) {
   return std::move(*members);
 }
 
-/// Members that are restored one by one cannot draw an ID. They compute it from all that determines their
-/// state, so those that were given different backups or options do not accept each other.
-std::uint64_t derive_cluster_id(const ParsedOptions& parsed, const InitialCluster& members,
-                                const kv::SnapshotHeader& backup, const std::string& variant) {
-  std::vector<std::string> peers;
-  for (const auto& [name, urls] : members) peers.push_back(comma_list(sorted(urls)) + " ");
-  std::ostringstream state;
-  state << backup.cluster_id << ' ' << backup.last.index.value() << ' ' << backup.last.term.value() << ' '
-        << backup.revision << ' ' << fixed_increase(parsed) << ' ' << parsed.is_on("mark-compacted") << ' '
-        << parsed.text("initial-cluster-token") << variant;
-  std::cerr
-      << "kvsnap: warning: without --cluster-id, the ID of the cluster follows from the backup and the "
-         "options. If this backup was restored like this before, members of that cluster could join the "
-         "new one: delete their data, or use a new --initial-cluster-token on all machines\n";
-  return kv::member_id(peers, state.str());
+/// Members that are restored one by one have only the backup and the options in common.
+std::string common_token(const ParsedOptions& parsed, const kv::SnapshotHeader& backup) {
+  return id_text(backup.cluster_id) + " " + std::to_string(backup.last.index.value()) + " " +
+         std::to_string(backup.last.term.value()) + " " + std::to_string(backup.revision) + " " +
+         parsed.text("initial-cluster-token");
 }
 
 /// Returns the ID in --cluster-id, or else a random one.
@@ -128,23 +124,6 @@ Outcome<std::uint64_t> read_cluster_id(const ParsedOptions& parsed) {
   return id;
 }
 
-/// Returns by how much a restore increases `revision`. `now` is in milliseconds since 1970. Warns if a later
-/// restore could hand out the same revisions.
-std::int64_t revision_increase(const ParsedOptions& parsed, const NewCluster& cluster, std::int64_t revision,
-                               std::uint64_t now) {
-  if (parsed.is_set("bump-revision")) return fixed_increase(parsed);
-  const auto by_clock = kv::backup::increase_by_clock(revision, now);
-  const bool is_alone = cluster.restored.size() == cluster.initial.size();
-  if (by_clock && is_alone) return *by_clock;
-  std::cerr
-      << "kvsnap: warning: the revision is increased by " << kFixedIncrease << ", because "
-      << (is_alone ? "the clock of this machine is behind it" : "the members are restored one by one")
-      << ". If this cluster was restored before, its revisions are used again, and watchers can miss changes";
-  if (by_clock) std::cerr << ": use --output-dir, or on all machines --bump-revision " << *by_clock;
-  std::cerr << '\n';
-  return kFixedIncrease;
-}
-
 /// Returns the command that starts a member with the restored directory.
 std::string start_command(const NewCluster& cluster, const std::string& name, const std::string& directory) {
   const std::string urls = shell_word(comma_list(cluster.initial.at(name)));
@@ -154,17 +133,17 @@ std::string start_command(const NewCluster& cluster, const std::string& name, co
 
 kv::SnapshotRewriter rewriter_for(const ParsedOptions& parsed, const NewCluster& cluster,
                                   std::int64_t revision) {
-  kv::SnapshotRewriter rewriter{.first = kv::kBootstrapEntry,
-                                .configuration = {.index = kv::kBootstrapEntry.index},
-                                .members = {},
-                                .bump = revision_increase(parsed, cluster, revision, raft::wall_clock_now()),
-                                .mark_compacted = parsed.is_on("mark-compacted")};
-  std::map<raft::NodeId, std::vector<std::string>> by_id;
-  for (const auto& [name, urls] : cluster.initial) by_id[raft::NodeId(cluster.member_id(name))] = urls;
-  for (const auto& [id, urls] : by_id) {
-    rewriter.configuration.members.voters.push_back(id);
-    // A member announces its name through the log once it has started.
-    rewriter.members.push_back(kv::member_row({.id = id, .name = "", .peer_urls = urls}));
+  kv::SnapshotRewriter rewriter{
+      .first = kv::kBootstrapEntry,
+      .configuration = {.index = kv::kBootstrapEntry.index},
+      .members = {},
+      .bump = parsed.is_set("bump-revision")
+                  ? parsed.number("bump-revision")
+                  : kv::member::increase_for_restore(revision, raft::wall_clock_now()),
+      .mark_compacted = parsed.is_on("mark-compacted")};
+  for (const kv::MemberInfo& member : cluster.members()) {
+    rewriter.configuration.members.voters.push_back(member.id);
+    rewriter.members.push_back(kv::member_row(member));
   }
   return rewriter;
 }
@@ -188,6 +167,29 @@ Outcome<kv::SnapshotHeader> write_databases(Input& input, const ParsedOptions& p
   return header;
 }
 
+/// Returns what the first start needs to know, except for the owner. The source has the hash chain of the
+/// records, which differs between backups of one state if a server has decompressed the values for one.
+Outcome<kv::member::RestoreRecord> describe_restore(const ParsedOptions& parsed, const NewCluster& cluster,
+                                                    const kv::SnapshotHeader& backup,
+                                                    const kv::DataDirectory& directory) {
+  const auto env = raft::make_disk_env({});
+  TRY_ASSIGN(const auto state,
+             kv::Database::open(env.get(), kv::state_path(directory.states(), kv::kBootstrapEntry.index),
+                                kv::Database::Access::kRead));
+  TRY_ASSIGN(const kv::EndMark mark, kv::last_mark(*state->snapshot()));
+  kv::member::RestoreRecord record{.members = cluster.members(),
+                                   .revision = mark.revision,
+                                   .keeps_cluster = !parsed.text("cluster-id").empty(),
+                                   .keeps_revision = parsed.is_set("bump-revision")};
+  std::string source =
+      common_token(parsed, backup) + " " + std::to_string(mark.chain) + " " + std::to_string(mark.live_keys);
+  for (const kv::MemberInfo& member : record.members) source += " " + id_text(member.id.value());
+  if (record.keeps_revision)
+    source += " revision " + std::to_string(mark.revision) + " " + std::to_string(mark.compacted);
+  record.source = raft::checksum(source);
+  return record;
+}
+
 /// `parent` is the directory of --data-dir or --output-dir.
 std::string directory_of(const std::string& name, const std::string& parent, const ParsedOptions& parsed) {
   return restores_all(parsed) ? parent + "/" + name : parent;
@@ -199,6 +201,7 @@ Outcome<kv::SnapshotHeader> create_members(Input& input, const ParsedOptions& pa
                                            const NewCluster& cluster, const std::string& parent,
                                            const std::string& log) {
   const kv::DataDirectory first(directory_of(cluster.restored.front(), parent, parsed), log);
+  TRY_ASSIGN(const kv::SnapshotHeader backup, input.header());
   kv::SnapshotHeader header;
   for (const std::string& name : cluster.restored) {
     const kv::DataDirectory directory(directory_of(name, parent, parsed), log);
@@ -210,10 +213,12 @@ Outcome<kv::SnapshotHeader> create_members(Input& input, const ParsedOptions& pa
       TRY(kv::link_tree(first.files(), first.log(), directory.log()));
     }
   }
+  TRY_ASSIGN(kv::member::RestoreRecord record, describe_restore(parsed, cluster, backup, first));
   for (const std::string& name : cluster.restored) {
-    const kv::Identity owner{cluster.id, cluster.member_id(name)};
-    const kv::DataDirectory directory(directory_of(name, parent, parsed), log);
-    TRY(kv::MemberFiles(directory).end_restore(owner, kv::draw_id(), kv::kBootstrapEntry.index));
+    record.owner = {cluster.id, cluster.member_id(name)};
+    const kv::MemberFiles member(kv::DataDirectory(directory_of(name, parent, parsed), log));
+    TRY(member.write(raft::kFoundingFile, encode_restore_record(record)));
+    TRY(member.end_restore(record.owner, kv::draw_id(), kv::kBootstrapEntry.index));
   }
   return header;
 }
@@ -222,7 +227,8 @@ void print_result(std::ostream& out, const ParsedOptions& parsed, const NewClust
                   const std::string& parent, const kv::SnapshotHeader& header) {
   for (const std::string& name : cluster.restored) {
     out << directory_of(name, parent, parsed) << ": member " << id_text(cluster.member_id(name))
-        << " of cluster " << id_text(cluster.id) << ", revision " << header.revision
+        << (parsed.text("cluster-id").empty() ? " of a new cluster" : " of cluster " + id_text(cluster.id))
+        << ", revision " << header.revision << (parsed.is_set("bump-revision") ? "" : " or higher")
         << (header.compacted == header.revision ? ", older revisions marked as compacted\n" : "\n");
   }
   if (!restores_all(parsed)) return;
@@ -287,6 +293,7 @@ Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Tria
   NewCluster cluster;
   TRY_ASSIGN(cluster.initial, read_members(parsed));
   TRY_ASSIGN(cluster.id, read_cluster_id(parsed));
+  cluster.token = id_text(cluster.id);
   for (const auto& [name, urls] : cluster.initial) {
     if (restores_all(parsed) || name == parsed.text("name")) cluster.restored.push_back(name);
   }
@@ -331,11 +338,7 @@ Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Tria
     TRY_ASSIGN(input, open_snapshot(parsed, source));
     if (!target.time && !target.revision) TRY(input->check_whole(Use::kCopy));
     TRY_ASSIGN(const kv::SnapshotHeader old, input->header());
-    if (is_one_of_several && parsed.text("cluster-id").empty()) {
-      TRY_ASSIGN(const std::string variant,
-                 is_from_etcd(source) ? Outcome<std::string>() : read_variant(input, work));
-      cluster.id = derive_cluster_id(parsed, cluster.initial, old, variant);
-    }
+    if (is_one_of_several && parsed.text("cluster-id").empty()) cluster.token = common_token(parsed, old);
   }
   const std::string new_log = is_log_beside && !fills_member ? directory.partial() + "/wal" : log.partial();
   // Declared after the directories, so that its database is closed before they are removed.

@@ -293,11 +293,17 @@ raft::Result<Converted> convert(const EtcdMember& from, const std::vector<Member
   }
   RETURN_IF_ERROR(apply_log(from, database, *machine));
   RETURN_IF_ERROR(machine->sync());
+  bool ends_with_bump = false;
+  RETURN_IF_ERROR(for_each(database, etcd::kKeyBucket, [&](std::string_view, std::string_view value) {
+    ends_with_bump = value.empty();
+    return raft::Result<void>();
+  }));
   return Converted{.stored_revision = (*hashed)->revision,
                    .hash = expected,
                    .revision = machine->view().revision(),
                    .applied = machine->applied(),
-                   .users = describe_users(*machine->auth())};
+                   .users = describe_users(*machine->auth()),
+                   .ends_with_bump = ends_with_bump};
 }
 
 }  // namespace kv::move

@@ -59,6 +59,7 @@ struct Converted {
   std::int64_t revision = 0;         ///< after the requests in the log
   raft::EntryId applied;             ///< the entry after which the log of kvd must begin
   std::string users;                 ///< see describe_users()
+  bool ends_with_bump = false;       ///< the last revision is from --bump-revision of etcdutl
 };
 
 /// Returns a line that changes with each change of users, roles and authentication.

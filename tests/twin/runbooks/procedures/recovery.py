@@ -5,7 +5,7 @@ from runbooks.machines import flags, require
 
 
 def restore(lab):
-    """Restore a snapshot on each member, and start them without the initial options. Revisions stay the same."""
+    """Restore a snapshot on each member, and start them without the initial options."""
     cluster = lab.cluster()
     revision = lab.revision()
     lab.backup(cluster[0])
@@ -16,8 +16,9 @@ def restore(lab):
     lab.restore(cluster, "--initial-cluster-token second")
     for one in cluster:
         one.launch("etcd " + flags({name: value for name, value in one.options.items() if not name.startswith("initial_")}))
-    lab.until("etcdctl get app/1 -w json | jq .header.revision", f"^{revision}$")
     lab.check(cluster)
+    if not lab.attempt("read at the revision of the backup", lab.run, f"etcdctl get app/1 --rev {revision}"):
+        require(lab.revision() > revision, "the revision has gone back")
 
 
 def other_machines(lab):

@@ -1,0 +1,384 @@
+#include "libkv/member/restored_start.h"
+
+#include <algorithm>
+#include <chrono>
+#include <list>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <tuple>
+#include <utility>
+
+#include "libkv/backup/catalog.h"
+#include "libkv/machine/states/state_directory.h"
+#include "libkv/member/advice.h"
+#include "libkv/member/cluster_config.h"
+#include "libkv/member/last_start.h"
+#include "libkv/member/resync.h"
+#include "libkv/snapshot/snapshot_rewriter.h"
+#include "libraft/base/bytes.h"
+#include "libraft/base/check.h"
+#include "libraft/base/escape.h"
+#include "libraft/cluster/peer_schemes.h"
+#include "libraft/cluster/peers.h"
+#include "libraft/directory/checked_text.h"
+#include "libraft/disk/fail_stop_env.h"
+#include "libraft/membership/reconfiguration.h"
+
+namespace kv::member {
+namespace {
+
+using raft::ErrorCode;
+using raft::fail;
+using raft::format_hex;
+
+constexpr std::string_view kRestoreRecordHead = "kvd restore, format 1\n";
+
+/// The interval between requests to a member that is at its first start too, and to any other.
+constexpr std::chrono::milliseconds kDrawInterval{50};
+constexpr std::chrono::milliseconds kSearchInterval{500};
+/// How long a member that may have founded the cluster must be silent before the others go on without it.
+constexpr std::chrono::seconds kFounderSilenceMax{20};
+constexpr std::chrono::seconds kDrawLogInterval{10};
+
+raft::Result<RestoreRecord> decode_restore_record(std::string_view text) {
+  ASSIGN_OR_RETURN(const std::string_view lines,
+                   raft::checked_lines(text, kRestoreRecordHead, raft::kFoundingFile));
+  RestoreRecord record;
+  for (const std::string_view line : raft::split_list(lines, '\n')) {
+    auto words = raft::split_list(line, ' ');
+    words.resize(3);
+    const std::uint64_t first = raft::parse_number<std::uint64_t>(words[1], 16).value_or(0);
+    const std::uint64_t second = raft::parse_number<std::uint64_t>(words[2], 16).value_or(0);
+    if (words[0] == "source") record.source = first;
+    if (words[0] == "cluster") record.owner.cluster = first;
+    if (words[0] == "revision") record.revision = static_cast<std::int64_t>(first);
+    if (words[0] == "self") std::tie(record.owner.member, record.nonce) = std::pair(first, second);
+    if (words[0] == "member" && !words[2].empty()) {
+      const auto urls = raft::split_list(line.substr(line.find(' ', words[0].size() + 1) + 1));
+      record.members.push_back({.id = raft::NodeId(first), .peer_urls = {urls.begin(), urls.end()}});
+    }
+    if (words[0] == "founder") record.founders.push_back({raft::NodeId(first), second});
+    record.keeps_cluster |= line == "keeps cluster";
+    record.keeps_revision |= line == "keeps revision";
+    record.is_founded |= line == "founded";
+  }
+  if (text == encode_restore_record(record) && std::ranges::is_sorted(record.founders)) return record;
+  return fail(ErrorCode::kMismatch, raft::kFoundingFile, "has a format that this version does not support");
+}
+
+/// Listens on the peer port and answers the other members, as long as it exists.
+class Draw {
+ public:
+  Draw(const Config& config, RestoreRecord record, raft::LogSink log, const StartProgress& progress)
+      : config_(make_cluster_config(config)),
+        log_(std::move(log)),
+        progress_(progress),
+        self_{raft::NodeId(record.owner.member), record.nonce},
+        members_(record.members),
+        record_(std::move(record)) {}
+
+  raft::Result<void> open();
+  /// Returns the record once the cluster is founded and that is durable, or nothing if this member is late.
+  raft::Result<std::optional<RestoreRecord>> run(const std::stop_token& stop);
+  /// Goes on answering until the other founders know the result. The port is silent while the state is
+  /// opened.
+  void inform_founders();
+
+ private:
+  using Clock = std::chrono::steady_clock;
+
+  struct Peer {
+    raft::NodeId id;
+    std::vector<Url> urls;
+    std::size_t failures = 0;  // after each, its next URL is tried
+    Clock::time_point ask_at;  // the maximum while a request is pending
+    Clock::time_point heard_at;
+    bool is_drawing = false;   // according to its last response
+    bool asks_leader = false;  // the next request is for a list of members that the leader has confirmed
+    std::string problem;
+  };
+
+  void begin_founding(raft::Founders ready_for);
+  raft::Result<void> store();
+  void ask_peers();
+  std::string on_response(Peer& peer, std::string_view bytes, bool has_asked_leader);
+  std::string on_cluster(Peer& peer, const MemberList& list, bool has_asked_leader);
+  std::string respond(std::string_view request);
+  [[nodiscard]] bool is_listed(const Peer& peer) const {
+    return std::ranges::count(record_.founders, peer.id, &raft::Founder::member) != 0;
+  }
+  [[nodiscard]] std::string waits_for() const;
+
+  const raft::ClusterConfig config_;
+  const raft::LogSink log_;
+  const StartProgress& progress_;
+  const raft::Founder self_;
+  const std::vector<MemberInfo> members_;
+  const std::uint64_t join_nonce_ = config_.random();
+  std::optional<raft::Founding> founding_;
+  std::map<raft::Founder, std::int64_t> proposals_;  // of a founder that was faster: the result
+  bool is_late_ = false;
+  std::list<Peer> peers_;  // requests refer to them
+
+  std::mutex mutex_;  // guards changes of the following member, which the thread of the transport reads
+  RestoreRecord record_;
+
+  std::unique_ptr<raft::MemberListClient> client_;
+  std::unique_ptr<raft::PeerTransport> transport_;  // last, because its thread uses the other members
+};
+
+raft::Result<void> Draw::open() {
+  for (const MemberInfo& member : members_) {
+    if (member.id == self_.member) continue;
+    ASSIGN_OR_RETURN(auto urls, raft::urls_to_dial(config_, member.peer_urls));
+    if (!urls.empty())
+      peers_.push_back({.id = member.id, .urls = std::move(urls), .heard_at = config_.now()});
+  }
+  begin_founding(record_.founders);
+  if (members_.size() == 1) return {};
+  ASSIGN_OR_RETURN(auto options, raft::transport_options(config_, {.self = self_.member}, log_));
+  options.member_list = [this](std::string_view request) { return respond(request); };
+  options.verify_peer_hosts = false;  // as in raft::FirstStart: only responses are believed
+  ASSIGN_OR_RETURN(client_, config_.member_list_client(config_.tls));
+  ASSIGN_OR_RETURN(transport_, raft::bind_peer_port(config_, std::move(options)));
+  // With another nonce after a crash, this member would not be found among the founders.
+  RETURN_IF_ERROR(store());
+  return transport_->start([](raft::NodeId, const std::vector<raft::Message>&) {});
+}
+
+void Draw::begin_founding(raft::Founders ready_for) {
+  std::vector<raft::NodeId> ids(members_.size());
+  std::ranges::transform(members_, ids.begin(), &MemberInfo::id);
+  founding_.emplace(ids, raft::FoundingState{.self = self_, .founders = std::move(ready_for)});
+}
+
+raft::Result<std::optional<RestoreRecord>> Draw::run(const std::stop_token& stop) {
+  const auto all_are_due = config_.now() + scaled(config_, config_.wait_for_all);
+  auto log_at = all_are_due;
+  while (!founding_->cluster()) {
+    if (is_late_) return std::nullopt;
+    const std::string text = raft::printable(waits_for());  // has text from other members
+    if (stop.stop_requested()) return fail(ErrorCode::kCancelled, config_.data_dir, text);
+    progress_.waiting(text);
+    const auto now = config_.now();
+    if (now >= log_at + kSearchInterval) {
+      log_event(log_, raft::LogLevel::kWarning, "waiting-for-members", {{"msg", text}});
+      log_at = now + kDrawLogInterval;
+    }
+    const auto is_gone = [&](const Peer& peer) {
+      return is_listed(peer) && !peer.is_drawing && now - peer.heard_at > kFounderSilenceMax;
+    };
+    if (std::ranges::any_of(peers_, is_gone)) begin_founding({});
+    if (now >= all_are_due) founding_->accept((members_.size() / 2) + 1);
+    if (founding_->state().founders != record_.founders) RETURN_IF_ERROR(store());
+    if (!founding_->cluster()) ask_peers();
+  }
+  if (!record_.is_founded) RETURN_IF_ERROR(store());
+  return record_;
+}
+
+/// Makes the state of the founding durable, and only then tells the other members.
+raft::Result<void> Draw::store() {
+  RestoreRecord next = record_;
+  next.founders = founding_->state().founders;
+  next.is_founded = founding_->cluster().has_value();
+  if (next.is_founded) {
+    RAFT_CHECK(std::ranges::count(next.founders, self_) == 1);
+    for (const raft::Founder& founder : next.founders)
+      next.revision = std::max(next.revision, proposals_[founder]);
+  }
+  RETURN_IF_ERROR(config_.directory->write(raft::kFoundingFile, encode_restore_record(next)));
+  const std::lock_guard lock(mutex_);
+  record_ = std::move(next);
+  return {};
+}
+
+void Draw::inform_founders() {
+  const auto until = config_.now() + scaled(config_, config_.wait_for_all);
+  const auto is_waiting = [this](const Peer& peer) { return is_listed(peer) && peer.is_drawing; };
+  while (config_.now() < until && std::ranges::any_of(peers_, is_waiting)) ask_peers();
+}
+
+/// One request to each member at a time, as raft::Founding requires.
+void Draw::ask_peers() {
+  for (Peer& peer : peers_) {
+    if (peer.ask_at > config_.now()) continue;
+    peer.ask_at = Clock::time_point::max();
+    const auto done = [this, &peer](const raft::Result<std::string>& bytes) {
+      const bool has_asked_leader = std::exchange(peer.asks_leader, false);
+      peer.is_drawing = false;
+      peer.problem = bytes ? on_response(peer, *bytes, has_asked_leader) : bytes.error().what;
+      if (!peer.is_drawing) founding_->on_silence(peer.id);
+      if (!bytes) ++peer.failures;
+      peer.ask_at = config_.now() + (peer.is_drawing ? kDrawInterval : kSearchInterval);
+    };
+    client_->request_url(
+        peer.urls[peer.failures % peer.urls.size()],
+        peer.asks_leader ? raft::encode_join_request(join_nonce_) : std::string(kRestoreRequest),
+        request_timeout(config_), done);
+  }
+  client_->run_until(config_.now() + kDrawInterval);
+}
+
+/// Returns why the member does not help to found the cluster, or an empty string.
+std::string Draw::on_response(Peer& peer, std::string_view bytes, bool has_asked_leader) {
+  std::optional<RestoreRecord> other;
+  if (bytes.starts_with(kRestoreRequest)) {
+    raft::ByteReader reader(bytes.substr(kRestoreRequest.size()));
+    if (auto decoded = decode_restore_record(reader.bytes())) other = std::move(*decoded);
+    bytes = reader.rest();
+  }
+  if (other && !other->is_founded) {
+    if (other->source != record_.source) return "it was restored from another backup, or with other options";
+    if (other->owner.member != peer.id.value()) return "another member responds at this address";
+    peer.is_drawing = true;
+    peer.heard_at = config_.now();
+    proposals_[{peer.id, other->nonce}] = other->revision;
+    founding_->on_report(peer.id, {.sender = {peer.id, other->nonce}, .founders = other->founders});
+    return "";
+  }
+  if (founding_->cluster()) return "";
+  if (other && std::ranges::count(other->founders, self_) != 0) {
+    proposals_[{raft::NodeId(other->owner.member), other->nonce}] = other->revision;
+    founding_->on_report(peer.id,
+                         {.cluster = raft::founded_cluster(other->founders), .founders = other->founders});
+    return "";
+  }
+  const auto list = raft::decode_member_list(config_.codec, bytes);
+  return list ? on_cluster(peer, *list, has_asked_leader) : "it has no data";
+}
+
+/// The two kinds of requests alternate, because that member may be restored again meanwhile.
+std::string Draw::on_cluster(Peer& peer, const MemberList& list, bool has_asked_leader) {
+  const std::string text = "it belongs to cluster " + format_hex(list.cluster);
+  const MemberInfo* const self = raft::find_member(list.members, self_.member);
+  if (self == nullptr || !self->name.empty()) {
+    return text + ", which is not from this restore; stop it and restore it too, or, to join that cluster, " +
+           "start this member with an empty data directory";
+  }
+  if (!config_.is_own(*self))
+    return text + "; to join it, set --initial-advertise-peer-urls=" + raft::comma_list(self->peer_urls);
+  is_late_ |= has_asked_leader && list.is_current;
+  peer.asks_leader = !has_asked_leader;
+  return text + ", which this member joins as soon as that has a leader";
+}
+
+/// Called on the thread of the transport. Members without data must learn that they may not found a cluster.
+std::string Draw::respond(std::string_view request) {
+  const std::lock_guard lock(mutex_);
+  const std::string before = request == kRestoreRequest ? encode_restore_response(record_) : "";
+  return before + raft::respond_without_replica(config_.codec, record_.cluster(), members_, request,
+                                                "a majority of the restored members has yet to start");
+}
+
+std::string Draw::waits_for() const {
+  std::string text = "waiting for a majority of the restored members";
+  for (const Peer& peer : peers_) {
+    if (!peer.problem.empty()) text += "; " + raft::comma_list(texts(peer.urls)) + " (" + peer.problem + ")";
+  }
+  return text;
+}
+
+/// Each step can be repeated, and leaves parts that fit together.
+raft::Result<void> enter_cluster(const MemberFiles& member, const RestoreRecord& record) {
+  const DataDirectory& directory = member.directory();
+  const auto env = member.files().member_env({directory.states()}, nullptr);
+  RETURN_IF_ERROR(with_repair_advice(
+      raise_revision(*env, state_path(directory.states(), kBootstrapEntry.index), record.revision), directory,
+      raft::DamagedPart::kState));
+  const Identity identity{.cluster = record.cluster(), .member = record.owner.member};
+  // A log with another owner would be refused. Without one, its lineage shows whose it is.
+  RETURN_IF_ERROR(member.files().remove(MemberFiles::owner_file(member.log())));
+  RETURN_IF_ERROR(directory.replace_identity(identity));
+  return member.record_log(identity);
+}
+
+}  // namespace
+
+std::uint64_t RestoreRecord::cluster() const {
+  return keeps_cluster || !is_founded ? owner.cluster : raft::founded_cluster(founders);
+}
+
+std::string encode_restore_record(const RestoreRecord& record) {
+  std::string text(kRestoreRecordHead);
+  const auto line = [&text](const char* word, std::uint64_t number, const std::string& rest = "") {
+    text.append(word).append(" ").append(format_hex(number, 16)).append(rest.empty() ? "" : " ");
+    text.append(rest).append("\n");
+  };
+  line("source", record.source);
+  line("cluster", record.owner.cluster);
+  line("revision", static_cast<std::uint64_t>(record.revision));
+  line("self", record.owner.member, format_hex(record.nonce, 16));
+  for (const MemberInfo& member : record.members)
+    line("member", member.id.value(), raft::comma_list(member.peer_urls));
+  for (const raft::Founder& founder : record.founders)
+    line("founder", founder.member.value(), format_hex(founder.nonce, 16));
+  if (record.keeps_cluster) text += "keeps cluster\n";
+  if (record.keeps_revision) text += "keeps revision\n";
+  if (record.is_founded) text += "founded\n";
+  return raft::with_checksum_line(text);
+}
+
+raft::Result<std::optional<RestoreRecord>> read_restore_record(const MemberFiles& member) {
+  ASSIGN_OR_RETURN(const auto text, member.read(raft::kFoundingFile));
+  if (!text || text->starts_with("kvd founding")) return std::nullopt;
+  auto record = decode_restore_record(*text);
+  if (record) return std::move(*record);
+  return fail(record.error().code, member.path(raft::kFoundingFile),
+              record.error().what + "; move the data directory away, and restore it again");
+}
+
+std::string encode_restore_response(const RestoreRecord& record) {
+  std::string bytes(kRestoreRequest);
+  raft::ByteWriter(bytes).bytes(encode_restore_record(record));
+  return bytes;
+}
+
+std::int64_t increase_for_restore(std::int64_t revision, std::uint64_t now) {
+  return backup::increase_by_clock(revision, now)
+      .value_or(backup::kFixedIncrease + static_cast<std::int64_t>(now));
+}
+
+raft::Result<RestoredStart> start_restored(const Config& config, const raft::LogSink& log,
+                                           const StartProgress& progress, const std::stop_token& stop) {
+  const MemberFiles member(config.directory());
+  if (!member.has(kRestoredFile) || !member.has(raft::kIdentityFile)) return RestoredStart::kDone;
+  ASSIGN_OR_RETURN(const auto lock, member.directory().lock_log());
+  ASSIGN_OR_RETURN(auto record, read_restore_record(member));
+  ASSIGN_OR_RETURN(const Identity identity, member.identity());
+  // A recovery gives the directory another ID, and a revision of its own.
+  if (!record || (identity != record->owner && identity.cluster != record->cluster()))
+    return RestoredStart::kDone;
+  RETURN_IF_ERROR(check_join_token(config, identity));
+  if (record->is_founded) {
+    RETURN_IF_ERROR(enter_cluster(member, *record));
+    return RestoredStart::kDone;
+  }
+  if (record->nonce == 0) {
+    record->nonce = std::max<std::uint64_t>(config.environment.random(), 1);
+    const auto now = std::chrono::floor<std::chrono::milliseconds>(config.environment.wall_time());
+    const auto increase = backup::increase_by_clock(
+        record->revision, static_cast<std::uint64_t>(now.time_since_epoch().count()));
+    if (!record->keeps_revision) record->revision += increase.value_or(0);
+  }
+  Draw draw(config, *record, log, progress);
+  RETURN_IF_ERROR(draw.open());
+  ASSIGN_OR_RETURN(const auto founded, draw.run(stop));
+  if (!founded) {
+    RETURN_IF_ERROR(record_former_peers(member.directory(), raft::NodeId(identity.member), record->members));
+    RETURN_IF_ERROR(member.order_set_aside());
+    log_event(log, raft::LogLevel::kInfo, "restored-data-set-aside",
+              {{"msg", "the other restored members have started the cluster, so this one joins it"}});
+    return RestoredStart::kIsLate;
+  }
+  RETURN_IF_ERROR(enter_cluster(member, *founded));
+  log_event(log, raft::LogLevel::kInfo, "cluster-restored",
+            {{"cluster", format_hex(founded->cluster())},
+             {"revision", std::to_string(founded->revision)},
+             {"members", std::to_string(founded->founders.size())}});
+  draw.inform_founders();
+  return RestoredStart::kDone;
+}
+
+}  // namespace kv::member

@@ -110,6 +110,7 @@ class OneMember(unittest.TestCase):
                 shown = subprocess.run([testenv.binary("kvd"), "config", "check", "--show", *server.command()[1:]],
                                        capture_output=True, text=True, env=testenv.environment(), check=False).stdout
                 self.assertRegex(shown, r"auto-compaction-retention = 0 +# default of this store")
+                printed = move_stopped(server)
 
                 printed = move_stopped(server)
                 self.assertIn("running kvd", move_stopped(server, "--back", code=UNAVAILABLE))

@@ -13,8 +13,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
-from api import CHANNEL_OPTIONS, Api, grpc
-from api import rpc_pb2 as pb
+from api import Api, grpc
 from first_start_test import prepared_cluster, serve
 from lost_data_test import DATA, remove
 from mounts import enter_namespace
@@ -297,18 +296,15 @@ class Restores(Base):
         with Api(self.server.endpoint) as api:
             api.put(b"pod", b"k8s\0" + b"".join(b"name: container-%d\n" % number for number in range(300)))
         sources = []
-        for number, (agent, is_piped) in enumerate((("0.4", False), ("0.4", True), ("0.2", False), ("0.2", True), ("0.1", False))):
-            options = [*CHANNEL_OPTIONS, ("grpc.primary_user_agent", f"kvd-client/{agent}")]
-            with Api(self.server.endpoint) as api, grpc.insecure_channel(self.server.endpoint, options=options) as channel:
-                api.use_channel(channel)
-                backup = b"".join(part.blob for part in api.maintenance.Snapshot(pb.SnapshotRequest()))
-            (self.work / "backup").write_bytes(backup)
+        for number, (form, is_piped) in enumerate((("kvd", False), ("kvd", True), ("etcd", False))):
+            (self.work / "backup").unlink(missing_ok=True)
+            self.tool("kvctl", "--endpoints", self.server.endpoint, "snapshot", "save", self.work / "backup", "--format", form)
+            backup = (self.work / "backup").read_bytes()
             self.stranger.directory = self.work / f"restored-{number}"
             self.tool("kvsnap", "restore", "-" if is_piped else self.work / "backup", "--data-dir", self.stranger.data_dir, "--name=a",
                       "--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2", given=backup if is_piped else b"")
             sources.append(re.search(r"source (\w+)", (self.stranger.home / "founding").read_text())[1])
-        self.assertEqual([source == sources[0] for source in sources], [True, True, False, False, False])
-        self.assertEqual(len(set(sources)), 2)
+        self.assertEqual([source == sources[0] for source in sources], [True, True, False])
 
 
 class Machines(Base):

@@ -16,8 +16,6 @@
 namespace kv::member {
 namespace {
 
-constexpr std::uint8_t kKeepsHistoryFlag = 2;
-
 std::string describe_cluster(const Config& config) {
   std::vector<std::string> items;
   for (const auto& [name, urls] : config.initial_cluster) {
@@ -108,24 +106,24 @@ raft::ClusterConfig make_cluster_config(const Config& config) {
   return cluster;
 }
 
-std::string encode_formats(const Formats& formats) {
+std::string encode_formats(std::uint32_t command_version) {
   std::string bytes(kFormatsRequest);
   raft::ByteWriter writer(bytes);
-  writer.u32(formats.command_version);
-  writer.u8(formats.keeps_history ? kKeepsHistoryFlag : std::uint8_t{0});
+  writer.u32(command_version);
+  writer.u8(0);
   return bytes;
 }
 
-std::optional<Formats> decode_formats(std::string_view response, std::uint64_t cluster) {
+std::optional<std::uint32_t> decode_formats(std::string_view response, std::uint64_t cluster) {
   if (!response.starts_with(kFormatsRequest)) return std::nullopt;
   raft::ByteReader reader(response.substr(kFormatsRequest.size()));
-  const Formats formats{.command_version = reader.u32(),
-                        .keeps_history = (reader.u8() & kKeepsHistoryFlag) != 0};
+  const std::uint32_t version = reader.u32();
+  static_cast<void>(reader.u8());
   const auto list = raft::decode_member_list(member_codec(), reader.rest());
-  return list && list->cluster == cluster && !list->members.empty() ? std::optional(formats) : std::nullopt;
+  return list && list->cluster == cluster && !list->members.empty() ? std::optional(version) : std::nullopt;
 }
 
-std::optional<Formats> ask_for_formats(const raft::ClusterConfig& config, std::uint64_t cluster) {
+std::optional<std::uint32_t> ask_for_formats(const raft::ClusterConfig& config, std::uint64_t cluster) {
   raft::MemberListQuery query(config, std::string(kFormatsRequest));
   const auto urls = raft::urls_to_dial(config, raft::peer_urls_in_settings(config));
   if (!urls || !query.ask(texts(*urls))) return std::nullopt;

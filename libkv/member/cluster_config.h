@@ -25,18 +25,14 @@ raft::MemberCodec member_codec();
 
 raft::ClusterConfig make_cluster_config(const Config& config);
 
-/// What a new member has to know of its cluster before it stores anything.
-struct Formats {
-  std::uint32_t command_version = 0;
-  bool keeps_history = false;  ///< see Config::compacts_by_default
-};
-
+/// Asks for the command version of the cluster, which a new member has to know before it stores anything.
 inline constexpr std::string_view kFormatsRequest = "\x04";
 /// The response is this, followed by the list of members.
-std::string encode_formats(const Formats& formats);
-/// Returns nothing unless the sender of `response` is a member of `cluster` and has a state.
-std::optional<Formats> decode_formats(std::string_view response, std::uint64_t cluster);
-/// Asks the peers in the settings, and returns the first valid answer of a member of `cluster`.
-std::optional<Formats> ask_for_formats(const raft::ClusterConfig& config, std::uint64_t cluster);
+std::string encode_formats(std::uint32_t command_version);
+/// Returns the command version in `response`, or nothing unless the sender is a member of `cluster` and has a
+/// state.
+std::optional<std::uint32_t> decode_formats(std::string_view response, std::uint64_t cluster);
+/// Asks the peers in the settings for the command version of `cluster`, and returns the first valid answer.
+std::optional<std::uint32_t> ask_for_formats(const raft::ClusterConfig& config, std::uint64_t cluster);
 
 }  // namespace kv::member

@@ -111,24 +111,16 @@ raft::Result<MemberList> Participant::check_owner(const Identity& owner) {
   return same || (!directory_.is_in_use() && !directory_.has_log()) ? initial : known;
 }
 
-/// Whether the history is kept by default belongs to the store, and not to the name under which a member
-/// runs: a store that has been compacted so far must not begin to grow because the program or the leader has
-/// changed. So it is decided when a store is created, recorded in a file, and passed on to each member that
-/// joins. A move from etcd writes that file itself.
 raft::Result<void> Participant::on_identified() {
-  const raft::MemberDirectory& files = *cluster_config().directory;
-  std::optional<Formats> formats;
   if (!list().is_initial_member && directory_.files().has_links() && !directory_.has_log()) {
     RETURN_IF_ERROR(check_ports_for_joining(config_, cluster_config(), list().cluster));
-    formats = ask_for_formats(cluster_config(), list().cluster);
+    if (const auto version = ask_for_formats(cluster_config(), list().cluster))
+      RETURN_IF_ERROR(check_supported(*version, kSupportedVersion));
   }
-  if (formats) RETURN_IF_ERROR(check_supported(formats->command_version, kSupportedVersion));
-  const bool is_new = (!directory_.is_in_use() && !directory_.has_log()) || files.has(kRestoredFile);
-  if (formats ? formats->keeps_history : config_.follows_etcd && is_new) {
-    RETURN_IF_ERROR(files.prepare());
+  const raft::MemberDirectory& files = *cluster_config().directory;
+  const bool creates_store = list().is_initial_member && !directory_.is_in_use() && !directory_.has_log();
+  if (config_.follows_etcd && (creates_store || files.has(kRestoredFile)))
     RETURN_IF_ERROR(files.write(kKeepsHistoryFile, ""));
-  }
-  keeps_history_ = files.has(kKeepsHistoryFile);
   if (const auto restore = read_restore_record(MemberFiles(directory_)).value_or(std::nullopt);
       restore && restore->is_founded && restore->cluster() == list().cluster)
     restore_response_ = encode_restore_response(*restore);
@@ -151,7 +143,7 @@ std::string Participant::respond(std::string_view request) const {
   if (request == kAccessRequest) return encode_access(config_, machine().auth_enabled());
   if (request == kRestoreRequest) return restore_response_;
   if (request != kFormatsRequest) return "";
-  return encode_formats({.command_version = machine().command_version(), .keeps_history = keeps_history_});
+  return encode_formats(machine().command_version());
 }
 
 raft::Result<void> Participant::check_ports_of_cluster() const {
@@ -201,7 +193,12 @@ void Participant::write_last_start_file() {
 
 raft::Result<raft::RunningReplica*> Participant::start_replica() {
   ReplicaServerOptions options = server_options(config_, list(), last_start_.peer_urls);
-  if (keeps_history_ && config_.compacts_by_default) options.auto_compaction = {};
+  options.kept_history = {.is_noted = cluster_config().directory->has(kKeepsHistoryFile),
+                          .applies = config_.compacts_by_default,
+                          .note = [this] {
+                            must_note_history_ = true;
+                            wake();
+                          }};
   if (config_.jwt) {
     ASSIGN_OR_RETURN(options.auth.jwt, Jwt::load(*config_.jwt));
   }
@@ -264,6 +261,11 @@ raft::Result<void> Participant::tick() {
     // If the process crashes before this, the next start finds that the cluster already has the new URLs.
     last_start_.peer_urls.replaces.clear();
     write_last_start_file();
+  }
+  if (must_note_history_.exchange(false)) {
+    // If this fails, the others tell this member again after its next start.
+    if (const auto noted = cluster_config().directory->write(kKeepsHistoryFile, ""); !noted)
+      log_event(log(), raft::LogLevel::kError, "marker-write-failed", {{"error", noted.error().text()}});
   }
   const auto now = config_.environment.now();
   write_peers_if_due(now);

@@ -91,13 +91,13 @@ class Participant final : public raft::Participant {
   Clock::time_point next_publish_;
   std::optional<Clock::time_point> peers_retry_;  // set after a failed write of the file former-peers
   std::chrono::seconds publish_interval_;
-  bool keeps_history_ = false;  // the directory has the file keeps-history
-  bool was_diverged_ = false;   // before this start
+  bool was_diverged_ = false;  // before this start
 
   // Set by other threads.
   std::atomic<bool> peer_urls_updated_ = false;  // the cluster has the new peer URLs
   std::atomic<bool> have_peers_changed_ = false;
-  std::atomic<bool> has_diverged_ = false;  // until on_diverged() has run
+  std::atomic<bool> must_note_history_ = false;  // see KeptHistory
+  std::atomic<bool> has_diverged_ = false;       // until on_diverged() has run
 
   KnownDamage damage_{config_, directory_, std::bind_front(&Participant::verify_log, this),
                       [this] { return machine().stored(); }, log()};

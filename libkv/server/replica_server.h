@@ -16,7 +16,7 @@
 #include "libkv/server/divergence/divergence_detector.h"
 #include "libkv/server/leases/lease_timers.h"
 #include "libkv/server/server.h"
-#include "libkv/server/space/auto_compaction.h"
+#include "libkv/server/space/history_compactor.h"
 #include "libraft/base/log_sink.h"
 #include "libraft/base/waiter.h"
 #include "libraft/disk/disk_env.h"
@@ -53,6 +53,7 @@ struct ReplicaServerOptions {
   /// have enough space, clients cannot add data. Called on the maintenance thread. May be null.
   std::function<std::optional<raft::DiskSpace>()> disk_space;
   AutoCompactionOptions auto_compaction;
+  KeptHistory kept_history;
   /// The interval between progress notifications of a watch stream (ETCD_API.md#progress-notifications). A
   /// random time is added.
   std::chrono::milliseconds watch_progress_interval{600000};

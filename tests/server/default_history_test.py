@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Without a retention in the settings, a store keeps its history if it was created under the name etcd, whoever serves it later."""
 
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -12,6 +13,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
 from api import Api, grpc
+from cluster import Cluster
 from ports import free_port
 from server import Server
 from waiting import wait_until
@@ -60,6 +62,8 @@ class DefaultHistory(unittest.TestCase):
         second.initial_cluster = f"{first.name}=http://127.0.0.1:{first.peer_port},{second.name}={url}"
         second.flags = ("--initial-cluster-state=existing",)
         second.start().wait_healthy(60)
+        marker = "keeps-history"
+        wait_until(lambda: (second.home / marker).exists() == (first.home / marker).exists(), "the first member has told the second")
         wait_until(lambda: kvctl(second, "member", "remove", first.name, check=False).returncode == 0, second.log_tail, seconds=60)
         first.kill()
         return second
@@ -81,8 +85,18 @@ class DefaultHistory(unittest.TestCase):
                       self.later_as(self.handed_over(self.created_as("joined-by-etcd", "kvd"), "etcd"), "etcd")]
         for server in compacting:
             wait_until(lambda server=server: is_compacted(server), f"{server.name} compacts", seconds=180)
+            server.wait_for_log("auto-compaction", "revision")
         for server in keeping:
             self.assertEqual(kvctl(server, "get", "key", "--rev=2").stdout, "key\n1\n", server.name)
+
+    def test_a_member_that_has_lost_its_disk_does_not_decide_anew(self):
+        with Cluster("kvd", 3) as cluster:
+            lost = cluster.follower()
+            lost.kill()
+            shutil.rmtree(lost.data_dir)
+            lost.program = self.programs["etcd"]
+            lost.start().wait_healthy(60)
+            self.assertEqual([server.name for server in cluster.servers if (server.home / "keeps-history").exists()], [])
 
 
 if __name__ == "__main__":

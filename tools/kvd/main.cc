@@ -71,7 +71,7 @@ int exit_code(const raft::Error& error) {
 
 /// Set at the start if the program is called etcd, or kEtcdSwitch is on.
 bool follows_etcd = false;
-/// Whether the log and the exit codes are etcd's. kvd's own commands, which etcd lacks, keep theirs.
+/// Whether the errors and the exit codes are etcd's. kvd's own commands, which etcd lacks, keep theirs.
 bool reports_as_etcd = false;
 
 /// Set once the settings are read, if this process is a server that has log files.
@@ -168,7 +168,7 @@ Outcome<Collected> collect_settings(const std::vector<std::string>& arguments) {
   TRY_ASSIGN(Settings of_file, read_config_file(*settings, warnings));
   Settings fallback = of_file;
   add_service_defaults(fallback, process_environment);
-  if (reports_as_etcd) fallback.try_emplace("log-format", Setting{"json", "the default of etcd"});
+  if (follows_etcd) fallback.try_emplace("log-format", Setting{"json", "the default of etcd"});
   for (std::string& warning : drop_foreign_variables(*settings, fallback))
     warnings.push_back(std::move(warning));
   settings->merge(fallback);

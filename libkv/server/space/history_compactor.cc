@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <utility>
 #include <vector>
 
 #include "libkv/mvcc/revision.h"
@@ -11,21 +12,24 @@ namespace kv {
 namespace {
 
 constexpr int kChecksPerPeriod = 50;
+constexpr std::uint8_t kKeepsHistoryFlag = 1;
 
 }  // namespace
 
 HistoryCompactor::HistoryCompactor(const AutoCompactionOptions& options, MemberContext& context,
-                                   const KvStateMachine& machine, Time now)
+                                   const KvStateMachine& machine, Time now, KeptHistory kept)
     : context_(context),
       machine_(machine),
       check_interval_(options.mode == AutoCompactionOptions::Mode::kPeriodic
                           ? options.period / kChecksPerPeriod
                           : std::chrono::milliseconds::max()),
+      kept_(std::move(kept)),
       inherited_(machine.view().revision()),
       schedule_(options, now) {}
 
 void HistoryCompactor::check(Time now, std::uint64_t wall_time) {
   report_clock(now, wall_time);
+  if (keeps_history_ && kept_.applies) return;
   const ReadView view = machine_.view();
   const auto revision = schedule_.due(
       {.now = now,
@@ -33,7 +37,9 @@ void HistoryCompactor::check(Time now, std::uint64_t wall_time) {
        .compacted = view.compacted_revision(),
        .leads = context_.is_leader(),
        .stored_revision = [&](std::chrono::milliseconds age) { return stored_revision(view, age); }});
-  if (revision) context_.propose(CompactOp{*revision}, [](const auto&) {});
+  if (!revision) return;
+  context_.report(raft::LogLevel::kInfo, "auto-compaction", {{"revision", std::to_string(*revision)}});
+  context_.propose(CompactOp{*revision}, [](const auto&) {});
 }
 
 /// If the wall clock is set forward while the member runs, that is ignored. If it is set back, that counts.
@@ -43,8 +49,10 @@ void HistoryCompactor::report_clock(Time now, std::uint64_t wall_time) {
   const std::uint64_t time =
       std::min(wall_time, first_check_->second + static_cast<std::uint64_t>(elapsed.count()));
   std::string body;
-  raft::ByteWriter(body).u64(time);
-  if (!context_.is_leader())
+  raft::ByteWriter writer(body);
+  writer.u64(time);
+  if (keeps_history_) writer.u8(kKeepsHistoryFlag);
+  if (!context_.is_leader() || keeps_history_)
     context_.send_to_others(context_.members(), {.kind = ComponentMessageKind::kClock, .body = body});
   const std::lock_guard lock(mutex_);
   clocks_[context_.self()] = time;
@@ -54,6 +62,8 @@ void HistoryCompactor::on_message(raft::NodeId from, const ComponentMessage& mes
   raft::ByteReader reader(message.body);
   const std::uint64_t time = reader.u64();
   if (!reader.ok()) return;
+  const bool keeps = !reader.rest().empty() && (reader.u8() & kKeepsHistoryFlag) != 0;
+  if (keeps && !keeps_history_.exchange(true) && kept_.note) kept_.note();
   const std::lock_guard lock(mutex_);
   clocks_[from] = time;
 }

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <mutex>
 
@@ -11,6 +12,19 @@
 #include "libkv/server/space/auto_compaction.h"
 
 namespace kv {
+
+/// A store that was created under the name etcd, or moved from etcd, is only compacted if a retention is set.
+///
+/// This belongs to the store, and not to the name under which a member runs: an upgrade or a change of leader
+/// must neither discard history that was kept, nor let a store grow that was compacted. So a member notes it
+/// when it creates the store, and tells the others along with its time. They note it too. One such member is
+/// enough, as a compaction cannot be undone, and the first one after a start is not due for a minute.
+struct KeptHistory {
+  bool is_noted = false;  ///< in the directory of this member
+  bool applies = false;   ///< the settings of this member have no retention
+  std::function<void()> note =
+      nullptr;  ///< called once, on any thread, when another member has told this one
+};
 
 /// Gives AutoCompaction the age of the revisions, and proposes what it decides.
 ///
@@ -24,7 +38,7 @@ class HistoryCompactor {
 
   /// Does not own its arguments.
   HistoryCompactor(const AutoCompactionOptions& options, MemberContext& context,
-                   const KvStateMachine& machine, Time now);
+                   const KvStateMachine& machine, Time now, KeptHistory kept = {});
 
   /// Must be called regularly, by one thread. `wall_time` is in milliseconds since 1970.
   void check(Time now, std::uint64_t wall_time);
@@ -42,6 +56,8 @@ class HistoryCompactor {
   MemberContext& context_;
   const KvStateMachine& machine_;
   const std::chrono::milliseconds check_interval_;
+  const KeptHistory kept_;
+  std::atomic<bool> keeps_history_ = kept_.is_noted;
   std::atomic<std::int64_t> inherited_;  // the last revision that was on disk at the start, or in a snapshot
   AutoCompaction schedule_;
   std::optional<std::pair<Time, std::uint64_t>> first_check_;  // with its wall time

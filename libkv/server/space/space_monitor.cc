@@ -50,7 +50,7 @@ SpaceMonitor::SpaceMonitor(const SpaceMonitorOptions& options, MemberContext& co
       context_(context),
       machine_(machine),
       disk_(options.disk_space, options.election_timeout, context, machine),
-      compactor_(options.auto_compaction, context, machine, Clock::now()),
+      compactor_(options.auto_compaction, context, machine, Clock::now(), options.kept_history),
       policy_(options.quota_bytes) {
   measure();
 }

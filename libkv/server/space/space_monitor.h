@@ -29,6 +29,7 @@ struct SpaceMonitorOptions {
   std::function<std::optional<raft::DiskSpace>()> disk_space;  ///< see ReplicaServerOptions
   AutoCompactionOptions auto_compaction;
   std::chrono::milliseconds election_timeout{1000};
+  KeptHistory kept_history = {};
 };
 
 /// Thread-safe.

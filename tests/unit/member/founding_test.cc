@@ -35,13 +35,11 @@ std::string content(const std::string& path) {
 
 TEST(Formats, PrecedeTheListOfMembers) {
   const std::string list = raft::encode_member_list(member_codec(), 0xc1, sample_file().members);
-  const std::string bytes = encode_formats({.command_version = 9}) + list;
+  const std::string bytes = encode_formats(9) + list;
   EXPECT_EQ(bytes.substr(0, 6), std::string("\x04\x09\0\0\0\0", 6));
   const auto decoded = decode_formats(bytes, 0xc1);
   ASSERT_TRUE(decoded);
-  EXPECT_EQ(decoded->command_version, 9U);
-  EXPECT_FALSE(decoded->keeps_history);
-  EXPECT_TRUE(decode_formats(encode_formats({.keeps_history = true}) + list, 0xc1).value().keeps_history);
+  EXPECT_EQ(*decoded, 9U);
   EXPECT_FALSE(decode_formats(bytes, 0xc2));
   EXPECT_FALSE(decode_formats(list, 0xc1));
   for (std::size_t size = 0; size < bytes.size(); ++size)

@@ -56,7 +56,7 @@ class NewerClusterClient final : public raft::MemberListClient {
  public:
   void request(const raft::Endpoint&, const std::string& body, std::chrono::milliseconds,
                Done done) override {
-    const std::string formats = encode_formats({.command_version = kSupportedVersion + 1});
+    const std::string formats = encode_formats(kSupportedVersion + 1);
     const MemberList list{.cluster = 0xc1,
                           .members = {{.id = raft::NodeId(1), .peer_urls = {"http://127.0.0.1:1"}}},
                           .is_current = true};

@@ -22,8 +22,8 @@ class CompactorTest : public ::testing::Test {
     context_.leading = true;
   }
 
-  void restart(const AutoCompactionOptions& options = kOneHour) {
-    compactor_.emplace(options, context_, *machine_, steady());
+  void restart(const AutoCompactionOptions& options = kOneHour, KeptHistory kept = {}) {
+    compactor_.emplace(options, context_, *machine_, steady(), std::move(kept));
   }
   [[nodiscard]] HistoryCompactor::Time steady() const {
     return HistoryCompactor::Time(std::chrono::minutes(minute_));
@@ -82,6 +82,28 @@ TEST_F(CompactorTest, RestartsDoNotBeginThePeriodAnew) {
   }
   EXPECT_LE(kept(), 80);
   EXPECT_EQ(least_kept_, 60);
+}
+
+TEST_F(CompactorTest, AStoreThatKeepsItsHistoryIsOnlyCompactedWithARetention) {
+  restart(kOneHour, {.is_noted = true, .applies = true});
+  run(200);
+  EXPECT_EQ(compactions_, 0);
+  restart(kOneHour, {.is_noted = true, .applies = false});
+  run(5);
+  EXPECT_EQ(compactions_, 1);
+}
+
+TEST_F(CompactorTest, OneMemberThatKeepsTheHistoryIsEnough) {
+  int notes = 0;
+  restart(kOneHour, {.applies = true, .note = [&notes] { ++notes; }});
+  run(80);
+  EXPECT_EQ(std::pair(compactions_, notes), std::pair(1, 0));
+  std::string body;
+  raft::ByteWriter(body).u64(wall(0));
+  for (int i = 0; i < 2; ++i)
+    compactor_->on_message(raft::NodeId(3), {.kind = ComponentMessageKind::kClock, .body = body + '\x01'});
+  run(200);
+  EXPECT_EQ(std::pair(compactions_, notes), std::pair(1, 1));
 }
 
 TEST_F(CompactorTest, RestartsDoNotPostponeTheModeRevision) {

@@ -78,7 +78,6 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
   const DataDirectory& directory = member.directory();
   const Identity identity{.cluster = list.cluster, .member = list.self.value()};
   RETURN_IF_ERROR(raft::claim_directory(member, identity));
-  ASSIGN_OR_RETURN(const bool was_copied, member.was_log_copied());
   auto storage = std::make_unique<Storage>();
   Storage& self = *storage;
   self.disk_ = config.environment.disk;
@@ -120,7 +119,7 @@ raft::Result<std::unique_ptr<Storage>> Storage::open(const Config& config, const
   ASSIGN_OR_RETURN(self.machine_,
                    with_repair_advice(open_machine(state, repair), directory, raft::DamagedPart::kState));
   const raft::OpenedParts opened = repair.opened(self.machine_->applied());
-  RETURN_IF_ERROR(raft::accept_parts(member, identity, opened, config.environment.random(), was_copied));
+  RETURN_IF_ERROR(raft::accept_parts(member, identity, opened, config.environment.random()));
   return storage;
 }
 

@@ -43,17 +43,18 @@ Result<void> check_former_cluster(const MemberDirectory& directory) {
 Result<void> claim_directory(const MemberDirectory& directory, const Identity& identity) {
   if (!directory.has(kIdentityFile)) RETURN_IF_ERROR(directory.begin_first_start());
   RETURN_IF_ERROR(directory.claim(identity));
-  return directory.check_log(identity, std::nullopt);
+  RETURN_IF_ERROR(directory.check_log(identity, std::nullopt));
+  // Opening the log removes the evidence, even if the start fails afterwards.
+  ASSIGN_OR_RETURN(const bool is_copy, directory.was_log_copied());
+  return is_copy ? directory.files().write(directory.copied_file(), "") : Result<void>();
 }
 
 Result<void> accept_parts(const MemberDirectory& directory, const Identity& identity,
-                          const OpenedParts& opened, std::uint64_t random, bool is_copy) {
+                          const OpenedParts& opened, std::uint64_t random) {
   RETURN_IF_ERROR(directory.check_log(identity, opened));
   // A member only runs with a log that continues its state.
   RAFT_CHECK(opened.base.index <= opened.applied.index && opened.applied.index <= opened.last);
   RETURN_IF_ERROR(directory.end_procedure());  // a record that is still there is for another member
-  // First, because the next two steps remove the evidence.
-  if (is_copy) RETURN_IF_ERROR(directory.files().write(directory.copied_file(), ""));
   RETURN_IF_ERROR(directory.record_start(random, opened.last));
   return directory.record_log_origin();
 }
@@ -324,7 +325,8 @@ void Participant::maintain_copy() {
           "the files of this member were copied and may lack writes that it has acknowledged, so it votes "
           "only once it has heard from all voting members; start the others"},
          {"action",
-          "if one is lost, and these files are the newest that this member has had, restart it after: rm " +
+          "if one is lost or all run already, and these files are the newest that this member has had, "
+          "restart it after: rm " +
               shell_word(file)}});
   }
 }

@@ -37,9 +37,9 @@ RAFT_EXPORT Result<void> check_former_cluster(const MemberDirectory& directory);
 RAFT_EXPORT Result<void> claim_directory(const MemberDirectory& directory, const Identity& identity);
 
 /// Follows claim_directory(), once the log and the state are open: checks that they belong together, and
-/// records this start in both. `is_copy` is the result of MemberDirectory::was_log_copied().
+/// records this start in both.
 RAFT_EXPORT Result<void> accept_parts(const MemberDirectory& directory, const Identity& identity,
-                                      const OpenedParts& opened, std::uint64_t random, bool is_copy);
+                                      const OpenedParts& opened, std::uint64_t random);
 
 /// With lease reads, a member promises the leader not to vote for an election timeout. If the last start
 /// promised more than this one does, waits until that has passed. Records the promise of this start.

@@ -68,7 +68,7 @@ RoleChange on_vote(Candidate& candidate, SharedState& shared, NodeId from, const
 
 RoleChange answer_vote(SharedState& shared, NodeId from, const RequestVote& request, bool sticks_to_leader) {
   const bool may_vote = !sticks_to_leader || request.transfer || !shared.options.check_quorum;
-  if (shared.copied && shared.membership().is_voter(from)) shared.copied->on_vote_request(from, request);
+  if (shared.copied) shared.copied->on_vote_request(shared.membership(), from, request);
   const bool is_up_to_date =
       is_log_up_to_date(request.last, shared.log.last()) && may_elect(shared, request.term, request.last);
   if (request.pre_vote) {

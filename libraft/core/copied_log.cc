@@ -9,8 +9,8 @@ bool is_log_up_to_date(EntryId candidate, EntryId own) {
   return std::tie(candidate.term, candidate.index) >= std::tie(own.term, own.index);
 }
 
-void CopiedLog::on_vote_request(NodeId voter, const RequestVote& request) {
-  if (!is_in(heard_, voter)) heard_.push_back(voter);
+void CopiedLog::on_vote_request(const Membership& members, NodeId from, const RequestVote& request) {
+  if (members.is_voter(from) && !is_in(heard_, from)) heard_.push_back(from);
   if (is_log_up_to_date(request.last, newest_)) newest_ = request.last;
   highest_term_ = std::max(highest_term_, request.term);
 }

@@ -11,6 +11,9 @@
 // measure for that, because a follower may have committed more than its leader knows. A read index covers
 // these entries too. The member asks for one only after it has accepted a message of the leader, which shows
 // that it has all entries whose acknowledgements that leader still counts.
+//
+// Two cases are beyond these rules: a voter that the copy does not know and that is down, and a deposed
+// leader whose process was frozen, and which the copy therefore still takes for the leader.
 #pragma once
 
 #include <cstdint>
@@ -31,7 +34,8 @@ class CopiedLog {
   /// `first_read_id` must be random, so that no response to another request is taken for one of these.
   explicit CopiedLog(std::uint64_t first_read_id) : first_read_id_(first_read_id) {}
 
-  void on_vote_request(NodeId voter, const RequestVote& request);
+  /// The log of a sender that `members` lacks counts too: it may have become a voter after the copy was made.
+  void on_vote_request(const Membership& members, NodeId from, const RequestVote& request);
   /// Whether a candidate whose log ends with `last` may lead `term` with the help of `self`.
   [[nodiscard]] bool may_elect(const Membership& members, NodeId self, Term term, EntryId last) const;
 

@@ -17,9 +17,6 @@
 
 namespace raft {
 
-/// A member remembers so many terms that are no longer in its log.
-inline constexpr std::size_t kTermStartsMax = 1024;
-
 /// Returns the newest kTermStartsMax of those at or before `last`.
 std::vector<TermStart> term_starts_until(std::span<const TermStart> starts, Index last);
 

@@ -98,4 +98,7 @@ struct TermStart {
   bool operator==(const TermStart&) const = default;
 };
 
+/// A member remembers so many terms that are no longer in its log.
+inline constexpr std::size_t kTermStartsMax = 1024;
+
 }  // namespace raft

@@ -212,6 +212,7 @@ struct FieldReader {
   }
   void count(std::vector<TermStart>& starts) {
     const std::size_t found = begin_list(starts, kTermStartBytes, "more terms than bytes");
+    require(found <= kTermStartsMax, "too many terms");
     if (from.ok()) starts.resize(found);
   }
   void proposals(std::vector<SharedBytes>& payloads) {

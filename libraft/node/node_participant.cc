@@ -342,7 +342,6 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   const Identity owner{.cluster = list().cluster, .member = self().value()};
   ASSIGN_OR_RETURN(const auto founding, read_founding_file(*directory_));
   RETURN_IF_ERROR(claim_directory(*directory_, owner));
-  ASSIGN_OR_RETURN(const bool was_copied, directory_->was_log_copied());
   env_ = directory_->files().member_env({options_.directory, directory_->log()}, descriptor_wait());
   repair_steps().opening_log();
   ASSIGN_OR_RETURN(log_store_,
@@ -377,8 +376,7 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
     requests_.complete(id.number, std::move(result));
   };
   ASSIGN_OR_RETURN(machine_, MemoryStateMachine::open(std::move(machine), state_, applied));
-  RETURN_IF_ERROR(
-      accept_parts(*directory_, owner, repair_steps().opened(machine_->applied()), run_, was_copied));
+  RETURN_IF_ERROR(accept_parts(*directory_, owner, repair_steps().opened(machine_->applied()), run_));
   inodes_ = directory_->inodes();
   // The options could not tell these voters if the file `founding` were lost.
   return has_late_members && machine_->applied() == kInitialBase ? machine_->sync() : Result<void>();

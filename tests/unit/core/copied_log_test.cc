@@ -51,6 +51,13 @@ TEST_F(CopiedMember, VotesOnlyForTheNewestLogOfAllVoters) {
   EXPECT_TRUE(grants(kComplete, 4, kNewest, false));
 }
 
+TEST_F(CopiedMember, RespectsTheLogOfAVoterThatWasAddedAfterTheCopy) {
+  EXPECT_FALSE(grants(NodeId(4), 4, kNewest));
+  EXPECT_FALSE(grants(kComplete, 4, kOwnLast));
+  EXPECT_FALSE(grants(kBehind, 4, kOwnLast));
+  EXPECT_TRUE(grants(NodeId(4), 4, kNewest));
+}
+
 TEST_F(CopiedMember, DoesNotVoteInATermThatAnotherVoterHasSeen) {
   EXPECT_FALSE(grants(kComplete, 6, kOwnLast));
   EXPECT_FALSE(grants(kBehind, 5, kOwnLast, false));

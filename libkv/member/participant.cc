@@ -118,12 +118,13 @@ raft::Result<void> Participant::on_identified() {
       RETURN_IF_ERROR(check_supported(*version, kSupportedVersion));
   }
   const raft::MemberDirectory& files = *cluster_config().directory;
-  const bool creates_store = list().is_initial_member && !directory_.is_in_use() && !directory_.has_log();
-  if (config_.follows_etcd && (creates_store || files.has(kRestoredFile)))
-    RETURN_IF_ERROR(files.write(kKeepsHistoryFile, ""));
+  bool creates_store = list().is_initial_member && !directory_.is_in_use() && !directory_.has_log();
   if (const auto restore = read_restore_record(MemberFiles(directory_)).value_or(std::nullopt);
-      restore && restore->is_founded && restore->cluster() == list().cluster)
+      restore && restore->is_founded && restore->cluster() == list().cluster) {
     restore_response_ = encode_restore_response(*restore);
+    creates_store = files.has(kRestoredFile);
+  }
+  if (creates_store && config_.follows_etcd) RETURN_IF_ERROR(files.write(kKeepsHistoryFile, ""));
   was_diverged_ = cluster_config().directory->has(own_file(kDivergedPrefix));
   return {};
 }

@@ -169,7 +169,9 @@ raft::Result<std::optional<RestoreRecord>> Draw::run(const std::stop_token& stop
     const auto is_gone = [&](const Peer& peer) {
       return is_listed(peer) && !peer.is_drawing && now - peer.heard_at > kFounderSilenceMax;
     };
-    if (std::ranges::any_of(peers_, is_gone)) begin_founding({});
+    // With a chosen ID, a founder that returns would be accepted, although it has drawn another revision.
+    const bool may_give_up = !record_.keeps_cluster || record_.keeps_revision;
+    if (may_give_up && std::ranges::any_of(peers_, is_gone)) begin_founding({});
     if (now >= all_are_due) founding_->accept((members_.size() / 2) + 1);
     if (founding_->state().founders != record_.founders) RETURN_IF_ERROR(store());
     if (!founding_->cluster()) ask_peers();
@@ -261,7 +263,9 @@ std::string Draw::on_cluster(Peer& peer, const MemberList& list, bool has_asked_
     return text + "; to join it, set --initial-advertise-peer-urls=" + raft::comma_list(self->peer_urls);
   is_late_ |= has_asked_leader && list.is_current;
   peer.asks_leader = !has_asked_leader;
-  return text + ", which this member joins as soon as that has a leader";
+  return text +
+         ", which this member joins as soon as that has a leader; if one of its members is lost, restore all "
+         "members again";
 }
 
 /// Called on the thread of the transport. Members without data must learn that they may not found a cluster.
@@ -343,7 +347,9 @@ std::int64_t increase_for_restore(std::int64_t revision, std::uint64_t now) {
 raft::Result<RestoredStart> start_restored(const Config& config, const raft::LogSink& log,
                                            const StartProgress& progress, const std::stop_token& stop) {
   const MemberFiles member(config.directory());
-  if (!member.has(kRestoredFile) || !member.has(raft::kIdentityFile)) return RestoredStart::kDone;
+  // A member that was late keeps the marker until it has a new log.
+  if (!member.has(kRestoredFile) || !member.has(raft::kIdentityFile) || !member.directory().has_log())
+    return RestoredStart::kDone;
   ASSIGN_OR_RETURN(const auto lock, member.directory().lock_log());
   ASSIGN_OR_RETURN(auto record, read_restore_record(member));
   ASSIGN_OR_RETURN(const Identity identity, member.identity());

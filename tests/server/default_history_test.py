@@ -68,6 +68,16 @@ class DefaultHistory(unittest.TestCase):
         first.kill()
         return second
 
+    def restored_as(self, first, program):
+        backup = self.directory / f"{first.name}.snap"
+        kvctl(first, "snapshot", "save", backup)
+        first.kill()
+        server = self.server(f"{first.name}-restored", program)
+        subprocess.run([testenv.binary("kvsnap"), "restore", backup, "--data-dir", server.data_dir, "--name", server.name,
+                        f"--initial-cluster={server.name}=http://127.0.0.1:{server.peer_port}", "--bump-revision=0"],
+                       capture_output=True, env=testenv.environment(), check=True)
+        return server.start().wait_healthy()
+
     def later_as(self, server, program, *flags):
         server.terminate()
         server.program, server.environment, server.flags = self.programs[program], THREE_HOURS_LATER, server.flags + flags
@@ -78,6 +88,7 @@ class DefaultHistory(unittest.TestCase):
             self.skipTest("needs libfaketime, which sanitizers do not work with")
         keeping = [self.later_as(self.created_as("as-etcd", "etcd"), "etcd"),
                    self.later_as(self.created_as("renamed-to-kvd", "etcd"), "kvd"),
+                   self.later_as(self.restored_as(self.created_as("saved-as-kvd", "kvd"), "etcd"), "etcd"),
                    self.later_as(self.handed_over(self.created_as("joined-by-kvd", "etcd"), "kvd"), "kvd")]
         # These start later, so the others have had the time to compact when these have done so.
         compacting = [self.later_as(self.created_as("with-retention", "etcd"), "etcd", "--auto-compaction-retention=1h"),

@@ -131,16 +131,21 @@ std::string start_command(const NewCluster& cluster, const std::string& name, co
          urls + " --initial-advertise-peer-urls " + urls;
 }
 
+std::int64_t provisional_increase(const ParsedOptions& parsed, std::int64_t revision) {
+  if (parsed.is_set("bump-revision")) return parsed.number("bump-revision");
+  // With a chosen ID, the members would accept each other even without a draw, so they need the same
+  // revision.
+  if (!parsed.text("cluster-id").empty()) return kv::backup::kFixedIncrease;
+  return kv::member::increase_for_restore(revision, raft::wall_clock_now());
+}
+
 kv::SnapshotRewriter rewriter_for(const ParsedOptions& parsed, const NewCluster& cluster,
                                   std::int64_t revision) {
-  kv::SnapshotRewriter rewriter{
-      .first = kv::kBootstrapEntry,
-      .configuration = {.index = kv::kBootstrapEntry.index},
-      .members = {},
-      .bump = parsed.is_set("bump-revision")
-                  ? parsed.number("bump-revision")
-                  : kv::member::increase_for_restore(revision, raft::wall_clock_now()),
-      .mark_compacted = parsed.is_on("mark-compacted")};
+  kv::SnapshotRewriter rewriter{.first = kv::kBootstrapEntry,
+                                .configuration = {.index = kv::kBootstrapEntry.index},
+                                .members = {},
+                                .bump = provisional_increase(parsed, revision),
+                                .mark_compacted = parsed.is_on("mark-compacted")};
   for (const kv::MemberInfo& member : cluster.members()) {
     rewriter.configuration.members.voters.push_back(member.id);
     rewriter.members.push_back(kv::member_row(member));

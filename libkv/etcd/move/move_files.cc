@@ -101,7 +101,8 @@ raft::Result<std::string> find_later_writes(const DataDirectory& directory, cons
   std::int64_t converted = 0;
   if (const std::size_t at = record.find(kRevisionBegins); at != std::string::npos)
     std::from_chars(record.data() + at + kRevisionBegins.size(), record.data() + record.size(), converted);
-  if (const std::int64_t revision = state.machine->view().revision(); revision > converted)
+  // A lower revision proves nothing: each member that etcdutl had restored has made a jump of its own.
+  if (const std::int64_t revision = state.machine->view().revision(); revision != converted)
     return "kvd has the revision " + std::to_string(revision) + ", but etcd's files end at " +
            std::to_string(converted);
   const bool has_other_users =

@@ -15,8 +15,9 @@ namespace {
 using UrlsByName = std::map<std::string, std::vector<std::string>>;
 
 constexpr const char* kToTrustNetwork =
-    "If you trust everyone who can reach that port, start kvd with --trusted-network instead. For the "
-    "service:\n  echo KVD_TRUSTED_NETWORK=true >>/etc/default/kvd";
+    "If you trust everyone who can reach that port, start kvd with --trusted-network instead, or with "
+    "KVD_TRUSTED_NETWORK=true, which kvd move --pid needs too. For kvd.service:\n  echo "
+    "KVD_TRUSTED_NETWORK=true >>/etc/default/kvd";
 
 bool is_plain_and_remote(const Url& url) {
   return !url.has_tls() && !is_local_url(url);

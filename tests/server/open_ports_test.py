@@ -175,6 +175,8 @@ class Ports(WithMembers):
         etcd = self.member(kind="etcd").start().wait_healthy()
         self.require_login(etcd)
         move = [testenv.binary("kvd"), "move", *etcd.command()[1:]]
+        by_pid = [testenv.binary("kvd"), "move", f"--pid={etcd.process.pid}"]
+        self.assertEqual(run(*by_pid).returncode, CONFIG)
         for stop in (etcd.terminate, etcd.kill):
             refused = run(*move)
             self.assertEqual((refused.returncode, ADVICE in refused.stderr), (CONFIG, True), refused.stderr)
@@ -185,6 +187,12 @@ class Ports(WithMembers):
         self.assertEqual(self.check(etcd).returncode, CONFIG)
         etcd.flags += (TRUST,)
         self.succeeds(etcd.start().wait_healthy(), "--user=root:secret", "put", "a", "b")
+
+    def test_a_move_of_a_process_takes_the_variable_from_its_own_environment(self):
+        etcd = self.member(kind="etcd").start().wait_healthy()
+        self.require_login(etcd)
+        done = run("env", "KVD_TRUSTED_NETWORK=true", testenv.binary("kvd"), "move", f"--pid={etcd.process.pid}")
+        self.assertEqual(done.returncode, 0, done.stderr)
 
 
 class Packages(WithMembers):

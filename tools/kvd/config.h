@@ -53,7 +53,8 @@ std::optional<Failure> explain_failed_start(const Config& config, const raft::Er
 /// etcd ignores them if there is a file, so a unit that was written for etcd may mean something else here.
 /// Adds a warning for each of them, or an error if one overrides a protection, and an error of the first
 /// start if a new cluster could be founded because of one. `checked` is the result for `settings`, and
-/// `of_file` has the settings of the file alone.
+/// `of_file` has the settings of the file alone. An empty option for a file of settings or certificates is an
+/// error unless it overrides the file.
 void report_contradictions(const Settings& settings, const Settings& of_file, CheckedConfig& checked);
 
 /// Returns the text of --help, for kvd itself or for one of its commands.

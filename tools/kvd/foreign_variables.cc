@@ -71,8 +71,23 @@ bool describes_service(std::string_view name, std::string_view value) {
          (name.ends_with("_PORT") && value.contains("://"));
 }
 
+/// Returns the option whose subject `word` names in other terms, or an empty name. Spelling is a poor guide
+/// for these: client-trusted-ca-file is nearer to the option for peers than to that for clients. Clients have
+/// variables for a CA too, so those count only if this member has a certificate for the same side.
+std::string option_for_subject(const std::string& word, const Settings& settings) {
+  const auto parts = raft::split_list(word, '-');
+  const auto has = [&parts](std::string_view part) { return std::ranges::count(parts, part) > 0; };
+  const std::string side = has("peer") ? "peer-" : "";
+  if (has("data") && (has("path") || has("folder"))) return "data-dir";
+  if (!settings.contains(side + "cert-file") || has("key") || has("dir")) return "";
+  if (has("crl")) return side.empty() ? "client-crl-file" : "peer-crl-file";
+  return has("ca") || has("cacert") ? side + "trusted-ca-file" : "";
+}
+
 /// Returns the option that `word` resembles, or null. Of those that it only extends, the longest counts.
-const OptionSpec* similar_option(const std::string& word) {
+const OptionSpec* similar_option(const std::string& word, const Settings& settings) {
+  if (const std::string name = option_for_subject(word, settings); !name.empty())
+    return option_tables().find(name);
   const std::vector<std::string_view> names = option_tables().names();
   std::string_view near = nearest(word, names);
   if (!near.empty()) return option_tables().find(near);
@@ -115,7 +130,7 @@ void report_unknown_variables(std::span<const std::string> environment, const Se
     std::ranges::replace(word, '_', '-');
     const OptionSpec* const exact = option_tables().find(word);
     if (exact != nullptr && name == variable_of(prefix, word)) continue;
-    const OptionSpec* const meant = exact != nullptr ? exact : similar_option(word);
+    const OptionSpec* const meant = exact != nullptr ? exact : similar_option(word, settings);
     const std::string text = "environment variable " + name + " matches no option";
     if (meant != nullptr && is_lost(*meant, word, value, settings)) {
       checked.errors.push_back(text + "; rename it to " + variable_of(prefix, meant->name) + ", or unset it");

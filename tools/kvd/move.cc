@@ -57,7 +57,11 @@ Outcome<void> use_process(const std::string& pid, std::vector<std::string>& comm
     return refuse_usage("--pid is '" + pid + "', but must be the ID of one process of etcd");
   const std::string process = "/proc/" + pid;
   TRY_ASSIGN(command, read_words(process + "/cmdline"));
-  TRY_ASSIGN(const auto variables, read_words(process + "/environ"));
+  TRY_ASSIGN(auto variables, read_words(process + "/environ"));
+  // etcd was started without those that only kvd needs.
+  for (char** variable = environ; *variable != nullptr; ++variable) {
+    if (std::string_view(*variable).starts_with("KVD_")) variables.emplace_back(*variable);
+  }
   if (::chdir((process + "/cwd").c_str()) != 0) return refuse_errno(kExitNoPermission, process + "/cwd");
   replace_environment(variables);
   return {};

@@ -64,6 +64,12 @@ std::optional<Failure> explain_failed_start(const Config& config, const raft::Er
 }
 
 void report_contradictions(const Settings& settings, const Settings& of_file, CheckedConfig& checked) {
+  for (const auto& [name, setting] : settings) {
+    // The command lines of etcd's installers have such options, but those for kvd have an unset variable.
+    const bool matters = name == "config-file" || (is_protection(name) && name.ends_with("-file"));
+    if (matters && setting.value.empty() && !of_file.contains(name) && !checked.config.follows_etcd)
+      checked.errors.push_back(setting.origin + " is empty; give it a value, or leave it out");
+  }
   if (!settings.contains("config-file")) return;
   std::vector<std::string> reported_elsewhere;
   const Settings used = with_plain_values(settings, reported_elsewhere);

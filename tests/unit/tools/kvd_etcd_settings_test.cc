@@ -296,6 +296,31 @@ TEST(Variables, AMisspeltOneThatMattersIsRefusedWithItsRightName) {
             Lines{"environment variable KVD_LOG_LEVL matches no option and is ignored"});
 }
 
+TEST(Variables, OneThatNamesAProtectionInOtherTermsIsRefusedIfTheMemberLacksIt) {
+  const Lines with_tls{"--listen-client-urls=https://127.0.0.1:2379",
+                       "--advertise-client-urls=https://127.0.0.1:2379", "--cert-file=a.crt",
+                       "--key-file=a.key"};
+  const std::vector<std::array<std::string, 2>> table{{"ETCD_CRL_FILE", "ETCD_CLIENT_CRL_FILE"},
+                                                      {"ETCD_CA_CERT_FILE", "ETCD_TRUSTED_CA_FILE"},
+                                                      {"KVD_CACERT", "KVD_TRUSTED_CA_FILE"},
+                                                      {"ETCD_CLIENT_TRUSTED_CA_FILE", "ETCD_TRUSTED_CA_FILE"},
+                                                      {"ETCD_CLIENT_CA_FILE", "ETCD_TRUSTED_CA_FILE"},
+                                                      {"ETCD_DATA_PATH", "ETCD_DATA_DIR"}};
+  for (const auto& [name, meant] : table) {
+    const Lines errors = from_sources(with_tls, {{name, "file"}}).errors;
+    ASSERT_EQ(errors.size(), 1) << name;
+    EXPECT_TRUE(errors[0].contains("rename it to " + meant + ",")) << errors[0];
+  }
+  accepted(with_tls, {{"ETCD_CACERT", "for-clients.crt"}, {"ETCD_TRUSTED_CA_FILE", "ca.crt"}});
+}
+
+TEST(Variables, AnUnsetOneInTheNameOfAFileIsRefusedUnlessItOverridesASetting) {
+  for (const std::string option : {"--config-file", "--trusted-ca-file", "--client-crl-file"})
+    EXPECT_EQ(from_sources({option + "="}).errors,
+              Lines{option + " is empty; give it a value, or leave it out"});
+  accepted({"--client-crl-file="}, {}, "client-crl-file: revoked.crl");
+}
+
 TEST(Variables, ThoseThatKubernetesInjectsCauseNoWarning) {
   Variables variables;
   for (const std::string service :

@@ -19,10 +19,10 @@ constexpr auto kPemLabels =
     std::to_array<std::string_view>({"CERTIFICATE", "X509 CRL", " KEY", "PARAMETERS", "CERTIFICATE REQUEST"});
 
 struct PemBlock {
-  std::string label;         ///< such as "CERTIFICATE"
-  std::size_t line = 0;      ///< where it begins
-  std::string headers = {};  ///< of an encrypted key, each with its line feed
-  std::string base64 = {};
+  std::string label;     ///< such as "CERTIFICATE"
+  std::size_t line = 0;  ///< where it begins
+  std::string headers;   ///< of an encrypted key, each with its line feed
+  std::string base64;
 };
 using PemBlocks = std::vector<PemBlock>;
 
@@ -67,7 +67,7 @@ std::expected<PemBlocks, std::string> split_pem(std::string_view text) {
         is_disabled |= line.find(kPemBegin) == line.find_first_not_of("# \t") && line.contains(kPemBegin);
         line = {};
       } else if (const auto begun = is_inside ? std::nullopt : take_label(line, kPemBegin)) {
-        blocks.push_back({.label = *begun, .line = number});
+        blocks.push_back({.label = *begun, .line = number, .headers = {}, .base64 = {}});
         is_inside = true;
         is_disabled = false;
       } else if (const auto ended = take_label(line, kPemEnd)) {

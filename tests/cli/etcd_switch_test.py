@@ -132,7 +132,8 @@ class Switch(KvctlTestCase):
         self.assertNotIn("ttl", json.loads(self.call(f"kvctl lease timetolive {lease:x} -w json")))
 
     def test_all_keys_can_be_deleted_as_with_etcdctl(self):
-        for line, more, stdin in (("del", ("", "--prefix"), ""), ("del", ("", "--from-key=true"), ""), ("txn", (), '\ndel "" --prefix\n\n\n')):
+        for line, more, stdin in (("del", ("", "--prefix"), ""), ("del", ("", "--from-key=true"), ""),
+                                  ("txn", (), '\ndel "" --prefix\n\n\n')):
             self.call("etcdctl put left over")
             self.call(f"kvctl {line}", *more, stdin=stdin, code=65 if stdin else USAGE)
             self.call(f"etcdctl {line}", *more, stdin=stdin)

@@ -95,20 +95,30 @@ class MemberInput final : public Input {
 
   [[nodiscard]] bool is_unconfirmed() const override { return !is_confirmed_; }
   [[nodiscard]] Outcome<void> check_whole(Use use) const override {
-    return is_confirmed_ || use == Use::kLook ? Outcome<void>() : refuse_unconfirmed(name());
+    if (is_confirmed_ || use == Use::kLook) return {};
+    // An error of the server, such as a missing login, comes first, because it says more.
+    kv::client::Client member(client_, client_.settings());
+    kv::client::SnapshotDownload download(member);
+    TRY(named(outcome_of(download.next())));
+    return refuse_unconfirmed(name());
   }
 
   Outcome<std::string> next() override {
     for (;;) {
-      auto part = outcome_of(download_.next());
-      if (!part) return refuse(part.error().exit, name() + ": " + part.error().text, part.error().cause);
-      if (!*part && !is_confirmed_) print_warning(name() + kUnconfirmedText);
-      if (!*part) return std::string();
-      if (!(*part)->blob().empty()) return std::move(*(*part)->mutable_blob());
+      TRY_ASSIGN(auto part, named(outcome_of(download_.next())));
+      if (!part && !is_confirmed_) print_warning(name() + kUnconfirmedText);
+      if (!part) return std::string();
+      if (!part->blob().empty()) return std::move(*part->mutable_blob());
     }
   }
 
  private:
+  template <typename Part>
+  [[nodiscard]] Outcome<Part> named(Outcome<Part> part) const {
+    if (!part) return refuse(part.error().exit, name() + ": " + part.error().text, part.error().cause);
+    return part;
+  }
+
   const bool is_confirmed_;
   kv::client::Client client_;
   kv::client::SnapshotDownload download_{client_};

@@ -462,13 +462,20 @@ class Backups(BackupTest):
         self.run_tool("kvsnap", "convert", a.data_dir, other)
         self.assertEqual(set(self.restored(other)), {"stale"})
 
-    def test_a_conversion_does_not_replace_a_later_state_of_its_cluster(self):
-        server, older, file = self.one_member(), self.unused_path(), self.unused_path()
-        for target, key in ((older, "first"), (file, "second"), (file, "third")):
-            put(server, key)
-            self.run_tool("kvsnap", "convert", server.data_dir, target)
-        self.run_tool("kvsnap", "convert", older, file, code=CANT_CREATE)
-        self.assertEqual(set(self.keys_in(file)), {"first", "second", "third"})
+    def test_a_snapshot_is_not_replaced_with_an_earlier_or_empty_state(self):
+        server, reinstalled = self.one_member(), self.members("b")[0].start().wait_healthy(30)
+        for form in ("kvd", "etcd"):
+            older, file = self.unused_path(), self.unused_path()
+            for target, key in ((older, "first"), (file, "second"), (file, "third")):
+                put(server, key)
+                self.run_tool("kvsnap", "convert", server.data_dir, target, "--format", form)
+            kept = file.read_bytes()
+            for source in (older, reinstalled.data_dir):
+                self.run_tool("kvsnap", "convert", source, file, "--format", form, code=CANT_CREATE)
+            save = ("kvctl", "snapshot", "save", file, "--format", form, "--endpoints")
+            self.run_tool(*save, reinstalled.endpoint, code=CANT_CREATE)
+            self.assertEqual(file.read_bytes(), kept)
+            self.run_tool(*save, server.endpoint)
 
     def test_a_learner_gives_a_snapshot(self):
         voter, [learner] = self.one_member(), self.members("b", "--initial-cluster-state=existing")

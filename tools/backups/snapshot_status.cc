@@ -43,6 +43,20 @@ Outcome<kv::EndMark> verify_stream(std::istream& in, SnapshotVerifier& verifier)
 
 }  // namespace
 
+Outcome<void> check_replaces_no_later_state(const std::string& path, std::int64_t revision) {
+  if (std::error_code ignored; !std::filesystem::is_regular_file(path, ignored)) return {};
+  std::int64_t kept = 0;  // a file that is no snapshot may be replaced
+  if (is_from_etcd(path)) {
+    kept = kv::read_etcd_status(path).value_or(kv::EtcdStatus()).revision;
+  } else if (const auto file = open_input(path)) {
+    kept = (*file)->header().value_or(kv::SnapshotHeader()).revision;
+  }
+  if (kept <= revision) return {};
+  return refuse(kExitCantCreate, path + ": has revision " + std::to_string(kept) +
+                                     ", but the new snapshot has only " + std::to_string(revision) +
+                                     "; choose a new file, or delete this one first");
+}
+
 Outcome<void> print_snapshot_status(const std::string& path, std::istream& in, std::ostream& out,
                                     Format format, bool follows_etcd) {
   std::ifstream file;

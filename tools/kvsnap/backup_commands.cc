@@ -112,14 +112,18 @@ Outcome<std::string> choose_restore_source(const BackupSettings& settings) {
   if (usable && !names_backups(directory)) usable = refuse(kExitNoInput, directory + ": contains no backup");
   if (settings.remote.empty()) return usable ? Outcome<std::string>(directory) : refuse(usable.error());
   const auto refuse_one = [](const Failure& unread, const std::string& other) {
-    return refuse(unread.exit,
-                  unread.text +
-                      "; it may have later writes, but to restore without it, run: kvsnap restore " +
-                      shell_word(other));
+    return refuse(
+        unread.exit,
+        unread.text +
+            "; it may have later writes, but to restore without it, add your options to: kvsnap restore " +
+            shell_word(other));
   };
   if (!usable) return refuse_one(usable.error(), settings.remote);
   const Outcome<Catalog> stored = Remote(remote).list();
   if (!stored) return refuse_one(stored.error(), directory);
+  // An empty folder may be the mount point of a disk that is missing.
+  if (stored->backups.empty() && stored->pieces.empty())
+    return refuse_one({.exit = kExitNoInput, .text = settings.remote + ": contains no backup"}, directory);
   TRY_ASSIGN(const Backups local, Backups::open(directory));
   const auto far = newest_period(*stored, newest_history(*stored));
   if (!far) return directory;

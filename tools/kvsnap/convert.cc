@@ -7,6 +7,7 @@
 #include "libkv/etcd/database_writer.h"
 #include "libkv/snapshot/digest.h"
 #include "tools/backups/input.h"
+#include "tools/backups/snapshot_status.h"
 #include "tools/backups/summary.h"
 #include "tools/common/files/atomic_file.h"
 #include "tools/kvsnap/commands.h"
@@ -56,21 +57,6 @@ Outcome<void> write_for_etcd(Input& input, AtomicFile& file) {
   return file.write(digest.value());
 }
 
-/// A member that is behind must not replace a later backup of its cluster.
-Outcome<void> check_is_not_behind(Input& input, const std::string& path) {
-  std::error_code ignored;
-  if (!std::filesystem::is_regular_file(path, ignored) || is_from_etcd(path) || is_from_etcd(input.name()))
-    return {};
-  const auto file = open_input(path);
-  if (!file) return {};
-  const auto kept = (*file)->header();
-  TRY_ASSIGN(const kv::SnapshotHeader next, input.header());
-  if (!kept || kept->cluster_id != next.cluster_id || kept->revision <= next.revision) return {};
-  return refuse(kExitCantCreate, path + ": has revision " + std::to_string(kept->revision) +
-                                     " of this cluster, but " + input.name() + " has only " +
-                                     std::to_string(next.revision) + "; choose a new file");
-}
-
 }  // namespace
 
 Outcome<void> convert(const ParsedOptions& parsed) {
@@ -78,7 +64,10 @@ Outcome<void> convert(const ParsedOptions& parsed) {
   const std::string& to = parsed.arguments()[1];
   TRY_ASSIGN(const auto input, open_input(from, parsed));
   TRY(input->check_whole(Use::kCopy));
-  TRY(check_is_not_behind(*input, to));
+  if (std::error_code ignored; std::filesystem::exists(to, ignored)) {
+    TRY_ASSIGN(const kv::SnapshotHeader header, input->header());
+    TRY(check_replaces_no_later_state(to, header.revision));
+  }
   AtomicFile file(to);
   TRY(file.open());
   if (parsed.text("format") == "etcd") {

@@ -46,7 +46,7 @@ Result<void> create_directories_durably(const std::string& path, Owner owner) {
   if (path.empty() || std::filesystem::exists(path, error)) return {};
   RETURN_IF_ERROR(create_directories_durably(std::filesystem::path(path).parent_path().string(), owner));
   if (path.ends_with('/')) return {};
-  if (create_directory_at(AT_FDCWD, path, S_IRWXU | S_IRWXG | S_IRWXO, owner) != 0) {
+  if (create_directory_at(AT_FDCWD, path, S_IRWXU | S_IRWXG | S_IROTH | S_IXOTH, owner) != 0) {
     const int failed = errno;
     if (!std::filesystem::is_directory(path, error)) return fail(system_error(path, failed));
   }

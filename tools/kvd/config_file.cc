@@ -8,6 +8,7 @@
 #include <set>
 #include <sstream>
 
+#include "libkv/directory/data_directory.h"
 #include "libraft/base/text.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/cluster/url.h"
@@ -114,6 +115,12 @@ bool has_ambiguous_directory(std::string_view line) {
   if (trim(name) != "data-dir" && trim(name) != "wal-dir") return false;
   const std::string_view value = line.substr(separator + 1, line.find(" #", separator) - separator - 1);
   return with_plain_spaces(value) != value;
+}
+
+/// Whether a member would start empty in the directory `used`, although `ignored` has data.
+bool hides_data(const std::string& used, const std::string& ignored) {
+  using enum kv::DataDirectory::State;
+  return kv::DataDirectory(ignored).state() != kEmpty && kv::DataDirectory(used).state() == kEmpty;
 }
 
 /// Returns the text in UTF-8, with \n at the ends of lines, and without byte order marks and no-break spaces.
@@ -357,7 +364,7 @@ class FileReader {
     const std::string origin = place + ": " + key.Scalar();
     if (const auto earlier = settings_.find(setting);
         earlier != settings_.end() && earlier->second.value != value) {
-      if (is_protection(setting))
+      if (is_protection(setting) || (setting == "data-dir" && hides_data(value, earlier->second.value)))
         return refuse(key, "contradicts " + earlier->second.origin + "; remove one of the two lines");
       warnings_.push_back(earlier->second.origin + " is ignored, because " + place + " sets it again");
     }

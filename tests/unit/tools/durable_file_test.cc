@@ -28,5 +28,15 @@ TEST(DurableFile, OnlyTheOwnerCanReadIt) {
   EXPECT_FALSE(std::filesystem::exists(path + ".new"));
 }
 
+TEST(DurableFile, NoUmaskLetsOthersWriteToANewDirectory) {
+  const raft::testing::TemporaryDirectory directory;
+  const mode_t mask = ::umask(0);
+  const auto created = raft::create_directories_durably(directory.path() + "/backups/log");
+  ::umask(mask);
+  ASSERT_TRUE(created);
+  for (const char* const name : {"/backups", "/backups/log"})
+    EXPECT_EQ(std::filesystem::status(directory.path() + name).permissions(), std::filesystem::perms(0775));
+}
+
 }  // namespace
 }  // namespace tools

@@ -252,6 +252,20 @@ TEST(EtcdSettings, NoClusterIsFoundedBecauseOfSuchAVariable) {
   EXPECT_EQ(errors(elsewhere, "name: " + parent.path() + "/a"), 1) << "the default follows from the name";
 }
 
+TEST(EtcdSettings, ALaterLineDoesNotLeadAwayFromTheData) {
+  const raft::testing::TemporaryDirectory parent;
+  const std::string own = "data-dir = " + parent.path() + "/own\n";
+  const std::string packaged = "data-dir = " + parent.path() + "/packaged\n";
+  const auto is_read = [](const std::string& file) {
+    Settings settings;
+    return add_file(settings, file, "kvd.conf").has_value();
+  };
+  EXPECT_TRUE(is_read(own + packaged)) << "there is no data yet";
+  ASSERT_TRUE(kv::claim(kv::DataDirectory(parent.path() + "/own"), {1, 2}));
+  EXPECT_FALSE(is_read(own + packaged));
+  EXPECT_TRUE(is_read(packaged + own));
+}
+
 TEST(EtcdSettings, NoProtectionIsLostBecauseOfSuchAVariable) {
   const std::string file =
       "tls-min-version: TLS1.3\nauto-tls: true\nlisten-client-urls: https://127.0.0.1:1\n";

@@ -149,6 +149,11 @@ class Folder(Base):
         self.tool("kvsnap", "salvage", backup, self.work / "salvaged", "--auth=off")
         self.restore(self.work / "salvaged")
         self.assert_serves("saved")
+        shutil.rmtree(self.member / "wal")
+        whole = shutil.move(self.member, self.work / "member")
+        self.assertIn("the log cannot be used", self.restore(whole, "--skip-hash-check", code=DATA))
+        self.restore(backup, "--skip-hash-check")
+        self.assert_serves("saved")
 
     def test_a_volume_in_a_read_only_directory_is_moved_from_etcd_and_back_and_restored(self):
         mount_volume(self, self.data)

@@ -256,6 +256,14 @@ Outcome<std::unique_ptr<Input>> open_snapshot(const ParsedOptions& parsed, const
   return open_input(path, parsed, "source-wal-dir");
 }
 
+/// etcd's procedures restore a copy of member/snap/db with --skip-hash-check, which accepts the loss of the
+/// last writes. The option does not cover a data directory, where a missing log may be a disk that is not
+/// mounted.
+bool is_accepted_without_log(const ParsedOptions& parsed, const std::string& path) {
+  const kv::DataDirectory copy = find_directory(path, parsed.text("source-wal-dir"));
+  return parsed.is_on("skip-hash-check") && copy.is_flat() && !copy.has_separate_log() && !copy.has_log();
+}
+
 /// Where --wal-dir is: at the usual place, beside the folder `member`, or outside the data directory.
 enum class LogPlace : std::uint8_t { kUsual, kBeside, kOutside };
 
@@ -341,7 +349,8 @@ Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Tria
   std::unique_ptr<Input> input;
   if (!chooses) {
     TRY_ASSIGN(input, open_snapshot(parsed, source));
-    if (!target.time && !target.revision) TRY(input->check_whole(Use::kCopy));
+    if (!target.time && !target.revision && !is_accepted_without_log(parsed, source))
+      TRY(input->check_whole(Use::kCopy));
     TRY_ASSIGN(const kv::SnapshotHeader old, input->header());
     if (is_one_of_several && parsed.text("cluster-id").empty()) cluster.token = common_token(parsed, old);
   }

@@ -80,9 +80,9 @@ add_libraries() {
   done
 }
 
-mkdir -p "$TOP/lib" "$LICENSES"
+mkdir -p "$TOP/lib/kvd" "$LICENSES"
 cp -a "$UNPACKED"/usr/{bin,share} "$TOP"
-cp -a "$UNPACKED"/usr/lib/{kvd,systemd,sysusers.d,tmpfiles.d} "$TOP/lib"
+cp -a "$UNPACKED"/usr/lib/{systemd,sysusers.d,tmpfiles.d} "$TOP/lib"
 mv "$TOP"/share/zsh/{vendor-completions,site-functions} # the first is Debian's alone
 cp "$SOURCE"/{LICENSE,README.md,tools/packaging/install.sh} "$TOP"
 sed -i -e "\|^\. \./check_members.sh\$|{r $SOURCE/tools/packaging/check_members.sh" -e 'd}' "$TOP/install.sh"

@@ -107,7 +107,9 @@ class Member:
         revision = json.loads(printed("kvsnap", "info", self.data, "-w", "json") or "{}").get("revision", 0)
         dumps = {printed("kvwal", "dump", self.log), printed("kvsnap", "dump", self.data, f"--rev={revision}")}
         assert any(self.keys[0] in dump for dump in dumps), dumps
-        return dumps | {file for file in self.files() if not re.search(r"/(\d+\.\w+|MANIFEST-\d+|CURRENT|LOCK|SEGMENTS)$", file[0])}
+        # Even a start that fails must mark a log as copied, because opening it replaces the files that show this.
+        changing = r"/(\d+\.\w+|MANIFEST-\d+|CURRENT|LOCK|SEGMENTS|copied)$"
+        return dumps | {file for file in self.files() if not re.search(changing, file[0])}
 
 
 # Members before the accident.

@@ -46,7 +46,9 @@ struct Procedure {
   bool replaces_member = false;
 };
 
+/// Only a member with peers sets its data aside. One that lists only itself would refuse to start empty.
 raft::Result<void> set_aside(LoneMember& member) {
+  member.config.initial_cluster = {{member.config.name, {"http://a:1"}}, {"b", {"http://b:1"}}};
   RETURN_IF_ERROR(kv::MemberFiles(member.directory()).order_set_aside());
   return member.start();
 }

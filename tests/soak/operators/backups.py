@@ -116,7 +116,10 @@ def restore_directory(world, numbers):
     with world.scratch() as directory:
         with world.claim(numbers, where=lambda machine: machine.is_settled) as (machine,):
             machine.copy_data(directory / "copy")
-        restore(world, directory / "copy")
+        # With commands that may have been acknowledged, only a chosen revision is restored.
+        info = world.tool("kvsnap", "info", directory / "copy", "-w", "json")
+        is_uncertain = info.returncode == 0 and "not known to be committed" in info.stderr
+        restore(world, directory / "copy", *([f"--rev={json.loads(info.stdout)['revision']}"] if is_uncertain else []))
 
 
 @operation(every=5)

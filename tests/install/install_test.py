@@ -161,8 +161,8 @@ int main() {
 
     def test_a_plain_lkv_finds_both_parts_of_the_library(self):
         source, program = self.work / "plain.cc", self.work / "plain"
-        source.write_text("#include <libkv/rpc/client.h>\n#include <libkv/server/passwords.h>\n"
-                          'int main() { return kv::rpc::ClientLoop::create() && kv::is_hashable("a") ? 0 : 1; }\n')
+        source.write_text("#include <libkv/rpc/client.h>\n#include <libkv/server/authentication/jwt.h>\n"
+                          'int main() { return kv::rpc::ClientLoop::create() && !kv::jwt_methods().empty() ? 0 : 1; }\n')
         run("c++", "-std=c++23", f"-I{self.prefix}/include/kvd", source, f"-L{self.lib}/kvd", "-lkv", "-o", program)
         run(program, LD_LIBRARY_PATH=str(self.lib))
 

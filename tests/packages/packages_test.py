@@ -51,7 +51,9 @@ def copy_packages(name: str, version: str | None = None) -> None:
         subprocess.run(["dpkg-deb", "--raw-extract", package, content], check=True)
         control = content / "DEBIAN" / "control"
         old = re.search(r"^Version: (.*)$", control.read_text(), re.MULTILINE)[1]
-        control.write_text(control.read_text().replace(f"Version: {old}", f"Version: {version}").replace(f"= {old})", f"= {version})"))
+        # Another library can have the same version number as kvd.
+        own = rf"(Version: |\b(?:lib)?kv[\w.-]* \([<>]?= ){re.escape(old)}"
+        control.write_text(re.sub(own, rf"\g<1>{version}", control.read_text()))
         for default, path in SETTINGS.items():
             if (content / default).exists():
                 (content / default).write_text(f"# of version {version}\n" + (content / default).read_text())

@@ -64,6 +64,7 @@ def pause(world, numbers):
 def no_descriptors(world, numbers):
     """A member can open no file and no connection, for less time than its databases wait."""
     with world.claim(numbers) as (machine,):
+        world.sleep(max(0.0, machine.started + 2 - time.monotonic()))  # a start refuses so few descriptors
         process = machine.process.pid
         usual = resource.prlimit(process, resource.RLIMIT_NOFILE)
         resource.prlimit(process, resource.RLIMIT_NOFILE, (3, usual[1]))

@@ -50,13 +50,14 @@ class Reading(BackupTest):
 
     def test_a_place_means_the_same_to_all_commands(self):
         self.upload(remote="bucket/kvd", code=USAGE)
-        for place in (REMOTE, f"rclone:{REMOTE}", "fra:kvd"):
+        for place in (REMOTE, f"rclone:{REMOTE}", "fra:kvd", "s3:2026"):
             self.run_tool("kvsnap", "backup", self.server.data_dir, "--to", place, code=USAGE)
             self.run_tool("kvwal", "archive", self.server.data_dir, "--to", place, code=USAGE)
         self.upload()
         shutil.copy(next(self.backups.rglob("*.snap")), "at-12:00")
         shutil.copytree(self.backups, "copy:1")
-        for place in (REMOTE, self.storage, "at-12:00", "./copy:1"):
+        self.run_tool("kvsnap", "backup", self.server.data_dir, "--to", "2026-12-31T02:00")
+        for place in (REMOTE, self.storage, "at-12:00", "./copy:1", "2026-12-31T02:00"):
             self.assertEqual(set(self.restored(place)), {"first"})
         self.restored("far:kdv", code=NO_INPUT)
         self.assertIn("spelling", self.said)

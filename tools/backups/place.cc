@@ -23,6 +23,16 @@ bool has_remote_name(std::string_view place) {
          (place.find(',') < place.find('=') && place.find('=') < place.find('/') && place.contains(':'));
 }
 
+/// Whether the first colon has two digits on each side, as in a folder that is named by date(1).
+bool has_time_of_day(std::string_view place) {
+  const std::size_t colon = place.find(':');
+  const auto is_digit = [place](std::size_t at) {
+    return at < place.size() && place[at] >= '0' && place[at] <= '9';
+  };
+  return colon >= 2 && is_digit(colon - 2) && is_digit(colon - 1) && is_digit(colon + 1) &&
+         is_digit(colon + 2) && !is_digit(colon + 3);
+}
+
 /// Whether rclone may know the remote `name` with these options. It is also true if rclone fails.
 bool may_list(const std::string& name, std::vector<std::string> options) {
   options.insert(options.begin(), {"rclone", "listremotes", "--ask-password=false"});
@@ -96,7 +106,7 @@ bool leads_to_configured_remote(const kv::backup::Settings& settings, const std:
 }
 
 Outcome<void> check_local(const std::string& place, const std::string& option) {
-  if (!has_remote_name(place)) return {};
+  if (!has_remote_name(place) || (has_time_of_day(place) && !is_known_remote(place))) return {};
   return refuse_usage(option + ": " + place +
                       " is written like a remote, but a local directory is needed, which kvsnap upload then "
                       "copies to the remote; for a directory with this name, write ./" +

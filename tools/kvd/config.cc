@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "libraft/base/escape.h"
+#include "libraft/base/file_text.h"
 #include "tools/common/cluster/url.h"
-#include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
 #include "tools/kvd/options.h"
 #include "tools/kvd/settings.h"
@@ -66,7 +66,7 @@ void check_old_ca_options(SettingsReader& reader, const Settings& settings) {
 std::string_view find_slip(const std::string& path, bool is_variable) {
   if (std::ranges::any_of(path, [](unsigned char c) { return c < 0x20; }))
     return "has a control character, such as the end of a line from Windows";
-  if (path.starts_with(' ') || path.ends_with(' ') || (is_variable && with_plain_spaces(path) != path))
+  if (path.starts_with(' ') || path.ends_with(' ') || (is_variable && raft::has_no_break_space(path)))
     return "has a space at one end, or a no-break space";
   if (path.find_first_of("\"'-=") == 0 || path.starts_with("\u201c") || path.starts_with("\u2018") ||
       path.ends_with(';') || path.ends_with(','))

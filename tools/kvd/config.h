@@ -57,6 +57,11 @@ std::optional<Failure> explain_failed_start(const Config& config, const raft::Er
 /// error unless it overrides the file.
 void report_contradictions(const Settings& settings, const Settings& of_file, CheckedConfig& checked);
 
+/// Adds an error if a directory is empty, although one that a line of the file had chosen before has data.
+/// `replaced` is that of FileRemarks.
+void report_hidden_data(const std::vector<std::pair<std::string, Setting>>& replaced,
+                        const Settings& settings, CheckedConfig& checked);
+
 /// Returns the text of --help, for kvd itself or for one of its commands.
 std::string help_text(std::string_view command = {});
 /// Returns what --help shows at a terminal, where the whole text would scroll away.

@@ -1,18 +1,17 @@
-// Reads the file of --config-file: YAML with the names of the options, as in etcd.
+// Reads the file of --config-file: YAML with the names of the options, as in etcd, or lines `name = value`.
 #include <yaml-cpp/yaml.h>
 
 #include <algorithm>
 #include <array>
 #include <cmath>
-#include <optional>
 #include <set>
-#include <sstream>
 
-#include "libkv/directory/data_directory.h"
+#include "libraft/base/file_text.h"
 #include "libraft/base/text.h"
+#include "libraft/base/utf8.h"
 #include "tools/common/cli/help.h"
 #include "tools/common/cluster/url.h"
-#include "tools/common/files/line_reader.h"
+#include "tools/common/output/setting_text.h"
 #include "tools/common/output/text.h"
 #include "tools/kvd/options.h"
 #include "tools/kvd/settings.h"
@@ -23,7 +22,7 @@ namespace {
 using raft::ErrorCode;
 using raft::fail;
 
-constexpr std::string_view kBlanks = " \t\r";
+constexpr std::string_view kBlanks = " \t";
 /// Of all names and values. Aliases can make them many times as large as the file.
 constexpr std::size_t kExpandedBytesMax = 4U << 20U;
 /// Of one value. An error can be reported for each item of a list, and repeats the whole list.
@@ -106,48 +105,16 @@ bool is_setting(std::string_view line) {
   return !line.empty() && !line.starts_with('#');
 }
 
-/// Returns whether a line names a directory with a no-break space outside of quotes. That may be the name of
-/// an existing directory, and a member that guessed wrong would start with an empty one.
-bool has_ambiguous_directory(std::string_view line) {
-  const auto separator = line.find_first_of("=:");
-  if (separator == std::string_view::npos) return false;
-  const std::string name = with_plain_spaces(line.substr(0, separator));
-  if (trim(name) != "data-dir" && trim(name) != "wal-dir") return false;
-  const std::string_view value = line.substr(separator + 1, line.find(" #", separator) - separator - 1);
-  return with_plain_spaces(value) != value;
+std::string_view without_comment(std::string_view text) {
+  return text.starts_with('#') ? "" : trim(text.substr(0, std::min(text.find(" #"), text.find("\t#"))));
 }
 
-/// Whether a member would start empty in the directory `used`, although `ignored` has data.
-bool hides_data(const std::string& used, const std::string& ignored) {
-  using enum kv::DataDirectory::State;
-  return kv::DataDirectory(ignored).state() != kEmpty && kv::DataDirectory(used).state() == kEmpty;
-}
-
-/// Returns the text in UTF-8, with \n at the ends of lines, and without byte order marks and no-break spaces.
-raft::Result<std::string> as_plain_text(std::string_view file, const std::string& path) {
-  std::istringstream in{std::string(file)};
-  LineReader reader(in, kInputLineBytesMax);
-  std::string plain;
-  std::string read;
-  for (auto next = reader.next(read); next != LineReader::Next::kEnd; next = reader.next(read)) {
-    const auto refusal = [&](const std::string& what) {
-      return fail(ErrorCode::kInvalidArgument, path + " line " + std::to_string(reader.number()), what);
-    };
-    if (next != LineReader::Next::kLine || read.contains('\0'))
-      return refusal("is not text; save the file as UTF-8");
-    std::ranges::replace(read, '\r', '\n');  // YAML has no other use for it
-    std::string_view rest = read;
-    do {
-      const std::string_view line = rest.substr(0, rest.find('\n'));
-      if (has_ambiguous_directory(take_line(rest))) {
-        return refusal(
-            "contains a no-break space; replace it with a space, or put the directory in quotes if it is "
-            "part of its name");
-      }
-      plain += with_plain_spaces(line) + '\n';
-    } while (!rest.empty());
+/// Returns the number of the first line that has a flaw outside of its comment, or 0.
+int first_line_with(std::string_view text, bool (*has_flaw)(std::string_view)) {
+  for (int number = 1; !text.empty(); ++number) {
+    if (has_flaw(without_comment(take_line(text)))) return number;
   }
-  return plain;
+  return 0;
 }
 
 /// Returns whether the first setting has the form `name = value`.
@@ -161,65 +128,55 @@ bool has_equals_signs(std::string_view text) {
   return false;
 }
 
-/// Returns whether YAML reads the value as a text or a list. Mistakes with quotes are left for it to report.
-bool is_yaml_value(std::string_view value) try {
-  const YAML::Node node = YAML::Load("name: " + std::string(value))["name"];
-  return !node.IsMap() && !value.starts_with('!') && !(value.starts_with('&') && node.IsNull());
-} catch (const YAML::Exception&) {
-  return value.starts_with('"') || value.starts_with('\'');
-}
-
-/// Converts the text to YAML with the same line numbers, so that comments, quotes and white space have the
-/// same meaning in both forms. Quotes values like `*` that YAML cannot read. In the form `name = value`,
-/// indentation only has a meaning below the heading of a section.
-raft::Result<std::string> as_yaml(const std::string_view file, const std::string& path) {
-  const bool equals_signs = has_equals_signs(file);
-  std::string yaml;
-  std::string_view text = file;
-  std::optional<std::size_t> heading;  // the indentation of the current section
-  for (int number = 1; !text.empty(); ++number, yaml += '\n') {
-    const std::string_view whole = text.substr(0, text.find('\n'));
-    const std::string_view line = take_line(text);
-    const auto separator = line.find_first_of("=:");
-    if (equals_signs && !is_setting(line)) continue;
-    if (equals_signs && separator == std::string_view::npos) {
-      return fail(ErrorCode::kInvalidArgument, path + " line " + std::to_string(number),
-                  "is not of the form name = value; comments begin with #");
-    }
-    const std::string_view name = trim(line.substr(0, separator));
-    const std::string_view value = trim(line.substr(separator + 1));
-    const std::string bare(trim(value.substr(0, std::min(value.find(" #"), value.find("\t#")))));
-    const bool is_alias = bare.size() > 1 && bare[0] == '*' && file.contains('&' + bare.substr(1));
-    const bool literal = equals_signs ? !is_alias && !is_section(name) && !is_yaml_value(value)
-                                      : bare == "*" && whole.starts_with(name);
-    if (const std::size_t indentation = whole.find_first_not_of(kBlanks); equals_signs && is_section(name)) {
-      const bool has_no_value = bare.empty() || bare.starts_with('#') || bare.starts_with('&');
-      heading = has_no_value ? std::optional(indentation) : std::nullopt;
-    } else if (heading && indentation > *heading) {
-      yaml += "  ";
-    } else {
-      heading.reset();
-    }
-    if (literal && separator != std::string_view::npos) {
-      yaml.append(name).append(": '");
-      for (const char c : bare) yaml.append(c == '\'' ? 2 : 1, c);
-      yaml += '\'';
-    } else if (equals_signs) {
-      yaml.append(name).append(": ").append(value);
-    } else {
-      yaml += whole;
-    }
+/// Returns the value of a line `name = value` as YAML would have it. `text` is what follows the equals sign.
+/// The error completes a sentence about the line.
+std::expected<YAML::Node, std::string> value_after_equals_sign(std::string_view text) try {
+  const std::string bare(without_comment(text));
+  if (text.starts_with('"')) {
+    const auto value = unquote(text);
+    if (!value || !without_comment(trim(text)).empty())
+      return std::unexpected("has unbalanced quotes, an invalid escape, or text after the closing quote");
+    YAML::Node node(*value);
+    node.SetTag("!");
+    return node;
   }
-  return yaml;
+  const bool is_list =
+      bare.starts_with('[') && (bare.ends_with(']') || bare.find_first_of("\"'") != std::string::npos);
+  if (is_list || text.starts_with('\'')) return YAML::Load("value: " + std::string(text))["value"];
+  if (is_yaml_null(bare) || bare.starts_with('&'))
+    return std::unexpected(
+        "has a value that means something else in YAML; put it in quotes, or leave it out");
+  return YAML::Node(bare);
+} catch (const YAML::Exception& error) {
+  return std::unexpected("has invalid quotes or an invalid list: " + error.msg);
 }
 
 /// Reads the settings of one file.
 class FileReader {
  public:
-  FileReader(const std::string& path, UnknownKeys unknown, bool equals_signs)
-      : path_(path), unknown_(unknown), equals_signs_(equals_signs) {}
+  FileReader(const std::string& path, UnknownKeys unknown, FileRemarks& remarks)
+      : path_(path), unknown_(unknown), remarks_(remarks) {}
 
-  raft::Result<Settings> read(const YAML::Node& root) {
+  raft::Result<Settings> read_lines(std::string_view text) {
+    for (line_ = 1; !text.empty(); ++line_) {
+      const std::string_view line = take_line(text);
+      if (!is_setting(line)) continue;
+      const auto separator = line.find_first_of("=:");
+      const YAML::Node key(std::string(trim(line.substr(0, separator))));
+      if (is_section(key.Scalar()))
+        return refuse(
+            key, "sections such as " + key.Scalar() +
+                     " exist only in YAML; give its options their full names, as in peer-cert-file = FILE");
+      if (separator == std::string_view::npos)
+        return refuse(key, "is not of the form name = value; comments begin with #");
+      const auto value = value_after_equals_sign(trim(line.substr(separator + 1)));
+      if (!value) return refuse(key, value.error());
+      RETURN_IF_ERROR(read_option(key.Scalar(), key, *value));
+    }
+    return std::move(settings_);
+  }
+
+  raft::Result<Settings> read_yaml(const YAML::Node& root) {
     if (root.IsNull()) return Settings();
     if (!root.IsMap()) return refuse(root, "is not of the form name: value; comments begin with #");
     ASSIGN_OR_RETURN(const Entries entries, entries_of(root));
@@ -243,13 +200,15 @@ class FileReader {
     return std::move(settings_);
   }
 
-  [[nodiscard]] const std::vector<std::string>& warnings() const { return warnings_; }
-
  private:
   using Entries = std::vector<std::pair<YAML::Node, YAML::Node>>;
 
+  [[nodiscard]] std::string place(const YAML::Node& node) const {
+    return line_ == 0 ? place_of(path_, node.Mark()) : path_ + " line " + std::to_string(line_);
+  }
+
   std::unexpected<raft::Error> refuse(const YAML::Node& node, const std::string& what) const {
-    return fail(ErrorCode::kInvalidArgument, place_of(path_, node.Mark()), printable(what));
+    return fail(ErrorCode::kInvalidArgument, place(node), printable(what));
   }
 
   /// It would be unsafe to ignore a misspelt option, or a section that kvd lacks. etcd reads keys in any
@@ -259,12 +218,14 @@ class FileReader {
     const std::string near(nearest(raft::lower_case(name), option_tables().names()));
     if (!near.empty()) return refuse(key, what + "; did you mean " + near + "?");
     if (unknown_ == UnknownKeys::kRefuse || node.IsMap()) return refuse(key, what);
-    warnings_.push_back(refuse(key, what + ", and is ignored").error().text());
-    return count(key, key);
+    remarks_.warnings.push_back(refuse(key, what + ", and is ignored").error().text());
+    return check_text(key, key);
   }
 
-  /// Counts the text of `node` towards kExpandedBytesMax.
-  raft::Result<void> count(const YAML::Node& key, const YAML::Node& node) {
+  /// Checks the text of `node`, and counts it towards kExpandedBytesMax.
+  raft::Result<void> check_text(const YAML::Node& key, const YAML::Node& node) {
+    if (node.Tag() != "!" && raft::has_no_break_space(node.Scalar()))
+      return refuse(key, "contains a no-break space; replace it with a space, or put the value in quotes");
     bytes_ += node.Scalar().size() + 1;
     if (bytes_ <= kExpandedBytesMax) return {};
     return refuse(key, "with their aliases replaced, the settings are larger than the limit of 4 MiB");
@@ -275,9 +236,7 @@ class FileReader {
     if (!keys.IsMap()) return refuse(keys, "'" + section + "' must be a section, with its options below it");
     ASSIGN_OR_RETURN(const Entries entries, entries_of(keys));
     for (const auto& [key, node] : entries) {
-      std::string name = option_in(section, key.Scalar());
-      // In that form, options have always had their full names, wherever they stand.
-      if (name.empty() && equals_signs_) name = key.Scalar();
+      const std::string name = option_in(section, key.Scalar());
       if (name.empty()) return refuse(key, "'" + key.Scalar() + "' is not known in " + section);
       RETURN_IF_ERROR(read_option(name, key, node));
     }
@@ -311,7 +270,7 @@ class FileReader {
     for (const auto& entry : mapping) {
       const YAML::Node key = entry.first;
       const YAML::Node node = entry.second;
-      RETURN_IF_ERROR(count(key, key));
+      RETURN_IF_ERROR(check_text(key, key));
       if (key.Scalar() != "<<" || key.Tag() == "!") {
         entries.emplace_back(key, node);
       } else if (node.IsSequence()) {
@@ -342,13 +301,13 @@ class FileReader {
     // which YAML reads as a type.
     if (node.Tag().starts_with('!') && node.Tag() != "!")
       return refuse(node, "begins with '!' and must therefore be quoted");
-    RETURN_IF_ERROR(count(key, key));
-    RETURN_IF_ERROR(count(key, node));
+    RETURN_IF_ERROR(check_text(key, key));
+    RETURN_IF_ERROR(check_text(key, node));
     std::string value;
     if (node.IsSequence()) {
       for (const YAML::Node& item : node) {
         if (!item.IsScalar()) return refuse(item, "'" + name + "' must be a list of strings");
-        RETURN_IF_ERROR(count(key, item));
+        RETURN_IF_ERROR(check_text(key, item));
         value += (value.empty() ? "" : ",") + item.Scalar();
       }
     } else if (node.IsScalar()) {
@@ -360,21 +319,20 @@ class FileReader {
       return refuse(key, "'" + name + "' is longer than the limit of 128 KiB or 2048 items");
     // If an option is set more than once, the last value is used, as on the command line.
     const std::string setting = setting_name(*option, name);
-    const std::string place = place_of(path_, key.Mark());
-    const std::string origin = place + ": " + key.Scalar();
+    const std::string origin = place(key) + ": " + key.Scalar();
     if (const auto earlier = settings_.find(setting);
         earlier != settings_.end() && earlier->second.value != value) {
-      if (is_protection(setting) || (setting == "data-dir" && hides_data(value, earlier->second.value)))
+      if (is_protection(setting))
         return refuse(key, "contradicts " + earlier->second.origin + "; remove one of the two lines");
-      warnings_.push_back(earlier->second.origin + " is ignored, because " + place + " sets it again");
+      remarks_.warnings.push_back(earlier->second.origin + " is ignored, because " + place(key) +
+                                  " sets it again");
+      remarks_.replaced.emplace_back(setting, earlier->second);
     }
     const bool is_quoted = node.Tag() == "!";
     if (!is_quoted && (value.contains(" ;") || value.contains("\t;") || value.contains(" //")))
       return refuse(
           key, "comments begin with #; if all of the text is the value of " + name + ", put it in quotes");
-    // as_yaml() puts quotes around a value with a colon.
-    const bool is_meant = is_quoted && !(equals_signs_ && value.contains(": "));
-    if (const std::string_view other = is_meant ? "" : option_assigned_in(value); !other.empty())
+    if (const std::string_view other = is_quoted ? "" : option_assigned_in(value); !other.empty())
       return refuse(key, "the value of " + name + " runs on into " + std::string(other) +
                              "; each setting needs its own line, without indentation");
     settings_.erase(setting);
@@ -402,11 +360,11 @@ class FileReader {
 
   const std::string& path_;
   const UnknownKeys unknown_;
-  const bool equals_signs_;
+  FileRemarks& remarks_;
+  int line_ = 0;                  // that read_lines() is at; YAML has the lines in its nodes
   std::vector<YAML::Node> used_;  // the mappings that are sections, or were merged
   int merges_ = 0;
   Settings settings_;
-  std::vector<std::string> warnings_;
   std::size_t bytes_ = 0;
 };
 
@@ -425,28 +383,44 @@ int line_of_second_document(std::string_view yaml) {
   return 0;
 }
 
-}  // namespace
-
-raft::Result<void> add_file(Settings& settings, std::string_view text, const std::string& path,
-                            std::vector<std::string>* warnings, UnknownKeys unknown) try {
-  ASSIGN_OR_RETURN(const std::string plain, as_plain_text(text, path));
-  ASSIGN_OR_RETURN(std::string yaml, as_yaml(plain, path));
+raft::Result<Settings> read_settings(std::string text, const std::string& path, FileReader reader) try {
+  const auto refuse_line = [&path](int line, const char* what) {
+    return fail(ErrorCode::kInvalidArgument, path + " line " + std::to_string(line), what);
+  };
+  if (const int line = first_line_with(text, [](std::string_view one) { return !raft::is_utf8(one); }))
+    return refuse_line(line, "is not UTF-8; save the file as UTF-8");
+  if (has_equals_signs(text)) return reader.read_lines(text);
   // yaml-cpp misses a quote that is not closed if the text ends with a newline.
-  yaml.erase(yaml.find_last_not_of(" \t\r\n") + 1);
-  FileReader reader(path, unknown, has_equals_signs(plain));
-  ASSIGN_OR_RETURN(Settings found, reader.read(YAML::Load(yaml)));
-  if (const int line = line_of_second_document(yaml); line != 0) {
-    return fail(ErrorCode::kInvalidArgument, path + " line " + std::to_string(line),
-                "is in a second YAML document, which would be ignored; remove the line --- or ... above it");
-  }
-  settings.merge(found);  // keeps the settings that are already there
-  if (warnings != nullptr)
-    warnings->insert(warnings->end(), reader.warnings().begin(), reader.warnings().end());
-  return {};
+  text.erase(text.find_last_not_of(" \t\n") + 1);
+  ASSIGN_OR_RETURN(Settings found, reader.read_yaml(YAML::Load(text)));
+  if (const int line = line_of_second_document(text))
+    return refuse_line(
+        line, "is in a second YAML document, which would be ignored; remove the line --- or ... above it");
+  return found;
 } catch (const YAML::Exception& error) {
   const std::string hint = text.contains("\n\t") ? "; lines must be indented with spaces, not with tabs" : "";
   return fail(ErrorCode::kInvalidArgument, place_of(path, error.mark),
               "is not valid YAML: " + error.msg + hint);
+}
+
+}  // namespace
+
+raft::Result<void> add_file(Settings& settings, std::string_view bytes, const std::string& path,
+                            FileRemarks* remarks, UnknownKeys unknown) {
+  const auto text = raft::text_of_file(bytes);
+  if (!text) return fail(ErrorCode::kInvalidArgument, path + " " + text.error().where, text.error().what);
+  FileRemarks unwanted;
+  auto found =
+      read_settings(*text, path, FileReader(path, unknown, remarks != nullptr ? *remarks : unwanted));
+  if (found) {
+    settings.merge(*found);  // keeps the settings that are already there
+    return {};
+  }
+  // In place of a space, it causes all kinds of errors, in which it cannot be seen.
+  if (const int line = first_line_with(*text, raft::has_no_break_space);
+      line != 0 && !found.error().what.contains("no-break"))
+    found.error().what += "; line " + std::to_string(line) + " has a no-break space";
+  return fail(std::move(found.error()));
 }
 
 }  // namespace tools::kvd

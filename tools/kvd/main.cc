@@ -128,7 +128,7 @@ bool is_switched_on(const Settings& settings, std::string_view name) {
 }
 
 /// Returns the settings of the configuration file; none if --config-file is not set or empty.
-Outcome<Settings> read_config_file(const Settings& settings, std::vector<std::string>& warnings) {
+Outcome<Settings> read_config_file(const Settings& settings, FileRemarks& remarks) {
   Settings of_file;
   const auto file = settings.find("config-file");
   if (file == settings.end() || file->second.value.empty()) return of_file;
@@ -142,7 +142,7 @@ Outcome<Settings> read_config_file(const Settings& settings, std::vector<std::st
     return refuse(kExitConfig, path + ": is larger than 1 MiB; see --config-file");
   // etcd ignores unknown keys, so the files that installers write for it can have some.
   const UnknownKeys unknown = follows_etcd ? UnknownKeys::kWarn : UnknownKeys::kRefuse;
-  if (auto added = add_file(of_file, text, path, &warnings, unknown); !added) {
+  if (auto added = add_file(of_file, text, path, &remarks, unknown); !added) {
     return refuse(kExitConfig, added.error().text());
   }
   return of_file;
@@ -151,7 +151,7 @@ Outcome<Settings> read_config_file(const Settings& settings, std::vector<std::st
 struct Collected {
   Settings settings;
   Settings of_file;  ///< also those that are overridden
-  std::vector<std::string> warnings;
+  FileRemarks remarks;
 };
 
 /// Returns the settings of the command line, the environment and the configuration file, and the defaults of
@@ -164,16 +164,16 @@ Outcome<Collected> collect_settings(const std::vector<std::string>& arguments) {
     return refuse(is_setting ? kExitConfig : kExitUsage, settings.error().text());
   }
   add_environment(*settings, process_environment);
-  std::vector<std::string> warnings;
-  TRY_ASSIGN(Settings of_file, read_config_file(*settings, warnings));
+  FileRemarks remarks;
+  TRY_ASSIGN(Settings of_file, read_config_file(*settings, remarks));
   Settings fallback = of_file;
   add_service_defaults(fallback, process_environment);
   if (follows_etcd) fallback.try_emplace("log-format", Setting{"json", "the default of etcd"});
   for (std::string& warning : drop_foreign_variables(*settings, fallback))
-    warnings.push_back(std::move(warning));
+    remarks.warnings.push_back(std::move(warning));
   settings->merge(fallback);
   return Collected{
-      .settings = std::move(*settings), .of_file = std::move(of_file), .warnings = std::move(warnings)};
+      .settings = std::move(*settings), .of_file = std::move(of_file), .remarks = std::move(remarks)};
 }
 
 /// Checks the settings. Includes errors that only matter for the first start if the data directory is not in
@@ -182,11 +182,13 @@ CheckedConfig check_settings_and_environment(const Collected& collected, bool mo
   CheckedConfig checked = check_settings(collected.settings, kv::member::look_up_host);
   checked.config.follows_etcd = checked.parsed.follows_etcd = follows_etcd;
   report_contradictions(collected.settings, collected.of_file, checked);
+  report_hidden_data(collected.remarks.replaced, collected.settings, checked);
   if (!moves && is_first_start(checked.config) && !must_convert_restored(checked.config)) {
     checked.errors.insert(checked.errors.end(), checked.first_start_errors.begin(),
                           checked.first_start_errors.end());
   }
-  checked.warnings.insert(checked.warnings.end(), collected.warnings.begin(), collected.warnings.end());
+  checked.warnings.insert(checked.warnings.end(), collected.remarks.warnings.begin(),
+                          collected.remarks.warnings.end());
   report_unknown_variables(environment_list(), collected.settings, checked);
   return checked;
 }

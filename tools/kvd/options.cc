@@ -8,6 +8,7 @@
 #include "libraft/base/escape.h"
 #include "libraft/base/text.h"
 #include "libraft/base/units.h"
+#include "tools/common/output/setting_text.h"
 
 namespace tools::kvd {
 namespace {
@@ -546,7 +547,7 @@ std::string effective_settings(const Settings& given, const Config& config) {
           option.get_field && value != option.default_text && value != option.get_field(kDefaults);
       source.append(is_derived ? "from other settings" : "default");
     }
-    std::string line = std::string(option.name).append(" = ").append(raft::printable(value));
+    std::string line = std::string(option.name).append(" = ").append(setting_text(value));
     line.resize(std::max(line.size(), kSourceColumn), ' ');
     text.append(line).append("  # ").append(raft::printable(source)).append("\n");
   }

@@ -2,6 +2,7 @@
 // other.
 #include "libkv/member/settings/preflight.h"
 
+#include <filesystem>
 #include <string>
 #include <vector>
 
@@ -61,6 +62,27 @@ std::optional<Failure> explain_failed_start(const Config& config, const raft::Er
   const auto found = kv::member::find_inaccessible_file(config.directory());
   if (!found) return std::nullopt;
   return Failure{exit_code_for(found->kind), error.text() + "; " + found->error.text()};
+}
+
+void report_hidden_data(const std::vector<std::pair<std::string, Setting>>& replaced,
+                        const Settings& settings, CheckedConfig& checked) {
+  for (const auto& [name, earlier] : replaced) {
+    if (name != "data-dir" && name != "wal-dir") continue;
+    const bool is_log = name == "wal-dir";
+    const auto has_data = [is_log](const std::string& path) {
+      std::error_code error;
+      if (is_log) return !std::filesystem::is_empty(path, error) && !error;
+      return kv::DataDirectory(path).state() != kv::DataDirectory::State::kEmpty;
+    };
+    const std::string used = is_log ? checked.config.directory().log() : checked.config.data_dir;
+    const auto later = settings.find(name);
+    const bool is_overridden = later != settings.end() &&
+                               (later->second.origin.starts_with("--") || is_from_environment(later->second));
+    if (is_overridden || !has_data(earlier.value) || has_data(used)) continue;
+    checked.errors.push_back(earlier.origin + " is " + earlier.value +
+                             ", which has data, but a later line leads to the empty directory " + used +
+                             "; remove one of the two lines");
+  }
 }
 
 void report_contradictions(const Settings& settings, const Settings& of_file, CheckedConfig& checked) {

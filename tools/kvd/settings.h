@@ -7,6 +7,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "libraft/base/result.h"
@@ -37,15 +38,18 @@ bool is_from_environment(const Setting& setting);
 
 enum class UnknownKeys : std::uint8_t { kRefuse, kWarn };
 
+struct FileRemarks {
+  std::vector<std::string> warnings;                      ///< about parts of the file that are ignored
+  std::vector<std::pair<std::string, Setting>> replaced;  ///< options that a later line sets again
+};
+
 /// Adds the settings of --config-file that are not in `settings` yet. `path` is used in error messages.
 ///
-/// The text is YAML: `name: value` for each option, or etcd's sections such as client-transport-security. If
-/// the first setting has the form `name = value`, every line must be one setting, with = instead of the
-/// colon. An option without a value counts as not set. Errors: kInvalidArgument, with the number of the line.
-/// `warnings` gets the parts of the file that are ignored without harm.
-raft::Result<void> add_file(Settings& settings, std::string_view text, const std::string& path,
-                            std::vector<std::string>* warnings = nullptr,
-                            UnknownKeys unknown = UnknownKeys::kRefuse);
+/// The file is YAML: `name: value` for each option, or etcd's sections such as client-transport-security. If
+/// the first setting has the form `name = value`, every line must be one setting. An option
+/// without a value counts as not set. Errors: kInvalidArgument, with the number of the line.
+raft::Result<void> add_file(Settings& settings, std::string_view bytes, const std::string& path,
+                            FileRemarks* remarks = nullptr, UnknownKeys unknown = UnknownKeys::kRefuse);
 
 /// Adds the defaults of the service manager: --data-dir is the first directory that StateDirectory= created
 /// for the service (systemd.exec(5)). Must be called last, as the configuration file takes precedence.

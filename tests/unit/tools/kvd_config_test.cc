@@ -6,6 +6,7 @@
 #include <map>
 #include <random>
 
+#include "tools/common/output/setting_text.h"
 #include "tools/kvd/config.h"
 #include "tools/kvd/options.h"
 #include "tools/kvd/settings.h"
@@ -122,9 +123,9 @@ std::string fault_in_file(std::string_view text) {
 TEST(ConfigFile, NoPartIsIgnoredInSilence) {
   const auto warnings_of = [](std::string_view text) {
     Settings settings;
-    std::vector<std::string> warnings;
-    EXPECT_TRUE(add_file(settings, text, "f", &warnings)) << text;
-    return warnings.empty() ? "" : warnings.front();
+    FileRemarks remarks;
+    EXPECT_TRUE(add_file(settings, text, "f", &remarks)) << text;
+    return remarks.warnings.empty() ? "" : remarks.warnings.front();
   };
   EXPECT_EQ(warnings_of("name = a\nname = b\n"), "f line 1: name is ignored, because f line 2 sets it again");
   EXPECT_TRUE(
@@ -155,14 +156,27 @@ TEST(ConfigFile, BothFormsHaveTheSameMeaning) {
   EXPECT_TRUE(in_file("# nothing\n").empty());
 }
 
-TEST(ConfigFile, ValuesThatYamlCannotReadAreTakenAsTheyAre) {
+TEST(ConfigFile, AValueAfterAnEqualsSignIsTextOrAList) {
   for (const std::string value :
-       {"*", "*.example.org,it's", "[::1],localhost", "@a", "!a", "&a", "a: b", "a:"}) {
+       {"*", "*.example.org,it's", "[::1],localhost", "@a", "!a", "a: b", "a:", R"({"a": 1})"}) {
     EXPECT_EQ(in_file("host-whitelist = " + value + " # comment\n")["host-whitelist"], value);
   }
-  EXPECT_EQ(in_file("cors: *\n")["cors"], "*");
-  EXPECT_EQ(in_file("name = &n [a, b]\ncors = *n\n")["cors"], "a,b");
-  EXPECT_EQ(fault_in_file("name = 'a\n").substr(0, 13), "kvd.conf line");
+  EXPECT_EQ(in_file("cors = [a, 'b #'] # comment\n")["cors"], "a,b #");
+  EXPECT_EQ(in_file("name = 'it''s' # comment\n")["name"], "it's");
+  for (const std::string value : {"'a", "\"a", "'a' b", "\"a\" b", "[a, [b]]", "null", "~", "&anchor a"})
+    EXPECT_EQ(fault_in_file("\nname = " + value + "\n").substr(0, 16), "kvd.conf line 2:") << value;
+}
+
+TEST(ConfigFile, WhatIsWrittenIsReadBackUnchanged) {
+  const std::vector<std::string> parts = {"a",  "null", "~",      " ",    "#",         "\"", "'", "\\",
+                                          "[",  "]",    "&",      ": ",   ";",         "*",  ",", "\n",
+                                          "\t", "é",    "\u00a0", "\xff", "data-dir=", "//"};
+  for (unsigned seed = 0; seed < 2000; ++seed) {
+    std::mt19937 random(seed);
+    std::string value;
+    for (auto count = 1 + random() % 4; count > 0; --count) value += parts[random() % parts.size()];
+    ASSERT_EQ(in_file("name = " + setting_text(value) + "  # source\n")["name"], value) << "seed " << seed;
+  }
 }
 
 TEST(ConfigFile, SectionsOfEtcdSetOptions) {
@@ -178,13 +192,11 @@ TEST(ConfigFile, SectionsOfEtcdSetOptions) {
   EXPECT_EQ(fault_in_file("client-transport-security: yes\n").substr(0, 15), "kvd.conf line 1");
 }
 
-TEST(ConfigFile, SectionsMeanTheSameInBothFormsAndWithMergeKeys) {
+TEST(ConfigFile, SectionsMeanTheSameWithMergeKeys) {
   for (unsigned seed = 0; seed < 300; ++seed) {
     std::mt19937 random(seed);
-    const bool equals_signs = random() % 2 == 0;
-    const std::string indent =
-        std::vector<std::string>{"  ", "    ", equals_signs ? "\t" : " "}[random() % 3];
-    std::string text = equals_signs ? "name = a\n" : "name: a\n";
+    const std::string indent(1 + random() % 4, ' ');
+    std::string text = "name: a\n";
     std::map<std::string, std::string> wanted{{"name", "a"}};
     const bool merges = random() % 2 == 0;
     for (const std::string prefix : {"", "peer-"}) {
@@ -193,31 +205,29 @@ TEST(ConfigFile, SectionsMeanTheSameInBothFormsAndWithMergeKeys) {
       for (const std::string key : {"cert-file", "key-file", "trusted-ca-file"}) {
         if (key == "cert-file" || random() % 2 == 0) {
           wanted[prefix + key] = "/" + std::to_string(random());
-          text +=
-              indent + key + (equals_signs && random() % 2 == 0 ? " = " : ": ") + wanted[prefix + key] + "\n";
+          text += indent + key + ": " + wanted[prefix + key] + "\n";
           if (random() % 4 == 0) text += "\n# comment\n";
         } else if (merges && wanted.contains(key)) {
           wanted[prefix + key] = wanted[key];
         }
       }
     }
-    text += equals_signs ? "data-dir = d\n" : "data-dir: d\n";
+    text += "data-dir: d\n";
     wanted["data-dir"] = "d";
     EXPECT_EQ(in_file(text), wanted) << "seed " << seed << "\n" << text;
   }
 }
 
-TEST(ConfigFile, FullNamesBelowAHeadingKeepTheirMeaning) {
-  EXPECT_EQ(in_file("name = a\npeer-transport-security:\n  peer-cert-file = p\n  data-dir = d\n"),
-            (std::map<std::string, std::string>{{"name", "a"}, {"peer-cert-file", "p"}, {"data-dir", "d"}}));
+TEST(ConfigFile, ASectionAmongEqualsSignsIsRefused) {
+  EXPECT_TRUE(
+      fault_in_file("name = a\npeer-transport-security:\n  cert-file: p\n")
+          .starts_with("kvd.conf line 2: sections such as peer-transport-security exist only in YAML"));
 }
 
 TEST(ConfigFile, ASectionThatHasLostItsIndentationIsRefused) {
-  for (const std::string first : {"name = a\n", "name: a\n"}) {
-    EXPECT_TRUE(fault_in_file(first + "peer-transport-security:\ncert-file:\ntrusted-ca-file: ca\n")
-                    .starts_with("kvd.conf line 4: 'trusted-ca-file' follows peer-transport-security"));
-    EXPECT_EQ(fault_in_file(first + "peer-transport-security:\ncert-file: c\npeer-cert-file: p\n"), "");
-  }
+  EXPECT_TRUE(fault_in_file("name: a\npeer-transport-security:\ncert-file:\ntrusted-ca-file: ca\n")
+                  .starts_with("kvd.conf line 4: 'trusted-ca-file' follows peer-transport-security"));
+  EXPECT_EQ(fault_in_file("peer-transport-security:\ncert-file: c\npeer-cert-file: p\n"), "");
 }
 
 TEST(ConfigFile, MergeKeysTakeTheFirstValueAndAreBounded) {
@@ -244,20 +254,30 @@ TEST(ConfigFile, ValuesAreReadAsInEtcd) {
 
 TEST(ConfigFile, IsReadAsEditorsSaveIt) {
   const std::map<std::string, std::string> expected{{"name", "a"}, {"data-dir", "/d\u00a0e"}};
-  for (const char* text :
-       {"\uFEFF# comment\r\nname = a\r\ndata-dir = '/d\u00a0e'\r\n",
-        "# comment\rname: a\rdata-dir: '/d\u00a0e'\r", "\n# comment\rname = a\rdata-dir = '/d\u00a0e'",
-        "\uFEFFname:\u00a0a\u00a0# comment\n\u00a0\ndata-dir: '/d\u00a0e'\n"}) {
+  for (const char* text : {"\uFEFF# comment\r\nname = a\r\ndata-dir = '/d\u00a0e'\r\n",
+                           "\uFEFFname: a # f\xfcr\u00a0mich\r\r\n\uFEFFdata-dir: '/d\u00a0e'"}) {
     EXPECT_EQ(in_file(text), expected) << text;
   }
-  EXPECT_EQ(
-      in_file(
-          "peer-transport-security:\n\u00a0\u00a0cert-file:\u00a0p.pem\u00a0# comment\n")["peer-cert-file"],
-      "p.pem");
-  EXPECT_TRUE(fault_in_file("name: a\ndata-dir: /d\u00a0\n")
-                  .starts_with("kvd.conf line 2: contains a no-break space"));
+  std::string wide = "\xff\xfe";
+  for (const char c : std::string_view("name = a\r\ndata-dir = '/d\xa0\x65'\r\n")) wide += {c, '\0'};
+  EXPECT_EQ(in_file(wide), expected);
+  EXPECT_TRUE(fault_in_file("# comment\rname = a\r").starts_with("kvd.conf line 1: has a carriage return"));
+  EXPECT_TRUE(fault_in_file("\ndata-dir = /f\xfcr\n").starts_with("kvd.conf line 2: is not UTF-8"));
   EXPECT_TRUE(fault_in_file("socket-options:\n\treuse-port: true\n").ends_with("not with tabs"));
-  EXPECT_EQ(fault_in_file(std::string("n\0a\0", 4)), "kvd.conf line 1: is not text; save the file as UTF-8");
+  EXPECT_TRUE(fault_in_file(std::string("n\0a\0", 4)).starts_with("kvd.conf line 1: is not text"));
+}
+
+TEST(ConfigFile, ANoBreakSpaceInPlaceOfAnySpaceIsNamed) {
+  for (const std::string text : {"name = a \n data-dir = /a b \ncors = [a, b]\n \n",
+                                 "name: a \ndata-dir: /a b\ncors: [a, b]\npeer-transport-security:\n  "
+                                 "cert-file: p\n  key-file: k\n \n"}) {
+    for (auto at = text.find(' '); at != std::string::npos; at = text.find(' ', at + 1)) {
+      const std::string changed = std::string(text).replace(at, 1, "\u00a0");
+      Settings settings;
+      const auto added = add_file(settings, changed, "kvd.conf", nullptr, UnknownKeys::kWarn);
+      EXPECT_TRUE(!added && added.error().what.contains("no-break space")) << changed;
+    }
+  }
 }
 
 TEST(ConfigFile, AliasesCannotMakeItHuge) {

@@ -27,7 +27,8 @@ CheckedConfig from_sources(const Lines& arguments, const Variables& variables = 
     return variables.contains(name) ? std::optional(variables.at(name)) : std::nullopt;
   });
   Settings of_file;
-  const auto added = add_file(of_file, file, "etcd.yml");
+  FileRemarks remarks;
+  const auto added = add_file(of_file, file, "etcd.yml", &remarks);
   EXPECT_TRUE(added) << added.error().text();
   if (!file.empty()) settings.emplace("config-file", Setting{.value = "etcd.yml", .origin = "--config-file"});
   settings.insert(of_file.begin(), of_file.end());
@@ -35,6 +36,7 @@ CheckedConfig from_sources(const Lines& arguments, const Variables& variables = 
     return url.host == "gone.example" ? Lines() : Lines{url.host == "a.example" ? "10.0.0.1" : url.host};
   });
   report_contradictions(settings, of_file, result);
+  report_hidden_data(remarks.replaced, settings, result);
   Lines environment;
   for (const auto& [name, value] : variables)
     environment.push_back(std::string(name).append("=").append(value));
@@ -256,14 +258,20 @@ TEST(EtcdSettings, ALaterLineDoesNotLeadAwayFromTheData) {
   const raft::testing::TemporaryDirectory parent;
   const std::string own = "data-dir = " + parent.path() + "/own\n";
   const std::string packaged = "data-dir = " + parent.path() + "/packaged\n";
-  const auto is_read = [](const std::string& file) {
-    Settings settings;
-    return add_file(settings, file, "kvd.conf").has_value();
-  };
+  const auto is_read = [](const std::string& file) { return from_sources({}, {}, file).errors.empty(); };
   EXPECT_TRUE(is_read(own + packaged)) << "there is no data yet";
   ASSERT_TRUE(kv::claim(kv::DataDirectory(parent.path() + "/own"), {1, 2}));
   EXPECT_FALSE(is_read(own + packaged));
   EXPECT_TRUE(is_read(packaged + own));
+  EXPECT_FALSE(is_read(own + "data-dir =\n"));
+  accepted({"--data-dir=" + parent.path() + "/trial"}, {}, own + packaged);
+
+  const std::string log = "wal-dir = " + parent.path() + "/log\n";
+  const std::string other = "wal-dir = " + parent.path() + "/other\n";
+  EXPECT_TRUE(is_read(own + log + other)) << "there is no log yet";
+  std::filesystem::create_directories(parent.path() + "/log/segment");
+  EXPECT_FALSE(is_read(own + log + other));
+  EXPECT_TRUE(is_read(own + other + log));
 }
 
 TEST(EtcdSettings, NoProtectionIsLostBecauseOfSuchAVariable) {

@@ -1,4 +1,5 @@
 // cert create: certificates and configuration files for the members of a cluster that uses TLS.
+#include <arpa/inet.h>
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -11,10 +12,12 @@
 #include <set>
 
 #include "libraft/base/durable_file.h"
+#include "libraft/base/file_text.h"
 #include "libraft/base/text.h"
 #include "libraft/socket/new_certificate.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/cluster/url.h"
+#include "tools/common/output/setting_text.h"
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvctl/auth/certificate_check.h"
@@ -28,6 +31,7 @@ namespace fs = std::filesystem;
 constexpr std::array kCreateOptions = {
     text_option("initial-cluster", "LIST", "the members and their peer URLs, as for kvd"),
     text_option("client", "LIST", "also create certificates for the users with these names"),
+    text_option("load-balancer", "LIST", "further host names or IP addresses for all members"),
     text_option("output-dir", "DIR", "directory for the files", "certs"),
     measured_option("days", Measure::kDays, "validity of the certificates", "3650"),
 };
@@ -36,6 +40,8 @@ constexpr std::int64_t kDaysMax = 36500;
 constexpr std::chrono::days kCaReserve{7300};
 constexpr std::string_view kUsersSetting = "client-cert-auth = true";
 constexpr std::string_view kClient = "client";
+/// The file that keeps --load-balancer for renewals and new members.
+constexpr std::string_view kBalancerFile = ".load-balancer";
 /// Where the members expect their files.
 constexpr std::string_view kInstalled = "/etc/kvd/";
 /// Prints the settings on a machine that are not those of the package, and succeeds if there are none.
@@ -58,11 +64,13 @@ Outcome<void> create_file(const fs::path& path, std::string_view text) {
   return ::close(fd) == 0 && is_written ? Outcome<void>() : refuse_errno(kExitIo, path);
 }
 
-Outcome<std::string> read_pem_file(const fs::path& path) {
+Outcome<std::string> read_text_file(const fs::path& path) {
   std::ifstream file(path, std::ios::binary);
-  std::string text{std::istreambuf_iterator<char>(file), {}};
-  if (!file || text.empty()) return refuse(kExitNoInput, path.string() + ": cannot be read");
-  return text;
+  const std::string bytes{std::istreambuf_iterator<char>(file), {}};
+  if (!file || bytes.empty()) return refuse(kExitNoInput, path.string() + ": cannot be read");
+  const auto text = raft::text_of_file(bytes);
+  if (!text) return refuse(kExitData, path.string() + " " + text.error().text());
+  return *text;
 }
 
 std::string date_text(std::chrono::sys_seconds time) {
@@ -77,8 +85,8 @@ Outcome<raft::NewCertificate> open_authority(const fs::path& directory, std::chr
         {.common_name = "certificate authority", .hosts = {}, .is_authority = true}, validity + kCaReserve));
   }
   raft::NewCertificate existing;
-  TRY_ASSIGN(existing.certificate, read_pem_file(directory / "ca.crt"));
-  TRY_ASSIGN(existing.key, read_pem_file(directory / "ca.key"));
+  TRY_ASSIGN(existing.certificate, read_text_file(directory / "ca.crt"));
+  TRY_ASSIGN(existing.key, read_text_file(directory / "ca.key"));
   return existing;
 }
 
@@ -112,7 +120,7 @@ Outcome<void> prepare_identity(Identity& identity, std::chrono::days validity,
   std::error_code error;
   identity.is_new = !fs::exists(identity.directory, error);
   const auto read = [&](const std::string& name) {
-    return read_pem_file(identity.directory / name).value_or("");
+    return read_text_file(identity.directory / name).value_or("");
   };
   if (identity.is_new) {
     TRY_ASSIGN(identity.files, raft::create_certificate(identity.subject, validity, &authority));
@@ -170,14 +178,15 @@ std::vector<std::string> listen_urls(std::vector<Url> urls) {
   return texts(urls);
 }
 
-std::string configuration(const CertifiedMember& member, const std::string& initial_cluster) {
+std::string configuration(const CertifiedMember& member, const std::string& initial_cluster, bool joins) {
   const std::string installed(kInstalled);
-  std::string text = "name = " + member.name + "\ndata-dir = /var/lib/kvd\n" +
+  std::string text = "name = " + setting_text(member.name) + "\ndata-dir = /var/lib/kvd\n" +
                      "listen-client-urls = " + comma_list(listen_urls({member.client_url()})) +
                      "\nadvertise-client-urls = " + member.client_url().text() +
                      "\nlisten-peer-urls = " + comma_list(listen_urls(member.peer_urls)) +
                      "\ninitial-advertise-peer-urls = " + comma_list(texts(member.peer_urls)) +
-                     "\ninitial-cluster = " + initial_cluster + "\n";
+                     "\ninitial-cluster = " + setting_text(initial_cluster) + "\n" +
+                     (joins ? "initial-cluster-state = existing\n" : "");
   for (const std::string prefix : {"", "peer-"}) {
     text += "\n" + prefix + "cert-file = " + installed + "member.crt\n" + prefix + "key-file = " + installed +
             "member.key\n" + prefix + "trusted-ca-file = " + installed + "ca.crt\n";
@@ -214,11 +223,13 @@ std::map<std::string, CertifiedMember> known_members(const fs::path& directory) 
   std::map<std::string, CertifiedMember> known;
   std::error_code error;
   for (const auto& entry : fs::directory_iterator(directory, error)) {
-    std::ifstream file(entry.path() / "kvd.conf");
-    for (std::string line; std::getline(file, line);) {
+    const std::string text = read_text_file(entry.path() / "kvd.conf").value_or("");
+    for (std::string_view line : raft::split_list(text, '\n')) {
       if (!line.starts_with(kSetting)) continue;
+      line.remove_prefix(kSetting.size());
+      const std::string bare(line);
       for (const auto& member :
-           read_members(line.substr(kSetting.size())).value_or(std::vector<CertifiedMember>())) {
+           read_members(unquote(line).value_or(bare)).value_or(std::vector<CertifiedMember>())) {
         if (!known.contains(member.name) || member.name == entry.path().filename())
           known[member.name] = member;
       }
@@ -300,11 +311,28 @@ Outcome<std::set<std::string>> read_users(const std::string& list,
   return users;
 }
 
+/// Returns the list of --load-balancer, or else the one that an earlier call has saved in `directory`.
+Outcome<std::string> read_balancers(const ParsedOptions& options, const fs::path& directory) {
+  if (!options.is_set("load-balancer")) {
+    const std::string saved = read_text_file(directory / kBalancerFile).value_or("");
+    return saved.substr(0, saved.find('\n'));
+  }
+  const std::string list = options.text("load-balancer");
+  const auto is_host = [](std::string_view host) {
+    const std::string name = raft::lower_case(std::string(host));
+    if (in6_addr address{}; name.contains(':')) return ::inet_pton(AF_INET6, name.c_str(), &address) == 1;
+    return !name.empty() &&
+           name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-_*") == std::string::npos;
+  };
+  if (!list.empty() && std::ranges::all_of(raft::split_list(list, ','), is_host)) return list;
+  return refuse_usage("--load-balancer: must be host names or IP addresses, without scheme and port");
+}
+
 /// `ending` follows each command that changes the cluster.
 void print_user_steps(std::ostream& out, const fs::path& directory, const std::set<std::string>& users,
                       const std::string& ending) {
   const auto names_users = [](const fs::path& member) {
-    return read_pem_file(member / "kvd.conf").value_or("").contains(std::string("\n").append(kUsersSetting));
+    return read_text_file(member / "kvd.conf").value_or("").contains(std::string("\n").append(kUsersSetting));
   };
   if (const auto members = member_directories(directory); !std::ranges::all_of(members, names_users)) {
     out << "\nCertificates only log in if " << kInstalled
@@ -380,6 +408,8 @@ Outcome<ExitCode> run_create(Context& context) {
     if (std::ranges::count(members, name, &CertifiedMember::name) == 0) cluster.push_back(member);
   }
 
+  TRY_ASSIGN(const std::string balancers, read_balancers(context.options, directory));
+  const bool sets_balancers = context.options.is_set("load-balancer");
   std::vector<Identity> identities;
   const std::uint64_t id = context.settings.expected_cluster;
   const std::string guard = id == 0 ? "" : " --expect-cluster=" + id_text(id);
@@ -388,16 +418,20 @@ Outcome<ExitCode> run_create(Context& context) {
     Identity& identity = identities.emplace_back(
         directory / member.name, "member",
         raft::CertificateSubject{.common_name = member.name, .hosts = member.hosts()});
-    if (fs::exists(identity.directory, error)) continue;
+    const bool is_kept = fs::exists(identity.directory, error);
+    if (!balancers.empty() && (sets_balancers || !is_kept)) {
+      for (const std::string_view host : raft::split_list(balancers, ','))
+        identity.subject.hosts.emplace_back(host);
+    }
+    if (is_kept) continue;
     const std::string urls = comma_list(texts(member.peer_urls));
     const bool is_renewal =
         known.contains(member.name) && known.at(member.name).peer_urls == member.peer_urls;
     std::string add;
     if (is_new_cluster) {
-      identity.server_settings = configuration(member, list);
+      identity.server_settings = configuration(member, list, false);
     } else if (!is_renewal && cluster.size() > 1) {
-      identity.server_settings =
-          configuration(member, initial_cluster_of(cluster) + "\ninitial-cluster-state = existing");
+      identity.server_settings = configuration(member, initial_cluster_of(cluster), true);
       add = "kvctl member add " + shell_word(member.name) + " --peer-urls " + shell_word(urls) + guard;
     }
     const CopySettings if_new = asks_machines ? CopySettings::kToNewMachine : CopySettings::kAlways;
@@ -423,6 +457,10 @@ Outcome<ExitCode> run_create(Context& context) {
   if (is_new_ca) {
     TRY(create_file(directory / "ca.key", authority.key));
     TRY(create_file(directory / "ca.crt", authority.certificate));
+  }
+  if (sets_balancers) {
+    fs::remove(directory / kBalancerFile, error);
+    TRY(create_file(directory / kBalancerFile, balancers + "\n"));
   }
   const std::string endpoints =
       raft::joined(cluster, ",", [](const auto& member) { return member.client_url().text(); });
@@ -460,7 +498,8 @@ extern const CommandList kCertCreateCommand = {
                         "commands that set up the machines.\n"
                         "\n"
                         "If DIR has a CA already, only what is missing is created: for members that\n"
-                        "join, for users, or for a member whose directory was moved away to renew it.",
+                        "join, for users, or for a member whose directory was moved away to renew it.\n"
+                        "DIR remembers --load-balancer for these calls.",
              .options = kCreateOptions,
              .examples = "kvctl cert create \\\n"
                          "  --initial-cluster n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380",

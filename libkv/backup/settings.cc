@@ -14,6 +14,7 @@
 #include "libraft/base/durable_file.h"
 #include "libraft/base/duration.h"
 #include "libraft/base/edit_distance.h"
+#include "libraft/base/file_text.h"
 #include "libraft/base/text.h"
 #include "libraft/base/units.h"
 
@@ -157,15 +158,6 @@ class AssignmentScanner {
   bool is_strict_ = true;  // not for the variables of other programs, where a password can have any character
   bool is_used_ = true;    // the service, rclone or age reads this variable
 };
-
-std::string with_line_feeds(std::string_view text) {
-  constexpr std::string_view kByteOrderMark = "\ufeff";
-  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
-  std::string lines;
-  for (; !text.empty(); text.remove_prefix(text.starts_with("\r\n") ? 2 : 1))
-    lines += text.front() == '\r' ? '\n' : text.front();
-  return lines + "\n";
-}
 
 Parsed<std::string> directory_setting(std::string_view value) {
   if (!value.starts_with('/')) return std::unexpected("must be an absolute path");
@@ -330,8 +322,9 @@ Parsed<void> apply_setting(Settings& settings, const std::string& name, const As
 
 Settings parse_settings(std::string_view text) {
   if (text.size() > kSettingsBytesMax) return {.errors = {"is larger than 64 KiB"}};
-  if (text.contains('\0')) return {.errors = {"contains NUL bytes; save it as UTF-8"}};
-  const std::string lines = with_line_feeds(text);
+  const auto converted = raft::text_of_file(text);
+  if (!converted) return {.errors = {converted.error().text()}};
+  const std::string lines = *converted + "\n";
   Settings settings;
   std::map<std::size_t, std::string> errors;  // by line
   Assignments assigned;
@@ -391,7 +384,7 @@ std::optional<Settings> read_settings(const std::string& path) {
   const auto text = raft::read_at(fd, 0, kSettingsBytesMax + 1, path);
   ::close(fd);
   // A write to a full disk leaves such a file, and its defaults would drop the remote without an alarm.
-  if (text && text->find_first_not_of(" \t\r\n") == std::string::npos)
+  if (text && raft::text_of_file(*text).value_or(*text).find_first_not_of(" \t\r\n") == std::string::npos)
     return Settings{.errors = {"is empty"}};
   return text ? parse_settings(*text) : Settings{.errors = {"cannot be read: " + text.error().what}};
 }

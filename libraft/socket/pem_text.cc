@@ -6,6 +6,8 @@
 #include <optional>
 #include <vector>
 
+#include "libraft/base/file_text.h"
+
 namespace raft {
 namespace {
 
@@ -94,8 +96,6 @@ std::expected<PemBlocks, std::string> split_pem(std::string_view text) {
 std::optional<std::string> find_other_format(std::string_view text, PemItem wanted) {
   constexpr std::string_view kPemBeginInBase64 = "LS0tLS1CRUdJT";
   if (without_padding(text).empty()) return "is empty, but must be in PEM format";
-  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff"))
-    return "is in UTF-16; save it as ASCII, which the PEM format requires";
   if (text.starts_with(kPemBeginInBase64)) return "is a PEM file in base64; decode it with base64 -d";
   if (!is_der(text)) return std::nullopt;
   return std::string("is in a binary format, DER or PKCS#12; convert it to PEM with openssl ") +
@@ -137,7 +137,10 @@ bool is_der(std::string_view text) {
 std::expected<std::string, std::string> plain_pem(std::string_view text, PemItem wanted) {
   if (const auto format = find_other_format(text, wanted)) return std::unexpected(*format);
   // Some programs write the zero byte at the end of a string too.
-  const auto blocks = split_pem(text.substr(0, text.find_last_not_of('\0') + 1));
+  if (text.contains(kPemDashes)) text = text.substr(0, text.find_last_not_of('\0') + 1);
+  const auto lines = text_of_file(text);
+  if (!lines) return std::unexpected(lines.error().where + " " + lines.error().what);
+  const auto blocks = split_pem(*lines);
   if (!blocks) return std::unexpected(blocks.error());
   if (const auto lack = find_lacking_item(*blocks, wanted)) return std::unexpected(*lack);
   std::string plain;

@@ -230,9 +230,10 @@ class SettingsFiles(AtTerminal):
         file.chmod(0o600)
         self.assertIn("the text from ; on", self.screen("KVCTL_CONFIG=settings kvctl put k v", KVCTL_ENDPOINTS=None))
 
-    def test_a_second_choice_of_the_context_gets_a_warning(self):
+    def test_a_second_choice_of_the_context_is_refused(self):
         (self.directory / "choices").write_text(f"context = a\ncontext = b\n[b]\nendpoints = {self.server.endpoint}\n")
-        self.assertIn("line 2: the context is chosen again", self.screen("KVCTL_CONFIG=choices kvctl put k v", KVCTL_ENDPOINTS=None))
+        self.assertIn("line 2: the context is chosen again",
+                      self.screen("KVCTL_CONFIG=choices kvctl put k v", (os.EX_CONFIG,), KVCTL_ENDPOINTS=None))
 
 
 if __name__ == "__main__":

@@ -333,7 +333,7 @@ class ImportAndExport(KvctlTestCase):
     def test_input_that_is_no_text_is_not_worth_repeating(self):
         for bad in (b"\x1f\x8b\x08\x08", b"kvd-snap\x01\0\0\0", b'{"key":"caf\xe9","value":""}'):
             self.kvctl("import", stdin=bad, code=DATA)
-            self.assertRegex(self.stderr, "not UTF-8 text.*; no key was written$")
+            self.assertRegex(self.stderr, "not (UTF-8 )?text.*compressed.*; no key was written$")
 
     def test_dry_run_writes_nothing(self):
         self.kvctl("import", "--dry-run", stdin=b'{"key":"dry/a","value":"1"}\n')

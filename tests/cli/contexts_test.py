@@ -4,6 +4,7 @@
 import os
 import subprocess
 import unittest
+from pathlib import Path
 
 from cli_test import NO, NO_PERMISSION, OK, USAGE, KvctlTestCase
 
@@ -47,6 +48,42 @@ class TwoClusters(KvctlTestCase):
             for words in (("diff", "--to-endpoints"), ("make-mirror",), ("restore-keys", "name", "--snapshot")):
                 for context in ((), ("--context=first",)):
                     self.kvctl(*words, url, *context, code=NO_PERMISSION, **source)
+
+    def test_a_password_can_come_from_a_file_in_any_source(self):
+        url, file, settings = f"http://{self.server.endpoint}", self.directory / "password", self.directory / "with-file.conf"
+        file.write_bytes("same\r\n".encode("utf-16"))
+        settings.write_text(f"endpoints = {url}\nuser = root\npassword-file = ~/password\n", encoding="utf-16")
+        variables = {"KVCTL_ENDPOINTS": url, "KVCTL_USER": "root"}
+        for source in (variables | {"KVCTL_PASSWORD_FILE": str(file)}, {"KVCTL_CONFIG": str(settings), "HOME": str(self.directory)}):
+            self.assertEqual(self.kvctl("get", "name", "-w", "raw", **source), b"first")
+            self.kvsnap("info", url, **source)
+            self.kvctl("get", "name", "--endpoints", self.other.endpoint, code=NO_PERMISSION, **source)
+        self.kvctl("get", "name", f"--password-file={file}", KVCTL_PASSWORD="wrong", **variables)
+        self.kvctl("get", "name", "--password=same", KVCTL_PASSWORD_FILE="missing", **variables)
+        self.kvsnap("info", url, f"--password-file={file}", **variables)
+        self.kvctl("get", "name", "--password-file=", code=os.EX_NOINPUT, **variables)
+        self.kvctl("get", "name", code=os.EX_CONFIG, KVCTL_CONFIG=str(settings), HOME="")
+        self.assertIn("only ~/ is expanded", self.stderr)
+        for content, cause in ((b"", "first line"), (b"same\nmore\n", "nothing else"), (b"s\xe4me", "not UTF-8"), (b"s\0a\0", "UTF-16")):
+            file.write_bytes(content)
+            self.kvctl("get", "name", f"--password-file={file}", code=os.EX_DATAERR, **variables)
+            self.assertIn(cause, self.stderr)
+
+    def test_a_new_password_is_the_one_that_its_file_shows(self):
+        for encoding in ("utf-8-sig", "utf-16"):
+            self.kvctl("user", "add", encoding, "--interactive=false", stdin="sécret\r\n".encode(encoding))
+            self.kvctl("user", "get", encoding, f"--user={encoding}:sécret")
+
+    def test_no_password_stays_in_the_process_list(self):
+        child = ["sh", "-c", "echo $1; read line", "--password", "kept"]
+        for login in (["--user", "root:same"], ["--user=root:same"], ["--user=root", "--password", "same"],
+                      ["--password=same", "--user", "root"]):
+            with subprocess.Popen([testenv.binary("kvctl"), *login, "lock", "listed", "--ttl=600", "--", *child], env=self.environment(),
+                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+                self.assertEqual(holder.stdout.readline(), b"kept\n")
+                listed = Path(f"/proc/{holder.pid}/cmdline").read_bytes()
+            self.assertIn(b"root", listed)
+            self.assertNotIn(b"same", listed)
 
     def test_a_user_in_the_environment_does_not_replace_that_of_a_context(self):
         self.kvctl("del", "name", "--context=guest", code=NO_PERMISSION, ETCDCTL_USER="root:same")

@@ -67,8 +67,7 @@ def lines_of(command):
     options = options_in(text)
     yield [*head, *valid, *tail]
     for option in options:
-        if (command, option) != ("kvctl make-mirror", "--prefix"):  # copies all keys, as it does without the option
-            yield [*head, *valid, f"{option}=", *tail]
+        yield [*head, *valid, f"{option}=", *tail]
     switches = [[name] for name, takes_value in options.items() if not takes_value and name not in ("--all", "--follow")]
     for index in range(len(valid)):
         arguments = [*valid[:index], "", *valid[index + 1:]]

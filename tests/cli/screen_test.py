@@ -169,15 +169,18 @@ class Screens(AtTerminal):
         self.assertIn("add --prefix", self.screen("kvctl role add narrow; kvctl role grant-permission narrow read undo/"))
 
     def test_import_names_the_fields_that_it_ignores(self):
-        self.kvctl("import", "-q", stdin=json.dumps({"key": "ignored", "value": "dg==", "TTL": 60, "flags": "0"}).encode())
-        self.assertRegex(self.stderr, 'ignored: "TTL", "flags"; .*"ttl".*Consul')
+        line = {"key": "ignored", "value": "dg=="}
+        self.kvctl("import", "-q", stdin=json.dumps(line | {"owner": "me"}).encode())
+        self.assertIn('ignored: "owner"', self.stderr)
+        self.kvctl("import", stdin=json.dumps(line | {"TTL": 60}).encode(), code=os.EX_DATAERR)
+        self.assertIn('"TTL" would be ignored; write "ttl"', self.stderr)
 
-    def test_import_warns_if_it_decodes_only_some_values(self):
+    def test_import_does_not_decode_only_some_values(self):
         first, second = {"key": "db/host", "flags": 0, "value": "ZGIx"}, {"key": "db/port", "value": "NTQzMg=="}
         for text in (json.dumps([first, second]), json.dumps(second | {"flags": "0"}) + "\n" + json.dumps(first)):
             for option in ("--dry-run", "--quiet"):
-                self.kvctl("import", option, stdin=text.encode())
-                self.assertRegex(self.stderr, 'warning: .*"db/port".*value_b64')
+                self.kvctl("import", option, stdin=text.encode(), code=os.EX_DATAERR)
+                self.assertIn("--format consul", self.stderr)
         self.kvctl("import", "-q", stdin=json.dumps([first, {"key": "db/port", "value_b64": "NTQzMg=="}]).encode())
         self.assertEqual((self.stderr, self.kvctl("get", "db/port", "-w", "raw")), ("", b"5432"))
 

@@ -65,10 +65,10 @@ class Input(ScriptTestCase):
         etcd = json.loads(self.kvctl("get", "o/", "--prefix", "-w", "json"))
         no_values = self.kvctl("get", "o/", "--prefix", "--keys-only", "-w", "json")
         ours = self.kvctl("export", "--prefix", "o/", "--metadata").decode()
-        lines = ["\n".join(map(json.dumps, items)) for items in (consul, [consul[1], *(kv for kv in etcd["kvs"] if "value" in kv)])]
-        for text in (json.dumps(consul, indent="\t"), json.dumps(etcd), json.dumps(etcd, indent=2), ours, *lines):
+        of_consul, of_etcd = ("\n".join(map(json.dumps, items)) for items in (consul, [{"value": ""} | kv for kv in etcd["kvs"]]))
+        for text in (json.dumps(consul, indent="\t"), json.dumps(etcd), json.dumps(etcd, indent=2), ours, of_consul, of_etcd):
             self.kvctl("del", "o/", "--prefix")
-            self.kvctl("import", stdin=text.encode())
+            self.kvctl("import", *["--format=etcdctl"] * (text == of_etcd), stdin=text.encode())
             self.assertEqual(self.values("o/"), wanted, text)
         for text in (no_values, json.dumps(consul, indent=2).encode()[:-2], b"[1]", b"[] []"):
             self.kvctl("import", stdin=text, code=DATA)
@@ -76,8 +76,8 @@ class Input(ScriptTestCase):
 
     def test_other_fields_are_used_or_refused_and_never_change_a_value(self):
         self.kvctl("put", "conf", "text")  # both are also base64
-        ours, etcds = self.objects("get", "conf")[0], json.loads(self.kvctl("get", "conf", "-w", "json"))["kvs"][0]
-        for one in (ours, etcds, ours | {"header": "mine"}, ours | {"flags": "mine"}):
+        ours = self.objects("export", "conf", "--metadata")[0]
+        for one in (ours, ours | {"header": "mine"}, ours | {"flags": "mine"}):
             self.kvctl("del", "conf")
             self.kvctl("import", stdin=json.dumps(one, sort_keys=True).encode())
             self.assertEqual(self.values("conf"), {"conf": "text"}, one)

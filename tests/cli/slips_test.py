@@ -98,7 +98,6 @@ class Undo(SlipTestCase):
 
     def test_a_slip_that_changes_nothing_has_only_the_warning(self):
         for line, warning in (("kvctl del web/a app/a", "nothing is deleted"), ("false | kvctl txn", "ends too early"),
-                              ("false | kvctl import -q", "the input is empty"),
                               ('kvctl --cacert "$UNSET" del nothing', "--cacert is empty"),
                               ("kvctl role add 'r '", "white space"), ("kvctl lock 'l ' -- true", "white space"),
                               ("kvctl user add 'bob :secret '", '"bob " begins'),
@@ -229,24 +228,18 @@ class Import(SlipTestCase):
         objects = self.edited("key", "value")["kvs"]
         for text in ("\n".join(map(json.dumps, objects)), "\n".join(map(json.dumps, objects[1:] + objects[:1])), json.dumps(objects)):
             self.kvctl("del", "", "--prefix", "--all")
-            self.kvctl("import", "-q", stdin=text.encode())
+            self.kvctl("import", "-q", "--format=kvctl", stdin=text.encode())
             self.assertEqual((self.stderr, self.stored()), ("", self.WANTED))
 
     def test_a_file_that_is_ambiguous_or_contradicts_itself_is_refused_before_anything_is_written(self):
         document = self.edited("key", "value")
-        for text, place in ((json.dumps(document["kvs"][1]), 'line 1: the key "app/port"'), (json.dumps(document), "element 1")):
+        good = '{"key": "first", "value": "1"}\n'
+        for text, cause in ((good + json.dumps(document["kvs"][1]), "line 2: has revisions.*--format kvctl"),
+                            (json.dumps(document), "element 1: the key is not base64"), (good + good[:-3], "line 2: not JSON"),
+                            ("", "the input is empty"), ("\r\n", "the input is empty")):
             self.kvctl("import", stdin=text.encode(), code=DATA)
-            self.assertRegex(self.stderr, f"{place}.*key_b64")
+            self.assertRegex(self.stderr, cause)
             self.assertEqual(self.stored(), {})
-
-    def test_members_that_may_be_misread_cause_a_warning(self):
-        consul = [{"key": "a", "flags": 0, "value": "dGV4dA=="}, {"key": "b", "flags": 0, "value": "8080"}]
-        bare = [{"key": one["key"], "value": one["value"]} for one in self.edited()["kvs"]]
-        for objects, warning in ((self.edited("value"), 'element 1: the value "true".*looks like plain text'),
-                                 (self.edited("key")["kvs"], "element 1: the value .*looks like base64"),
-                                 (consul, 'element 2: the value "8080"'), (bare, "element 1: the key .*looks like base64")):
-            self.kvctl("import", "-q", "--dry-run", stdin=json.dumps(objects).encode())
-            self.assertRegex(self.stderr, f"warning: {warning}.*value_b64")
 
 
 if __name__ == "__main__":

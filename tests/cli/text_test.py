@@ -2,10 +2,11 @@
 """Text that people read and write: output on terminals, commands for pasting, and input from editors."""
 
 import json
+import re
 import shlex
 import unittest
 
-from cli_test import NO, NO_INPUT, KvctlTestCase
+from cli_test import DATA, NO, NO_INPUT, KvctlTestCase
 
 import testenv
 from terminal import Terminal
@@ -108,12 +109,29 @@ class KubernetesObjects(KvctlTestCase):
 class Input(KvctlTestCase):
     def test_import_and_txn_read_what_editors_save(self):
         for command, text in (("import", '{"key": "in/a", "value": "é\u00a01"}\n\n{"key": "in/b", "value": "2"}\n'),
-                              ("txn", 'version("in/a") = "0"\n\nput in/a "é\u00a01"\nput in/b 2\n\nput in/c 3\n')):
-            for saved in (text.encode("utf-8-sig"), text.replace("\n", "\r").encode(), text.replace("\n", "\r\n").encode("utf-16"),
-                          text.replace(" ", "\u00a0").replace("\n", "\u00a0\n").encode()):
-                self.kvctl("del", "in/", "--prefix")
+                              ("txn", 'version("in/a") = "0"\n\nput in/a "é\u00a01"\nput in/b 2\n\nput in/c 3\n\n')):
+            for saved in (text.encode("utf-8-sig"), text.replace("\n", "\r\n").encode("utf-16"), ("\ufeff" + text).encode("utf-16-be")):
                 self.kvctl(command, stdin=saved)
                 self.assertEqual(self.kvctl("get", "in/", "--prefix").decode(), "in/a\né\u00a01\nin/b\n2\n", saved)
+                self.kvctl("del", "in/", "--prefix")
+            for saved, cause in ((text.replace("\n", "\r").encode(), "carriage return"), (text.encode("utf-16-le"), "UTF-16"),
+                                 (text.replace(" ", "\u00a0").encode(), "no-break space"), (text.encode("cp1252"), "not UTF-8")):
+                self.kvctl(command, stdin=saved, code=DATA)
+                self.assertIn(cause, self.stderr)
+                self.kvctl("get", "in/a", code=NO)
+
+    def test_kvd_reads_back_the_names_that_it_and_cert_create_have_written(self):
+        for number, name in enumerate(("null", "a #1", "'a'", "[a]", "a\\b\u00a0")):
+            directory = self.directory / f"certs{number}"
+            self.kvctl("cert", "create", f"--initial-cluster={name}=https://127.0.0.1:1", f"--output-dir={directory}")
+            self.kvctl("cert", "create", "--client=alice", f"--output-dir={directory}")  # finds the member in its kvd.conf
+            file = directory / name / "kvd.conf"
+            file.write_text(file.read_text().replace("/var/lib/kvd", str(directory / "data")).replace("/etc/kvd", "../member"))
+            (directory / "member").symlink_to(name)
+            check = f"cd {directory}/client && kvd config check --show --config-file"
+            shown = self.shell(f"{check} ../member/kvd.conf | tee ../shown")
+            self.assertEqual(json.loads(re.search(r'(?m)^name = (".*") +# ', shown)[1]), name)
+            self.assertEqual(*(re.sub(r"(?m)^config-file.*| +# [^#\n]*$", "", text) for text in (shown, self.shell(f"{check} ../shown"))))
 
     def test_a_directory_is_no_input(self):
         self.kvctl("import", str(self.directory), code=NO_INPUT)

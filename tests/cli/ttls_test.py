@@ -4,6 +4,7 @@
 import subprocess
 import unittest
 
+from cli_test import CONFLICT, DATA
 from scripts_test import ScriptTestCase
 
 import testenv
@@ -50,13 +51,18 @@ class Ttls(ScriptTestCase):
             self.put_leased("bare", lease)
             for options in (("-wjsonl",), ("-wjsonl", "--hex"), ("-wjson",), ("-wjson", "--hex")):
                 text = self.kvctl("get", "bare", *options)
-                self.kvctl("import", stdin=text)
+                words = ("import", "--format=kvctl" if "-wjsonl" in options else "--format=etcdctl")
+                self.kvctl(*words, "--dry-run", stdin=text)
+                self.kvctl(*words, stdin=text)
                 self.assertEqual(self.lease("bare"), lease, text)
                 self.kvctl("lease", "revoke", lease)
-                self.kvctl("import", "-q", stdin=text)
-                self.assertIn("never expire", self.stderr)
+                for option in ("--dry-run", "--quiet"):
+                    self.kvctl(*words, option, stdin=text, code=DATA)
+                    self.assertRegex(self.stderr, '"bare".*--ttl.*--permanent')
+                self.assertEqual(self.values("bare"), {})
+                self.kvctl(*words, "--permanent", stdin=text)
                 self.assertEqual(self.granted_ttl("bare"), 0)
-                self.kvctl("import", "--ttl=1h", stdin=text)
+                self.kvctl(*words, "--ttl=1h", stdin=text)
                 self.assertEqual((self.lease("bare"), self.granted_ttl("bare")), (lease, 3600), text)
 
     def test_the_decimal_id_of_an_old_dump_finds_its_lease(self):
@@ -74,19 +80,31 @@ class Ttls(ScriptTestCase):
 
     def test_overwriting_a_key_that_expires_is_reported(self):
         revision = int(self.kvctl("put", "over", "0", "--print-rev"))
-        for words in (("import",), ("restore-keys", "over", f"--rev={revision}")):
+        for words in (("restore-keys", "over", f"--rev={revision}"),):
             self.kvctl("put", "over", "1", "--ttl=1h")
             for expected in ("^warning: .*lease.*: 1\n$", "^$"):
                 self.kvctl(*words, "-q", stdin=b'{"key":"over","value":"0"}')
                 self.assertRegex(self.stderr, expected)
                 self.assertEqual((self.values("over"), self.granted_ttl("over")), ({"over": "0"}, 0))
 
-    def test_a_mirror_says_that_it_drops_ttls(self):
+    def test_an_import_takes_no_lease_from_a_key_unless_it_is_told_to(self):
+        self.kvctl("put", "held", "1", "--ttl=1h")
+        line = b'{"key":"held","value":"0"}'
+        self.kvctl("import", stdin=line, code=CONFLICT)
+        self.assertEqual((self.values("held"), self.granted_ttl("held")), ({"held": "1"}, 3600))
+        self.kvctl("import", "--permanent", stdin=line)
+        self.assertEqual((self.values("held"), self.granted_ttl("held")), ({"held": "0"}, 0))
+
+    def test_a_mirror_drops_ttls_only_if_it_is_told_to(self):
         self.put_leased("from/a", "f1")
-        command = [testenv.binary("kvctl"), "make-mirror", self.server.endpoint, "--prefix=from/", "--dest-prefix=to/"]
-        mirror = self.enterContext(subprocess.Popen(command, env=self.environment(), stderr=subprocess.PIPE))
+        words = ["make-mirror", self.server.endpoint, "--prefix=from/", "--dest-prefix=to/"]
+        self.kvctl(*words, code=DATA)
+        self.assertRegex(self.stderr, '"from/a" has a lease.*--permanent')
+        self.assertEqual(self.values("to/"), {})
+        mirror = self.enterContext(subprocess.Popen([testenv.binary("kvctl"), *words, "--permanent"], env=self.environment(),
+                                                    stderr=subprocess.PIPE))
         self.addCleanup(mirror.kill)
-        self.assertIn(b'"from/a", have no TTL', mirror.stderr.readline())
+        self.assertIn(b"copied 1 key", mirror.stderr.readline())
 
     def test_a_user_who_may_only_write_can_import(self):
         for line in ("user add root:r", "user add w:w", "role add w", "role grant-permission w write in", "user grant-role w w",

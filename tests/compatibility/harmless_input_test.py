@@ -14,7 +14,6 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
 from cluster import Cluster
-from waiting import wait_until
 
 USAGE, NO_PERMISSION, CONFIG = 64, 77, 78
 
@@ -51,23 +50,20 @@ class Programs(unittest.TestCase):
             self.run_line(line, f"http://{second.endpoint}")
             self.run_line(line, f"http://{other.endpoint}", code=NO_PERMISSION)
 
-    def test_a_mirror_with_an_empty_prefix_copies_all_keys(self):
+    def test_a_mirror_with_an_empty_prefix_copies_nothing(self):
         standby = self.serve()[0]
         self.serve()
-        self.run_line("kvctl put k v")
-        with subprocess.Popen([testenv.binary("kvctl"), "make-mirror", "--prefix=", standby.endpoint], stderr=subprocess.PIPE, text=True,
-                              env=testenv.environment(**self.variables)) as mirror:
-            try:
-                wait_until(lambda: self.run_line(f"kvctl get k --allow-missing --endpoints {standby.endpoint}"), "the key is copied")
-            finally:
-                mirror.terminate()
-            self.assertIn("warning: --prefix is empty", mirror.stderr.read())
+        self.run_line("kvctl put app/k v")
+        for options, advice in (("--prefix=", "leave it out"), ("--prefix=app/ --dest-prefix=", "--no-dest-prefix")):
+            self.run_line(f"kvctl make-mirror {options}", standby.endpoint, code=USAGE)
+            self.assertIn(advice, self.said)
+        self.assertEqual(self.run_line(f"kvctl export --endpoints {standby.endpoint}"), "")
 
     def test_a_short_lease_id_is_decimal_in_a_dump_and_hexadecimal_in_an_export(self):
         self.serve()
         (self.work / "old").write_text('{"key":"dump","value":"v","create_revision":2,"mod_revision":2,"version":1,"lease":"4660"}\n'
                                        '{"key":"export","value":"v","lease":"20"}\n')
-        self.run_line("kvctl import --ttl 1h old")
+        self.run_line("kvctl import --format kvctl --ttl 1h old")
         self.assertEqual([one["lease"] for one in json.loads(self.run_line("kvctl get a z -w json"))["kvs"]], [4660, 0x20])
 
     def test_a_folder_with_a_colon_is_read_unless_rclone_knows_the_name(self):

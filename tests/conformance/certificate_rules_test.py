@@ -172,7 +172,7 @@ class CertificateRules(unittest.TestCase):
         Authority.openssl("pkey", "-in", key, "-pubout", "-out", self.path("public"))
         Authority.openssl("pkcs12", "-export", "-in", self.path("server.pem"), "-inkey", key, "-passout", "pass:", "-out", self.path("p12"))
         for name, content in {"empty": b"", "cut": pem[:200].encode(), "quoted": textwrap.indent(pem, "> ").encode(),
-                              "wide": pem.encode("utf-16"), "encoded": base64.b64encode(pem.encode()), "text": b"hello"}.items():
+                              "wide": pem.encode("utf-16-le"), "encoded": base64.b64encode(pem.encode()), "text": b"hello"}.items():
             (self.directory / name).write_bytes(content)
         certificates = {"server.key": "a private key, but no certificate", "p12": "PKCS#12", "empty": "is empty", "cut": "incomplete",
                         "quoted": "line 1 is damaged", "wide": "UTF-16", "encoded": "base64", "text": "no certificate in PEM format"}

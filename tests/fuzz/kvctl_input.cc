@@ -19,7 +19,7 @@ tools::Outcome<void> check_imported(const tools::kvctl::ImportLine& line, std::s
   kv.set_value(line.value);
   kv.set_create_revision(2);
   kv.set_version(1);
-  std::istringstream exported(tools::kvctl::kv_json(kv, {}));
+  std::istringstream exported(tools::kvctl::kv_json(kv, {.is_export = true}));
   tools::kvctl::ImportLine again;
   const auto keep = [&again](tools::kvctl::ImportLine read, std::size_t) {
     again = std::move(read);
@@ -52,10 +52,15 @@ void check_document(std::string_view input) {
 
 void parse_kvctl_input(std::string_view input) {
   check_document(input);
-  std::istringstream keys{std::string(input)};
-  const auto imported = tools::kvctl::read_import(keys, check_imported);
-  RAFT_CHECK(imported || imported.error().text.starts_with("line ") ||
-             imported.error().text.starts_with("element "));
+  using enum tools::kvctl::ImportFormat;
+  for (const auto format :
+       std::vector<std::optional<tools::kvctl::ImportFormat>>{std::nullopt, kKvctl, kEtcdctl, kConsul}) {
+    std::istringstream keys{std::string(input)};
+    const auto imported = tools::kvctl::read_import(keys, check_imported, format);
+    RAFT_CHECK(imported || imported.error().text.starts_with("line ") ||
+               imported.error().text.starts_with("element ") ||
+               imported.error().text.starts_with("the input is empty"));
+  }
   std::istringstream settings{std::string(input)};
   const auto saved = tools::parse_saved_settings(settings, "file");
   RAFT_CHECK(saved ||

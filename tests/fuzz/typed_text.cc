@@ -1,6 +1,7 @@
 #include <sstream>
 
 #include "libraft/base/check.h"
+#include "libraft/base/file_text.h"
 #include "tests/fuzz/target.h"
 #include "tools/common/cluster/id.h"
 #include "tools/common/files/line_reader.h"
@@ -26,8 +27,14 @@ const Target kTypedText{
           RAFT_CHECK(tools::unquote(rest) == input);
           std::istringstream in{std::string(input)};
           tools::LineReader reader(in, 1000);
-          for (std::string line; reader.next(line) == tools::LineReader::Next::kLine;)
-            RAFT_CHECK(tools::with_plain_spaces(line).size() <= line.size());
+          std::string lines;
+          std::string line;
+          auto next = reader.next(line);
+          for (; next == tools::LineReader::Next::kLine; next = reader.next(line)) lines += line + '\n';
+          // Line by line, the text is the same as in one piece.
+          const auto whole = raft::text_of_file(input);
+          if (next == tools::LineReader::Next::kEnd)
+            RAFT_CHECK(whole && (lines == *whole || lines == *whole + '\n'));
         },
     .corpus =
         [] {

@@ -132,12 +132,14 @@ bool names_member(const std::string& path) {
 
 /// Downloads a snapshot, with the connection settings that kvctl would use.
 Outcome<std::unique_ptr<Input>> open_member(const std::string& place,
-                                            const std::optional<std::string>& context) {
-  TRY_ASSIGN(kv::client::Settings settings,
-             place.starts_with(kContextScheme)
-                 ? settings_of_context(place.substr(kContextScheme.size()), process_environment,
-                                       read_password_from_terminal)
-                 : settings_for_member(place, context, process_environment, read_password_from_terminal));
+                                            const std::optional<std::string>& context,
+                                            const std::vector<std::string>& login = {}) {
+  TRY_ASSIGN(
+      kv::client::Settings settings,
+      place.starts_with(kContextScheme)
+          ? settings_of_context(place.substr(kContextScheme.size()), process_environment,
+                                read_password_from_terminal, login)
+          : settings_for_member(place, context, process_environment, read_password_from_terminal, login));
   kv::client::Client cluster(std::move(settings));
   const auto source = choose_snapshot_source(cluster);
   if (!source) return refuse(source.error().exit, place + ": " + source.error().text, source.error().cause);
@@ -314,8 +316,15 @@ Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const std::s
 
 Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const ParsedOptions& parsed,
                                            const char* log_option) {
-  const bool has_context = parsed.exists("context") && parsed.origin("context") == "--context";
-  if (has_context && names_member(path)) return open_member(path, parsed.text("context"));
+  const auto is_typed = [&](const std::string& name) {
+    return parsed.exists(name) && parsed.origin(name) == "--" + name;
+  };
+  if (names_member(path) && (is_typed("context") || is_typed("password-file"))) {
+    std::vector<std::string> login;
+    if (is_typed("password-file")) login = {"--password-file", parsed.text("password-file")};
+    return open_member(path, is_typed("context") ? std::optional(parsed.text("context")) : std::nullopt,
+                       login);
+  }
   return open_input(path, parsed.exists(log_option) ? parsed.text(log_option) : "");
 }
 

@@ -133,6 +133,8 @@ Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const std::s
 
 inline constexpr OptionSpec kContextOption =
     text_option("context", "NAME", "connect to a URL with this context of kvctl");
+inline constexpr OptionSpec kPasswordFileOption =
+    text_option("password-file", "FILE", "file with the password of the context's user, or of KVCTL_USER");
 
 inline constexpr OptionSpec kWalDirOption =
     text_option("wal-dir", "DIR", "log of the data directory, if it has moved since kvd ran");

@@ -15,6 +15,7 @@
 #include "libkv/backup/remote_plan.h"
 #include "libraft/base/checksum.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/file_text.h"
 #include "libraft/base/wall_clock.h"
 #include "tools/backups/external.h"
 #include "tools/common/cli/outcome.h"
@@ -42,7 +43,10 @@ Outcome<std::string> read_small_file(const std::string& path, ExitCode exit) {
   std::string text;
   if (read_all(file, kSmallFileBytesMax, text) == ReadAll::kTooLong)
     return refuse(exit, path + ": is too large");
-  return text;
+  if (text.starts_with("age-encryption.org/")) return text;  // which is binary
+  const auto converted = raft::text_of_file(text);
+  if (!converted) return refuse(exit, path + " " + converted.error().text());
+  return *converted;
 }
 
 /// Returns a key of SSH without its passphrase, which age would ask for again for each file. Without

@@ -333,10 +333,10 @@ bool finds_no_server(const Failure& failure, const Endpoint& endpoint) {
 /// For Context::cluster_options.
 std::vector<std::string> cluster_options_in(const CommandSpec& command,
                                             const std::vector<std::string>& words) {
-  constexpr auto kNames =
-      std::to_array<std::string_view>({"context", "endpoints", "discovery-srv", "discovery-srv-name",
-                                       "insecure-discovery", "insecure-transport", "insecure-skip-tls-verify",
-                                       "cacert", "cert", "key", "server-cert-allowed-uri", "user"});
+  constexpr auto kNames = std::to_array<std::string_view>(
+      {"context", "endpoints", "discovery-srv", "discovery-srv-name", "insecure-discovery",
+       "insecure-transport", "insecure-skip-tls-verify", "cacert", "cert", "key", "server-cert-allowed-uri",
+       "user", "password-file"});
   std::vector<std::string> options;
   const auto items = read_command_line(words, {command.options, common_options()});
   for (const CommandLineItem& item : items.value_or(std::vector<CommandLineItem>())) {

@@ -188,6 +188,7 @@ void translate(std::string_view command, std::span<const OptionSpec> options, Pa
   if (parsed.exists("auth-jwt-token") && !parsed.text("auth-jwt-token").empty()) {
     unset("user");
     unset("password");
+    unset("password-file");
   }
   if (command == "del") set("all", "true");
   if (command == "get") set("allow-missing", "true");

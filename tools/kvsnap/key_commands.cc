@@ -32,6 +32,7 @@ std::string json_line(std::string_view key, const kv::LiveKey& live, const std::
   if (decode) write_decoded(json, value);
   json.key("create_revision").number(live.create).key("mod_revision").number(live.modified);
   json.key("version").number(live.version);
+  if (with_value) json.key("format").string("kvctl");
   if (live.lease != 0) json.key("lease").string(std::to_string(live.lease));
   if (live.ttl != 0) json.key("ttl").number(live.ttl);
   if (live.lease != 0 && live.ttl == 0) json.key("lease_ended").boolean(true);

@@ -35,29 +35,32 @@ constexpr std::array kPast = {
 
 constexpr auto kList =
     concat(std::array{kPrefix, count_option("limit", "N", "print at most N keys (0: no limit)", "0"),
-                      kContextOption, kWalDirOption},
+                      kContextOption, kPasswordFileOption, kWalDirOption},
            kPast);
-constexpr auto kGet = concat(std::array{kValueOnly, kDecodeOption[0], kContextOption, kWalDirOption}, kPast);
+constexpr auto kGet = concat(
+    std::array{kValueOnly, kDecodeOption[0], kContextOption, kPasswordFileOption, kWalDirOption}, kPast);
 constexpr auto kDump = concat(std::array{kPrefix}, kGet);
-constexpr auto kUsageOptions =
-    concat(std::array{kContextOption, kWalDirOption}, kPast, kDelimiterOption, kDepthOptions);
-constexpr auto kDiff = concat(
-    std::array{kPrefix, kDecodeOption[0],
-               OptionSpec{.name = "values", .help = "simple format: also print the values"}, kContextOption},
-    kPast);
+constexpr auto kUsageOptions = concat(std::array{kContextOption, kPasswordFileOption, kWalDirOption}, kPast,
+                                      kDelimiterOption, kDepthOptions);
+constexpr auto kDiff =
+    concat(std::array{kPrefix, kDecodeOption[0],
+                      OptionSpec{.name = "values", .help = "simple format: also print the values"},
+                      kContextOption, kPasswordFileOption},
+           kPast);
 constexpr std::array kHash = {kRevision, kWalDirOption};
-constexpr std::array kInfo = {kContextOption, kWalDirOption};
+constexpr std::array kInfo = {kContextOption, kPasswordFileOption, kWalDirOption};
 
 constexpr std::array kConvert = {
     choice_option("format", "FORMAT", "kvd|etcd", "format of the file: kvd, or etcd for etcd's tools", "kvd"),
-    kContextOption, kWalDirOption};
+    kContextOption, kPasswordFileOption, kWalDirOption};
 
 constexpr std::array kSalvage = {
     choice_option("auth", "CHOICE", "reset|keep|off",
                   "if users or roles may be lost or out of date: reset (default), keep or off"),
     kWalDirOption};
 
-constexpr auto kVerify = concat(std::array{kArchiveOption, kContextOption, kWalDirOption}, kPast);
+constexpr auto kVerify =
+    concat(std::array{kArchiveOption, kContextOption, kPasswordFileOption, kWalDirOption}, kPast);
 constexpr OptionSpec kKeepDays =
     measured_option("keep-days", Measure::kDays, "delete what is not needed to restore the last DAYS days");
 constexpr OptionSpec kTimeout =

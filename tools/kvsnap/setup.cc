@@ -28,6 +28,7 @@
 #include "libkv/directory/backup_notes.h"
 #include "libkv/directory/data_directory.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/file_text.h"
 #include "tools/backups/notes.h"
 #include "tools/backups/place.h"
 #include "tools/backups/remote.h"
@@ -96,7 +97,9 @@ Outcome<std::string> edited_settings(const std::string& path, const ParsedOption
   } else if (errno != ENOENT) {
     return refuse_errno(kExitNoPermission, path);
   }
-  std::string text = old.str();
+  const auto converted = raft::text_of_file(old.str());
+  if (!converted) return refuse(kExitConfig, path + " " + converted.error().text());
+  std::string text = *converted;
   for (const auto& [option, name] : kSettingOfOption) {
     if (!parsed.is_set(option)) continue;
     if (const std::string given = parsed.text(option); given.empty() || given.contains('\n'))

@@ -25,6 +25,7 @@
 #include "libkv/server/authentication/token_table.h"
 #include "libraft/base/base64.h"
 #include "libraft/base/durable_file.h"
+#include "libraft/base/file_text.h"
 #include "libraft/base/system_error.h"
 #include "libraft/base/text.h"
 
@@ -205,9 +206,10 @@ raft::Result<void> Jwt::load_keys(const JwtOptions& options) {
     return raft::fail(raft::ErrorCode::kInvalidArgument, "priv-key", "must be set for " + options.method);
   }
   const auto load = [&](const std::string& path, const auto& parse) -> raft::Result<Key> {
-    ASSIGN_OR_RETURN(std::string text, read_key_file(path));
+    ASSIGN_OR_RETURN(std::string bytes, read_key_file(path));
+    std::string text = raft::text_of_file(bytes).value_or("");
     Key key(parse(text));
-    OPENSSL_cleanse(text.data(), text.size());
+    for (std::string* const copy : {&bytes, &text}) OPENSSL_cleanse(copy->data(), copy->size());
     if (key && fits(key.get(), method_)) return key;
     ERR_clear_error();
     return raft::fail(raft::ErrorCode::kInvalidArgument, path,

@@ -47,7 +47,7 @@ TEST(BackupSettings, EveryWayToWriteThemGivesTheSameResult) {
     std::ranges::shuffle(values, random);
     std::string text = any({"", "\ufeff"});
     for (const auto& [name, value] : values) {
-      text += any({"", "  # it's a comment", "; REMOTE=x:y", name + "=earlier"}) + any({"\n", "\r\n", "\r"});
+      text += any({"", "  # it's a comment", "; REMOTE=x:y", name + "=earlier"}) + any({"\n", "\r\n"});
       text += any({"", "\t", "export "}) + name + any({"=", " = "});
       text += any({value, "'" + value + "'", '"' + value + '"', "\\\n" + value, quote_setting(value)});
       text += any({"", " \t", " # \"why\" $x"}) + "\n";

@@ -81,6 +81,10 @@ TEST_F(CertificateFilesTest, EveryBlockIsReadOrTheFileIsRefused) {
           replaced(one, "\n", "\n\n"), replaced(one, "\n", " "), "subject=CN = a\n" + one, one + '\0',
           text_of("server.key") + one})
       EXPECT_EQ(count(one + second, has_lists), 2U) << second;
+    std::string wide = "\xff\xfe";
+    for (const char c : replaced(one + one, "\n", "\r\n")) wide += {c, '\0'};
+    EXPECT_EQ(count(wide, has_lists), 2U);
+    EXPECT_EQ(count(one + wide, has_lists), 0U);
     EXPECT_EQ(count(one.substr(0, one.size() - 1) + one, has_lists), 2U);
     for (const std::string& disabled : {"# " + replaced(one, "\n", "\n# "), "#" + one})
       EXPECT_EQ(count(one + disabled, has_lists), 1U) << disabled;

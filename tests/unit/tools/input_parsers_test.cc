@@ -11,7 +11,6 @@
 #include "tools/common/cluster/contexts.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvctl/output/output.h"
-#include "tools/kvctl/transfer/import_decoder.h"
 #include "tools/kvctl/transfer/import_line.h"
 
 namespace tools::kvctl {
@@ -19,13 +18,16 @@ namespace {
 
 constexpr unsigned kParserSeeds = 200;
 
-Outcome<std::vector<ImportLine>> imported(const std::string& text) {
+Outcome<std::vector<ImportLine>> imported(const std::string& text, std::optional<ImportFormat> format = {}) {
   std::istringstream in(text);
   std::vector<ImportLine> lines;
-  TRY(read_import(in, [&lines](ImportLine line, std::size_t) {
-    lines.push_back(std::move(line));
-    return Outcome<void>();
-  }));
+  TRY(read_import(
+      in,
+      [&lines](ImportLine line, std::size_t) {
+        lines.push_back(std::move(line));
+        return Outcome<void>();
+      },
+      format));
   return lines;
 }
 
@@ -53,13 +55,14 @@ TEST(ImportFormats, AllGiveTheSameKeysAndNoDocumentIsReadInPart) {
       kv.set_create_revision(2);
       kv.set_version(1);
       wanted.push_back({.key = kv.key(), .value = kv.value()});
-      ours += kv_json(kv, {.metadata = random() % 2 == 0}) + "\n";
+      ours += kv_json(kv, {.metadata = random() % 2 == 0, .is_export = true}) + "\n";
       etcds += to_json(kv, false) + "\n";
       consuls += (consuls.empty() ? "[\n" : ",\n") + (R"({"key":")" + kv.key()) + R"(","flags":0,"value":")" +
                  raft::base64_encode(kv.value()) + "\"}";
     }
     consuls += "\n]";
-    for (const std::string& text : {ours, etcds}) EXPECT_EQ(imported(text).value(), wanted) << text;
+    EXPECT_EQ(imported(ours).value(), wanted) << ours;
+    EXPECT_EQ(imported(etcds, ImportFormat::kEtcdctl).value(), wanted) << etcds;
     for (const std::string& text : {consuls, to_json(range, false)}) {
       EXPECT_EQ(imported(text).value(), wanted) << text;
       const std::string cut = text.substr(0, 1 + random() % (text.size() - 1));
@@ -68,104 +71,49 @@ TEST(ImportFormats, AllGiveTheSameKeysAndNoDocumentIsReadInPart) {
   }
 }
 
-std::string in_etcdctls_order(const std::string& key, const std::string& value) {
-  return R"({"key":")" + key + R"(","create_revision":2,"mod_revision":2,"version":1,"value":")" + value +
-         "\"}\n";
-}
-
-TEST(ImportFormats, DecodedOutputOfEtcdctlIsNeverMisreadInSilence) {
-  // Most of these words are valid base64.
-  const std::vector<std::string> words = {"app/", "port", "5432", "true", "root",
-                                          "db/",  "user", "INFO", "a.b",  "host"};
-  unsigned read_right = 0;
-  for (unsigned seed = 0; seed < 10 * kParserSeeds; ++seed) {
+TEST(ImportFormats, NeitherTheOrderOfMembersNorTheLayoutMatters) {
+  using enum ImportFormat;
+  for (unsigned seed = 0; seed < kParserSeeds; ++seed) {
     std::mt19937 random(seed);
-    const auto word = [&] { return words[random() % words.size()]; };
-    const bool has_plain_keys = random() % 2 == 0;
-    const bool has_plain_values = random() % 2 == 0;
-    std::vector<ImportLine> wanted;
-    std::string text;
-    for (auto count = 1 + random() % 4; count > 0; --count) {
-      const ImportLine& line = wanted.emplace_back(ImportLine{.key = word() + word(), .value = word()});
-      text += in_etcdctls_order(has_plain_keys ? line.key : raft::base64_encode(line.key),
-                                has_plain_values ? line.value : raft::base64_encode(line.value));
-    }
-    SCOPED_TRACE("seed " + std::to_string(seed) + "\n" + text);
-    std::istringstream in(text);
-    std::vector<ImportLine> lines;
-    const auto read = read_import(in, [&lines](ImportLine line, std::size_t) {
-      lines.push_back(std::move(line));
-      return Outcome<void>();
-    });
-    if (!read) {
-      EXPECT_TRUE((has_plain_keys || has_plain_values) && lines.empty() &&
-                  read.error().text.starts_with("line "));
-    } else if (has_plain_keys == has_plain_values) {
-      EXPECT_EQ(lines, wanted);
-      EXPECT_EQ(read->doubts, std::vector<std::string>());
-      ++read_right;
-    } else {
-      EXPECT_FALSE(read->doubts.empty());
-    }
+    const auto blank = [&] { return std::array{"", "", " ", "\n", " \r\n", "\n\n\t"}.at(random() % 6); };
+    const auto object = [&](std::vector<std::string> members) {
+      members.insert(members.end(), {R"("key":"YXBw")", R"("value":"YW5u")"});
+      std::ranges::shuffle(members, random);
+      std::string text = blank();
+      for (const std::string& one : members)
+        text.append(&one == members.data() ? "{" : ",").append(blank()).append(one).append(blank());
+      return text + "}" + blank();
+    };
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    const std::vector<ImportLine> plain{{"YXBw", "YW5u"}};
+    const std::string revision = R"("create_revision":2)";
+    const std::string unmarked = object({revision, R"("version":1)"});
+    EXPECT_TRUE(imported(unmarked).error().text.contains("--format kvctl"));
+    EXPECT_EQ(imported(unmarked, kKvctl).value(), plain);
+    EXPECT_EQ(imported(unmarked, kEtcdctl).value(), (std::vector<ImportLine>{{"app", "ann"}}));
+    EXPECT_EQ(imported(object({})).value(), plain);
+    EXPECT_EQ(imported(object({revision, R"("format":"kvctl")"})).value(), plain);
+    EXPECT_EQ(imported(object({R"("flags":0)"})).value(), (std::vector<ImportLine>{{"YXBw", "ann"}}));
+    EXPECT_EQ(imported(object({}), kConsul).value(), (std::vector<ImportLine>{{"YXBw", "ann"}}));
   }
-  EXPECT_GT(read_right, 4 * kParserSeeds);
 }
 
-TEST(ImportFormats, ALongKeyInMixedCaseIsNoProofOfBase64) {
-  const std::string key = "/service/myApp/config/primaryUrl";
-  ASSERT_TRUE(raft::base64_decode(key));
-  for (const std::string value : {"true", "postgres://db"}) {
-    std::string line = R"({"create_revision":2,"key":")" + key + R"(","mod_revision":2,"value":")";
-    line += value + R"(","version":1})";
-    const auto sorted = imported(line);
-    EXPECT_EQ(sorted.value(), (std::vector<ImportLine>{{key, value}}));
+TEST(ImportFormats, AnInputThatContradictsItselfOrTheOptionIsRefused) {
+  const std::string consuls = "{\"key\":\"a\",\"flags\":0,\"value\":\"MQ==\"}\n";
+  const std::string bare = "{\"key\":\"b\",\"value\":\"Mg==\"}\n";
+  for (const std::string& text : {consuls + bare, bare + consuls}) {
+    EXPECT_TRUE(imported(text).error().text.starts_with("line 2: only some objects"));
+    EXPECT_EQ(imported(text, ImportFormat::kConsul).value().size(), 2U);
   }
-  std::istringstream in(in_etcdctls_order(key, "myDb"));
-  const auto read = read_import(in, [](const ImportLine&, std::size_t) { return Outcome<void>(); });
-  EXPECT_EQ(read.value().doubts.size(), 1U);
-}
-
-TEST(ImportFormats, WithSortedMembersOneWordThatIsBase64DecidesNothing) {
-  const auto sorted = [](const std::string& key, const std::string& value) {
-    return R"({"create_revision":2,"key":")" + key + R"(","mod_revision":2,"value":")" + value + "\"}\n";
-  };
-  ASSERT_EQ(raft::base64_decode("cmds").value(), "rgl");
-  EXPECT_EQ(imported(sorted("cmds", "ls -l")).value(), (std::vector<ImportLine>{{"cmds", "ls -l"}}));
-  EXPECT_EQ(imported(sorted("cmds", "true") + sorted("port", "5432")).value(),
-            (std::vector<ImportLine>{{"cmds", "true"}, {"port", "5432"}}));
-  EXPECT_EQ(imported(sorted("YXBw", "MQ==")).value(), (std::vector<ImportLine>{{"app", "1"}}));
-}
-
-TEST(ImportFormats, EncodedAndPlainLinesCanBeMixedUnlessAKeyCanBeBoth) {
-  const std::string mixed =
-      in_etcdctls_order("YQ==", "MQ==") + in_etcdctls_order("a.b", "2") + in_etcdctls_order("a.c", "true");
-  EXPECT_EQ(imported(mixed).value(), (std::vector<ImportLine>{{"a", "1"}, {"a.b", "2"}, {"a.c", "true"}}));
-  const auto unclear = imported(mixed + in_etcdctls_order("app/port", "5432"));
-  EXPECT_TRUE(unclear.error().text.starts_with("line 2: the key \"a.b\" is not base64"));
-}
-
-TEST(ImportFormats, BinaryKeysOfEtcdctlMayLookLikeWordsByChance) {
-  std::string text;
-  std::vector<ImportLine> wanted;
-  for (const char* const key : {"q83v", "3q2+7w/B", "j8Kf9a0Z"}) {
-    text += in_etcdctls_order(key, "wKgB");
-    wanted.push_back({raft::base64_decode(key).value(), raft::base64_decode("wKgB").value()});
-  }
-  EXPECT_EQ(imported(text).value(), wanted);
+  EXPECT_TRUE(imported(consuls, ImportFormat::kKvctl).error().text.contains("mark of the format consul"));
+  EXPECT_TRUE(imported(bare, ImportFormat::kEtcdctl).error().text.contains("the key is not base64"));
+  EXPECT_FALSE(imported(R"({"key":"YQ==","create_revision":2})", ImportFormat::kEtcdctl)) << "--keys-only";
 }
 
 TEST(ImportFormats, AMarkedValueIsReadBelowAHeaderToo) {
   const auto lines =
       imported(R"({"header":{},"kvs":[{"key":"YQ==","value":"MQ=="},{"key":"Yg==","value_b64":"Mg=="}]})");
   EXPECT_EQ(lines.value(), (std::vector<ImportLine>{{"a", "1"}, {"b", "2"}}));
-}
-
-TEST(ImportFormats, TheDecisionAlsoHoldsAfterTheSample) {
-  const std::string large(ImportDecoder::kSampleBytesMax, 'A');
-  const auto plain = imported(in_etcdctls_order("a.b", large) + in_etcdctls_order("app/port", "5432"));
-  EXPECT_EQ(plain.value().back(), (ImportLine{"app/port", "5432"}));
-  const auto encoded = imported(in_etcdctls_order("YQ==", large) + in_etcdctls_order("a.b", "5432"));
-  EXPECT_EQ(encoded.value().back(), (ImportLine{"a.b", "5432"}));
 }
 
 TEST(SavedSettingsFile, IsReadOrRefusedWithTheNumberOfALine) {
@@ -188,6 +136,19 @@ TEST(SavedSettingsFile, IsReadOrRefusedWithTheNumberOfALine) {
                 (parsed.error().exit == kExitConfig && parsed.error().text.starts_with("file line ")))
         << "seed " << seed;
   }
+}
+
+TEST(SavedSettingsFile, NamesWhatCannotBeSeen) {
+  const auto fault_in = [](const std::string& text) {
+    std::istringstream in(text);
+    const auto saved = parse_saved_settings(in, "file");
+    return saved ? "" : saved.error().text;
+  };
+  for (const char* const text : {"user =\u00a0a", "user\u00a0= 'a'", "[a]\u00a0", "password = a\u00a0"})
+    EXPECT_TRUE(fault_in(text).contains("no-break space")) << text;
+  EXPECT_TRUE(fault_in("password = f\xfcr").contains("not UTF-8"));
+  EXPECT_TRUE(fault_in("# a\ruser = a").contains("carriage return"));
+  EXPECT_EQ(fault_in("# f\xfcr\u00a0mich\npassword = 'a\u00a0'\n"), "");
 }
 
 TEST(SavedSettingsFile, HasACommentAfterAValueUnlessItCanBePartOfIt) {

@@ -127,7 +127,7 @@ TEST_F(Kvctl, ImportReportsTheNumberOfAnInvalidLine) {
   const RunResult result = run({"import"}, "{\"key\":\"a\",\"value\":\"1\"}\n\nnonsense\n");
   EXPECT_EQ(result.exit, kExitData);
   EXPECT_TRUE(result.err.starts_with("Error: line 3: not JSON: ")) << result.err;
-  EXPECT_EQ(etcd.size(), 1U);
+  EXPECT_EQ(etcd.size(), 0U);
 }
 
 TEST_F(Kvctl, PrintsTheStateOfTheCluster) {

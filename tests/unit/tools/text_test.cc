@@ -108,8 +108,8 @@ TEST(Timestamps, CanBePastedFromOtherPrograms) {
         "Thu 17 Dec 2026 08:00:05\u202fAM EST", "Thu, 17 Dec 2026 13:00:05 +0000",
         "Thu Dec 17 16:00:05 +03 2026", "Thu Dec 17 14:00:05 2026 +0100", "2026-12-17 13:00:05 UTC",
         "2026-12-17 18:30:05 +0530", "2026-12-17 14:00:05.000 +0100 CET",
-        "2026-12-17T13:00:05,000000000+00:00", " 2026-12-17\u00a013:00:05Z\r\n", "@1797512405",
-        "20261217T130005Z", "2026-12-17T130005Z", "/var/lib/kvd-backup/2026-12-17T130005Z.snap"})
+        "2026-12-17T13:00:05,000000000+00:00", " 2026-12-17\u00a013:00:05Z\r\n", "@1797512405", "20261217T130005Z",
+        "2026-12-17T130005Z", "/var/lib/kvd-backup/2026-12-17T130005Z.snap"})
     EXPECT_EQ(parsed_time(text), "2026-12-17T13:00:05Z") << text;
   EXPECT_EQ(parsed_time("@1797512405.25"), "2026-12-17T13:00:05.250Z");
   EXPECT_EQ(parsed_time("Tue Dec  1 12:30:00 AM UTC 2026"), "2026-12-01T00:30:00Z");
@@ -260,9 +260,9 @@ TEST(LineReader, ReturnsLinesWithoutLineEndings) {
 }
 
 /// Returns each line followed by "|", and "failed" after an error.
-std::string joined_lines(const std::string& text, LineReader::Content content = LineReader::Content::kText) {
+std::string joined_lines(const std::string& text) {
   std::istringstream in(text);
-  LineReader reader(in, 100, content);
+  LineReader reader(in, 100);
   std::string all;
   std::string line;
   auto next = reader.next(line);
@@ -273,18 +273,30 @@ std::string joined_lines(const std::string& text, LineReader::Content content = 
 TEST(LineReader, ReadsTextAsEditorsSaveIt) {
   using namespace std::string_literals;
   for (const std::string& text :
-       {"a\n\n😀\n"s, "\uFEFFa\r\n\r\n😀"s, "a\r\r😀\r"s, "a\r\r\n\r\n\uFEFF😀\r\n"s,
-        "\xff\xfe\x61\0\r\0\n\0\n\0\x3d\xd8\0\xde"s, "\xfe\xff\0\x61\0\r\0\r\xd8\x3d\xde\0"s})
+       {"a\n\n😀\n"s, "\uFEFFa\r\n\r\n😀"s, "a\r\r\n\r\n\uFEFF😀\r\n"s,
+        "\xff\xfe\x61\0\r\0\n\0\n\0\x3d\xd8\0\xde"s, "\xfe\xff\0\x61\0\n\0\n\xd8\x3d\xde\0"s})
     EXPECT_EQ(joined_lines(text), "a||😀|") << ::testing::PrintToString(text);
-  EXPECT_EQ(joined_lines("a\nb\rc\n"), "a|b\rc|") << "where lines end with LF, a CR is data";
-  EXPECT_EQ(joined_lines("\uFEFFa\rb\r\n", LineReader::Content::kBytes), "\uFEFFa\rb|");
+  EXPECT_EQ(joined_lines("a\nb\rc\n"), "a|failed");
+  EXPECT_EQ(joined_lines("\xff\xff\n"), "failed");
   EXPECT_EQ(joined_lines("\xff\xfe\x61"), "failed");
   EXPECT_EQ(joined_lines("\xff\xfe\x3d\xd8\x61\0"s), "failed");
 }
 
-TEST(NoBreakSpaces, AreReplacedOutsideOfQuotes) {
-  EXPECT_EQ(with_plain_spaces("\u00a0it's\u202f\"a\\\"\u00a0\"\u00a0'b''\u00a0'\u00a0"),
-            " it's \"a\\\"\u00a0\" 'b''\u00a0' ");
+TEST(LineReader, TheCutsOfALongLineLoseNothing) {
+  using namespace std::string_literals;
+  const std::string line = "a\uFEFF😀上😀\uFEFFb";
+  for (const std::string& bytes :
+       {line, "\xff\xfe\x61\0\xff\xfe\x3d\xd8\0\xde\x0a\x4e\x3d\xd8\0\xde\xff\xfe\x62\0"s}) {
+    for (std::size_t limit = 0; limit < 20; ++limit) {
+      std::istringstream in(bytes);
+      LineReader reader(in, limit);
+      std::string all;
+      std::string piece;
+      while (reader.next(piece) == LineReader::Next::kTooLong) all += piece;
+      EXPECT_EQ(all + piece, line) << limit;
+      EXPECT_EQ(reader.number(), 1U);
+    }
+  }
 }
 
 TEST(LineReader, StopsAtItsLimit) {

@@ -58,12 +58,16 @@ TEST(TxnParser, SplitsWordsLikeAShell) {
   EXPECT_FALSE(split_words("get \"open"));
 }
 
-TEST(TxnParser, NoBreakSpacesAreSpacesUnlessTheyMayBelongToAWord) {
+TEST(TxnParser, NoBreakSpacesAreRefusedOutsideOfQuotes) {
   const std::vector<std::string> words{"put", "k", "a\u00a0b"};
-  EXPECT_EQ(split_words("put\u00a0k\u00a0\"a\u00a0b\"\u00a0").value(), words);
-  EXPECT_EQ(split_words("\u00a0put \u00a0k 'a\u00a0b'").value(), words);
-  EXPECT_TRUE(split_words("del a\u00a0b").error().text.starts_with("a word contains a no-break space"));
-  EXPECT_EQ(parse_compare("val(\"k\")\u00a0=\u00a0\"v\"").value().value(), "v");
+  EXPECT_EQ(split_words("put k \"a\u00a0b\"").value(), words);
+  EXPECT_EQ(split_words("put k 'a\u00a0b'").value(), words);
+  for (const char* const line : {"del a\u00a0b", "del a\u00a0", "\u00a0", "put\u202fk v"})
+    EXPECT_TRUE(split_words(line).error().text.starts_with("a word contains a no-break space")) << line;
+  for (const char* const line :
+       {"val(\"k\")\u00a0= \"v\"", "val(\"k\") =\u00a0\"v\"", "val(\"k\") = v\u00a0"})
+    EXPECT_TRUE(parse_compare(line).error().text.contains("no-break space")) << line;
+  EXPECT_EQ(parse_compare("val(\"k\") = \"\u00a0\"").value().value(), "\u00a0");
 }
 
 TEST(TxnParser, OperationsAcceptTheirOptions) {

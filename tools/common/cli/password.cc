@@ -7,13 +7,18 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstring>
+#include <fstream>
 #include <iostream>
+#include <optional>
 #include <streambuf>
 #include <string_view>
 
 #include "libraft/base/durable_file.h"
+#include "libraft/base/utf8.h"
 #include "tools/common/files/line_reader.h"
 #include "tools/common/process/signals.h"
 #include "tools/common/process/terminal_guard.h"
@@ -93,6 +98,19 @@ class UnbufferedInput final : public std::streambuf {
   char byte_ = 0;
 };
 
+/// Returns an empty optional at the end of the input. `source` names it in errors.
+Outcome<std::optional<std::string>> next_password(LineReader& reader, const std::string& source) {
+  std::string line;
+  const LineReader::Next next = reader.next(line);
+  if (next == LineReader::Next::kEnd) return std::nullopt;
+  if (next == LineReader::Next::kFailed)
+    return refuse(reader.failure().exit, source + " " + reader.failure().text);
+  if (next == LineReader::Next::kTooLong)
+    return refuse_usage("the password is longer than " + std::to_string(kPasswordBytesMax) + " bytes");
+  if (!raft::is_utf8(line)) return refuse(kExitData, source + " is not UTF-8; save the password as UTF-8");
+  return line;
+}
+
 }  // namespace
 
 Outcome<std::string> read_password_from_terminal(const std::string& prompt) {
@@ -109,19 +127,49 @@ Outcome<std::string> read_password_from_terminal(const std::string& prompt) {
 Outcome<std::string> read_password_line(std::istream& in) {
   UnbufferedInput bytes;
   std::istream unbuffered(&bytes);
-  LineReader reader(&in == &std::cin ? unbuffered : in, kPasswordBytesMax, LineReader::Content::kBytes);
-  std::string line;
-  switch (reader.next(line)) {
-    case LineReader::Next::kLine:
-      return line;
-    case LineReader::Next::kEnd:
-      return refuse_usage("there is no password on standard input");
-    case LineReader::Next::kTooLong:
-      return refuse_usage("the password is longer than " + std::to_string(kPasswordBytesMax) + " bytes");
-    case LineReader::Next::kFailed:
-      break;
+  LineReader reader(&in == &std::cin ? unbuffered : in, kPasswordBytesMax);
+  TRY_ASSIGN(const auto line, next_password(reader, "standard input"));
+  if (!line) return refuse_usage("there is no password on standard input");
+  return *line;
+}
+
+Outcome<std::string> read_password_file(const std::string& path) {
+  std::ifstream file(path, std::ios::binary);
+  if (!file) return refuse_errno(kExitNoInput, path);
+  LineReader reader(file, kPasswordBytesMax);
+  const auto password = next_password(reader, path);
+  if (!password) return refuse(kExitData, password.error().text);
+  auto more = next_password(reader, path);
+  while (more && *more == "") more = next_password(reader, path);
+  if (password->value_or("").empty() || !more || *more)
+    return refuse(kExitData, path + ": must have the password in its first line, and nothing else");
+  return **password;
+}
+
+void hide_passwords(std::span<char*> command_line) {
+  std::string_view before;  // the last word, if it is an option without a value
+  bool has_user = false;
+  bool adds_user = false;  // by `user add NAME:PASSWORD`
+  for (char* const word : command_line) {
+    const std::string_view text = word;
+    const bool has_both = text.starts_with("--") && text.contains('=');
+    const std::string_view option = has_both ? text.substr(0, text.find('=')) : before;
+    char* const value = word + (has_both ? option.size() + 1 : 0);
+    const auto is_secret = [](std::string_view name) {
+      return (name.ends_with("-password") && name != "--no-password") || name == "--auth-jwt-token";
+    };
+    char* secret = nullptr;
+    if (is_secret(before) || is_secret(option)) {
+      secret = is_secret(before) ? word : value;
+    } else if (char* const colon = std::strchr(value, ':');
+               colon != nullptr && (option.ends_with("-user") || adds_user)) {
+      secret = colon + 1;
+    }
+    adds_user = adds_user || (has_user && text == "add");
+    has_user = has_user || text == "user";
+    if (secret != nullptr) std::fill_n(secret, std::strlen(secret), 'x');
+    before = text.starts_with("--") && !has_both ? text : "";
   }
-  return refuse(kExitIo, "standard input cannot be read");
 }
 
 }  // namespace tools

@@ -1,9 +1,10 @@
-// Reads passwords from a terminal or from standard input.
+// Reads passwords from a terminal, from standard input or from a file.
 #pragma once
 
 #include <cstddef>
 #include <functional>
 #include <istream>
+#include <span>
 #include <string>
 
 #include "tools/common/cli/outcome.h"
@@ -25,5 +26,12 @@ Outcome<std::string> read_password_from_terminal(const std::string& prompt);
 /// Reads the next line of standard input, and nothing beyond it. Call it before any other read. Fails with
 /// kExitUsage if there is none.
 Outcome<std::string> read_password_line(std::istream& in);
+
+/// Reads a file whose only line is a password. Fails with kExitNoInput or kExitData.
+Outcome<std::string> read_password_file(const std::string& path);
+
+/// Overwrites the passwords and tokens among the arguments of main(), which every user sees in the process
+/// list. Other words may change too, so the program must use a copy.
+void hide_passwords(std::span<char*> command_line);
 
 }  // namespace tools

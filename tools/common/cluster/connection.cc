@@ -99,6 +99,15 @@ Outcome<void> read_credentials(const ParsedOptions& parsed, std::string_view use
   settings.user = user;
   settings.password = parsed.text(password_option);
   const std::string option = "--" + std::string(user_option);
+  if (const std::string file = std::string(password_option) + "-file"; parsed.is_set(file)) {
+    if (parsed.text(file).empty())
+      return refuse(kExitNoInput, parsed.origin(file) + " is empty, so it names no file");
+    if (!settings.password.empty())
+      return refuse(kExitConfig, parsed.origin(password_option) + " and " + parsed.origin(file) +
+                                     " cannot be used together");
+    if (user.empty()) return refuse_usage(parsed.origin(file) + " requires a user name in " + option);
+    TRY_ASSIGN(settings.password, read_password_file(parsed.text(file)));
+  }
   if (settings.password.empty()) {
     const auto colon = user.find(':');
     settings.user = user.substr(0, colon);
@@ -109,7 +118,8 @@ Outcome<void> read_credentials(const ParsedOptions& parsed, std::string_view use
   }
   if (settings.user.empty() || !settings.password.empty()) return {};
   const std::string need =
-      option + " requires a password: use NAME:PASSWORD, --" + std::string(password_option) +
+      option + " requires a password: use NAME:PASSWORD, --" + std::string(password_option) + "-file, --" +
+      std::string(password_option) +
       " or its environment variable, or run kvctl on a terminal. The variable is not used for a second "
       "cluster, or if it is set together with another context, address or user";
   if (!ask_secret) return refuse_usage(need);

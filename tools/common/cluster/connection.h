@@ -23,6 +23,7 @@ inline constexpr std::array kSecurityOptions = {
                .help = "do not verify the server's certificate (insecure)"},
     text_option("user", "NAME[:PASSWORD]", "user name; prompts for the password if none is given"),
     text_option("password", "TEXT", "password of --user"),
+    text_option("password-file", "FILE", "read the password of --user from this file"),
 };
 /// The prefixes of the environment variables for these options.
 inline constexpr std::array<std::string_view, 2> kClientPrefixes = {"KVCTL_", "ETCDCTL_"};
@@ -42,8 +43,8 @@ Outcome<void> read_allowed_uris(const ParsedOptions& parsed, std::string_view op
                                 kv::rpc::ClientTlsOptions& tls);
 
 /// Reads NAME[:PASSWORD] and the password from the given options, and prompts for the password if it is
-/// missing. If the password has an option of its own, the name may contain colons. Fails with kExitUsage,
-/// also if the program cannot prompt.
+/// missing. `password_option` has a twin that ends in -file. With either, the name may contain colons. Fails
+/// like read_password_file(), or with kExitUsage, also if the program cannot prompt.
 Outcome<void> read_credentials(const ParsedOptions& parsed, std::string_view user_option,
                                std::string_view password_option, const AskSecret& ask_secret,
                                kv::client::Settings& settings);

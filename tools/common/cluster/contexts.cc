@@ -9,7 +9,9 @@
 #include <system_error>
 #include <utility>
 
+#include "libraft/base/file_text.h"
 #include "libraft/base/text.h"
+#include "libraft/base/utf8.h"
 #include "tools/common/cluster/connection.h"
 #include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
@@ -77,6 +79,33 @@ std::string without_comment(const std::string& text) {
   return boost::trim_copy(text.substr(0, std::min(text.find(" #"), text.find("\t#"))));
 }
 
+/// Returns a line without its value, if that is in quotes.
+std::string outside_of_quotes(const std::string& line) {
+  const std::size_t start = line.find('=') + 1;
+  return is_in_quotes(without_comment(boost::trim_copy(line.substr(start)))) ? line.substr(0, start) : line;
+}
+
+/// Whether a shell would expand the beginning of the path.
+bool needs_expansion(const std::string& path) {
+  return path.starts_with('~') || path.starts_with('$');
+}
+
+/// Expands ~/ in the paths of a context in the file `path`, and refuses what else only a shell expands.
+Outcome<void> expand_paths(std::map<std::string, std::string>& context, const std::string& path,
+                           const std::string& home) {
+  for (const OptionSpec& option : kSecurityOptions) {
+    const auto found = context.find(std::string(option.name));
+    if (option.placeholder != "FILE" || found == context.end() || !needs_expansion(found->second)) continue;
+    if (!found->second.starts_with("~/") || home.empty()) {
+      return refuse(kExitConfig,
+                    path + ": " + found->first + " is " + quote(found->second) +
+                        ", but only ~/ is expanded, and only if HOME is set; write the absolute path");
+    }
+    found->second.replace(0, 1, home);
+  }
+  return {};
+}
+
 Outcome<ParsedOptions> parse_saved_option(const OptionTables& allowed, const std::string& name,
                                           const std::string& value) {
   return parse_options(allowed, {std::string("--").append(name).append("=").append(value)});
@@ -95,15 +124,18 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
   SavedSettings saved;
   std::string section;
   bool lacks_choice = false;  // of the current context; that only matters if there are several
-  std::string repeated_choice;
   LineReader reader(in, kSettingBytesMax);
   std::string line;
   for (auto next = reader.next(line); next != LineReader::Next::kEnd; next = reader.next(line)) {
     const std::string place = path + " line " + std::to_string(reader.number()) + ": ";
     const auto invalid = [&place](const std::string& why) { return refuse(kExitConfig, place + why); };
-    if (next != LineReader::Next::kLine) return invalid("is too long, or cannot be read");
+    if (next == LineReader::Next::kFailed) return invalid(reader.failure().text);
+    if (next == LineReader::Next::kTooLong) return invalid("is too long");
     boost::trim(line);
     if (line.empty() || line.starts_with('#')) continue;
+    if (!raft::is_utf8(without_comment(line))) return invalid("is not UTF-8; save the file as UTF-8");
+    if (raft::has_no_break_space(without_comment(outside_of_quotes(line))))
+      return invalid("has a no-break space; replace it with a space, or put the value in quotes");
     if (line.starts_with('[') && !line.ends_with(']')) line = without_comment(line);
     if (line.size() > 2 && line.starts_with('[') && line.ends_with(']')) {
       section = boost::trim_copy(line.substr(1, line.size() - 2));
@@ -120,7 +152,7 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
     std::string value = without_quotes(text);
     if (name == "context" && section.empty()) {
       if (saved.current != "default" && saved.current != value)
-        repeated_choice = place + "the context is chosen again, so the earlier choice is ignored";
+        return invalid("the context is chosen again; remove one of the two lines");
       lacks_choice = value.empty();
       saved.current = lacks_choice ? "default" : value;
       continue;
@@ -141,7 +173,7 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
                                         "the text from ; on is part of the value; comments begin with #");
     const auto checked = parse_saved_option(allowed, name, value);
     if (!checked) return invalid(checked.error().text);
-    if (option->placeholder == "FILE" && !value.empty())
+    if (option->placeholder == "FILE" && !value.empty() && !needs_expansion(value))
       value = std::filesystem::path(path).parent_path() / value;
     if (!saved.contexts[context].emplace(allowed.resolve(*option).name, value).second)
       return invalid(quote(name) + " is set twice in this context");
@@ -149,7 +181,6 @@ Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string&
   if (const std::string plain = without_quotes(without_comment(saved.current));
       !saved.contexts.contains(saved.current) && saved.contexts.contains(plain))
     saved.current = plain;
-  if (!repeated_choice.empty()) saved.warnings[saved.current].push_back(repeated_choice);
   return saved;
 }
 
@@ -169,6 +200,7 @@ Outcome<SavedContext> find_context(std::string name, const Environment& environm
     const auto found = saved.contexts.find(name.empty() ? "default" : name);
     if (found == saved.contexts.end()) continue;
     TRY(check_secrets(found->second, path));
+    TRY(expand_paths(found->second, path, environment("HOME").value_or("")));
     return SavedContext{found->first, std::move(found->second), std::move(saved.warnings[found->first]),
                         std::move(unread)};
   }

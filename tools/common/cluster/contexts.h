@@ -18,8 +18,8 @@ struct SavedSettings {
   std::map<std::string, std::vector<std::string>> warnings;  ///< by the names of the contexts
 };
 
-/// Parses the content of the file `path`. Relative paths in it start at its directory. Fails with
-/// kExitConfig.
+/// Parses the content of the file `path`. Relative paths in it start at its directory, unless they begin
+/// with ~ or $. Fails with kExitConfig.
 Outcome<SavedSettings> parse_saved_settings(std::istream& in, const std::string& path);
 
 /// Messages about files that cannot be read. The user may have meant a context in one of them.

@@ -25,7 +25,7 @@ namespace {
 constexpr auto kClusterOptionNames = std::to_array<std::string_view>(
     {"endpoints", "discovery-srv", "discovery-srv-name", "insecure-discovery", "insecure-transport", "cacert",
      "server-cert-allowed-uri", "insecure-skip-tls-verify", "cert", "key", "user", "password",
-     "auth-jwt-token"});
+     "password-file", "auth-jwt-token"});
 
 /// The command line, the variables with one prefix, or a context.
 struct OptionSource {
@@ -38,6 +38,7 @@ struct OptionSource {
   [[nodiscard]] bool has_address() const { return has("endpoints") || !get("discovery-srv").value.empty(); }
   [[nodiscard]] Setting address() const { return get(has("endpoints") ? "endpoints" : "discovery-srv"); }
   [[nodiscard]] bool has_login() const { return has("user") || !get("auth-jwt-token").value.empty(); }
+  [[nodiscard]] bool has_password() const { return has("password") || has("password-file"); }
   /// Empty if the servers are found in DNS.
   [[nodiscard]] std::string endpoints() const {
     return has_address() ? get("endpoints").value : std::string(kServerOptions.front().default_value);
@@ -50,7 +51,7 @@ struct OptionSource {
   void drop(std::initializer_list<const char*> names) {
     for (const char* const name : names) values.erase(name);
   }
-  void drop_login() { drop({"user", "password", "auth-jwt-token"}); }
+  void drop_login() { drop({"user", "password", "password-file", "auth-jwt-token"}); }
 };
 
 std::vector<std::string> describe_unread(const UnreadFiles& unread) {
@@ -206,7 +207,7 @@ class SourceChooser {
                                 !etcdctl_.has_address() && !kvctl_.has_login() && !etcdctl_.has_login();
     for (OptionSource* variables : {&kvctl_, &etcdctl_})
       std::erase_if(variables->values,
-                    [&](const auto& one) { return !takes_password || one.first != "password"; });
+                    [&](const auto& one) { return !takes_password || !one.first.starts_with("password"); });
     return {};
   }
 
@@ -280,14 +281,13 @@ class SourceChooser {
     }
     const std::string user = owner->get("user").value;
     const bool is_complete =
-        user.empty() || owner->has("password") || (owner != &typed_ && user.contains(':'));
+        user.empty() || owner->has_password() || (owner != &typed_ && user.contains(':'));
     for (OptionSource* source : all) {
       if (source == owner || source == &typed_) continue;
       if (is_complete || (source->has_login() && source->get("user").value != user)) source->drop_login();
       source->drop({"user", "auth-jwt-token"});
     }
-    const auto secret =
-        std::ranges::find_if(all, [](const OptionSource* one) { return one->has("password"); });
+    const auto secret = std::ranges::find_if(all, &OptionSource::has_password);
     return secret == all.end() ? owner : *secret;
   }
 
@@ -297,6 +297,7 @@ class SourceChooser {
     for (OptionSource* source : sources()) {
       if (source != address && (!as_etcdctl_ || source == &context_))
         source->drop({"endpoints", "discovery-srv"});
+      if (merged.has_password()) source->drop({"password", "password-file"});
       merged.values.insert(source->values.begin(), source->values.end());
     }
     return merged;
@@ -460,9 +461,9 @@ Outcome<void> export_context(const ClientOptions& options) {
 
 Outcome<kv::client::Settings> settings_for_member(const std::string& url,
                                                   const std::optional<std::string>& context,
-                                                  const Environment& environment,
-                                                  const AskSecret& ask_secret) {
-  std::vector<std::string> words = {"--endpoints", url};
+                                                  const Environment& environment, const AskSecret& ask_secret,
+                                                  std::vector<std::string> words) {
+  words.insert(words.end(), {"--endpoints", url});
   if (context) {
     TRY_ASSIGN(SavedContext saved, find_context(*context, environment));
     saved.values.try_emplace("endpoints", kServerOptions.front().default_value);
@@ -473,12 +474,14 @@ Outcome<kv::client::Settings> settings_for_member(const std::string& url,
 }
 
 Outcome<kv::client::Settings> settings_of_context(const std::string& name, const Environment& environment,
-                                                  const AskSecret& ask_secret) {
+                                                  const AskSecret& ask_secret,
+                                                  std::vector<std::string> words) {
   if (name.empty()) return refuse_usage("the name of the context is empty");
   const Environment without_password = [&environment](const std::string& variable) {
-    return variable.ends_with("_PASSWORD") ? std::nullopt : environment(variable);
+    return variable.contains("_PASSWORD") ? std::nullopt : environment(variable);
   };
-  return settings_from({"--context", name}, without_password, ask_secret);
+  words.insert(words.end(), {"--context", name});
+  return settings_from(words, without_password, ask_secret);
 }
 
 bool same_address(const kv::client::Endpoint& a, const kv::client::Endpoint& b) {

@@ -52,16 +52,17 @@ Outcome<ClientOptions> parse_client_options(const OptionTables& tables, const st
                                             const ListMembers& list_members = {});
 
 /// Returns the settings for the member at `url`. The context, which is the current one by default, is only
-/// used if it lists the member.
+/// used if it lists the member. `words` are further options of kvctl, here and in the next function.
 Outcome<kv::client::Settings> settings_for_member(const std::string& url,
                                                   const std::optional<std::string>& context,
-                                                  const Environment& environment,
-                                                  const AskSecret& ask_secret);
+                                                  const Environment& environment, const AskSecret& ask_secret,
+                                                  std::vector<std::string> words = {});
 
 /// Returns the settings in a context, without any credentials from the environment: those may be meant for
 /// another cluster that the command uses.
 Outcome<kv::client::Settings> settings_of_context(const std::string& name, const Environment& environment,
-                                                  const AskSecret& ask_secret);
+                                                  const AskSecret& ask_secret,
+                                                  std::vector<std::string> words = {});
 
 bool same_address(const kv::client::Endpoint& a, const kv::client::Endpoint& b);
 

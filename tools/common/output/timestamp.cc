@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "libraft/base/text.h"
-#include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
 
 namespace tools {
@@ -296,8 +295,9 @@ std::string normal_form(std::string_view text) {
   }
   // systemctl status adds the age, as in "14:00:05 CET; 5min ago".
   if (text.ends_with(" ago")) text = text.substr(0, text.find("; "));
-  return boost::algorithm::trim_fill_copy_if(raft::lower_case(with_plain_spaces(text)), " ",
-                                             boost::is_any_of(" \t\r\n"));
+  // date prints a narrow no-break space before AM and PM.
+  return boost::algorithm::trim_fill_copy_if(raft::lower_case(std::string(text)), " ",
+                                             boost::is_any_of(std::string_view(" \t\r\n\u00A0\u202F")));
 }
 
 }  // namespace

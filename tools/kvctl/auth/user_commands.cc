@@ -165,8 +165,7 @@ constexpr OptionSpec kInteractive{.name = "interactive",
                                   .default_value = "true"};
 constexpr std::array kUserAddOptions = {
     kInteractive,
-    text_option("new-user-password", "TEXT",
-                "the password (other local users can see it in the process list)"),
+    text_option("new-user-password", "TEXT", "the password"),
     OptionSpec{.name = "no-password",
                .help = "the user has no password and authenticates with a certificate"},
 };

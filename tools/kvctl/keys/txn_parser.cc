@@ -4,6 +4,8 @@
 #include <optional>
 #include <type_traits>
 
+#include "libraft/base/file_text.h"
+#include "libraft/base/utf8.h"
 #include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/keys/requests.h"
@@ -75,7 +77,8 @@ bool set_operand(Compare& compare, const std::string& text) {
 
 std::optional<std::string> take_operand(std::string_view text) {
   text = trim(text);
-  if (!text.starts_with('"')) return text.empty() ? std::nullopt : std::optional(std::string(text));
+  if (!text.starts_with('"'))
+    return text.empty() || raft::has_no_break_space(text) ? std::nullopt : std::optional(std::string(text));
   auto value = unquote(text);
   return trim(text).empty() ? value : std::nullopt;
 }
@@ -95,23 +98,12 @@ Outcome<std::string> take_word(std::string_view& rest, std::string_view line) {
     skip = 1;
   }
   std::string word(rest.substr(0, length));
+  if (skip == 0 && raft::has_no_break_space(word)) {
+    return bad_txn("a word contains a no-break space; replace it with a space, or put the word in quotes: " +
+                   std::string(line));
+  }
   rest.remove_prefix(std::min(rest.size(), word.size() + skip));
   return word;
-}
-
-Outcome<std::vector<std::string>> split_at_blanks(std::string_view line) {
-  std::vector<std::string> words;
-  for (std::string_view rest = trim(line); !rest.empty(); rest = trim(rest)) {
-    if (words.size() == kLineWordsMax)
-      return bad_txn("more than the limit of " + std::to_string(kLineWordsMax) +
-                     " words; put a value with spaces in quotes");
-    TRY_ASSIGN(std::string word, take_word(rest, line));
-    // As two words, `del "a"b` would delete a range.
-    if (!rest.empty() && !kBlanks.contains(rest.front()))
-      return bad_txn("a space is missing after the closing quote: " + std::string(line));
-    words.push_back(std::move(word));
-  }
-  return words;
 }
 
 Outcome<RequestOp> make_operation(const std::string& verb, const std::vector<std::string>& words,
@@ -170,7 +162,9 @@ Outcome<std::optional<std::string>> read_txn_line(LineReader& reader, std::size_
   const auto next = reader.next(line);
   if (next == kTooLong || bytes_before + line.size() > kInputLineBytesMax)
     return refuse(kExitLimit, "longer than the limit of " + std::to_string(kInputLineBytesMax) + " bytes");
-  if (next == kFailed) return refuse(kExitIo, "standard input cannot be read");
+  if (next == kFailed) return refuse(reader.failure());
+  if (!raft::is_utf8(line))
+    return bad_txn(R"(is not UTF-8; save the file as UTF-8, or write other bytes as "\xHH")");
   return next == kEnd ? std::nullopt : std::optional(std::move(line));
 }
 
@@ -179,7 +173,7 @@ template <class Item>
 Outcome<Item> read_item(LineReader& reader, std::string text, const auto& parse) {
   constexpr bool kIsComparison = std::is_same_v<Item, Compare>;
   if (auto item = parse(trim(text))) return item;  // an operand without quotes may contain one
-  for (char open = open_quote_after(with_plain_spaces(text), 0, kIsComparison); open != 0;) {
+  for (char open = open_quote_after(text, 0, kIsComparison); open != 0;) {
     TRY_ASSIGN(const auto line, read_txn_line(reader, text.size()));
     if (!line) return bad_txn("unbalanced quotes: " + text.substr(0, text.find('\n')));
     open = open_quote_after(*line, open, kIsComparison);
@@ -203,7 +197,7 @@ Outcome<bool> read_section(LineReader& reader, std::size_t& bytes,
     auto line = read_txn_line(reader, 0);
     const std::size_t number = reader.number();
     if (!line) return with_line_number(number, line.error());
-    if (!*line || trim(with_plain_spaces(**line)).empty()) return line->has_value();
+    if (!*line || trim(**line).empty()) return line->has_value();
     auto item = read_item<Item>(reader, std::move(**line), parse);
     if (!item) return with_line_number(number, item.error());
     bytes += item->ByteSizeLong();
@@ -215,10 +209,9 @@ Outcome<bool> read_section(LineReader& reader, std::size_t& bytes,
 
 }  // namespace
 
-Outcome<Compare> parse_compare(std::string_view typed) {
-  const std::string plain = with_plain_spaces(typed);
-  const std::string_view line = plain;
-  const std::string malformed = "malformed comparison: " + std::string(line);
+Outcome<Compare> parse_compare(std::string_view line) {
+  const std::string malformed = "malformed comparison: " + std::string(line) +
+                                (raft::has_no_break_space(line) ? " (it has a no-break space)" : "");
   const auto open = line.find('(');
   if (open == std::string_view::npos) return bad_txn(malformed + " (a blank line ends the comparisons)");
   const std::string_view name = trim(line.substr(0, open));
@@ -240,14 +233,16 @@ Outcome<Compare> parse_compare(std::string_view typed) {
 }
 
 Outcome<std::vector<std::string>> split_words(std::string_view line) {
-  const std::string plain = with_plain_spaces(line);
-  TRY_ASSIGN(std::vector<std::string> words, split_at_blanks(plain));
-  // If the line has ordinary spaces between its words, a no-break space in a word may belong to a key, and
-  // splitting there would turn `del KEY` into the deletion of a range.
-  const auto exact = split_at_blanks(line);
-  if (exact && exact->size() < words.size() && exact->front() == words.front()) {
-    return bad_txn("a word contains a no-break space; replace it with a space, or put the word in quotes: " +
-                   std::string(line));
+  std::vector<std::string> words;
+  for (std::string_view rest = trim(line); !rest.empty(); rest = trim(rest)) {
+    if (words.size() == kLineWordsMax)
+      return bad_txn("more than the limit of " + std::to_string(kLineWordsMax) +
+                     " words; put a value with spaces in quotes");
+    TRY_ASSIGN(std::string word, take_word(rest, line));
+    // As two words, `del "a"b` would delete a range.
+    if (!rest.empty() && !kBlanks.contains(rest.front()))
+      return bad_txn("a space is missing after the closing quote: " + std::string(line));
+    words.push_back(std::move(word));
   }
   return words;
 }
@@ -283,7 +278,7 @@ Outcome<TxnRequest> parse_transaction(std::istream& in, const std::function<void
   if (must_be_complete && !is_complete)
     return bad_txn("the input ends too early; each of the three sections must end with an empty line");
   for (std::string line; has_input && has_input() && reader.next(line) == LineReader::Next::kLine;) {
-    if (trim(with_plain_spaces(line)).empty()) continue;
+    if (trim(line).empty()) continue;
     return with_line_number(reader.number(),
                             {kExitData, "text after the third section; each empty line ends a section"});
   }

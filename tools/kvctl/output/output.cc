@@ -22,6 +22,7 @@ void write_kv(JsonWriter& json, const mvccpb::KeyValue& kv, const KvJsonOptions&
     write_number(json, "create_revision", kv.create_revision());
     write_number(json, "mod_revision", kv.mod_revision());
     write_number(json, "version", kv.version());
+    if (json_options.is_export) json.key("format").string("kvctl");  // etcdctl's objects have revisions too
   }
   if (kv.lease() == 0) return;
   // Without a leading 0 or a mark, kvctl import would take these digits for a decimal ID of kvsnap dump.

@@ -16,62 +16,69 @@ namespace {
 using etcdserverpb::TxnRequest;
 
 constexpr std::array kImportOptions = {
+    choice_option("format", "FORMAT", "kvctl|etcdctl|consul",
+                  "kvctl, etcdctl or consul, for objects without a mark"),
     choice_option("mode", "MODE", "overwrite|create",
                   "overwrite existing keys, or create: write only new keys", "overwrite"),
     OptionSpec{.name = "dry-run", .help = "check the input without writing anything"},
     text_option("ttl", "TIME", "TTL of leases for which the input has none"),
-    OptionSpec{.name = "permanent", .help = "write keys that had a lease without one"},
+    OptionSpec{.name = "permanent", .help = "write all keys without a lease, also those that have one"},
 };
+
+/// So much of the input is checked before the first key is written.
+constexpr std::size_t kHeldBytesMax = 8U << 20U;
 
 struct Tally {
   std::uint64_t keys = 0;
   std::uint64_t with_lease = 0;
   std::uint64_t with_flags = 0;
-  ValueEncodings encodings;
+  IgnoredMembers ignored;
 };
 
 Outcome<ImportLeases::Options> read_lease_options(const ParsedOptions& options) {
-  const bool permanent = options.is_on("permanent");
-  if (!options.is_set("ttl")) return ImportLeases::Options{.permanent = permanent, .ttl = std::nullopt};
-  if (permanent) return refuse_usage("--ttl and --permanent cannot be used together");
+  ImportLeases::Options leases{
+      .permanent = options.is_on("permanent"), .is_dry_run = options.is_on("dry-run"), .ttl = std::nullopt};
+  if (!options.is_set("ttl")) return leases;
+  if (leases.permanent) return refuse_usage("--ttl and --permanent cannot be used together");
   TRY_ASSIGN(const auto ttl, read_ttl(options.text("ttl")));
-  return ImportLeases::Options{.permanent = false, .ttl = ttl.count()};
+  leases.ttl = ttl.count();
+  return leases;
+}
+
+std::optional<ImportFormat> chosen_format(const ParsedOptions& options) {
+  if (!options.is_set("format")) return std::nullopt;
+  if (options.text("format") == "kvctl") return ImportFormat::kKvctl;
+  return options.text("format") == "etcdctl" ? ImportFormat::kEtcdctl : ImportFormat::kConsul;
 }
 
 /// Reads all keys, settles their leases, and passes them to `handle_line`.
-Outcome<Tally> read_lines(ImportLeases& leases, std::istream& in, Progress& progress,
+Outcome<Tally> read_lines(const Context& context, ImportLeases& leases, std::istream& in, Progress& progress,
                           const ImportVisitor& handle_line) {
   Tally tally;
+  std::vector<std::pair<ImportLine, std::size_t>> held;
+  std::size_t bytes = 0;
+  const auto release = [&]() -> Outcome<void> {
+    for (auto& [line, number] : std::exchange(held, {})) TRY(handle_line(std::move(line), number));
+    return {};
+  };
   const auto visit = [&](ImportLine line, std::size_t number) -> Outcome<void> {
     tally.with_lease += line.had_lease ? 1 : 0;
     tally.with_flags += line.had_flags ? 1 : 0;
     if (auto settled = leases.settle(line); !settled) return refuse(mark_not_applied(settled.error()));
     progress.update(++tally.keys, 0);
-    return handle_line(std::move(line), number);
+    bytes += sizeof(line) + line.key.size() + line.value.size();
+    held.emplace_back(std::move(line), number);
+    return bytes < kHeldBytesMax ? Outcome<void>() : release();
   };
-  TRY_ASSIGN(tally.encodings, read_import(in, visit));
+  TRY_ASSIGN(tally.ignored, read_import(in, visit, chosen_format(context.options)));
+  TRY(release());
   return tally;
 }
 
-/// Such values are not decoded, because plain text such as 5432 is valid base64 too.
-void warn_of_mixed_values(std::ostream& err, const ValueEncodings& encodings) {
-  if (encodings.decoded == 0 || encodings.literal == 0) return;
-  err << "warning: values that are taken as plain text, although others are base64 from Consul or etcdctl: "
-      << encodings.literal << " (the first: " << encodings.first_literal
-      << "); if they are base64, rename \"value\" to \"value_b64\" and import again\n";
-}
-
-void warn_of_misreadings(std::ostream& err, const ValueEncodings& encodings) {
-  if (!encodings.has_input) err << "warning: the input is empty\n";
-  for (const std::string& doubt : encodings.doubts) err << "warning: " << doubt << '\n';
-  warn_of_mixed_values(err, encodings);
-  if (encodings.ignored.empty()) return;
+void warn_of_ignored_members(std::ostream& err, const IgnoredMembers& ignored) {
+  if (ignored.empty()) return;
   const auto quoted_name = [](const std::string& name) { return quote(name); };
-  err << "warning: these fields are ignored: " << raft::joined(encodings.ignored, ", ", quoted_name);
-  if (encodings.ignored.contains("TTL")) err << "; for keys that expire, write \"ttl\"";
-  if (encodings.ignored.contains("flags"))
-    err << "; a value is decoded as Consul's base64 only if \"flags\" is a number";
-  err << '\n';
+  err << "warning: these fields are ignored: " << raft::joined(ignored, ", ", quoted_name) << '\n';
 }
 
 Outcome<void> grant_lease(Client& client, const ImportLine& line) {
@@ -108,12 +115,12 @@ void summarise(std::ostream& err, const Tally& tally, const ImportCounts& counts
 
 Outcome<ExitCode> check_only(Context& context, std::istream& in) {
   TRY_ASSIGN(const auto lease_options, read_lease_options(context.options));
-  ImportLeases leases(nullptr, lease_options);
+  ImportLeases leases(context.client, lease_options);
   Progress progress(context.progress(), "checking", "keys");
-  TRY_ASSIGN(const Tally tally, read_lines(leases, in, progress,
+  TRY_ASSIGN(const Tally tally, read_lines(context, leases, in, progress,
                                            [](const ImportLine&, std::size_t) { return Outcome<void>(); }));
   progress.erase();
-  warn_of_misreadings(context.io.err, tally.encodings);
+  warn_of_ignored_members(context.io.err, tally.ignored);
   if (auto* err = context.notices())
     *err << "dry run: " << count_with_noun(tally.keys, "key") << " read, nothing was written\n";
   leases.report(context.io.err, context.settings.quiet);
@@ -131,29 +138,28 @@ Outcome<ExitCode> import_from(Context& context, std::istream& in) {
   const auto began = std::chrono::steady_clock::now();
   const bool create = context.options.text("mode") == "create";
   TRY_ASSIGN(const auto lease_options, read_lease_options(context.options));
-  ImportLeases leases(&context.client, lease_options);
+  ImportLeases leases(context.client, lease_options);
+  const ImportMode overwrite =
+      lease_options.permanent ? ImportMode::kOverwrite : ImportMode::kOverwriteSafely;
   Importer importer(
-      create ? ImportMode::kCreate : ImportMode::kOverwrite,
+      create ? ImportMode::kCreate : overwrite,
       [&context](const TxnRequest& request) { return outcome_of(context.client.call(request)); },
       [&context](const ImportLine& line) { return grant_lease(context.client, line); });
   Outcome<Tally> tally;
   {
     Progress progress(context.progress(), "importing", "keys");
-    tally = read_lines(leases, in, progress, [&importer](ImportLine line, std::size_t number) {
+    tally = read_lines(context, leases, in, progress, [&importer](ImportLine line, std::size_t number) {
       return importer.add(std::move(line), number);
     });
   }
-  // The lines before an invalid one are still written. The error message says how many keys that were.
+  // Beyond kHeldBytesMax, the lines before an invalid one are written. The error message says how many.
   const auto counts = importer.finish();
   if (importer.counts().written > 0) leases.report(context.io.err, context.settings.quiet);
-  if (const std::uint64_t detached = importer.counts().detached; detached > 0 && !lease_options.permanent)
-    context.io.err << "warning: overwritten keys that had a lease, and no longer expire: " << detached
-                   << '\n';
   if (!counts) return refuse(with_advice(counts.error(), importer.counts()));
   if (!tally && tally.error().exit == kExitData && counts->written == 0)
     return refuse(kExitData, tally.error().text + "; no key was written");
   if (!tally) return refuse(with_advice(tally.error(), *counts));
-  warn_of_misreadings(context.io.err, tally->encodings);
+  warn_of_ignored_members(context.io.err, tally->ignored);
   const auto took =
       std::chrono::duration_cast<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
   if (auto* err = context.notices()) summarise(*err, *tally, *counts, format_duration(took));
@@ -183,16 +189,17 @@ extern const CommandList kImportCommand = {Command(
      .summary = "Write keys and values from a file in JSON",
      .details = "Reads the output of kvctl export: one JSON object per line, with \"key\" and\n"
                 "\"value\", or with \"key_b64\" and \"value_b64\" (base64) for data that is not UTF-8.\n"
-                "Also reads arrays of such objects, and the output of etcdctl get -w json and of\n"
-                "consul kv export. Keys that had a lease get it again, and expire with it. If\n"
-                "neither the input, the cluster nor --ttl has its TTL, they are written without a\n"
-                "lease, with a warning. An import that failed can safely be repeated.\n"
+                "Also reads arrays of such objects, and the output of kvsnap dump, etcdctl get -w json\n"
+                "and consul kv export, which have the marks \"format\", \"header\" and \"flags\". Objects\n"
+                "with revisions and without a mark need --format. Consul's flags are not stored.\n"
                 "\n"
-                "Exits with code 2 if --mode create found keys that have a different value, and\n"
-                "with code 65 if a line is malformed.\n\n"
-                "An import is not atomic. An existing key loses its lease if the input has none.\n"
-                "Consul's flags are not stored. Objects whose fields have etcdctl's order, with the\n"
-                "revisions between \"key\" and \"value\", are taken for its output.",
+                "Keys that had a lease get it again, and expire with it. If neither the input nor the\n"
+                "cluster has its TTL, they need --ttl or --permanent. Only --permanent takes the\n"
+                "lease from an existing key.\n"
+                "\n"
+                "An import is not atomic, and one that failed can safely be repeated. Exits with code 2\n"
+                "if --mode create found keys that have a different value, or if a key would lose its\n"
+                "lease, and with code 65 if the input is empty or malformed.",
      .options = kImportOptions,
      .examples = "kvctl import backup.jsonl\n"
                  "kvctl export --endpoints old:2379 | kvctl import --mode create"})};

@@ -32,10 +32,10 @@ Outcome<void> ImportLeases::settle(ImportLine& line) {
 }
 
 bool ImportLeases::may_exist(std::int64_t lease) {
-  if (lease == 0 || client_ == nullptr) return false;
+  if (lease == 0) return false;
   if (lookups_++ == kLookupsBeforeList) {
     // Not every user may list them.
-    if (const auto list = client_->call(etcdserverpb::LeaseLeasesRequest())) {
+    if (const auto list = client_.call(etcdserverpb::LeaseLeasesRequest())) {
       listed_.emplace();
       for (const auto& one : list->leases()) listed_->insert(one.id());
     }
@@ -46,11 +46,12 @@ bool ImportLeases::may_exist(std::int64_t lease) {
 Outcome<ImportLeases::Choice> ImportLeases::choose(const ImportLine& line) {
   if (options_.permanent) return Choice{.fate = Fate::kPermanent};
   std::int64_t id = line.lease;
+  const bool asks = !options_.is_dry_run || (line.ttl == 0 && !options_.ttl && !line.lease_ended);
   for (const std::int64_t candidate : {line.lease, line.other_lease}) {
-    if (!may_exist(candidate)) continue;
+    if (!asks || !may_exist(candidate)) continue;
     etcdserverpb::LeaseTimeToLiveRequest request;
     request.set_id(candidate);
-    TRY_ASSIGN(const auto found, client_->call(request));
+    TRY_ASSIGN(const auto found, client_.call(request));
     if (found.ttl() < 0) continue;
     if (line.ttl == 0 || line.ttl == found.grantedttl()) {
       remaining_min_ = std::min<std::int64_t>(remaining_min_.value_or(found.ttl()), found.ttl());
@@ -62,7 +63,10 @@ Outcome<ImportLeases::Choice> ImportLeases::choose(const ImportLine& line) {
   if (line.ttl != 0) return Choice{Fate::kRecreated, id, line.ttl};
   if (options_.ttl) return Choice{Fate::kGivenTtl, id, *options_.ttl};
   if (line.lease_ended) return Choice{Fate::kEnded, id, kEndedLeaseSeconds};
-  return Choice{.fate = Fate::kUnknownTtl};
+  return refuse(kExitData,
+                "the key " + quote(line.key) +
+                    " had a lease whose TTL is neither in the input nor in the cluster; add --ttl TIME, "
+                    "or --permanent if such keys should never expire");
 }
 
 std::string ImportLeases::describe(Fate fate) const {
@@ -78,9 +82,6 @@ std::string ImportLeases::describe(Fate fate) const {
     case Fate::kEnded:
       return "keys whose lease had ended, and that expire in " + seconds(kEndedLeaseSeconds) +
              " without --ttl or --permanent";
-    case Fate::kUnknownTtl:
-      return std::string("keys whose lease has no TTL in the input, and that never expire without --ttl") +
-             (client_ == nullptr ? ", unless the cluster has that lease" : "");
     case Fate::kPermanent:
       break;
   }
@@ -91,7 +92,7 @@ void ImportLeases::report(std::ostream& out, bool quiet) const {
   if (options_.ttl && !keys_.contains(Fate::kGivenTtl) && !quiet)
     out << "note: --ttl was not used: it is only for keys that had a lease whose TTL is not known\n";
   for (const auto& [fate, keys] : keys_) {
-    const bool is_warning = fate == Fate::kEnded || fate == Fate::kUnknownTtl;
+    const bool is_warning = fate == Fate::kEnded;
     if (quiet && !is_warning) continue;
     out << (is_warning ? "warning: " : "note: ") << describe(fate) << ": " << keys.count
         << " (the first: " << quote(keys.first) << ")\n";

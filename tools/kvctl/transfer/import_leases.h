@@ -21,19 +21,20 @@ class ImportLeases {
  public:
   struct Options {
     bool permanent = false;           ///< no key gets a lease
+    bool is_dry_run = false;          ///< the cluster is only asked for TTLs that nothing else tells
     std::optional<std::int64_t> ttl;  ///< in seconds, for leases whose TTL is not in the input
   };
 
-  /// Without a client, the cluster is taken to have no leases.
-  ImportLeases(kv::client::Client* client, Options options) : client_(client), options_(options) {}
+  ImportLeases(kv::client::Client& client, Options options) : client_(client), options_(options) {}
 
   /// Sets the lease with which a key is written, and the TTL with which that is granted if it does not exist.
+  /// Fails with kExitData if nothing tells that TTL.
   Outcome<void> settle(ImportLine& line);
   /// With `quiet`, reports only the changes of TTLs that no option has asked for.
   void report(std::ostream& out, bool quiet) const;
 
  private:
-  enum class Fate : std::uint8_t { kRecreated, kExisting, kGivenTtl, kEnded, kUnknownTtl, kPermanent };
+  enum class Fate : std::uint8_t { kRecreated, kExisting, kGivenTtl, kEnded, kPermanent };
   struct Choice {
     Fate fate = Fate::kPermanent;
     std::int64_t lease = 0;
@@ -48,7 +49,7 @@ class ImportLeases {
   Outcome<Choice> choose(const ImportLine& line);
   [[nodiscard]] std::string describe(Fate fate) const;
 
-  kv::client::Client* const client_;
+  kv::client::Client& client_;
   const Options options_;
   std::mt19937_64 random_{std::random_device{}()};
   std::map<std::tuple<std::int64_t, std::int64_t, bool>, Choice>

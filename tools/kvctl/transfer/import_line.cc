@@ -7,12 +7,13 @@
 #include <utility>
 
 #include "libraft/base/base64.h"
+#include "libraft/base/file_text.h"
+#include "libraft/base/text.h"
 #include "libraft/base/units.h"
 #include "libraft/base/utf8.h"
 #include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/keys/requests.h"
-#include "tools/kvctl/transfer/import_decoder.h"
 #include "tools/kvctl/transfer/json_document.h"
 
 namespace tools::kvctl {
@@ -27,8 +28,12 @@ std::unexpected<Failure> bad_line(std::string text) {
   return refuse(kExitData, std::move(text));
 }
 
+std::string name_of(ImportFormat format) {
+  return std::array{"kvctl", "etcdctl", "consul"}.at(static_cast<std::size_t>(format));
+}
+
 /// Returns the string `name` of the object, or the decoded base64 string `name`_b64.
-Outcome<std::string> take_bytes(const json::object& object, const std::string& name) {
+Outcome<std::string> take_bytes(const json::object& object, const std::string& name, ImportFormat format) {
   const auto* plain = object.if_contains(name);
   const auto* encoded = object.if_contains(name + "_b64");
   if (plain == nullptr && encoded == nullptr)
@@ -37,10 +42,14 @@ Outcome<std::string> take_bytes(const json::object& object, const std::string& n
     return bad_line("\"" + name + "\" and \"" + name + "_b64\" cannot be used together");
   const auto* text = (plain != nullptr ? plain : encoded)->if_string();
   if (text == nullptr) return bad_line("the " + name + " is not a string");
-  if (plain != nullptr) return std::string(text->data(), text->size());
+  const bool is_base64 =
+      format == ImportFormat::kEtcdctl || (format == ImportFormat::kConsul && name == "value");
+  if (plain != nullptr && !is_base64) return std::string(text->data(), text->size());
   auto bytes = raft::base64_decode({text->data(), text->size()});
-  if (!bytes) return bad_line("\"" + name + "_b64\" is not base64");
-  return std::move(*bytes);
+  if (bytes) return std::move(*bytes);
+  if (plain == nullptr) return bad_line("\"" + name + "_b64\" is not base64");
+  return bad_line("the " + name + " is not base64, as it must be in the format " + name_of(format) +
+                  R"(; write plain text in objects with only "key" and "value")");
 }
 
 /// An ID in a string is decimal in dumps of kvsnap, and hexadecimal with --hex. A dump has the revisions of
@@ -60,48 +69,76 @@ std::int64_t lease_number(const json::value& value) {
   return error ? 0 : number;
 }
 
-/// Both etcdctl and kvctl write revisions, but only kvctl puts the value right after the key. jq may have
-/// sorted them.
-ImportShape shape_of(const json::object& object) {
-  if (const auto* const flags = object.if_contains("flags"); flags != nullptr && flags->is_number())
-    return ImportShape::kConsul;
-  const auto* const key = object.find("key");
-  const auto* const value = object.find("value");
-  if (key == object.end() || value == object.end() || value == key + 1 || !object.contains("create_revision"))
-    return ImportShape::kKvctl;
-  const bool has_its_order = object.contains("version") && value > object.find("version");
-  return has_its_order ? ImportShape::kEtcdOrder : ImportShape::kReordered;
+/// What is known about the input so far.
+struct Reading {
+  std::optional<ImportFormat> format;  // of the option
+  bool has_base64 = false;             // a mark has made a member "value" base64
+  bool has_unmarked = false;           // one without a mark was taken for plain text
+  IgnoredMembers ignored;
+};
+
+/// `below_header`: the object is in a document of etcdctl.
+Outcome<ImportFormat> format_of(const json::object& object, bool below_header, Reading& reading) {
+  using enum ImportFormat;
+  const auto* const flags = object.if_contains("flags");
+  std::optional<ImportFormat> marked;
+  if (flags != nullptr && flags->is_number()) marked = kConsul;
+  if (below_header) marked = kEtcdctl;
+  if (const auto* const mark = object.if_contains("format"); mark != nullptr && *mark == "kvctl")
+    marked = kKvctl;
+  if (marked && reading.format && marked != reading.format)
+    return bad_line("has the mark of the format " + name_of(*marked) + ", but --format is " +
+                    name_of(*reading.format));
+  if (reading.format) return *reading.format;
+  if (!marked && flags != nullptr)
+    return bad_line(
+        R"("flags" is no number; add --format consul if the values are base64, or else --format kvctl)");
+  if (!marked && (object.contains("create_revision") || object.contains("mod_revision"))) {
+    return bad_line(
+        "has revisions, but no mark of its format; add --format kvctl if keys and values are plain text, "
+        "or --format etcdctl if they are base64");
+  }
+  if (object.contains("value") && marked != kKvctl)
+    (marked ? reading.has_base64 : reading.has_unmarked) = true;
+  if (reading.has_base64 && reading.has_unmarked) {
+    return bad_line(
+        R"(only some objects have "flags" or a "header", which mark base64; import the others separately, )"
+        "or add --format consul or --format etcdctl if all are base64");
+  }
+  return marked.value_or(kKvctl);
 }
 
-void note_ignored_members(const json::object& object, std::set<std::string>& ignored) {
+/// Notes the members that have no meaning, and refuses those that differ from a known one only in their case.
+Outcome<void> check_members(const json::object& object, IgnoredMembers& ignored) {
   constexpr std::size_t kIgnoredNamesMax = 8;
   constexpr auto kExpected = std::to_array<std::string_view>(
       {"key", "key_b64", "value", "value_b64", "lease", "lease_is_hex", "lease_ended", "ttl",
-       "create_revision", "mod_revision", "version", "decoded"});
+       "create_revision", "mod_revision", "version", "decoded", "flags", "format"});
   for (const auto& one : object) {
     const std::string_view name(one.key().data(), one.key().size());
-    if (std::ranges::count(kExpected, name) > 0 || (name == "flags" && one.value().is_number())) continue;
+    if (std::ranges::count(kExpected, name) > 0) continue;
+    if (const std::string lower = raft::lower_case(std::string(name));
+        std::ranges::count(kExpected, lower) > 0)
+      return bad_line(quote(name) + " would be ignored; write " + quote(lower) + ", or remove it");
     if (ignored.size() < kIgnoredNamesMax) ignored.emplace(name);
   }
+  return {};
 }
 
-/// `of_etcd`: the object is known to be from etcdctl, which leaves out empty values.
-Outcome<ImportLine> read_object(const json::value& value, bool of_etcd, ValueEncodings& encodings) {
+Outcome<ImportLine> read_object(const json::value& value, bool below_header, Reading& reading) {
   const json::object* object = value.if_object();
   if (object == nullptr) return bad_line("not a JSON object");
   const auto member = [object](std::string_view name) {
     return object->contains(name) ? object->at(name) : json::value();
   };
-  note_ignored_members(*object, encodings.ignored);
-  const bool is_consuls = member("flags").is_number();
-  ImportLine result{.key = {}, .value = {}, .had_flags = is_consuls && member("flags") != 0};
-  result.form = {.shape = of_etcd ? ImportShape::kEtcdDocument : shape_of(*object),
-                 .has_raw_key = object->contains("key"),
-                 .has_raw_value = object->contains("value")};
-  TRY_ASSIGN(result.key, take_bytes(*object, "key"));
-  if (object->contains("value") ? !is_consuls || !object->at("value").is_null()
-                                : !of_etcd || object->contains("value_b64")) {
-    TRY_ASSIGN(result.value, take_bytes(*object, "value"));
+  TRY(check_members(*object, reading.ignored));
+  TRY_ASSIGN(const ImportFormat format, format_of(*object, below_header, reading));
+  ImportLine result{.key = {}, .value = {}, .had_flags = member("flags").is_number() && member("flags") != 0};
+  TRY_ASSIGN(result.key, take_bytes(*object, "key", format));
+  // For an empty value, Consul writes null, and etcdctl nothing.
+  if (object->contains("value") ? format != ImportFormat::kConsul || !object->at("value").is_null()
+                                : !below_header || object->contains("value_b64")) {
+    TRY_ASSIGN(result.value, take_bytes(*object, "value", format));
   }
   if (result.key.empty()) return bad_line("the key is empty");
   const auto is_set = [](const json::value& one) { return !one.is_null() && one != 0 && one != "0"; };
@@ -114,8 +151,8 @@ Outcome<ImportLine> read_object(const json::value& value, bool of_etcd, ValueEnc
     result.ttl = seconds->count();
   }
   if (const json::value lease = member("lease"); lease.is_string()) {
-    result.form.lease_of_etcdctl = parse_lease_id(std::string(lease.get_string())).value_or(0);
-    read_lease_text(std::string(lease.get_string()), member("lease_is_hex") == true,
+    read_lease_text(std::string(lease.get_string()),
+                    member("lease_is_hex") == true || format == ImportFormat::kEtcdctl,
                     object->contains("create_revision"), result);
   } else {
     result.lease = lease_number(lease);
@@ -123,11 +160,12 @@ Outcome<ImportLine> read_object(const json::value& value, bool of_etcd, ValueEnc
   return result;
 }
 
-/// Returns a text to append to a syntax error in `line`, which is empty if the line is text.
+/// Returns a text to append to a syntax error in `line`, which may be empty.
 std::string describe_non_text(std::string_view line) {
-  if (raft::is_utf8(line) && !line.contains('\0')) return "";
-  return "; the input is not UTF-8 text: decompress a compressed file, read a snapshot with kvsnap dump, or "
-         "convert another encoding with iconv";
+  if (!raft::is_utf8(line))
+    return "; the input is not UTF-8 text: decompress a compressed file, or convert another encoding with "
+           "iconv";
+  return raft::has_no_break_space(line) ? "; the line has a no-break space" : "";
 }
 
 std::unexpected<Failure> at_position(const std::string& what, std::size_t number, const Failure& failure) {
@@ -145,7 +183,7 @@ Outcome<bool> has_only_keys(JsonDocument& document) {
 }
 
 Outcome<void> read_document(JsonDocument& parsed, std::size_t line, const ImportVisitor& visit,
-                            ValueEncodings& encodings) {
+                            Reading& reading) {
   const json::value& document = parsed.outline();
   const json::object* object = document.if_object();
   const bool of_etcd = object != nullptr && object->contains("header") && !object->contains("key") &&
@@ -153,8 +191,7 @@ Outcome<void> read_document(JsonDocument& parsed, std::size_t line, const Import
   if (of_etcd && object->size() == 1) return {};  // etcdctl has found no keys
   const json::value* list = of_etcd ? object->if_contains("kvs") : &document;
   if (list == nullptr || !list->is_array()) {
-    auto one = read_object(document, false, encodings);
-    if (one) one->form.is_whole_line = true;
+    auto one = read_object(document, false, reading);
     return one ? visit(std::move(*one), line) : at_position("line", line, one.error());
   }
   TRY_ASSIGN(const bool lacks_values, of_etcd ? has_only_keys(parsed) : Outcome<bool>(false));
@@ -162,7 +199,7 @@ Outcome<void> read_document(JsonDocument& parsed, std::size_t line, const Import
     return at_position("line", line, {kExitData, "no key has a value; run etcdctl get without --keys-only"});
   std::size_t number = 0;
   return parsed.for_each_element([&](const json::value& item) -> Outcome<bool> {
-    auto one = read_object(item, of_etcd, encodings);
+    auto one = read_object(item, of_etcd, reading);
     ++number;
     if (!one) return at_position("element", number, one.error());
     TRY(visit(std::move(*one), number));
@@ -170,63 +207,52 @@ Outcome<void> read_document(JsonDocument& parsed, std::size_t line, const Import
   });
 }
 
-/// Visits the objects before they are decoded.
-Outcome<ValueEncodings> read_objects(std::istream& in, const ImportVisitor& visit) {
+}  // namespace
+
+Outcome<IgnoredMembers> read_import(std::istream& in, const ImportVisitor& visit,
+                                    std::optional<ImportFormat> format) {
   using enum LineReader::Next;
   LineReader reader(in, kInputLineBytesMax);
   JsonDocument parser;
-  ValueEncodings encodings;
+  Reading reading{.format = format, .ignored = {}};
   std::size_t bytes = 0;  // of the document that is being read
-  bool is_cut = false;    // the previous text was only a part of its line
+  std::size_t first = 0;  // its first line
   std::string text;
   for (auto next = reader.next(text); next != kEnd; next = reader.next(text)) {
     const auto invalid = [&](const std::string& why) {
-      return at_position("line", reader.number(), {kExitData, why});
+      const std::string start = " (in the JSON that begins in line " + std::to_string(first) + ")";
+      return at_position("line", reader.number(),
+                         {kExitData, why + (bytes > 0 && first < reader.number() ? start : "")});
     };
-    if (next == kFailed) return at_position("line", reader.number(), {kExitIo, "cannot read the input"});
-    if (!std::exchange(is_cut, next == kTooLong) && next == kLine) text = with_plain_spaces(text);
-    const std::string_view start =
-        std::string_view(text).substr(std::min(text.find_first_not_of(" \t\r"), text.size()));
-    if (bytes == 0 && start.empty()) continue;
-    const bool is_document =
-        bytes > 0 || start == "{" || start.starts_with('[') || start.starts_with("{\"header\"");
-    if (is_cut && !is_document)
-      return invalid("longer than the limit of " + std::to_string(kInputLineBytesMax) + " bytes");
+    if (next == kFailed && reader.failure().exit == kExitData)
+      return invalid(reader.failure().text +
+                     "; decompress a compressed file, and read a snapshot with kvsnap dump");
+    if (next == kFailed) return at_position("line", reader.number(), reader.failure());
+    if (bytes == 0 && text.find_first_not_of(" \t") == std::string::npos) continue;
+    if (bytes == 0) first = reader.number();
     bytes += text.size();
     if (bytes > kDocumentBytesMax)
       return invalid("a document can have " + std::to_string(kDocumentBytesMax) + " bytes; use JSON Lines");
     boost::system::error_code error;
-    if (!is_cut) text += '\n';
+    if (next == kLine) text += '\n';
     parser.write(text, error);
-    if (!error && !is_document) parser.finish(error);
     if (error && parser.is_too_large())
       return invalid("an entry is larger than the limit of " + std::to_string(JsonDocument::kPartBytesMax) +
                      " bytes");
     if (error) return invalid("not JSON: " + error.message() + describe_non_text(text));
     if (!parser.done()) continue;
-    TRY(read_document(parser, reader.number(), visit, encodings));
+    TRY(read_document(parser, first, visit, reading));
     parser.reset();
     bytes = 0;
-    encodings.has_input = true;
   }
   if (bytes > 0)
-    return at_position("line", reader.number() - 1,
-                       {kExitData, "not JSON: the input ends inside a document"});
-  return encodings;
-}
-
-}  // namespace
-
-Outcome<ValueEncodings> read_import(std::istream& in, const ImportVisitor& visit) {
-  ImportDecoder decoder(visit);
-  const auto read = read_objects(
-      in, [&decoder](ImportLine line, std::size_t number) { return decoder.add(std::move(line), number); });
-  TRY_ASSIGN(ValueEncodings encodings,
-             decoder.finish());  // also after a malformed line, for the keys before it
-  TRY(read);
-  encodings.ignored = read->ignored;
-  encodings.has_input = read->has_input;
-  return encodings;
+    return at_position("line", first, {kExitData, "not JSON: incomplete JSON, the input ends inside it"});
+  if (first == 0) {
+    return bad_line(
+        "the input is empty, as after a failed command; to accept an export without keys, run: "
+        "test ! -s FILE || kvctl import FILE");
+  }
+  return std::move(reading.ignored);
 }
 
 }  // namespace tools::kvctl

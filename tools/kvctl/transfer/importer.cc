@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "libkv/client/txn.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/settings.h"
 
 namespace tools::kvctl {
@@ -140,7 +141,6 @@ Outcome<void> Importer::send(std::span<const ImportLine> part) {
   const std::lock_guard lock(mutex_);
   counts_.written += more.written;
   counts_.unchanged += more.unchanged;
-  counts_.detached += more.detached;
   counts_.skipped += more.skipped;
   if (counts_.first_skipped.empty()) counts_.first_skipped = more.first_skipped;
   return {};
@@ -149,15 +149,22 @@ Outcome<void> Importer::send(std::span<const ImportLine> part) {
 Outcome<ImportCounts> Importer::overwrite(std::span<const ImportLine> part) const {
   Txn txn;
   for (const ImportLine& line : part) txn.then(put_op(line.key, line.value, line.lease));
-  // The first attempt writes nothing if a key would lose its lease, so that these keys can be counted.
+  // The first attempt writes nothing if a key would lose its lease.
   for (const ImportLine& line : part) {
-    if (line.lease == 0) txn.when(lease_of(line.key) == 0).otherwise(get_op({line.key}));
+    if (line.lease == 0 && mode_ == ImportMode::kOverwriteSafely)
+      txn.when(lease_of(line.key) == 0).otherwise(get_op({line.key}));
   }
   ImportCounts counts{.written = part.size()};
   if (const auto response = send_(txn.request)) {
     if (response->succeeded()) return counts;
     for (const auto& one : response->responses()) {
-      for (const auto& kv : one.response_range().kvs()) counts.detached += kv.lease() != 0 ? 1 : 0;
+      for (const auto& kv : one.response_range().kvs()) {
+        if (kv.lease() == 0) continue;
+        return refuse(kExitConflict,
+                      "the key " + quote(kv.key()) +
+                          " has a lease, but none in the input, and would no longer expire; add "
+                          "--permanent if it should not, or --mode create to leave existing keys alone");
+      }
     }
   } else if (const auto exit = response.error().exit;
              exit != kExitNoPermission && (exit != kExitLimit || part.size() > 1)) {

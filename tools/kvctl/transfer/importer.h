@@ -20,7 +20,8 @@ namespace tools::kvctl {
 
 enum class ImportMode {
   kOverwrite,
-  kCreate,  ///< keys that exist are not changed
+  kOverwriteSafely,  ///< fails with kExitConflict at a key that would lose its lease, if the user may read it
+  kCreate,           ///< keys that exist are not changed
 };
 
 struct ImportCounts {
@@ -28,7 +29,6 @@ struct ImportCounts {
   std::uint64_t unchanged = 0;  ///< kCreate: keys that already had the same value
   std::uint64_t skipped = 0;    ///< kCreate: keys that had a different value, which was kept
   std::string first_skipped;    ///< one of these keys
-  std::uint64_t detached = 0;   ///< kOverwrite: keys that have lost a lease, as far as the user may read them
 };
 
 /// Writes keys in transactions. If a key is added more than once, its last value is written last. add() and

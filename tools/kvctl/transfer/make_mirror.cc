@@ -24,6 +24,7 @@ constexpr std::array kMirrorOptions = {
     text_option("prefix", "PREFIX", "only keys that start with PREFIX"),
     text_option("dest-prefix", "PREFIX", "replace the prefix with this one in the other cluster"),
     OptionSpec{.name = "no-dest-prefix", .help = "remove the prefix in the other cluster"},
+    OptionSpec{.name = "permanent", .help = "copy keys that have a lease, although the copies have none"},
     count_option("rev", "N", "do not copy all keys first; start with the changes of revision N"),
     count_option("max-txn-ops", "N", "maximum number of changes in a transaction", "128"),
     text_option("dest-context", "NAME", "copy to the cluster of this context, instead of DEST"),
@@ -36,6 +37,7 @@ constexpr std::array kMirrorOptions = {
                .default_value = "true"},
     text_option("dest-user", "NAME[:PASSWORD]", "user name for DEST"),
     text_option("dest-password", "TEXT", "password of --dest-user"),
+    text_option("dest-password-file", "FILE", "read the password of --dest-user from this file"),
 };
 
 constexpr std::chrono::seconds kRetryPause{1};
@@ -46,8 +48,9 @@ Outcome<Settings> destination_settings(const Context& context) {
   if (options.is_set("dest-context") != options.arguments().empty())
     return refuse_usage("specify the destination either as DEST or with --dest-context");
   if (options.is_set("dest-context")) {
-    for (const char* const name : {"dest-cacert", "dest-cert", "dest-key", "dest-cert-allowed-uri",
-                                   "dest-insecure-transport", "dest-user", "dest-password"}) {
+    for (const char* const name :
+         {"dest-cacert", "dest-cert", "dest-key", "dest-cert-allowed-uri", "dest-insecure-transport",
+          "dest-user", "dest-password", "dest-password-file"}) {
       if (options.is_set(name))
         return refuse_usage(options.origin(name) + " and --dest-context cannot be used together");
     }
@@ -83,12 +86,11 @@ Outcome<PrefixMapping> prefix_mapping(const Context& context) {
   }
   if (options.is_on("no-dest-prefix")) mapping.destination.clear();
   if (options.is_set("dest-prefix")) mapping.destination = options.text("dest-prefix");
-  if (context.io.follows_etcd || !mapping.destination.empty()) return mapping;
-  if (options.is_set("prefix") && mapping.prefix.empty()) {
-    context.io.err << "warning: --prefix is empty, so all keys are copied\n";
-  } else if (options.is_set("dest-prefix")) {
-    context.io.err << "warning: --dest-prefix is empty, so the keys are written without a prefix\n";
-  }
+  if (context.io.follows_etcd) return mapping;
+  if (options.is_set("prefix") && mapping.prefix.empty())
+    return refuse_usage("--prefix is empty; to copy all keys, leave it out");
+  if (options.is_set("dest-prefix") && mapping.destination.empty())
+    return refuse_usage("--dest-prefix is empty; to write the keys without a prefix, use --no-dest-prefix");
   return mapping;
 }
 
@@ -158,10 +160,13 @@ class Mirror {
       TRY_ASSIGN(const auto page,
                  Retries(context_, "make-mirror").persist([&] { return pages.next(until); }, until));
       for (const auto& kv : page.kvs()) {
-        if (kv.lease() != 0 && !has_warned_) progress.erase();
-        warn_of_lease(kv);
-        TRY(writer_.put(kv));
+        if (kv.lease() == 0 || drops_leases_) continue;
+        return refuse(kExitData,
+                      "the key " + quote(kv.key()) +
+                          " has a lease, but its copy would expire only while make-mirror runs; add "
+                          "--permanent to accept that, or copy once with: kvctl export | kvctl import");
       }
+      for (const auto& kv : page.kvs()) TRY(writer_.put(kv));
       progress.update(writer_.written(), pages.total());
     }
     TRY(writer_.flush());
@@ -179,8 +184,10 @@ class Mirror {
     return writer_.flush();
   }
 
+  /// Unlike the first copy, a running mirror does not stop for such a key: the destination would miss all
+  /// later changes.
   void warn_of_lease(const mvccpb::KeyValue& kv) {
-    if (kv.lease() == 0 || context_.io.follows_etcd || std::exchange(has_warned_, true)) return;
+    if (kv.lease() == 0 || drops_leases_ || std::exchange(has_warned_, true)) return;
     context_.io.err << "warning: keys with a lease, such as " << quote(kv.key())
                     << ", have no TTL in the destination: they only expire there while make-mirror runs"
                     << std::endl;
@@ -207,6 +214,7 @@ class Mirror {
   const std::string prefix_;
   MirrorWriter writer_;
   std::int64_t next_;  // the next revision to copy; 0: the existing keys have not been copied yet
+  const bool drops_leases_ = context_.io.follows_etcd || context_.options.is_on("permanent");
   bool has_warned_ = false;
   Clock::time_point last_report_ = Clock::now();
 };
@@ -246,12 +254,13 @@ extern const CommandList kMakeMirrorCommand = {Command(
      .summary = "Copy keys to another cluster and keep them up to date",
      .details = "DEST is a list of endpoints of the other cluster, separated by commas. First copies\n"
                 "all keys, and then every change, until it is interrupted. Changes of one revision\n"
-                "are written in one transaction if --max-txn-ops allows it. Leases are not copied,\n"
-                "and keys that exist only in DEST are not deleted.\n"
+                "are written in one transaction if --max-txn-ops allows it. Keys that exist only in\n"
+                "DEST are not deleted. --expect-cluster applies only to the source.\n"
                 "\n"
-                "At the end, prints the revision from which to resume with --rev.\n\n"
-                "A key that expires is deleted in DEST only while kvctl is running. --expect-cluster\n"
-                "applies only to the source.",
+                "Leases are not copied: a key that expires is deleted in DEST only while kvctl is\n"
+                "running. So the first copy stops at a key with a lease, unless --permanent is given.\n"
+                "\n"
+                "At the end, prints the revision from which to resume with --rev.",
      .options = kMirrorOptions,
      .examples = "kvctl make-mirror 10.0.0.9:2379\n"
                  "kvctl make-mirror 10.0.0.9:2379 --prefix cfg/ --dest-prefix copy/cfg/ --rev 1234"})};

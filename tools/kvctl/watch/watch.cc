@@ -167,7 +167,8 @@ class InteractiveSession {
     threads_.clear();
     watchers_.clear();
     if (next != LineReader::Next::kEnd) {
-      print_error("Error: line " + std::to_string(reader.number()) + " is too long, or cannot be read");
+      print_error("Error: line " + std::to_string(reader.number()) + " " +
+                  (next == LineReader::Next::kFailed ? reader.failure().text : "is too long"));
       return kExitData;
     }
     return exit_;

@@ -347,11 +347,15 @@ class NodeWithOldCopy : public NodeCluster {
     fs::rename(path(9), path(2));
     return last_term;
   }
-  /// The same, as if the whole disk were reverted.
-  Term revert_disk() {
+  /// The same, as if the whole disk were reverted. Then nodes 2 and 3 go on without node 1.
+  void continue_with_reverted_disk() {
     const Term last_term = put_back_old_copy();
     fs::remove(path(2) + "/log/inodes");
-    return last_term;
+    for (const int id : {2, 3}) start(id);
+    // With a later term in their logs, they never elect node 1. Its own may have grown while the nodes
+    // stopped.
+    for (int id = 2; node(2).driver().status().term <= last_term.next() && !HasFailure(); id = 5 - id)
+      make_leader(id);
   }
 };
 
@@ -370,8 +374,7 @@ TEST_F(NodeWithOldCopy, ThereIsNoLeaderUntilAllVotersRun) {
 
 TEST_F(NodeWithOldCopy, ASnapshotDoesNotReplaceCommandsThatTheOthersHaveLost) {
   compaction_ = {.entries = 10, .keep_entries = 2};
-  revert_disk();
-  for (const int id : {2, 3}) start(id);
+  continue_with_reverted_disk();
   const auto has_compacted = [&](int id) { return node(id).driver().status().base > Index(50); };
   while (!(has_compacted(2) && has_compacted(3)) && !HasFailure()) write(2, "e");
   start(1);
@@ -381,11 +384,7 @@ TEST_F(NodeWithOldCopy, ASnapshotDoesNotReplaceCommandsThatTheOthersHaveLost) {
 }
 
 TEST_F(NodeWithOldCopy, ANodeKeepsCommittedCommandsThatTheOthersHaveLost) {
-  const Term last_term = revert_disk();
-  for (const int id : {2, 3}) start(id);
-  // With a later term in their logs, they never elect node 1.
-  for (int id = 2; node(2).driver().status().term <= last_term.next() && !HasFailure(); id = 5 - id)
-    make_leader(id);
+  continue_with_reverted_disk();
   write(2, "e");
   start(1);
   ASSERT_TRUE(logs(1, "FAILED"));

@@ -438,7 +438,12 @@ std::optional<ServingJudge::Observation> Member::observe() const {
       .applied = applied_index_.load(std::memory_order_relaxed),
       .receive_work = parts_.transport->partial_reads(),
       .stored = machine().stored(),
-      .is_short_of_memory = is_short_of_memory(machine(), options_.replica.core)};
+      .is_short_of_memory = is_short_of_memory(machine(), options_.replica.core),
+      .is_quorum_silent = driver->is_quorum_silent()};
+  std::chrono::milliseconds nearest = election_timeout(options_);
+  for (const raft::NodeId peer : driver->membership().peers_of(self()))
+    nearest = std::min(nearest, parts_.transport->round_trip(peer));
+  seen.round_trip = nearest;
   if (core.leader && core.leader != self()) {
     seen.commit = std::max(core.commit, leader_commit_.load(std::memory_order_relaxed));
     seen.link_stalled = parts_.transport->stalled_for(*core.leader);

@@ -127,6 +127,7 @@ void Core::approach_term_of(const Message& message) {
 
 void Core::receive(NodeId from, Message&& message) {
   if (!is_expected_sender(from, message)) return;
+  shared_.silence.heard(from, shared_.tick);
   const Term term = term_of(message);
   if (term > shared_.term() && term - shared_.term() > kTermStepMax) return approach_term_of(message);
   auto* const leader = std::get_if<Leader>(&role_);
@@ -264,6 +265,11 @@ std::uint32_t Core::quiet_ticks() const {
   // The state machine does not report when it is done. It is looked at long before it counts as slow.
   if (shared_.last_applied < shared_.out.apply) quiet = std::min(quiet, heartbeat / 4);
   return quiet;
+}
+
+bool Core::is_quorum_silent() const {
+  const auto* leader = std::get_if<Leader>(&role_);
+  return leader != nullptr && raft::is_quorum_silent(*leader, shared_);
 }
 
 CoreStatus Core::status() const {

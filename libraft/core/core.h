@@ -36,6 +36,8 @@ class Core {
   [[nodiscard]] std::optional<LostHistory> check_snapshot(NodeId from, const SnapshotChunk& chunk) const;
 
   [[nodiscard]] CoreStatus status() const;
+  /// See Driver::is_quorum_silent.
+  [[nodiscard]] bool is_quorum_silent() const;
   /// The log, for example to get the entries to apply. Valid until the next step.
   [[nodiscard]] const LogView& log() const { return shared_.log; }
   [[nodiscard]] const Membership& membership() const { return shared_.membership(); }

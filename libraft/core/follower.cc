@@ -84,6 +84,19 @@ bool has_acknowledged_more(const Follower& follower, const SharedState& shared) 
   return shared.durable == shared.log.last().index && shared.durable > follower.durable_when_silent;
 }
 
+/// Acts on a hint that `leader` has failed. All followers get it at the same moment, so they can take turns
+/// instead of waiting for a random time.
+Follower give_up_leader(NodeId leader, SharedState& shared) {
+  shared.priorities.announced.erase(leader);
+  shared.early_elections_from = shared.tick + shared.granted_lease_ticks;
+  const auto turns_before = std::ranges::count_if(
+      shared.membership().voters, [&](NodeId id) { return id < shared.self && id != leader; });
+  Follower next = make_follower(shared, std::nullopt);
+  next.timeout_ticks =
+      shared.granted_lease_ticks + 1 + static_cast<std::uint32_t>(turns_before) * shared.election_duration();
+  return next;
+}
+
 }  // namespace
 
 bool has_active_leader(const Follower& follower, const SharedState& shared) {
@@ -91,8 +104,12 @@ bool has_active_leader(const Follower& follower, const SharedState& shared) {
 }
 
 RoleChange on_tick(Follower& follower, SharedState& shared) {
+  ++follower.elapsed_ticks;
+  if (follower.leader && shared.takes_hints() &&
+      shared.silence.is_hint(*follower.leader, follower.elapsed_ticks, shared.tick))
+    return give_up_leader(*follower.leader, shared);
   // A voter gives its leader up by beginning an election.
-  if (++follower.elapsed_ticks >= follower.timeout_ticks && !shared.membership().is_voter(shared.self))
+  if (follower.elapsed_ticks >= follower.timeout_ticks && !shared.membership().is_voter(shared.self))
     follower.leader.reset();
   const bool alone = shared.membership().peers_of(shared.self).empty();
   const bool due =
@@ -112,19 +129,9 @@ std::uint32_t quiet_ticks(const Follower& follower, const SharedState& shared) {
 }
 
 RoleChange on_leader_disconnected(Follower& follower, SharedState& shared) {
-  // Only a pre-vote prevents that a leader is replaced because it has lost a single connection.
-  if (!shared.options.pre_vote || !shared.options.check_quorum) return std::nullopt;
   shared.false_alarms.disconnected(shared.term(), shared.tick);
-  if (!shared.false_alarms.trusts_disconnects(shared.tick)) return std::nullopt;
-  shared.priorities.announced.erase(*follower.leader);
-  shared.early_elections_from = shared.tick + shared.granted_lease_ticks;
-  // All followers notice it at the same moment, so they can take turns instead of waiting for a random time.
-  const auto turns_before = std::ranges::count_if(
-      shared.membership().voters, [&](NodeId id) { return id < shared.self && id != follower.leader; });
-  Follower next = make_follower(shared, std::nullopt);
-  next.timeout_ticks =
-      shared.granted_lease_ticks + 1 + static_cast<std::uint32_t>(turns_before) * shared.election_duration();
-  return next;
+  if (!shared.takes_hints()) return std::nullopt;
+  return give_up_leader(*follower.leader, shared);
 }
 
 void on_propose(Follower& follower, SharedState& shared, std::vector<SharedBytes> payloads) {

@@ -48,6 +48,8 @@ RoleChange answer_vote(SharedState& shared, NodeId from, const RequestVote& requ
 // leader.cc
 Role make_leader(SharedState& shared, std::optional<NodeId> predecessor);
 RoleChange on_tick(Leader& leader, SharedState& shared);
+/// Whether this leader is probably cut off, although it is too early to step down.
+bool is_quorum_silent(const Leader& leader, const SharedState& shared);
 std::uint32_t quiet_ticks(const Leader& leader, const SharedState& shared);
 void on_propose(Leader& leader, SharedState& shared, std::vector<SharedBytes> payloads);
 /// A read of this member's own clients.

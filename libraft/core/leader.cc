@@ -138,6 +138,16 @@ bool check_quorum(Leader& leader, SharedState& shared) {
   return alive;
 }
 
+/// For how many ticks no quorum has responded to this leader.
+std::uint64_t quorum_silence(const Leader& leader, const SharedState& shared) {
+  const std::uint64_t heard_at = quorum_value(shared.membership(), [&](NodeId id) -> std::uint64_t {
+    const auto peer = leader.peers.find(id);
+    if (peer == leader.peers.end()) return id == shared.self ? shared.tick : 0;
+    return peer->second.heard_at.value_or(0);
+  });
+  return std::min(shared.tick - heard_at, leader.lease.tick);
+}
+
 }  // namespace
 
 /// A leader often hands over because its disk is slow. It could answer a probe only after it has stored the
@@ -181,10 +191,20 @@ RoleChange on_tick(Leader& leader, SharedState& shared) {
   return std::nullopt;
 }
 
+/// Responses follow heartbeats, so the leader waits one interval longer than its followers do.
+///
+/// It does not step down for this. Its followers elect a successor without it, and stepping down cannot be
+/// taken back: if the round trip has merely grown, or one member is down while another one stalls, it would
+/// cost an election that helps nobody.
+bool is_quorum_silent(const Leader& leader, const SharedState& shared) {
+  return quorum_silence(leader, shared) >= shared.silence.threshold() + shared.options.heartbeat_ticks;
+}
+
 std::uint32_t quiet_ticks(const Leader& leader, const SharedState& shared) {
   const bool may_hand_over = leader.transfer || leader.preferred_leader || is_slow(shared.delay_ms(), shared);
   if (may_hand_over || leader.eager_ticks > 0 || awaits_fastest(leader, shared)) return 0;
   if (!leader.stalled.empty()) return 0;  // it may step down
+  if (quorum_silence(leader, shared) > 2 * std::uint64_t{shared.options.heartbeat_ticks}) return 0;
   // While its entries are read from the disk, the next step tells such a peer the commit index.
   for (const auto& [id, peer] : leader.peers) {
     if (peer.reading_log && peer.lacks_commit(shared.commit)) return 0;

@@ -13,8 +13,8 @@ namespace raft {
 
 /// Times are measured in ticks. ReplicaOptions::tick is the length of a tick.
 struct RAFT_EXPORT CoreOptions {
-  /// Minimum time without a heartbeat after which a follower starts an election. A leader that has not heard
-  /// from a quorum for this time steps down.
+  /// Time without a heartbeat after which a follower starts an election, and without a quorum after which a
+  /// leader steps down. Followers normally act after a quarter of it (libraft/README.md#elections).
   std::uint32_t election_ticks = 100;
   /// Each election timeout is a random value in [election_ticks, election_ticks + election_jitter_ticks).
   std::uint32_t election_jitter_ticks = 50;

@@ -154,6 +154,7 @@ void SharedState::restore(EntryId last, Configuration configuration, std::vector
 }
 
 void SharedState::measure_delays() {
+  silence.tick(2 * link_delay_ms);
   const std::uint32_t forget_ticks = 5 * options.election_ticks;
   log_delay.tick(persisted_sequence_, !pending_writes_.empty(), forget_ticks);
   if (last_applied) state_delay.tick(last_applied->value(), *last_applied < out.apply, forget_ticks);

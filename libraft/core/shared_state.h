@@ -15,6 +15,7 @@
 #include "libraft/core/options.h"
 #include "libraft/core/priority.h"
 #include "libraft/core/roles.h"
+#include "libraft/core/silence.h"
 #include "libraft/core/types.h"
 
 namespace raft {
@@ -122,12 +123,13 @@ struct SharedState {
   std::uint64_t wall_time = 0;    ///< see WallTime
   std::uint64_t newest_time = 0;  ///< the latest time of all entries that this log has had
   Priorities priorities;
-  /// Set while there is no leader because the last one has closed its connection: the tick from which on this
-  /// member may start an election, which is later than this event if the leader may rely on a lease.
+  /// Set while there is no leader because of a hint that the last one has failed: the tick from which on this
+  /// member may start an election, which is later than the hint if the leader may rely on a lease.
   std::optional<std::uint64_t> early_elections_from;
   /// Before this tick, the member starts no election by itself (step_down_if_stalled).
   std::uint64_t sits_out_until = 0;
   FalseAlarms false_alarms{options.election_ticks};
+  SilenceDetector silence{options};
   std::optional<Index> last_applied;  ///< see Applied
   DelayMeter log_delay;
   DelayMeter state_delay;
@@ -175,6 +177,12 @@ struct SharedState {
   [[nodiscard]] bool may_campaign() const {
     if (lacks_state) return false;
     return membership().is_voter(self) || configurations.at(commit).members.is_voter(self);
+  }
+  /// Whether this member acts on hints that a peer has failed. Only a pre-vote prevents that a leader is
+  /// replaced because it has lost a single link. Where connections keep being reset, the silence until they
+  /// are replaced is no hint either.
+  [[nodiscard]] bool takes_hints() const {
+    return options.pre_vote && options.check_quorum && false_alarms.trusts_disconnects(tick);
   }
   [[nodiscard]] std::uint64_t to_ms(std::uint64_t ticks) const {
     return ticks * static_cast<std::uint64_t>(options.tick.count());

@@ -258,6 +258,11 @@ DiskDelays Driver::disk_delays() const {
   return impl_->disk_delays;
 }
 
+bool Driver::is_quorum_silent() const {
+  const auto held = hold();
+  return impl_ && impl_->is_quorum_silent.load(std::memory_order_relaxed);
+}
+
 Index Driver::applied() const {
   const auto held = hold();
   if (!impl_) return {};
@@ -355,6 +360,7 @@ void Driver::Impl::step(ReplicaInput& input) {
   if (ticked) {
     has_new_status = false;
     unreported_ticks = 0;
+    is_quorum_silent.store(replica.core().is_quorum_silent(), std::memory_order_relaxed);
     events.ticked(Clock::now());
   }
   quiet_ticks = ticks_to_sleep();

@@ -125,6 +125,9 @@ class RAFT_EXPORT Driver {
   [[nodiscard]] std::vector<NodeId> caught_up_peers() const;
   /// As of the last tick.
   [[nodiscard]] DiskDelays disk_delays() const;
+  /// Whether this member leads, but has had no response from a quorum for about 3.5 heartbeat intervals, as
+  /// of the last tick. It is probably cut off, and what it proposes now may be lost.
+  [[nodiscard]] bool is_quorum_silent() const;
   [[nodiscard]] Index applied() const;
   /// The number of committed entries that this member has not applied yet. It is cheap enough to be checked
   /// on every write.

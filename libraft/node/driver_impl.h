@@ -93,6 +93,7 @@ struct Driver::Impl {
   Membership membership = replica.membership();
   std::vector<NodeId> caught_up_peers;
   DiskDelays disk_delays;
+  std::atomic<bool> is_quorum_silent = false;
   std::atomic<std::uint64_t> committed = status.commit.value();
   // The last index of a leader that is the only voter. Published before another member learns of an entry.
   std::atomic<std::uint64_t> sole_voter_end = UINT64_MAX;

@@ -19,7 +19,8 @@ ServingOutage outage_of(Obstacle obstacle, MemberComponent::Clock::duration last
 }
 
 bool is_cut_off(Obstacle obstacle) {
-  return obstacle == Obstacle::kNoLeader || obstacle == Obstacle::kLeaderUnreachable;
+  return obstacle == Obstacle::kNoLeader || obstacle == Obstacle::kNoQuorum ||
+         obstacle == Obstacle::kLeaderUnreachable;
 }
 
 }  // namespace

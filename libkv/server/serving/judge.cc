@@ -13,6 +13,8 @@ std::string_view name_of(Obstacle obstacle) {
       return "diverged";
     case Obstacle::kNoLeader:
       return "no-leader";
+    case Obstacle::kNoQuorum:
+      return "no-quorum";
     case Obstacle::kLeaderUnreachable:
       return "leader-unreachable";
     case Obstacle::kJoining:
@@ -36,8 +38,14 @@ ServingVerdict ServingJudge::update(const Observation& observation) {
     state_followed_at_ = now_;
   follow_progress(observation, previous);
   const Obstacle obstacle = find_obstacle(observation);
-  if (obstacle == Obstacle::kNone) served_at_ = now_;
-  return {.obstacle = obstacle, .is_final = now_ - served_at_ >= timeout_};
+  if (obstacle == Obstacle::kNone) {
+    round_trip_ = std::min(observation.round_trip,
+                           round_trip_.value_or(Duration()) + ((now_ - served_at_) / kRoundTripInertia));
+    served_at_ = now_;
+    is_final_ = false;
+  }
+  if (now_ - served_at_ >= time_of_doubt(obstacle)) is_final_ = true;
+  return {.obstacle = obstacle, .is_final = is_final_};
 }
 
 /// Returns whether a goal was reached, and notes the next one.
@@ -108,9 +116,16 @@ bool ServingJudge::is_disk_hung(const Observation& observation) const {
          state_silence >= kStateRequestTimeouts * request_timeout_;
 }
 
+ServingJudge::Duration ServingJudge::time_of_doubt(Obstacle obstacle) const {
+  if (!round_trip_) return timeout_;  // it is starting
+  if (obstacle == Obstacle::kNoLeader) return std::min(timeout_, (timeout_ / 4) + (3 * *round_trip_));
+  return obstacle == Obstacle::kNoQuorum ? timeout_ / 2 : timeout_;
+}
+
 Obstacle ServingJudge::find_obstacle(const Observation& observation) const {
   if (observation.has_diverged) return Obstacle::kDiverged;
   if (!observation.has_leader) return Obstacle::kNoLeader;
+  if (observation.is_quorum_silent) return Obstacle::kNoQuorum;
   if (is_link_stalled(observation)) return Obstacle::kLeaderUnreachable;
   if (observation.is_joining) return Obstacle::kJoining;
   if (is_disk_hung(observation))

@@ -26,7 +26,9 @@
 // client away. The invariant is that the verdict becomes final only after an election timeout without a
 // moment of serving, and ends as soon as there is no obstacle. For example, a follower stops applying at
 // second 0, while the others go on committing. With an election timeout of one second, it is in doubt at
-// second 1, and cannot serve from second 2 on.
+// second 1, and cannot serve from second 2 on. A member that loses its leader needs less time to know: a
+// quarter of the election timeout, plus the three round trips in which a new leader would be elected. A
+// leader whose quorum is silent waits for half a timeout, which also covers a sudden rise of the round trip.
 #pragma once
 
 #include <chrono>
@@ -44,6 +46,7 @@ enum class Obstacle : std::uint8_t {
   kNone,
   kDiverged,
   kNoLeader,
+  kNoQuorum,           ///< it leads, but the others have fallen silent
   kLeaderUnreachable,  ///< the leader is heard, but other messages between the two do not arrive
   kJoining,            ///< it has no state yet, or is about to be promoted
   kDiskHung,           ///< its disk has stored nothing for a long time
@@ -88,6 +91,8 @@ class ServingJudge {
     /// The last entry in the files of the state, if that can be before `applied`.
     std::optional<raft::Index> stored = std::nullopt;
     bool is_short_of_memory = false;  ///< for entries that are applied but not stored
+    bool is_quorum_silent = false;    ///< see raft::Driver
+    Duration round_trip{};            ///< to the nearest member, including one that is still under way
   };
 
   /// `timeout` is the election timeout.
@@ -112,10 +117,14 @@ class ServingJudge {
   /// The files of the state are hung after so many request timeouts, as for the condition disk-hung.
   static constexpr int kStateRequestTimeouts = 3;
 
+  /// A round trip that is under way grows as fast as a silence, so the judge follows it only this slowly.
+  static constexpr int kRoundTripInertia = 16;
+
   bool reach_goals(const Observation& observation);
   void follow_progress(const Observation& observation, const Observation& previous);
   [[nodiscard]] bool is_link_stalled(const Observation& observation) const;
   [[nodiscard]] bool is_disk_hung(const Observation& observation) const;
+  [[nodiscard]] Duration time_of_doubt(Obstacle obstacle) const;
   [[nodiscard]] Obstacle find_obstacle(const Observation& observation) const;
 
   const Duration timeout_;
@@ -123,6 +132,8 @@ class ServingJudge {
   std::optional<Observation> previous_;
   std::deque<Goal> goals_;  // ascending
   bool is_behind_ = true;
+  bool is_final_ = false;
+  std::optional<Duration> round_trip_;  // as of the last moment of serving
   // The time for which the process has run, without its pauses, as of the last observation.
   Duration now_{};
   // When each of these was last observed, on that scale.

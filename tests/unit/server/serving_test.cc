@@ -42,9 +42,33 @@ class Judge : public ::testing::Test {
 
 TEST_F(Judge, AnOrdinaryElectionIsOnlyADoubt) {
   seen_.has_leader = false;
-  EXPECT_EQ(run(900ms), ServingVerdict{.obstacle = Obstacle::kNoLeader});
+  EXPECT_EQ(run(240ms), ServingVerdict{.obstacle = Obstacle::kNoLeader});
   seen_.has_leader = true;
   EXPECT_TRUE(run(kStep).serves());
+}
+
+TEST_F(Judge, ALostLeaderIsTheVerdictAfterAQuarterOfTheElectionTimeoutAndThreeRoundTrips) {
+  seen_.round_trip = 100ms;
+  run(2s);
+  seen_.has_leader = false;
+  seen_.round_trip = 1s;
+  EXPECT_FALSE(run(540ms).cannot_serve());
+  EXPECT_EQ(run(kStep), cannot_serve(Obstacle::kNoLeader));
+  seen_.has_leader = true;
+  seen_.commit = Index(1);
+  EXPECT_EQ(run(kStep), cannot_serve(Obstacle::kBehind)) << "the verdict ends only when the member serves";
+}
+
+TEST_F(Judge, ASilentQuorumIsTheVerdictAfterHalfAnElectionTimeout) {
+  seen_.is_quorum_silent = true;
+  EXPECT_EQ(run(490ms), ServingVerdict{.obstacle = Obstacle::kNoQuorum});
+  EXPECT_EQ(run(kStep), cannot_serve(Obstacle::kNoQuorum));
+}
+
+TEST_F(Judge, AMemberThatStartsHasAWholeElectionTimeout) {
+  ServingJudge starting(1s, 7s);
+  for (milliseconds passed{}; passed <= 1s; passed += kStep)
+    EXPECT_EQ(starting.update({.now = seen_.now + passed}).cannot_serve(), passed == 1s);
 }
 
 TEST_F(Judge, AnObstacleBecomesTheVerdictAfterAnElectionTimeout) {

@@ -458,6 +458,7 @@ class Examination {
 
   static std::string explain_outage(const std::string& reason) {
     if (reason == "no-leader") return "it has no leader";
+    if (reason == "no-quorum") return "it leads, but no majority responds";
     if (reason == "leader-unreachable") return "its link to the leader is stalled";
     if (reason == "joining") return "it is joining the cluster";
     if (reason == "disk-hung") return "the disk of its log hangs";

@@ -106,6 +106,10 @@ void Node::check_addresses() {
       // one.
       if (peers == &membership().learners && core().shared().configurations.newest().index > status().commit)
         continue;
+      // Nor does it need a learner that was replaced, whose address its successor has.
+      if (peers == &membership().learners &&
+          std::ranges::count(machine_->members(), peer, &kv::MemberInfo::id) == 0)
+        continue;
       if (machine_->command_version() >= kv::kRemovedUrlsVersion &&
           !context_.kv.was_removed_by_old_command(peer))
         context_.verdict.fail("member " + describe(self_) + ": does not know the address of member " +

@@ -1,5 +1,8 @@
 # Tests of kvctl as people and scripts use it. They start it very often, so they run in the optimised build.
 kvd_python_test(browse SCRIPT browse_test.py LABELS tools)
+kvd_python_test(apply SCRIPT apply_test.py LABELS tools)
+kvd_python_test(apply_with_etcd SCRIPT apply_test.py ARGUMENTS Apply Directories LABELS release ENVIRONMENT KVD_TEST_SERVER=etcd)
+kvd_python_test(export_faults SCRIPT export_faults_test.py NEEDS mounts LABELS release)
 kvd_python_test(conventions SCRIPT conventions_test.py LABELS tools)
 kvd_python_test(screen SCRIPT screen_test.py LABELS tools)
 kvd_python_test(advice SCRIPT advice_test.py LABELS release)

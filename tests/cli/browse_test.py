@@ -138,11 +138,14 @@ class DifferencesAndRestores(KvctlTestCase):
 
     def test_diff_of_a_snapshot(self):
         self.kvctl("put", "snap/a", "1")
-        self.kvctl("put", "snap/gone", "1")
+        revision = self.kvctl("put", "snap/gone", "1", "--print-rev").decode().strip()
+        then = moment()
         self.kvctl("del", "snap/gone")
         file = self.directory / "diff.kvsnap"
         self.kvctl("snapshot", "save", str(file))
         self.kvctl("diff", "snap/", "--snapshot", str(file), code=OK)
+        for option in (("--at", then), ("--rev", revision)):
+            self.assertEqual(self.kvctl("diff", "snap/", "--snapshot", str(file), *option, code=NO), b"- gone\n")
         self.kvctl("put", "snap/a", "2")
         self.assertEqual(self.kvctl("diff", "snap/", "--snapshot", str(file), code=NO), b"~ a\n")
         self.kvctl("diff", "snap/", "--snapshot", str(self.directory / "none"), code=NO_INPUT)

@@ -33,7 +33,7 @@ ACTIONS = re.compile(
     "put|del|cas|incr|edit|txn|tree|restore-keys|compaction|export|import|make-mirror|key|lock|elect|grant.*|revoke.*|keep-alive|run|top|"
     "add|remove|update|promote|replace|move-leader|confirm|cancel|quorum|leader|member|create|save|disarm|defrag|bench|perf|enable|"
     "disable|delete|passwd|completion|version|help|convert|salvage|restore|backup|prune|test|upload|repair|archive|serve|setup|"
-    "register|consume|release")
+    "apply|register|consume|release")
 # The commands that read a value themselves, with arguments: for these, the parser of options does not show whether it is valid.
 READERS = {"kvctl put": "k v", "kvctl cas": "k v v", "kvctl register": "r v -- true",
            "kvctl lock": "l -- true", "kvctl elect": "e v -- true", "kvctl lease run": "-- true", "kvctl import": "",

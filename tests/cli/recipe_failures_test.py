@@ -343,10 +343,14 @@ class Configuration(Recipe):
         path = self.directory / machine / name
         return path.read_bytes() if path.exists() else None
 
+    def port(self, machine, name):
+        text = self.file(machine, name)
+        return text and subprocess.run(["sh"], input=text + b'printf %s "$port"', capture_output=True, check=True).stdout
+
     def arrives(self, value, machines=("a",)):
         self.programs_exit_with(0)
         self.kvctl("put", "config/port", value=value)
-        eventually(lambda: {self.file(one, name) for one in machines for name in ("app.conf", "app.conf.good")}, {b"port=%s\n" % value})
+        eventually(lambda: {self.port(one, name) for one in machines for name in ("app.conf", "app.conf.good")}, {value})
 
     def begin_with_a_good_file(self, machines=("a",)):
         self.programs_exit_with(0)
@@ -387,7 +391,7 @@ class Configuration(Recipe):
     def unusual_data(self):
         self.begin_with_a_good_file()
         (self.directory / "a/app.conf").chmod(0o600)
-        unfit = (b"\xff\x01\xfe", b"two\nlines\n\n", b"a\0b")
+        unfit = (b"\xff\x01\xfe", b"a\0b")
         for value in UNUSUAL:
             if value not in unfit:
                 self.arrives(value)
@@ -395,7 +399,7 @@ class Configuration(Recipe):
         for count, value in enumerate(unfit, 1):
             self.kvctl("put", "config/bad", value=value)
             eventually(lambda: self.errors("a").count("the command failed"), count)
-            expect.assertEqual((self.file(), self.errors("a").count("config/bad is not one line")), (before, count))
+            expect.assertEqual((self.file(), self.errors("a").count('"config/bad": the value')), (before, count))
         self.kvctl("del", "config/bad")
         self.arrives(b"90")
         expect.assertEqual({(self.directory / "a" / name).stat().st_mode & 0o777 for name in ("app.conf", "app.conf.good")}, {0o600})

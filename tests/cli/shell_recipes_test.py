@@ -18,6 +18,7 @@ from waiting import wait_until
 
 GUIDE = (testenv.MANUAL / "man/guides/shell-recipes.md").read_text()
 RECIPES = dict(re.findall(r"^## ([^\n]+)\n.*?^```sh\n(.*?)^```", GUIDE, re.MULTILINE | re.DOTALL))
+PUSH = re.search(r"^    (kvctl apply .*)", (testenv.ROOT / "man/guides/shell-recipes.md").read_text(), re.MULTILINE)[1]
 HOSTS = ("a", "b", "c")
 # The programs of the reader. Each notes its calls in NAME.log; some go on only when the file `go` exists.
 AWAIT = "until [ -e go ]; do sleep 0.1; done"
@@ -64,6 +65,7 @@ class Recipes(unittest.TestCase):
     def test_all_recipes_through_a_killed_leader(self):
         self.assertEqual(len(RECIPES), 7)
         self.assertLessEqual(max(len(text.splitlines()) for text in RECIPES.values()), 10)
+        self.kvctl("put", "config/old", "1")
         watch = self.start("Configuration on change", "a")
         lasting = ("Leader", "Service registration", "Queue", "Rolling restart")
         scripts = [self.start(recipe, host) for recipe in lasting for host in HOSTS]
@@ -73,7 +75,8 @@ class Recipes(unittest.TestCase):
 
         brief = [self.start(recipe, host) for recipe in ("Counter", "A cron job that runs once") for host in HOSTS]
         self.cluster.leader().kill()
-        self.kvctl("txn", text="\n" + "".join(f"put config/k{number} {number}\n" for number in range(10)))
+        (self.directory / "app.env").write_text("".join(f"k{number}={number}\n" for number in range(10)))
+        subprocess.run(PUSH.split(), cwd=self.directory, env=self.environment, check=True)
         self.assertEqual([script.wait(60 * testenv.time_scale()) for script in brief], [0] * len(brief))
         wait_until(lambda: len(self.lines("reload.log")) == 2, "the service is reloaded")
         self.assertEqual(self.lines("app.conf"), [f"k{number}={number}" for number in range(10)])

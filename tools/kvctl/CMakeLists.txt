@@ -5,7 +5,7 @@ target_link_libraries(System::resolv INTERFACE resolv)
 # A new command needs no change here. Those that need more than the client parts of the libraries, and the long-running ones in
 # the same folders, are not in the program itself (main.cc).
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cc)
-file(GLOB library_sources CONFIGURE_DEPENDS auth/cert*.cc bench/*.cc transfer/*.cc)
+file(GLOB library_sources CONFIGURE_DEPENDS auth/cert*.cc bench/*.cc files/*.cc transfer/*.cc)
 list(REMOVE_ITEM sources ${library_sources} ${CMAKE_CURRENT_SOURCE_DIR}/main.cc)
 kvd_module(kvctl_client COLD HEADERS api
   SOURCES ${sources}

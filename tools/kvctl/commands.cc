@@ -39,7 +39,7 @@ extern const CommandList kGetCommand, kWriteCommands, kEditCommand, kTxnCommand,
     kWatchCommand, kWaitKeyCommand, kLockCommands, kLeaseCommands, kLeaseRunCommand, kClusterStatusCommand,
     kEndpointCommands, kDoctorCommand, kTopCommand, kMemberCommands, kWaitCommands, kCertCreateCommand,
     kSnapshotCommands, kSpaceCommands, kBenchCommand, kCheckPerfCommand, kAuthCommands, kCompletionCommand,
-    kUpgradeCommands, kConsumeCommand, kRegisterCommand, kRolloutCommands;
+    kUpgradeCommands, kConsumeCommand, kRegisterCommand, kRolloutCommands, kApplyCommand;
 
 std::span<const Command> commands() {
   static const CommandList all = [] {
@@ -51,7 +51,7 @@ std::span<const Command> commands() {
     add_group("Keys and values", {kGetCommand, kWriteCommands, kEditCommand, kTxnCommand, kConsumeCommand});
     add_group("Browsing and history",
               {kTreeCommands, kLogCommand, kDiffCommand, kRestoreKeysCommand, kCompactionCommand});
-    add_group("Import and export", {kExportCommand, kImportCommand, kMakeMirrorCommand});
+    add_group("Import and export", {kExportCommand, kImportCommand, kApplyCommand, kMakeMirrorCommand});
     add_group("Watching and waiting", {kWatchCommand, kWaitKeyCommand});
     add_group("Locks and elections", {kLockCommands, kRolloutCommands});
     add_group("Leases", {kLeaseCommands, kLeaseRunCommand, kRegisterCommand});

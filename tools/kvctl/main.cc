@@ -18,8 +18,9 @@
 namespace tools::kvctl {
 
 // The commands that only the library has.
-extern const CommandList kBenchCommand{}, kCertCreateCommand{}, kCheckPerfCommand{}, kDiffCommand{},
-    kExportCommand{}, kImportCommand{}, kMakeMirrorCommand{}, kRestoreKeysCommand{}, kSnapshotCommands{};
+extern const CommandList kApplyCommand{}, kBenchCommand{}, kCertCreateCommand{}, kCheckPerfCommand{},
+    kDiffCommand{}, kExportCommand{}, kImportCommand{}, kMakeMirrorCommand{}, kRestoreKeysCommand{},
+    kSnapshotCommands{};
 
 }  // namespace tools::kvctl
 

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -60,6 +61,29 @@ bool is_damaging_terminal(int fd, bool is_quiet) {
 }
 
 }  // namespace
+
+Outcome<void> copy_access(const std::string& path, int fd) {
+  struct stat old{};
+  struct stat fresh{};
+  const bool exists = ::lstat(path.c_str(), &old) == 0;
+  if (!exists && (errno == ENOENT || errno == ENOTDIR)) return {};
+  if (!exists || ::fstat(fd, &fresh) != 0) return refuse_errno(kExitCantCreate, path);
+  if ((old.st_mode & S_IFMT) != (fresh.st_mode & S_IFMT)) return {};
+  // With an ACL, the mode has its mask in place of the group's permissions, so it must not be copied alone.
+  constexpr const char* kAcl = "system.posix_acl_access";
+  const auto acl_bytes = ::lgetxattr(path.c_str(), kAcl, nullptr, 0);
+  std::string acl(acl_bytes > 0 ? static_cast<std::size_t>(acl_bytes) : 0, '\0');
+  if (acl.empty()) ::fremovexattr(fd, kAcl);  // one that the directory has passed on
+  const bool has_owner = old.st_uid == fresh.st_uid && old.st_gid == fresh.st_gid;
+  if ((has_owner || ::fchown(fd, old.st_uid, old.st_gid) == 0) &&
+      (acl.empty() || (::lgetxattr(path.c_str(), kAcl, acl.data(), acl.size()) == acl_bytes &&
+                       ::fsetxattr(fd, kAcl, acl.data(), acl.size(), 0) == 0)) &&
+      ::fchmod(fd, old.st_mode & ALLPERMS) == 0)
+    return {};
+  auto failure = refuse_errno(kExitCantCreate, path);
+  failure.error().text += "; its owner and mode cannot be kept, so run this as its owner or as root";
+  return failure;
+}
 
 AtomicFile::~AtomicFile() {
   if (fd_ < 0) return;

@@ -10,6 +10,10 @@
 
 namespace tools {
 
+/// Gives the open file `fd` the owner, mode and ACL of `path`, if that exists and is of the same type. Fails
+/// with kExitCantCreate.
+Outcome<void> copy_access(const std::string& path, int fd);
+
 /// A regular file is written as `<path>.part`. finish() syncs it to disk and renames it; without finish(), it
 /// is deleted, also if a signal ends the program. Only the user who runs the program can read the file, even
 /// if it replaces one that others could read. If the path is a symbolic link, the link is kept and its target
@@ -30,6 +34,8 @@ class AtomicFile {
   /// write() and finish() fail with kExitIo.
   Outcome<void> write(std::string_view bytes);
   Outcome<void> finish();
+  /// Called before finish(): the file gets the owner and mode of the one that it replaces.
+  Outcome<void> keep_access() const { return is_stream() ? Outcome<void>() : copy_access(target_, fd_); }
   /// Makes finish() give a regular file another name in the same directory.
   void set_target(std::string path) { target_ = std::move(path); }
 

@@ -1,7 +1,9 @@
 #include "tools/common/keys/key_diff.h"
 
+#include "libraft/base/utf8.h"
 #include "tools/common/cluster/connection.h"
 #include "tools/common/keys/kubernetes.h"
+#include "tools/common/keys/line_diff.h"
 #include "tools/common/output/colour.h"
 #include "tools/common/output/format.h"
 #include "tools/common/output/text.h"
@@ -21,6 +23,46 @@ std::string change_json(const MaybeKey& before, const MaybeKey& after, bool deco
   return json.end_object().take();
 }
 
+void print_marked(std::ostream& out, const std::string& sign, std::string_view text) {
+  const Colour colour = sign.contains('+')   ? Colour::kGreen
+                        : sign.contains('-') ? Colour::kRed
+                                             : Colour::kYellow;
+  out << painted(colours_results(out) ? colour : Colour::kNone, sign + utf8_name_for(out, text)) << '\n';
+}
+
+/// Binary data is printed whole, in hexadecimal.
+bool is_binary(std::string_view value) {
+  return value.contains('\0') && !raft::is_utf8(value);
+}
+
+/// A single line is printed as it is. Of longer text, each hunk follows the number of its first line.
+void print_values(std::ostream& out, const std::optional<std::string>& before,
+                  const std::optional<std::string>& after) {
+  const auto has_lines = [](const auto& value) {
+    return value && value->contains('\n') && !is_binary(*value);
+  };
+  const bool is_text = has_lines(before) || has_lines(after);
+  const auto lines_of = [&](const std::optional<std::string>& value) -> std::vector<std::string_view> {
+    if (!value) return {};
+    return has_lines(value) ? split_lines(*value) : std::vector<std::string_view>{*value};
+  };
+  const auto print_lines = [&](const std::string& sign, std::span<const std::string_view> lines) {
+    for (const std::string_view line : lines) {
+      const bool has_end = line.ends_with('\n') && !is_binary(line);
+      print_marked(out, sign, line.substr(0, line.size() - (has_end ? 1 : 0)));
+      if (is_text && !has_end) out << "  \\ no newline at the end\n";
+    }
+  };
+  const auto old_lines = lines_of(before);
+  const auto new_lines = lines_of(after);
+  for (const Hunk& hunk : diff_lines(old_lines, new_lines)) {
+    if (is_text && before && after)
+      print_marked(out, "  @ ", "line " + std::to_string(hunk.added.data() - new_lines.data() + 1));
+    print_lines("  - ", hunk.removed);
+    print_lines("  + ", hunk.added);
+  }
+}
+
 }  // namespace
 
 void print_change(std::ostream& out, const KeyDiffOptions& options, const MaybeKey& before,
@@ -28,20 +70,13 @@ void print_change(std::ostream& out, const KeyDiffOptions& options, const MaybeK
   const std::string& key = before ? before->key : after->key;
   if (options.format == Format::kJsonl)
     return JsonList(out, options.format).add(change_json(before, after, options.decode));
-  const auto print_line = [&out](const std::string& sign, const std::string& text) {
-    const Colour colour = sign.contains('+')   ? Colour::kGreen
-                          : sign.contains('-') ? Colour::kRed
-                                               : Colour::kYellow;
-    out << painted(colours_results(out) ? colour : Colour::kNone, sign + text) << '\n';
-  };
-  print_line(!before ? "+ " : !after ? "- " : "~ ", utf8_name_for(out, key));
+  print_marked(out, !before ? "+ " : !after ? "- " : "~ ", key);
   if (!options.values) return;
-  const auto shown = [&](const std::string& value) {
-    const auto decoded = options.decode ? kubernetes_json(value) : std::nullopt;
-    return utf8_name_for(out, decoded ? *decoded : value);
+  const auto shown = [&options](const MaybeKey& side) -> std::optional<std::string> {
+    if (!side) return std::nullopt;
+    return (options.decode ? kubernetes_json(side->value) : std::nullopt).value_or(side->value);
   };
-  if (before) print_line("  - ", shown(before->value));
-  if (after) print_line("  + ", shown(after->value));
+  print_values(out, shown(before), shown(after));
 }
 
 KeySequence cluster_sequence(kv::client::Client& client, kv::client::PagesOptions options,
@@ -79,17 +114,19 @@ Outcome<void> for_each_difference(
 }
 
 Outcome<bool> print_key_diff(std::ostream& out, const KeyDiffOptions& options, const KeySequence& first,
-                             const KeySequence& second) {
+                             const KeySequence& second, const DifferenceFilter& filter) {
   bool any = false;
   JsonList list(out, options.format);
-  TRY(for_each_difference(first, second, [&](const MaybeKey& before, const MaybeKey& after) {
+  TRY(for_each_difference(first, second, [&](const MaybeKey& before, const MaybeKey& after) -> Outcome<void> {
+    TRY_ASSIGN(const bool is_shown, filter ? filter(before, after) : Outcome<bool>(true));
+    if (!is_shown) return {};
     if (options.format == Format::kJson) {
       list.add(change_json(before, after, options.decode));
     } else {
       print_change(out, options, before, after);
     }
     any = true;
-    return Outcome<void>();
+    return {};
   }));
   list.finish();
   return any;

@@ -1,4 +1,4 @@
-// Compares two sorted sequences of keys, for kvctl diff and kvsnap diff.
+// Compares two sorted sequences of keys, for diff, apply and restore-keys.
 #pragma once
 
 #include <cstdint>
@@ -37,7 +37,7 @@ Outcome<void> for_each_difference(const KeySequence& first, const KeySequence& s
 
 struct KeyDiffOptions {
   Format format = Format::kSimple;  ///< kSimple, or kJsonl with the values
-  bool values = false;              ///< kSimple: also print the values
+  bool values = false;              ///< kSimple: also print the values; of text, the lines that differ
   bool decode = false;              ///< print objects of Kubernetes as JSON
 };
 
@@ -45,8 +45,10 @@ struct KeyDiffOptions {
 void print_change(std::ostream& out, const KeyDiffOptions& options, const MaybeKey& before,
                   const MaybeKey& after);
 
-/// Prints the differences. Returns whether there are any.
+using DifferenceFilter = std::function<Outcome<bool>(const MaybeKey& before, const MaybeKey& after)>;
+
+/// Prints the differences, or those that `filter` accepts. Returns whether there are any.
 Outcome<bool> print_key_diff(std::ostream& out, const KeyDiffOptions& options, const KeySequence& first,
-                             const KeySequence& second);
+                             const KeySequence& second, const DifferenceFilter& filter = {});
 
 }  // namespace tools

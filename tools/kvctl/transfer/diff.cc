@@ -1,38 +1,28 @@
 // diff: compares two prefixes, two revisions, two clusters, or a snapshot with a cluster.
 #include <algorithm>
 #include <array>
-#include <fstream>
 
-#include "libkv/snapshot/stream_reader.h"
-#include "libraft/base/durable_file.h"
-#include "tools/backups/snapshot_keys.h"
 #include "tools/common/keys/key_diff.h"
 #include "tools/common/output/hint.h"
+#include "tools/common/output/timestamp.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/history.h"
+#include "tools/kvctl/transfer/backup_keys.h"
 
 namespace tools::kvctl {
 namespace {
 
-constexpr std::size_t kFileChunkBytes = 1U << 20U;
-
-/// The keys below `prefix` in a snapshot file, which is read completely. Fails with kExitNoInput or
-/// kExitData.
-Outcome<KeySequence> snapshot_side(const std::string& path, const std::string& prefix) {
-  if (path.empty()) return refuse(kExitNoInput, "the path is an empty string");
-  std::ifstream in(path, std::ios::binary);
-  if (!in) return refuse(kExitNoInput, path + ": cannot be read");
-  const auto read_rows = [&](const SnapshotKeys::TakeRow& take) -> Outcome<void> {
-    kv::StreamReader reader({.header = {}, .row = take}, kv::FileChecksum::kAllowed);
-    while (in) {
-      const auto pushed = reader.push(raft::read_up_to(in, kFileChunkBytes));
-      if (!pushed) return refuse(kExitData, path + ": " + pushed.error().text());
-    }
-    if (const auto read = reader.finish(); !read) return refuse(kExitData, path + ": " + read.error().text());
-    return {};
-  };
-  TRY_ASSIGN(SnapshotKeys keys, SnapshotKeys::collect({.prefix = prefix}, read_rows));
+Outcome<KeySequence> snapshot_side(const ParsedOptions& options, const std::string& prefix) {
+  if (options.text("snapshot").empty()) return refuse(kExitNoInput, "the path is an empty string");
+  TRY(check_not_empty(options, {"archive", "history"}));
+  kv::backup::Target target;
+  target.archive = options.text("archive");
+  if (options.number("from-rev") != 0) target.revision = options.number("from-rev");
+  if (options.is_set("from-at")) {
+    TRY_ASSIGN(target.time, parse_timestamp(options.text("from-at")));
+  }
+  TRY_ASSIGN(SnapshotKeys keys, backup_keys(options, target, prefix));
   return std::move(keys).sequence(prefix.size());
 }
 
@@ -45,8 +35,11 @@ constexpr std::array kDiffOptions = {
     text_option("to-at", "TIME", "read the second side as of TIME"),
     text_option("to-endpoints", "LIST", "read the second side from the cluster at these endpoints"),
     text_option("to-context", "NAME", "read the second side from the cluster of this context"),
-    text_option("snapshot", "FILE", "read the first side from this snapshot"),
-    OptionSpec{.name = "values", .help = "simple format: also print the values"},
+    text_option("snapshot", "FILE", "read the first side from this backup, as restore-keys does"),
+    text_option("archive", "DIR", "continue the backup with the log that is archived in DIR"),
+    kIdentityOption,
+    kHistoryOption,
+    OptionSpec{.name = "values", .help = "simple format: also print the values; of text, the changed lines"},
 };
 
 Outcome<void> check_sides(const ParsedOptions& options) {
@@ -58,9 +51,10 @@ Outcome<void> check_sides(const ParsedOptions& options) {
         "specify what to compare with: PREFIX2, --at, --rev, --to-at, --to-rev, --to-endpoints, "
         "--to-context or --snapshot");
   }
-  if (is_set("snapshot") && (is_set("from-rev") || is_set("from-at"))) {
-    return refuse_usage("--snapshot cannot be used together with --from-rev or --from-at");
-  }
+  if (is_set("from-rev") && is_set("from-at"))
+    return refuse_usage("--from-rev and --from-at cannot be used together");
+  if (!is_set("snapshot") && (is_set("archive") || is_set("identity") || is_set("history")))
+    return refuse_usage("--archive, --identity and --history need --snapshot");
   return {};
 }
 
@@ -99,7 +93,7 @@ Outcome<ExitCode> run_diff(Context& context) {
   if (prefixes.empty()) prefixes.emplace_back();
   KeySequence first;
   if (context.options.is_set("snapshot")) {
-    TRY_ASSIGN(first, snapshot_side(context.options.text("snapshot"), prefixes.front()));
+    TRY_ASSIGN(first, snapshot_side(context.options, prefixes.front()));
   } else {
     TRY_ASSIGN(first, side_of(context, context.client, prefixes.front(), "from-rev", "from-at"));
   }
@@ -137,6 +131,6 @@ extern const CommandList kDiffCommand = {
                          "kvctl diff app/ --from-rev 1200 --to-rev 1300\n"
                          "kvctl diff staging/ production/ --values\n"
                          "kvctl diff --to-endpoints 10.0.0.9:2379 -w jsonl\n"
-                         "kvctl diff --snapshot backup.kvsnap"})};
+                         "kvctl diff --snapshot backup.kvsnap --at yesterday"})};
 
 }  // namespace tools::kvctl

@@ -9,6 +9,7 @@
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/files/export_files.h"
 #include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/output/output.h"
@@ -19,6 +20,10 @@ namespace {
 constexpr std::array kExportOwnOptions = {
     text_option("prefix", "PREFIX", "only keys that start with PREFIX"),
     OptionSpec{.name = "metadata", .help = "include revisions and version; import ignores them"},
+    choice_option("format", "FORMAT", "jsonl|dir|env", "jsonl, dir (a file for each key) or env (variables)",
+                  "jsonl"),
+    text_option("to", "DIR|FILE", "with --format dir or env: replace this directory or file"),
+    text_option("allow", "NAMES", "with --format env: also write these variables, e.g. PATH,ENV"),
 };
 constexpr auto kExportOptions = concat(kExportOwnOptions, kPastStateOptions);
 
@@ -62,6 +67,11 @@ Outcome<ExitCode> run_export(Context& context) {
   if (!arguments.empty() && context.options.is_set("prefix"))
     return refuse_usage("PREFIX and --prefix cannot be used together");
   const std::string prefix = arguments.empty() ? context.options.text("prefix") : arguments[0];
+  const std::string format = context.options.text("format");
+  if (format != "env" && context.options.is_set("allow")) return refuse_usage("--allow needs --format env");
+  if (format != "jsonl") return export_files(context, prefix);
+  if (context.options.is_set("to"))
+    return refuse_usage("--to needs --format dir or --format env; for JSON Lines, redirect the output");
   const auto began = std::chrono::steady_clock::now();
   TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
   std::optional<Progress> progress(std::in_place, exports_to_file() ? context.progress() : nullptr,
@@ -91,11 +101,11 @@ Outcome<ExitCode> run_export(Context& context) {
   const auto took = std::chrono::floor<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
   context.notify("exported " + count_with_noun(keys, "key") + " at revision " +
                  std::to_string(pages.revision()) + " in " + format_duration(took));
-  if (keys > 0) {
-    hint_at_neighbours(context, prefix);
-  } else if (!hint_at_similar_keys(context, prefix_range(prefix), state.revision) && !arguments.empty()) {
-    context.notify("warning: no key begins with " + quote(prefix) +
-                   "; to export into a file, redirect the output");
+  if (keys > 0) hint_at_neighbours(context, prefix);
+  if (keys == 0) hint_at_similar_keys(context, prefix_range(prefix), state.revision);
+  if (keys == 0 && !arguments.empty() && !prefix.empty() && !prefix.ends_with('/')) {
+    return refuse(kExitNo, "no key begins with " + quote(prefix) +
+                               "; to export into a file, run: kvctl export > " + shell_word(prefix));
   }
   return kExitOk;
 }
@@ -106,13 +116,22 @@ extern const CommandList kExportCommand = {Command(
     run_export, kJsonFormats,
     {.name = "export",
      .arguments = "[PREFIX]",
-     .summary = "Print keys and values in JSON Lines format",
+     .summary = "Write keys as JSON Lines, as files or as variables",
      .details = "Prints one JSON object per line, sorted by key, all as of the same revision.\n"
                 "kvctl import reads this format.\n\n"
                 "A key with a lease also has the fields \"lease\" and \"ttl\", the granted TTL. If the\n"
-                "lease has ended, it has \"lease_ended\" instead.",
+                "lease has ended, it has \"lease_ended\" instead.\n\n"
+                "With --format dir or env, PREFIX must end with a slash, and is left out of the names.\n"
+                "The result appears in one step, also after a crash. What it replaces keeps its owner\n"
+                "and mode; new files are private. Nothing changes if there is no key (exit code 1), or\n"
+                "if one cannot be a file or a variable (65). kvctl apply reads both formats.\n\n"
+                "DIR must be new, empty or an earlier export. As in a ConfigMap of Kubernetes, its\n"
+                "names are links that lead through the hidden link ..data. To read several files of\n"
+                "one revision, resolve that link once.",
      .options = kExportOptions,
      .examples = "kvctl export > backup.jsonl\n"
-                 "kvctl export app/ | jq -r .key"})};
+                 "kvctl export app/ | jq -r .key\n"
+                 "kvctl export app/ --format dir --to app.d\n"
+                 "kvctl export app/ --format env --to app.env"})};
 
 }  // namespace tools::kvctl

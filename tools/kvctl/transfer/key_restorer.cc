@@ -1,8 +1,46 @@
 #include "tools/kvctl/transfer/key_restorer.h"
 
+#include <algorithm>
+
 #include "libkv/client/txn.h"
+#include "tools/common/output/text.h"
 
 namespace tools::kvctl {
+namespace {
+
+/// --max-txn-ops limits the sum of the operations on each path through nested transactions, not their total.
+/// So a tree with few branches holds any number: a million keys count as 56 operations.
+constexpr std::size_t kTxnBranchesMax = 8;
+
+etcdserverpb::RequestOp count_op(const KeyRange& range) {
+  etcdserverpb::RequestOp operation = get_op(range);
+  operation.mutable_request_range()->set_count_only(true);
+  return operation;
+}
+
+/// Names the limit of the servers that a transaction has exceeded, if it has.
+Failure with_txn_limit(Failure failure, const etcdserverpb::TxnRequest& request) {
+  if (failure.text.contains("too many operations")) {
+    failure.text += "; nothing was changed. Raise --max-txn-ops on all members to its default of 128";
+  } else if (failure.text.contains("request is too large") ||
+             failure.text.contains("received message larger")) {
+    failure.text += "; nothing was changed. The changes need one request of " +
+                    format_bytes(request.ByteSizeLong()) +
+                    ", and the default limit is 1.5 MiB: raise --max-request-bytes on all members";
+  }
+  return failure;
+}
+
+}  // namespace
+
+Outcome<RangeState> read_range_state(Client& client, const KeyRange& range) {
+  TRY_ASSIGN(const auto counted, client.call(count_op(range).request_range()));
+  return RangeState{.range = range, .revision = counted.header().revision(), .keys = counted.count()};
+}
+
+etcdserverpb::RequestOp KeyRestorer::Change::operation(std::int64_t lease) const {
+  return existed ? put_op(past.key, past.value, lease) : remove_op({past.key});
+}
 
 Outcome<bool> KeyRestorer::leaves_out(const KeyState& past) {
   TRY(look_up_lease(past.lease));
@@ -10,14 +48,22 @@ Outcome<bool> KeyRestorer::leaves_out(const KeyState& past) {
 }
 
 Outcome<void> KeyRestorer::add(const MaybeKey& past, const MaybeKey& current) {
+  const std::size_t bytes = past ? past->key.size() + past->value.size() : current->key.size();
+  if (pending_.size() >= kBatchKeysMax || bytes_ + bytes > kBatchBytesMax) TRY(flush());
+  return stage(past, current, SIZE_MAX);
+}
+
+Outcome<void> KeyRestorer::stage(const MaybeKey& past, const MaybeKey& current, std::size_t bytes_max) {
   Change change{.past = past ? *past : KeyState(),
                 .existed = past.has_value(),
                 .current_revision = current ? current->mod_revision : 0,
                 .current_lease = current ? current->lease : 0};
   if (!past) change.past.key = current->key;
-  const std::size_t bytes = change.past.key.size() + change.past.value.size();
-  if (pending_.size() >= kBatchKeysMax || bytes_ + bytes > kBatchBytesMax) TRY(flush());
-  bytes_ += bytes;
+  bytes_ += change.past.key.size() + change.past.value.size();
+  if (bytes_ > bytes_max) {
+    return refuse(kExitLimit, "the changes exceed " + format_bytes(bytes_max) +
+                                  ", the most for one request; apply smaller parts, or use kvctl import");
+  }
   pending_.push_back(std::move(change));
   return {};
 }
@@ -28,6 +74,45 @@ Outcome<void> KeyRestorer::flush() {
   pending_.clear();
   bytes_ = 0;
   return {};
+}
+
+void KeyRestorer::nest(std::span<const Change> changes, etcdserverpb::TxnRequest& txn) {
+  std::size_t each = 1;
+  while (each * kTxnBranchesMax < changes.size()) each *= kTxnBranchesMax;
+  for (std::size_t i = 0; i < changes.size(); i += each) {
+    if (each == 1) {
+      *txn.add_success() = changes[i].operation(0);
+    } else {
+      nest(changes.subspan(i, std::min(each, changes.size() - i)), *txn.add_success()->mutable_request_txn());
+    }
+  }
+}
+
+// The only comparison is at the top, because a nested one that fails would stop just its own branch. It
+// covers the keys that exist, so the count has to reveal those that have gone.
+Outcome<RangeState> KeyRestorer::flush_atomically(const RangeState& read) {
+  RangeState found = read;
+  if (!dry_run_ && !pending_.empty()) {
+    etcdserverpb::Compare unchanged = mod_revision_of(read.range.key) < read.revision + 1;
+    unchanged.set_range_end(read.range.range_end);
+    Txn txn;
+    txn.when(std::move(unchanged)).then(count_op(read.range));
+    nest(pending_, txn.request);
+    const auto response = client_.call(txn.request);
+    if (!response) return refuse(with_txn_limit(refuse(response.error()).error(), txn.request));
+    if (!response->succeeded()) {
+      return refuse(kExitConflict, "conflict: another client has changed or added a key below " +
+                                       quote(read.range.key) + " after revision " +
+                                       std::to_string(read.revision) + "; nothing was changed");
+    }
+    if (response->responses().empty()) return refuse(kExitProtocol, kInvalidResponse);
+    found.revision = response->header().revision();
+    found.keys = response->responses(0).response_range().count();
+  }
+  for (const Change& change : pending_) count(change);
+  pending_.clear();
+  bytes_ = 0;
+  return found;
 }
 
 Outcome<void> KeyRestorer::look_up_lease(std::int64_t lease) {
@@ -60,10 +145,8 @@ etcdserverpb::TxnRequest KeyRestorer::transaction(std::span<const Change> change
   for (const Change& change : changes) {
     const bool is_lost = has_lost_lease(change.past);
     if (is_lost && lost_.are_left_out()) continue;
-    const KeyState& past = change.past;
-    const std::int64_t lease = is_lost ? new_lease_ : past.lease;
-    txn.when(mod_revision_of(past.key) == change.current_revision);
-    txn.then(change.existed ? put_op(past.key, past.value, lease) : remove_op({past.key}));
+    txn.when(mod_revision_of(change.past.key) == change.current_revision);
+    txn.then(change.operation(is_lost ? new_lease_ : change.past.lease));
   }
   return std::move(txn.request);
 }

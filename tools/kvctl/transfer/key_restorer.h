@@ -1,4 +1,4 @@
-// Gives keys the values that they had at an earlier revision.
+// Gives keys the values that they have elsewhere: at an earlier revision, in a backup, or in files.
 #pragma once
 
 #include <chrono>
@@ -38,8 +38,18 @@ struct LostLeases {
   [[nodiscard]] bool are_left_out() const { return !permanent && ttl.count() == 0; }
 };
 
-/// Writes keys in transactions of limited size. A key is only written if it has not changed since it was
-/// read. Not thread-safe.
+/// How many keys a range has at a revision.
+struct RangeState {
+  KeyRange range;
+  std::int64_t revision = 0;
+  std::int64_t keys = 0;
+};
+
+/// Returns the latest state.
+Outcome<RangeState> read_range_state(Client& client, const KeyRange& range);
+
+/// Writes keys in transactions of limited size, or all in one. A key is only written if it has not changed
+/// since it was read. Not thread-safe.
 class KeyRestorer {
  public:
   /// `dry_run`: only counts what would be written.
@@ -54,6 +64,14 @@ class KeyRestorer {
   Outcome<void> add(const MaybeKey& past, const MaybeKey& current);
   /// Writes the keys that were added and are not written yet.
   Outcome<void> flush();
+
+  /// Like add(), but writes nothing yet. Fails with kExitLimit if more than `bytes_max` would be waiting.
+  Outcome<void> stage(const MaybeKey& past, const MaybeKey& current, std::size_t bytes_max);
+  /// Writes the staged keys, which have no leases, in one revision. Fails with kExitConflict if a key in the
+  /// range was changed or added after `read`. Returns the new revision, and how many keys the range had just
+  /// before: fewer than in `read` if some were deleted meanwhile. Returns `read` if it writes nothing.
+  Outcome<RangeState> flush_atomically(const RangeState& read);
+
   [[nodiscard]] const RestoreCounts& counts() const { return counts_; }
   /// The header of the first transaction that has changed a key. Valid if there is one.
   [[nodiscard]] const etcdserverpb::ResponseHeader& first_write() const { return first_write_; }
@@ -64,8 +82,11 @@ class KeyRestorer {
     bool existed = false;               // at that revision
     std::int64_t current_revision = 0;  // at which the key was last modified; 0: it does not exist
     std::int64_t current_lease = 0;
+
+    [[nodiscard]] etcdserverpb::RequestOp operation(std::int64_t lease) const;
   };
 
+  static void nest(std::span<const Change> changes, etcdserverpb::TxnRequest& txn);
   Outcome<void> write(std::span<const Change> changes);
   [[nodiscard]] etcdserverpb::TxnRequest transaction(std::span<const Change> changes) const;
   [[nodiscard]] bool has_lost_lease(const KeyState& past) const;

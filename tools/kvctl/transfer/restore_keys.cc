@@ -13,9 +13,6 @@
 
 #include "libkv/client/client.h"
 #include "tools/backups/backups.h"
-#include "tools/backups/input.h"
-#include "tools/backups/summary.h"
-#include "tools/common/files/scratch_directory.h"
 #include "tools/common/keys/key_diff.h"
 #include "tools/common/output/hint.h"
 #include "tools/common/output/progress.h"
@@ -27,6 +24,7 @@
 #include "tools/kvctl/keys/slips.h"
 #include "tools/kvctl/keys/undo.h"
 #include "tools/kvctl/output/output.h"
+#include "tools/kvctl/transfer/backup_keys.h"
 #include "tools/kvctl/transfer/key_restorer.h"
 
 namespace tools::kvctl {
@@ -249,24 +247,6 @@ Outcome<RestoreSource> history_source(Context& context, KeySelection& selection)
   std::string name = "as of revision " + std::to_string(state.revision);
   if (state.time != 0) name += " (" + format_timestamp(state.time) + ')';
   return RestoreSource{keys_in_cluster(context.client, selection, state.revision), std::move(name)};
-}
-
-Outcome<SnapshotKeys> backup_keys(const ParsedOptions& options, const kv::backup::Target& target,
-                                  const std::string& prefix) {
-  ScratchDirectory scratch;
-  TRY(scratch.create("kvctl-restore"));
-  const std::string source = options.text("snapshot");
-  std::unique_ptr<Input> input;
-  if (names_backups(source)) {
-    TRY_ASSIGN(input, open_from_backups(source, options, target, scratch.path()));
-  } else {
-    TRY_ASSIGN(input, open_input(source, options));
-    if (!target.time && options.number("rev") == 0) TRY(input->check_whole(Use::kCopy));
-    if (!target.archive.empty() || target.time) {
-      TRY_ASSIGN(input, open_target(*input, target, scratch.path()));
-    }
-  }
-  return read_keys_at(*input, options.number("rev"), {.prefix = prefix});
 }
 
 Outcome<RestoreSource> backup_source(const ParsedOptions& options, KeySelection& selection) {

@@ -440,10 +440,11 @@ std::optional<ServingJudge::Observation> Member::observe() const {
       .stored = machine().stored(),
       .is_short_of_memory = is_short_of_memory(machine(), options_.replica.core),
       .is_quorum_silent = driver->is_quorum_silent()};
-  std::chrono::milliseconds nearest = election_timeout(options_);
-  for (const raft::NodeId peer : driver->membership().peers_of(self()))
-    nearest = std::min(nearest, parts_.transport->round_trip(peer));
-  seen.round_trip = nearest;
+  for (const raft::NodeId peer : driver->membership().voters) {
+    if (peer != self() && connected(peer))
+      seen.round_trip = std::max<ServingJudge::Duration>(
+          seen.round_trip, std::min(parts_.transport->round_trip(peer), election_timeout(options_)));
+  }
   if (core.leader && core.leader != self()) {
     seen.commit = std::max(core.commit, leader_commit_.load(std::memory_order_relaxed));
     seen.link_stalled = parts_.transport->stalled_for(*core.leader);

@@ -84,6 +84,16 @@ bool has_acknowledged_more(const Follower& follower, const SharedState& shared) 
   return shared.durable == shared.log.last().index && shared.durable > follower.durable_when_silent;
 }
 
+/// Replacing a leader that may only be stalling is worth it if the election is quick. With lease reads it
+/// cannot begin before the timeout, and on slow disks it takes two writes, one after the other.
+bool has_silent_leader(const Follower& follower, SharedState& shared) {
+  if (!follower.leader || !shared.takes_hints() || shared.options.lease_reads) return false;
+  const std::uint64_t write = shared.log_delay.ticks();
+  const std::uint64_t election = shared.exceeds_patience(shared.to_ms(write)) ? 2 * write : 0;
+  return shared.silence.is_hint(*follower.leader, follower.elapsed_ticks, shared.tick) &&
+         follower.elapsed_ticks >= shared.silence.threshold() + election;
+}
+
 /// Acts on a hint that `leader` has failed. All followers get it at the same moment, so they can take turns
 /// instead of waiting for a random time.
 Follower give_up_leader(NodeId leader, SharedState& shared) {
@@ -105,9 +115,7 @@ bool has_active_leader(const Follower& follower, const SharedState& shared) {
 
 RoleChange on_tick(Follower& follower, SharedState& shared) {
   ++follower.elapsed_ticks;
-  if (follower.leader && shared.takes_hints() &&
-      shared.silence.is_hint(*follower.leader, follower.elapsed_ticks, shared.tick))
-    return give_up_leader(*follower.leader, shared);
+  if (has_silent_leader(follower, shared)) return give_up_leader(*follower.leader, shared);
   // A voter gives its leader up by beginning an election.
   if (follower.elapsed_ticks >= follower.timeout_ticks && !shared.membership().is_voter(shared.self))
     follower.leader.reset();

@@ -249,6 +249,7 @@ const auto kOptions = std::to_array<Option>({
     supported("election-priority", kCount, &Config::election_priority,
               "0 to 255; the highest is preferred as leader"),
     supported("pre-vote", kSwitch, &Config::pre_vote, "run a pre-vote before an election"),
+    note("Without it, followers always wait for the whole election timeout."),
     supported("lease-reads", kSwitch, &Config::lease_reads, "linearizable reads without a quorum round trip"),
     note("Set it on all members. The rates of their clocks must differ by less than 10%, or reads may return "
          "stale data after a leader change. Followers then wait for the election timeout even if the "

@@ -1,5 +1,7 @@
 #include "libkv/server/requests/leader_tracker.h"
 
+#include <utility>
+
 namespace kv {
 
 void LeaderTracker::on_status_changed(const raft::CoreStatus& status) {
@@ -7,7 +9,8 @@ void LeaderTracker::on_status_changed(const raft::CoreStatus& status) {
     std::lock_guard lock(mutex_);
     leads_ = status.role == raft::RoleName::kLeader;
     if (status.leader == leader_) return;
-    if (status.leader) ++changes_;
+    // A follower that has only missed some heartbeats finds the same leader again, in the same term.
+    if (status.leader && std::exchange(counted_term_, status.term) != status.term) ++changes_;
     leader_ = status.leader;
     changed_at_ = Clock::now();
     leader_changed_.notify_all();

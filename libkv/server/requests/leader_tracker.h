@@ -49,6 +49,7 @@ class LeaderTracker final : public MemberComponent {
 
   const Clock::duration limit_;
   const Clock::duration heartbeat_interval_;
+  raft::Term counted_term_;
   std::atomic<std::uint64_t> changes_ = 0;
   std::atomic<std::uint64_t> heartbeats_late_ = 0;
   mutable std::mutex mutex_;  // guards the following members

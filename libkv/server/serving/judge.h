@@ -23,12 +23,12 @@
 // member has to stop applying, so that it still answers the calls which it has accepted.
 //
 // When an obstacle appears, the verdict is at first only a doubt, so that an ordinary election sends no
-// client away. The invariant is that the verdict becomes final only after an election timeout without a
-// moment of serving, and ends as soon as there is no obstacle. For example, a follower stops applying at
-// second 0, while the others go on committing. With an election timeout of one second, it is in doubt at
-// second 1, and cannot serve from second 2 on. A member that loses its leader needs less time to know: a
-// quarter of the election timeout, plus the three round trips in which a new leader would be elected. A
-// leader whose quorum is silent waits for half a timeout, which also covers a sudden rise of the round trip.
+// client away. The invariant is that the verdict becomes final only after a time without a moment of serving,
+// and ends as soon as there is no obstacle. That time is an election timeout. For example, a follower stops
+// applying at second 0, while the others go on committing. With an election timeout of one second, it is in
+// doubt at second 1, and cannot serve from second 2 on. A member that loses its leader needs less time to
+// know: a quarter of the timeout, plus the three round trips in which a new leader would be elected. A leader
+// whose quorum is silent waits for half a timeout, which also covers a sudden rise of the round trip.
 #pragma once
 
 #include <chrono>
@@ -92,7 +92,7 @@ class ServingJudge {
     std::optional<raft::Index> stored = std::nullopt;
     bool is_short_of_memory = false;  ///< for entries that are applied but not stored
     bool is_quorum_silent = false;    ///< see raft::Driver
-    Duration round_trip{};            ///< to the nearest member, including one that is still under way
+    Duration round_trip{};            ///< to the farthest voter, including one that is still under way
   };
 
   /// `timeout` is the election timeout.

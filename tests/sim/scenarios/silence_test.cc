@@ -99,6 +99,19 @@ TEST(SilentMember, AStalledDiskIsNoSilence) {
   });
 }
 
+TEST(SilentMember, OnSlowDisksAShortStallCausesNoElection) {
+  with_default_timers(3, [](Scenario& s, Cluster& cluster) {
+    const std::uint64_t first = term_of(s);
+    for (Node* member : cluster.running()) member->slow_down_log(800 * kMillisecond);
+    s.put_to_leader();
+    cluster.run_for(kSecond);
+    s.leader().pause(600 * kMillisecond);
+    cluster.run_for(2 * kSecond);
+    EXPECT_EQ(term_of(s), first);
+    for (Node* member : cluster.running()) member->slow_down_log(0);
+  });
+}
+
 TEST(SilentMember, LongLinksCauseNoElection) {
   with_default_timers(3, [](Scenario& s, Cluster& cluster) {
     const std::uint64_t first = term_of(s);

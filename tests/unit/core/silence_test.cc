@@ -1,4 +1,4 @@
-// A silent leader is replaced, and a leader without a quorum steps down, long before the election timeout.
+// A silent leader is replaced, and a leader notices a silent quorum, long before the election timeout.
 #include <gtest/gtest.h>
 
 #include <cstdint>
@@ -143,10 +143,8 @@ TEST(Silence, ARealFailureIsNoFalseAlarm) {
   EXPECT_EQ(trio.cut_off_leader(), 26U);
 }
 
-TEST(Silence, TheFollowersKeepTheLeaseThatTheyHaveGranted) {
-  const std::uint32_t ticks = Trio({.lease_reads = true}).cut_off_leader();
-  EXPECT_GE(ticks, 100U);
-  EXPECT_LE(ticks, 105U);
+TEST(Silence, WithLeaseReadsTheFollowersWaitForTheElectionTimeout) {
+  EXPECT_GE(Trio({.lease_reads = true}).cut_off_leader(), 100U);
 }
 
 }  // namespace

@@ -25,6 +25,7 @@ extern const Target kCompressedValues;
 extern const Target kConfigurationFiles;
 extern const Target kDatabaseFiles;
 extern const Target kDatabaseRows;
+extern const Target kEnvFiles;
 extern const Target kEtcdLogs;
 extern const Target kFoundingMessages;
 extern const Target kGrpcMessages;

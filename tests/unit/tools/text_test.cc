@@ -278,6 +278,7 @@ TEST(LineReader, ReadsTextAsEditorsSaveIt) {
     EXPECT_EQ(joined_lines(text), "a||😀|") << ::testing::PrintToString(text);
   EXPECT_EQ(joined_lines("a\nb\rc\n"), "a|failed");
   EXPECT_EQ(joined_lines("\xff\xff\n"), "failed");
+  EXPECT_EQ(joined_lines("a\n\xff\xfezz"), "a|failed") << "UTF-16 that was appended";
   EXPECT_EQ(joined_lines("\xff\xfe\x61"), "failed");
   EXPECT_EQ(joined_lines("\xff\xfe\x3d\xd8\x61\0"s), "failed");
 }

@@ -10,12 +10,13 @@ namespace tools {
 
 LineReader::Next LineReader::next(std::string& line) try {
   const bool continues = std::exchange(is_cut_, false);
+  if (!continues) ++number_;
   // UTF-8 has neither 0xfe nor 0xff.
-  if (!continues && ++number_ == 1 && in_.rdbuf()->sgetc() >= 0xfe) {
+  if (!continues && mark_.empty() && in_.rdbuf()->sgetc() >= 0xfe) {
     mark_.resize(2);
     in_.rdbuf()->sgetn(mark_.data(), 2);
-    if (mark_ != "\xff\xfe" && mark_ != "\xfe\xff") {
-      failure_ = {kExitData, "is not text; save the file as UTF-8"};
+    if (number_ > 1 || (mark_ != "\xff\xfe" && mark_ != "\xfe\xff")) {
+      failure_ = {kExitData, "is not text in the encoding of the file; save all of it as UTF-8"};
       return Next::kFailed;
     }
   }

@@ -15,7 +15,7 @@ using raft::BootClock;  // the lease also expires while this system is suspended
 using std::chrono::milliseconds;
 
 constexpr milliseconds kMarginMax{5000};
-/// The pause after a failed renewal.
+/// The pause after a failed renewal. It doubles with each refusal, because servers limit failed logins.
 constexpr milliseconds kRenewPause{200};
 constexpr const char* kNeverTried = "this process was suspended or delayed";
 constexpr int kGrantsMax = 3;
@@ -84,6 +84,7 @@ void Lease::keep_alive(BootClock::time_point renewed) {
   BootClock::time_point next = renewed + ttl_ / 3;
   std::string last_error = kNeverTried;
   bool is_hopeless = false;  // the last error is not the fault of the cluster
+  milliseconds pause = kRenewPause;
   while (!lost_.stop_requested()) {
     const BootClock::time_point lost_at = renewed + ttl_ - margin();
     const BootClock::time_point now = BootClock::now();
@@ -103,12 +104,14 @@ void Lease::keep_alive(BootClock::time_point renewed) {
                                 raft::is_final_shortage(response.error().cause));
     if (!response) {
       last_error = response.error().text;
-      next = BootClock::now() + kRenewPause;
+      next = BootClock::now() + (is_hopeless ? pause : kRenewPause);
+      if (is_hopeless) pause = std::min(2 * pause, ttl_);
       if (!is_overdue) next = std::min(next, lost_at);
     } else if (response->ttl() <= 0) {
       abandon("the lease has expired or was revoked");
     } else {
       last_error = kNeverTried;
+      pause = kRenewPause;
       renewed = now;
       valid_until_ = now + ttl_;
       next = now + ttl_ / 3;

@@ -35,7 +35,7 @@ ACTIONS = re.compile(
     "disable|delete|passwd|completion|version|help|convert|salvage|restore|backup|prune|test|upload|repair|archive|serve|setup|"
     "apply|register|consume|release")
 # The commands that read a value themselves, with arguments: for these, the parser of options does not show whether it is valid.
-READERS = {"kvctl put": "k v", "kvctl cas": "k v v", "kvctl register": "r v -- true",
+READERS = {"kvctl put": "k v", "kvctl cas": "k v v", "kvctl register": "r v -- true", "kvctl consume": "no-jobs/ -- true",
            "kvctl lock": "l -- true", "kvctl elect": "e v -- true", "kvctl lease run": "-- true", "kvctl import": "",
            "kvctl tree": "", "kvctl export": "", "kvctl restore-keys": "cfg/ --dry-run", "kvsnap restore": "{snap} --data-dir={new}"}
 

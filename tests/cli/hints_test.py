@@ -2,18 +2,14 @@
 """A hint is given only if it can help: to a person at a terminal, and for the mistake that was made."""
 
 import json
-import subprocess
 import unittest
 
 from cli_test import NO, OK, USAGE
 from conventions_test import REPORTS
 from screen_test import AtTerminal
 
-import testenv
 from cluster import Cluster
 from ports import free_port
-from terminal import Terminal
-from waiting import wait_until
 
 # Commands that succeed, what their hint says, and the notice that they print in any case.
 HINTS = (
@@ -133,17 +129,6 @@ class Hints(AtTerminal):
         self.assertEqual(self.kvctl(code=USAGE), b"")
         self.assertRegex(self.stderr, r"(?s)\n  get .*\n  snapshot save .*\nError: no command was given")
         self.assert_fits(self.screen("kvctl", (USAGE,)))
-
-    def test_a_wait_with_timeout_points_to_the_option_that_ends_it(self):
-        for holds, waits in (("lock held --ttl=600", "lock held"), ("rollout run r --machine=a", "rollout run r --machine=b")):
-            kvctl, started = testenv.binary("kvctl"), self.directory / holds
-            with subprocess.Popen([kvctl, *holds.split(), "--", "sh", "-c", 'touch "$0"; cat', started], stdin=subprocess.PIPE,
-                                  env=self.environment()):
-                wait_until(started.exists, "the first command runs")
-                self.assertNotIn("hint", self.screen(f"kvctl {waits} --timeout=1m --wait=1s -- true", (124,)))
-                terminal = Terminal([kvctl, *waits.split(), "--timeout=1m", "--", "true"], env=self.environment())
-                terminal.wait_for(rb"hint: --timeout .* use --wait\n")
-            self.assertEqual(terminal.process.wait(), OK)
 
     def test_info_names_the_member_of_a_data_directory(self):
         member = self.kvctl("member", "list").decode().split(",")[0]

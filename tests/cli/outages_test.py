@@ -38,11 +38,14 @@ class Outages(LongRunningTestCase):
     def test_only_holders_give_up(self):
         lease = self.kvctl("lease", "grant", "20", "--print-id").decode().strip()
         self.kvctl("put", "queue/first", "in the way")
-        holders = [self.start(*line.split(), "--ttl=10", *SERVICE) for line in ("lock held", "elect led me", "lease run --exclusive")]
-        runner, keeper = self.start("lease", "run", "--quiet", *SERVICE), self.start("lease", "keep-alive", lease)
+        holders = [self.start(*line.split(), "--ttl=10", *SERVICE) for line in ("lock held", "elect led me", "lease run")]
+        runner, keeper = self.start("register", "goes-on", "me", *SERVICE), self.start("lease", "keep-alive", lease)
         waiters = [self.start(*line.split(), "--ttl=10", "true") for line in ("lock queue", "elect queue me")]
         waiters.append(self.start("wait", "key", "queue/first", "--absent"))
         listener = self.start("elect", "queue", "--listen")
+        self.kvctl("put", "jobs/1", "before")
+        worker = self.start("consume", "jobs/", "--follow", "--", "echo")
+        worker.wait_for(b"before")
         for command in (*holders, runner):
             command.wait_for(b"began")
         keeper.wait_for(b"keepalived")
@@ -55,7 +58,6 @@ class Outages(LongRunningTestCase):
         self.kvctl("lock", "too-late", "true", code=UNAVAILABLE)
         self.assertEqual([holder.end() for holder in holders], [LOST] * 3)
         keeper.wait_for(b"trying again", "err")
-        runner.wait_for(b"another owner of its keys can run beside it", "err")
         renewals = keeper.out
         self.server.start().wait_healthy()
 
@@ -64,6 +66,8 @@ class Outages(LongRunningTestCase):
         self.kvctl("del", "queue/first")
         self.assertEqual([waiter.end() for waiter in waiters], [OK] * 4)
         listener.wait_for(b"\nme\n")
+        self.kvctl("put", "jobs/2", "after")
+        worker.wait_for(b"after")
         self.assertEqual(runner.end(signal.SIGTERM), -signal.SIGTERM)
 
     def test_waiters_and_registrations_come_back_after_their_leases_have_expired(self):

@@ -323,7 +323,8 @@ class Registration(Recipe):
         expect.assertEqual([is_running(call.pid) for call in self.calls()], [True, True])
 
     def unusual_data(self):
-        for name in UNUSUAL:
+        expect.assertEqual((self.run("a", HOSTNAME=""), self.calls()), (64, []))
+        for name in filter(None, UNUSUAL):
             self.finish(self.register(name))
             expect.assertEqual(self.exits("a"), [0])
 
@@ -412,6 +413,10 @@ class Configuration(Recipe):
 class Queue(Recipe):
     title, program = "Queue", "process"
 
+    def jobs(self):
+        found = map(json.loads, self.kvctl("get", "jobs/", "--prefix", "-w", "jsonl").splitlines())
+        return [one["value"].encode() for one in found if not one["key"].endswith(".kvctl-claim")]
+
     def begin_one_of_two(self):
         job = self.begin("a")
         self.programs_exit_with(0)
@@ -431,7 +436,7 @@ class Queue(Recipe):
     def hangs(self):
         job = self.begin_one_of_two()
         time.sleep(LONGER_THAN_THE_TTL)
-        expect.assertEqual((self.calls(), self.values("jobs/")), ([job], [b"a", b"b"]))
+        expect.assertEqual((self.calls(), self.jobs()), ([job], [b"a", b"b"]))
         os.kill(job.pid, signal.SIGTERM)
         self.is_drained("ab", [b"a", b"b"], [b"a"])
 
@@ -459,7 +464,7 @@ class Queue(Recipe):
         self.start(*CROWD)
         first = self.call(0)
         eventually(lambda: len(self.values("worker/")), len(CROWD))
-        jobs = self.kvctl("get", "jobs/", "--prefix", "--print-value-only").split()
+        jobs = self.jobs()
         expect.assertEqual((self.calls(), len(jobs)), ([first], len(CROWD)))
         begun = self.arguments()
         self.programs_exit_with(0)

@@ -1,5 +1,7 @@
 // Finds and runs the command that a command line names.
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <array>
 #include <iterator>
@@ -229,19 +231,36 @@ void take_back_arguments(const CommandSpec& command, std::size_t count, bool as_
   to_run.erase(to_run.begin(), end);
 }
 
+/// Whether `word` is an executable file, as a path or in PATH.
+bool names_program(const std::string& word) {
+  const auto is_executable = [](const std::string& path) { return access(path.c_str(), X_OK) == 0; };
+  if (word.contains('/')) return is_executable(word);
+  const std::string path = process_environment("PATH").value_or("/bin:/usr/bin");
+  return !word.empty() && std::ranges::any_of(raft::split_list(path, ':'), [&](std::string_view directory) {
+    return is_executable(std::string(directory.empty() ? "." : directory) + "/" + word);
+  });
+}
+
 /// Removes the command that is to be run from `words`, and returns it. None of its words is an option of
 /// kvctl.
-std::vector<std::string> split_off_command(const Command& command, std::vector<std::string>& words,
-                                           bool as_etcdctl) {
-  if (!command.spec.runs_command) return {};
+Outcome<std::vector<std::string>> split_off_command(const Command& command, std::vector<std::string>& words,
+                                                    bool as_etcdctl) {
+  if (!command.spec.runs_command) return std::vector<std::string>();
   const auto positions = find_arguments(words, {command.spec.options, common_options()}, words.size());
   const std::size_t own = command.spec.command_follows ? command.spec.argument_count->max : words.size();
   auto end = std::ranges::find(words, "--");
   std::vector<std::string> to_run(end == words.end() ? end : end + 1, words.end());
+  const bool has_dashes = end != words.end();
   if (positions.size() > own && !as_etcdctl) {
+    // Otherwise the slip would show only after a wrong value has been written, or a slot has been taken.
+    if (has_dashes && !names_program(words[positions[own]]))
+      return refuse_usage("surplus argument " + quote(words[positions[own]]) +
+                          "; put an argument with spaces in quotes, and write -- before COMMAND");
     end = words.begin() + static_cast<std::ptrdiff_t>(positions[own]);
     to_run.assign(end, words.end());
   }
+  if (!as_etcdctl && (to_run.empty() ? has_dashes : to_run.front().empty()) && !asks_for_help(words))
+    return refuse_usage("COMMAND is empty");
   words.erase(end, words.end());
   // etcdctl takes its options from anywhere before --.
   for (std::size_t i = positions.size(); as_etcdctl && i > own; --i) {
@@ -475,7 +494,7 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
   // others.
   const bool as_etcdctl = io.follows_etcd;
   io.follows_etcd = as_etcdctl && etcdctl::has_command(command->spec.name);
-  const std::vector<std::string> to_run = split_off_command(*command, words, io.follows_etcd);
+  TRY_ASSIGN(const auto to_run, split_off_command(*command, words, io.follows_etcd));
   if (asks_for_help(words)) return print_help(io.out, {std::string(command->spec.name)});
   return run_command(*command, words, to_run, environment, as_etcdctl, io);
 } catch (const std::bad_alloc&) {

@@ -121,6 +121,9 @@ class SourceChooser {
         words.insert(words.begin(), std::string("--").append(name).append("=").append(setting.value));
     }
     TRY_ASSIGN(ParsedOptions parsed, parse_options(tables, words, visible, kClientPrefixes));
+    // Only a timeout that the user has typed may limit a wait.
+    if (context_.has("timeout") && !typed.is_set("timeout") && parsed.origin("timeout") == "--timeout")
+      parsed.set("timeout", context_.get("timeout"));
     if (!context_.values.empty())
       file_warnings.insert(file_warnings.end(), saved.warnings.begin(), saved.warnings.end());
     return ClientOptions{std::move(parsed),

@@ -11,6 +11,7 @@
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
+#include "tools/kvctl/wait_limit.h"
 
 namespace tools::kvctl {
 namespace {
@@ -42,7 +43,7 @@ constexpr milliseconds kNoticeDelay{5000};
 /// again when the reason changes.
 Outcome<ExitCode> wait_until(Context& context, const ConditionCheck& check,
                              milliseconds check_timeout = kCheckTimeout) {
-  const milliseconds limit = context.settings.timeout;
+  const milliseconds limit = wait_limit(context.options).value_or(milliseconds(0));
   const auto began = Clock::now();
   std::string reason;
   std::string notice;

@@ -7,13 +7,20 @@
 #include <utility>
 
 #include "libraft/base/descriptors.h"
-#include "tools/common/output/hint.h"
 #include "tools/kvctl/retries.h"
 
 namespace tools::kvctl {
 namespace {
 
+auto notify_on_loss(HeldResource& held) {
+  return std::stop_callback(held.lease.lost(), [&held] {
+    const std::lock_guard lock(held.notifier.mutex);
+    held.notifier.changed.notify_all();
+  });
+}
+
 Outcome<ExitCode> wait_for_signal(const Context& context, HeldResource& held) {
+  const auto on_loss = notify_on_loss(held);
   std::unique_lock lock(held.notifier.mutex);
   held.notifier.changed.wait(lock, [&] { return held.signals.pending() || held.is_lost(); });
   if (held.is_lost()) return refuse(kExitLost, held.loss_message());
@@ -24,31 +31,23 @@ Outcome<ExitCode> wait_for_signal(const Context& context, HeldResource& held) {
 }  // namespace
 
 Outcome<ExitCode> run_while_held(Context& context, HeldResource& held, EnvironmentVariables variables) {
-  const std::stop_callback on_loss(held.lease.lost(), [&held] {
-    const std::lock_guard lock(held.notifier.mutex);
-    held.notifier.changed.notify_all();
-  });
   if (context.command.empty()) return wait_for_signal(context, held);
-  if (held.signals.interrupted().stop_requested()) return refuse(kExitTemporary, "cancelled");
   context.io.out.flush();
-  Lease& lease = held.lease;
-  auto deadline = held.is_exclusive ? lease.valid_until() : raft::BootClock::time_point::max();
   const MemoryFile no_input;
-  TRY_ASSIGN(auto child,
-             Child::start(held.notifier, {.words = context.command,
-                                          .variables = std::move(variables),
-                                          .streams = {context.io.follows_etcd ? no_input.fd() : -1, -1, -1},
-                                          .grace = lease.margin(),
-                                          .deadline = deadline}));
-  bool was_in_doubt = false;
-  pass_signals(held.notifier, held.signals, *child, [&] {
-    const bool is_in_doubt = !held.is_exclusive && held.may_have_expired();
-    if (!std::exchange(was_in_doubt, is_in_doubt) && is_in_doubt) {
-      context.io.err
-          << "warning: the lease could not be renewed and may have expired; the command goes on, so "
-             "another owner of its keys can run beside it. To prevent that, use --exclusive"
-          << std::endl;
-    }
+  return run_command_while_held(held, {.words = context.command,
+                                       .variables = std::move(variables),
+                                       .streams = {context.io.follows_etcd ? no_input.fd() : -1, -1, -1}});
+}
+
+Outcome<ExitCode> run_command_while_held(HeldResource& held, ChildOptions command) {
+  const auto on_loss = notify_on_loss(held);
+  if (held.signals.interrupted().stop_requested()) return refuse(kExitTemporary, "cancelled");
+  Lease& lease = held.lease;
+  auto deadline = lease.valid_until();
+  command.grace = lease.margin();
+  command.deadline = deadline;
+  TRY_ASSIGN(auto child, Child::start(held.notifier, command));
+  held.last_signal = pass_signals(held.notifier, held.signals, *child, [&] {
     if (raft::BootClock::now() < deadline && deadline < lease.valid_until())
       child->set_deadline(deadline = lease.valid_until());
     return held.is_lost();
@@ -66,10 +65,8 @@ Outcome<ExitCode> run_while_held(Context& context, HeldResource& held, Environme
 
 Outcome<ExitCode> run_to_end(const Context& context, Notifier& notifier, SignalCatcher& signals,
                              bool must_complete) {
-  if (std::unique_lock lock(notifier.mutex); context.command.empty() || signals.pending()) {
-    notifier.changed.wait(lock, [&] { return signals.pending(); });
+  if (const std::lock_guard lock(notifier.mutex); signals.pending())
     return exit_code_of_signal(*signals.take());
-  }
   TRY_ASSIGN(const auto child, Child::start(notifier, {.words = context.command}));
   const int number = pass_signals(notifier, signals, *child);
   if (must_complete && number != 0 && child->exit_code() == 0) return exit_code_of_signal(number);
@@ -127,12 +124,6 @@ Outcome<ExitCode> run_with_lock(
   }
 }
 
-void hint_at_wait_option(const Context& context) {
-  const std::string& timeout = context.options.origin("timeout");
-  if (!timeout.starts_with("--") || context.options.is_set("wait")) return;
-  print_hint(context.io.err, timeout + " only limits each request; to limit the time of waiting, use --wait");
-}
-
 std::string own_host_name() {
   std::array<char, 256> host{};
   gethostname(host.data(), host.size() - 1);
@@ -143,8 +134,11 @@ std::string own_identity() {
   return "process " + std::to_string(getpid()) + " on " + own_host_name();
 }
 
-Outcome<std::string> announced_value(const ParsedOptions& options) {
+Outcome<std::string> announced_value(const Context& context) {
+  const ParsedOptions& options = context.options;
   const bool has_argument = options.arguments().size() > 1;
+  if (has_argument && options.arguments()[1].empty() && !context.io.follows_etcd)
+    return refuse_usage("VALUE is empty; if you mean that, write --value= instead");
   if (has_argument != options.is_set("value"))
     return has_argument ? options.arguments()[1] : options.text("value");
   return refuse_usage(has_argument ? "VALUE and --value cannot be used together; write -- before COMMAND"

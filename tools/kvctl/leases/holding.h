@@ -20,8 +20,8 @@ inline constexpr std::chrono::seconds kCleanUpTimeout{5};
 struct HeldResource {
   std::string what;  ///< for messages, such as "lock"
   Lease& lease;
-  bool is_exclusive = true;   ///< the command must have ended before the lease can expire
-  bool queues_again = false;  ///< makes run_with_lock() start over
+  bool queues_again = false;  ///< asks the caller to start over with a new lease
+  int last_signal = 0;        ///< that was passed on to a command
   Notifier notifier{};
   SignalCatcher signals{notifier};
 
@@ -38,7 +38,10 @@ struct HeldResource {
 /// SIGTERM and, after lease.margin(), SIGKILL.
 Outcome<ExitCode> run_while_held(Context& context, HeldResource& held, EnvironmentVariables variables);
 
-/// The same for a command that goes on whatever happens in the cluster. With `must_complete`, a command that
+/// The same for any command.
+Outcome<ExitCode> run_command_while_held(HeldResource& held, ChildOptions command);
+
+/// Runs a command that goes on whatever happens in the cluster. With `must_complete`, a command that
 /// succeeds after a signal counts as ended by it.
 Outcome<ExitCode> run_to_end(const Context& context, Notifier& notifier, SignalCatcher& signals,
                              bool must_complete);
@@ -58,17 +61,15 @@ Outcome<ExitCode> run_with_lock(
     Context& context, const std::string& what, LockOptions options, SteadyTime deadline,
     const std::function<Outcome<ExitCode>(Lock&, HeldResource&, Acquired)>& action);
 
-/// For a command that begins to wait, and has the option --wait: --timeout is easily mistaken for it.
-void hint_at_wait_option(const Context& context);
-
 std::string own_host_name();
 /// The value of a lock's key, by which others can tell who holds it.
 std::string own_identity();
 
 /// For commands in which -- begins COMMAND, and so cannot protect a VALUE.
 inline constexpr OptionSpec kValueOption =
-    text_option("value", "VALUE", "instead of the argument VALUE, if that may start with a dash");
-/// Returns the second argument, or --value. Fails with kExitUsage unless there is exactly one of them.
-Outcome<std::string> announced_value(const ParsedOptions& options);
+    text_option("value", "VALUE", "instead of the argument VALUE, if that may be empty or start with a dash");
+/// Returns the second argument, or --value. Fails with kExitUsage unless there is exactly one of them, and
+/// for an empty argument.
+Outcome<std::string> announced_value(const Context& context);
 
 }  // namespace tools::kvctl

@@ -78,15 +78,17 @@ void show_lease(const Context& context, const auto& response, const std::string&
                   more_fields);
 }
 
-/// For a lease that was not found. The other reading of a short ID is never used unasked: a repeated revoke
-/// would then hit another lease.
-void suggest_decimal(Context& context, std::int64_t missing) {
+/// For a lease that was not found: fails if there is one with the decimal reading of its ID. That reading is
+/// never used unasked: a repeated revoke would then hit another lease.
+Outcome<void> check_not_decimal(Context& context, std::int64_t missing) {
   const std::string& text = context.options.arguments()[0];
   etcdserverpb::LeaseTimeToLiveRequest request;
   request.set_id(parse_integer(text).value_or(missing));
-  if (request.id() == missing || text.starts_with('0')) return;
-  if (const auto other = context.client.call(request); other && other->grantedttl() > 0)
-    context.notify(text + " was read as hexadecimal; for the lease with this decimal ID, write dec:" + text);
+  if (request.id() == missing || text.starts_with('0') || context.io.follows_etcd) return {};
+  const auto other = context.client.call(request);
+  if (!other || other->grantedttl() == 0) return {};
+  return refuse(kExitNo, "there is no lease " + lease_text(missing) + "; for the lease with the decimal ID " +
+                             text + ", write dec:" + text);
 }
 
 /// For a lease that was not found: fails if its decimal ID looks like that of another one, rounded to a
@@ -148,7 +150,7 @@ Outcome<ExitCode> run_lease_revoke(Context& context) {
   }
   if (response.error().exit == kExitNo) {
     TRY(check_not_rounded(context, id));
-    suggest_decimal(context, id);
+    TRY(check_not_decimal(context, id));
   }
   return refuse(response.error());
 }
@@ -161,6 +163,7 @@ Outcome<ExitCode> run_lease_time(Context& context) {
   TRY_ASSIGN(const auto response, context.client.call(request));
   if (response.grantedttl() == 0) {
     TRY(check_not_rounded(context, id));
+    TRY(check_not_decimal(context, id));
   }
   std::string text = "granted with TTL(" + std::to_string(response.grantedttl()) + "s), remaining(" +
                      std::to_string(response.ttl()) + "s)";
@@ -170,7 +173,6 @@ Outcome<ExitCode> run_lease_time(Context& context) {
   for (const std::string& key : response.keys()) fields += "\"Key\" : " + quote(key) + '\n';
   show_lease(context, response, response.grantedttl() == 0 && response.ttl() <= 0 ? "already expired" : text,
              fields);
-  if (response.grantedttl() == 0) suggest_decimal(context, id);
   return kExitOk;
 }
 
@@ -217,15 +219,13 @@ Outcome<ExitCode> run_lease_keep(Context& context) {
     const bool has_ended = response.ttl() <= 0;
     if (has_ended) {
       TRY(check_not_rounded(context, id));
+      if (!interval) TRY(check_not_decimal(context, id));
       if (context.io.follows_etcd) return end_as_etcdctl(context, id);
     }
     show_lease(
         context, response,
         has_ended ? "expired or revoked." : "keepalived with TTL(" + std::to_string(response.ttl()) + ")");
-    if (has_ended) {
-      suggest_decimal(context, id);
-      return kExitNo;
-    }
+    if (has_ended) return kExitNo;
     if (context.options.is_on("once")) return kExitOk;
     interval = renew_interval(response.ttl());
   }

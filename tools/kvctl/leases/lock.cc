@@ -11,14 +11,15 @@
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/leases/holding.h"
 #include "tools/kvctl/output/output.h"
+#include "tools/kvctl/wait_limit.h"
 
 namespace tools::kvctl {
 namespace {
 
 /// For LockOptions::on_wait: stores a description of the holder in `known`. If it is a new one and kvctl
-/// `waits`, tells the user at a terminal. A key without a lease may never go away, so it is reported
+/// waits, tells the user at a terminal. A key without a lease may never go away, so it is reported
 /// everywhere.
-void note_holder(const Context& context, const mvccpb::KeyValue& holder, std::string& known, bool waits) {
+void note_holder(const Context& context, const mvccpb::KeyValue& holder, std::string& known) {
   std::string text = "the key " + quote(holder.key());
   if (holder.lease() == 0) {
     text +=
@@ -28,7 +29,7 @@ void note_holder(const Context& context, const mvccpb::KeyValue& holder, std::st
     text = printable(holder.value().substr(0, 100)) + ", with " + text;
   }
   std::ostream* const err = holder.lease() == 0 ? context.notices() : context.progress();
-  if (std::exchange(known, text) != text && waits && err != nullptr)
+  if (std::exchange(known, text) != text && !context.options.is_on("no-wait") && err != nullptr)
     *err << "waiting for " << text << std::endl;
 }
 
@@ -41,21 +42,26 @@ constexpr std::array kLockOptions = {
     count_option("slots", "N", "let N clients hold the lock at the same time", "1"),
 };
 
-SteadyTime lock_deadline(const ParsedOptions& options) {
-  const auto now = std::chrono::steady_clock::now();
-  if (options.is_on("no-wait")) return now;
-  return options.is_set("wait") ? now + options.duration("wait") : SteadyTime::max();
+/// Checks what lock and elect have in common.
+Outcome<void> check_lock_options(const Context& context) {
+  const ParsedOptions& options = context.options;
+  if (options.arguments()[0].empty() && !context.io.follows_etcd) return refuse_usage("NAME is empty");
+  if (options.is_on("no-wait") && options.is_set("wait"))
+    return refuse_usage("--no-wait and --wait cannot be used together");
+  if (options.number("conflict-exit-code") > 255)
+    return refuse_usage("--conflict-exit-code must be at most 255");
+  return {};
 }
 
-/// Returns why the lock was not acquired.
-Failure why_not_acquired(const Context& context, const Lease& lease, const Error& error,
-                         const std::string& holder) {
-  if (lease.lost().stop_requested()) return {kExitLost, "lock not acquired: " + lease.loss_reason()};
-  if (error.code == ErrorCode::kLost) return {kExitLost, "lock lost: " + error.text};
+/// Returns why a lock was not acquired, or an election was not won. `missed` says that, and `rival` says who
+/// has it.
+Failure why_not_acquired(const Context& context, const HeldResource& held, const Error& error,
+                         const std::string& missed, const std::string& rival) {
+  if (held.is_lost()) return {kExitLost, missed + ": " + held.lease.loss_reason()};
+  if (error.code == ErrorCode::kLost) return {kExitLost, held.what + " lost: " + error.text};
   if (error.code != ErrorCode::kConflict) return failure_of(error);
-  Failure busy = context.options.is_on("no-wait")
-                     ? Failure{kExitNo, "another client holds the lock: " + holder}
-                     : Failure{kExitTimeout, "lock not acquired in time: another client holds it: " + holder};
+  Failure busy = context.options.is_on("no-wait") ? Failure{kExitNo, rival}
+                                                  : Failure{kExitTimeout, missed + " in time: " + rival};
   if (context.options.is_set("conflict-exit-code"))
     busy.exit = static_cast<ExitCode>(context.options.number("conflict-exit-code"));
   if (busy.exit == kExitOk) busy.text.clear();  // or cron would send a mail
@@ -79,24 +85,18 @@ Outcome<ExitCode> hold_lock(Context& context, Lock& lock, etcdserverpb::RangeRes
 
 Outcome<ExitCode> run_lock(Context& context) {
   const ParsedOptions& options = context.options;
-  if (options.is_on("no-wait") && options.is_set("wait"))
-    return refuse_usage("--no-wait and --wait cannot be used together");
+  TRY(check_lock_options(context));
   if (options.number("slots") < 1) return refuse_usage("--slots must be at least 1");
-  if (options.number("conflict-exit-code") > 255)
-    return refuse_usage("--conflict-exit-code must be at most 255");
   using enum Format;
   if (context.command.empty())  // otherwise nothing is printed
     TRY(require_format("kvctl lock", context.settings.format, {kSimple, kJson, kJsonl, kFields, kRaw}));
   TRY_ASSIGN(const auto ttl, read_ttl(options.text("ttl")));
-  const SteadyTime deadline = lock_deadline(options);
   std::string holder;
-  const auto on_wait = [&](const mvccpb::KeyValue& kv) {
-    const bool waits = !options.is_on("no-wait");
-    if (waits && holder.empty()) hint_at_wait_option(context);
-    note_holder(context, kv, holder, waits);
-  };
+  const auto on_wait = [&](const mvccpb::KeyValue& kv) { note_holder(context, kv, holder); };
   const auto hold = [&](Lock& lock, HeldResource& held, Acquired found) -> Outcome<ExitCode> {
-    if (!found) return refuse(why_not_acquired(context, lock.lease(), found.error(), holder));
+    if (!found)
+      return refuse(why_not_acquired(context, held, found.error(), "lock not acquired",
+                                     "another client holds the lock: " + holder));
     return hold_lock(context, lock, std::move(*found), held);
   };
   return run_with_lock(context, "lock",
@@ -105,14 +105,20 @@ Outcome<ExitCode> run_lock(Context& context) {
                         .ttl = ttl,
                         .slots = options.number("slots"),
                         .on_wait = on_wait},
-                       deadline, hold);
+                       wait_deadline(options), hold);
 }
+
+constexpr std::chrono::seconds kElectionTtlOfEtcdctl{60};
 
 constexpr std::array kElectOptions = {
     OptionSpec{.name = "listen",
                .letter = 'l',
                .help = "do not campaign; print the current leader and every change"},
-    text_option("ttl", "TIME", "elect another leader this long after kvctl dies (seconds, or 1m30s)", "60"),
+    text_option("ttl", "TIME", "elect another leader this long after kvctl dies (seconds, or 1m30s)", "10"),
+    OptionSpec{.name = "no-wait", .help = "exit with code 1 if another client is the leader"},
+    duration_option("wait", "exit with code 124 if not elected in time"),
+    with_letter('E',
+                count_option("conflict-exit-code", "N", "the exit code instead of 1 and 124 if not elected")),
     kValueOption,
 };
 
@@ -138,11 +144,11 @@ Outcome<ExitCode> listen(Context& context, const std::string& name) {
   return refuse(kExitIo, "cannot write to standard output");
 }
 
-Outcome<ExitCode> lead(Context& context, Lock& lock, HeldResource& held, const Acquired& found) {
-  if (!found && found.error().code != ErrorCode::kLost) return refuse(found.error());
-  if (!found) {
-    return refuse(kExitLost, (held.is_lost() ? "not elected: " : "election lost: ") + found.error().text);
-  }
+Outcome<ExitCode> lead(Context& context, const std::string& leader, Lock& lock, HeldResource& held,
+                       const Acquired& found) {
+  if (!found)
+    return refuse(why_not_acquired(context, held, found.error(), "not elected",
+                                   "another client is the leader: " + leader));
   print(context.io.out, style_of(context.settings), *found);
   context.io.out.flush();
   return run_while_held(context, held,
@@ -153,7 +159,10 @@ Outcome<ExitCode> lead(Context& context, Lock& lock, HeldResource& held, const A
 
 Outcome<ExitCode> run_elect(Context& context) {
   const auto& arguments = context.options.arguments();
+  TRY(check_lock_options(context));
   if (context.options.is_on("listen")) {
+    if (context.options.is_set("wait") || context.options.is_on("no-wait"))
+      return refuse_usage("--listen cannot be used with --wait or --no-wait");
     if (arguments.size() > 1 || context.options.is_set("value") || !context.command.empty()) {
       return refuse_usage("--listen cannot be used with VALUE or COMMAND");
     }
@@ -161,18 +170,19 @@ Outcome<ExitCode> run_elect(Context& context) {
   }
   if (arguments.size() < 2 && !context.options.is_set("value"))
     return refuse_usage("VALUE is missing; to only watch the election, use --listen");
-  TRY_ASSIGN(const std::string value, announced_value(context.options));
-  TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
+  TRY_ASSIGN(const std::string value, announced_value(context));
+  TRY_ASSIGN(auto ttl, read_ttl(context.options.text("ttl")));
+  if (context.io.follows_etcd && !context.options.is_set("ttl")) ttl = kElectionTtlOfEtcdctl;
   std::string leader;
-  const auto on_wait = [&](const mvccpb::KeyValue& kv) { note_holder(context, kv, leader, true); };
-  return run_with_lock(context, "election",
-                       {.name = arguments[0], .value = value, .ttl = ttl, .on_wait = on_wait},
-                       SteadyTime::max(), std::bind_front(lead, std::ref(context)));
+  const auto on_wait = [&](const mvccpb::KeyValue& kv) { note_holder(context, kv, leader); };
+  return run_with_lock(
+      context, "election", {.name = arguments[0], .value = value, .ttl = ttl, .on_wait = on_wait},
+      wait_deadline(context.options), std::bind_front(lead, std::ref(context), std::cref(leader)));
 }
 
 constexpr std::array kLeaseRunOptions = {
     text_option("ttl", "TIME", "expire the lease this long after kvctl dies (seconds, or 1m30s)", "10"),
-    OptionSpec{.name = "exclusive", .help = "terminate COMMAND before the lease can expire, as with a lock"},
+    OptionSpec{.name = "exclusive", .help = "has no effect: COMMAND always ends with the lease"},
 };
 
 Outcome<ExitCode> run_lease_run(Context& context) {
@@ -181,8 +191,6 @@ Outcome<ExitCode> run_lease_run(Context& context) {
   TRY_ASSIGN(const auto ttl, read_ttl(context.options.text("ttl")));
   Lease lease(context.client);
   return run_with_lease(context, "lease", lease, [&](HeldResource& held) -> Outcome<ExitCode> {
-    held.is_exclusive = context.options.is_on("exclusive");
-    if (!held.is_exclusive) lease.tolerate_outages();
     TRY(lease.grant(ttl, {.stop = held.signals.interrupted()}));
     return run_while_held(context, held, {{"KV_LEASE", lease_text(lease.id())}});
   });
@@ -246,9 +254,9 @@ extern const CommandList kLeaseRunCommand = {Command(
      .details = "Creates a lease, renews it while COMMAND runs, and revokes it at the end. COMMAND\n"
                 "finds the ID of the lease in the environment variable KV_LEASE.\n"
                 "\n"
-                "COMMAND goes on while the cluster is unavailable. Once a server reports that the lease\n"
-                "is gone, COMMAND is terminated, and kvctl exits with code 122. Otherwise the exit code\n"
-                "is that of COMMAND. To announce a service, use kvctl register.",
+                "If the lease is revoked or cannot be renewed, COMMAND is terminated as under a lock, and\n"
+                "kvctl exits with code 122. Otherwise the exit code is that of COMMAND. For a service\n"
+                "that must go on while the cluster is unavailable, use kvctl register.",
      .options = kLeaseRunOptions,
      .examples = "kvctl lease run -- sh -c 'kvctl put scratch/a 1 --lease \"$KV_LEASE\"; exec ./job'",
      .argument_count = ArgumentCount{.min = 0, .max = 0},

@@ -21,6 +21,7 @@
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/leases/holding.h"
 #include "tools/kvctl/retries.h"
+#include "tools/kvctl/wait_limit.h"
 
 namespace tools::kvctl {
 namespace {
@@ -128,7 +129,7 @@ class RolloutStep {
   }
 
  private:
-  /// Takes the lock of the machine again whenever it is lost.
+  /// Takes the lock of the machine again whenever it is lost, unless the cluster refuses the user.
   void stay_present(const std::stop_token& stop) const {
     const auto await_loss = [&stop](const Lease& lease) {
       while (!stop.stop_requested() && !lease.lost().stop_requested())
@@ -136,7 +137,9 @@ class RolloutStep {
     };
     for (await_loss(held_.lease); !stop.stop_requested(); pause_for(kPresenceInterval, {.stop = stop})) {
       Lock lock(context_.client, {.name = machines_prefix(context_) + machine_, .value = own_identity()});
-      if (!lock.acquire({.stop = stop})) continue;
+      const Acquired found = lock.acquire({.stop = stop});
+      if (!found && found.error().code == ErrorCode::kNoPermission) return;
+      if (!found) continue;
       lock.lease().tolerate_outages();
       await_loss(lock.lease());
     }
@@ -182,7 +185,6 @@ class RolloutStep {
       }
       const std::string text = raft::joined(holders, ", ");
       if (until.is_over()) return refuse(kExitTimeout, "no slot became free in time; held by " + text);
-      if (reported.empty()) hint_at_wait_option(context_);
       if ((state.has_stuck_machine() || context_.progress() != nullptr) &&
           std::exchange(reported, text) != text)
         context_.notify("rollout: waiting for " + text);
@@ -224,11 +226,9 @@ Outcome<ExitCode> run_rollout(Context& context) {
   const std::string machine = options.is_set("machine") ? options.text("machine") : own_host_name();
   if (machine.empty() || machine.contains('/'))
     return refuse_usage("--machine must not be empty or contain a slash");
-  const SteadyTime deadline =
-      options.is_set("wait") ? SteadyTime::clock::now() + options.duration("wait") : SteadyTime::max();
+  const SteadyTime deadline = wait_deadline(options);
   const auto on_wait = [&](const mvccpb::KeyValue& kv) {
     context.notify("rollout: waiting for another run on " + quote(machine) + ": " + printable(kv.value()));
-    hint_at_wait_option(context);
   };
   const auto take_part = [&](Lock& lock, HeldResource& held, const Acquired& found) -> Outcome<ExitCode> {
     if (!found && found.error().code == ErrorCode::kConflict)

@@ -23,6 +23,7 @@
 #include "tools/kvctl/keys/txn_parser.h"
 #include "tools/kvctl/output/output.h"
 #include "tools/kvctl/retries.h"
+#include "tools/kvctl/wait_limit.h"
 
 namespace tools::kvctl {
 namespace {
@@ -313,10 +314,7 @@ Outcome<ExitCode> run_watch(Context& context) {
   if (context.options.is_on("interactive")) return run_interactive_watch(context);
   TRY_ASSIGN(const WatchArguments arguments, parse_watch(context.options, context.notices()));
   const std::int64_t limit = arguments.limit;
-  // --timeout applies only if the watch ends after a number of events, and only if the option was given.
-  const auto timeout = context.settings.timeout;
-  const bool timed = limit != 0 && context.options.is_set("timeout") && timeout.count() != 0;
-  const SteadyTime deadline = timed ? std::chrono::steady_clock::now() + timeout : SteadyTime::max();
+  const SteadyTime deadline = limit != 0 ? wait_deadline(context.options) : SteadyTime::max();
   if (context.options.is_on("on-change")) return run_on_change(context, arguments, deadline);
   Watcher watcher(context.client, arguments.watch);
   const ClosedOutput closed;
@@ -345,8 +343,8 @@ extern const CommandList kWatchCommand = {Command(
                 "without missing or repeating an event. Exits with code 79 if the start revision\n"
                 "has been compacted.\n"
                 "\n"
-                "With --once or --count, --timeout limits the total time if it is given: the exit\n"
-                "code is then 124.\n"
+                "With --once or --count, --timeout on the command line limits the total time: the\n"
+                "exit code is then 124.\n"
                 "\n"
                 "If a COMMAND is given, it is run for each event. The event is in the environment\n"
                 "variables KV_TYPE, KV_KEY, KV_VALUE, KV_PREV_VALUE and KV_REV, in etcdctl's\n"

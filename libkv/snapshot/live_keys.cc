@@ -34,6 +34,10 @@ raft::Result<void> LiveKeys::add_row(std::string_view key, std::string_view valu
   if (options_.exact ? record.key != options_.prefix : !record.key.starts_with(options_.prefix)) return {};
   const auto entry = keys_.try_emplace(std::string(record.key)).first;
   LiveKey& live = entry->second;
+  if (options_.sums_history) {
+    live.value_bytes += record.value.size() + (live.version++ == 0 ? 0 : record.key.size());
+    return {};
+  }
   held_bytes_ -= live.value.size();
   if (record.deleted) {
     keys_.erase(entry);

@@ -39,6 +39,9 @@ struct LiveKeyOptions {
   bool exact = false;  ///< only the key `prefix` itself
   std::int64_t revision = std::numeric_limits<std::int64_t>::max();
   LiveKeyValues values = LiveKeyValues::kKeep;
+  /// Keeps deleted keys too, and no values. `version` is then the number of a key's records, and
+  /// `value_bytes` their size without one copy of the key.
+  bool sums_history = false;
 };
 
 /// The rows of a snapshot are in the order of revisions, so all keys are held in memory. Their values are

@@ -272,8 +272,8 @@ class Cases(SingleServer):
         self.kvctl("defrag", "--user=root:secret")
         self.server.terminate()
         self.flip_value(b"old/05")
-        self.assertIn("old/08", self.run_tool("kvsnap", "get", self.data, "old/08", "-w", "jsonl"))
-        self.assertIn("may be out of date", self.said)
+        self.run_tool("kvsnap", "get", self.data, "old/08", code=DATA)  # a later write of it may be lost
+        self.assertIn("kvsnap salvage", self.said)
         self.run_tool("kvsnap", "get", self.data, "old/05", code=DATA)
         self.run_tool("kvsnap", "ls", self.data, code=DATA)
         report = self.salvage()

@@ -44,7 +44,7 @@ COMMANDS = {
     "kvctl ls -l": "kvctl --endpoints {source} ls -l store/b-releases/",
     "kvctl tree": "kvctl --endpoints {source} tree",
     "kvctl du": "kvctl --endpoints {source} du",
-    "kvctl du --history": "kvctl --endpoints {source} du --history",
+    "kvctl du --all-revisions": "kvctl --endpoints {source} du --all-revisions",
     "kvctl log --prefix": "kvctl --endpoints {source} log store/ --prefix --limit 1000",
     "kvctl watch --on-change": "kvctl --endpoints {source} watch store/ --prefix --on-change --once -- cat",
     "kvctl diff": "kvctl --endpoints {source} diff --to-endpoints {source}",

@@ -184,17 +184,15 @@ class BrokenClusters(AtTerminal):
         self.assertIn("gives no status", self.screen(f"kvctl status {endpoints}", (NO,)))
         # A busy machine may cause other findings.
         done = self.run_raw([testenv.binary("kvctl"), "doctor", *endpoints.split()])
-        self.assertRegex(done.stderr, rb"warning: the endpoint .* gives no status; check --endpoints")
+        self.assertRegex(done.stderr, rb"note: the endpoint .* gives no status; check --endpoints")
         self.assertNotIn(b"gives no status", done.stdout)
 
 
 class Hints(AtTerminal):
     flags = ("--bcrypt-cost=4",)
 
-    def test_a_pipe_and_a_denied_user_are_told_what_is_missing(self):
+    def test_a_denied_user_is_told_what_is_missing(self):
         self.put("app/x", "app/x")
-        self.assertIn("add --all", self.screen("kvctl log app/x --limit 1 | cat"))
-        self.assertIn("write: app/", self.screen("kvctl snapshot save snap; kvsnap du snap app | cat"))
         self.screen("kvctl user add root:r; kvctl user add a:a; kvctl role add narrow; kvctl user grant-role a narrow; "
                     "kvctl role grant-permission narrow read app/; kvctl auth enable")
         self.assertRegex(self.screen("kvctl --user a:a get app/x", (NO_PERMISSION,)), '"narrow" .* --prefix')

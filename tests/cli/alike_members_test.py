@@ -16,7 +16,7 @@ from ports import free_port
 from server import Server
 from waiting import wait_until
 
-TO_EACH_MEMBER = {"endpoint health": NO, "endpoint status": NO, "status": NO, "endpoint hashkv": NO, "defrag": UNAVAILABLE}
+TO_EACH_MEMBER = {"endpoint health": NO, "endpoint status": NO, "endpoint hashkv": NO, "defrag": UNAVAILABLE}
 
 
 class AlikeMembers(unittest.TestCase):

@@ -246,7 +246,7 @@ class ExitCodes(KvctlTestCase):
 
     def test_health_and_status(self):
         self.kvctl("endpoint", "health")
-        status = json.loads(self.kvctl("status", "-w", "json"))
+        status = json.loads(self.kvctl("endpoint", "status", "-w", "json"))
         self.assertEqual(status[0]["Status"]["header"]["member_id"], status[0]["Status"]["leader"])
         self.kvctl("status", "--endpoints", f"{self.server.endpoint},127.0.0.1:{free_port()}", code=NO)
         self.assertIn(b"n1", self.kvctl("member", "list"))

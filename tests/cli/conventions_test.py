@@ -192,20 +192,15 @@ class Conventions(Base):
                 if command.startswith("kvctl") and self.run_raw([*line.split(), "-w", "table"]).returncode != USAGE:
                     self.assert_fits(self.at_terminal(line + "-w table", (OK, NO)))
 
-    def test_a_directory_needs_no_slash_at_a_terminal(self):
-        self.assertEqual(self.at_terminal("kvctl ls cfg"), 'showing "cfg/"; other keys also begin with "cfg"\na\ndb/\n')
-        self.assertEqual(self.at_terminal("kvctl ls cfg/a"), "a\n")
-        self.assertEqual(self.at_terminal("kvctl ls cf"), "cfg/\ncfg2\n")
-        self.assertEqual(self.at_terminal("kvctl -q tree cfg"), self.shell("kvctl tree cfg/"))
-        self.assertEqual(self.shell(f"kvsnap ls {self.places['snap']} cfg/"), "cfg/a\ncfg/db/url\n")
+    def test_du_has_headings_and_units_at_a_terminal(self):
         for command in ("kvctl -q du", f"kvsnap du {self.places['snap']}"):
-            after_progress = self.at_terminal(command + " cfg/db").split("\x1b[K")[-1]
+            after_progress = self.at_terminal(command + " cfg/db/").split("\x1b[K")[-1]
             self.assertEqual(after_progress, "  SIZE  KEYS  CHANGES  NAME\n2.0 kB     1        1  cfg/db/\n")
 
     def test_scripts_and_etcdctl_get_the_plain_output(self):
         etcdctl = self.directory / "etcdctl"
         etcdctl.symlink_to(testenv.binary("kvctl"))
-        for words, plain in (("ls cfg", r"/\n2\n"), ("du cfg/db/", r"2010\t1\t1\tcfg/db/\n"), ("alarm list", ""),
+        for words, plain in (("ls cfg", r"cfg/\ncfg2\n"), ("du cfg/db/", r"2010\t1\t1\tcfg/db/\n"), ("alarm list", ""),
                              ("member list", r"\w+, started, n1, \S+, \S+, false\n"), ("endpoint status", r"([^,]*, ){15}false\n")):
             for text in (self.shell(f"kvctl {words}"), self.at_terminal(f"kvctl {words} -w simple"),
                          self.at_terminal(f"{etcdctl} {words}")):
@@ -244,18 +239,19 @@ class Status(Base):
 
             # A busy machine may cause warnings.
             well = r"Health .* 3 of 3 .*\nLeader   n\d .*\nStorage .* of 1.0 MB .*\nBackups  none .*\nUpgrade  none pending\n\nMEMBER"
-            for command in ("status", "status -w table", "cluster status", "endpoint status"):
+            for command in ("status", "status -w table", "cluster status"):
                 wait_until(functools.partial(shows, command, well), command)
             with_stranger = f"status --endpoints {cluster.servers[0].endpoint},127.0.0.1:{free_port()}"
             wait_until(lambda: shows(with_stranger, "(?s)needs attention.*gives no status"), "a wrong endpoint is named")
             cluster.servers[2].kill()
             wait_until(lambda: shows("status", r"(?s)UNHEALTHY.* 2 of 3 .*n3 +does not respond.*kvctl doctor"), "a member is missed")
-            for command, code in (("status", OK), ("cluster status", NO), ("upgrade confirm", NO)):
+            for command, code in (("endpoint status", OK), ("status", NO), ("cluster status", NO), ("upgrade confirm", NO)):
                 self.at_terminal(f"kvctl --endpoints {cluster.servers[0].endpoint} {command}", (code,))
             put = ["kvctl", "--endpoints", cluster.servers[0].endpoint, "put", "large"]
             wait_until(lambda: self.run_raw(put, os.urandom(900_000)).returncode == LIMIT and shows("status", "NOSPACE"), "an alarm")
             cluster.servers[1].kill()
             wait_until(lambda: shows("status", r"(?s)UNAVAILABLE.*Leader   none.*no quorum.*NOSPACE"), "the quorum is missed")
+            self.assertRegex(self.kvctl("status", "--timeout=5s", code=NO, KVCTL_ENDPOINTS=cluster.servers[0].endpoint), b"UNAVAILABLE")
 
 
 if __name__ == "__main__":

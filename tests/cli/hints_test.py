@@ -13,23 +13,13 @@ from ports import free_port
 
 # Commands that succeed, what their hint says, and the notice that they print in any case.
 HINTS = (
-    ("kvctl status", "kvctl doctor", ""),
-    ("kvctl status --watch 1ms --times 2", "kvctl doctor", ""),
-    ("kvctl endpoint status", "kvctl doctor", ""),
-    ("kvctl cluster status", "kvctl doctor", ""),
-    ("kvctl top --count 1 --interval 100ms", "--clients", ""),
-    ("kvctl ls app", "write: app/", ""),
-    ("kvctl du app", "write: app/", ""),
     ("kvctl get app/ --count-only", "write: app/ --prefix", ""),
     ("kvctl del app/", "write: app/ --prefix", ""),
     ("kvctl del app/ --dry-run", "write: app/ --prefix", "dry run: .*"),
-    ("kvctl log app/a", "without --all", ""),
-    ("kvctl log app/a --limit 1", "add --all", ""),
     ("kvctl log app/ --prefix --limit 1", "continue with --rev", ""),
     ("kvctl export app", "write: app/", "exported .*"),
     ("kvctl restore-keys app/ --rev {revision}", "use --rev", "restored .*"),
     ("kvctl role grant-permission staff read app/", "add --prefix", ""),
-    ("kvsnap du snap app", "write: app/", ""),
 )
 
 # Command lines with an unknown option, and the end of the error.
@@ -65,6 +55,8 @@ OPTIONS = (
     ("kvctl put k v -recurse", "write -- before an argument that starts with -"),
     ("kvctl status -x", 'run "kvctl status --help" for a list of options'),
     ("kvctl get k --zebra", 'run "kvctl get --help" for a list of options'),
+    ("kvctl du --history", "did you mean --all-revisions?"),
+    ("kvsnap du snap --history", "as kvsnap status lists it)"),
     ("kvsnap info snap -o json", "did you mean --write-out?"),
     ("kvsnap -o json info snap", "did you mean --write-out?"),
     ("kvsnap dump snap -prefix a", "did you mean --prefix?"),

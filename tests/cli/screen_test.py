@@ -95,15 +95,6 @@ class Screens(AtTerminal):
                 self.assertTrue(screen.strip())
                 self.assertNotRegex(screen, rf"\x1b|{PROGRESS}")
 
-    def test_the_user_of_a_pipe_is_told_how_to_get_the_lines_of_a_terminal(self):
-        self.put("piped/a")
-        for command, hint in (("status", "kvctl doctor"), ("endpoint status", "kvctl doctor"), ("cluster status", "kvctl doctor"),
-                              ("ls piped", "write: piped/"), ("top --count 1 --interval 100ms", "--clients")):
-            self.assertIn(hint, self.screen(f"kvctl {command} >/dev/null"))
-            self.assertEqual(self.screen(f"kvctl {command} -w simple >/dev/null"), "")
-        self.kvctl("status")
-        self.assertEqual(self.stderr, "")
-
     def test_top_leaves_its_last_update(self):
         self.assertEqual(len(re.findall(r"(?m)^n1 ", self.screen("kvctl top --count 2 --interval 100ms"))), 1)
 
@@ -160,9 +151,6 @@ class Screens(AtTerminal):
         for option in ("--dry-run", "--quiet"):
             self.assertIn('"app/": 1 (the first: "app-prod/db")', self.screen(f"kvctl restore-keys app --rev {revision} {option}"))
 
-    def test_bench_warns_of_an_option_for_another_benchmark(self):
-        self.assertIn("--find-max is ignored", self.screen("kvctl bench put --total 1 --warm-up 0s --find-max"))
-
     def test_a_revision_or_a_permission_that_was_probably_not_meant_gets_a_hint(self):
         mistake = self.put("undo/a", "undo/a")
         self.assertIn(f"use --rev {mistake - 1}", self.screen(f"kvctl restore-keys undo/ --rev {mistake}"))
@@ -187,7 +175,7 @@ class Screens(AtTerminal):
     def test_ls_shows_size_ttl_and_revision(self):
         revision = self.put("long/dir/a", "long/key", value=b"x" * 2000)
         self.kvctl("put", "long/leased", "v", "--ttl=10h")
-        self.assertRegex(self.screen("kvctl ls -l long"),
+        self.assertRegex(self.screen("kvctl ls -l long/"),
                          rf"\A +SIZE +TTL +REVISION  NAME\n +- +- +-  dir/\n +2.0 kB +- +{revision}  key\n +1 B +\d+h\S* +\d+  leased\n\Z")
         self.assertRegex(self.shell("kvctl ls -l long/"), rf"\A-\t-\t-\tdir/\n2000\t-\t{revision}\tkey\n1\t3\d{{4}}\t\d+\tleased\n\Z")
         _, key, leased = json.loads(self.kvctl("ls", "-l", "long/", "-w", "json"))

@@ -201,17 +201,17 @@ class History(ScriptTestCase):
         self.assertEqual(self.kvctl("get", "h", "--at", log[1]["time"], "-w", "raw"), b"2")
         self.kvctl("compaction", str(log[3]["mod_revision"]))
         self.kvctl("put", "h", "3")
-        self.assertRegex(self.kvctl("log", "h").decode(), r"^revision \d+, version 1\n3\n$")
-        self.assertEqual(json.loads(self.kvctl("log", "h", "--all", "-w", "json"))[1:], log[:-1])
+        self.assertRegex(self.kvctl("log", "h", "--all=false").decode(), r"^revision \d+, version 1\n3\n$")
+        self.assertEqual(json.loads(self.kvctl("log", "h", "-w", "json"))[1:], log[:-1])
 
     def test_du_counts_the_history_and_names_the_largest_keys(self):
         for key, size in (("du/gone/a", 5000), ("du/gone/a", 5000), ("du/live/a", 300), ("du/live/b", 10)):
             self.kvctl("put", key, "x" * size)
         self.kvctl("del", "du/gone/a")
-        sizes = {one["name"]: (one["bytes"], one["changes"]) for one in self.objects("du", "du/", "--history")}
+        sizes = {one["name"]: (one["bytes"], one["changes"]) for one in self.objects("du", "du/", "--all-revisions")}
         self.assertEqual(sizes, {"du/": (10355, 5), "du/gone/": (10027, 3), "du/live/": (328, 2)})
         self.assertEqual([one["name"] for one in self.objects("du", "du/", "--largest", "1")], ["du/live/a"])
-        self.assertEqual([one["name"] for one in self.objects("du", "du/", "--largest", "2", "--history")], ["du/gone/a", "du/live/a"])
+        self.assertEqual([one["name"] for one in self.objects("du", "du/", "--largest=2", "--all-revisions")], ["du/gone/a", "du/live/a"])
 
     def test_kvwal_finds_every_kind_of_deletion(self):
         lease = self.kvctl("lease", "grant", "600", "--print-id").decode().strip()
@@ -297,7 +297,7 @@ class ThreeMembers(unittest.TestCase):
             health = kvctl("endpoint", "health", "--user=root:r", "--timeout", limit, "--dial-timeout=2s")
             self.assertEqual((health.returncode, health.stdout.count("is healthy")), (NO, 2), health.stderr)
             status = kvctl("cluster", "status", "--user=root:r")
-            roles = re.findall(r"(?m)^n\d +[0-9a-f]+ +(leader|follower|does not respond)(?: +kvd \S+(?: \S+)? +\d+ .*B)?$", status.stdout)
+            roles = re.findall(r"(?m)^n\d +(leader|follower|does not respond) ", status.stdout)
             self.assertEqual((status.returncode, sorted(roles)), (NO, ["does not respond", "follower", "leader"]), status.stdout)
             with ThreadPoolExecutor() as pool:
                 patient = pool.submit(kvctl, "endpoint", "status", "--cluster", "--user=root:r", f"--timeout={60 * testenv.time_scale()}s")

@@ -174,16 +174,6 @@ class Undo(SlipTestCase):
 
 
 class Snapshots(SlipTestCase):
-    def test_several_endpoints_cause_a_warning_where_etcdctl_would_refuse_them(self):
-        both = f"{self.server.endpoint},{self.server.endpoint.replace('127.0.0.1', 'localhost')}"
-        save = f"kvctl snapshot save {self.directory}/several"
-        for line in (f"{save} --endpoints {both}", f"env -u KVCTL_ENDPOINTS ETCDCTL_ENDPOINTS={both} {save}"):
-            self.assertRegex(self.in_script(line)[1], r"\Awarning: .*several endpoints.* only from \S+\n\Z")
-        (self.directory / "contexts").write_text(f"[both]\nendpoints = {both}\n")
-        for line in (save, f"KVCTL_ENDPOINTS={both} {save}", f"{save} --quiet --endpoints {both}",
-                     f"env -u KVCTL_ENDPOINTS KVCTL_CONFIG={self.directory}/contexts {save} --context both"):
-            self.assertEqual(self.in_script(line)[1], "", line)
-
     def test_a_terminal_that_would_damage_a_snapshot_is_refused(self):
         self.kvctl("snapshot", "save", str(self.directory / "saved"))
         for line in ("kvctl snapshot save -", "kvctl snapshot save -q /dev/stdout", "kvctl snapshot save /dev/tty >/dev/null",

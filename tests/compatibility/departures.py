@@ -17,6 +17,7 @@ class Departure:
 
 DEPARTURES: list[Departure] = [
     Departure("No metrics `kvd_state_odd`", facts=r"^metric kvd_state_(odd|agreed_index) "),
+    Departure("An error for `kvctl du --history`", facts=r"^option kvctl du --history$"),
     Departure("No file `kvd-etcd.tar`", "man/guides/kubernetes.md", old="kvd-etcd.tar", new="kvd.tar"),
 ]
 

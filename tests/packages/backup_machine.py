@@ -103,7 +103,7 @@ class BackupMachine(Machine):
 
     def lack(self, place: str, until: float) -> str:
         """Returns what a restore lacks of the writes before `until`, or why it fails."""
-        done = self.attempt(f"{self.restore_command(place)}; kvsnap dump restored -w jsonl")
+        done = self.attempt(f"{self.restore_command(place)}; kvsnap dump restored -w jsonl || test $? = 1")
         if done.returncode != 0:
             return f"{place}: {done.stderr}"
         keys = {json.loads(line)["key"] for line in done.stdout.splitlines()}

@@ -3,6 +3,7 @@
 
 import contextlib
 import http.client
+import json
 import os
 import re
 import shutil
@@ -467,12 +468,8 @@ class StartErrors(Process):
             server = cluster.servers[0]
             wait_until(lambda: re.search(f"event=serving .* version={version} commit={commit}\n", server.log()), server.log_tail)
             self.assertRegex(server.http("/metrics", timeout=60)[1], f'\nkvd_build_info{{version="{version}",commit="{commit}"}} 1\n')
-            status = printed("kvctl", "cluster", "status", "--endpoints", server.endpoint, "--timeout=60s")
-            self.assertIn(f" kvd {version} {commit} ", status)
-            for form, shown in (("simple", f", {version}, {commit}\n"), ("json", f'"Kvd":{{"version":"{version}","commit":"{commit}"}}}}]')):
-                options = ("--endpoints", server.endpoint, "--timeout=60s", "-w", form)
-                self.assertIn(shown, printed("kvctl", "status", *options))
-                self.assertNotIn(shown, printed("kvctl", "endpoint", "status", *options))
+            status = json.loads(printed("kvctl", "status", "--endpoints", server.endpoint, "--timeout=60s", "-w", "json"))
+            self.assertRegex(status["members"][0]["version"], f"{version}.*{commit}")
 
 
 if __name__ == "__main__":

@@ -105,7 +105,7 @@ class BackupTest(unittest.TestCase):
         wait_until(is_restorable, lambda: f"{when} in {self.status(location)}: {self.said}")
 
     def keys_in(self, source) -> dict:
-        found = map(json.loads, self.run_tool("kvsnap", "dump", source, "-w", "jsonl").splitlines())
+        found = json.loads(self.run_tool("kvsnap", "dump", source, "-w", "json", code=None) or self.fail(self.said))
         return {key["key"]: key["value"] for key in found}
 
     def restored(self, source, *options, code: int | None = OK) -> dict:

@@ -116,7 +116,7 @@ wait_healthy() {
 # leader_node: prints the number of the leader.
 leader_node() {
   local endpoint node
-  endpoint=$(kvctl status -w json 2>/dev/null |
+  endpoint=$(kvctl endpoint status -w json 2>/dev/null |
     jq -r '.[] | select(.Status.leader == .Status.header.member_id) | .Endpoint' | head -n 1)
   for node in "${!CLIENT_PORTS[@]}"; do
     [[ $endpoint == *":${CLIENT_PORTS[$node]}" ]] && echo "$node" && return

@@ -341,6 +341,32 @@ std::string_view how_to_log_in(const CommandSpec& command, const ParsedOptions& 
   return "specify a user with --user or KVCTL_USER";
 }
 
+/// Adds to the server's "permission denied" who has asked, and for which key. login_advice() tells of a user
+/// who comes from a certificate.
+void name_denied_request(const CommandSpec& command, const Context& context, Failure& failure) {
+  constexpr std::string_view kDenied = "etcdserver: permission denied";
+  const std::size_t at = failure.text.find(kDenied);
+  if (at == std::string::npos || context.io.follows_etcd) return;
+  const ParsedOptions& parsed = context.options;
+  std::vector<std::string> facts;
+  if (!context.settings.user.empty() && !may_concern_other_user(command, parsed, failure))
+    facts.push_back("user " + quote(context.settings.user));
+  const std::string_view usage = command.arguments.substr(command.arguments.starts_with('[') ? 1 : 0);
+  const bool is_prefix = usage.starts_with("PREFIX") || command.name == "lock" || command.name == "elect";
+  if ((is_prefix || usage.starts_with("KEY")) && !parsed.arguments().empty()) {
+    const std::string& key = parsed.arguments().front();
+    const bool has_switch = parsed.exists("prefix") && parsed.is_on("prefix");
+    facts.push_back((is_prefix || has_switch ? "prefix " : "key ") + quote(key));
+    // Other arguments may be secret values.
+    if (parsed.arguments().size() > 1 &&
+        (usage.contains("RANGE_END") || usage.contains("PREFIX2") || usage.ends_with("...")))
+      facts.back() =
+          "keys " + raft::joined(parsed.arguments(), ", ", [](const std::string& one) { return quote(one); });
+    hint_at_narrow_permission(context, key);
+  }
+  if (!facts.empty()) failure.text.insert(at + kDenied.size(), " (" + raft::joined(facts, ", ") + ")");
+}
+
 /// Whether nothing has accepted a connection at `endpoint`. Otherwise its address is probably right.
 bool finds_no_server(const Failure& failure, const Endpoint& endpoint) {
   const std::string start = endpoint.text + ": could not connect: ";
@@ -427,9 +453,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
     warn_of_odd_arguments(context, command.spec);
   note_cluster_of_child(context, environment);
   auto outcome = io.follows_etcd ? etcdctl::run_with_its_exit_codes(command, context) : command.run(context);
-  if (!outcome && outcome.error().text.contains("etcdserver: permission denied") &&
-      !parsed.arguments().empty())
-    hint_at_narrow_permission(context, parsed.arguments().front());
+  if (!outcome) name_denied_request(command.spec, context, outcome.error());
   if (!outcome && !may_concern_other_user(command.spec, parsed, outcome.error()))
     outcome.error().text += login_advice(settings, outcome.error().text);
   if (!outcome && (outcome.error().exit == kExitNoPermission || outcome.error().exit == kExitUnavailable))

@@ -208,7 +208,9 @@ Outcome<void> prune(const ParsedOptions& parsed) {
   std::optional<Retention> retention = given_retention(parsed);
   std::optional<std::uint64_t> cluster = parse_id(parsed.text("history"));
   if (parsed.is_set("history") && !cluster)
-    return refuse_usage("--history must be the hexadecimal ID of a cluster, as kvsnap status lists it");
+    return refuse_usage(
+        "--history must be the ID of a cluster, without a suffix such as .2, because all its histories are "
+        "pruned together");
   if (!retention && (cluster || !parsed.arguments().empty()))
     return refuse_usage("--keep-days is missing: how many days must remain restorable");
   std::string directory;

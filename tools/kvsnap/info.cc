@@ -138,6 +138,7 @@ Outcome<void> info(const ParsedOptions& parsed) {
 Outcome<void> verify(const ParsedOptions& parsed) {
   const Format format = format_of(parsed);
   TRY(require_format("kvsnap verify", format, {kSimple, kJson, kJsonl}));
+  TRY(check_not_empty(parsed, {"archive"}));
   TRY_ASSIGN(const auto input, open_state(parsed.arguments().front(), parsed));
   HistoryVerifier verifier;
   TRY_ASSIGN(const SnapshotSummary found, verifier.verify(*input));

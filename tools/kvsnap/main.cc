@@ -23,7 +23,6 @@ constexpr auto kCommon = std::to_array<OptionSpec>({
     {.name = "output", .help = "the same as --write-out", .alias_of = "write-out"},
 });
 
-constexpr OptionSpec kPrefix = text_option("prefix", "PREFIX", "only keys that start with PREFIX");
 constexpr OptionSpec kValueOnly{.name = "print-value-only", .help = "print values without keys"};
 
 constexpr OptionSpec kRevision = count_option("rev", "N", "read the data as of revision N (0: latest)");
@@ -33,18 +32,24 @@ constexpr std::array kPast = {
     text_option("at", "TIME", "read the data as of this time: \"2026-12-17T14:00Z\" or \"5 minutes ago\""),
     kHistoryOption, kIdentityOption};
 
+constexpr auto kWhichState = concat(std::array{kContextOption, kPasswordFileOption, kWalDirOption}, kPast);
 constexpr auto kList =
-    concat(std::array{kPrefix, count_option("limit", "N", "print at most N keys (0: no limit)", "0"),
-                      kContextOption, kPasswordFileOption, kWalDirOption},
-           kPast);
-constexpr auto kGet = concat(
-    std::array{kValueOnly, kDecodeOption[0], kContextOption, kPasswordFileOption, kWalDirOption}, kPast);
-constexpr auto kDump = concat(std::array{kPrefix}, kGet);
-constexpr auto kUsageOptions = concat(std::array{kContextOption, kPasswordFileOption, kWalDirOption}, kPast,
-                                      kDelimiterOption, kDepthOptions);
+    concat(kPrefixOption,
+           std::array{OptionSpec{.name = "long",
+                                 .letter = 'l',
+                                 .help = "also print the size, granted TTL and revision of each key"},
+                      count_option("limit", "N", "print at most N keys (0: no limit)", "0")},
+           kWhichState);
+constexpr auto kValues = concat(std::array{kValueOnly}, kDecodeOption, kWhichState);
+constexpr auto kGet =
+    concat(std::array{OptionSpec{.name = "prefix", .help = "match all keys that start with KEY"}}, kValues);
+constexpr auto kDump = concat(kPrefixOption, kValues);
+constexpr auto kDu = concat(kPrefixOption, kDelimiterOption, kDepthOptions, kUsageOptions, kWhichState);
 constexpr auto kDiff =
-    concat(std::array{kPrefix, kDecodeOption[0],
-                      OptionSpec{.name = "values", .help = "simple format: also print the values"},
+    concat(std::array{OptionSpec{
+               .name = "prefix", .kind = kPrefixOption[0].kind, .help = "only keys that start with PREFIX"}},
+           kDecodeOption,
+           std::array{OptionSpec{.name = "values", .help = "simple format: also print the values"},
                       kContextOption, kPasswordFileOption},
            kPast);
 constexpr std::array kHash = {kRevision, kWalDirOption};
@@ -152,7 +157,7 @@ constexpr auto kCommands = std::to_array<Command>({
       .summary = "List the keys in a snapshot",
       .details = kWhereOrBackups,
       .options = kList,
-      .examples = "kvsnap ls backup.snap --prefix cfg/"},
+      .examples = "kvsnap ls -l backup.snap cfg/"},
      list},
     {{.name = "get",
       .arguments = "SNAPSHOT KEY",
@@ -163,7 +168,7 @@ constexpr auto kCommands = std::to_array<Command>({
                   "kvsnap get /backup cfg/x --at \"2 days ago\""},
      get},
     {{.name = "dump",
-      .arguments = "SNAPSHOT",
+      .arguments = "SNAPSHOT [PREFIX]",
       .summary = "Print all keys and values in a snapshot",
       .details = kWhereOrBackups,
       .options = kDump,
@@ -173,17 +178,17 @@ constexpr auto kCommands = std::to_array<Command>({
       .arguments = "SNAPSHOT [PREFIX]",
       .summary = "Print the size and number of keys, by directory",
       .details = kWhereOrBackups,
-      .options = kUsageOptions,
+      .options = kDu,
       .examples = "kvsnap du backup.snap --depth 1 | sort -n"},
      disk_usage},
     {{.name = "diff",
-      .arguments = "SNAPSHOT1 SNAPSHOT2",
+      .arguments = "SNAPSHOT1 SNAPSHOT2 [PREFIX]",
       .summary = "Compare the keys of two snapshots",
       .details = "Prints \"- KEY\" for a key that only the first snapshot has, \"+ KEY\" for one that only\n"
                  "the second one has, and \"~ KEY\" for different values. Exits with code 1 if there are\n"
                  "differences. Each snapshot is a file, a data directory, or the URL of a running\n"
                  "member; one of them can be - for standard input. If one is a directory of backups or a\n"
-                 "remote, --at and --rev apply only to that one.",
+                 "remote, --at and --rev apply only to that one. PREFIX needs --prefix.",
       .options = kDiff,
       .examples = "kvsnap diff monday.snap tuesday.snap --values\n"
                   "kvsnap diff backup.snap http://10.0.0.1:2379 --prefix cfg/"},

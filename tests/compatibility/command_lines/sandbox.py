@@ -170,7 +170,7 @@ class Inside:
             done = subprocess.run([testenv.binary("kvsnap"), "dump", path, "-w", "jsonl"], capture_output=True, check=False,
                                   env=testenv.environment())
             keys = re.findall(rb'(?m)^\{"key":"[^"]*","value(?:_b64)?":"[^"]*"', done.stdout)
-            return b" ".join(keys).decode() if done.returncode == 0 else "binary"
+            return b" ".join(keys).decode() if done.returncode in (0, 1) else "binary"
         return "text" if path.stat().st_size else "empty"
 
     def changed_files(self):

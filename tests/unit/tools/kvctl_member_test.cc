@@ -170,8 +170,9 @@ TEST_F(KvctlMember, ACommandForAnotherClusterChangesNothing) {
 }
 
 TEST_F(KvctlMember, StatusIsPrintedRepeatedly) {
-  const std::string once = run({"status"}).out;
-  EXPECT_EQ(run({"status", "-q", "--watch=1ms", "--times=3"}), ok(once + "\n" + once + "\n" + once));
+  const std::string once = run({"endpoint", "status"}).out;
+  EXPECT_EQ(run({"endpoint", "status", "-q", "--watch=1ms", "--times=3"}),
+            ok(once + "\n" + once + "\n" + once));
 }
 
 }  // namespace

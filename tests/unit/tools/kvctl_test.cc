@@ -138,7 +138,8 @@ TEST_F(Kvctl, PrintsTheStateOfTheCluster) {
   EXPECT_EQ(run({"member", "list", "-w", "json", "--hex"}).out.substr(0, 71),
             "{\"header\":{\"cluster_id\":\"c1\",\"revision\":1},\"members\":[{\"ID\":\"abc\",\"name");
   EXPECT_EQ(run({"alarm", "list"}), ok(""));
-  EXPECT_EQ(run({"status"}).out.substr(0, etcd.endpoint().size() + 12), etcd.endpoint() + ", abc, 3.6.0");
+  EXPECT_EQ(run({"endpoint", "status"}).out.substr(0, etcd.endpoint().size() + 12),
+            etcd.endpoint() + ", abc, 3.6.0");
   EXPECT_EQ(run({"endpoint", "status", "--cluster"}).exit, 0);
   EXPECT_EQ(run({"endpoint", "health"}).exit, 0);
   EXPECT_EQ(run({"compaction", "7"}), ok("compacted revision 7\n"));

@@ -44,6 +44,16 @@ TEST_F(StatusScreen, HealthyNeedsAReadAtEveryVoter) {
   EXPECT_TRUE(shows("a, but no quorum has confirmed it"));
 }
 
+TEST_F(StatusScreen, TheExitCodeAgreesWithTheHealth) {
+  add_metrics(1, "process_open_fds 900");
+  EXPECT_TRUE(is_well(status)) << "a warning is no failure";
+  add_metrics(1, "kvd_condition_seconds{condition=\"disks-full\"} 5");
+  EXPECT_FALSE(is_well(status));
+  add_metrics(1, "");
+  status.now.reads[1] = status.now.reads[2] = status.now.reads[3] = "timed out";
+  EXPECT_FALSE(is_well(status)) << "all members respond and one claims to lead, but there is no quorum";
+}
+
 TEST_F(StatusScreen, HealthyNeedsAllChecksOfDoctor) {
   status.now.members[1].metrics = {};
   EXPECT_TRUE(shows("partly checked"));

@@ -44,28 +44,6 @@ std::string page(int calls, int failures, double seconds) {
          "\nkvd_client_connections 7\netcd_debugging_mvcc_watcher_total 3\n";
 }
 
-TEST(TopView, TheOverviewOfABadDayFitsInto100Columns) {
-  ClusterReport cluster = testing::healthy_cluster(3);
-  for (MemberReport& member : cluster.members) {
-    member.member.set_name(member.member.name() + std::string(70, 'x'));
-    member.metrics = {};
-    member.status->set_version("3.7.0-alpha.0+a.long.build");
-    member.status->set_dbsize(999'000'000);
-    member.status->mutable_header()->set_revision(9'000'000'000);
-    cluster.alarms.emplace_back().set_alarm(etcdserverpb::NOSPACE);
-  }
-  cluster.members[0].status->set_raftindex(900'000'000);
-  cluster.members[2].member.set_id(UINT64_MAX);
-  cluster.members[2].status.reset();
-  const std::vector<std::string> lines = overview_lines(cluster, cluster);
-  ASSERT_EQ(lines.size(), 6U);
-  for (const std::string& line : lines) EXPECT_LE(line.size(), 100U) << line;
-  EXPECT_TRUE(lines[0].ends_with("revision 9000000000, alarm NOSPACE")) << lines[0];
-  EXPECT_TRUE(lines[4].contains("follower") && lines[4].contains("etcd 3.7.0") &&
-              lines[4].contains("8999999"))
-      << lines[4];
-}
-
 TEST(TopView, ShowsWhatHappenedBetweenTwoReports) {
   ClusterReport before = testing::healthy_cluster(3);
   ClusterReport now = testing::healthy_cluster(3);
@@ -88,7 +66,15 @@ TEST(TopView, ShowsWhatHappenedBetweenTwoReports) {
       "REQUEST   REQ/S  ERRORS/S    MEAN   P99",
       "KV/Range   1010        10  1.00ms  <5ms",
   };
-  EXPECT_EQ(top_lines(before, now), expected);
+  JsonWriter json;
+  EXPECT_EQ(top_lines(before, now, json.begin_object()), expected);
+  EXPECT_EQ(json.end_object().text(),
+            R"({"leader":"a","revision":1070,"writes_per_second":500.0,"alarms":[],"members":[)"
+            R"({"name":"a","role":"leader","lag":0,"per_second":1010,"mean_seconds":0.001000,)"
+            R"("p99_seconds":0.005000,"bytes":25000,"clients":7,"watches":3},)"
+            R"({"name":"b","role":"follower","lag":10,"per_second":0,"bytes":0,"clients":10},)"
+            R"({"name":"c","role":"does not respond"}],"requests":[{"request":"KV/Range","per_second":1010,)"
+            R"("errors_per_second":10,"mean_seconds":0.001000,"p99_seconds":0.005000}]})");
 }
 
 TEST(TopView, GroupsKeysByTheirDirectories) {

@@ -38,6 +38,7 @@ constexpr auto kForeignOptions = std::to_array<ForeignOption>({
      "there are no namespaces; begin the key with the name, and select all such keys with --prefix"},
     {"tls-server-name", "server-cert-allowed-uri",
      "write that name in --endpoints, or verify the server with --server-cert-allowed-uri"},
+    {"history", "all-revisions"},
     // kubectl
     {"kubeconfig", "context", "name the file in KVCTL_CONFIG, and choose the cluster with --context"},
     {"request-timeout", "timeout"},

@@ -126,9 +126,12 @@ std::string variable_name(std::string_view prefix, std::string_view option) {
 }
 
 Failure describe(const CommandLineError& error, const OptionTables& tables) {
-  if (error.lacks_value)
-    return {kExitUsage, "the required argument for option '" + error.option + "' is missing"};
-  return {kExitUsage, describe_unknown_option(error.option, tables)};
+  if (!error.lacks_value) return {kExitUsage, describe_unknown_option(error.option, tables)};
+  const OptionSpec* const spec = tables.find(std::string_view(error.option).substr(2));
+  return {kExitUsage, "the value of " + error.option + " is missing" +
+                          (spec == nullptr ? ""
+                                           : " (" + std::string(spec->placeholder) + ": " +
+                                                 std::string(spec->help) + ")")};
 }
 
 /// Checks a value, and adds it to `settings`.

@@ -14,6 +14,13 @@ constexpr std::size_t kDirectoryBytesMax = 4096;
 
 }  // namespace
 
+Outcome<std::string> prefix_argument(const ParsedOptions& parsed, std::size_t position) {
+  const bool has_argument = position < parsed.arguments().size();
+  if (!parsed.is_set("prefix")) return has_argument ? parsed.arguments()[position] : "";
+  if (has_argument != parsed.is_on("prefix")) return refuse_usage("--prefix needs exactly one PREFIX");
+  return has_argument ? parsed.arguments()[position] : parsed.text("prefix");
+}
+
 void KeyUsage::add(std::string_view key, std::uint64_t value_bytes, std::int64_t changes) {
   if (options_.largest != 0) {
     const Directory one{key.size() + value_bytes, 1, static_cast<std::uint64_t>(changes)};

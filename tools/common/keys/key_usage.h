@@ -1,4 +1,4 @@
-// Treats keys as paths: the options of kvctl ls, tree and du and of kvsnap du, and the sizes by directory.
+// Treats keys as paths: the options that kvctl and kvsnap share for this, and the sizes by directory.
 #pragma once
 
 #include <array>
@@ -24,6 +24,22 @@ inline constexpr std::array kDelimiterOption = {
 inline constexpr std::array kDepthOptions = {
     count_option("depth", "N", "show at most N levels of directories (0: all)"),
 };
+
+inline constexpr std::array kUsageOptions = {
+    OptionSpec{.name = "all-revisions", .help = "also count older revisions, and keys that were deleted"},
+    count_option("largest", "N", "print the N largest keys instead of directories"),
+};
+
+/// As in get and del, --prefix can stand before or after the prefix. It takes a word that follows it along,
+/// because that need not be at the place of PREFIX: kvsnap ls --prefix app/ SNAPSHOT.
+inline constexpr std::array kPrefixOption = {
+    OptionSpec{.name = "prefix",
+               .kind = ValueKind::kUnknown,
+               .help = "optional: PREFIX always matches all keys that start with it"},
+};
+
+/// Returns the optional argument PREFIX at `position`, for a command that has kPrefixOption.
+Outcome<std::string> prefix_argument(const ParsedOptions& parsed, std::size_t position);
 
 struct KeyUsageOptions {
   std::string prefix;       ///< that all keys have

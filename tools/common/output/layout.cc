@@ -90,7 +90,7 @@ std::string draw_columns(const std::vector<std::string>& heading,
 std::string draw_fitted(const std::vector<std::string>& heading,
                         const std::vector<std::vector<std::string>>& rows, std::size_t columns) {
   std::string table = draw_columns(heading, rows);
-  if (fits(table, columns)) return table;
+  if (columns == 0 || fits(table, columns)) return table;
   const std::size_t indent = width_of(std::ranges::max(heading, {}, width_of)) + 2;
   std::string out;
   for (const auto& row : rows) {

@@ -8,6 +8,7 @@
 #include "tools/kvctl/bench/bench_kubernetes.h"
 #include "tools/kvctl/bench/bench_plan.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/hints.h"
 
 namespace tools::kvctl {
 namespace {
@@ -75,6 +76,12 @@ bool has_missed_rate(const BenchPlan& plan, const BenchResult& result) {
 Outcome<ExitCode> measure(Context& context) {
   TRY_ASSIGN(const BenchPlan plan, read_bench_plan(context.options));
   if (plan.operation == BenchOperation::kKubernetes) {
+    // Its objects would mix with those of a real control plane, which --find-max would then delete.
+    if (context.options.is_set("prefix")) {
+      TRY_ASSIGN(const std::int64_t keys, count_keys(context, prefix_range(plan.prefix), 0));
+      if (keys > 0)
+        return refuse(kExitConflict, "prefix " + quote(plan.prefix) + " has keys; use another --prefix");
+    }
     TRY_ASSIGN(const auto served, run_kubernetes_bench(plan, context.client, context.progress()));
     print(context.io.out, context.settings, *served);
     return served->is_served_well() ? kExitOk : kExitNo;
@@ -83,7 +90,7 @@ Outcome<ExitCode> measure(Context& context) {
                      {Format::kSimple, Format::kJson, Format::kJsonl}));
   for (const std::string_view name : {"nodes", "find-max", "compact-every"}) {
     if (context.options.is_set(name))
-      context.io.err << "warning: --" << name << " is ignored; only the benchmark kubernetes uses it\n";
+      return refuse_usage("--" + std::string(name) + " is only for: kvctl bench kubernetes");
   }
   const auto benchmark = plan.operation == BenchOperation::kWatches ? run_watch_bench : run_bench;
   TRY_ASSIGN(const auto result, benchmark(plan, context.client, context.progress()));

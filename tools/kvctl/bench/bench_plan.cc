@@ -165,6 +165,7 @@ Outcome<BenchPlan> read_bench_plan(const ParsedOptions& options) {
   plan.total = count("total");
   plan.duration = options.duration("duration");
   plan.warm_up = options.duration("warm-up");
+  if (plan.prefix.empty()) return refuse_usage("--prefix is empty; give it a value, or leave it out");
   if (plan.total > 0 && options.is_set("duration"))
     return refuse_usage("--total and --duration cannot be used together");
   const std::size_t digits = std::to_string(plan.key_space - 1).size();

@@ -1,19 +1,13 @@
-// status, endpoint status, endpoint health, endpoint hashkv: the request is sent to each endpoint separately.
+// endpoint status, endpoint health, endpoint hashkv: the request is sent to each endpoint separately.
 #include <algorithm>
 #include <cstdint>
 #include <functional>
-#include <future>
 #include <map>
-#include <thread>
 #include <utility>
 
 #include "libraft/base/text.h"
-#include "tools/common/output/colour.h"
-#include "tools/common/output/layout.h"
-#include "tools/kvctl/advice.h"
 #include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
-#include "tools/kvctl/diagnosis/cluster_report.h"
 #include "tools/kvctl/diagnosis/status.h"
 #include "tools/kvctl/output/endpoint_output.h"
 
@@ -91,38 +85,6 @@ Outcome<ExitCode> query_and_print(Context& context, std::string_view what,
                        query_targets(context.client, targets, query));
 }
 
-/// Prints the status of the whole cluster, or that of the endpoints if they do not tell its members. The
-/// endpoints alone decide the exit code, so that it does not depend on where the output goes.
-Outcome<ExitCode> print_status_screen(Context& context, const std::vector<std::string>& heading,
-                                      const EndpointQuery& query) {
-  TRY_ASSIGN(const Targets targets, endpoints_to_query(context));
-  const std::vector<Endpoint>& endpoints = targets.endpoints;
-  const Client client(context.client, context.client.settings());
-  auto pending = std::async(std::launch::async, [&] { return query_targets(client, targets, query); });
-  const auto status = read_status(context.client);
-  const EndpointResults results = pending.get();
-  const ExitCode exit = exit_code_of(results);
-  if (exit != kExitOk && exit != kExitNo) {
-    if (context.options.is_set("watch") || status)
-      return print_results(context, "status", heading, endpoints, results);
-    std::string text = status.error().text;
-    if ((exit == kExitTimeout || exit == kExitTemporary) && !context.settings.user.empty())
-      text += advice_message({"; a login needs a quorum. To see what the members tell without one, run",
-                              {kvctl_command({"doctor"})}},
-                             {context.cluster_options});
-    return refuse(exit, std::move(text), status.error().cause);
-  }
-  if (!status) {
-    context.notify("the cluster as a whole cannot be checked: " + status.error().text +
-                   login_advice(context.settings, status.error().text));
-    return print_results(context, "status", heading, endpoints, results);
-  }
-  context.io.out << status_screen(*status, layout_columns(context.io.out), colours_reports(context.io.out),
-                                  context.cluster_options)
-                 << std::flush;
-  return exit;
-}
-
 /// Returns why the endpoint is not healthy, or an empty string if it is. As for etcdctl, an endpoint is
 /// healthy if it serves a linearizable read and no alarm is active.
 MemberResponse<std::string> find_health_problem(Client& client, bool follows_etcd) {
@@ -144,51 +106,13 @@ MemberResponse<EndpointHealth> query_health(bool follows_etcd, Client& client, c
   return {health, responder, cluster};
 }
 
-/// Appends the version and the commit of kvd. They are empty if the endpoint's metrics do not tell them.
-void add_build(ListItem& item, const MetricValues& metrics) {
-  const auto& builds = metrics.series("kvd_build_info");
-  const MetricSeries build = builds.empty() ? MetricSeries() : builds.front();
-  const std::string version = build.label("version");
-  const std::string commit = build.label("commit");
-  item.cells.insert(item.cells.end(), {version, commit});
-  item.fields.insert(item.fields.size() - 1,
-                     field_line("KvdVersion", version) + field_line("KvdCommit", commit));
-  JsonWriter json;
-  json.begin_object().key("version").string(version).key("commit").string(commit).end_object();
-  item.json.insert(item.json.size() - 1, ",\"Kvd\":" + json.text());
-}
-
-Outcome<ExitCode> print_endpoint_status(Context& context, bool with_build) {
+Outcome<ExitCode> print_endpoint_status(Context& context) {
   const auto query = [&](Client& client, const Endpoint& endpoint) -> Outcome<ItemResponse> {
     TRY_ASSIGN(const auto status, client.call(etcdserverpb::StatusRequest()));
-    ListItem item = status_item(endpoint.text, status, style_of(context.settings));
-    if (with_build) add_build(item, read_metrics(client, endpoint).metrics);
-    return ItemResponse{item, status.header().member_id(), status.header().cluster_id()};
+    return ItemResponse{status_item(endpoint.text, status, style_of(context.settings)),
+                        status.header().member_id(), status.header().cluster_id()};
   };
-  std::vector<std::string> heading = kStatusHeading;
-  if (with_build) heading.insert(heading.end(), {"kvd version", "kvd commit"});
-  const Format format = context.settings.format;
-  if (is_for_people(context.io.out) &&
-      (format == Format::kSimple || (with_build && format == Format::kTable)))
-    return print_status_screen(context, heading, query);
-  return query_and_print(context, "status", heading, query);
-}
-
-/// Prints the status once, or repeatedly with --watch. The last status then determines the exit code.
-template <bool kWithBuild>
-Outcome<ExitCode> run_endpoint_status(Context& context) {
-  if (context.options.is_set("times") && !context.options.is_set("watch"))
-    return refuse_usage("--times needs --watch");
-  hint_at_status_screen(context);
-  if (!context.options.is_set("watch")) return print_endpoint_status(context, kWithBuild);
-  const std::int64_t times = context.options.number("times");
-  for (std::int64_t printed = 1;; ++printed) {
-    TRY_ASSIGN(const ExitCode exit, print_endpoint_status(context, kWithBuild));
-    context.io.out << std::flush;
-    if (printed == times) return exit;
-    std::this_thread::sleep_for(context.options.duration("watch"));
-    if (context.settings.format != Format::kJsonl) context.io.out << '\n';
-  }
+  return query_and_print(context, "status", kStatusHeading, query);
 }
 
 Outcome<ExitCode> run_health(Context& context) {
@@ -236,35 +160,18 @@ constexpr std::array kHashOptions = {
                .default_value = "0"},
 };
 
-constexpr std::array kStatusOptions = {
-    kClusterOption,
-    duration_option("watch", "print the status again every TIME"),
-    count_option("times", "N", "with --watch: exit after N times (0: never)"),
-};
-
-constexpr CommandSpec status_spec(std::string_view name, std::string_view examples) {
-  return {.name = name,
-          .summary = name == "status" ? "Show health, leader, storage, backups and upgrades"
-                                      : "Like status; for scripts, the columns of etcdctl",
-          .details =
-              "On a terminal, checks the whole cluster, and prints the result on one screen.\n"
-              "\n"
-              "Into a pipe, prints version, database size, leader, Raft term and index of each endpoint.\n"
-              "The version is that of etcd's API; kvctl status adds the version and commit of kvd.\n"
-              "\n"
-              "Exits with code 1 if some endpoints do not respond. If none does, the exit code is\n"
-              "that of the failed request, such as 69.",
-          .options = kStatusOptions,
-          .examples = examples};
-}
-
 }  // namespace
 
 extern const CommandList kEndpointCommands = {
-    Command(run_endpoint_status<true>, kListFormats,
-            status_spec("status", "kvctl status\nkvctl status --watch 5s")),
-    Command(run_endpoint_status<false>, kListFormats,
-            status_spec("endpoint status", "kvctl endpoint status --endpoints a:2379,b:2379 -w table")),
+    Command([](Context& context) { return repeat_status(context, print_endpoint_status); }, kListFormats,
+            {.name = "endpoint status",
+             .summary = "Print the status of each endpoint, as etcdctl does",
+             .details = "Prints the version of etcd's API, database size, leader, Raft term and index.\n"
+                        "\n"
+                        "Exits with code 1 if some endpoints do not respond. If none does, the exit code is\n"
+                        "that of the failed request, such as 69.",
+             .options = kStatusOptions,
+             .examples = "kvctl endpoint status --endpoints a:2379,b:2379 -w table"}),
     Command(run_health, kListFormats,
             {.name = "endpoint health",
              .summary = "Check the health of each endpoint",

@@ -115,6 +115,9 @@ Outcome<Request> request_with_peer_urls(const Context& context) {
   if (urls.empty())
     return refuse_usage(
         "--peer-urls is missing: specify the URLs at which the other members reach this member");
+  // A variable that is not set would add a member that cannot start.
+  if (!context.io.follows_etcd && context.options.arguments().back().empty())
+    return refuse_usage("the name of the member is empty");
   Request request;
   for (const auto url : std::views::split(urls, ','))
     request.add_peerurls(std::string(url.begin(), url.end()));
@@ -169,8 +172,8 @@ std::string members_for_people(const etcdserverpb::MemberListResponse& response,
   std::vector<std::vector<std::string>> rows;
   for (const Member& member : response.members()) {
     rows.push_back({id_text(member.id()), member.name().empty() ? "(unstarted)" : member.name(),
-                    member.islearner() ? "learner" : "voter", raft::joined(member.peerurls(), " "),
-                    raft::joined(member.clienturls(), " ")});
+                    member.islearner() ? "learner" : "voter", raft::joined(member.peerurls(), ","),
+                    raft::joined(member.clienturls(), ",")});
   }
   return draw_fitted({"ID", "name", "role", "peer URLs", "client URLs"}, rows, columns);
 }

@@ -49,7 +49,8 @@ void print_findings(const Context& context, std::vector<Finding> findings, const
   // A table that is fitted to a terminal would break the lines of commands.
   if (format == Format::kSimple || (format == Format::kTable && is_for_people(out))) {
     // Only in the text, because programs take an empty list of findings for a healthy cluster.
-    if (auto note = note_missing_backups(report)) findings.push_back(std::move(*note));
+    if (auto note = note_missing_backups(report); note && format == Format::kSimple)
+      findings.push_back(std::move(*note));
     return print_text(out, findings, members, cluster);
   }
   std::vector<ListItem> items;
@@ -78,11 +79,9 @@ Outcome<ExitCode> run_doctor(Context& context) {
   auto status = read_status(context.client);
   if (!status) return examine_without_login(context, status.error());
   ClusterReport& report = status->now;
-  // The cluster may be healthy, so these count neither in the summary nor for the exit code. Scripts know
-  // them as warnings, but a person would miss them in the count.
-  const std::string label = is_for_people(context.io.out) ? "note: " : "warning: ";
+  // The cluster may be healthy, so these count neither in the summary nor for the exit code.
   for (const std::string& endpoint : report.failed_endpoints)
-    context.notify(label + describe_failed_endpoint(endpoint));
+    context.notify("note: " + describe_failed_endpoint(endpoint));
   if (is_short_of_quota(report)) {
     if (auto history = measure_history(context.client, report.revision()))
       report.history = std::move(*history);

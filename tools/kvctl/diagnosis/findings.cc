@@ -261,7 +261,7 @@ class Examination {
         advice.text += ", and most old versions are below " + quote(history->prefix);
       advice.text +=
           ". To keep it, raise --quota-backend-bytes. Otherwise see what fills it, and then compact it";
-      advice.commands = {guarded_command({"du", "--history"}),
+      advice.commands = {guarded_command({"du", "--all-revisions"}),
                          guarded_command({"compaction"}, {std::to_string(cluster_.revision())})};
     }
     advice.commands.push_back(guarded_command({"defrag", "--cluster"}));

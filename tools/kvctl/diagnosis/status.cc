@@ -6,11 +6,10 @@
 #include <thread>
 #include <vector>
 
-#include "tools/common/output/hint.h"
+#include "tools/common/output/colour.h"
 #include "tools/common/output/layout.h"
-#include "tools/kvctl/cluster/member_lookup.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/diagnosis/findings.h"
-#include "tools/kvctl/diagnosis/top_view.h"
 
 namespace tools::kvctl {
 namespace {
@@ -57,44 +56,42 @@ void try_reads(const Client& client, ClusterStatus& status) {
   }
 }
 
-bool is_well(const ClusterReport& cluster) {
-  const auto responds = [](const MemberReport& member) { return member.status.has_value(); };
-  return cluster.leader() != nullptr && cluster.alarms.empty() &&
-         std::ranges::all_of(cluster.members, responds);
-}
-
-Outcome<ExitCode> print_overview(Context& context) {
-  // The lag is measured against what was committed at the first report.
-  TRY_ASSIGN(const ClusterReport before, read_cluster(context.client));
-  Client client(context.client, settings_for_updates(context.client.settings()));
-  TRY_ASSIGN(const ClusterReport now, read_cluster(client));
-  for (const std::string& line : overview_lines(before, now)) context.io.out << line << '\n';
-  if (is_well(now)) return kExitOk;
-  return refuse(kExitNo,
-                advice_message({"the cluster is not well; for details, run", {kvctl_command({"doctor"})}},
-                               {context.cluster_options}));
-}
-
-Outcome<ExitCode> run_cluster_status(Context& context) {
+Outcome<ExitCode> print_summary(Context& context) {
+  auto status = read_status(context.client);
+  if (!status) {
+    Failure& failure = status.error();
+    if ((failure.exit == kExitTimeout || failure.exit == kExitTemporary) && !context.settings.user.empty())
+      failure.text +=
+          advice_message({"; a login needs a quorum. To see what the members tell without one, run",
+                          {kvctl_command({"doctor"})}},
+                         {context.cluster_options});
+    return refuse(failure);
+  }
   std::ostream& out = context.io.out;
-  const bool is_text = context.settings.format == Format::kSimple;
-  hint_at_status_screen(context);
-  if (is_text && !is_for_people(out)) return print_overview(context);
-  TRY_ASSIGN(const ClusterStatus status, read_status(context.client));
-  out << (is_text ? status_screen(status, layout_columns(out), colours_reports(out), context.cluster_options)
-                  : status_json(status) + '\n');
-  return is_well(status.now) ? kExitOk : kExitNo;
+  const Format format = context.settings.format;
+  out << (format == Format::kJson || format == Format::kJsonl
+              ? status_json(*status) + '\n'
+              : status_screen(*status, layout_columns(out), colours_reports(out), context.cluster_options));
+  return is_well(*status) ? kExitOk : kExitNo;
+}
+
+Outcome<ExitCode> run_status(Context& context) {
+  return repeat_status(context, print_summary);
 }
 
 }  // namespace
 
-void hint_at_status_screen(const Context& context) {
-  if (!context.is_piped_by_default()) return;
-  print_hint(context.io.err,
-             advice_message({"a pipe gets the lines for scripts, and only a terminal, as with ssh "
-                             "-t, gets the summary. For the health in a pipe, run",
-                             {kvctl_command({"doctor"})}},
-                            {context.cluster_options}));
+Outcome<ExitCode> repeat_status(Context& context, Command::Run report) {
+  const bool repeats = context.options.is_set("watch");
+  if (context.options.is_set("times") && !repeats) return refuse_usage("--times needs --watch");
+  for (std::int64_t printed = 1;; ++printed) {
+    Outcome<ExitCode> outcome = report(context);
+    if (!repeats || printed == context.options.number("times")) return outcome;
+    TRY(context.flush());
+    if (!outcome) context.io.err << "Error: " << printable_text(outcome.error().text) << std::endl;
+    std::this_thread::sleep_for(context.options.duration("watch"));
+    if (context.settings.format != Format::kJsonl) context.io.out << '\n';
+  }
 }
 
 kv::client::Settings settings_for_updates(kv::client::Settings settings) {
@@ -120,14 +117,19 @@ Outcome<ClusterStatus> read_status(Client& client) {
   return status;
 }
 
-extern const CommandList kClusterStatusCommand = {Command(
-    run_cluster_status, kJsonFormats,
-    {.name = "cluster status",
-     .summary = "Like status; for scripts, a line for each member",
-     .details =
-         "Exits with code 1 if a member does not respond, there is no leader, or an alarm is active.\n\n"
-         "In JSON, \"health\" is healthy, unknown, warning, unhealthy or unavailable, and\n"
-         "\"backups\" is current, failing, unknown or none.",
-     .examples = "kvctl cluster status -w json | jq -r .health"})};
+extern const CommandList kStatusCommands = {
+    Command(
+        run_status, kTableFormats,
+        {.name = "status",
+         .summary = "Show health, leader, storage, backups and upgrades",
+         .details = "Checks the whole cluster, also without --cluster. Exits with code 1 if it is unhealthy\n"
+                    "or has no quorum, or if a member or an endpoint does not respond.\n\n"
+                    "In JSON, \"health\" is healthy, unknown, warning, unhealthy or unavailable, and\n"
+                    "\"backups\" is current, failing, unknown or none.",
+         .options = kStatusOptions,
+         .examples = "kvctl status --watch 5s\n"
+                     "kvctl status -w json | jq -r .health"}),
+    Command(run_status, kTableFormats,
+            {.name = "cluster status", .summary = "The same as status", .options = kStatusOptions})};
 
 }  // namespace tools::kvctl

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "tools/common/cli/outcome.h"
+#include "tools/kvctl/cluster/member_lookup.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/diagnosis/status_view.h"
 
@@ -12,8 +13,14 @@ namespace tools::kvctl {
 /// read_cluster().
 Outcome<ClusterStatus> read_status(Client& client);
 
-/// Tells the user of a pipe how to get what a terminal shows.
-void hint_at_status_screen(const Context& context);
+inline constexpr std::array kStatusOptions = {
+    kClusterOption,
+    duration_option("watch", "print the status again every TIME"),
+    count_option("times", "N", "with --watch: exit after N times (0: never)"),
+};
+
+/// Calls `report` once, or as often as kStatusOptions say. The last call determines the exit code.
+Outcome<ExitCode> repeat_status(Context& context, Command::Run report);
 
 /// Returns settings with which members that do not respond hardly delay a further report.
 kv::client::Settings settings_for_updates(kv::client::Settings settings);

@@ -29,6 +29,9 @@ bool is_note(const Finding& finding) {
 std::vector<Finding> problems_of(const ClusterStatus& status) {
   std::vector<Finding> problems = find_problems(status.earlier, status.now, status.time);
   std::erase_if(problems, is_note);
+  // These are no findings, because the cluster may be healthy.
+  for (const std::string& endpoint : status.now.failed_endpoints)
+    problems.push_back({.severity = Severity::kWarning, .text = describe_failed_endpoint(endpoint)});
   return problems;
 }
 
@@ -140,9 +143,7 @@ StatusAnswer backups_answer(const ClusterStatus& status) {
   return {"none", "none that the members know of; see CONTINUOUS BACKUPS in kvsnap(1)"};
 }
 
-/// Leaves out the endpoints if there is no room for them.
 std::string member_table(const ClusterStatus& status, std::size_t columns) {
-  std::vector<std::string> heading{"member", "role", "version", "lag", "size", "endpoint"};
   std::vector<std::vector<std::string>> rows;
   for (const MemberReport& member : status.now.members) {
     const std::string build = build_of(member);
@@ -150,10 +151,7 @@ std::string member_table(const ClusterStatus& status, std::size_t columns) {
                     member.status ? std::to_string(missing_entries(status.earlier, member)) : "-",
                     member.status ? format_bytes(database_size(member).bytes) : "-", member.endpoint});
   }
-  if (std::string table = draw_columns(heading, rows); fits(table, columns)) return table;
-  heading.pop_back();
-  for (auto& row : rows) row.pop_back();
-  return draw_fitted(heading, rows, columns);
+  return draw_fitted({"member", "role", "version", "lag", "size", "endpoint"}, rows, columns);
 }
 
 std::string problem_text(const Finding& problem) {
@@ -165,10 +163,7 @@ std::string problem_text(const Finding& problem) {
 std::string status_screen(const ClusterStatus& status, std::size_t columns, bool has_colours,
                           const CommandWords& cluster_options) {
   const AdvisedCluster advised{cluster_options, status.now.id};
-  std::vector<Finding> problems = problems_of(status);
-  // These make status exit with 1. They are no findings, because the cluster may be healthy.
-  for (const std::string& endpoint : status.now.failed_endpoints)
-    problems.push_back({.severity = Severity::kWarning, .text = describe_failed_endpoint(endpoint)});
+  const std::vector<Finding> problems = problems_of(status);
   const UpgradeState upgrade = upgrade_state(status.now);
   std::string screen;
   const auto add = [&](std::string_view label, const std::string& text, Colour colour = Colour::kNone) {
@@ -193,6 +188,13 @@ std::string status_screen(const ClusterStatus& status, std::size_t columns, bool
     add("         ", "... and " + std::to_string(problems.size() - shown) + " more");
   return screen +
          advice_lines("Next     ", {"see what to do", {kvctl_command({"doctor"})}}, advised, columns);
+}
+
+bool is_well(const ClusterStatus& status) {
+  const ClusterReport& now = status.now;
+  const auto responds = [](const MemberReport& member) { return member.status.has_value(); };
+  return health_answer(status, problems_of(status)).colour != Colour::kRed && now.alarms.empty() &&
+         now.failed_endpoints.empty() && std::ranges::all_of(now.members, responds);
 }
 
 std::string status_json(const ClusterStatus& status) {

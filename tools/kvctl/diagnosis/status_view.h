@@ -20,6 +20,10 @@ struct ClusterStatus {
 std::string status_screen(const ClusterStatus& status, std::size_t columns, bool has_colours = false,
                           const CommandWords& cluster_options = {});
 
+/// Whether status succeeds: all members and endpoints respond, reads are served, and there is neither an
+/// alarm nor an error.
+bool is_well(const ClusterStatus& status);
+
 /// Returns the same answers as one object.
 std::string status_json(const ClusterStatus& status);
 

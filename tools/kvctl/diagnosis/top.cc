@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "tools/common/output/hint.h"
+#include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/common/process/terminal_guard.h"
 #include "tools/kvctl/cluster/member_lookup.h"
@@ -139,27 +139,31 @@ constexpr std::chrono::seconds kSampleTimeMax{1};
 /// How often keys and signals are checked while the members respond.
 constexpr std::chrono::milliseconds kKeyInterval{50};
 
+using Lines = std::vector<std::string>;
+
 /// Reads a report at a time, and compares it with the previous one.
 class Observer {
  public:
   explicit Observer(const Context& context)
       : context_(context), client_(context.client, settings_for_updates(context.client.settings())) {}
 
-  /// Returns the lines to show. The first ones have no rates. Fails if no member can be reached.
-  Outcome<std::vector<std::string>> observe() {
+  /// Returns the lines to show, or one of JSON. The first ones have no rates. Fails if no member can be
+  /// reached.
+  Outcome<Lines> observe() {
+    // This waits for a restart, unlike the updates.
+    if (!last_) TRY(context_.client.call(etcdserverpb::MemberListRequest()));
     TRY_ASSIGN(ClusterReport now, read_cluster(client_));
     const ClusterReport before = std::exchange(last_, now).value_or(now);
-    std::vector<std::string> lines = top_lines(before, now);
-    if (context_.options.is_on("prefixes")) {
-      std::ranges::copy(prefix_lines(prefixes(before, now)), std::back_inserter(lines));
-    }
-    if (context_.options.is_set("clients") ? context_.options.is_on("clients") : context_.io.out_is_terminal)
-      std::ranges::copy(clients(now), std::back_inserter(lines));
-    return lines;
+    JsonWriter json;
+    Lines lines = top_lines(before, now, json.begin_object());
+    if (context_.options.is_on("prefixes"))
+      std::ranges::copy(prefix_lines(prefixes(before, now), json), std::back_inserter(lines));
+    if (context_.options.is_on("clients")) std::ranges::copy(clients(now, json), std::back_inserter(lines));
+    return context_.settings.format == Format::kSimple ? lines : Lines{json.end_object().take()};
   }
 
  private:
-  std::vector<std::string> clients(const ClusterReport& now) {
+  Lines clients(const ClusterReport& now, JsonWriter& json) {
     std::vector<Endpoint> endpoints;
     for (const MemberReport& member : now.members) {
       const auto endpoint = parse_endpoint(member.endpoint);
@@ -171,8 +175,10 @@ class Observer {
       if (load) loads.push_back(std::move(*load));
       if (!load && load.error().code == ErrorCode::kNoPermission) refusal_ = load.error().text;
     }
-    if (!loads.empty()) return client_lines(loads);
-    return {"", "CLIENT: " + (refusal_.empty() ? "the members do not report their clients" : refusal_)};
+    if (!loads.empty()) return client_lines(loads, json);
+    const std::string reason = refusal_.empty() ? "the members do not report their clients" : refusal_;
+    json.member("clients_error", reason);
+    return {"", "CLIENT: " + reason};
   }
 
   /// Samples the last changes with a short watch of all keys, so the server does no work for this at other
@@ -195,49 +201,46 @@ class Observer {
   std::string refusal_;
 };
 
+// Both kinds of output end with the failure of the first report, or with the update after `count` intervals,
+// which the caller prints. Failures in between are shown, and end nothing.
+
 /// Prints the lines after each interval.
-Outcome<ExitCode> print_lines(Context& context, std::int64_t count) {
-  TRY(context.client.call(etcdserverpb::MemberListRequest()));  // waits for a restart, unlike the updates
+Outcome<Lines> print_lines(Context& context, std::int64_t count) {
   Observer observer(context);
-  auto next = std::chrono::steady_clock::now();
   TRY(observer.observe());
-  for (std::int64_t printed = 0; count == 0 || printed < count; ++printed) {
+  auto next = std::chrono::steady_clock::now();
+  for (std::int64_t updates = 1;; ++updates) {
     next = std::max(next + context.options.milliseconds("interval"), std::chrono::steady_clock::now());
     std::this_thread::sleep_until(next);
-    TRY_ASSIGN(const auto lines, observer.observe());
-    if (printed > 0) context.io.out << '\n';
-    for (const std::string& line : lines) context.io.out << line << '\n';
+    Outcome<Lines> lines = observer.observe();
+    if (updates == count) return lines;
+    if (!lines) context.io.err << "Error: " << printable_text(lines.error().text) << std::endl;
+    for (const std::string& line : lines.value_or(Lines())) context.io.out << printable_text(line) << '\n';
+    if (context.settings.format == Format::kSimple) context.io.out << '\n';
     TRY(context.flush());
   }
-  return kExitOk;
 }
 
-/// The lines for the screen. If the members cannot be reached, they contain the error.
-std::vector<std::string> observe_or_explain(Observer& observer) {
-  auto lines = observer.observe();
-  return lines ? std::move(*lines) : std::vector<std::string>{"Error: " + lines.error().text};
-}
-
-/// Shows the lines until the user quits. The members are asked on another thread, so that this is possible at
-/// any time. Returns the last lines if `count` has ended the display.
-std::vector<std::string> show_screen(Context& context, std::int64_t count) {
+/// Shows the lines in place, or none if the user quits. The members are asked on another thread, so that this
+/// is possible at any time.
+Outcome<Lines> show_screen(Context& context, std::int64_t count) {
   using Event = TerminalScreen::Event;
   Observer observer(context);
-  std::future<std::vector<std::string>> pending;  // before the screen, which is then closed first
+  std::future<Outcome<Lines>> pending;  // before the screen, which is then closed first
   TerminalScreen screen(context.io.out);
   screen.show({"Asking the members ..."});
   for (std::int64_t shown = 0;; ++shown) {
     const auto next = std::chrono::steady_clock::now() + context.options.milliseconds("interval");
-    pending = std::async(std::launch::async, [&observer] { return observe_or_explain(observer); });
+    pending = std::async(std::launch::async, [&observer] { return observer.observe(); });
     while (pending.wait_for(std::chrono::seconds(0)) != std::future_status::ready) {
-      if (screen.wait_until(std::chrono::steady_clock::now() + kKeyInterval) == Event::kQuit) return {};
+      if (screen.wait_until(std::chrono::steady_clock::now() + kKeyInterval) == Event::kQuit) return Lines();
     }
-    std::vector<std::string> lines = pending.get();
-    if (count != 0 && shown == count) return lines;
+    Outcome<Lines> lines = pending.get();
+    if (shown == 0 ? !lines : shown == count) return lines;
     for (auto event = Event::kResized; event == Event::kResized;) {
-      screen.show(lines);
+      screen.show(lines ? *lines : Lines{"Error: " + lines.error().text});
       event = screen.wait_until(next);
-      if (event == Event::kQuit) return {};
+      if (event == Event::kQuit) return Lines();
     }
   }
 }
@@ -246,10 +249,10 @@ Outcome<ExitCode> run_top(Context& context) {
   if (context.options.duration("interval") < std::chrono::milliseconds(100))
     return refuse_usage("--interval must be at least 100ms");
   const std::int64_t count = context.options.number("count");
-  if (context.is_piped_by_default() && !context.options.is_set("clients"))
-    print_hint(context.io.err, "a terminal also gets the requests of the clients; in a pipe, add --clients");
-  if (!context.io.out_is_terminal) return print_lines(context, count);
-  for (const std::string& line : show_screen(context, count)) context.io.out << printable_text(line) << '\n';
+  TRY_ASSIGN(const Lines last, (context.settings.format == Format::kSimple && is_for_people(context.io.out)
+                                    ? show_screen(context, count)
+                                    : print_lines(context, count)));
+  for (const std::string& line : last) context.io.out << printable_text(line) << '\n';
   return kExitOk;
 }
 
@@ -257,7 +260,8 @@ constexpr std::array kTopOptions = {
     duration_option("interval", "time between two updates", "2s"),
     count_option("count", "N", "exit after N updates (0: never)"),
     OptionSpec{.name = "clients",
-               .help = "also show which clients and keys cause the load (default on a terminal)"},
+               .help = "also show which clients and keys cause the load",
+               .default_value = "true"},
     OptionSpec{.name = "prefixes",
                .help = "also show which prefixes are written most; needs permission to read all keys"},
 };
@@ -265,12 +269,12 @@ constexpr std::array kTopOptions = {
 }  // namespace
 
 extern const CommandList kTopCommand = {Command(
-    run_top, kTextFormat,
+    run_top, kJsonFormats,
     {.name = "top",
      .summary = "Show the load of the cluster and its members",
      .details = "Shows roles, lag, requests, latencies, clients and watchers of all members. On a terminal,\n"
                 "the display is updated in place, and q quits. Otherwise, lines are printed after each\n"
-                "interval.\n\n"
+                "interval. In JSON, each update is one line.\n\n"
                 "--clients needs kvd, and the role root if authentication is enabled. --prefixes\n"
                 "looks at the last 256 revisions.",
      .options = kTopOptions,

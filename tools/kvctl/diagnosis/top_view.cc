@@ -1,9 +1,11 @@
 #include "tools/kvctl/diagnosis/top_view.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <cstdio>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "tools/common/output/text.h"
@@ -12,18 +14,37 @@
 namespace tools::kvctl {
 namespace {
 
-using Row = std::vector<std::string>;
+/// A cell of a table. Its value in JSON is `number`, or else `name`; with neither, it is left out there. In a
+/// heading, `name` is the name of the column in JSON.
+struct Cell {
+  std::string text = "-";
+  std::optional<std::string> name = {};
+  std::optional<double> number = {};
+};
+using Row = std::vector<Cell>;
 
 constexpr std::size_t kRequestsShown = 8;
-constexpr std::string_view kNoValue = "-";
 
-std::string rate_text(double rate) {
-  return format_fixed(rate, rate > 0 && rate < 10 ? 1 : 0);
+Cell name_cell(const std::string& name) {
+  return {printable(name), name};
 }
 
-std::string duration_text(double seconds) {
-  if (seconds >= 1) return format_fixed(seconds, 1) + "s";
-  return format_fixed(seconds * 1000, seconds < 0.01 ? 2 : 0) + "ms";
+Cell count_cell(std::optional<double> count) {
+  return count ? Cell{.text = format_fixed(*count, 0), .number = count} : Cell();
+}
+
+Cell bytes_cell(double bytes) {
+  return {.text = format_bytes(static_cast<std::uint64_t>(std::max(0.0, bytes))), .number = bytes};
+}
+
+Cell rate_cell(double rate) {
+  return {.text = format_fixed(rate, rate > 0 && rate < 10 ? 1 : 0), .number = rate};
+}
+
+Cell duration_cell(double seconds) {
+  return {.text = seconds >= 1 ? format_fixed(seconds, 1) + "s"
+                               : format_fixed(seconds * 1000, seconds < 0.01 ? 2 : 0) + "ms",
+          .number = seconds};
 }
 
 /// Formats the bound of a bucket, which has few digits.
@@ -34,18 +55,36 @@ std::string bound_text(double seconds) {
   return {text, static_cast<std::size_t>(size)};
 }
 
-std::string mean_text(const DurationCounts& durations) {
-  return durations.count > 0 ? duration_text(durations.mean()) : std::string(kNoValue);
+Cell mean_cell(const DurationCounts& durations) {
+  return durations.count > 0 ? duration_cell(durations.mean()) : Cell();
 }
 
 /// Histograms only tell between which bounds a quantile is.
-std::string quantile_text(const DurationCounts& durations, double fraction) {
+Cell quantile_cell(const DurationCounts& durations, double fraction) {
   const auto bound = durations.quantile(fraction);
-  if (!bound) return std::string(kNoValue);
-  if (std::isfinite(*bound)) return "<" + bound_text(*bound);
+  if (!bound) return {};
+  if (std::isfinite(*bound)) return {.text = "<" + bound_text(*bound), .number = bound};
   const auto finite = std::ranges::find_if(durations.buckets.rbegin(), durations.buckets.rend(),
                                            [](const auto& bucket) { return std::isfinite(bucket.first); });
-  return finite == durations.buckets.rend() ? std::string(kNoValue) : ">" + bound_text(finite->first);
+  if (finite == durations.buckets.rend()) return {};
+  return {.text = ">" + bound_text(finite->first), .number = finite->first};
+}
+
+/// Writes the rows below the heading as an array of objects.
+void write_table(JsonWriter& json, const std::vector<Row>& rows) {
+  json.begin_array();
+  for (auto row = rows.begin() + 1; row != rows.end(); ++row) {
+    json.begin_object();
+    for (std::size_t i = 0; i < row->size(); ++i) {
+      const std::string column = rows.front()[i].name.value_or("");
+      const auto& [text, name, number] = (*row)[i];
+      if (name) json.member(column, *name);
+      if (number && std::isfinite(*number))
+        json.key(column).real(*number, std::floor(*number) < *number ? 6 : 0);
+    }
+    json.end_object();
+  }
+  json.end_array();
 }
 
 /// Aligns the first `left` columns to the left and the others to the right. Short rows end early.
@@ -58,13 +97,13 @@ std::vector<std::string> with_table(std::vector<std::string> lines, const std::v
     widths.resize(std::max(widths.size(), row.size()));
     // The last cell of a short row does not determine the width of its column.
     const std::size_t cells = row.size() == rows.front().size() ? row.size() : row.size() - 1;
-    for (std::size_t i = 0; i < cells; ++i) widths[i] = std::max(widths[i], row[i].size());
+    for (std::size_t i = 0; i < cells; ++i) widths[i] = std::max(widths[i], row[i].text.size());
   }
   for (const Row& row : rows) {
     std::string& line = lines.emplace_back();
     for (std::size_t i = 0; i < row.size(); ++i) {
-      const std::string padding(widths[i] - std::min(widths[i], row[i].size()), ' ');
-      line += (i == 0 ? "" : "  ") + (i < left ? row[i] + padding : padding + row[i]);
+      const std::string padding(widths[i] - std::min(widths[i], row[i].text.size()), ' ');
+      line += (i == 0 ? "" : "  ") + (i < left ? row[i].text + padding : padding + row[i].text);
     }
     line.erase(line.find_last_not_of(' ') + 1);
   }
@@ -109,24 +148,20 @@ bool is_unary(const MetricSeries& series) {
 }
 
 Row member_row(const ClusterReport& before, const MemberReport& member, double seconds) {
-  if (!member.status) return {printable(member.name()), "does not respond: " + printable(member.problem)};
+  if (!member.status)
+    return {name_cell(member.name()), {"does not respond: " + printable(member.problem), member.role()}};
   const MemberActivity change(before, member, seconds);
-  const auto number = [&](std::string_view name) {
-    const auto value = member.metrics.sum(name);
-    return value ? format_fixed(*value, 0) : std::string(kNoValue);
-  };
   const DurationCounts requests = change.durations("grpc_server_handling_seconds", is_unary);
-  return {printable(member.name()),
-          member.role(),
-          std::to_string(missing_entries(before, member)),
-          change.is_known() ? rate_text(change.rate("grpc_server_handled_total", is_unary))
-                            : std::string(kNoValue),
-          mean_text(requests),
-          quantile_text(requests, 0.99),
-          quantile_text(change.durations("etcd_disk_wal_fsync_duration_seconds"), 0.99),
-          format_bytes(static_cast<std::uint64_t>(std::max<std::int64_t>(0, member.status->dbsize()))),
-          number("kvd_client_connections"),
-          number("etcd_debugging_mvcc_watcher_total")};
+  return {name_cell(member.name()),
+          name_cell(member.role()),
+          count_cell(static_cast<double>(missing_entries(before, member))),
+          change.is_known() ? rate_cell(change.rate("grpc_server_handled_total", is_unary)) : Cell(),
+          mean_cell(requests),
+          quantile_cell(requests, 0.99),
+          quantile_cell(change.durations("etcd_disk_wal_fsync_duration_seconds"), 0.99),
+          bytes_cell(static_cast<double>(member.status->dbsize())),
+          count_cell(member.metrics.sum("kvd_client_connections")),
+          count_cell(member.metrics.sum("etcd_debugging_mvcc_watcher_total"))};
 }
 
 /// A method of a service, and how often it was called at all members, per second.
@@ -171,14 +206,9 @@ Row method_row(const ClusterReport& before, const ClusterReport& now, double sec
                       .durations("grpc_server_handling_seconds",
                                  [&](const MetricSeries& series) { return method.counts(series); }));
   }
-  return {method.service.substr(method.service.rfind('.') + 1) + "/" + method.method, rate_text(method.calls),
-          rate_text(method.failures), mean_text(durations), quantile_text(durations, 0.99)};
-}
-
-/// Keeps the lines of the overview within 100 columns.
-std::string shortened(const std::string& text, std::size_t size) {
-  const std::string shown = printable(text);
-  return shown.size() <= size ? shown : printable(shown.substr(0, size - 3)) + "...";
+  return {name_cell(method.service.substr(method.service.rfind('.') + 1) + "/" + method.method),
+          rate_cell(method.calls), rate_cell(method.failures), mean_cell(durations),
+          quantile_cell(durations, 0.99)};
 }
 
 }  // namespace
@@ -195,88 +225,104 @@ std::vector<PrefixShare> busiest_prefixes(std::span<const std::string> keys, std
   return shares;
 }
 
-std::vector<std::string> top_lines(const ClusterReport& before, const ClusterReport& now) {
+std::vector<std::string> top_lines(const ClusterReport& before, const ClusterReport& now, JsonWriter& json) {
   const double seconds = std::chrono::duration<double>(now.time - before.time).count();
   const MemberReport* leader = now.leader();
   std::string summary = std::to_string(now.members.size()) +
                         (now.members.size() == 1 ? " member" : " members") +
-                        (leader == nullptr ? ", no leader" : ", leader " + shortened(leader->name(), 26)) +
+                        (leader == nullptr ? ", no leader" : ", leader " + printable(leader->name())) +
                         ", revision " + std::to_string(now.revision());
+  if (leader != nullptr) json.member("leader", leader->name());
+  json.key("revision").number(now.revision());
   if (seconds > 0) {
     const auto revisions = static_cast<double>(std::max<std::int64_t>(0, now.revision() - before.revision()));
-    summary += ", " + rate_text(revisions / seconds) + " writes/s";
+    summary += ", " + rate_cell(revisions / seconds).text + " writes/s";
+    json.key("writes_per_second").real(revisions / seconds, 1);
   }
+  json.strings("alarms", now.alarms,
+               [](const auto& one) { return etcdserverpb::AlarmType_Name(one.alarm()); });
   for (const auto& alarm : now.alarms) {
     const std::string text = ", alarm " + etcdserverpb::AlarmType_Name(alarm.alarm());
     if (!summary.contains(text)) summary += text;
   }
-  std::vector<Row> members{
-      {"MEMBER", "ROLE", "LAG", "REQ/S", "MEAN", "P99", "FSYNC", "SIZE", "CLIENTS", "WATCHES"}};
+  std::vector<Row> members{{{"MEMBER", "name"},
+                            {"ROLE", "role"},
+                            {"LAG", "lag"},
+                            {"REQ/S", "per_second"},
+                            {"MEAN", "mean_seconds"},
+                            {"P99", "p99_seconds"},
+                            {"FSYNC", "fsync_seconds"},
+                            {"SIZE", "bytes"},
+                            {"CLIENTS", "clients"},
+                            {"WATCHES", "watches"}}};
   for (const MemberReport& member : now.members) members.push_back(member_row(before, member, seconds));
   const auto lines = with_table({summary}, members, 2);
-  std::vector<Row> requests{{"REQUEST", "REQ/S", "ERRORS/S", "MEAN", "P99"}};
+  std::vector<Row> requests{{{"REQUEST", "request"},
+                             {"REQ/S", "per_second"},
+                             {"ERRORS/S", "errors_per_second"},
+                             {"MEAN", "mean_seconds"},
+                             {"P99", "p99_seconds"}}};
   for (const MethodRate& method : method_rates(before, now, seconds)) {
     if (requests.size() <= kRequestsShown) requests.push_back(method_row(before, now, seconds, method));
   }
+  write_table(json.key("members"), members);
+  write_table(json.key("requests"), requests);
   return requests.size() == 1 ? lines : with_table(lines, requests, 1);
 }
 
-std::vector<std::string> overview_lines(const ClusterReport& before, const ClusterReport& now) {
-  std::vector<Row> rows{{"MEMBER", "ID", "ROLE", "VERSION", "LAG", "SIZE"}};
-  for (const MemberReport& member : now.members) {
-    Row& row = rows.emplace_back(Row{shortened(member.name(), 23), id_text(member.member.id())});
-    if (!member.status) {
-      row.push_back(member.role());
-      continue;
-    }
-    const auto& builds = member.metrics.series("kvd_build_info");
-    const std::string version =
-        builds.empty() ? "etcd " + member.status->version()
-                       : "kvd " + builds.front().label("version") + " " + builds.front().label("commit");
-    row.insert(
-        row.end(),
-        {member.role(), shortened(version, 18), std::to_string(missing_entries(before, member)),
-         format_bytes(static_cast<std::uint64_t>(std::max<std::int64_t>(0, member.status->dbsize())))});
-  }
-  return with_table({top_lines(now, now).front()}, rows, 4);
-}
-
-std::vector<std::string> client_lines(const std::vector<kvd::RecentLoadResponse>& members) {
+std::vector<std::string> client_lines(const std::vector<kvd::RecentLoadResponse>& members, JsonWriter& json) {
   struct Rates {
     double requests = 0;
     double bytes = 0;
     double busy = 0;  // seconds per second
   };
-  std::map<Row, Rates> sums;
+  using Source = std::array<std::string, 4>;  // client, user, method and prefix
+  std::map<Source, Rates> sums;
   for (const kvd::RecentLoadResponse& member : members) {
     const double seconds = static_cast<double>(std::max<std::uint64_t>(member.microseconds(), 1)) / 1e6;
     for (const kvd::LoadShare& share : member.shares()) {
-      Rates& sum = sums[share.method().empty() ? Row{"(others)", "", "", ""}
-                                               : Row{printable(share.client()),
-                                                     share.user().empty() ? "-" : printable(share.user()),
-                                                     printable(share.method()), quote(share.prefix())}];
+      Rates& sum =
+          sums[share.method().empty() ? Source()
+                                      : Source{share.client(), share.user(), share.method(), share.prefix()}];
       sum.requests += static_cast<double>(share.requests()) / seconds;
       sum.bytes += static_cast<double>(share.bytes()) / seconds;
       sum.busy += static_cast<double>(share.microseconds()) / 1e6 / seconds;
     }
   }
-  std::vector<std::pair<Row, Rates>> sorted(sums.begin(), sums.end());
+  std::vector<std::pair<Source, Rates>> sorted(sums.begin(), sums.end());
   std::ranges::stable_sort(sorted, std::ranges::greater(), [](const auto& one) { return one.second.busy; });
   sorted.resize(std::min(sorted.size(), kRequestsShown));
-  std::vector<Row> rows{{"CLIENT", "USER", "REQUEST", "KEYS", "REQ/S", "BYTES/S", "MEAN"}};
-  for (auto& [row, rates] : sorted) {
-    row.insert(row.end(), {rate_text(rates.requests), format_bytes(static_cast<std::uint64_t>(rates.bytes)),
-                           duration_text(rates.busy / rates.requests)});
+  std::vector<Row> rows{{{"CLIENT", "client"},
+                         {"USER", "user"},
+                         {"REQUEST", "request"},
+                         {"KEYS", "prefix"},
+                         {"REQ/S", "per_second"},
+                         {"BYTES/S", "bytes_per_second"},
+                         {"MEAN", "mean_seconds"}}};
+  for (const auto& [source, rates] : sorted) {
+    const auto& [client, user, method, prefix] = source;
+    Row row = method.empty() ? Row{{"(others)"}, {""}, {""}, {""}}
+                             : Row{name_cell(client),
+                                   user.empty() ? Cell() : name_cell(user),
+                                   name_cell(method),
+                                   {quote(prefix), prefix}};
+    row.insert(row.end(), {rate_cell(rates.requests), bytes_cell(rates.bytes),
+                           duration_cell(rates.busy / rates.requests)});
     rows.push_back(std::move(row));
   }
+  write_table(json.key("clients"), rows);
   return with_table({}, rows, 4);
 }
 
-std::vector<std::string> prefix_lines(const Outcome<std::vector<PrefixShare>>& prefixes) {
-  if (!prefixes) return {"", "PREFIX: " + prefixes.error().text};
-  std::vector<Row> rows{{"PREFIX", "WRITES"}};
+std::vector<std::string> prefix_lines(const Outcome<std::vector<PrefixShare>>& prefixes, JsonWriter& json) {
+  if (!prefixes) {
+    json.member("prefixes_error", prefixes.error().text);
+    return {"", "PREFIX: " + prefixes.error().text};
+  }
+  std::vector<Row> rows{{{"PREFIX", "prefix"}, {"WRITES", "share"}}};
   for (const auto& [prefix, share] : *prefixes)
-    rows.push_back({quote(prefix), format_fixed(share * 100, 0) + "%"});
+    rows.push_back({{quote(prefix), prefix}, {.text = format_fixed(share * 100, 0) + "%", .number = share}});
+  write_table(json.key("prefixes"), rows);
   return with_table({}, rows, 1);
 }
 

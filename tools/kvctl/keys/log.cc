@@ -23,7 +23,9 @@ constexpr std::int64_t kChangesMax = 100'000;
 
 constexpr std::array kLogOwnOptions = {
     count_option("limit", "N", "print at most N versions (0: all)"),
-    OptionSpec{.name = "all", .help = "also print times, deletions, and the versions before them"},
+    OptionSpec{.name = "all",
+               .help = "also print times, deletions, and the versions before them",
+               .default_value = "true"},
     OptionSpec{.name = "prefix", .help = "list the latest changes of all keys that start with KEY"},
 };
 constexpr auto kLogOptions = concat(kLogOwnOptions, kPastStateOptions, kKeyOptions);
@@ -110,6 +112,7 @@ Outcome<ExitCode> log_prefix(const Context& context, const KeyRange& range, std:
   TRY(latest.next());
   TRY_ASSIGN(const auto changes, latest_changes(context.client, range, latest.revision(), limit + 1));
   if (changes.empty()) {
+    if (context.settings.format == Format::kJson) context.io.out << "[]\n";
     if (!hint_at_similar_keys(context, range, revision))
       context.notify("no key with this prefix has changed since the history was last compacted");
     return kExitNo;
@@ -147,7 +150,7 @@ Outcome<ExitCode> run_log(Context& context) {
   TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
   if (is_prefix) return log_prefix(context, prefix_range(key), state.revision);
   const std::int64_t limit = context.options.number("limit");
-  bool all = context.options.is_on("all") || (context.io.out_is_terminal && !context.options.is_set("all"));
+  bool all = context.options.is_on("all");
   etcdserverpb::RangeRequest request;
   request.set_key(key);
   request.set_revision(state.revision);
@@ -188,15 +191,9 @@ Outcome<ExitCode> run_log(Context& context) {
     has_reached_creation = !all && kv.version() == 1;
     request.set_revision(kv.mod_revision() - 1);
   }
+  if (context.settings.format == Format::kJson && printer.count() == 0) context.io.out << "[]\n";
   context.io.out.flush();
   if (!notice.empty()) context.notify(notice);
-  if (has_reached_creation) {
-    print_hint(context.io.err,
-               "the key was created at this revision; versions before an earlier deletion are not shown "
-               "without --all");
-  } else if (!all && !context.options.is_set("all")) {
-    print_hint(context.io.err, "a terminal also gets the times and the deletions; in a pipe, add --all");
-  }
   return exit;
 }
 
@@ -207,16 +204,16 @@ extern const CommandList kLogCommand = {Command(
     {.name = "log",
      .arguments = "KEY",
      .summary = "Print the history of a key, or what has changed lately",
-     .details = "Prints all versions of KEY since it was created, newest first, as far back as the\n"
-                "history has not been compacted. --all is the default on a terminal, and if KEY does\n"
-                "not exist. The exit code is 1 in that case. kvwal grep shows who has made a change.\n"
+     .details = "Prints the versions and deletions of KEY, newest first, as far back as the history has\n"
+                "not been compacted. Exits with code 1 if KEY does not exist. kvwal grep shows who has\n"
+                "made a change.\n"
                 "\n"
                 "With --prefix, lists the latest 20 changes, or as many as --limit, without values.\n"
                 "KEY can then be omitted.",
      .options = kLogOptions,
      .examples = "kvctl log cfg/x --limit 5\n"
                  "kvctl log cfg/ --prefix\n"
-                 "kvctl log cfg/x -w jsonl | jq -r .value",
+                 "kvctl log cfg/x -w jsonl | jq -r '.value // empty'",
      .argument_count = ArgumentCount{.min = 0, .max = 1}})};
 
 }  // namespace tools::kvctl

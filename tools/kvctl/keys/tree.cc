@@ -8,7 +8,6 @@
 #include "libkv/client/pages.h"
 #include "tools/common/keys/key_usage.h"
 #include "tools/common/output/format.h"
-#include "tools/common/output/hint.h"
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
@@ -19,54 +18,22 @@
 namespace tools::kvctl {
 namespace {
 
-constexpr auto kTreeOptions = concat(kDelimiterOption, kPastStateOptions);
+constexpr auto kTreeOptions = concat(kPrefixOption, kDelimiterOption, kPastStateOptions);
 
 struct TreeOptions {
   std::string prefix;
   std::string delimiter;
   PagesOptions keys;       ///< reads the keys below the prefix, without their values
-  std::size_t hidden = 0;  ///< bytes at the beginning of the keys that ls and tree leave out
+  std::size_t hidden = 0;  ///< ls and tree leave out the prefix up to its last delimiter
 };
-
-/// People write a directory without the delimiter at its end, as in a shell.
-Outcome<void> enter_directory(const Context& context, std::int64_t revision, TreeOptions& options) {
-  if (options.prefix.empty() || options.prefix.ends_with(options.delimiter)) return {};
-  const std::string directory = options.prefix + options.delimiter;
-  TRY_ASSIGN(const std::int64_t inside, count_keys(context, prefix_range(directory), revision));
-  if (inside == 0) {
-    const std::size_t parent = options.prefix.rfind(options.delimiter);
-    options.hidden = parent == std::string::npos ? 0 : parent + options.delimiter.size();
-    return {};
-  }
-  // The user may have permission only for the directory.
-  if (count_keys(context, prefix_range(options.prefix), revision).value_or(0) > inside)
-    context.notify("showing " + quote(directory) + "; other keys also begin with " + quote(options.prefix));
-  options.prefix = directory;
-  options.hidden = directory.size();
-  return {};
-}
-
-/// For a person whose pipe does not get what enter_directory() would show.
-void hint_at_directory(const Context& context, std::int64_t revision, const TreeOptions& options) {
-  if (!context.is_piped_by_default() || !shows_hints(context.io.err)) return;
-  if (options.prefix.empty() || options.prefix.ends_with(options.delimiter)) return;
-  const std::string directory = options.prefix + options.delimiter;
-  if (count_keys(context, prefix_range(directory), revision).value_or(0) == 0) return;
-  print_hint(context.io.err,
-             "in a pipe, " + quote(options.prefix) +
-                 " is a prefix; for the directory that a terminal gets, write: " + shell_word(directory));
-}
 
 Outcome<TreeOptions> tree_options(const Context& context) {
   TreeOptions options{.prefix = {}, .delimiter = context.options.text("delim")};
-  if (!context.options.arguments().empty()) options.prefix = context.options.arguments()[0];
+  TRY_ASSIGN(options.prefix, prefix_argument(context.options, 0));
   if (options.delimiter.empty()) return refuse_usage("--delim must not be empty");
   TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
-  options.hidden = options.prefix.size();
-  const Format format = context.settings.format;
-  if (is_for_people(context.io.out) && (format == Format::kSimple || format == Format::kTable))
-    TRY(enter_directory(context, state.revision, options));
-  hint_at_directory(context, state.revision, options);
+  if (const std::size_t parent = options.prefix.rfind(options.delimiter); parent != std::string::npos)
+    options.hidden = parent + options.delimiter.size();
   options.keys = {.range = prefix_range(options.prefix),
                   .revision = state.revision,
                   .keys_only = true,
@@ -241,11 +208,7 @@ Outcome<ExitCode> run_tree(Context& context) {
   return root.children.empty() ? report_no_keys(context, options) : kExitOk;
 }
 
-constexpr std::array kOwnDuOptions = {
-    OptionSpec{.name = "history", .help = "also count older revisions, and keys that were deleted"},
-    count_option("largest", "N", "print the N largest keys instead of directories"),
-};
-constexpr auto kDuOptions = concat(kTreeOptions, kDepthOptions, kOwnDuOptions);
+constexpr auto kDuOptions = concat(kTreeOptions, kDepthOptions, kUsageOptions);
 
 struct KeySize {
   std::uint64_t bytes = 0;  ///< without the key, which KeyUsage adds
@@ -279,7 +242,7 @@ Outcome<ExitCode> run_du(Context& context) {
   const auto visit = [&](const mvccpb::KeyValue& kv) {
     usage.add(kv.key(), kv.value().size(), kv.version());
   };
-  if (context.options.is_on("history")) {
+  if (context.options.is_on("all-revisions")) {
     TRY(add_history(context.client, options.keys.range, options.keys.revision, usage));
   } else {
     TRY(for_each_key(context.client, options.keys, visit));
@@ -292,19 +255,18 @@ Outcome<ExitCode> run_du(Context& context) {
 }  // namespace
 
 extern const CommandList kTreeCommands = {
-    Command(
-        run_ls, kJsonFormats,
-        {.name = "ls",
-         .arguments = "[PREFIX]",
-         .summary = "List keys like the files in a directory",
-         .details = "Treats keys as paths and lists the names directly below PREFIX. Names of\n"
-                    "directories end with the delimiter. Scripts must write it at the end of PREFIX, too.\n"
-                    "Exits with code 1 if no key was found.\n\n"
-                    "In a pipe, --long prints bytes and seconds, separated by tabs.",
-         .options = kLsOptions,
-         .examples = "kvctl ls\n"
-                     "kvctl ls -l app/cfg/\n"
-                     "kvctl ls a. --delim . -w jsonl"}),
+    Command(run_ls, kJsonFormats,
+            {.name = "ls",
+             .arguments = "[PREFIX]",
+             .summary = "List keys like the files in a directory",
+             .details = "Treats keys as paths and lists the names that begin with PREFIX, up to the next\n"
+                        "delimiter. To list a directory, end PREFIX with the delimiter.\n"
+                        "Exits with code 1 if no key was found.\n\n"
+                        "In a pipe, --long prints bytes and seconds, separated by tabs.",
+             .options = kLsOptions,
+             .examples = "kvctl ls\n"
+                         "kvctl ls -l app/cfg/\n"
+                         "kvctl ls a. --delim . -w jsonl"}),
     Command(run_tree, kTextFormat,
             {.name = "tree",
              .arguments = "[PREFIX]",
@@ -318,9 +280,9 @@ extern const CommandList kTreeCommands = {
              .summary = "Print the size and number of keys, by directory",
              .details = "Prints for each directory the size of its keys and values, the number of\n"
                         "keys, and how often these keys have been written since they were created. Only\n"
-                        "--history includes older revisions. Exits with code 1 if no key was found.",
+                        "--all-revisions includes older ones. Exits with code 1 if no key was found.",
              .options = kDuOptions,
              .examples = "kvctl du --depth 1 | sort -n\n"
-                         "kvctl du --history --largest 10 -w table"})};
+                         "kvctl du --all-revisions --largest 10 -w table"})};
 
 }  // namespace tools::kvctl

@@ -3,9 +3,13 @@
 
 #include <algorithm>
 #include <iostream>
+#include <ranges>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "libraft/base/text.h"
+#include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/etcdctl.h"
 #include "tools/kvctl/keys/dropped_ttl.h"
@@ -53,6 +57,22 @@ ChangedKeys changed_by(const TxnRequest& request, const TxnResponse& response) {
   return changed;
 }
 
+/// The server does not say which key of a transaction it has denied, so this lists the first few.
+Failure with_denied_keys(Failure failure, const TxnRequest& request) {
+  constexpr std::size_t kKeysMax = 10;
+  if (!failure.text.ends_with("permission denied")) return failure;
+  std::set<std::string> keys;
+  for (const auto& compare : request.compare()) keys.insert(quote(compare.key()));
+  for (const auto* branch : {&request.success(), &request.failure()}) {
+    // Only one of these is set.
+    for (const RequestOp& op : *branch)
+      keys.insert(quote(op.request_range().key() + op.request_put().key() + op.request_delete_range().key()));
+  }
+  failure.text += "; the transaction has the keys " + raft::joined(keys | std::views::take(kKeysMax), ", ") +
+                  (keys.size() > kKeysMax ? ", and others" : "");
+  return failure;
+}
+
 Outcome<ExitCode> run_txn(Context& context) {
   const bool interactive = context.options.is_on("interactive");
   const auto prompt = [&](std::string_view text) {
@@ -84,7 +104,10 @@ Outcome<ExitCode> run_txn(Context& context) {
   if (implies_range) pause_before_deletion(context);
   const auto idempotency =
       is_read_only(request) ? kv::Idempotency::kIdempotent : kv::Idempotency::kDeduplicated;
-  TRY_ASSIGN(const TxnResponse response, context.client.call(request, {}, idempotency));
+  const auto answer = outcome_of(context.client.call(request, {}, idempotency));
+  if (!answer)
+    return refuse(context.io.follows_etcd ? answer.error() : with_denied_keys(answer.error(), request));
+  const TxnResponse& response = *answer;
   print(context.io.out, style_of(context.settings), response);
   std::vector<std::string> permanent;
   for (const RequestOp& op : response.succeeded() ? request.success() : request.failure()) {

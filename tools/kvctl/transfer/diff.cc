@@ -27,6 +27,7 @@ Outcome<KeySequence> snapshot_side(const ParsedOptions& options, const std::stri
 }
 
 constexpr std::array kDiffOptions = {
+    OptionSpec{.name = "prefix", .help = "optional: PREFIX always matches all keys that start with it"},
     count_option("from-rev", "N", "read the first side as of revision N (0: latest)"),
     OptionSpec{.name = "rev", .placeholder = "N", .alias_of = "from-rev"},
     text_option("from-at", "TIME", "read the first side as of TIME, e.g. \"5 minutes ago\""),

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "libkv/client/pages.h"
+#include "tools/common/keys/key_usage.h"
 #include "tools/common/output/progress.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
@@ -18,14 +19,13 @@ namespace tools::kvctl {
 namespace {
 
 constexpr std::array kExportOwnOptions = {
-    text_option("prefix", "PREFIX", "only keys that start with PREFIX"),
     OptionSpec{.name = "metadata", .help = "include revisions and version; import ignores them"},
     choice_option("format", "FORMAT", "jsonl|dir|env", "jsonl, dir (a file for each key) or env (variables)",
                   "jsonl"),
     text_option("to", "DIR|FILE", "with --format dir or env: replace this directory or file"),
     text_option("allow", "NAMES", "with --format env: also write these variables, e.g. PATH,ENV"),
 };
-constexpr auto kExportOptions = concat(kExportOwnOptions, kPastStateOptions);
+constexpr auto kExportOptions = concat(kPrefixOption, kExportOwnOptions, kPastStateOptions);
 
 /// The times to live with which leases were granted. 0 for those that have ended.
 class GrantedTtls {
@@ -63,10 +63,7 @@ bool exports_to_file() {
 }
 
 Outcome<ExitCode> run_export(Context& context) {
-  const auto& arguments = context.options.arguments();
-  if (!arguments.empty() && context.options.is_set("prefix"))
-    return refuse_usage("PREFIX and --prefix cannot be used together");
-  const std::string prefix = arguments.empty() ? context.options.text("prefix") : arguments[0];
+  TRY_ASSIGN(const std::string prefix, prefix_argument(context.options, 0));
   const std::string format = context.options.text("format");
   if (format != "env" && context.options.is_set("allow")) return refuse_usage("--allow needs --format env");
   if (format != "jsonl") return export_files(context, prefix);
@@ -103,7 +100,7 @@ Outcome<ExitCode> run_export(Context& context) {
                  std::to_string(pages.revision()) + " in " + format_duration(took));
   if (keys > 0) hint_at_neighbours(context, prefix);
   if (keys == 0) hint_at_similar_keys(context, prefix_range(prefix), state.revision);
-  if (keys == 0 && !arguments.empty() && !prefix.empty() && !prefix.ends_with('/')) {
+  if (keys == 0 && !context.options.is_set("prefix") && !prefix.empty() && !prefix.ends_with('/')) {
     return refuse(kExitNo, "no key begins with " + quote(prefix) +
                                "; to export into a file, run: kvctl export > " + shell_word(prefix));
   }

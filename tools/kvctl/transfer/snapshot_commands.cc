@@ -1,5 +1,4 @@
 // snapshot save, snapshot status: backups of a cluster. libkv/snapshot/FORMAT.md describes the format.
-#include <algorithm>
 #include <array>
 #include <filesystem>
 #include <ostream>
@@ -25,19 +24,6 @@ constexpr std::array kSaveOptions = {
                   "kvd"),
 };
 
-/// etcdctl refuses several endpoints, so whoever gives them in one of its ways may expect a snapshot of a
-/// certain member, or of each. kvctl's own settings name a whole cluster, and cause no warning in a nightly
-/// job.
-void warn_of_several_endpoints(const Context& context, const SnapshotSourceChoice& source) {
-  const bool is_typed = std::ranges::any_of(
-      context.cluster_options, [](const std::string& option) { return option.starts_with("--endpoints"); });
-  const std::string& origin = context.options.origin("endpoints");
-  if (context.settings.endpoints.size() < 2 || (!is_typed && origin != "ETCDCTL_ENDPOINTS")) return;
-  const auto& chosen = source.settings.endpoints;
-  context.notify("warning: " + origin + " has several endpoints, and the snapshot comes only from " +
-                 (chosen.size() == 1 ? chosen.front().text : "one of them"));
-}
-
 Outcome<ExitCode> run_save(Context& context) {
   const std::string& path = context.options.arguments()[0];
   // A container image has kvctl under the name etcdctl, for existing backup jobs.
@@ -46,7 +32,6 @@ Outcome<ExitCode> run_save(Context& context) {
   AtomicFile file(path);
   TRY(file.open(context.settings.quiet));
   TRY_ASSIGN(const SnapshotSourceChoice source, choose_snapshot_source(context.client));
-  warn_of_several_endpoints(context, source);
   // etcd's procedures save a snapshot of a cluster without a quorum, or with an alarm.
   std::error_code ignored;
   const bool may_be_stale =
@@ -117,9 +102,7 @@ extern const CommandList kSnapshotCommands = {
                     "kvctl does not replace a snapshot that has a higher revision.\n"
                     "\n"
                     "Use kvsnap to read a snapshot and to restore a cluster from it. Snapshots with\n"
-                    "--format etcd can also be restored with etcd's tools.\n\n"
-                    "With several endpoints in --endpoints or ETCDCTL_ENDPOINTS, kvctl says on standard\n"
-                    "error which one it has used.",
+                    "--format etcd can also be restored with etcd's tools.",
          .options = kSaveOptions,
          .examples = "kvctl snapshot save backup.snap\n"
                      "kvsnap restore backup.snap --data-dir /var/lib/kvd\n"

@@ -145,7 +145,7 @@ void LeaseRenewer::ask(Renewal& renewal, std::size_t index, std::shared_ptr<rpc:
   if (channel) route.connection.emplace(client_, index, std::move(channel));
   const auto send = [this, &renewal, &route, index](const Until& end) {
     Answer answer = send_renewal(*route.connection, client_.settings(), renewal.lease, end);
-    // A member recognizes by the connection that a client keeps coming back, and then stops redirecting it.
+    // The connection to a member that has sent the client elsewhere is sound.
     if (!answer.outcome && !answer.is_redirect) route.connection.reset();
     renewal.record(index, std::move(answer));
   };

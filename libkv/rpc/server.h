@@ -140,6 +140,9 @@ class ServerCall {
   /// HTTP/2's REFUSED_STREAM instead. gRPC libraries then repeat it once by themselves, and report a second
   /// refusal as Unavailable, with a text of their own.
   virtual void finish_for_retry(Status status) { finish(std::move(status)); }
+  /// Unless this call has had a response, its connection takes no further calls, and the client is told after
+  /// `pause` to open a new one. Calls that are open go on.
+  virtual void retire_connection(std::chrono::milliseconds /*pause*/) {}
 
   /// Optional. The handler can set it, and it is called when the call ends, both on the connection's thread.
   std::function<void(const ServerCall&, const CallEnd&)> on_end;

@@ -87,7 +87,7 @@ class Member final : public ReplicaServer,
                  {.view = [this] { return local_view(); },
                   .has_leader = [this] { return has_leader(); },
                   .has_diverged = [this] { return has_diverged(); },
-                  .expects_comebacks = [this] { return gate_.expects_comebacks(); }}),
+                  .clients_may_return = [this] { return gate_.clients_may_return(); }}),
         leases_(lease_options(options), forwarding_options(options, kLeaseRequestsMax), *this,
                 machine().leases(), [this] { driver_->wake(); }),
         versions_(options.supported_version, *this, [this] { return machine().command_version(); }),
@@ -338,7 +338,8 @@ class Member final : public ReplicaServer,
                      .seed = options_.first_sequence,
                      .observe = [this] { return observe(); },
                      .changed = std::bind_front(&HealthMonitor::report_outage, &health_),
-                     .is_alone = [this] { return members().size() == 1; }}};
+                     .is_alone = [this] { return members().size() == 1; },
+                     .is_learner = [this] { return is_learner(); }}};
   using enum ComponentMessageKind;
   /// All components, in the order in which they are notified, with the peer messages that they receive. The
   /// clients of writes are answered last, because they then rely on what the comments say. The order of the

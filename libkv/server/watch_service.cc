@@ -165,7 +165,7 @@ void WatchService::end_batch(const ReadView& view, CollectedChanges collected) {
 void WatchService::announce_compaction(Clock::time_point now) {
   if (!unannounced_) return;
   const bool is_awaited =
-      has_moved_streams_ && callbacks_.expects_comebacks && callbacks_.expects_comebacks();
+      has_moved_streams_ && callbacks_.clients_may_return && callbacks_.clients_may_return();
   if (is_awaited && now < compacted_at_ + kCompactedHistoryTimeMax) return;
   has_moved_streams_ = is_awaited;
   hub_.compacted(*std::exchange(unannounced_, std::nullopt));

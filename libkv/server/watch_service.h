@@ -28,7 +28,7 @@ struct WatchServiceCallbacks {
   std::function<bool()>
       has_diverged;  ///< whether the state of this member has diverged; its changes are then not sent
   /// Whether clients that were sent elsewhere may still come back (ServingGate). May be null.
-  std::function<bool()> expects_comebacks = nullptr;
+  std::function<bool()> clients_may_return = nullptr;
 };
 
 /// The maximum size of the applied changes that wait to be sent, in bytes. Above it, changes are dropped, and

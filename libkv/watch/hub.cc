@@ -194,7 +194,7 @@ void Hub::tick(Clock::time_point now, bool has_leader) {
   const auto passed =
       std::min<Clock::duration>(now - std::exchange(leader_checked_at_, now), options_.election_timeout);
   leaderless_for_ = has_leader ? Clock::duration() : leaderless_for_ + passed;
-  if (leaderless_for_ < options_.election_timeout * 5 / 2) return;
+  if (leaderless_for_ < kLeaderlessTimeouts * options_.election_timeout) return;
   leaderless_for_ = {};
   for (auto next = streams_.begin(); next != streams_.end();) {
     const HubStream& stream = (next++)->second;

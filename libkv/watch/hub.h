@@ -57,7 +57,7 @@ struct HubOptions {
   WatchLimits limits;
   /// Time between two progress notifications of a stream. Up to a tenth of it is added at random.
   std::chrono::milliseconds progress_interval{600000};
-  /// A stream that requires a leader ends if there is none for 2.5 election timeouts.
+  /// A stream that requires a leader ends if there is none for kLeaderlessTimeouts.
   std::chrono::milliseconds election_timeout{1000};
   std::uint64_t seed = 1;
 };

@@ -64,10 +64,12 @@ struct WatchCanceled {
   std::string reason = {};  ///< if the watch is no longer permitted: what WatchSink::refusal() has returned
 };
 
+/// In election timeouts. etcd takes three to five from the leader's last heartbeat.
+inline constexpr int kLeaderlessTimeouts = 4;
+
 /// Why a stream has ended without being closed by its owner.
 enum class WatchEnd : std::uint8_t {
-  kNoLeader,     ///< there was no leader for 2.5 election timeouts, and the stream was opened with
-                 ///< `needs_leader`
+  kNoLeader,     ///< there was no leader for kLeaderlessTimeouts, and the stream has `needs_leader`
   kStopped,      ///< this member stops, or does not serve requests any more
   kStorageError  ///< the history cannot be read from disk
 };

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """etcd's Go client and a member that it can reach, but that cannot serve.
 
-The client leaves such a member if it has another endpoint. If it has none, it fares as with release 0.5.0, which passes the class
-NoBetterEndpoint. KVD_TEST_OUTAGES adds the long forms, and KVD_TEST_GO_CLIENT selects another version of the client.
+The client leaves such a member if it has another endpoint. If it has none, it waits, as it does with etcd.
+KVD_TEST_OUTAGES adds the long forms, and KVD_TEST_GO_CLIENT selects another version of the client.
 """
 
 import itertools
@@ -30,6 +30,7 @@ TTL = 10 if IS_LONG else 15  # seconds; the short form must also hold on an over
 TOKEN_TTL = 3
 LOCK, UNLOCK = "/v3lockpb.Lock/Lock", "/v3lockpb.Lock/Unlock"
 CAMPAIGN, RESIGN = "/v3electionpb.Election/Campaign", "/v3electionpb.Election/Resign"
+RANGE_STREAM = "/etcdserverpb.KV/RangeStream"
 LOGIN = {"method": "/etcdserverpb.Auth/Authenticate", "body": wire.bytes_field(1, b"root") + wire.bytes_field(2, b"root")}
 NUMBERS = itertools.count()
 
@@ -69,7 +70,6 @@ class Calls:
         self.test.assertEqual(self.go.call("delete", key).version, 1, "keys deleted")
 
     def equal_writes(self):
-        """A member must not take these for the retries of one call."""
         key = unique("equal")
         for write in [self.go.begin("put", key) for _ in range(90)]:
             write.result()
@@ -163,6 +163,7 @@ class AllEndpoints(GoTest):
         writer.call("lock", "wanted", lease=rival)
         wanted = go.begin("lock", "wanted", lease=lease)
         watcher = self.connect(member)  # makes no calls, so nothing renews its token
+        requiring = watcher.open("watch", "requiring", requireleader=True)
         watches = Watches(watcher, writer)
         for client in (go, watcher):
             client.call("endpoints", endpoints=self.endpoints(self.members))
@@ -174,6 +175,7 @@ class AllEndpoints(GoTest):
             Calls(self, go, lease).run(rounds=4)
             watches.write()
             watches.expect()
+            requiring.expect_events([writer.call("put", "requiring").revision])
             self.assertEqual(wanted.replies, [])
             writer.call("release", "wanted", lease=rival)
             wanted.result()
@@ -280,6 +282,42 @@ class AllEndpoints(GoTest):
                 watches.write()
                 watches.expect()
 
+    @on_demand
+    def test_leases_with_two_endpoints_and_a_password(self):
+        self.start(user="root")
+        member, sessions = self.follower(), []
+        for calls in range(2):
+            go = self.connect(member)
+            sessions.append(go.open("session", ttl=TTL))
+            go.call("endpoints", endpoints=self.endpoints([member, self.leader()]))
+            for _ in range(calls):
+                go.call("get", "other")
+        with cut_off(self.network, member):
+            self.let_notice(member)
+            for session in sessions * 2:
+                session.wait_for_another()
+
+    @on_demand
+    def test_streams_that_begin_long_after_a_member_was_cut_off(self):
+        self.start(user="root")
+        member = self.follower()
+        writer = self.connect(*self.network.others(member))
+        clients = [self.connect(*endpoints) for endpoints in ([member, self.leader()], self.members) * 5]
+        for number, go in enumerate(clients):
+            for _ in range(number):
+                go.call("get", "other")  # shifts the round robin
+        with cut_off(self.network, member):
+            time.sleep(10)
+            lists = [go.begin("stream", method=RANGE_STREAM, body=wire.bytes_field(1, b"other")) for go in clients]
+            for one in lists:
+                one.result()
+            watches = [go.open("watch", "late", requireleader=True) for go in clients]
+            sessions = [go.open("session", ttl=TTL) for go in clients]
+            revision = writer.call("put", "late").revision
+            for watch, session in zip(watches, sessions, strict=True):
+                watch.expect_events([revision])
+                session.wait_for_another()
+
 
 class NoBetterEndpoint(GoTest):
     has_range_stream = True
@@ -290,7 +328,7 @@ class NoBetterEndpoint(GoTest):
                  go.begin("grant", ttl=600), go.begin("renew", lease=lease), go.begin("ttl", lease=lease),
                  go.begin("invoke", method=LOCK, body=lock_request(unique("lock"), lease))]
         if self.has_range_stream:  # the client does not retry it
-            calls.append(go.begin("stream", method="/etcdserverpb.KV/RangeStream", body=wire.bytes_field(1, b"other")))
+            calls.append(go.begin("stream", method=RANGE_STREAM, body=wire.bytes_field(1, b"other")))
         if self.user:
             calls.append(go.begin("invoke", **LOGIN))
         return calls
@@ -459,11 +497,14 @@ class NoBetterEndpoint(GoTest):
         watchers, calls = [self.connect(member) for _ in clients], []
         all_watches = [Watches(watcher, clients[0]) for watcher in watchers]
         watchers[1].call("endpoints", endpoints=self.endpoints(self.members))
+        requiring = [self.connect(*endpoints).open("watch", "other", requireleader=True) for endpoints in ([member], self.members)]
         with self.without_quorum(member):
+            self.let_notice(member)
             for _ in range(3):
                 for go in clients:
-                    calls += [go.begin("get", "other"), go.begin("members"), go.begin("ttl", lease=lease)]
+                    calls += [go.begin("get", "other"), go.begin("members"), go.begin("ttl", lease=lease), go.begin("put", "other")]
                 time.sleep(20)
+            self.assertEqual([watch.replies[-1].error for watch in requiring], ["etcdserver: no leader"] * 2)
         for call in calls:
             call.result()
         for watches in all_watches:

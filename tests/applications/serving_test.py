@@ -13,6 +13,7 @@ import sys
 import time
 import unittest
 from contextlib import closing, suppress
+from dataclasses import replace
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
@@ -26,6 +27,7 @@ from go_application import GoApplication
 from member_faults import SMALL_PACKET_BYTES, cut_off, hung_disk
 from mounts import enter_namespace
 from outages import GO_ELSEWHERE, LARGE, OutageTest, cannot_serve, on_demand
+from ports import free_port
 from waiting import wait_until
 from watch_stream import WatchStream
 
@@ -113,6 +115,23 @@ class Reports(ServingTest):
     def test_a_member_that_is_cut_off(self):
         self.is_reported(cut_off)
 
+    def test_a_learner_does_not_serve_until_it_is_promoted(self):
+        with Cluster("kvd", 1) as cluster, Api(cluster.servers[0].endpoint) as voter:
+            first, port = cluster.servers[0], free_port()
+            url = f"http://127.0.0.1:{port}"
+            added = voter.raw("/etcdserverpb.Cluster/MemberAdd", wire.bytes_field(1, url.encode()) + wire.int_field(2, 1), 60)
+            learner = replace(first, name="learner", directory=cluster.directory / "learner", client_port=free_port(), peer_port=port,
+                              initial_cluster=f"{first.initial_cluster},learner={url}", flags=("--initial-cluster-state=existing",))
+            cluster.servers.append(learner.start())
+            with Api(learner.endpoint) as api:
+                wait_until(lambda: succeeds(lambda: api.range(b"k", serializable=True)), "the learner has a state")
+                self.assertEqual(api.raw("/grpc.health.v1.Health/Check", SERVICE, 60), NOT_SERVING)
+                changes = api.channel.unary_stream("/grpc.health.v1.Health/Watch", identity, identity)(SERVICE, timeout=300)
+                self.assertEqual(next(changes), NOT_SERVING)
+                promotion = wire.int_field(1, dict(wire.decode(dict(wire.decode(added))[2]))[1])
+                wait_until(lambda: succeeds(lambda: voter.raw("/etcdserverpb.Cluster/MemberPromote", promotion, 60)), "it is promoted")
+                self.assertIn(SERVING, changes)
+
     @on_demand
     def test_a_member_whose_disk_hangs(self):
         self.is_reported(hung_disk)
@@ -159,6 +178,7 @@ class OtherCalls(ServingTest):
             self.assertEqual([call.code() for call in waiting], [grpc.StatusCode.DEADLINE_EXCEEDED] * 2)
 
             self.assertEqual(go.call("get", "k", serializable=True, revision=revision).value, "before")
+            go.open("watch", "k", revision=revision).expect_events([revision])
             self.assertEqual(go.call("status").member, api.status(60).header.member_id)
             for op in ("put", "get", "watch"):
                 self.assertEqual(go.begin(op, "k", requireleader=True).outcome().error, "etcdserver: no leader", op)

@@ -57,15 +57,17 @@ void read_as_admin(AuthContext context, const CallPtr& call, Answer answer) {
             });
 }
 
-/// The Go client logs in before it resumes a watch, and gives the watch up if its last attempt ends with one
-/// of etcd's errors, even a timeout. A token that nobody has received is no effect.
+/// The Go client logs in before it resumes a watch, and gives the watch up if the login ends with one of
+/// etcd's errors, even a timeout. That also happens when all clients log in after an outage, and some wait
+/// too long for their turn. A token that nobody has received is no effect, so the client is made to try
+/// again.
 rpc::Status status_of_failed_login(AuthContext context, const rpc::ServerCall& call,
                                    const AuthRefusal& refusal) {
   const rpc::Status status = status_of(refusal);
   const ServingGate* const gate = gate_for(context, call);
-  const bool is_outage =
-      status.code == rpc::Code::kUnavailable && gate != nullptr && gate->verdict().cannot_serve();
-  return is_outage ? status_of(errors::kGoElsewhere) : status;
+  if (status.code != rpc::Code::kUnavailable || gate == nullptr) return status;
+  const bool repeats_timeouts = attempt_of(call).retries == CallAttempt::Retries::kUntilServed;
+  return repeats_timeouts && !gate->verdict().cannot_serve() ? status : status_of(errors::kGoElsewhere);
 }
 
 /// Hashes `password` and calls `ready(hash)` on the call's thread. Hashing is more expensive than any other
@@ -147,8 +149,7 @@ void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthenticateR
     response.set_token(*token);
     reply(call, response);
   };
-  context.logins().authenticate(std::move(credentials),
-                                unless_rerouted(context, call, answer, request.name()));
+  context.logins().authenticate(std::move(credentials), unless_rerouted(context, call, answer));
 }
 
 void serve(AuthContext context, const CallPtr& call, etcdserverpb::AuthUserAddRequest& request) {

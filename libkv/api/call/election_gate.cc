@@ -5,16 +5,22 @@
 #include <utility>
 
 #include "libkv/api/call/errors.h"
+#include "libkv/api/call/rerouting.h"
 
 namespace kv::api {
 namespace {
 
-bool requires_leader(const rpc::ServerCall& call) {
-  return rpc::find(call.metadata(), "hasleader") == "true";
-}
-
 bool lacks_required_leader(CallContext context, const rpc::ServerCall& call) {
   return !context.state().has_leader() && requires_leader(call);
+}
+
+/// Calls `go_on` when the call can begin, or is due for its error. The client may be sent elsewhere instead.
+void await_leader(CallContext context, const rpc::CallPtr& call, std::size_t bytes,
+                  const std::function<void()>& go_on) {
+  ServingGate* const gate = gate_for(context, *call);
+  if (gate == nullptr) return context.state().await_election(go_on);
+  if (gate->verdict().serves()) gate->update();  // the leader was lost just now
+  gate->admit(attempt_of(*call, bytes), go_on, answer_elsewhere(call));
 }
 
 /// Lets the messages of a stream wait until it is opened. Thread: that of the connection.
@@ -23,7 +29,7 @@ class HeldStream final : public rpc::StreamHandler {
   HeldStream(CallContext context, const rpc::CallPtr& call, const rpc::StreamFactory& factory)
       : call_(call), factory_(factory) {
     call->pause_requests(true);
-    context.state().await_election([call, weak = std::weak_ptr(self_)] {
+    await_leader(context, call, 0, [call, weak = std::weak_ptr(self_)] {
       call->post_urgent([weak] {
         if (const auto self = weak.lock()) (*self)->open();
       });
@@ -62,10 +68,11 @@ class HeldStream final : public rpc::StreamHandler {
 
 LeaderWatch end_without_leader(CallContext context, const rpc::CallPtr& call) {
   if (!requires_leader(*call)) return nullptr;
-  auto watch =
-      std::make_shared<const std::function<void()>>([call] { call->finish(status_of(errors::kNoLeader)); });
+  const std::function<void()> fail = [call] { call->finish(status_of(errors::kNoLeader)); };
+  auto watch = std::make_shared<const std::function<void()>>(
+      gate_for(context, *call) != nullptr ? answer_elsewhere(call) : fail);
   context.state().on_leader_lost(watch);
-  if (!context.state().has_leader()) (*watch)();
+  if (!context.state().has_leader()) fail();
   return watch;
 }
 
@@ -73,8 +80,9 @@ rpc::UnaryHandler after_election(CallContext context, rpc::UnaryHandler handler)
   return [context, handler = std::move(handler)](const rpc::CallPtr& call, std::string_view request) {
     if (!lacks_required_leader(context, *call)) return handler(call, request);
     const auto held = std::make_shared<const std::string>(request);  // tasks are copied
-    context.state().await_election(
-        [&handler, call, held] { call->post_urgent([&handler, call, held] { handler(call, *held); }); });
+    await_leader(context, call, request.size(), [&handler, call, held] {
+      call->post_urgent([&handler, call, held] { handler(call, *held); });
+    });
   };
 }
 

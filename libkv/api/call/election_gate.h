@@ -7,7 +7,8 @@
 
 namespace kv::api {
 
-/// Both return a handler that runs the given one after KvServer::await_election(), if the call requires it.
+/// Both return a handler that runs the given one after KvServer::await_election(), if the call requires it. A
+/// call that may be sent elsewhere waits at the gate instead (rerouting.h).
 rpc::UnaryHandler after_election(CallContext context, rpc::UnaryHandler handler);
 rpc::StreamFactory streams_after_election(CallContext context, rpc::StreamFactory factory);
 

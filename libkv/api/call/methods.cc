@@ -157,109 +157,100 @@ void add_stream(const Method& method, rpc::Server& server, const Context& contex
 
 /// One request and one response: serve().
 template <Steps kSteps = Steps::kDecodeAndCheck, class Request, class Response>
-constexpr Method unary(RpcMethod<Request, Response> name, Access access, std::string_view route = {},
-                       LearnerPolicy learners = LearnerPolicy::kRefuse) {
-  return {name, access, route, learners, add_unary<kSteps, Request>};
+constexpr Method unary(RpcMethod<Request, Response> name, Access access, Rerouting rerouting,
+                       std::string_view route = {}, LearnerPolicy learners = LearnerPolicy::kRefuse) {
+  return {name, access, rerouting, route, learners, add_unary<kSteps, Request>};
 }
 
 /// One request, and serve_stream() or serve_until_end().
 template <Steps kSteps = Steps::kCheckAndDecode, class Request, class Response>
-constexpr Method server_stream(RpcMethod<Request, Response> name, Access access, std::string_view route = {},
-                               LearnerPolicy learners = LearnerPolicy::kRefuse) {
-  return {name, access, route, learners, add_stream<ServerStream<kSteps, Request>::open>};
+constexpr Method server_stream(RpcMethod<Request, Response> name, Access access, Rerouting rerouting,
+                               std::string_view route = {}, LearnerPolicy learners = LearnerPolicy::kRefuse) {
+  return {name, access, rerouting, route, learners, add_stream<ServerStream<kSteps, Request>::open>};
 }
 
 /// Calls are handled by the object that `kOpen` creates.
 template <auto kOpen>
-constexpr Method stream(std::string_view name, Access access, std::string_view route = {},
-                        LearnerPolicy learners = LearnerPolicy::kRefuse) {
-  return {name, access, route, learners, add_stream<kOpen>};
-}
-
-/// A member that cannot serve sends such a call elsewhere; see Rerouting.
-constexpr Method reading(Method method) {
-  method.rerouting = Rerouting::kWhileWaiting;
-  return method;
-}
-constexpr Method writing(Method method) {
-  method.rerouting = Rerouting::kBeforeStart;
-  return method;
+constexpr Method stream(std::string_view name, Access access, Rerouting rerouting,
+                        std::string_view route = {}, LearnerPolicy learners = LearnerPolicy::kRefuse) {
+  return {name, access, rerouting, route, learners, add_stream<kOpen>};
 }
 
 /// To add a method, define it in a .proto file, add a line here, and declare its function in services.h.
 constexpr auto make_table() {
   using enum Access;
   using enum LearnerPolicy;
+  using enum Rerouting;
   using enum Steps;
   return std::to_array<Method>({
-      reading(unary(etcdserverpb::KV::Range, kKeys, "/kv/range", kServeSerializable)),
-      writing(unary(etcdserverpb::KV::Put, kKeys, "/kv/put")),
-      writing(unary(etcdserverpb::KV::DeleteRange, kKeys, "/kv/deleterange")),
-      writing(unary(etcdserverpb::KV::Txn, kKeys, "/kv/txn")),
-      writing(unary(etcdserverpb::KV::Compact, kAdmin, "/kv/compaction")),
-      server_stream(etcdserverpb::KV::RangeStream, kKeys),
+      unary(etcdserverpb::KV::Range, kKeys, kRead, "/kv/range", kServeSerializable),
+      unary(etcdserverpb::KV::Put, kKeys, kWrite, "/kv/put"),
+      unary(etcdserverpb::KV::DeleteRange, kKeys, kWrite, "/kv/deleterange"),
+      unary(etcdserverpb::KV::Txn, kKeys, kWrite, "/kv/txn"),
+      unary(etcdserverpb::KV::Compact, kAdmin, kWrite, "/kv/compaction"),
+      server_stream(etcdserverpb::KV::RangeStream, kKeys, kReadOnce),
 
-      writing(unary(etcdserverpb::Lease::LeaseGrant, kLease, "/lease/grant")),
-      writing(unary(etcdserverpb::Lease::LeaseRevoke, kLease, "/lease/revoke")),
-      reading(unary(etcdserverpb::Lease::LeaseTimeToLive, kLease, "/lease/timetolive")),
-      reading(unary(etcdserverpb::Lease::LeaseLeases, kLease, "/lease/leases")),
-      reading(stream<open_keep_alive>(etcdserverpb::Lease::LeaseKeepAlive, kLease, "/lease/keepalive")),
+      unary(etcdserverpb::Lease::LeaseGrant, kLease, kWrite, "/lease/grant"),
+      unary(etcdserverpb::Lease::LeaseRevoke, kLease, kWrite, "/lease/revoke"),
+      unary(etcdserverpb::Lease::LeaseTimeToLive, kLease, kRead, "/lease/timetolive"),
+      unary(etcdserverpb::Lease::LeaseLeases, kLease, kRead, "/lease/leases"),
+      stream<open_keep_alive>(etcdserverpb::Lease::LeaseKeepAlive, kLease, kResumed, "/lease/keepalive"),
 
-      reading(unary(kvd::Sessions::Open, kUser)),
-      reading(unary(kvd::History::RevisionAt, kUser)),
-      unary(kvd::Load::Recent, kAdmin, {}, kServe),
-      reading(stream<open_watch>(etcdserverpb::Watch::Watch, kKeys, "/watch")),
+      unary(kvd::Sessions::Open, kUser, kRead),
+      unary(kvd::History::RevisionAt, kUser, kRead),
+      unary(kvd::Load::Recent, kAdmin, kStays, {}, kServe),
+      stream<open_watch>(etcdserverpb::Watch::Watch, kKeys, kResumed, "/watch"),
 
       // Only administrators may change users and roles. The state machine checks that when it applies the
       // command, because only then the caller's current roles are certain. Users may read their own entry and
       // the roles that they have.
-      writing(unary(etcdserverpb::Auth::AuthEnable, kPerRequest, "/auth/enable")),
-      writing(unary(etcdserverpb::Auth::AuthDisable, kPerRequest, "/auth/disable")),
-      reading(unary(etcdserverpb::Auth::AuthStatus, kEveryone, "/auth/status")),
-      reading(unary(etcdserverpb::Auth::Authenticate, kEveryone, "/auth/authenticate")),
-      writing(unary(etcdserverpb::Auth::UserAdd, kPerRequest, "/auth/user/add")),
-      reading(unary(etcdserverpb::Auth::UserGet, kPerRequest, "/auth/user/get")),
-      reading(unary(etcdserverpb::Auth::UserList, kPerRequest, "/auth/user/list")),
-      writing(unary(etcdserverpb::Auth::UserDelete, kPerRequest, "/auth/user/delete")),
-      writing(unary(etcdserverpb::Auth::UserChangePassword, kPerRequest, "/auth/user/changepw")),
-      writing(unary(etcdserverpb::Auth::UserGrantRole, kPerRequest, "/auth/user/grant")),
-      writing(unary(etcdserverpb::Auth::UserRevokeRole, kPerRequest, "/auth/user/revoke")),
-      writing(unary(etcdserverpb::Auth::RoleAdd, kPerRequest, "/auth/role/add")),
-      reading(unary(etcdserverpb::Auth::RoleGet, kPerRequest, "/auth/role/get")),
-      reading(unary(etcdserverpb::Auth::RoleList, kPerRequest, "/auth/role/list")),
-      writing(unary(etcdserverpb::Auth::RoleDelete, kPerRequest, "/auth/role/delete")),
-      writing(unary(etcdserverpb::Auth::RoleGrantPermission, kPerRequest, "/auth/role/grant")),
-      writing(unary(etcdserverpb::Auth::RoleRevokePermission, kPerRequest, "/auth/role/revoke")),
+      unary(etcdserverpb::Auth::AuthEnable, kPerRequest, kWrite, "/auth/enable"),
+      unary(etcdserverpb::Auth::AuthDisable, kPerRequest, kWrite, "/auth/disable"),
+      unary(etcdserverpb::Auth::AuthStatus, kEveryone, kRead, "/auth/status"),
+      unary(etcdserverpb::Auth::Authenticate, kEveryone, kLogin, "/auth/authenticate"),
+      unary(etcdserverpb::Auth::UserAdd, kPerRequest, kWrite, "/auth/user/add"),
+      unary(etcdserverpb::Auth::UserGet, kPerRequest, kRead, "/auth/user/get"),
+      unary(etcdserverpb::Auth::UserList, kPerRequest, kRead, "/auth/user/list"),
+      unary(etcdserverpb::Auth::UserDelete, kPerRequest, kWrite, "/auth/user/delete"),
+      unary(etcdserverpb::Auth::UserChangePassword, kPerRequest, kWrite, "/auth/user/changepw"),
+      unary(etcdserverpb::Auth::UserGrantRole, kPerRequest, kWrite, "/auth/user/grant"),
+      unary(etcdserverpb::Auth::UserRevokeRole, kPerRequest, kWrite, "/auth/user/revoke"),
+      unary(etcdserverpb::Auth::RoleAdd, kPerRequest, kWrite, "/auth/role/add"),
+      unary(etcdserverpb::Auth::RoleGet, kPerRequest, kRead, "/auth/role/get"),
+      unary(etcdserverpb::Auth::RoleList, kPerRequest, kRead, "/auth/role/list"),
+      unary(etcdserverpb::Auth::RoleDelete, kPerRequest, kWrite, "/auth/role/delete"),
+      unary(etcdserverpb::Auth::RoleGrantPermission, kPerRequest, kWrite, "/auth/role/grant"),
+      unary(etcdserverpb::Auth::RoleRevokePermission, kPerRequest, kWrite, "/auth/role/revoke"),
 
-      writing(server_stream(v3lockpb::Lock::Lock, kKeys, "/lock/lock")),
-      writing(unary(v3lockpb::Lock::Unlock, kKeys, "/lock/unlock")),
-      writing(server_stream(v3electionpb::Election::Campaign, kKeys, "/election/campaign")),
-      writing(unary(v3electionpb::Election::Proclaim, kKeys, "/election/proclaim")),
-      writing(unary(v3electionpb::Election::Resign, kKeys, "/election/resign")),
-      reading(unary(v3electionpb::Election::Leader, kKeys, "/election/leader")),
-      server_stream<kDecodeAndCheck>(v3electionpb::Election::Observe, kKeys, "/election/observe"),
+      server_stream(v3lockpb::Lock::Lock, kKeys, kWrite, "/lock/lock"),
+      unary(v3lockpb::Lock::Unlock, kKeys, kWrite, "/lock/unlock"),
+      server_stream(v3electionpb::Election::Campaign, kKeys, kWrite, "/election/campaign"),
+      unary(v3electionpb::Election::Proclaim, kKeys, kWrite, "/election/proclaim"),
+      unary(v3electionpb::Election::Resign, kKeys, kWrite, "/election/resign"),
+      unary(v3electionpb::Election::Leader, kKeys, kRead, "/election/leader"),
+      server_stream<kDecodeAndCheck>(v3electionpb::Election::Observe, kKeys, kStays, "/election/observe"),
 
-      writing(unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberAdd, kAdmin, "/cluster/member/add")),
-      writing(unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberRemove, kAdmin, "/cluster/member/remove")),
-      writing(unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberUpdate, kAdmin, "/cluster/member/update")),
-      reading(unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberList, kUser, "/cluster/member/list")),
-      writing(
-          unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberPromote, kAdmin, "/cluster/member/promote")),
+      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberAdd, kAdmin, kWrite, "/cluster/member/add"),
+      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberRemove, kAdmin, kWrite, "/cluster/member/remove"),
+      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberUpdate, kAdmin, kWrite, "/cluster/member/update"),
+      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberList, kUser, kRead, "/cluster/member/list"),
+      unary<kCheckAndDecode>(etcdserverpb::Cluster::MemberPromote, kAdmin, kWrite, "/cluster/member/promote"),
 
-      unary<kCheck>(etcdserverpb::Maintenance::Status, kUser, "/maintenance/status", kServe),
-      unary<kCheckAndDecode>(etcdserverpb::Maintenance::MoveLeader, kAdmin,
+      unary<kCheck>(etcdserverpb::Maintenance::Status, kUser, kStays, "/maintenance/status", kServe),
+      unary<kCheckAndDecode>(etcdserverpb::Maintenance::MoveLeader, kAdmin, kStays,
                              "/maintenance/transfer-leadership"),
       // Every user may list alarms; only administrators may change them.
-      writing(unary<kCheckAndDecode>(etcdserverpb::Maintenance::Alarm, kPerRequest, "/maintenance/alarm")),
-      unary<kCheck>(etcdserverpb::Maintenance::Defragment, kAdmin, "/maintenance/defragment", kServe),
-      unary<kCheckAndDecode>(etcdserverpb::Maintenance::Downgrade, kAdmin, "/maintenance/downgrade"),
-      unary<kCheckAndDecode>(etcdserverpb::Maintenance::Hash, kAdmin, "/maintenance/hash", kServe),
-      unary<kCheckAndDecode>(etcdserverpb::Maintenance::HashKV, kAdmin, "/maintenance/hashkv", kServe),
-      server_stream(etcdserverpb::Maintenance::Snapshot, kAdmin, "/maintenance/snapshot", kServe),
+      unary<kCheckAndDecode>(etcdserverpb::Maintenance::Alarm, kPerRequest, kWrite, "/maintenance/alarm"),
+      unary<kCheck>(etcdserverpb::Maintenance::Defragment, kAdmin, kStays, "/maintenance/defragment", kServe),
+      unary<kCheckAndDecode>(etcdserverpb::Maintenance::Downgrade, kAdmin, kStays, "/maintenance/downgrade"),
+      unary<kCheckAndDecode>(etcdserverpb::Maintenance::Hash, kAdmin, kStays, "/maintenance/hash", kServe),
+      unary<kCheckAndDecode>(etcdserverpb::Maintenance::HashKV, kAdmin, kStays, "/maintenance/hashkv",
+                             kServe),
+      server_stream(etcdserverpb::Maintenance::Snapshot, kAdmin, kStays, "/maintenance/snapshot", kServe),
 
-      unary<kDecode>(grpc::health::v1::Health::Check, kEveryone, {}, kServe),
-      unary<kDecode>(grpc::health::v1::Health::List, kEveryone, {}, kServe),
-      server_stream<kDecode>(grpc::health::v1::Health::Watch, kEveryone, {}, kServe),
+      unary<kDecode>(grpc::health::v1::Health::Check, kEveryone, kStays, {}, kServe),
+      unary<kDecode>(grpc::health::v1::Health::List, kEveryone, kStays, {}, kServe),
+      server_stream<kDecode>(grpc::health::v1::Health::Watch, kEveryone, kStays, {}, kServe),
   });
 }
 
@@ -325,8 +316,7 @@ std::optional<rpc::Status> intercept(CallContext context, const rpc::ServerCall&
   if (Metrics* const metrics = context.metrics())
     is_stream ? metrics->count_stream_client(version.value_or(""))
               : metrics->count_client(version.value_or(""));
-  const auto has_leader = rpc::find(metadata, "hasleader");
-  if (has_leader == "true" && !context.state().has_leader()) return status_of(errors::kNoLeader);
+  if (requires_leader(call) && !context.state().has_leader()) return status_of(errors::kNoLeader);
   return std::nullopt;
 }
 

@@ -37,22 +37,25 @@ enum class LearnerPolicy : std::uint8_t {
   kServeSerializable,  ///< only requests for a serializable range
 };
 
-/// When a member that cannot serve may send a call to another one (rerouting.h).
+/// What a member that cannot serve does with a call, if its client repeats calls elsewhere (rerouting.h).
 enum class Rerouting : std::uint8_t {
-  kNever,         ///< it is meant for this member, or its clients do not repeat it
-  kWhileWaiting,  ///< whenever it waits, because it has no effect that a repetition would double
-  kBeforeStart,   ///< only before it has begun
+  kStays,  ///< nothing: it is meant for this member, needs no other one, or its clients do not repeat it
+  kRead,   ///< sends it elsewhere whenever it waits, because it has no effect that a repetition would double
+  kLogin,  ///< the same; it may stand for the stream that its client opens next
+  kReadOnce,  ///< the same, for a stream that only gRPC itself repeats, once, before its first response
+  kResumed,   ///< ends the stream, which its client reopens for as long as it takes
+  kWrite,     ///< holds it before it begins, and sends it elsewhere only from there
 };
 
 struct Method {
   std::string_view path;  ///< "/package.Service/Method"
   Access access;
+  Rerouting rerouting;
   std::string_view route;  ///< path in the JSON gateway, below /v3; empty: it does not serve the method
   LearnerPolicy learners;
   /// Registers the method's handler.
   void (*add)(const Method& method, rpc::Server& server, const Context& context,
               const std::shared_ptr<SharedState>& state);
-  Rerouting rerouting = Rerouting::kNever;
 };
 
 std::span<const Method> methods();

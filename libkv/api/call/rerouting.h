@@ -4,7 +4,6 @@
 
 #include <functional>
 #include <memory>
-#include <string>
 #include <string_view>
 #include <utility>
 
@@ -16,6 +15,13 @@ namespace kv::api {
 
 /// Null if the call is never sent elsewhere.
 using CallWait = std::shared_ptr<ServingGate::Wait>;
+
+inline bool requires_leader(const rpc::ServerCall& call) {
+  return rpc::find(call.metadata(), "hasleader") == "true";
+}
+
+/// Describes a call for which there is a gate. `bytes` are kept while it is held.
+CallAttempt attempt_of(const rpc::ServerCall& call, std::size_t bytes = 0);
 
 /// Returns the gate if this call may be sent elsewhere, and otherwise null.
 ServingGate* gate_for(CallContext context, const rpc::ServerCall& call);
@@ -31,19 +37,18 @@ bool needs_admission(CallContext context, const rpc::ServerCall& call, std::stri
 void admit(CallContext context, const rpc::CallPtr& call, std::string_view request,
            std::function<void(std::string_view)> begin);
 
-/// Sends the client elsewhere if the member cannot serve while the result exists. `subject` tells the call
-/// from other ones of its method and connection. `send_elsewhere` replaces the answer; it may be null.
+/// Sends the client elsewhere if the member cannot serve while the result exists. `send_elsewhere` replaces
+/// the answer; it may be null.
 [[nodiscard]] CallWait reroute_while_waiting(CallContext context, const rpc::CallPtr& call,
-                                             ServingGate::Need need, std::string_view subject = {},
+                                             ServingGate::Need need,
                                              std::function<void()> send_elsewhere = nullptr);
 
 /// Returns a callback for a call that waits, and has had no effect so far. It calls `next`, unless the client
 /// has been sent elsewhere meanwhile.
 template <class Next>
-auto unless_rerouted(CallContext context, const rpc::CallPtr& call, Next next, std::string_view subject = {},
+auto unless_rerouted(CallContext context, const rpc::CallPtr& call, Next next,
                      ServingGate::Need need = ServingGate::Need::kState) {
-  return [wait = reroute_while_waiting(context, call, need, subject),
-          next = std::move(next)](auto&& result) mutable {
+  return [wait = reroute_while_waiting(context, call, need), next = std::move(next)](auto&& result) mutable {
     if (!wait || wait->end()) next(std::forward<decltype(result)>(result));
   };
 }

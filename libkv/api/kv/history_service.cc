@@ -20,10 +20,6 @@ std::int64_t revision_named_by(const RevisionAtOp& /*op*/) {
   return 0;
 }
 
-std::string_view subject_of(const RevisionAtOp& /*op*/) {
-  return {};
-}
-
 /// The search reads from disk.
 bool fits(const ReadView& /*view*/, const RevisionAtOp& /*op*/, ReadBudget& /*budget*/) {
   return false;

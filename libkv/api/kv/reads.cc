@@ -1,20 +1,16 @@
 #include "libkv/api/kv/reads.h"
 
-#include <string>
-
 namespace kv::api {
 
-void await_revision(ReadContext context, const rpc::CallPtr& call, std::int64_t revision,
-                    std::function<void()> answer) {
-  const std::string subject = std::to_string(revision);
-  const auto catch_up = [context, call, subject, answer = std::move(answer)](std::string_view /*subject*/) {
+void await_revision(ReadContext context, const rpc::CallPtr& call, std::function<void()> answer) {
+  const auto catch_up = [context, call, answer = std::move(answer)](std::string_view /*request*/) {
     const ServingGate* const gate = context.state().gate();
     if (!context.state().has_leader() || (gate != nullptr && gate->verdict().cannot_serve())) return answer();
     const auto go_on = [call, answer](const auto& /*view*/) { call->post_urgent(answer); };
-    context.reads().read(unless_rerouted(context, call, go_on, subject));
+    context.reads().read(unless_rerouted(context, call, go_on));
   };
-  if (gate_for(context, *call) == nullptr) return catch_up(subject);
-  admit(context, call, subject, catch_up);
+  if (gate_for(context, *call) == nullptr) return catch_up({});
+  admit(context, call, {}, catch_up);
 }
 
 }  // namespace kv::api

@@ -141,20 +141,9 @@ inline std::int64_t revision_named_by(const TxnOp& txn) {
   return highest;
 }
 
-/// Returns what tells a read from the others of its client.
-inline std::string_view subject_of(const RangeOp& op) {
-  return op.key;
-}
-
-inline std::string_view subject_of(const TxnOp& txn) {
-  if (!txn.compares.empty()) return txn.compares.front().key;
-  return txn.success.empty() ? std::string_view() : std::get<RangeOp>(txn.success.front().value).key;
-}
-
 /// A serializable read names a revision that this member has not applied, but another one may have
 /// acknowledged. Calls `answer` once this member is up to date, or when that is not to be expected.
-void await_revision(ReadContext context, const rpc::CallPtr& call, std::int64_t revision,
-                    std::function<void()> answer);
+void await_revision(ReadContext context, const rpc::CallPtr& call, std::function<void()> answer);
 
 /// Uses `answer`, a ReadAnswer, with the local view for serializable requests, or else with a linearizable
 /// one. If the caller may not read the keys of `op`, the call is answered with the error.
@@ -162,8 +151,7 @@ template <class ReadOp>
 void read(ReadContext context, const rpc::CallPtr& call, bool serializable, ReadOp op, auto answer) {
   const bool is_local = serializable || context.reads().may_read_at_once();
   const std::int64_t revision = serializable ? revision_named_by(op) : 0;
-  CallWait wait =
-      is_local ? nullptr : reroute_while_waiting(context, call, ServingGate::Need::kState, subject_of(op));
+  CallWait wait = is_local ? nullptr : reroute_while_waiting(context, call, ServingGate::Need::kState);
   // By then, this member has applied all writes, and all changes of users and roles, that were acknowledged
   // before the request. The view is only taken when it is used: a client that does not read can delay that.
   auto when_current = [context, call, op = std::move(op), answer] {
@@ -177,7 +165,7 @@ void read(ReadContext context, const rpc::CallPtr& call, bool serializable, Read
     });
   };
   if (revision > 0 && revision > context.reads().local_view().revision())
-    return await_revision(context, call, revision, std::move(when_current));
+    return await_revision(context, call, std::move(when_current));
   if (is_local) return when_current();
   context.reads().read([call, wait = std::move(wait), when_current = std::move(when_current)](
                            const std::expected<ReadView, RequestFailure>& view) mutable {

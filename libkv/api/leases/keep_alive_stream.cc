@@ -79,16 +79,14 @@ class KeepAlives final : public rpc::StreamHandler, public std::enable_shared_fr
     if (auto status = lease_access_error(context_, caller, lease, may_change_lease)) {
       return complete(number, std::unexpected(std::move(*status)));
     }
-    if (!wait_) begin_wait(lease);
+    if (!wait_) begin_wait();
     context_.lease_times().keep_alive(lease, [self = shared_from_this(), number](const auto& answer) {
       self->complete(number, answer ? Answer(*answer) : std::unexpected(status_of(answer.error())));
     });
   }
 
   /// The client opens a new stream and renews its leases again, which does no harm.
-  void begin_wait(std::int64_t lease) {
-    wait_ = reroute_while_waiting(context_, call_, ServingGate::Need::kLeader, std::to_string(lease));
-  }
+  void begin_wait() { wait_ = reroute_while_waiting(context_, call_, ServingGate::Need::kLeader); }
 
   /// Called on any thread. Answers that arrive together are passed to the call's thread in one task.
   void complete(std::uint64_t number, Answer answer) {
@@ -119,7 +117,7 @@ class KeepAlives final : public rpc::StreamHandler, public std::enable_shared_fr
       waiting_.pop_front();
       wait_.reset();
     }
-    if (!wait_ && !waiting_.empty()) begin_wait(waiting_.front().lease);
+    if (!wait_ && !waiting_.empty()) begin_wait();
     call_->pause_requests(is_full());
     if (is_half_closed_ && waiting_.empty()) call_->finish({});
   }

@@ -34,7 +34,6 @@ void propose_lease(LeaseContext context, const CallPtr& call, Operation operatio
 /// Adds the lease's keys to the response. They are read linearizably from this member's state.
 void reply_with_keys(LeaseContext context, const CallPtr& call,
                      etcdserverpb::LeaseTimeToLiveResponse response) {
-  const std::string subject = std::to_string(response.id());
   auto when_current = [context, call, response = std::move(response)](const auto& view) {
     if (!view) return refuse(call, status_of(view.error()));
     const auto list_keys = [context, call, response = response](const Caller& caller) mutable {
@@ -56,7 +55,7 @@ void reply_with_keys(LeaseContext context, const CallPtr& call,
     });
     is_small ? call->post_urgent(answer) : call->post(answer);
   };
-  context.reads().read(unless_rerouted(context, call, std::move(when_current), subject));
+  context.reads().read(unless_rerouted(context, call, std::move(when_current)));
 }
 
 }  // namespace
@@ -97,9 +96,8 @@ void serve(LeaseContext context, const CallPtr& call, const etcdserverpb::LeaseT
     if (keys && answer->ttl >= 0) return reply_with_keys(context, call, std::move(response));
     reply(call, response);
   };
-  const std::string subject = "TTL of " + std::to_string(id);
   context.lease_times().time_to_live(
-      id, unless_rerouted(context, call, when_answered, subject, ServingGate::Need::kLeader));
+      id, unless_rerouted(context, call, when_answered, ServingGate::Need::kLeader));
 }
 
 void serve(LeaseContext context, const CallPtr& call, etcdserverpb::LeaseLeasesRequest&) {

@@ -202,7 +202,7 @@ void serve(RecipeContext context, const CallPtr& call, v3electionpb::LeaderReque
     if (!view) return refuse(call, recipe_error(status_of(view.error().error)));
     call->post_urgent([context, call, answer] { with_caller(context, call, answer); });
   };
-  context.reads().read(unless_rerouted(context, call, when_current, request.name()));
+  context.reads().read(unless_rerouted(context, call, when_current));
 }
 
 }  // namespace kv::api

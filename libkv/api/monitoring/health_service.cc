@@ -27,8 +27,8 @@ HealthCheckResponse::ServingStatus serving_status(CallContext context) {
 
 HealthCheckResponse::ServingStatus verdict_status(CallContext context) {
   const ServingGate* const gate = context.state().gate();
-  return gate != nullptr && gate->verdict().cannot_serve() ? HealthCheckResponse::NOT_SERVING
-                                                           : serving_status(context);
+  const bool refuses = context.state().is_learner() || (gate != nullptr && gate->verdict().cannot_serve());
+  return refuses ? HealthCheckResponse::NOT_SERVING : serving_status(context);
 }
 
 /// Sends the verdict, and then each change of it.

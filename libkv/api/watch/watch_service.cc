@@ -261,13 +261,18 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
       : context_(context),
         call_(std::move(call)),
         sink_(std::make_shared<CallSink>(context, call_, state.watch_parts)) {
-    awaits_admission_ = needs_admission(context, *call_, {});
+    const ServingGate* const gate = gate_for(context, *call_);
+    awaits_admission_ = gate != nullptr && !gate->verdict().serves() &&
+                        (!requires_leader(*call_) || context.state().has_leader());
     if (!awaits_admission_) open();
   }
 
-  /// The first request tells the stream from the others of its client.
   void on_message(std::string_view bytes) override {
     if (std::exchange(has_request_, true)) return handle(bytes);
+    if (awaits_admission_ && is_replay(bytes) && !needs_admission(context_, *call_, {})) {
+      awaits_admission_ = false;
+      open();
+    }
     if (!awaits_admission_) return begin(bytes);
     call_->pause_requests(true);
     admit(context_, call_, bytes, [self = shared_from_this()](std::string_view held) {
@@ -289,12 +294,23 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
   /// After requests of this size, the stream is not read until they have been processed.
   static constexpr std::size_t kBatchBytes = 128U << 10U;
 
+  /// Whether the stream may begin although the member cannot serve, so that it gets the history, as from
+  /// etcd. A watch without a start revision must not: it would get an outdated one, and resume elsewhere from
+  /// that. And a client that logs in must get no needless response, after which it cannot be sent
+  /// REFUSED_STREAM.
+  [[nodiscard]] bool is_replay(std::string_view first_request) const {
+    etcdserverpb::WatchRequest request;
+    if (!request.ParseFromArray(first_request.data(), static_cast<int>(first_request.size()))) return false;
+    const std::int64_t start = request.create_request().start_revision();
+    return start > 0 &&
+           (!context_.access().auth_enabled() || start <= context_.reads().local_view().revision());
+  }
+
   void open() {
     auto refusal = intercept(context_, *call_);
     if (!refusal && context_.state().has_diverged()) refusal = status_of(ServerError::kCorrupt);
     if (refusal) return refuse(call_, std::move(*refusal));
-    const bool needs_leader = rpc::find(call_->metadata(), "hasleader") == "true";
-    stream_ = context_.watches().open(sink_, {.needs_leader = needs_leader});
+    stream_ = context_.watches().open(sink_, {.needs_leader = requires_leader(*call_)});
   }
 
   void begin(std::string_view first_request) {
@@ -304,7 +320,7 @@ class WatchCall final : public rpc::StreamHandler, public std::enable_shared_fro
         if (const auto self = weak.lock()) self->move_elsewhere();
       });
     };
-    wait_ = reroute_while_waiting(context_, call_, ServingGate::Need::kEvents, first_request, move_later);
+    wait_ = reroute_while_waiting(context_, call_, ServingGate::Need::kEvents, move_later);
     handle(first_request);
   }
 

@@ -129,6 +129,12 @@ void GrpcCall::finish_for_retry(Status status) {
   });
 }
 
+void GrpcCall::retire_connection(std::chrono::milliseconds pause) {
+  on_loop([this, pause] {
+    if (!headers_sent_) server_->retire(pause);
+  });
+}
+
 void GrpcCall::post_urgent(std::function<void()> work) {
   connection_info_->inbox->push(shared_from_this(), UrgentWork{std::move(work)});
 }

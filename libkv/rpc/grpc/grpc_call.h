@@ -51,6 +51,7 @@ class GrpcCall final : public ServerCall,
   void reply_in_pieces(const std::shared_ptr<ResponsePieces>& pieces) override;
   void finish_at_limit(std::string_view limit, Status status) override;
   void finish_for_retry(Status status) override;
+  void retire_connection(std::chrono::milliseconds pause) override;
   void post_urgent(std::function<void()> work) override;
   void post(std::function<void()> work) override;
   void post_slow(std::function<void()> work) override;

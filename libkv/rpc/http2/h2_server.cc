@@ -409,6 +409,7 @@ void H2Server::on_connection_lost() {
   if (std::exchange(lost_, true)) return;
   keepalive_timer_.disarm();
   final_goaway_timer_.disarm();
+  retire_timer_.disarm();
   *self_ = nullptr;
   hold_frames(0);
   for (const auto& stream : streams_.snapshot()) close(*stream);
@@ -419,6 +420,16 @@ void H2Server::drain() {
   session_.shutdown_notice();
   session_.ping();  // the response shows that no request is under way any more
   worker_.loop().arm_after(final_goaway_timer_, kShutdownNoticeTime);
+}
+
+void H2Server::retire(std::chrono::milliseconds pause) {
+  if (pause == std::chrono::milliseconds::zero()) {
+    drain();
+  } else if (!std::exchange(is_retiring_, true)) {
+    session_.allow_no_streams();
+    worker_.loop().arm_after(retire_timer_, pause);
+  }
+  flush();
 }
 
 void H2Server::final_goaway() {

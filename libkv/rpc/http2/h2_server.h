@@ -53,6 +53,8 @@ class H2Server final : public Protocol, private H2Events {
   }
   /// Schedules sending, because output was queued.
   void flush() { worker_.loop().flush_soon(connection_); }
+  /// See ServerCall::retire_connection().
+  void retire(std::chrono::milliseconds pause);
   void output_queued(ServerStream& stream, std::size_t bytes);
   void output_taken(ServerStream& stream, std::size_t bytes);
   void set_kind(ServerStream& stream, OutputShare::Kind kind);
@@ -166,9 +168,11 @@ class H2Server final : public Protocol, private H2Events {
   Keepalive keepalive_;
   CallbackTimer keepalive_timer_{[this] { check_keepalive(); }};
   CallbackTimer final_goaway_timer_{[this] { final_goaway(); }};
+  CallbackTimer retire_timer_{[this] { retire({}); }};
   std::size_t request_bytes_ = 0;    // total of all streams
   std::size_t admitted_bytes_ = 0;   // the same
   std::size_t held_frames_ = 0;      // counted in request_bytes_
+  bool is_retiring_ = false;         // the client may open no further streams
   bool shutdown_announced_ = false;  // the client was notified of the shutdown
   bool final_goaway_sent_ = false;   // the final GOAWAY frame is queued
   bool disconnecting_ =

@@ -422,6 +422,11 @@ void H2Session::ping() {
   nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, nullptr);
 }
 
+void H2Session::allow_no_streams() {
+  const nghttp2_settings_entry none{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, 0};
+  nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, &none, 1);
+}
+
 void H2Session::shutdown_notice() {
   nghttp2_submit_shutdown_notice(session_);
 }

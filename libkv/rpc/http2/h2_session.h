@@ -185,6 +185,8 @@ class H2Session {
   void open_window(H2Stream& stream, std::size_t bytes);
 
   void ping();
+  /// Server: the client has to wait with further streams.
+  void allow_no_streams();
   /// Server: announces a shutdown. The client should open no more streams; goaway() follows after a round
   /// trip.
   void shutdown_notice();

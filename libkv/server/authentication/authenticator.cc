@@ -89,11 +89,13 @@ void Authenticator::enqueue(const AttemptPtr& attempt) {
     return std::ranges::all_of(check->attempts,
                                [](const AttemptPtr& one) { return has_left(one->credentials); });
   };
+  const Credentials& given = attempt->credentials;
   if (!passwords_.add({.run = run,
                        .dropped = drop,
                        .source = attempt->source,
                        .delay = delay,
-                       .is_abandoned = is_abandoned}))
+                       .is_abandoned = is_abandoned,
+                       .is_large = given.user.size() + given.password.size() > kJoinedBytesMax}))
     drop(ServerError::kTooManyRequests);
 }
 

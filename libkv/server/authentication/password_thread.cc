@@ -19,9 +19,9 @@ PasswordThread::~PasswordThread() {
 
 /// Each source has one piece of work in each turn.
 std::size_t PasswordThread::turn_of(const Work& work) const {
-  std::size_t turn = turn_ + work.delay;
-  for (const Waiting& other : waiting_) {
-    if (other.work.source == work.source) turn = std::max(turn, other.turn + 1);
+  const std::size_t turn = turn_ + work.delay;
+  for (auto other = waiting_.rbegin(); other != waiting_.rend() && other->turn >= turn; ++other) {
+    if (other->work.source == work.source) return other->turn + 1;
   }
   return turn;
 }
@@ -47,7 +47,8 @@ bool PasswordThread::add(Work work) {
   std::optional<Work> displaced;
   {
     const std::lock_guard lock(mutex_);
-    if (stopping_ || !worker_->start()) return false;
+    if (stopping_ || !worker_->start() || (work.is_large && waiting_.size() >= kLargePasswordsMax))
+      return false;
     const std::size_t turn = turn_of(work);
     if (waiting_.size() >= waiting_max_) {
       if (waiting_.empty() || waiting_.back().turn <= turn) return false;

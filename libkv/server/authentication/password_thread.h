@@ -18,8 +18,10 @@ class Worker;
 
 namespace kv {
 
-/// The maximum number of waiting passwords. With the default cost this is about ten seconds of work.
-inline constexpr std::size_t kPasswordsMax = 256;
+/// The maximum number of waiting passwords. After an outage, all clients of a member log in at once.
+inline constexpr std::size_t kPasswordsMax = 8192;
+/// Work that keeps much memory is only accepted while fewer wait.
+inline constexpr std::size_t kLargePasswordsMax = 256;
 
 /// Serves the sources of work in turn, so that one of them does not delay the others for long. Thread-safe.
 class KV_EXPORT PasswordThread {
@@ -33,6 +35,7 @@ class KV_EXPORT PasswordThread {
     std::size_t delay = 0;    ///< how many turns of other sources it has to wait for
     /// If it returns true, the work is dropped with kTimeout when the queue is full. Must not block.
     std::function<bool()> is_abandoned = nullptr;
+    bool is_large = false;
   };
 
   explicit PasswordThread(std::size_t waiting_max = kPasswordsMax);

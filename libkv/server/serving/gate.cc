@@ -9,6 +9,11 @@ namespace {
 /// The number of waits that are added, at least, between two searches for those that have ended.
 constexpr std::size_t kWaitsPerSweep = 256;
 
+/// See ServingGate::holding_time().
+constexpr int kOutageParts = 12;
+constexpr int kDeadlineParts = 24;
+constexpr std::chrono::microseconds kHoldPerByte{1};
+
 std::size_t bytes_of(const CallAttempt& attempt) {
   return std::max(attempt.bytes, ServingGate::kCallBytesMin);
 }
@@ -37,7 +42,7 @@ std::optional<ServingOutage> ServingGate::outage(Clock::time_point now) const {
   return outage_of(verdict().obstacle, now - since_);
 }
 
-bool ServingGate::expects_comebacks() const {
+bool ServingGate::clients_may_return() const {
   const std::lock_guard lock(mutex_);
   return verdict().cannot_serve() || options_.now() < ended_ + options_.request_timeout;
 }
@@ -47,10 +52,37 @@ void ServingGate::listen(Listener listener) {
   listeners_.push_back(std::move(listener));
 }
 
+/// A short time is best for a client that has a better endpoint. The others need a longer one:
+///   - A hundred attempts of 100 ms would be used up in 15 seconds. So the time is a twelfth of the outage so
+///     far, with which they last for about six minutes. A large call is held longer, so that it is not sent
+///     at more than 1 MB/s. But the attempts need not outlast the deadline: a call with a timeout of 5 s is
+///     never held for much more than 200 ms. The time stays below the request timeout, at which a read fails.
+///   - Endless attempts only have to be cheap.
+///   - Two attempts must together last as long as the call would wait at a member of etcd.
+ServingGate::Clock::duration ServingGate::holding_time(const CallAttempt& attempt,
+                                                       Clock::time_point now) const {
+  const Clock::duration grown = verdict().serves() ? Clock::duration() : (now - served_at_) / kOutageParts;
+  switch (attempt.retries) {
+    case CallAttempt::Retries::kUntilServed:
+      break;
+    case CallAttempt::Retries::kHundred: {
+      Clock::duration longest = options_.request_timeout * 9 / 10;
+      if (attempt.deadline) longest = std::min(longest, (*attempt.deadline - now) / kDeadlineParts);
+      return std::min(longest, grown + (static_cast<std::int64_t>(attempt.bytes) * kHoldPerByte));
+    }
+    case CallAttempt::Retries::kEndless:  // one that requires a leader is about to get its error
+      return attempt.leaderless_timeouts ? Clock::duration() : std::min(grown, timeout_ / 2);
+    case CallAttempt::Retries::kOnce:
+      return options_.request_timeout / 2;
+  }
+  return {};
+}
+
 ServingGate::Call ServingGate::arrive(const CallAttempt& attempt) {
   const Clock::time_point now = options_.now();
   const Clock::duration jitter(random_.below(Clock::duration(kHoldJitter).count()));
-  return {.attempt = attempt, .history = comebacks_.arrive(attempt, now), .due = now + kHoldMin + jitter};
+  return {.attempt = attempt,
+          .due = now + std::max<Clock::duration>(kHoldMin, holding_time(attempt, now)) + jitter};
 }
 
 void ServingGate::admit(const CallAttempt& attempt, std::function<void()> begin,
@@ -72,9 +104,7 @@ std::shared_ptr<ServingGate::Wait> ServingGate::while_waiting(const CallAttempt&
     std::erase_if(waiting_, [](const Waiting& one) { return one.wait.expired(); });
     waiting_limit_ = (2 * waiting_.size()) + kWaitsPerSweep;
   }
-  Call call = arrive(attempt);
-  if (need == Need::kEvents && verdict().serves()) call.history = {};  // it waits for the next outage
-  waiting_.push_back({call, need, wait});
+  waiting_.push_back({arrive(attempt), need, wait});
   return wait;
 }
 
@@ -86,102 +116,80 @@ void ServingGate::update() {
     if (!observation || has_stopped_) return;
     const Clock::time_point now = observation->now;
     note_verdict(judge_.update(*observation), now, actions);
+    if (verdict().serves()) served_at_ = now;
+    if (observation->has_leader && !observation->is_quorum_silent) led_at_ = now;
     is_alone_ = verdict().cannot_serve() && options_.is_alone && options_.is_alone();
-    if (now >= next_recall_) recall_staying(now);
-    release_held(now, actions);
-    if (verdict().cannot_serve()) end_waits(now, actions);
     if (now >= next_cleanup_) {
-      next_cleanup_ = now + kComebackTime;
-      comebacks_.forget_overdue(now);
+      next_cleanup_ = now + options_.request_timeout;
+      moves_.clear();
       std::erase_if(listeners_, [](const Listener& one) { return one.expired(); });
     }
+    release_held(now, actions);
+    if (verdict().cannot_serve() && !is_alone_) end_waits(now, actions);
   }
   for (const auto& action : actions) action();
 }
 
-/// Makes the watches that have stayed count as new calls, so that they are sent away again. Other members may
-/// have recovered since their clients found no better one.
-void ServingGate::recall_staying(Clock::time_point now) {
-  next_recall_ = now + options_.request_timeout;
-  for (Waiting& one : std::exchange(staying_, {})) {
-    one.call.history = {};
-    waiting_.push_back(std::move(one));
-  }
-}
-
 void ServingGate::note_verdict(ServingVerdict next, Clock::time_point now, Actions& actions) {
   const ServingVerdict before = verdict_.exchange(next, std::memory_order_relaxed);
-  if (before.cannot_serve() == next.cannot_serve()) return;
-  if (next.cannot_serve()) {
-    since_ = now;
-    cause_ = next.obstacle;
-  } else {
-    ended_ = now;
+  const bool was_learner = std::exchange(is_learner_, options_.is_learner && options_.is_learner());
+  if (before.cannot_serve() != next.cannot_serve()) {
+    if (next.cannot_serve()) {
+      since_ = now;
+      cause_ = next.obstacle;
+      next_cleanup_ = now;
+    } else {
+      ended_ = now;
+    }
+    options_.changed(outage_of(cause_, now - since_), next.cannot_serve());
+  } else if (was_learner == is_learner_) {
+    return;
   }
-  options_.changed(outage_of(cause_, now - since_), next.cannot_serve());
-  recall_staying(now);
   for (const Listener& one : listeners_) {
     if (auto listener = one.lock()) actions.emplace_back([listener = std::move(listener)] { (*listener)(); });
   }
 }
 
-/// Requires that the member cannot serve.
-///
-/// A call also stays once its first refusal is a request timeout ago. A client with many endpoints, none of
-/// which serves, would otherwise use up its attempts before it has been here kRefusalsMax times.
-///
-/// Different calls can be mistaken for one that comes back. A read that stays by mistake is only late, but a
-/// write fails. So the rule is stricter for writes (CallAttempt::ends_at_timeout). An attempt counts as a
-/// comeback only if it arrives after the pause of a Go client with a single endpoint. And once a write has
-/// stayed, the next attempt counts as a new call.
-ServingGate::Decision ServingGate::decide(const Call& call, Clock::time_point now) {
-  if (is_alone_) return Decision::kStay;
-  if (now < call.due) return Decision::kWait;
-  const CallAttempt& attempt = call.attempt;
-  const Comebacks::History& history = call.history;
-  if (history.refusals >= kRefusalsMax ||
-      (history.refusals > 0 && call.due - history.began >= options_.request_timeout)) {
-    if (!attempt.ends_at_timeout)
-      comebacks_.expect(attempt, history, now, now + options_.request_timeout + kComebackTime);
-    return Decision::kStay;
-  }
-  const Comebacks::History next{.refusals = history.refusals + 1,
-                                .began = history.refusals == 0 ? now : history.began};
-  if (attempt.ends_at_timeout) {
-    comebacks_.expect(attempt, next, now + kClientPauseMin, now + kClientPauseMax);
-  } else {
-    comebacks_.expect(attempt, next, now, now + kComebackTime);
-  }
-  return Decision::kSendElsewhere;
+/// The error ends a stream for good, although another member may serve. So even when it is due, the first few
+/// streams of a connection in each request timeout are sent elsewhere instead. A client without a better
+/// endpoint uses these up in a moment. The limit for all connections together does the same for a proxy that
+/// opens a new one each time. At worst, a stream gets the error that etcd would have given it.
+bool ServingGate::gets_leader_error(const CallAttempt& attempt, Clock::time_point now) const {
+  if (!attempt.leaderless_timeouts || verdict().obstacle != Obstacle::kNoLeader ||
+      now - led_at_ < *attempt.leaderless_timeouts * timeout_)
+    return false;
+  return attempt.retries != CallAttempt::Retries::kEndless || moves_.size() == kMovesMax ||
+         std::ranges::count(moves_, attempt.connection) >= kMovesPerConnection;
 }
 
 void ServingGate::release_held(Clock::time_point now, Actions& actions) {
   const ServingVerdict current = verdict();
   if (!current.serves() && !current.cannot_serve()) return;
   std::erase_if(held_, [&](const Held& one) {
-    const bool gets_error = one.call.attempt.requires_leader && current.obstacle == Obstacle::kNoLeader;
-    const Decision decision = current.serves() || gets_error ? Decision::kStay : decide(one.call, now);
-    if (decision == Decision::kWait) return false;
-    actions.push_back(decision == Decision::kStay ? one.begin : one.send_elsewhere);
-    held_bytes_ -= bytes_of(one.call.attempt);
+    const CallAttempt& attempt = one.call.attempt;
+    const bool begins = current.serves() || is_alone_ || gets_leader_error(attempt, now);
+    if (!begins && now < one.call.due) return false;
+    actions.push_back(begins ? one.begin : one.send_elsewhere);
+    const bool is_counted = attempt.leaderless_timeouts && attempt.retries == CallAttempt::Retries::kEndless;
+    if (!begins && is_counted && moves_.size() < kMovesMax) moves_.push_back(attempt.connection);
+    held_bytes_ -= bytes_of(attempt);
     return true;
   });
 }
 
+/// Open watches sit out an election that takes a little longer, because moving them costs a login each.
 void ServingGate::end_waits(Clock::time_point now, Actions& actions) {
   const Obstacle obstacle = verdict().obstacle;
+  const bool moves_watches = now - served_at_ >= timeout_ * 3 / 4;
   std::erase_if(waiting_, [&](const Waiting& one) {
     if (one.wait.expired()) return true;
-    if (one.need == Need::kLeader && !is_cut_off(obstacle)) return false;
-    if (one.call.attempt.requires_leader && obstacle == Obstacle::kNoLeader) return false;
-    const Decision decision = decide(one.call, now);
-    if (decision == Decision::kStay && one.need == Need::kEvents) staying_.push_back(one);
-    if (decision == Decision::kSendElsewhere) {
-      actions.emplace_back([weak = one.wait] {
-        if (const auto wait = weak.lock(); wait && wait->end()) wait->send_elsewhere_();
-      });
-    }
-    return decision != Decision::kWait;
+    if (now < one.call.due || (one.need == Need::kLeader && !is_cut_off(obstacle)) ||
+        (one.need == Need::kEvents && !moves_watches))
+      return false;
+    actions.emplace_back([weak = one.wait] {
+      if (const auto wait = weak.lock(); wait && wait->end()) wait->send_elsewhere_();
+    });
+    return true;
   });
 }
 

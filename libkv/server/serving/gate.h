@@ -9,17 +9,16 @@
 //     disk hangs still renews leases. If it is still waiting when the verdict is final, the gate sends it
 //     away. A call that needs nothing but a leader is sent away only if the member is cut off.
 //
-// A call is sent away once the verdict is final (judge.h), and the call has been here for 100 to 150 ms. This
-// pause keeps clients from using up their attempts, and its random part keeps periodic ones from meeting this
-// member every time. A call is handled here instead if the cluster has no other member, or if it keeps coming
-// back (comebacks.h): after kRefusalsMax refusals, or a request timeout after the first one. A call that
-// requires a leader gets etcd's error while there is none. When the member stops, all calls that have not
-// begun are sent away at once.
+// A call is sent away once the verdict is final (judge.h), and the call has been held for a while. The member
+// does not know whether the client has another endpoint, or whether that one can serve. So it sends every
+// attempt away, and chooses the holding time so that a client which finds no better member does not run out
+// of attempts (holding_time()). Held calls begin as soon as the member serves again. They also begin if the
+// cluster has no other member. When the member stops, they are sent away at once.
 //
 // For example, a put of etcd's Go client arrives just after the member has lost its leader. If there is a new
-// one within an election timeout, the put begins then, and its client notices only the delay. Otherwise it is
-// sent away. If its client has no other endpoint, it returns 16 times in two to three seconds, and then
-// begins here and waits for a leader. A put that had begun before the leader was lost is not affected.
+// one before the verdict is final, the put begins then. Otherwise it is sent away. If its client has no other
+// endpoint, it returns about 35 times in the first 15 seconds, and 20 times in the next minute, until it
+// finds the member serving. A put that had begun before the leader was lost is not affected.
 #pragma once
 
 #include <atomic>
@@ -36,11 +35,29 @@
 #include "libkv/server/health/condition.h"
 #include "libkv/server/health/health_monitor.h"
 #include "libkv/server/member_component.h"
-#include "libkv/server/serving/comebacks.h"
 #include "libkv/server/serving/judge.h"
 #include "libraft/base/random.h"
 
 namespace kv {
+
+/// One attempt of a call whose client repeats it at its next endpoint if it is told to.
+struct CallAttempt {
+  /// How often the client does that.
+  enum class Retries : std::uint8_t {
+    kUntilServed,  ///< until its deadline; it then stays with the member that serves it, as libkv does
+    kHundred,      ///< as etcd's Go client repeats a call
+    kEndless,      ///< as that client reopens a stream
+    kOnce,         ///< as gRPC itself repeats a refused stream
+  };
+
+  Retries retries = Retries::kHundred;
+  std::optional<std::chrono::steady_clock::time_point> deadline = std::nullopt;
+  std::size_t bytes = 0;  ///< that it keeps in memory while it is held
+  /// Set if the call requires a leader. Once the member has had none for so many election timeouts, admit()
+  /// lets the call begin, so that it gets etcd's error.
+  std::optional<int> leaderless_timeouts = std::nullopt;
+  std::uint64_t connection = 0;  ///< equal for the calls of one connection
+};
 
 struct ServingGateOptions {
   std::chrono::milliseconds election_timeout{1000};  ///< counts as at least kHealthTimeoutMin
@@ -53,6 +70,8 @@ struct ServingGateOptions {
   std::function<void(const ServingOutage&, bool has_begun)> changed;
   /// Whether the cluster has no other member to which clients could go. The same lock is held. May be null.
   std::function<bool()> is_alone = nullptr;
+  /// Only for the listeners. The same lock is held. May be null.
+  std::function<bool()> is_learner = nullptr;
 };
 
 /// Thread-safe. The callbacks of calls run without the lock, on any thread.
@@ -79,16 +98,12 @@ class ServingGate final : public MemberComponent {
   };
   using Listener = std::weak_ptr<const std::function<void()>>;
 
-  /// A call that returns after so many refusals stays. A client that picks one of three endpoints at random
-  /// gets that far by chance only once in 40 million calls.
-  static constexpr std::uint32_t kRefusalsMax = 16;
   static constexpr std::chrono::milliseconds kHoldMin{100};
+  /// A random part of this is added, so that periodic calls do not meet this member every time.
   static constexpr std::chrono::milliseconds kHoldJitter{50};
-  /// How long a refused call is expected back. That is enough for six other members to hold and refuse it.
-  static constexpr std::chrono::milliseconds kComebackTime{1200};
-  /// The Go client pauses for 22.5 to 27.5 ms before it tries its only endpoint again.
-  static constexpr std::chrono::milliseconds kClientPauseMin{20};
-  static constexpr std::chrono::milliseconds kClientPauseMax{100};
+  /// See gets_leader_error().
+  static constexpr std::ptrdiff_t kMovesPerConnection = 5;
+  static constexpr std::size_t kMovesMax = 32;
   /// The memory for held calls, each of which counts as at least kCallBytesMin. Further calls begin at once.
   static constexpr std::size_t kHeldBytesMax = 256U << 20U;
   static constexpr std::size_t kCallBytesMin = 4096;
@@ -99,8 +114,9 @@ class ServingGate final : public MemberComponent {
   [[nodiscard]] ServingVerdict verdict() const { return verdict_.load(std::memory_order_relaxed); }
   [[nodiscard]] std::optional<ServingOutage> outage(Clock::time_point now) const;
   /// True during an outage, and until the clients that have no other endpoint have had time to return.
-  [[nodiscard]] bool expects_comebacks() const;
-  /// Calls `listener`, as long as it exists, after each change of ServingVerdict::cannot_serve().
+  [[nodiscard]] bool clients_may_return() const;
+  /// Calls `listener`, as long as it exists, after each change of ServingVerdict::cannot_serve(), and after a
+  /// promotion.
   void listen(Listener listener);
 
   /// Calls exactly one of the two functions.
@@ -122,7 +138,6 @@ class ServingGate final : public MemberComponent {
   using Actions = std::vector<std::function<void()>>;
   struct Call {
     CallAttempt attempt;
-    Comebacks::History history;
     Clock::time_point due;
   };
   struct Held {
@@ -135,13 +150,12 @@ class ServingGate final : public MemberComponent {
     Need need;
     std::weak_ptr<Wait> wait;
   };
-  enum class Decision : std::uint8_t { kWait, kSendElsewhere, kStay };
 
   // These require the lock.
   void note_verdict(ServingVerdict next, Clock::time_point now, Actions& actions);
-  void recall_staying(Clock::time_point now);
+  [[nodiscard]] Clock::duration holding_time(const CallAttempt& attempt, Clock::time_point now) const;
   Call arrive(const CallAttempt& attempt);
-  Decision decide(const Call& call, Clock::time_point now);
+  [[nodiscard]] bool gets_leader_error(const CallAttempt& attempt, Clock::time_point now) const;
   void release_held(Clock::time_point now, Actions& actions);
   void end_waits(Clock::time_point now, Actions& actions);
 
@@ -150,19 +164,20 @@ class ServingGate final : public MemberComponent {
   std::atomic<ServingVerdict> verdict_{{.obstacle = Obstacle::kNoLeader}};
   mutable std::mutex mutex_;  // guards the following members, and changes of verdict_
   ServingJudge judge_;
-  Clock::time_point since_;           // when the last outage began
-  Clock::time_point ended_;           // when the last outage ended
-  Obstacle cause_ = Obstacle::kNone;  // the first obstacle of that outage, which the log names
+  Clock::time_point since_;                       // when the last outage began
+  Clock::time_point ended_;                       // when the last outage ended
+  Obstacle cause_ = Obstacle::kNone;              // the first obstacle of that outage, which the log names
+  Clock::time_point served_at_ = options_.now();  // the last observation without an obstacle
+  Clock::time_point led_at_ = served_at_;         // the last one with a leader that has a quorum
   raft::Random random_;
-  Comebacks comebacks_;
+  std::vector<std::uint64_t> moves_;  // the connections of recently refused streams that require a leader
   Clock::time_point next_cleanup_;
   std::vector<Held> held_;
   std::size_t held_bytes_ = 0;
   std::vector<Waiting> waiting_;   // includes waits that have ended
   std::size_t waiting_limit_ = 0;  // when waiting_ has this size, the ended waits are removed
-  std::vector<Waiting> staying_;   // watches that have found no better member; see recall_staying()
-  Clock::time_point next_recall_;
   bool is_alone_ = false;
+  bool is_learner_ = false;
   std::vector<Listener> listeners_;
   bool has_stopped_ = false;
 };

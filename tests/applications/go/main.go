@@ -32,6 +32,7 @@ type request struct {
 	Endpoints                   []string
 	Lease                       etcd.LeaseID
 	Serializable, RequireLeader bool
+	IsEndless                   bool // only the first response of the stream is read
 }
 
 type reply struct {
@@ -89,7 +90,7 @@ func readStream(ctx context.Context, r request) (body []byte) {
 	check(stream.CloseSend())
 	for {
 		err := stream.RecvMsg(&body)
-		if err == io.EOF {
+		if err == io.EOF || (err == nil && r.IsEndless) {
 			return body
 		}
 		check(err)

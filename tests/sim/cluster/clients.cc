@@ -133,7 +133,7 @@ std::uint64_t Clients::begin_write(Node& node, const kv::Operation& operation, M
   const auto again = [this, operation, client](Node& next, Micros left) {
     return begin_write(next, operation, left, client);
   };
-  node.admit(attempt_of(client, clients_[client].deadline), write, retry_elsewhere(number, again));
+  node.admit(attempt_of(clients_[client].deadline), write, retry_elsewhere(number, again));
   return number;
 }
 
@@ -150,7 +150,7 @@ std::uint64_t Clients::begin_read(Node& node, std::vector<std::string> keys, Mic
     const auto again = [this, keys, client](Node& next, Micros left) {
       return begin_read(next, keys, left, client);
     };
-    wait = node.while_waiting(attempt_of(client, clients_[client].deadline), kv::ServingGate::Need::kState,
+    wait = node.while_waiting(attempt_of(clients_[client].deadline), kv::ServingGate::Need::kState,
                               retry_elsewhere(number, again));
   }
   node.read([this, &node, number, wait](const ReadResult& response) {

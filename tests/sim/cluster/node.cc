@@ -30,9 +30,8 @@ std::vector<std::string> peer_urls_of(raft::NodeId id) {
   return {"http://" + name_of(id) + ":2380"};
 }
 
-kv::CallAttempt attempt_of(std::uint64_t call, Micros deadline) {
-  return {.digest = call,
-          .deadline = std::chrono::steady_clock::time_point(std::chrono::microseconds(deadline))};
+kv::CallAttempt attempt_of(Micros deadline) {
+  return {.deadline = std::chrono::steady_clock::time_point(std::chrono::microseconds(deadline))};
 }
 
 Node::Node(raft::NodeId self, Server& host, std::function<void()> on_stopped)

@@ -53,7 +53,7 @@ std::string name_of(raft::NodeId id);
 std::vector<std::string> peer_urls_of(raft::NodeId id);
 
 /// An attempt of the call with this number, whose client gives up at that virtual time.
-kv::CallAttempt attempt_of(std::uint64_t call, Micros deadline);
+kv::CallAttempt attempt_of(Micros deadline);
 
 class Server;
 

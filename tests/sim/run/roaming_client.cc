@@ -49,7 +49,7 @@ void RoamingClient::begin_calls() {
     begin_calls();
     const Micros began = cluster_.now();
     for (const Kind kind : {Kind::kWrite, Kind::kRead, Kind::kRenewal}) {
-      const auto call = std::make_shared<Call>(kind, attempt_of(++calls_, began + kRoamingTimeout));
+      const auto call = std::make_shared<Call>(kind, ++calls_, attempt_of(began + kRoamingTimeout));
       send(call);
       if (began + kRoamingInterval >= fault_at_ && began < fault_at_ + grace_) continue;
       cluster_.queue().after(kRoamingTimeout, [this, call, began] {
@@ -72,7 +72,7 @@ void RoamingClient::send(const std::shared_ptr<Call>& call) {
       call->has_succeeded = result && result->result;
       if (call->has_succeeded) expect_event(result->revision);
     };
-    const kv::PutOp put{.key = kRoamingKey, .value = incompressible_value(call->attempt.digest)};
+    const kv::PutOp put{.key = kRoamingKey, .value = incompressible_value(call->number)};
     return member.admit(call->attempt, [&member, put, done] { member.write(put, {}, done); }, again);
   }
   if (call->kind == Kind::kRead) {
@@ -107,11 +107,11 @@ void RoamingClient::open(const std::shared_ptr<Watch>& watch) {
     watch->connection = nullptr;
   }
   Node& member = next_endpoint();
-  const kv::CallAttempt attempt{.digest = ++calls_};
+  const kv::CallAttempt attempt{.retries = kv::CallAttempt::Retries::kEndless};
   const auto again = [this, weak = std::weak_ptr(watch)] { open(weak.lock()); };
-  const auto begin = [&member, watch, attempt, again] {
+  const auto begin = [&member, watch, attempt, again, number = ++calls_] {
     watch->member = &member;
-    watch->stream = kRoamingId + attempt.digest;
+    watch->stream = kRoamingId + number;
     watch->connection = std::make_shared<WatchConnection>();
     watch->wait = member.while_waiting(attempt, kv::ServingGate::Need::kEvents, again);
     member.open_watch(watch->stream, watch->connection, {},

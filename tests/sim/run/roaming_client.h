@@ -26,6 +26,7 @@ class RoamingClient {
   enum class Kind : std::uint8_t { kWrite, kRead, kRenewal };
   struct Call {
     Kind kind = Kind::kWrite;
+    std::uint64_t number = 0;
     kv::CallAttempt attempt;
     bool has_succeeded = false;
   };

@@ -307,6 +307,28 @@ TEST_F(AuthenticatorTest, LoginsWithTheSameUserAndPasswordShareOnePlaceInTheQueu
   EXPECT_TRUE(authenticate("root", "secret"));
 }
 
+TEST_F(AuthenticatorTest, TheLoginsOfManyUsersWaitUnlessTheyAreLarge) {
+  std::promise<void> busy;
+  std::promise<void> go_on;
+  authenticator().hash_password("p", [&](const auto&) {
+    busy.set_value();
+    go_on.get_future().wait();
+  });
+  busy.get_future().wait();
+  std::atomic<int> answered = 0;
+  const auto log_in = [&](std::string user) {
+    authenticator().authenticate(
+        {.user = std::move(user), .password = "p", .client = "test", .is_abandoned = [] { return true; }},
+        [&answered](const TokenAnswer&) { ++answered; });
+  };
+  for (int i = 0; i < 2000; ++i) log_in("user" + std::to_string(i));
+  EXPECT_EQ(answered, 0);
+  log_in(std::string(100'000, 'u'));
+  EXPECT_EQ(answered, 1);
+  go_on.set_value();
+  authenticator().stop_threads();
+}
+
 TEST_F(AuthenticatorTest, DoesNotVerifyThePasswordsOfClientsThatHaveLeft) {
   std::promise<TokenAnswer> answer;
   authenticator().authenticate(

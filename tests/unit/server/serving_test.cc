@@ -202,23 +202,10 @@ TEST_F(Judge, APauseOfTheProcessIsNoLackOfProgress) {
   EXPECT_TRUE(run(kStep).serves());
 }
 
-TEST(Comebacks, OnlyTheSameCallWithTheSameDeadlineIsRecognisedAndOnlyOnce) {
-  const Comebacks::Time now(1h);
-  const CallAttempt call{.digest = 1, .deadline = now + 5s};
-  Comebacks comebacks;
-  comebacks.expect(call, {.refusals = 3, .began = now}, now, now + 1s);
-  EXPECT_EQ(comebacks.arrive({.digest = 2, .deadline = call.deadline}, now).refusals, 0);
-  EXPECT_EQ(comebacks.arrive({.digest = 1, .deadline = now + 5s + ServingGate::kHoldMin}, now).refusals, 0);
-  EXPECT_EQ(comebacks.arrive({.digest = 1}, now).refusals, 0);
-  EXPECT_EQ(comebacks.arrive({.digest = 1, .deadline = now + 5s + 20ms}, now).refusals, 3);
-  EXPECT_EQ(comebacks.arrive(call, now).refusals, 0);
-  comebacks.expect(call, {.refusals = 3, .began = now}, now, now + 1s);
-  EXPECT_EQ(comebacks.arrive(call, now + 2s).refusals, 0);
-}
-
 class Gate : public ::testing::Test {
  protected:
   using Need = ServingGate::Need;
+  using enum CallAttempt::Retries;
 
   void run(milliseconds time) {
     for (milliseconds passed{}; passed < time; passed += kStep) {
@@ -240,13 +227,18 @@ class Gate : public ::testing::Test {
   std::shared_ptr<ServingGate::Wait> wait_for(Need need, const CallAttempt& attempt = {}) {
     return gate_.while_waiting(attempt, need, [this] { ++refused_; });
   }
-  /// Repeats a write as a client with one endpoint does, until it is admitted.
-  void write_until_admitted(milliseconds pause) {
-    const int before = begun_;
-    for (int attempts = 0; begun_ == before && attempts < 100; ++attempts) {
-      write();
-      run(160ms + pause);
-    }
+  /// Makes one attempt, and returns the time until it has begun or was refused.
+  milliseconds held_for(const CallAttempt& attempt) {
+    const int before = begun_ + refused_;
+    milliseconds time{};
+    for (write(attempt); begun_ + refused_ == before; time += kStep) run(kStep);
+    return time;
+  }
+  /// Returns the time in which a client with one endpoint uses up its attempts.
+  milliseconds hundred_attempts(const CallAttempt& attempt) {
+    milliseconds time{};
+    for (int i = 0; i < 100; ++i, time += 20ms, run(20ms)) time += held_for(attempt);
+    return time;
   }
 
   Seen seen_{.now = ServingJudge::Time(1h), .has_leader = true};
@@ -257,7 +249,9 @@ class Gate : public ::testing::Test {
                          [this](const ServingOutage& outage, bool has_begun) {
                            changes_.push_back((has_begun ? "began: " : "ended: ") + outage.reason);
                          },
-                     .is_alone = [this] { return is_alone_; }}};
+                     .is_alone = [this] { return is_alone_; },
+                     .is_learner = [this] { return is_learner_; }}};
+  bool is_learner_ = false;
   bool is_alone_ = false;
   int begun_ = 0;
   int refused_ = 0;
@@ -277,7 +271,7 @@ TEST_F(Gate, AWriteWaitsOutADoubtAndIsNeverRefusedOnceItHasBegun) {
 
 TEST_F(Gate, CallsAreHeldForDifferentTimesBeforeTheyAreSentElsewhere) {
   cut_off();
-  for (std::uint64_t i = 0; i < 100; ++i) write({.digest = i});
+  for (int i = 0; i < 100; ++i) write();
   run(90ms);
   EXPECT_EQ(refused_, 0);
   run(30ms);
@@ -288,28 +282,47 @@ TEST_F(Gate, CallsAreHeldForDifferentTimesBeforeTheyAreSentElsewhere) {
   EXPECT_EQ(begun_, 0);
 }
 
-TEST_F(Gate, ACallThatKeepsComingBackStaysAlsoAfterItHasTimedOut) {
+TEST_F(Gate, TheAttemptsOfACallOutlastALongOutageAndItNeverBeginsMeanwhile) {
   cut_off();
-  write_until_admitted(0ms);
-  EXPECT_EQ(refused_, ServingGate::kRefusalsMax);
-  run(7s);
-  write_until_admitted(0ms);
-  EXPECT_EQ(refused_, ServingGate::kRefusalsMax);
-  EXPECT_EQ(begun_, 2);
+  EXPECT_GT(hundred_attempts({}), 5min);
+  EXPECT_LT(held_for({}), 7s) << "a read would time out";
+  EXPECT_GT(hundred_attempts({.deadline = seen_.now + 48h}), 10min);
+  EXPECT_EQ(begun_, 0);
+  write();
+  recover();
+  EXPECT_EQ(begun_, 1);
+  cut_off();
+  EXPECT_LE(held_for({}), 160ms) << "the next outage begins anew";
 }
 
-TEST_F(Gate, ACallThatSixOtherMembersRefuseStaysBeforeItsAttemptsAreUsedUp) {
+TEST_F(Gate, TheAttemptsOfACallLastAlmostUntilItsDeadline) {
+  for (const milliseconds timeout : {5s, 15s, 30s, 60s, 120s}) {
+    recover();
+    cut_off();
+    EXPECT_GT(hundred_attempts({.deadline = seen_.now + timeout}), timeout * 9 / 10);
+  }
+}
+
+TEST_F(Gate, OnlyCallsThatCouldRunOutOfAttemptsAreHeldLongInALongOutage) {
   cut_off();
-  write_until_admitted(900ms);
-  EXPECT_EQ(begun_, 1);
-  EXPECT_LT(7 * refused_, 70);
+  run(10min);
+  EXPECT_LE(held_for({.deadline = seen_.now + 5s}), 270ms);
+  EXPECT_LE(held_for({.retries = kUntilServed}), 160ms);
+  EXPECT_LE(held_for({.retries = kEndless}), 560ms);
+}
+
+TEST_F(Gate, ALargeCallAndOneWithASingleRetryAreHeldLongFromTheStart) {
+  cut_off();
+  EXPECT_GE(held_for({.bytes = 1'500'000}), 1500ms);
+  EXPECT_GE(held_for({.retries = kOnce, .deadline = seen_.now + 5s}), 3500ms);
+  EXPECT_EQ(refused_, 2);
 }
 
 TEST_F(Gate, AWaitEndsInExactlyOneWay) {
   recover();
-  const auto answered = wait_for(Need::kState, {.digest = 1});
-  const auto unanswered = wait_for(Need::kState, {.digest = 2});
-  static_cast<void>(wait_for(Need::kState, {.digest = 3}));
+  const auto answered = wait_for(Need::kState);
+  const auto unanswered = wait_for(Need::kState);
+  static_cast<void>(wait_for(Need::kState));
   EXPECT_TRUE(answered->end());
   cut_off();
   EXPECT_EQ(refused_, 1);
@@ -326,42 +339,46 @@ TEST_F(Gate, ARenewalStaysAtAMemberThatIsOnlyBehind) {
   EXPECT_EQ(refused_, 1);
 }
 
-TEST_F(Gate, CallsThatRequireALeaderAreLeftToTheirOwnError) {
-  const auto watch = wait_for(Need::kEvents, {.requires_leader = true});
-  write({.requires_leader = true});
-  cut_off();
-  EXPECT_EQ(begun_, 1);
-  EXPECT_EQ(refused_, 0);
+TEST_F(Gate, AWatchThatRequiresALeaderMovesAndGetsItsErrorOnlyWhenThatIsDue) {
+  const CallAttempt stream{.retries = kEndless, .leaderless_timeouts = 4};
+  recover();
+  const auto lost_at = seen_.now;
+  const auto watch = wait_for(Need::kEvents, stream);
+  seen_.has_leader = false;
+  run(700ms);
+  EXPECT_EQ(refused_, 0) << "it sits out an election";
+  run(400ms);
+  EXPECT_EQ(refused_, 1);
+  while (begun_ == 0 && refused_ < 100) held_for(stream);
+  EXPECT_EQ(seen_.now - lost_at, 4s);
   seen_.has_leader = true;
   seen_.commit = Index(1);
-  run(kStep);
-  EXPECT_EQ(refused_, 1);
+  held_for(stream);
+  EXPECT_EQ(begun_, 1) << "with a leader, there is no error to get";
 }
 
-TEST_F(Gate, AWatchThatHasStayedIsSentAwayAgainLater) {
+TEST_F(Gate, ANewStreamThatRequiresALeaderGetsItsErrorOnlyIfItsClientKeepsComingBack) {
   cut_off();
-  write_until_admitted(0ms);
-  refused_ = 0;
-  const auto watch = wait_for(Need::kEvents);
-  run(3s);
-  EXPECT_EQ(refused_, 0);
-  run(4s);
-  EXPECT_EQ(refused_, 1);
+  run(7s);
+  held_for({.leaderless_timeouts = 1});
+  EXPECT_EQ(std::exchange(begun_, 0), 1) << "other calls get it at once";
+  CallAttempt stream{.retries = kEndless, .leaderless_timeouts = 4};
+  while (begun_ == 0 && refused_ < 100) held_for(stream);
+  EXPECT_EQ(refused_, ServingGate::kMovesPerConnection);
+  for (++stream.connection; begun_ == 1 && refused_ < 100; ++stream.connection) held_for(stream);
+  EXPECT_EQ(refused_, ServingGate::kMovesMax) << "with a new connection each time";
 }
 
-TEST_F(Gate, OnlyAWriteThatComesBackAfterThePauseOfAClientWithOneEndpointStays) {
-  cut_off();
-  std::uint64_t digest = 0;
-  for (const auto& [pause, stays] : {std::pair(10ms, 0), std::pair(300ms, 0), std::pair(30ms, 1)}) {
-    ++digest;
-    for (std::uint32_t attempts = 0; attempts < 2 * ServingGate::kRefusalsMax; ++attempts) {
-      const int ended = begun_ + refused_;
-      write({.digest = digest, .ends_at_timeout = true});
-      while (begun_ + refused_ == ended) run(kStep);
-      run(pause);
-    }
-    EXPECT_EQ(begun_, stays) << pause;
-  }
+TEST_F(Gate, APromotionIsReportedToTheListeners) {
+  is_learner_ = true;
+  recover();
+  int notified = 0;
+  const auto listener = std::make_shared<const std::function<void()>>([&] { ++notified; });
+  gate_.listen(listener);
+  is_learner_ = false;
+  run(1s);
+  EXPECT_EQ(notified, 1);
+  EXPECT_TRUE(changes_.empty());
 }
 
 TEST_F(Gate, TheOnlyMemberSendsNobodyAway) {

@@ -105,7 +105,7 @@ class WatchServiceTest : public ::testing::Test {
         WatchServiceCallbacks{.view = [this] { return machine_->view(); },
                               .has_leader = [] { return true; },
                               .has_diverged = [this] { return diverged_.load(); },
-                              .expects_comebacks = [this] { return expects_comebacks_.load(); }});
+                              .clients_may_return = [this] { return clients_may_return_.load(); }});
     EXPECT_TRUE(service_->start());
   }
 
@@ -125,7 +125,7 @@ class WatchServiceTest : public ::testing::Test {
   std::unique_ptr<leveldb::Env> env_;
   std::unique_ptr<KvStateMachine> machine_;
   std::atomic<bool> diverged_ = false;
-  std::atomic<bool> expects_comebacks_ = false;
+  std::atomic<bool> clients_may_return_ = false;
   std::unique_ptr<WatchService> service_;
 };
 
@@ -160,14 +160,14 @@ TEST_F(WatchServiceTest, AMovedWatchCanComeBackForAWhileAfterACompaction) {
     return stream->create({.key = "a", .start_revision = 2}) &&
            sink->wait([&] { return sink->count == 3 || sink->compacted != 0; });
   };
-  expects_comebacks_ = true;
+  clients_may_return_ = true;
   service_->open(std::make_shared<Counter>(), {})->prepare_move([] {});
   for (int i = 0; i < 3; ++i) put("a");
   apply(CompactOp{.revision = 4});
   const auto in_time = std::make_shared<Counter>();
   ASSERT_TRUE(resume(in_time));
   EXPECT_EQ(in_time->compacted, 0);
-  expects_comebacks_ = false;
+  clients_may_return_ = false;
   EXPECT_TRUE(becomes_true([&] {
     const auto late = std::make_shared<Counter>();
     return resume(late) && late->compacted == 4;

@@ -136,15 +136,14 @@ TEST_F(HubTest, PeriodicProgressIsOnlyForWatchesWithoutEvents) {
   EXPECT_EQ(Calls(sink->calls.begin() + 7, sink->calls.end()), (Calls{"progress 0 at 2", "progress 1 at 2"}));
 }
 
-TEST_F(HubTest, StreamThatNeedsALeaderEndsAfterThreeElectionTimeoutsWithoutOne) {
+TEST_F(HubTest, StreamThatNeedsALeaderEndsAfterFourElectionTimeoutsWithoutOne) {
   const auto needs = open(1, true);
   const auto patient = open(2);
   hub().create(1, {.key = "a"});
   tick(milliseconds(1000), false);
   tick(milliseconds(1000), false);
   tick(milliseconds(1000), true);
-  tick(milliseconds(1000), false);
-  tick(milliseconds(1000), false);
+  for (int i = 0; i < 3; ++i) tick(milliseconds(1000), false);
   EXPECT_EQ(needs->calls, Calls{"created 0 at 1"});
   tick(milliseconds(1000), false);
   EXPECT_EQ(needs->calls, (Calls{"created 0 at 1", "ended 0"}));

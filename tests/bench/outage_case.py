@@ -12,7 +12,7 @@ import sys
 import tempfile
 import time
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
@@ -26,14 +26,15 @@ from api import Api, grpc
 from certificates import LOOPBACK, Authority
 from cluster import Cluster
 from outage_clients import HELD_PREFIX, TTL_SECONDS, Clients
-from outage_faults import FAULTS, VANISHED, Scene
+from outage_faults import FAULTS, VANISHED, Scene, all_cut_off
 from outage_records import COMMAND, Record, Timeline
 from user_api import UserApi
 from waiting import wait_until
 
-SETTLING_SECONDS = {"follower": 3, "leader": 5}  # calls that begin earlier after the fault may fail
+QUORUM = "quorum"  # in place of a member's role: no member hears another one
+SETTLING_SECONDS = {"follower": 3, "leader": 5, QUORUM: 3}  # calls that begin earlier after the fault may fail
 AFTERMATH_SECONDS = 2  # the clients go on for this long once all members serve again
-RECOVERY_SECONDS_MAX = 90
+RECOVERY_SECONDS_MAX = 150
 READ_SECONDS = 1  # for each attempt to read from a member that may not serve yet
 USER, PASSWORD = "root", "benchmark"
 
@@ -44,6 +45,7 @@ class Setup:
     has_passwords: bool = False  # and TLS
     has_kubernetes: bool = False  # and TLS between the members
     flags: tuple[str, ...] = ()
+    has_one_endpoint: bool = False
 
 
 SETUPS = {
@@ -53,6 +55,13 @@ SETUPS = {
     "five members": Setup(members=5),
     "Kubernetes": Setup(has_kubernetes=True, flags=("--watch-progress-notify-interval=5s",)),  # as kubeadm sets it
 }
+QUORUM_SETUPS = {
+    "one endpoint": Setup(has_one_endpoint=True),
+    "three endpoints": Setup(),
+    "one endpoint and passwords": replace(SETUPS["TLS and passwords"], has_one_endpoint=True),
+    "three endpoints and passwords": SETUPS["TLS and passwords"],
+}
+ALL_SETUPS = SETUPS | QUORUM_SETUPS
 
 
 @dataclass(frozen=True)
@@ -71,7 +80,7 @@ def create_cluster(job: Job) -> Cluster:
     """The data is in memory, so that cases that run side by side do not wait for each other's syncs."""
     subprocess.run([testenv.tool("mount", "mount"), "-t", "tmpfs", "tmpfs", "/run"], check=True)  # `ip netns` also writes there
     tempfile.tempdir = "/run"
-    setup = SETUPS[job.setup]
+    setup = ALL_SETUPS[job.setup]
     hosts, has_tls = failover.create_hosts(setup.members), setup.has_passwords or setup.has_kubernetes
     cluster = Cluster(job.kind, setup.members, flags=setup.flags, tls=has_tls, hosts=hosts,
                       program=job.etcd if job.kind == "etcd" else "")
@@ -82,7 +91,7 @@ def create_cluster(job: Job) -> Cluster:
 
 
 def start_clients(job: Job, cluster: Cluster, processes: ExitStack) -> Clients:
-    setup, control = SETUPS[job.setup], commands.client_of(job.kind, job.etcd)
+    setup, control = ALL_SETUPS[job.setup], commands.client_of(job.kind, job.etcd)
     endpoints, options = [f"http://{server.endpoint}" for server in cluster.servers], []
     if setup.has_passwords:
         for step in (f"user add {USER}:{PASSWORD}", "role add root", f"user grant-role {USER} root", "auth enable"):
@@ -93,8 +102,12 @@ def start_clients(job: Job, cluster: Cluster, processes: ExitStack) -> Clients:
     clients = Clients(cluster, processes)
     if setup.has_kubernetes:
         clients.start_kubernetes()
-    clients.start_go(Path(job.go_client), endpoints, options)
-    clients.start_commands(control, endpoints, options)
+    if job.role == QUORUM:  # only clients that are prepared to wait it out
+        patience = ["--timeout=0", "--rate=2", f"--ttl={2 * int(job.seconds) + 60}", f"--one-endpoint={setup.has_one_endpoint}"]
+        clients.start_go(Path(job.go_client), endpoints, [*options, *patience])
+    else:
+        clients.start_go(Path(job.go_client), endpoints, options)
+        clients.start_commands(control, endpoints, options)
     clients.await_events()
     return clients
 
@@ -110,9 +123,10 @@ def await_service(apis: list[Api]) -> None:
         wait_until(partial(serves, api), f"{api.endpoint} serves", RECOVERY_SECONDS_MAX)
 
 
-def observe(job: Job, cluster: Cluster, processes: ExitStack) -> tuple[list[Record], Timeline]:
+def observe(job: Job, cluster: Cluster, processes: ExitStack) -> tuple[list[Record], Timeline, int]:
+    """The last result is the number of elections, which is that of new terms."""
     clients = start_clients(job, cluster, processes)
-    connect = partial(UserApi, user=USER, password=PASSWORD) if SETUPS[job.setup].has_passwords else Api
+    connect = partial(UserApi, user=USER, password=PASSWORD) if ALL_SETUPS[job.setup].has_passwords else Api
     apis = {server: processes.enter_context(connect(server.endpoint)) for server in cluster.servers}
     await_service(list(apis.values()))
     print("ready", flush=True)
@@ -122,8 +136,9 @@ def observe(job: Job, cluster: Cluster, processes: ExitStack) -> tuple[list[Reco
     leader = cluster.leader(connect=connect)
     members = [leader, *(server for server in cluster.servers if server is not leader)]
     victim = members.pop(0 if job.role == "leader" else random.randrange(1, len(members)))
+    term, fault = apis[leader].status().raftTerm, all_cut_off if job.role == QUORUM else FAULTS[job.fault]
     began = time.time()
-    with FAULTS[job.fault](Scene(victim, members, apis[members[0]], job.seconds)):
+    with fault(Scene(victim, members, apis[members[0]], job.seconds)):
         time.sleep(max(0, began + job.seconds - time.time()))
     healed = time.time()
     await_service(list(apis.values()))
@@ -135,7 +150,7 @@ def observe(job: Job, cluster: Cluster, processes: ExitStack) -> tuple[list[Reco
     held = apis[members[0]].range(HELD_PREFIX.encode(), range_end=HELD_PREFIX.encode() + b"\xff", keys_only=True)
     clients.check_held([one.key.decode() for one in held.kvs])
     (cluster.directory / "fault.log").write_text(f"{job.role} {victim.name} at {victim.ip_address}: {job.fault}\n{times}\n")
-    return list(clients.records), times
+    return list(clients.records), times, max(api.status().raftTerm for api in apis.values()) - term
 
 
 def copy_logs(cluster: Cluster, target: Path) -> None:
@@ -151,10 +166,11 @@ def main(job: Job) -> None:
     with create_cluster(job) as cluster, ExitStack() as processes:
         if job.logs:
             processes.callback(copy_logs, cluster, Path(job.logs))
-        records, times = observe(job, cluster, processes)
+        records, times, elections = observe(job, cluster, processes)
     # No server can help the clients of a machine that has vanished, so that case only compares the two command-line clients.
     counted = [one for one in records if job.fault != VANISHED or one.name.startswith(COMMAND)]
-    print(json.dumps({"figures": outage_records.figures(counted, times), "details": outage_records.details(records, times)}))
+    figures = outage_records.figures(counted, times, elections)
+    print(json.dumps({"figures": figures, "details": outage_records.details(records, times)}))
 
 
 if __name__ == "__main__":

@@ -87,6 +87,7 @@ class Clients:
             records = list(self.records)
             return by_name(records, "watch").keys() - by_name(records, "event").keys()
 
+        wait_until(lambda: "go put" in by_name(list(self.records), "call"), "the first put")
         wait_until(lambda: not silent(), lambda: f"events at {sorted(silent())}")
 
     def stop(self) -> None:

@@ -56,6 +56,11 @@ def cut_off(scene: Scene) -> AbstractContextManager[None]:
     return dropped(both_ways(scene.victim, scene.others))
 
 
+def all_cut_off(scene: Scene) -> AbstractContextManager[None]:
+    members = [scene.victim, *scene.others]
+    return dropped(one_way(members, members, "iifname != lo"))
+
+
 def vanished(scene: Scene) -> AbstractContextManager[None]:
     from_victim = f"ip saddr {scene.victim.ip_address}"
     return dropped({scene.victim.namespace: "iifname != lo", "": from_victim} | one_way([scene.victim], scene.others))

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The table `outages` of `tools/dev bench`: what clients with all endpoints notice while one member is faulty.
+"""The table `outages` of `tools/dev bench`: what clients notice while one member is faulty, or the quorum is lost.
 
 man/guides/performance.md describes the faults, the clients and the columns. As a program, this measures one server, prints what each
 client has noticed, and fails if a target is missed. It builds only its Go client. For example:
@@ -28,13 +28,16 @@ import outage_case
 import real_pods
 import testenv
 from load import TURN, Figure
-from outage_case import SETTLING_SECONDS, SETUPS, Job
+from outage_case import ALL_SETUPS, QUORUM, QUORUM_SETUPS, SETTLING_SECONDS, SETUPS, Job
 from outage_faults import FAULTS, VANISHED
-from outage_records import COLUMNS, FAILED, LOST, SLOWEST, STALE
+from outage_records import COLUMNS, FAILED, LATE, LOST, QUORUM_COLUMNS, SLOWEST, STALE
 from results import Result, header, label, number, row
 
-LIMITS = {FAILED: 0, LOST: 0, STALE: 5}
-VANISHED_LIMITS = LIMITS | {SLOWEST: 0.3}
+QUORUM_LIMITS = {LATE: 0, LOST: 0}
+LIMITS = QUORUM_LIMITS | {STALE: 5}
+FURTHER_LIMITS = {"cut off": {STALE: 1.5}, VANISHED: {SLOWEST: 0.3}}
+QUORUM_FAULTS = {f"lost for {seconds} s": seconds for seconds in (5, 25, 90)}
+QUORUM_CASES_PER_PLACE = 3  # they need that much less CPU time than the others
 FAULT_SECONDS_MIN = 2 * max(SETTLING_SECONDS.values())
 
 
@@ -47,8 +50,14 @@ class Case:
     def __str__(self) -> str:
         return f"{self.role}, {self.fault}, {self.setup}"
 
+    @property
+    def columns(self) -> dict[str, str]:
+        return QUORUM_COLUMNS if self.role == QUORUM else COLUMNS
 
-CASES = [Case(role, fault, setup) for setup in SETUPS for role in SETTLING_SECONDS for fault in FAULTS]
+
+MEMBER_CASES = [Case(role, fault, setup) for setup in SETUPS for role in ("follower", "leader") for fault in FAULTS]
+QUORUM_CASES = [Case(QUORUM, fault, setup) for fault in QUORUM_FAULTS for setup in QUORUM_SETUPS]
+CASES = MEMBER_CASES + QUORUM_CASES
 
 
 @dataclass(frozen=True)
@@ -60,9 +69,10 @@ class Options:
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--fault-seconds", type=float, default=Options.fault_seconds, metavar="SECONDS",
-                        help="of each fault in the table outages (default: %(default)s)")
+                        help="of each fault of a member in the table outages (default: %(default)s)")
     parser.add_argument("--side-by-side", type=int, default=Options.side_by_side, metavar="N",
-                        help="cases of the table outages that run at the same time (default: %(default)s)")
+                        help=f"cases of the table outages that run at the same time; {QUORUM_CASES_PER_PLACE} times as many "
+                             "without a quorum (default: %(default)s)")
     parser.add_argument("--kubernetes", action="store_true", help="include the cases of outages with an API server and a scheduler")
 
 
@@ -76,11 +86,11 @@ def options_of(parser: argparse.ArgumentParser, given: argparse.Namespace) -> Op
 
 def chosen(patterns: tuple[str, ...], options: Options) -> list[Case]:
     return [case for case in CASES if any(fnmatchcase(str(case), pattern) for pattern in patterns)
-            and (options.kubernetes or not SETUPS[case.setup].has_kubernetes)]
+            and (options.kubernetes or not ALL_SETUPS[case.setup].has_kubernetes)]
 
 
 def missed_targets(case: Case, figures: dict[str, float]) -> list[str]:
-    limits = VANISHED_LIMITS if case.fault == VANISHED else LIMITS
+    limits = QUORUM_LIMITS if case.role == QUORUM else LIMITS | FURTHER_LIMITS.get(case.fault, {})
     return [f"{column}: {number(figures[column])}, target {limit}" for column, limit in limits.items() if figures[column] > limit]
 
 
@@ -94,7 +104,7 @@ def go_client() -> Path:
 def require_tools(cases: list[Case]) -> None:
     for name, package in (("nft", "nftables"), ("tc", "iproute2"), ("strace", "strace")):
         testenv.tool(name, package)
-    if any(SETUPS[case.setup].has_kubernetes for case in cases):
+    if any(ALL_SETUPS[case.setup].has_kubernetes for case in cases):
         real_pods.program("kube-scheduler")
 
 
@@ -124,12 +134,17 @@ def run_together(jobs: list[Job]) -> list[dict]:
     return [json.loads(output) for output in outputs]
 
 
+def groups(cases: list[Case], side_by_side: int) -> Iterator[list[Case]]:
+    for kind, size in ((MEMBER_CASES, side_by_side), (QUORUM_CASES, QUORUM_CASES_PER_PLACE * side_by_side)):
+        some = [case for case in cases if case in kind]
+        yield from (some[first:first + size] for first in range(0, len(some), size))
+
+
 def run(kind: str, etcd: str, cases: list[Case], options: Options, logs: Path | None = None) -> Iterator[dict[Case, dict]]:
     """Yields the findings of each group of cases that have run side by side."""
     require_tools(cases)
-    for first in range(0, len(cases), options.side_by_side):
-        group = cases[first:first + options.side_by_side]
-        jobs = [Job(kind, case.role, case.fault, case.setup, options.fault_seconds, str(go_client()), etcd,
+    for group in groups(cases, options.side_by_side):
+        jobs = [Job(kind, case.role, case.fault, case.setup, QUORUM_FAULTS.get(case.fault, options.fault_seconds), str(go_client()), etcd,
                     str(logs / str(case)) if logs else "") for case in group]
         yield dict(zip(group, run_together(jobs), strict=True))
 
@@ -138,25 +153,33 @@ def measure(kind: str, etcd: str, patterns: tuple[str, ...], options: Options) -
     """Reports a missed target in every round, because the median of several could hide it."""
     for group in run(kind, etcd, chosen(patterns, options), options):
         for case, found in group.items():
-            yield from (Figure(f"{case}: {column}", value, COLUMNS[column]) for column, value in found["figures"].items())
+            yield from (Figure(f"{case}: {column}", found["figures"][column], unit) for column, unit in case.columns.items())
             if kind == "kvd" and (missed := missed_targets(case, found["figures"])):
                 print(f"{case}: MISSED: {'; '.join(missed)}", *found["details"], sep="\n  ", file=sys.stderr, flush=True)
         yield TURN
 
 
-def cell(column: str, value: float) -> str:
-    return number(value if column in (FAILED, LOST) else float(f"{value:.2g}") if value < 1 else round(value, 1))
+def cell(value: float, unit: str) -> str:
+    return number(value if not unit else float(f"{value:.2g}") if value < 1 else round(value, 1))
 
 
 def show(results: list[Result]) -> None:
-    """Prints a row for each case."""
-    found = {result.name: result for result in results}
-    print(header("member", "fault", *(title for column, unit in COLUMNS.items() for title in (f"{label(column, unit)}: kvd", "etcd"))))
-    for case in CASES:
-        if f"{case}: {FAILED}" in found:
-            pairs = {column: found[f"{case}: {column}"] for column in COLUMNS}
-            print(row(case.role, case.fault if case.setup == "plain" else f"{case.fault}; {case.setup}",
-                      *(cell(column, value) for column, one in pairs.items() for value in (one.kvd, one.etcd))))
+    """Prints a table for the faults of a member and one for a lost quorum, with the columns that all their rows have."""
+    def names(case: Case) -> tuple[str, str]:
+        if case.role == QUORUM:
+            return case.fault, case.setup
+        return case.role, case.fault if case.setup == "plain" else f"{case.fault}; {case.setup}"
+
+    found, tables = {result.name: result for result in results}, []
+    for titles, kind in ((("member", "fault"), MEMBER_CASES), ((QUORUM, "clients"), QUORUM_CASES)):
+        if cases := [case for case in kind if f"{case}: {FAILED}" in found]:
+            columns = {name: unit for name, unit in cases[0].columns.items() if all(f"{case}: {name}" in found for case in cases)}
+            lines = [header(*titles, *(title for name, unit in columns.items() for title in (f"{label(name, unit)}: kvd", "etcd")))]
+            for case in cases:
+                pairs = [found[f"{case}: {name}"] for name in columns]
+                lines.append(row(*names(case), *(cell(value, one.unit) for one in pairs for value in (one.kvd, one.etcd))))
+            tables.append("\n".join(lines))
+    print(*tables, sep="\n\n")
 
 
 def main() -> int:
@@ -164,8 +187,9 @@ def main() -> int:
     parser.add_argument("--bin", type=Path, metavar="DIR", help="where kvd and kvctl are (default: build/release/bin)")
     parser.add_argument("--etcd", type=Path, metavar="FILE", help="measure this etcd, and the etcdctl beside it, instead of kvd")
     parser.add_argument("--cases", nargs="+", default=["*"], metavar="PATTERN",
-                        help=f"a case is 'MEMBER, FAULT, SETUP'. Members: {', '.join(SETTLING_SECONDS)}. Faults: {', '.join(FAULTS)}. "
-                             f"Setups: {', '.join(SETUPS)}. Default: all")
+                        help=f"a case is 'MEMBER, FAULT, SETUP'. Members: follower, leader. Faults: {', '.join(FAULTS)}. "
+                             f"Setups: {', '.join(SETUPS)}. Or it is '{QUORUM}, FAULT, SETUP'. Faults: {', '.join(QUORUM_FAULTS)}. "
+                             f"Setups: {', '.join(QUORUM_SETUPS)}. Default: all")
     parser.add_argument("--logs", type=Path, metavar="DIR", help="keep the logs of the members and the clients")
     add_options(parser)
     given = parser.parse_args()
@@ -178,7 +202,7 @@ def main() -> int:
     has_missed = False
     for group in run(kind, etcd, cases, options, given.logs and given.logs.resolve()):
         for case, found in group.items():
-            summary = "; ".join(f"{label(column, COLUMNS[column])}: {cell(column, value)}" for column, value in found["figures"].items())
+            summary = "; ".join(f"{label(name, unit)}: {cell(found['figures'][name], unit)}" for name, unit in case.columns.items())
             missed = [f"MISSED: {one}" for one in missed_targets(case, found["figures"])]
             print(f"{case}: {summary}", *found["details"], *missed, sep="\n  ", flush=True)
             has_missed |= bool(missed)

@@ -341,7 +341,7 @@ TABLES = {
                                  "p99 of puts, while a member catches up")),
     "neighbours": Table("A modest client beside a greedy one with 32 calls at once; one member, etcd's Go client", greedy_neighbour,
                         neighbours.TARGETS),
-    "outages": Table("Clients with all endpoints while one member is faulty", faulty_member, is_long=True, show=outages.show),
+    "outages": Table("Clients while one member is faulty, or the quorum is lost", faulty_member, is_long=True, show=outages.show),
     "disks": Table("Three members on models of block devices, of which one may be slow", on_disks, is_long=True, show=disks.show),
     "size": Table("One member with many objects", partial(growth.large_store, 1),
                   JOIN_TARGETS | {"start with 5 GB after kill -9": 10, "restore of 5 GB": 1.1}, is_long=True),

@@ -1,7 +1,7 @@
 // Applications on etcd's Go client, for the table `outages`. They run until the input ends, and print each observation as a line of JSON.
 //
 // There is one application for each endpoint. Its watches and its renewals begin at that member, so that any faulty member has some.
-// From then on, it uses all endpoints.
+// From then on, it uses all endpoints, unless it is told to keep the one.
 package main
 
 import (
@@ -27,21 +27,22 @@ import (
 )
 
 const (
-	watchedKey     = "watched"
-	heldPrefix     = "held/"
-	randomBytes    = 2000 // in each value: more than fits into a packet, even after compression
-	callsPerSecond = 10   // puts, and as many gets, of all applications together
-	callTimeout    = 5 * time.Second
-	ttlSeconds     = 10
-	rewatchPause   = 100 * time.Millisecond
+	watchedKey   = "watched"
+	heldPrefix   = "held/"
+	randomBytes  = 2000 // in each value: more than fits into a packet, even after compression
+	rewatchPause = 100 * time.Millisecond
 )
 
 var (
-	endpoints   = flag.String("endpoints", "", "URLs, separated by commas")
-	authority   = flag.String("cacert", "", "file of the CA")
-	certificate = flag.String("cert", "", "file of the client's certificate")
-	privateKey  = flag.String("key", "", "file of its key")
-	login       = flag.String("user", "", "NAME:PASSWORD")
+	endpoints      = flag.String("endpoints", "", "URLs, separated by commas")
+	authority      = flag.String("cacert", "", "file of the CA")
+	certificate    = flag.String("cert", "", "file of the client's certificate")
+	privateKey     = flag.String("key", "", "file of its key")
+	login          = flag.String("user", "", "NAME:PASSWORD")
+	callsPerSecond = flag.Float64("rate", 10, "puts, and as many gets, of all applications together")
+	callTimeout    = flag.Duration("timeout", 5*time.Second, "of each call; 0 for none")
+	ttlSeconds     = flag.Int("ttl", 10, "of the leases, in seconds")
+	hasOneEndpoint = flag.Bool("one-endpoint", false, "each application uses only its own member")
 
 	background = context.Background()
 )
@@ -81,20 +82,23 @@ func connect(endpoint string) *clientv3.Client {
 	return must(clientv3.New(config))
 }
 
-// watch returns once the watch is established. If it is ended, as one that requires a leader may be, a new one continues it.
-func watch(ctx context.Context, client *clientv3.Client, name string) {
+// watch returns once the watch is established. If it ends, that is reported as `ending`, and a new one continues it.
+func watch(ctx context.Context, client *clientv3.Client, name, ending string) {
 	responses := client.Watch(ctx, watchedKey, clientv3.WithCreatedNotify())
 	next := (<-responses).Header.Revision + 1
 	report("watch", name, 0, nil)
 	go func() {
 		for {
+			var cause error
 			for response := range responses {
+				cause = response.Err()
 				for _, event := range response.Events {
 					written, _, _ := strings.Cut(string(event.Kv.Value), " ")
 					report("event", name, must(strconv.ParseFloat(written, 64)), nil)
 					next = event.Kv.ModRevision + 1
 				}
 			}
+			report(ending, name, 0, cause)
 			time.Sleep(rewatchPause)
 			responses = client.Watch(ctx, watchedKey, clientv3.WithRev(next))
 		}
@@ -102,7 +106,7 @@ func watch(ctx context.Context, client *clientv3.Client, name string) {
 }
 
 func holdLease(client *clientv3.Client, name string) {
-	lease := must(client.Grant(background, ttlSeconds)).ID
+	lease := must(client.Grant(background, int64(*ttlSeconds))).ID
 	must(client.Put(background, heldPrefix+name, "", clientv3.WithLease(lease)))
 	renewals := must(client.KeepAlive(background, lease))
 	<-renewals
@@ -115,7 +119,7 @@ func holdLease(client *clientv3.Client, name string) {
 }
 
 func holdLock(client *clientv3.Client, name string) {
-	session := must(concurrency.NewSession(client, concurrency.WithTTL(ttlSeconds)))
+	session := must(concurrency.NewSession(client, concurrency.WithTTL(*ttlSeconds)))
 	must(0, concurrency.NewMutex(session, heldPrefix+name).Lock(background))
 	report("held", name, 0, nil)
 	go func() {
@@ -141,13 +145,16 @@ func repeat(running context.Context, clients []*clientv3.Client, name string, op
 		calls.Add(1)
 		go func() {
 			defer calls.Done()
-			limited, release := context.WithTimeout(background, callTimeout)
+			limited, release := background, context.CancelFunc(func() {})
+			if *callTimeout > 0 {
+				limited, release = context.WithTimeout(background, *callTimeout)
+			}
 			defer release()
 			began := now()
 			_, err := clients[random.Intn(len(clients))].Do(limited, operation())
 			report("call", name, began, err)
 		}()
-		time.Sleep(time.Duration((0.5 + random.Float64()) * float64(time.Second) / callsPerSecond))
+		time.Sleep(time.Duration((0.5 + random.Float64()) * float64(time.Second) / *callsPerSecond))
 	}
 	calls.Wait()
 }
@@ -158,11 +165,13 @@ func main() {
 	var clients []*clientv3.Client
 	for at, endpoint := range all {
 		client := connect(endpoint)
-		watch(background, client, fmt.Sprint("go watch ", at+1))
-		watch(clientv3.WithRequireLeader(background), client, fmt.Sprint("go watch with hasleader ", at+1))
+		watch(background, client, fmt.Sprint("go watch ", at+1), "lost")
+		watch(clientv3.WithRequireLeader(background), client, fmt.Sprint("go watch with hasleader ", at+1), "ended")
 		holdLease(client, fmt.Sprint("go lease ", at+1))
 		holdLock(client, fmt.Sprint("go lock ", at+1))
-		client.SetEndpoints(all...)
+		if !*hasOneEndpoint {
+			client.SetEndpoints(all...)
+		}
 		clients = append(clients, client)
 	}
 	running, stop := context.WithCancel(background)

@@ -2,6 +2,7 @@
 // WebSocket.
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 
@@ -10,7 +11,7 @@
 namespace kv::gateway {
 
 /// The response is sent either with answer(), or with begin(), write() and end(). Used on the connection's
-/// thread, except that any thread may call write().
+/// thread, except that any thread may call announce() and write().
 class Framing {
  public:
   struct Received {
@@ -24,6 +25,9 @@ class Framing {
   [[nodiscard]] virtual Received receive(std::string_view bytes) = 0;
   virtual void answer(rpc::HttpResponse response) = 0;
   virtual void begin(rpc::HttpResponse head) = 0;
+  /// The next calls of write() have one line of so many bytes, with its newline. It travels as one HTTP chunk
+  /// or one WebSocket frame, like a line that is written at once.
+  virtual void announce(std::size_t line_bytes) = 0;
   virtual void write(std::string text) = 0;
   virtual void end(bool has_succeeded) = 0;
   /// The call is going to fail because of the size of a request.

@@ -172,6 +172,7 @@ class HttpFraming final : public Framing {
   Received receive(std::string_view bytes) override { return {.text = std::string(bytes)}; }
   void answer(rpc::HttpResponse response) override { answer_(std::move(response)); }
   void begin(rpc::HttpResponse head) override { exchange_->begin(std::move(head)); }
+  void announce(std::size_t line_bytes) override { exchange_->announce_chunk(line_bytes); }
   void write(std::string text) override { exchange_->write(std::move(text)); }
   void end(bool /*has_succeeded*/) override { exchange_->end(); }
 
@@ -453,9 +454,7 @@ class GatewayCall final : public rpc::ServerCall, public std::enable_shared_from
     is_converting_ = !lines_.empty();
     if (!is_converting_) return last_status_ ? end(*last_status_) : void();
     exchange_->post_piece(lines_.bytes(), [this, self = shared_from_this()](std::size_t bytes) {
-      auto text = lines_.convert(std::min(bytes, kConvertedBytesMax));
-      const bool is_converted = text.has_value();
-      if (text) framing_->write(std::move(*text));
+      const bool is_converted = lines_.write_to(*framing_, std::min(bytes, kConvertedBytesMax));
       post_urgent([this, self, is_converted] {
         is_converting_ = false;
         if (!is_converted) return end(unconvertible());

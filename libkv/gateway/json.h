@@ -38,6 +38,16 @@ inline std::string to_json(const google::protobuf::Message& message) {
 /// Converts a whole message in protobuf's binary format. Returns nothing if it is malformed.
 std::optional<std::string> to_json(const google::protobuf::Descriptor& type, std::string_view message);
 
+/// The bytes of a message in protobuf's binary format. Parts may be shared with the responses to other
+/// clients.
+using MessageParts = std::vector<std::shared_ptr<const std::string>>;
+
+[[nodiscard]] std::size_t size_of(const MessageParts& parts);
+
+/// Returns the length of the text that JsonStream writes for a message; nothing if that is malformed. It
+/// skips keys and values, so a client that never reads its response costs little.
+std::optional<std::size_t> json_size(const google::protobuf::Descriptor& type, const MessageParts& message);
+
 /// Converts a message to JSON while its bytes arrive, for those that are too large to be in memory at once.
 /// Writes the same text as to_json(). The fields of the message must be in ascending order, and only repeated
 /// messages may occur more than once.

@@ -13,6 +13,7 @@ namespace kv::gateway {
 namespace {
 
 using google::protobuf::Descriptor;
+using google::protobuf::FieldDescriptor;
 using google::protobuf::io::CodedInputStream;
 
 /// A tag, and a number or a size.
@@ -30,7 +31,103 @@ bool contains_messages(const Descriptor& type) {
   return false;
 }
 
+/// Reads the fields of a message, and adds up the lengths of what write_json() writes for them.
+class JsonMeasure {
+ public:
+  explicit JsonMeasure(const MessageParts& parts) : parts_(parts) {}
+
+  /// Of the message in the next `bytes`.
+  std::optional<std::size_t> message(const Descriptor& type, std::size_t bytes) {
+    const std::size_t end = position_ + bytes;
+    std::size_t size = 1;  // the opening brace; a comma or the closing one follows each value
+    const FieldDescriptor* last = nullptr;
+    while (position_ < end) {
+      const auto tag = varint();
+      const auto number = varint();
+      if (!tag || !number || position_ > end) return std::nullopt;
+      const FieldDescriptor* const field = type.FindFieldByNumber(static_cast<int>(*tag >> 3U));
+      const bool has_size = field != nullptr && !FieldDescriptor::IsTypePackable(field->type());
+      if (field == nullptr || (*tag & 7U) != (has_size ? 2U : 0U) || (has_size && *number > end - position_))
+        return std::nullopt;
+      if (*number == 0 && !field->is_repeated() && !field->has_presence()) continue;
+      const auto text = value(*field, *number);
+      if (!text) return std::nullopt;
+      size += *text + 1;
+      if (std::exchange(last, field) != field || !field->is_repeated())
+        size += field->name().size() + std::string_view(field->is_repeated() ? R"("":[])" : R"("":)").size();
+    }
+    return std::max<std::size_t>(size, 2);
+  }
+
+ private:
+  /// `number` is the value, or the number of its bytes.
+  std::optional<std::size_t> value(const FieldDescriptor& field, std::uint64_t number) {
+    constexpr std::size_t kQuotes = 2;
+    switch (field.type()) {
+      case FieldDescriptor::TYPE_MESSAGE:
+        return message(*field.message_type(), number);
+      case FieldDescriptor::TYPE_BYTES:
+        position_ += number;
+        return (number + 2) / 3 * 4 + kQuotes;
+      case FieldDescriptor::TYPE_STRING: {
+        std::string text;
+        while (text.size() < number) text += next_byte();
+        return JsonWriter(JsonEscapes::kGo).string(text).text().size();
+      }
+      case FieldDescriptor::TYPE_INT64:
+        return std::to_string(static_cast<std::int64_t>(number)).size() + kQuotes;
+      case FieldDescriptor::TYPE_UINT64:
+        return std::to_string(number).size() + kQuotes;
+      case FieldDescriptor::TYPE_BOOL:
+        return std::string_view(number != 0 ? "true" : "false").size();
+      case FieldDescriptor::TYPE_ENUM: {
+        const auto* const known = field.enum_type()->FindValueByNumber(static_cast<int>(number));
+        return known != nullptr ? known->name().size() + kQuotes
+                                : std::to_string(static_cast<int>(number)).size();
+      }
+      default:
+        return std::nullopt;  // the responses of streams have no other types
+    }
+  }
+
+  std::optional<std::uint64_t> varint() {
+    std::uint64_t number = 0;
+    for (unsigned shift = 0; shift < 64; shift += 7) {
+      const auto byte = static_cast<std::uint8_t>(next_byte());
+      number |= std::uint64_t{byte & 0x7FU} << shift;
+      if (byte < 0x80) return number;
+    }
+    return std::nullopt;
+  }
+
+  /// Zeros follow the end.
+  char next_byte() {
+    while (position_ >= part_end_ && next_part_ < parts_.size()) {
+      part_ = *parts_[next_part_++];
+      part_end_ += part_.size();
+    }
+    const std::size_t at = position_++;
+    return at < part_end_ ? part_[part_.size() - (part_end_ - at)] : '\0';
+  }
+
+  const MessageParts& parts_;
+  std::size_t position_ = 0;  // in the whole message
+  std::string_view part_;     // the last one that was read
+  std::size_t part_end_ = 0;  // its end in the whole message
+  std::size_t next_part_ = 0;
+};
+
 }  // namespace
+
+std::size_t size_of(const MessageParts& parts) {
+  std::size_t bytes = 0;
+  for (const auto& part : parts) bytes += part->size();
+  return bytes;
+}
+
+std::optional<std::size_t> json_size(const Descriptor& type, const MessageParts& message) {
+  return JsonMeasure(message).message(type, size_of(message));
+}
 
 std::optional<std::string> to_json(const Descriptor& type, std::string_view message) {
   const std::unique_ptr<google::protobuf::Message> parsed(

@@ -2,13 +2,9 @@
 
 #include <utility>
 
-namespace kv::gateway {
+#include "libraft/base/check.h"
 
-std::size_t size_of(const MessageParts& parts) {
-  std::size_t bytes = 0;
-  for (const auto& part : parts) bytes += part->size();
-  return bytes;
-}
+namespace kv::gateway {
 
 void ResultLines::add(MessageParts message) {
   const std::lock_guard lock(mutex_);
@@ -16,33 +12,57 @@ void ResultLines::add(MessageParts message) {
   messages_.push_back(std::move(message));
 }
 
-std::optional<std::string> ResultLines::convert(std::size_t bytes_max) {
-  std::string text;
-  for (MessageParts* parts = first_message(); parts != nullptr && bytes_max > 0; parts = first_message()) {
+bool ResultLines::write_to(Framing& framing, std::size_t bytes_max) {
+  std::size_t budget = bytes_max;
+  while (MessageParts* const parts = first_message()) {
+    std::string text;
     if (!json_) {
-      json_.emplace(type_, size_of(*parts));
+      const std::size_t size = size_of(*parts);
+      if (size > budget && budget < bytes_max) break;  // it may fit into the next call
+      if (size > budget) {
+        const auto measured = json_size(type_, *parts);
+        if (!measured) return false;
+        announced_bytes_ = kResultBegin.size() + *measured + kResultEnd.size();
+        framing.announce(announced_bytes_);
+      }
+      json_.emplace(type_, size);
       part_ = 0;
-      text += kResultBegin;
+      text = kResultBegin;
     }
-    auto& part = (*parts)[part_];
-    const std::string_view chunk = std::string_view(*part).substr(offset_, bytes_max);
-    const auto converted = json_->convert(chunk);
-    if (!converted) return std::nullopt;
-    text += *converted;
-    bytes_max -= chunk.size();
-    offset_ += chunk.size();
-
-    const std::lock_guard lock(mutex_);
-    bytes_ -= chunk.size();
-    if (offset_ < part->size()) break;
-    part.reset();
-    offset_ = 0;
-    if (++part_ < parts->size()) continue;
-    text += kResultEnd;
+    const bool is_converted = convert(*parts, budget, text);
+    const bool is_complete = part_ == parts->size();
+    if (is_complete) text += kResultEnd;
+    if (announced_bytes_ > 0) {
+      RAFT_CHECK(is_converted &&
+                 (is_complete ? text.size() == announced_bytes_ : text.size() < announced_bytes_));
+      announced_bytes_ -= text.size();
+    }
+    if (!is_converted) return false;
+    framing.write(std::move(text));
+    if (!is_complete) break;
     json_.reset();
+    const std::lock_guard lock(mutex_);
     messages_.pop_front();
   }
-  return text;
+  return true;
+}
+
+bool ResultLines::convert(MessageParts& parts, std::size_t& budget, std::string& text) {
+  for (; part_ < parts.size(); ++part_, offset_ = 0) {
+    auto& part = parts[part_];
+    const std::string_view bytes = std::string_view(*part).substr(offset_, budget);
+    const auto converted = json_->convert(bytes);
+    if (!converted) return false;
+    text += *converted;
+    budget -= bytes.size();
+    offset_ += bytes.size();
+
+    const std::lock_guard lock(mutex_);
+    bytes_ -= bytes.size();
+    if (offset_ < part->size()) break;
+    part.reset();
+  }
+  return true;
 }
 
 bool ResultLines::empty() const {

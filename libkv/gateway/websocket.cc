@@ -34,11 +34,14 @@ class WebSocketFraming final : public Framing {
 
   Received receive(std::string_view bytes) override {
     ClientInput input = reader_.read(bytes);
-    std::string pongs;
-    for (const std::string& ping : input.pings) pongs += pong_frame(ping);
     const std::lock_guard lock(mutex_);
-    send(std::move(pongs));
-    if (input.close) close(*input.close);
+    for (const std::string& ping : input.pings) {
+      // Of the pings that have to wait, only the last one needs an answer (RFC 6455 section 5.5.3).
+      if (writer_.is_in_frame()) pongs_.clear();
+      pongs_ += pong_frame(ping);
+    }
+    if (input.close) close_ = input.close;
+    send_control_frames();
     return {.text = std::move(input.text), .has_client_left = input.close.has_value()};
   }
 
@@ -49,15 +52,22 @@ class WebSocketFraming final : public Framing {
 
   void begin(rpc::HttpResponse /*head*/) override {}
 
+  void announce(std::size_t line_bytes) override {
+    const std::lock_guard lock(mutex_);
+    send(writer_.announce(line_bytes));
+  }
+
   void write(std::string text) override {
     const std::lock_guard lock(mutex_);
     send(writer_.write(text));
+    send_control_frames();
   }
 
   void end(bool has_succeeded) override {
     const std::lock_guard lock(mutex_);
     send(writer_.write("\n"));  // a unary response in pieces has no newline
-    close(has_succeeded ? CloseCode::kNormal : failure_);
+    close_ = has_succeeded ? CloseCode::kNormal : failure_;
+    send_control_frames();
   }
 
   void on_request_too_large() override { failure_ = CloseCode::kTooLarge; }
@@ -67,8 +77,11 @@ class WebSocketFraming final : public Framing {
   void send(std::string frames) {
     if (!is_closed_ && !frames.empty()) exchange_->write(std::move(frames));
   }
-  void close(CloseCode code) {
-    send(close_frame(code));
+  void send_control_frames() {
+    if (writer_.is_in_frame()) return;
+    send(std::exchange(pongs_, {}));
+    if (!close_) return;
+    send(close_frame(*close_));
     if (!std::exchange(is_closed_, true)) exchange_->end();
   }
 
@@ -77,6 +90,9 @@ class WebSocketFraming final : public Framing {
   CloseCode failure_ = CloseCode::kFailure;
   std::mutex mutex_;  // guards the following members, and keeps the Close frame last
   FrameWriter writer_;
+  // These two wait for the end of the current frame.
+  std::string pongs_;
+  std::optional<CloseCode> close_;
   bool is_closed_ = false;
 };
 

@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "libraft/base/check.h"
 #include "libraft/base/utf8.h"
 
 namespace kv::gateway {
@@ -46,12 +47,16 @@ void append_big_endian(std::string& out, std::uint64_t number, std::size_t bytes
   for (; bytes > 0; --bytes) out += static_cast<char>(number >> (8 * (bytes - 1)));
 }
 
-void append_frame(std::string& out, std::uint8_t opcode, bool is_final, std::string_view payload) {
-  std::uint8_t short_size = payload.size() > 0xFFFF ? kSizeIn8Bytes : kSizeIn2Bytes;
-  if (payload.size() < kSizeIn2Bytes) short_size = static_cast<std::uint8_t>(payload.size());
+void append_header(std::string& out, std::uint8_t opcode, bool is_final, std::size_t size) {
+  std::uint8_t short_size = size > 0xFFFF ? kSizeIn8Bytes : kSizeIn2Bytes;
+  if (size < kSizeIn2Bytes) short_size = static_cast<std::uint8_t>(size);
   out += static_cast<char>(is_final ? kFinalBit | opcode : opcode);
   out += static_cast<char>(short_size);
-  append_big_endian(out, payload.size(), extended_size_bytes(short_size));
+  append_big_endian(out, size, extended_size_bytes(short_size));
+}
+
+void append_frame(std::string& out, std::uint8_t opcode, bool is_final, std::string_view payload) {
+  append_header(out, opcode, is_final, payload.size());
   out += payload;
 }
 
@@ -161,7 +166,21 @@ void FrameReader::end_frame(ClientInput& input) {
   control_payload_.clear();
 }
 
+std::string FrameWriter::announce(std::size_t line_bytes) {
+  RAFT_CHECK(line_bytes > 0 && !is_in_frame() && !is_in_message_);
+  announced_bytes_ = line_bytes;
+  std::string header;
+  append_header(header, kTextOpcode, true, line_bytes - 1);
+  return header;
+}
+
 std::string FrameWriter::write(std::string_view text) {
+  if (is_in_frame()) {
+    RAFT_CHECK(text.size() <= announced_bytes_);
+    announced_bytes_ -= text.size();
+    if (!is_in_frame()) text.remove_suffix(1);  // the newline
+    return std::string(text);
+  }
   std::string frames;
   while (!text.empty()) {
     const std::string_view line = text.substr(0, text.find('\n'));

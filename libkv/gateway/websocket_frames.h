@@ -67,14 +67,19 @@ class FrameReader {
   bool is_closed_ = false;
 };
 
-/// Makes a text message of each line that is not empty. A line that comes in pieces becomes a fragmented
-/// message, so nothing is buffered, and control frames may be sent between the results of two calls.
+/// Makes a text message of each line that is not empty, without buffering. A line that comes in pieces
+/// becomes one frame if it was announced, and otherwise a fragmented message.
 class FrameWriter {
  public:
+  /// See Framing::announce(). Returns the header of the frame.
+  [[nodiscard]] std::string announce(std::size_t line_bytes);
   [[nodiscard]] std::string write(std::string_view text);
+  /// Whether a frame is incomplete, so that no control frame can be sent.
+  [[nodiscard]] bool is_in_frame() const { return announced_bytes_ > 0; }
 
  private:
   bool is_in_message_ = false;
+  std::size_t announced_bytes_ = 0;  // not written yet
 };
 
 /// Requires at most kControlPayloadBytesMax.

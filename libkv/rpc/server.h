@@ -221,6 +221,9 @@ class HttpExchange {
   virtual void report_limit(std::string_view /*limit*/) {}
   /// Runs `work`, which writes the next piece, on another thread when most of the earlier ones were sent.
   virtual void post_next_piece(std::function<void()> work) { post_slow(std::move(work)); }
+  /// With HTTP/1.1, each piece is a chunk. After this call, the next pieces, which must have exactly `bytes`
+  /// in total, are one chunk.
+  virtual void announce_chunk(std::size_t /*bytes*/) {}
 
   // For requests with HttpRequest::body_continues. Must be called on the connection's thread.
   using BodyReader = std::function<void(std::string_view piece, bool is_last)>;

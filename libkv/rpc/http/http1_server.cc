@@ -15,6 +15,7 @@
 #include "libkv/rpc/server.h"
 #include "libkv/rpc/server/server_connection.h"
 #include "libkv/rpc/server/server_worker.h"
+#include "libraft/base/check.h"
 #include "libraft/base/text.h"
 #include "libraft/base/units.h"
 
@@ -58,6 +59,7 @@ class Http1Server final : public Protocol, private HttpResponseWriter, private P
  private:
   void respond(HttpResponse response) override;
   void begin(const HttpResponse& head) override;
+  void announce_chunk(std::size_t bytes) override;
   void stream(std::string_view piece) override;
   void finish_stream() override;
   void run(Work&& task) override;
@@ -116,6 +118,7 @@ class Http1Server final : public Protocol, private HttpResponseWriter, private P
   // State of a response that is sent in pieces.
   bool streaming_ = false;
   bool chunked_ = false;  // HTTP/1.0 has no chunks: the end of the connection ends the response
+  std::size_t chunk_bytes_left_ = 0;
 };
 
 void Http1Server::next_request() {
@@ -357,17 +360,29 @@ void Http1Server::begin(const HttpResponse& head) {
   stream(head.body);
 }
 
+void Http1Server::announce_chunk(std::size_t bytes) {
+  RAFT_CHECK(chunk_bytes_left_ == 0);
+  if (!chunked_ || head_only_ || bytes == 0) return;
+  output_.push_raw(raft::format_hex(bytes) + "\r\n");
+  chunk_bytes_left_ = bytes;
+}
+
 void Http1Server::stream(std::string_view piece) {
   if (!piece.empty() && !head_only_) {
-    if (chunked_) output_.push_raw(raft::format_hex(piece.size()) + "\r\n");
+    if (chunk_bytes_left_ == 0) announce_chunk(piece.size());
     output_.push_raw(std::string(piece));
-    if (chunked_) output_.push_raw("\r\n");
+    if (chunked_) {
+      RAFT_CHECK(piece.size() <= chunk_bytes_left_);
+      chunk_bytes_left_ -= piece.size();
+      if (chunk_bytes_left_ == 0) output_.push_raw("\r\n");
+    }
   }
   count_memory();
   worker_.loop().flush_soon(connection_);
 }
 
 void Http1Server::finish_stream() {
+  RAFT_CHECK(chunk_bytes_left_ == 0);
   if (chunked_ && !head_only_) output_.push_raw("0\r\n\r\n");
   streaming_ = false;
   end_response();

@@ -29,6 +29,10 @@ void HttpExchangeImpl::begin(HttpResponse head) {
   with_writer([head = std::move(head)](HttpResponseWriter& writer) { writer.begin(head); });
 }
 
+void HttpExchangeImpl::announce_chunk(std::size_t bytes) {
+  with_writer([bytes](HttpResponseWriter& writer) { writer.announce_chunk(bytes); });
+}
+
 void HttpExchangeImpl::write(std::string piece) {
   queued_bytes_ += piece.size();
   with_writer([this, piece = std::move(piece)](HttpResponseWriter& writer) {

@@ -23,6 +23,7 @@ class HttpResponseWriter {
   virtual void respond(HttpResponse response) = 0;
   // The following functions send a response in pieces.
   virtual void begin(const HttpResponse& head) = 0;
+  virtual void announce_chunk(std::size_t /*bytes*/) {}
   virtual void stream(std::string_view piece) = 0;
   virtual void finish_stream() = 0;
   /// Runs a task of the handler, now or after other connections had their turn. Tasks run in order.
@@ -54,6 +55,7 @@ class HttpExchangeImpl final : public InboxReceiver,
 
   void answer(HttpResponse response);
   void begin(HttpResponse head) override;
+  void announce_chunk(std::size_t bytes) override;
   void write(std::string piece) override;
   void end() override;
   [[nodiscard]] std::size_t queued_bytes() const override { return queued_bytes_.load(); }

@@ -218,6 +218,66 @@ TEST(JsonStream, WritesTheSameAsToJson) {
   }
 }
 
+/// Sets about half of the fields.
+void fill_by_reflection(google::protobuf::Message& message, std::mt19937& random, int depth) {
+  using google::protobuf::FieldDescriptor;
+  const auto& reflection = *message.GetReflection();
+  for (int i = 0; i < message.GetDescriptor()->field_count(); ++i) {
+    const FieldDescriptor* const field = message.GetDescriptor()->field(i);
+    const std::uint64_t number = (std::uint64_t{random()} << 32U) >> (random() % 64);
+    if (random() % 2 == 0) continue;
+    if (field->type() == FieldDescriptor::TYPE_MESSAGE) {
+      for (auto left = depth > 0 ? 1 + random() % 3 : 0; left > 0; --left) {
+        fill_by_reflection(field->is_repeated() ? *reflection.AddMessage(&message, field)
+                                                : *reflection.MutableMessage(&message, field),
+                           random, depth - 1);
+      }
+    } else if (field->cpp_type() == FieldDescriptor::CPPTYPE_STRING) {
+      reflection.SetString(&message, field, std::string(random() % 200, static_cast<char>(random() % 128)));
+    } else if (field->type() == FieldDescriptor::TYPE_INT64) {
+      reflection.SetInt64(&message, field, static_cast<std::int64_t>(0 - number * (random() % 3) + number));
+    } else if (field->type() == FieldDescriptor::TYPE_UINT64) {
+      reflection.SetUInt64(&message, field, number);
+    } else if (field->type() == FieldDescriptor::TYPE_ENUM) {
+      reflection.SetEnumValue(&message, field, static_cast<int>(random() % 4));
+    } else {
+      ASSERT_EQ(field->type(), FieldDescriptor::TYPE_BOOL) << "json_size() does not know " << field->name();
+      reflection.SetBool(&message, field, true);
+    }
+  }
+}
+
+template <class Response>
+void expect_that_the_size_is_that_of_the_text() {
+  for (unsigned seed = 0; seed < 200; ++seed) {
+    std::mt19937 random(seed);
+    Response response;
+    fill_by_reflection(response, random, 3);
+    const std::string bytes = response.SerializeAsString();
+    MessageParts parts;
+    for (std::size_t at = 0; at < bytes.size(); at += parts.back()->size())
+      parts.push_back(std::make_shared<const std::string>(bytes.substr(at, random() % 20)));
+    EXPECT_EQ(json_size(*Response::descriptor(), parts), to_json(response).size())
+        << "seed " << seed << ": " << to_json(response);
+  }
+}
+
+TEST(JsonSize, IsThatOfTheText) {
+  expect_that_the_size_is_that_of_the_text<etcdserverpb::WatchResponse>();
+  expect_that_the_size_is_that_of_the_text<etcdserverpb::RangeStreamResponse>();
+  expect_that_the_size_is_that_of_the_text<etcdserverpb::SnapshotResponse>();
+}
+
+TEST(JsonSize, LeavesOutZerosAndRefusesMalformedMessages) {
+  const auto size = [](const std::string& bytes) {
+    return json_size(*etcdserverpb::RangeResponse::descriptor(),
+                     {std::make_shared<const std::string>(bytes)});
+  };
+  EXPECT_EQ(size(std::string("\x18\x00", 2)), 2U);
+  for (const char* const bytes : {"\x12\x05", "\x18", "\x18\x80", "\x10\x01", "\x78\x01"})
+    EXPECT_EQ(size(bytes), std::nullopt);
+}
+
 TEST(JsonStream, RefusesFieldsThatExceedTheirMessage) {
   EXPECT_FALSE(JsonStream(*etcdserverpb::RangeResponse::descriptor(), 4).convert("\x12\x05"));
 }

@@ -147,6 +147,17 @@ TEST(WebSocketFrames, ALineInPiecesBecomesFragments) {
   EXPECT_EQ(writer.write("\n"), "\x80\x00"s);
 }
 
+TEST(WebSocketFrames, AnAnnouncedLineBecomesOneFrame) {
+  FrameWriter writer;
+  EXPECT_EQ(writer.announce(4), "\x81\x03");
+  EXPECT_EQ(writer.write("xy"), "xy");
+  EXPECT_EQ(writer.write(""), "");
+  EXPECT_TRUE(writer.is_in_frame());
+  EXPECT_EQ(writer.write("z\n"), "z");
+  EXPECT_FALSE(writer.is_in_frame());
+  EXPECT_EQ(writer.write("w\n"), "\x81\x01w");
+}
+
 TEST(WebSocketFrames, SizesAreWrittenInTheShortestForm) {
   const auto header = [](std::size_t size) {
     const std::string frame = FrameWriter().write(std::string(size, 'x') + '\n');

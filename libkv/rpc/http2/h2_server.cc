@@ -384,7 +384,7 @@ void H2Server::give_up(ServerStream& stream, std::string_view limit) {
 }
 
 Loss::Kind H2Server::loss() const {
-  if (streams_.size() == 0) return Loss::Kind::kBusy;  // applications keep their channels for ever
+  if (streams_.size() == 0) return Loss::Kind::kChannel;
   const auto waits = [](const auto& stream) {
     return stream->share.queued > 0 || stream->awaits_request() || !stream->paced_tasks.empty();
   };

@@ -62,7 +62,7 @@ class RoomSearch : public std::enable_shared_from_this<RoomSearch> {
     const auto connection = best_.lock();
     if (!connection) return true;
     if (!Displacement().consider(connection->loss(), owner_.worker->options().slow_reader_time)) return false;
-    connection->close_at_limit("idle_connection");
+    connection->give_way();
     return true;
   }
 

@@ -170,6 +170,15 @@ void ServerConnection::close_at_limit(std::string_view limit) {
   close(limit);
 }
 
+/// GOAWAY tells the client that a call which it is sending just now was not served, so it repeats that call.
+void ServerConnection::give_way() {
+  if (loss().kind == Loss::Kind::kChannel) {
+    protocol_->end();
+    write_output();
+  }
+  close_at_limit("idle_connection");
+}
+
 void ServerConnection::close(std::string_view reason) {
   if (closed_) return;
   closed_ = true;

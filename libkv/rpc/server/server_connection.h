@@ -107,6 +107,8 @@ class ServerConnection final : public Flushable, private TransportEvents {
   void close(std::string_view reason);
   /// The same because of a limit, whose name is counted and logged.
   void close_at_limit(std::string_view limit);
+  /// The same to make room for another connection.
+  void give_way();
 
  private:
   void on_ready() override;

@@ -70,6 +70,7 @@ struct Loss {
     kUnused,   ///< it has never sent the headers of a request
     kIdle,     ///< HTTP/1.1 between two requests
     kStalled,  ///< all its calls wait for it
+    kChannel,  ///< HTTP/2 without calls; applications keep their channels for ever
     kBusy,     ///< it is never closed
   };
 

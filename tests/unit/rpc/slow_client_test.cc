@@ -84,11 +84,20 @@ TEST(SlowClients, ANewConnectionDisplacesAnUnusedOneBeforeAnIdleOneAndNeverABusy
 }
 
 TEST(SlowClients, AChannelIsNotDisplacedBetweenItsCalls) {
-  TestServer server({.io_threads = 1, .connections_max = 1, .slow_reader_time = 0ms});
+  TestServer server({.io_threads = 1, .connections_max = 1, .slow_reader_time = 1h});
   TestClient client(server.port);
   ASSERT_EQ(client.call("Unary", "first").response, "first");
   EXPECT_TRUE(RawSocket(server.port).read_until("--max-client-connections"));
   EXPECT_EQ(client.call("Unary", "second").response, "second");
+}
+
+TEST(SlowClients, AChannelThatHasBeenIdleForLongIsDisplaced) {
+  TestServer server({.io_threads = 1, .connections_max = 1, .slow_reader_time = 0ms});
+  TestClient leaked(server.port);
+  ASSERT_EQ(leaked.call("Unary", "first").response, "first");
+  RawSocket next(server.port);
+  EXPECT_TRUE(is_served(next));
+  EXPECT_TRUE(server.logged("idle_connection"));
 }
 
 TEST(SlowClients, AConnectionThatWasUsedLatelyIsNotDisplaced) {

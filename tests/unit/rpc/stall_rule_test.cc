@@ -82,6 +82,9 @@ TEST(StallRule, ConnectionsWithCallsAreClosedLastAndBusyOnesNever) {
   EXPECT_EQ(chosen({{kStalled, 2h}, {kIdle, 1h}}), 1);
   EXPECT_EQ(chosen({{kBusy, 3h}, {kIdle, 119s}, {kStalled, 119s}}), -1);
   EXPECT_EQ(chosen({{kStalled, 120s}, {kIdle, 1s}, {kUnused, 0s}, {kBusy, 1h}}), 0);
+  EXPECT_EQ(chosen({{kChannel, 9h}, {kStalled, 120s}}), 1);
+  EXPECT_EQ(chosen({{kChannel, 1h}, {kChannel, 2h}, {kBusy, 3h}, {kIdle, 1s}}), 1);
+  EXPECT_EQ(chosen({{kChannel, 119s}}), -1);
   EXPECT_EQ(chosen({{kIdle, 1h}, {kUnused, 1s}, {kUnused, 1s}}), -1) << "a flood";
 }
 

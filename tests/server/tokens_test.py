@@ -186,8 +186,9 @@ class PasswordGuessing(Tokens):
             connection.close()
 
     def test_guesses_do_not_keep_a_user_from_logging_in_from_another_address(self):
-        while self.log_in_from("127.0.0.2", "readwriter", "guess") != 429:
-            pass
+        guess = 0
+        while self.log_in_from("127.0.0.2", "readwriter", f"guess {guess}") != 429:
+            guess += 1
         self.assertEqual(self.log_in_from("127.0.0.2", "readwriter", "readwriterpw"), 429)
         self.assertEqual(self.log_in_from("127.0.0.3", "readwriter", "readwriterpw"), 200)
         self.assertEqual(self.read(self.log_in("readwriter"))[0], "OK")

@@ -27,6 +27,15 @@ void wipe(std::string& secret) {
   OPENSSL_cleanse(secret.data(), secret.size());
 }
 
+/// See LoginAttemptLimiter::remember(). The stored hash is also the salt of the digest that is kept.
+std::string login_text(std::string_view source, const Credentials& given, std::string_view stored_hash) {
+  std::string text;
+  for (const std::string_view field : {source, std::string_view(given.user), stored_hash})
+    text.append(std::to_string(field.size())).append(1, ' ').append(field);
+  text += given.password;
+  return text;
+}
+
 bool has_left(const Credentials& client) {
   return client.is_abandoned && client.is_abandoned();
 }
@@ -150,12 +159,21 @@ void Authenticator::verify(const AttemptPtr& attempt, const AuthTable& table, st
   if (is_too_late(*attempt, now)) return attempt->done(failure(ServerError::kTimeout));
   if (!check_attempt_limit(attempt)) return;  // other attempts may have failed in the meantime
   const User* const user = table.find_user(given.user);
-  if (user != nullptr && user->no_password) {
+  const bool has_no_password = user != nullptr && user->no_password;
+  const std::string hash = user == nullptr ? dummy_hash() : user->password_hash;
+  std::string login = login_text(attempt->source, given, hash);
+  const bool has_failed = attempts_.has_failed(login, now);
+  if (has_failed || has_no_password) is_right = false;
+  if (!is_right) is_right = matches(given, user);
+  if (!*is_right && !has_failed) {
+    attempts_.failed(given.user, attempt->source, Clock::now());
+    attempts_.remember(login, Clock::now());
+  }
+  wipe(login);
+  if (has_no_password) {
     failures_.failed(given.user, given.client, "the user has no password", now);
-    attempts_.failed(given.user, attempt->source, now);
     return attempt->done(failure(ServerError::kNoPasswordUser));
   }
-  if (!is_right) is_right = matches(given, user);
   if (!*is_right) return refuse(attempt, KvError::kAuthFailed);
   if (options_.jwt) return issue_jwt(attempt, table.revision());
   register_token(attempt, table.revision());
@@ -185,7 +203,6 @@ std::string Authenticator::dummy_hash() {
 
 void Authenticator::refuse(const AttemptPtr& attempt, KvError error) {
   const auto now = Clock::now();
-  attempts_.failed(attempt->credentials.user, attempt->source, now);
   failures_.failed(attempt->credentials.user, attempt->credentials.client, "wrong user or password", now);
   wipe(attempt->credentials.password);
   attempt->done(std::unexpected(AuthRefusal(error)));

@@ -7,6 +7,8 @@
 namespace kv {
 namespace {
 
+constexpr double kLoginRememberedSeconds = 300;
+
 /// A source contains no zero byte, so the key belongs to one pair only.
 std::string key_of_both(std::string_view user, std::string_view source) {
   return std::string(source) + '\0' + std::string(user);
@@ -43,7 +45,8 @@ LoginAttemptLimiter::LoginAttemptLimiter(const LoginAttemptOptions& options)
     : options_(options),
       by_user_(options.per_second, options.entries_max),
       by_source_(options.per_second, options.entries_max),
-      by_both_(options.per_second, options.entries_max) {}
+      by_both_(options.per_second, options.entries_max),
+      by_login_(1 / kLoginRememberedSeconds, options.entries_max) {}
 
 bool LoginAttemptLimiter::may_try(std::string_view user, std::string_view source,
                                   Clock::time_point now) const {
@@ -60,6 +63,16 @@ void LoginAttemptLimiter::failed(std::string_view user, std::string_view source,
   by_user_.add(user, now);
   by_source_.add(source, now);
   by_both_.add(key_of_both(user, source), now);
+}
+
+void LoginAttemptLimiter::remember(std::string_view login, Clock::time_point now) {
+  const std::lock_guard lock(mutex_);
+  by_login_.add(login, now);
+}
+
+bool LoginAttemptLimiter::has_failed(std::string_view login, Clock::time_point now) const {
+  const std::lock_guard lock(mutex_);
+  return by_login_.count(login, now) > 0;
 }
 
 double LoginAttemptLimiter::failures_from(std::string_view source, Clock::time_point now) const {

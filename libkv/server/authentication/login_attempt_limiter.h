@@ -62,6 +62,11 @@ class KV_EXPORT LoginAttemptLimiter {
   /// Whether another attempt for this user is allowed. `source` is a raft::source_of().
   [[nodiscard]] bool may_try(std::string_view user, std::string_view source, Clock::time_point now) const;
   void failed(std::string_view user, std::string_view source, Clock::time_point now);
+  /// `login` identifies a source, a user, its stored password and the password that was given. One that has
+  /// failed tells its client nothing new when it is repeated, so it is remembered for some minutes, and need
+  /// not be counted again. Otherwise, a program with an outdated password would lock out its neighbours.
+  void remember(std::string_view login, Clock::time_point now);
+  [[nodiscard]] bool has_failed(std::string_view login, Clock::time_point now) const;
   /// The number of recent failures from an address.
   [[nodiscard]] double failures_from(std::string_view source, Clock::time_point now) const;
 
@@ -71,6 +76,7 @@ class KV_EXPORT LoginAttemptLimiter {
   FailureCounts by_user_;
   FailureCounts by_source_;
   FailureCounts by_both_;
+  FailureCounts by_login_;
 };
 
 }  // namespace kv

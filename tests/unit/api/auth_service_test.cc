@@ -88,10 +88,10 @@ TEST_F(AuthService, UnknownUsersGetTheSameErrorAsWrongPasswords) {
   EXPECT_EQ(authenticate("", "").status, kFailed);
 }
 
-TEST_F(AuthService, RepeatedWrongPasswordsAreRateLimited) {
+TEST_F(AuthService, WrongPasswordsAreRateLimited) {
   enable();
   int refused = 0;
-  for (int i = 0; i < 12; ++i) refused += authenticate("alice", "guess").status == kFailed ? 0 : 1;
+  for (int i = 0; i < 12; ++i) refused += authenticate("alice", std::to_string(i)).status == kFailed ? 0 : 1;
   EXPECT_GT(refused, 0);
   EXPECT_EQ(authenticate("alice", "wonder").status.message, "etcdserver: too many requests");
   EXPECT_TRUE(authenticate("root", "secret").status.ok()) << "other users are not limited";

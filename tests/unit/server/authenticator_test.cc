@@ -233,6 +233,19 @@ TEST_F(AuthenticatorTest, LimitsFailedAttempts) {
   EXPECT_EQ(authenticator().counts().failures, 3U);
 }
 
+TEST_F(AuthenticatorTest, OutdatedPasswordsCountOnceAndAreVerifiedOnceUntilThePasswordChanges) {
+  options_.attempts = {.burst = 3, .per_second = 0.001};
+  for (int i = 0; i < 20; ++i)
+    EXPECT_EQ(authenticate("alice", i % 2 == 0 ? "old" : "older").error(), AuthRefusal(KvError::kAuthFailed));
+  EXPECT_EQ(authenticator().full_checks(), 2U);
+  EXPECT_TRUE(authenticate("alice", "wonder"));
+
+  AuthTable changed = *table();
+  EXPECT_TRUE(changed.change_password("alice", *hash_password("old", kBcryptCostMin)));
+  publish(std::move(changed));
+  EXPECT_TRUE(authenticate("alice", "old"));
+}
+
 TEST_F(AuthenticatorTest, IssuesJwtsWithoutTheLog) {
   const raft::testing::TemporaryDirectory directory;
   const std::string key = directory.path() + "/key";

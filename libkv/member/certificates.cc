@@ -116,9 +116,15 @@ raft::Result<void> create_own_certificates(const Config& config, sys_seconds now
   if (config.creates_client_certificate) {
     std::vector<Url> urls = config.listen_client_urls;
     urls.insert(urls.end(), config.listen_client_http_urls.begin(), config.listen_client_http_urls.end());
+    urls.insert(urls.end(), config.advertise_client_urls.begin(), config.advertise_client_urls.end());
     RETURN_IF_ERROR(create(config.client_tls, urls));
   }
-  if (config.creates_peer_certificate) RETURN_IF_ERROR(create(config.peer_tls, config.listen_peer_urls));
+  if (config.creates_peer_certificate) {
+    std::vector<Url> urls = config.listen_peer_urls;
+    urls.insert(urls.end(), config.initial_advertise_peer_urls.begin(),
+                config.initial_advertise_peer_urls.end());
+    RETURN_IF_ERROR(create(config.peer_tls, urls));
+  }
   return {};
 }
 

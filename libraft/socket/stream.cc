@@ -83,6 +83,9 @@ void Stream::run_on_handshake_thread(HandshakeHandler done) {
 
 Stream::HandshakeStep Stream::handshake_step() {
   if (tls_context_) {
+    char first = 0;
+    is_plain_client_ = host_.empty() && ::recv(socket_.native_handle(), &first, 1, MSG_PEEK) == 1 &&
+                       first != kTlsHandshakeRecord;
     tls_ = tls_context_->sessions().open(host_, socket_.native_handle(), refused_certificate_);
     tls_context_.reset();
   }
@@ -116,6 +119,7 @@ void Stream::client_has_answered() {
 }
 
 std::string Stream::describe_handshake_error(const error_code& error) const {
+  if (is_plain_client_) return "TLS handshake failed: the client does not use TLS";
   return "TLS handshake failed: " + error.message() +
          (refused_certificate_.empty() ? "" : "; " + refused_certificate_);
 }

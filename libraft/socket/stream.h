@@ -150,6 +150,7 @@ class RAFT_EXPORT Stream {
   std::string host_;                       // see use_tls()
   std::unique_ptr<TlsSession> tls_;        // null for plain connections, and after close()
   bool tls_is_optional_ = false;           // until the first byte has arrived
+  bool is_plain_client_ = false;           // TLS is required, but the first byte is not that of a handshake
 
   std::shared_ptr<Handshakes> handshakes_;  // shared with the listener and its other connections; may be null
   std::string source_;                      // see share_handshake_threads()

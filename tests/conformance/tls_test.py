@@ -246,6 +246,20 @@ class OnlyKvd(TlsTest):
         for event in ("client-refused", "peer-connection-closed"):
             self.assertEqual(len(server.wait_for_log(re.compile(f"event={event} {reason}"))), 1, server.log_tail())
 
+    def test_a_client_without_tls_is_logged_as_such(self):
+        server = self.started()
+        with socket.create_connection(("127.0.0.1", server.tls_port)) as connection:
+            connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+            server.wait_for_log("event=client-refused", "the client does not use TLS")
+
+    def test_a_self_signed_certificate_is_valid_for_the_advertised_host(self):
+        server = self.server("n1", "--auto-tls", "--peer-auto-tls", "--advertise-client-urls=https://kvd.example:2379").start().wait_healthy()
+        (certificate,) = self.directory.glob("**/fixtures/client/cert.pem")
+        context = ssl.create_default_context(cafile=certificate)
+        for host in ("kvd.example", "127.0.0.1"):
+            with socket.create_connection(("127.0.0.1", server.tls_port)) as connection:
+                context.wrap_socket(connection, server_hostname=host).close()
+
     def test_a_member_warns_of_a_certificate_that_lacks_its_host(self):
         self.authority.issue("client")
         server = self.started()

@@ -27,8 +27,9 @@ GRPCIO_SETTINGS = ((5, 1), (5, 3))
 GRPCIO = """
 import sys, time, grpc
 endpoint, interval, timeout, sends = sys.argv[1:]
-channel = grpc.insecure_channel(endpoint, [("grpc.keepalive_time_ms", 1000 * int(interval)), ("grpc.keepalive_timeout_ms", 1000 * int(timeout)),
-                                           ("grpc.http2.max_pings_without_data", 0), ("grpc.enable_http_proxy", 0)])
+options = {"keepalive_time_ms": 1000 * int(interval), "keepalive_timeout_ms": 1000 * int(timeout), "http2.max_pings_without_data": 0,
+           "enable_http_proxy": 0}
+channel = grpc.insecure_channel(endpoint, [(f"grpc.{name}", value) for name, value in options.items()])
 def requests():
     while True:
         yield b""
@@ -99,7 +100,7 @@ class VanishedMachine(unittest.TestCase):
             time.sleep(0.1)
         for key in clients:
             library, interval, timeout, sends = key
-            print(f"{library:6} interval {interval:2} s, timeout {timeout:2} s, {'sends' if sends else 'waits'}: {took.get(key, 60):4.1f} s")
+            print(f"{library:6} every {interval:2} s, timeout {timeout:2} s, {'sends' if sends else 'waits'}: {took.get(key, 60):4.1f} s")
             with self.subTest(key):
                 self.assertLess(took.get(key, 60), timeout + (0 if sends else interval) + SLACK_SECONDS)
 

@@ -279,7 +279,7 @@ class FirstStart(unittest.TestCase):
             wait_until(lambda: len(unstarted()) == 1, unstarted)
             (before,) = unstarted()
             kvctl("member", "replace", f"{before['ID']:x}", "n4", f"--peer-urls=http://127.0.0.1:{late.client_port}")
-            dump, mark = [testenv.binary("kvwal"), "dump", majority[0].data_dir], f"publish_member.*({before['ID']}|{before['ID']:x})"
+            dump, mark = [testenv.binary("kvwal"), "dump", majority[0].data_dir], f"publish_member.*{before['ID']:x}"
             wait_until(lambda: re.search(mark, subprocess.check_output(dump, text=True)), "the leader marks the member")
             (successor,) = (one for one in unstarted() if one["ID"] != before["ID"])
             kvctl("member", "remove", f"{successor['ID']:x}")

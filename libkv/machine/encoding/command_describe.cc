@@ -19,6 +19,10 @@ void append_number(std::string& out, const std::string& label, std::integral aut
   out += ' ' + label + '=' + std::to_string(value);
 }
 
+void append_member(std::string& out, const std::string& label, raft::NodeId member) {
+  out += ' ' + label + '=' + raft::format_hex(member.value());
+}
+
 /// As etcdctl and kvctl print and read it.
 void append_lease(std::string& out, std::int64_t lease) {
   out += " lease=" + raft::format_hex(static_cast<std::uint64_t>(lease), 16);
@@ -59,26 +63,26 @@ struct Describer {
   void operator()(const CompactOp& op) const { append_number(out, "revision", op.revision); }
 
   void operator()(const PublishMemberOp& op) const {
-    append_number(out, "member", op.member.value());
+    append_member(out, "member", op.member);
     append_field(out, "name", op.name);
   }
 
   void operator()(const AddMemberOp& op) const {
-    append_number(out, "member", op.member.id.value());
+    append_member(out, "member", op.member.id);
     urls(op.member.peer_urls);
     if (op.member.learner) out += " learner";
     if (op.member.promote_when_caught_up) out += " promote_when_caught_up";
-    if (op.member.replaces) append_number(out, "replaces", op.member.replaces->value());
+    if (op.member.replaces) append_member(out, "replaces", *op.member.replaces);
   }
 
-  void operator()(const RemoveMemberOp& op) const { append_number(out, "member", op.member.value()); }
+  void operator()(const RemoveMemberOp& op) const { append_member(out, "member", op.member); }
 
   void operator()(const UpdateMemberOp& op) const {
-    append_number(out, "member", op.member.value());
+    append_member(out, "member", op.member);
     urls(op.peer_urls);
   }
 
-  void operator()(const PromoteMemberOp& op) const { append_number(out, "member", op.member.value()); }
+  void operator()(const PromoteMemberOp& op) const { append_member(out, "member", op.member); }
 
   void operator()(const LeaseGrantOp& op) const {
     append_lease(out, op.lease);
@@ -98,7 +102,7 @@ struct Describer {
   }
 
   void operator()(const AlarmOp& op) const {
-    append_number(out, "member", op.alarm.member.value());
+    append_member(out, "member", op.alarm.member);
     out += op.alarm.type == AlarmType::kNoSpace ? " type=NOSPACE" : " type=CORRUPT";
     if (op.alarm.automatic) out += " automatic";
   }

@@ -429,7 +429,7 @@ TEST(Command, DescriptionOfAMemberChangeNamesTheMember) {
                           .replaces = NodeId(5)};
   EXPECT_EQ(describe(AddMemberOp{.member = member}),
             "add_member member=6 peer_url=\"http://p:1\" learner promote_when_caught_up replaces=5");
-  EXPECT_EQ(describe(RemoveMemberOp{NodeId(6)}), "remove_member member=6");
+  EXPECT_EQ(describe(RemoveMemberOp{NodeId(0xab6)}), "remove_member member=ab6");
   EXPECT_EQ(describe(UpdateMemberOp{NodeId(6), {"http://p:2"}}),
             "update_member member=6 peer_url=\"http://p:2\"");
   EXPECT_EQ(describe(PromoteMemberOp{NodeId(6)}), "promote_member member=6");

@@ -374,15 +374,31 @@ class Backups(BackupTest):
         self.assertEqual(set(self.restored(self.backups, "--at", abandoned)), {"common", "abandoned"})
         self.restored(manual, "--archive", self.backups / "log", code=DATA)
 
+    def test_commands_read_the_directory_of_the_backups_or_say_what_to_do(self):
+        server = self.one_member()
+        self.back_up(server)
+        self.run_tool("kvwal", "dump", self.backups, code=NO_INPUT)
+        self.assertIn("kvsnap status", self.said)
+        put(server, "archived")
+        server.terminate()
+        self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups / "log")
+        for command in (["ls"], ["dump"], ["grep", "archived"], ["stat"], ["verify"]):
+            self.assertEqual(self.run_tool("kvwal", *command, self.backups), self.run_tool("kvwal", *command, self.backups / "log"))
+        for command in (["convert", self.backups, self.unused_path()], ["hash", self.backups]):
+            self.run_tool("kvsnap", *command, code=None)
+            self.assertNotIn("data directory", self.said)
+
     def test_a_log_that_begins_where_the_archive_ends_is_compared_by_its_term(self):
         def archive() -> int:
             return int(self.run_tool("kvwal", "archive", server.data_dir, "--to", self.backups / "log").split()[-1])
 
         def empty_log() -> None:
-            """The repair of an outdated log leaves one that begins after the last applied entry."""
-            shutil.rmtree(server.log_dir)
-            shutil.copytree(copy / "member/wal", server.log_dir)
-            self.run_tool("kvwal", "repair", server.data_dir, "--yes")
+            """Leaves a log that begins after its last entry, as the installation of a snapshot does."""
+            end = json.loads(self.run_tool("kvwal", "dump", server.data_dir, "--tail=1", "-w", "jsonl"))
+            old = server.log_dir.rename(self.unused_path())
+            self.run_tool("alter_state", "--empty-log", server.log_dir, end["index"], end["term"])
+            for name in ("owner", "lineage"):
+                shutil.copy(old / name, server.log_dir)
 
         server = self.one_member()
         server.terminate()

@@ -22,6 +22,7 @@ from api import Api
 from backups import CANT_CREATE, CONFIG, DATA, LIMIT, NO_PERMISSION, USAGE, BackupTest, end, moment, start
 from mounts import enter_namespace, mount_volume
 from ports import free_port
+from salvage import salvage_and_restore
 from terminal import Terminal
 from waiting import wait_until
 
@@ -363,7 +364,7 @@ exec {testenv.tool("rclone", "rclone")} "$@"
             if path.is_file() and SECRET.encode() in (content := path.read_bytes()):
                 path.write_bytes(content.replace(SECRET.encode(), SECRET.upper().encode()))
         self.run_tool("kvwal", "verify", a.data_dir, code=DATA)
-        self.assertIn("wal/wal.damaged-1", self.run_tool("kvwal", "repair", "--yes", a.data_dir))
+        salvage_and_restore(a.data_dir)
         start([a])
         self.assertEqual(self.run_tool("kvctl", "get", "k", "--endpoints", a.endpoint), "k\nv\n")
         self.assertEqual(self.keys_in(c.data_dir), {"k": "v"})

@@ -678,20 +678,19 @@ class LaggingMember(Snapshots):
         self.assertGreater(self.states()[0], 100)
         run("kvsnap", "verify", self.late.data_dir)
         run("kvwal", "verify", self.late.data_dir)
-        self.check_that_a_damaged_log_is_not_repaired()
+        self.check_that_a_damaged_member_is_not_restored_in_place()
         self.late.start().wait_healthy()
         self.wait_equal()
 
-    def check_that_a_damaged_log_is_not_repaired(self):
+    def check_that_a_damaged_member_is_not_restored_in_place(self):
         """A member must not forget what it has confirmed to the others."""
         copy = shutil.copytree(self.late.data_dir, self.directory / "copy")
         log = max((copy / "member/wal").rglob("*.log"))
         os.truncate(log, log.stat().st_size // 2)
-        done = subprocess.run([testenv.binary("kvwal"), "repair", "--yes", copy], capture_output=True, text=True, check=False,
-                              env=testenv.environment())
-        self.assertEqual(done.returncode, DATA, done.stdout + done.stderr)
-        self.assertIn("kvctl member replace", done.stderr)
-        self.assertIn("If they have a quorum", done.stderr)
+        done = subprocess.run([testenv.binary("kvsnap"), "salvage", copy, self.directory / "salvaged"], capture_output=True, text=True,
+                              check=False, env=testenv.environment())
+        self.assertEqual(done.returncode, OK, done.stdout + done.stderr)
+        self.assertNotIn("bring this server back", done.stderr)
 
     def test_all_members_save_the_same_bytes(self):
         self.late.kill()

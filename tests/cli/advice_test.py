@@ -107,12 +107,8 @@ class Pasting(AtTerminal):
             damaged, there = cluster.servers[-1], f"KVCTL_ENDPOINTS={cluster.servers[0].endpoint}"
             identity = json.loads(self.shell(f"{there} kvctl member list --hex -w json"))["header"]["cluster_id"]
             damaged.terminate()
-            for name in ("recovered", "damaged"):
-                shutil.copytree(damaged.data_dir, self.directory / name)
-            for log in (self.directory / "damaged/member/wal").rglob("*.log"):
-                log.unlink()
-            repair = self.screen("kvwal repair damaged", (os.EX_DATAERR,))
-        printed = (repair, self.screen("kvd recover --data-dir recovered"),
+            shutil.copytree(damaged.data_dir, self.directory / "recovered")
+        printed = (self.screen("kvd recover --data-dir recovered"),
                    self.screen("kvctl cert create --initial-cluster a=https://127.0.0.1:1 >/dev/null; "
                                f"kvctl cert create --initial-cluster b=https://127.0.0.1:2 --client root --expect-cluster {identity}"))
         for text, shell in itertools.product(printed, SHELLS):

@@ -19,6 +19,7 @@ import testenv  # noqa: E402
 from api import Api  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from ports import free_port  # noqa: E402
+from salvage import salvage_and_restore  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
 OK, NO, CONFLICT = 0, 1, 2
@@ -432,7 +433,7 @@ class Log(unittest.TestCase):
             for _ in range(20):
                 api.put(b"large", b"x" * 100_000)
         # The program cannot finish, because nobody reads its output.
-        with subprocess.Popen([testenv.binary("kvwal"), "dump", directory], stdout=subprocess.PIPE,
+        with subprocess.Popen([testenv.binary("kvwal"), "dump", directory, "--values=escaped"], stdout=subprocess.PIPE,
                               env=testenv.environment()) as reader:
             self.assertTrue(reader.stdout.read(1))
             self.server.terminate()
@@ -454,19 +455,15 @@ class Log(unittest.TestCase):
         self.assertRegex(self.stderr, r"entry \d+: is missing at the end of the log; .* kvsnap salvage")
 
         before = log.read_bytes()
-        self.assertIn("Lost: possibly an unknown number of entries", self.kvwal("repair", directory, code=DATA))
-        self.assertIn(f"kvwal repair --yes {directory}", self.stderr)
+        self.kvwal("repair", directory, "--yes", code=USAGE)
+        self.assertIn(f"kvsnap salvage {directory} ", self.stderr)
         self.assertEqual(log.read_bytes(), before)
-        self.kvwal("repair", directory, "--yes")
-        self.kvwal("verify", directory)
-        self.assertIn("nothing to repair", self.kvwal("repair", directory))
-        self.assertEqual((self.server.data_dir / "member/wal.damaged-1" / log.parent.name / log.name).read_bytes(), before)
+        self.assertNotIn("Nothing was lost", salvage_and_restore(self.server.data_dir))
         self.server.start().wait_healthy()
-        self.kvwal("repair", directory, "--yes", code=UNAVAILABLE)
         with Api(self.server.endpoint) as api:
             self.assertEqual(api.range(b"large/9").count, 1)
 
-    def test_repair_says_that_nothing_is_lost_only_if_the_end_of_the_log_is_intact(self):
+    def test_a_salvage_says_that_nothing_is_lost_only_if_the_end_of_the_log_is_intact(self):
         with Api(self.server.endpoint) as api:
             wait_until(lambda: api.put(b"k", b"v") and "segment-000001" in self.kvwal("ls", str(self.server.log_dir)),
                        "it has segments")
@@ -476,17 +473,20 @@ class Log(unittest.TestCase):
         log = max(self.server.log_dir.glob("segment-*/*.log"))
         whole = log.read_bytes()
 
-        def lost() -> str:
-            return self.kvwal("repair", str(self.server.data_dir), code=DATA).splitlines()[-1]
+        def is_complete() -> bool:
+            with tempfile.TemporaryDirectory() as work:
+                done = subprocess.run([testenv.binary("kvsnap"), "salvage", self.server.data_dir, f"{work}/salvaged"], capture_output=True,
+                                      text=True, check=True, env=testenv.environment())
+            return "Nothing was lost" in done.stderr
 
         log.write_bytes(whole.replace(b"first-of-three", b"first-of-tHree"))
-        self.assertEqual(lost(), "Lost: nothing.")
+        self.assertTrue(is_complete())
         log.write_bytes(whole.replace(b"first-of-three", b"first-of-tHree").rstrip(b"\0")[:-50_000])
-        self.assertIn("unknown number", lost())
+        self.assertFalse(is_complete())
         log.unlink()
-        self.assertIn("unknown number", lost())
+        self.assertFalse(is_complete())
         shutil.rmtree(log.parent)
-        self.assertIn("unknown number", lost())
+        self.assertFalse(is_complete())
 
     def test_a_directory_that_must_not_be_read(self):
         self.server.data_dir.chmod(0)
@@ -541,6 +541,58 @@ class Log(unittest.TestCase):
         self.assertEqual((statistics["entries"], statistics["keys"][0]["key"]), (3, "txn/x"))
         self.assertIn('"txn/"', self.kvwal("stat", directory))
 
+    def test_entries_are_selected_by_their_revision_and_from_the_end(self):
+        with Api(self.server.endpoint) as api:
+            revisions = [api.put(b"tail", b"%d" % n).header.revision for n in range(5)]
+        self.server.terminate()
+        directory, entries = str(self.server.data_dir), self.entries()
+        self.assertEqual([e["value"] for e in self.entries("--rev", str(revisions[2]))], ["2"])
+        self.kvwal("dump", directory, "--rev", "100000", code=NO)
+        self.assertIn("--since", self.stderr)
+        self.assertEqual([self.entries("--tail", n) for n in ("0", "2", "100000")], [[], entries[-2:], entries])
+        self.assertEqual([e["value"] for e in self.entries("--key", "tail", "--tail", "2")], ["3", "4"])
+        archive = str(self.cluster.directory / "archive")
+        self.kvwal("archive", directory, "--to", archive)
+        self.assertEqual(self.kvwal("dump", archive, "--tail", "3").splitlines(), self.kvwal("dump", archive).splitlines()[-3:])
+
+        self.server.start().wait_healthy()
+        wait_until(lambda: json.loads(self.kvwal("verify", directory, "-w", "json"))["committed"] >= entries[-1]["index"], "the commit")
+        with subprocess.Popen([testenv.binary("kvwal"), "grep", "tail", directory, "--follow", "--tail=1"], stdout=subprocess.PIPE,
+                              env=testenv.environment()) as follower, Api(self.server.endpoint) as api:
+            try:
+                self.assertIn(b'value="4"', follower.stdout.readline())
+                for value in (b"5", b"6"):
+                    api.put(b"tail", value)
+                self.assertRegex(follower.stdout.readline() + follower.stdout.readline(), b'value="5"\n.*value="6"')
+            finally:
+                follower.kill()
+
+    def test_what_is_printed_can_be_given_back(self):
+        with Api(self.server.endpoint) as api:
+            api.put(b"large", b"x" * 100_000)
+            member = api.status().header.member_id
+        subprocess.run([testenv.binary("kvctl"), "del", "large", "--endpoints", self.server.endpoint], check=True, capture_output=True,
+                       env=testenv.environment())
+        self.server.terminate()
+        directory = str(self.server.data_dir)
+        lines = self.kvwal("dump", directory).splitlines()
+        self.assertRegex("\n".join(lines), f"publish_member member={member:x} ")
+        for line in {line.split()[3]: line for line in lines}.values():
+            _, _, moment, kind, *_ = line.split()
+            times = [] if moment == "-" else ["--since", moment, "--until", moment]
+            self.assertIn(line, self.kvwal("dump", directory, "--type", kind, *times))
+        self.assertEqual(self.entries("--type", "command"), [e for e in self.entries() if e["type"] == "command"])
+        for option in ("--type=", "--user=", "--key="):
+            self.kvwal("dump", directory, option, code=USAGE)
+
+        self.assertRegex(self.kvwal("grep", "large", directory), r'value_bytes=100000 .*value="x{256}"\.\.\. -> revision')
+        self.assertIn("x" * 100_000, self.kvwal("grep", "large", directory, "--values=escaped"))
+        self.assertEqual(len(self.entries("--key", "large")[0]["value"]), 100_000)
+        self.assertRegex(self.kvwal("ls", directory), r"\Aterm ")
+        self.assertNotIn("MANIFEST", self.kvwal("ls", directory))
+        self.assertRegex(self.kvwal("verify", directory), r"\nentries +\d+ to \d+\n")
+        self.assertTrue(json.loads(self.kvwal("verify", directory, "-w", "jsonl"))["ok"])
+
     def test_new_entries_can_be_followed(self):
         with subprocess.Popen([testenv.binary("kvwal"), "grep", "new", str(self.server.data_dir), "--follow"],
                               stdout=subprocess.PIPE, env=testenv.environment()) as follower:
@@ -564,6 +616,7 @@ class Log(unittest.TestCase):
         self.assertEqual(found["role-grant-permission"]["permission"], "READ")
         self.assertEqual(found["authenticate"]["user"], "root")
         self.assertEqual([e["as_user"] for e in entries if e.get("key") == "as"], ["root"])
+        self.assertEqual([[e["key"] for e in self.entries("--user", user) if "key" in e] for user in ("root", "roo")], [["as"], []])
         text = self.kvwal("dump", str(self.server.data_dir)) + json.dumps(entries)
         self.assertIn('as "root"', text)
         for secret in ("$2a$", "$2b$", "hash", "digest", "secret"):

@@ -59,7 +59,7 @@ SUGGESTED = {
     "kvctl help member re": ["words", "remove", "replace"],
     "kvd reco": ["words", "recover"],
     "kvwal dump ": ["directories 0"],
-    "kvwal dump / --values ": ["words", "none", "escaped", "hex"],
+    "kvwal dump / --values ": ["words", "none", "short", "escaped", "hex"],
 }
 
 

@@ -8,7 +8,7 @@ import re
 import shutil
 import unittest
 
-from cli_test import CONFLICT, DATA, NO, NO_PERMISSION, OK, USAGE
+from cli_test import CONFLICT, NO, NO_PERMISSION, OK, USAGE
 from conventions_test import REPORTS, Base
 
 import testenv
@@ -233,17 +233,15 @@ class Suggestions(AtTerminal):
         option = self.suggestion("kvctl log many/ --prefix", (OK,), "--")
         self.assertEqual(self.screen(f"kvctl log many/ --prefix {option}").count("deleted"), 25)
 
-    def test_those_for_a_damaged_log(self):
-        for count, start, result in ((1, "kvwal repair --yes", "Repaired"), (3, "kvctl member replace", "kvd join")):
-            with Cluster("kvd", count) as cluster:
-                damaged = cluster.servers[-1]
-                self.kvctl("put", "k", "v", KVCTL_ENDPOINTS=damaged.endpoint)
-                damaged.terminate()
-                copy = shutil.copytree(damaged.data_dir, self.directory / f"one of {count}")
-                for log in (copy / "member/wal").rglob("*.log"):
-                    log.unlink()
-                command = self.suggestion(f"kvwal repair '{copy}'", (DATA,), start)
-                self.assertIn(result, self.screen(command, KVCTL_ENDPOINTS=cluster.servers[0].endpoint))
+    def test_that_for_a_damaged_log(self):
+        with Cluster("kvd", 1) as cluster:
+            self.kvctl("put", "k", "v", KVCTL_ENDPOINTS=cluster.endpoints)
+            cluster.servers[0].terminate()
+            copy = shutil.copytree(cluster.servers[0].data_dir, self.directory / "a copy")
+        for log in (copy / "member/wal").rglob("*.log"):
+            log.unlink()
+        command = self.suggestion(f"kvwal repair --yes '{copy}'", (USAGE,), "kvsnap salvage '")
+        self.assertIn("saved and verified", self.screen(command))
 
 
 class Logins(AtTerminal):

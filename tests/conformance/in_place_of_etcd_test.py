@@ -16,6 +16,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "server"))
 import testenv
 from first_start_test import CONFIG, prepared_cluster, serve
 from ports import free_port
+from salvage import salvage_and_restore
 from waiting import wait_until
 
 DATA = 65
@@ -84,7 +85,7 @@ class InPlaceOfEtcd(unittest.TestCase):
             self.assertEqual(server.start().wait_exit(), DATA)
             advice = server.log().splitlines()[-1]
             self.assertIn(f"run: kvsnap salvage {server.data_dir} ", advice)
-            run("kvwal", "repair", server.data_dir, "--yes")
+            salvage_and_restore(server.data_dir)
             serve(server)
             self.assertEqual(kvctl("get", "k"), "k\nv\n")
 

@@ -16,6 +16,7 @@ import testenv  # noqa: E402
 from api import Api  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from ports import free_port  # noqa: E402
+from salvage import salvage_and_restore  # noqa: E402
 from server import Server  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
@@ -209,7 +210,7 @@ class WrongDirectories(unittest.TestCase):
             max(self.server.log_dir.glob(pattern)).write_bytes(b"")
             self.assert_exits_with(self.server, DATA)
             self.assertIn("kvsnap salvage", self.server.log_tail(1))
-            subprocess.run([testenv.binary("kvwal"), "repair", "--yes", self.server.data_dir], check=True, stdout=subprocess.DEVNULL)
+            salvage_and_restore(self.server.data_dir)
             self.server.start().wait_healthy()
             self.assert_keys_exist()
 
@@ -228,7 +229,7 @@ class WrongDirectories(unittest.TestCase):
             self.assertRegex(self.server.log_tail(1), "CURRENT.*run: kvsnap salvage")
             status = subprocess.run([testenv.binary("kvsnap"), "verify", self.server.data_dir], capture_output=True, text=True, check=False)
             self.assertIn("to save what is readable, run: kvsnap salvage", status.stderr)
-            subprocess.run([testenv.binary("kvwal"), "repair", "--yes", self.server.data_dir], check=True, stdout=subprocess.DEVNULL)
+            salvage_and_restore(self.server.data_dir)
             with Api(self.server.start().wait_healthy().endpoint) as api:
                 self.assertEqual(api.range(b"late/", range_end=b"late0", timeout=30).count, number + 1)
 
@@ -279,10 +280,11 @@ class WrongDirectories(unittest.TestCase):
             before = fingerprint(stranger.data_dir)
             self.assert_exits_with(self.server, CONFIG)
             self.assertIn(text, self.server.log_tail(1))
-            repair = [testenv.binary("kvwal"), "repair", "--yes", self.server.data_dir, "--wal-dir", stranger.log_dir]
-            refused = subprocess.run(repair, capture_output=True, text=True, check=False)
-            self.assertEqual(refused.returncode, DATA)
-            self.assertIn(text, refused.stderr)
+            with tempfile.TemporaryDirectory() as work:
+                done = subprocess.run([testenv.binary("kvsnap"), "salvage", self.server.data_dir, f"{work}/salvaged", "--wal-dir",
+                                       stranger.log_dir], capture_output=True, text=True, check=False, env=testenv.environment())
+            self.assertIn(text, done.stdout + done.stderr)
+            self.assertNotIn("kvsnap restore", done.stderr, "these commands would move the log away")
             self.assertEqual(fingerprint(stranger.data_dir), before)
 
         unknown = f"has no valid file named owner, and the log of this member was last in {log}"
@@ -352,9 +354,7 @@ class WrongDirectories(unittest.TestCase):
         log, data = self.move_log_outside(), self.server.data_dir
         (log / "CURRENT").unlink()
         self.assert_exits_with(self.server, DATA, names=[f"kvsnap salvage {data} --wal-dir {log}"])
-        tried = subprocess.run([testenv.binary("kvwal"), "repair", data, "--wal-dir", log], capture_output=True, text=True, check=False)
-        self.assertIn(f"kvwal repair --yes {data} --wal-dir {log}", tried.stderr)
-        subprocess.run([testenv.binary("kvwal"), "repair", "--yes", data], check=True, stdout=subprocess.DEVNULL)
+        salvage_and_restore(data)
         self.server.start().wait_healthy()
         self.assert_keys_exist()
 
@@ -362,8 +362,7 @@ class WrongDirectories(unittest.TestCase):
         log, copy = self.move_log_outside(), self.cluster.directory / "copy"
         (log / "CURRENT").unlink()
         shutil.copytree(log, copy)
-        subprocess.run([testenv.binary("kvwal"), "repair", "--yes", self.server.data_dir, "--wal-dir", copy], check=True,
-                       stdout=subprocess.DEVNULL)
+        salvage_and_restore(self.server.data_dir, f"--wal-dir={copy}")
         self.server.flags = (*self.server.flags[:-1], f"--wal-dir={copy}")
         self.server.start().wait_healthy()
         self.assert_keys_exist()

@@ -52,7 +52,7 @@ class FewDescriptors(unittest.TestCase):
             check("kvsnap", "verify", server.data_dir)
             check("kvsnap", "salvage", server.data_dir, cluster.directory / "salvaged")
             check("kvsnap", "restore", backup, "--data-dir", cluster.directory / "restored")
-            for command in (["verify"], ["dump"], ["repair", "--yes"]):
+            for command in (["verify"], ["dump"]):
                 check("kvwal", *command, server.data_dir)
             check("kvd", "recover", *server.command()[1:])
             with Api(server.start().wait_healthy().endpoint) as api:

@@ -17,6 +17,7 @@ from api import Api, grpc
 from first_start_test import prepared_cluster, serve
 from lost_data_test import DATA, remove
 from mounts import enter_namespace
+from salvage import salvage_and_restore
 from waiting import wait_until
 
 USAGE, NO_INPUT, IO, NO_PERMISSION = 64, 66, 74, 77
@@ -119,8 +120,7 @@ class Histories(Base):
         self.assert_tools_leave_out_the_log("base", "one")
         self.assertIn("do not belong together", self.tool("kvd", "recover", "--data-dir", self.data, code=DATA) + self.said)
         self.assertIn("run: kvsnap salvage", refusal)
-        self.tool("kvwal", "repair", self.data, "--wal-dir", self.log, code=DATA)
-        self.tool(*shlex.split(self.said.rpartition("run: ")[2]))
+        salvage_and_restore(self.data, f"--wal-dir={self.log}")
         self.assert_serves("base", "one")
 
     def test_an_old_log_is_refused_although_the_database_has_lost_all_that_followed(self):
@@ -133,8 +133,8 @@ class Histories(Base):
         self.put_back(unsynced, state)
         self.use_log(self.log)
         self.assertIn(f"was last in {fast};", self.refusal())
-        self.tool("kvwal", "repair", "--yes", self.data, "--wal-dir", self.log, code=DATA)
-        self.assertIn("use that one", self.said)
+        self.tool("kvsnap", "salvage", self.data, self.work / "salvaged", "--wal-dir", self.log, code=DATA)
+        self.assertIn(f"--wal-dir {fast} ", self.said)
         self.use_log(fast)
         self.assert_serves("after", "before")
 

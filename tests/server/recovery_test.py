@@ -147,7 +147,6 @@ class Recovery(unittest.TestCase):
                     directory = shutil.copytree(original, survivor.data_dir)
                     lose(survivor.home)
                     tool("kvwal", "verify", directory)
-                    self.assertIn("nothing to repair", tool("kvwal", "repair", directory))
                     tool("kvsnap", "verify", directory)
                     tool("kvsnap", "restore", directory, "--data-dir", cluster.directory / name)
                     self.assertIn("value", tool("kvsnap", "get", cluster.directory / name, "w/key"))

@@ -22,7 +22,7 @@ foreach(library node_support test_support certificate_support log_support core_s
   target_precompile_headers(${library} REUSE_FROM kvd_headers)
 endforeach()
 
-kvd_tool(alter_state STATIC_MODULES SOURCES alter_state.cc LINKS kv_mvcc leveldb::leveldb)
+kvd_tool(alter_state STATIC_MODULES SOURCES alter_state.cc LINKS kv_mvcc raft_log leveldb::leveldb)
 kvd_tool(peer_frame STATIC_MODULES SOURCES peer_frame.cc LINKS raft_net)
 kvd_tool(embedded_member SOURCES embedded_member.cc LINKS kvd_lib)
 

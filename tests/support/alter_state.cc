@@ -3,6 +3,7 @@
 // change.
 // alter_state STATE OLD: brings back the records of the older copy OLD that STATE has deleted.
 // As generations never change, both write the whole state to its root, as an older release had it.
+// alter_state --empty-log DIR INDEX TERM: creates a log that begins after this entry, and has no entries.
 #include <leveldb/env.h>
 #include <leveldb/write_batch.h>
 
@@ -14,6 +15,8 @@
 
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/database.h"
+#include "libraft/disk/disk_env.h"
+#include "libraft/log/log_store.h"
 
 namespace {
 
@@ -102,12 +105,28 @@ raft::Result<void> bring_back(const std::string& path, const std::string& old_pa
   return rewrite_with(path, rows);
 }
 
+raft::Result<void> create_empty_log(const std::string& path, const std::string& index,
+                                    const std::string& term) {
+  const raft::EntryId base{.index = raft::Index(std::stoull(index)), .term = raft::Term(std::stoull(term))};
+  const auto env = raft::make_disk_env({});
+  ASSIGN_OR_RETURN(const auto log,
+                   raft::open_log_store({.env = env.get(), .path = path, .first_base = base}));
+  return log->append({.hard_state = raft::HardState{.term = base.term, .voted_for = std::nullopt},
+                      .entries = {},
+                      .commit = base.index});
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
-  if (argc != 3 && argc != 4)
-    return std::fputs("usage: alter_state STATE KEY VALUE | STATE OLD\n", stderr), 64;
-  const auto altered = argc == 3 ? bring_back(argv[1], argv[2]) : alter(argv[1], argv[2], argv[3]);
+  const bool is_log = argc == 5 && std::string(argv[1]) == "--empty-log";
+  if (argc != 3 && argc != 4 && !is_log)
+    return std::fputs("usage: alter_state STATE KEY VALUE | STATE OLD | --empty-log DIR INDEX TERM\n",
+                      stderr),
+           64;
+  const auto altered = is_log      ? create_empty_log(argv[2], argv[3], argv[4])
+                       : argc == 3 ? bring_back(argv[1], argv[2])
+                                   : alter(argv[1], argv[2], argv[3]);
   if (altered) return 0;
   std::fprintf(stderr, "alter_state: %s\n", altered.error().text().c_str());
   return 1;

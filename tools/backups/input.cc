@@ -17,6 +17,7 @@
 #include "libkv/snapshot/format.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/node/snapshot.h"
+#include "tools/backups/backups.h"
 #include "tools/backups/current_member.h"
 #include "tools/backups/place.h"
 #include "tools/common/cluster/connection.h"
@@ -305,6 +306,13 @@ Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const std::s
     print_warning(path + kUnconfirmedText);
   if (is_from_etcd(path)) return open_etcd(path, WrongChecksum::kRefuse);
   if (std::error_code ignored; fs::is_directory(path, ignored)) {
+    if (names_backups(path)) {
+      return refuse(kExitNoInput,
+                    path +
+                        ": holds backups, and is no single snapshot; name one of its files, or get its "
+                        "newest state with: kvsnap restore " +
+                        shell_word(path) + " --data-dir restored");
+    }
     if (!is_unused_directory(path)) return open_directory(path, log);
     return refuse(
         kExitNoInput,

@@ -13,6 +13,7 @@
 #include "libkv/backup/archive.h"
 #include "libkv/backup/settings.h"
 #include "libkv/directory/data_directory.h"
+#include "libkv/directory/member_files.h"
 #include "libkv/salvage/auth_rewriter.h"
 #include "libkv/salvage/state_salvager.h"
 #include "libkv/server/authentication/passwords.h"
@@ -220,6 +221,14 @@ std::string restore_commands(const SalvagedMember& member, const std::string& fi
 Outcome<std::string> salvage_directory(const std::string& path, const std::string& log,
                                        const std::string& new_path, SalvageOutput& output,
                                        std::ostream& report, std::ostream& notes) {
+  const auto survey = kv::MemberFiles(find_directory(path, log)).survey();
+  const auto foreign = survey ? raft::find_foreign_log(survey->parts) : std::nullopt;
+  // The right log has writes that the database may lack.
+  if (foreign && survey->has_log_elsewhere) {
+    return refuse(kExitData, kv::explain(*foreign, *survey).fault.text() +
+                                 "; use the log of this member:\n  " +
+                                 salvage_command(path, *survey->own_log_elsewhere));
+  }
   std::error_code ignored;
   TRY_ASSIGN(const SalvagedMember member,
              salvage_member(path, log, std::filesystem::absolute(new_path, ignored).parent_path()));
@@ -237,7 +246,11 @@ Outcome<std::string> salvage_directory(const std::string& path, const std::strin
   // Raft's configuration follows the list of members a little later.
   const bool has_others =
       member.machine->members().size() > 1 || member.machine->configuration().members.voters.size() > 1;
-  return has_others || found.is_running ? "" : restore_commands(member, new_path);
+  if (has_others || found.is_running) return "";
+  // The commands would move the log of another member away.
+  if (foreign && foreign != raft::PartFault::kOtherHistory && !member.separate_log.empty())
+    return "To get the commands that bring this server back, name an empty directory with --wal-dir.\n";
+  return restore_commands(member, new_path);
 }
 
 }  // namespace

@@ -18,7 +18,6 @@ Outcome<void> dump(const ParsedOptions& parsed);
 Outcome<void> grep(const ParsedOptions& parsed);
 Outcome<void> stat(const ParsedOptions& parsed);
 Outcome<void> verify(const ParsedOptions& parsed);
-Outcome<void> repair(const ParsedOptions& parsed);
 Outcome<void> archive(const ParsedOptions& parsed);
 
 }  // namespace tools::kvwal

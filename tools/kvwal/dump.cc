@@ -5,6 +5,8 @@
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
+#include <deque>
+#include <functional>
 #include <iostream>
 #include <map>
 #include <memory>
@@ -283,13 +285,16 @@ class DeletionFinder {
 
 constexpr std::chrono::milliseconds kPollInterval{200};
 
-/// Returns only when the log cannot be read any more, or nobody reads the output.
-Outcome<void> follow(const Source& given, raft::Index from, const raft::EntryVisitor& visit) {
+/// Returns only when the log cannot be read any more, or nobody reads the output. Calls `at_end` whenever
+/// all entries have been visited.
+Outcome<void> follow(const Source& given, raft::Index from, const raft::EntryVisitor& visit,
+                     const std::function<void()>& at_end) {
   TRY_ASSIGN(const std::string directory, wal_directory(given));
   const auto env = raft::make_posix_env({});
   raft::LogFollower log(*env, directory, raft::Index(std::max<std::uint64_t>(from.value(), 1) - 1));
   while (std::ferror(stdout) == 0) {
     TRY(log.poll(visit));
+    at_end();
     std::fflush(stdout);
     std::this_thread::sleep_for(kPollInterval);
   }
@@ -312,17 +317,19 @@ std::unique_ptr<RevisionFinder> open_revisions(const Source& given) {
 /// Prints the selected entries, and returns how many there are.
 Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const Source& given,
                                       const Selection& selection) {
+  const auto number = [&](const char* option) {
+    return parsed.is_set(option) ? std::optional(parsed.number(option)) : std::nullopt;
+  };
+  const std::optional<std::int64_t> revision = number("rev");
+  if (revision && parsed.is_on("follow"))
+    return refuse_usage("--rev selects one entry, so it excludes --follow");
   const auto revisions = parsed.is_on("follow") ? nullptr : open_revisions(given);
   DeletionFinder deletions(selection);
   const Format format = format_of(parsed);
   // An array would never end, so as in kvctl watch, each entry is a document of its own.
   JsonList objects(std::cout, format == Format::kJson && parsed.is_on("follow") ? Format::kJsonl : format);
   std::uint64_t count = 0;
-  const auto visit = [&](const raft::Entry& raw) {
-    const LogEntry entry(raw);
-    Effect effect = revisions ? revisions->find(entry) : Effect();
-    effect.deleted = deletions.find(entry, effect);
-    if (!selection.contains(entry, !effect.deleted.empty())) return;
+  const auto print = [&](const LogEntry& entry, const Effect& effect) {
     if (format == Format::kSimple) {
       if (count == 0 && is_for_people(std::cout)) std::cout << kEntryHeading << '\n';
       std::cout << entry_line(parsed, entry, effect) << '\n';
@@ -331,11 +338,37 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const Source&
     }
     ++count;
   };
+  std::optional<std::uint64_t> tail = number("tail");  // until the end of the log has been reached
+  std::deque<std::pair<raft::Entry, Effect>> last;
+  const auto print_last = [&] {
+    for (const auto& [raw, effect] : last) print(LogEntry(raw), effect);
+    last.clear();
+    tail.reset();
+  };
+  bool has_revision = false;
+  const auto visit = [&](const raft::Entry& raw) {
+    const LogEntry entry(raw);
+    Effect effect = revisions ? revisions->find(entry) : Effect();
+    effect.deleted = deletions.find(entry, effect);
+    if (revision && effect.revision != revision) return;
+    has_revision = true;
+    if (!selection.contains(entry, !effect.deleted.empty())) return;
+    if (!tail) return print(entry, effect);
+    last.emplace_back(raw, std::move(effect));
+    if (last.size() > *tail) last.pop_front();
+  };
   const Outcome<void> read = parsed.is_on("follow")
-                                 ? follow(given, selection.from(), visit)
-                                 : read_entries(given, revisions ? raft::Index() : selection.from(), visit);
+                                 ? follow(given, selection.from(), visit, print_last)
+                                 : read_entries(given, revisions ? raft::Index() : selection.from(), visit,
+                                                selection.is_everything() ? tail : std::nullopt);
+  print_last();
   if (read || count > 0) objects.finish();
   if (!read) return refuse(read.error());
+  if (revision && !has_revision) {
+    return refuse(kExitNo,
+                  "no entry is known to have created revision " + std::to_string(*revision) +
+                      "; in an archive and in compacted history, select entries with --since and --until");
+  }
   return count;
 }
 

@@ -21,7 +21,14 @@ namespace {
 
 using boost::algorithm::hex_lower;
 
-enum class Values { kNone, kEscaped, kDecoded, kHex };
+enum class Values { kNone, kShort, kEscaped, kDecoded, kHex };
+
+std::string value_text(std::string_view value, Values values) {
+  constexpr std::size_t kShortBytesMax = 256;
+  if (values == Values::kHex) return hex_lower(std::string(value));
+  if (values != Values::kShort || value.size() <= kShortBytesMax) return quote(value);
+  return quote(value.substr(0, kShortBytesMax)) + "...";
+}
 
 constexpr auto kNodeText = [](raft::NodeId id) { return raft::describe(id); };
 
@@ -148,7 +155,7 @@ class JsonOperations {
   }
 
   void value(std::string_view value) {
-    if (values_ == Values::kEscaped || values_ == Values::kDecoded) json_.member("value", value);
+    if (values_ != Values::kNone && values_ != Values::kHex) json_.member("value", value);
     if (values_ == Values::kDecoded) write_decoded(json_, value);
     if (values_ == Values::kHex) json_.key("value_hex").string(hex_lower(std::string(value)));
     json_.key("value_bytes").unsigned_number(value.size());
@@ -246,7 +253,7 @@ std::string comparisons_text(const kv::TxnOp& txn, Values values) {
     } else if (values == Values::kNone) {
       text += "...";
     } else {
-      text += values == Values::kHex ? hex_lower(compare.value) : quote(compare.value);
+      text += value_text(compare.value, values);
     }
   }
   if (txn.compares.size() > kShownMax) text += "; ...";
@@ -289,10 +296,9 @@ std::string table_line(const LogEntry& entry, const Effect& effect, Values value
   if (command.principal) line += " as " + quote(command.principal->user);
   if (const std::string reason = reason_without_effect(entry); !reason.empty()) line += " (" + reason + ")";
   const auto* put = std::get_if<kv::PutOp>(&command.operation);
-  if (put != nullptr && values == Values::kEscaped) line += " value=" + quote(put->value);
-  if (put != nullptr && values == Values::kDecoded) line += decoded_value(*put);
+  if (put != nullptr && values != Values::kNone)
+    line += values == Values::kDecoded ? decoded_value(*put) : " value=" + value_text(put->value, values);
   if (txn != nullptr && values == Values::kDecoded) line += decoded_values(*txn);
-  if (put != nullptr && values == Values::kHex) line += " value=" + hex_lower(put->value);
   if (effect.revision) line += " -> revision " + std::to_string(*effect.revision);
   if (effect.succeeded) line += *effect.succeeded ? ", succeeded" : ", failed";
   if (effect.nothing) line += " -> no change";
@@ -302,10 +308,11 @@ std::string table_line(const LogEntry& entry, const Effect& effect, Values value
 }  // namespace
 
 std::string entry_line(const ParsedOptions& parsed, const LogEntry& entry, const Effect& effect) {
-  const Values values = parsed.text("values") == "none"  ? Values::kNone
-                        : parsed.text("values") == "hex" ? Values::kHex
-                        : parsed.is_on("decode")         ? Values::kDecoded
-                                                         : Values::kEscaped;
+  const Values values = parsed.text("values") == "none"    ? Values::kNone
+                        : parsed.text("values") == "hex"   ? Values::kHex
+                        : parsed.is_on("decode")           ? Values::kDecoded
+                        : parsed.text("values") == "short" ? Values::kShort
+                                                           : Values::kEscaped;
   const auto line = format_of(parsed) == Format::kSimple ? table_line : json_line;
   return line(entry, effect, values);
 }

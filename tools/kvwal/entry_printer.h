@@ -15,8 +15,8 @@
 namespace tools::kvwal {
 
 inline constexpr std::array kPrinterOptions = {
-    choice_option("values", "HOW", "none|escaped|hex", "how to print values: none, escaped or hex",
-                  "escaped"),
+    choice_option("values", "HOW", "none|short|escaped|hex",
+                  "how to print values: none, short, escaped or hex", "short"),
     kDecodeOption[0]};
 
 /// What a command has done, as far as it is known.

@@ -26,6 +26,10 @@ Files files_of(const std::string& directory) {
   Files files;
   std::error_code error;
   const auto add = [&](const std::filesystem::directory_entry& entry) {
+    // LevelDB's own files contain no entries.
+    const std::string name = entry.path().filename();
+    if (name == "CURRENT" || name == "LOCK" || name.starts_with("LOG") || name.starts_with("MANIFEST-"))
+      return;
     const std::uint64_t bytes = entry.file_size(error);
     if (!error) files.emplace(entry.path().lexically_relative(directory).string(), bytes);
   };
@@ -79,11 +83,10 @@ void print_files(const Files& files) {
   }
   std::vector<std::vector<std::string>> rows;
   for (const auto& [name, bytes] : files) rows.push_back({format_bytes(bytes), name});
-  std::cout << draw_columns({"size", "file"}, rows) << '\n';
+  std::cout << '\n' << draw_columns({"size", "file"}, rows);
 }
 
 void print_table(const Files& files, const std::vector<Run>& runs) {
-  print_files(files);
   std::uint64_t cluster = 0;
   for (const Run& run : runs) {
     if (std::exchange(cluster, run.cluster) != run.cluster)
@@ -92,6 +95,7 @@ void print_table(const Files& files, const std::vector<Run>& runs) {
                 run.first.value(), run.last.value(),
                 run.time == 0 ? "" : (", from " + format_timestamp(run.time)).c_str());
   }
+  print_files(files);
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
-// kvwal: inspects, repairs and archives the log of a member.
+// kvwal: inspects and archives the log of a member.
 #include <array>
+#include <string>
 #include <string_view>
 
 #include "libraft/disk/open_files.h"
@@ -21,15 +22,13 @@ constexpr auto kCommon = std::to_array<OptionSpec>({
 
 constexpr std::array kWalDir = {
     text_option("wal-dir", "DIR", "log of the data directory, if it has moved since kvd ran")};
-constexpr std::array kFollow = {OptionSpec{
-    .name = "follow", .letter = 'f', .help = "go on with new entries, as soon as they are committed"}};
-constexpr auto kDump = concat(kSelectionOptions, kPrinterOptions, kFollow, kWalDir);
+constexpr std::array kLines = {
+    count_option("rev", "N", "only the entry that has created revision N"),
+    count_option("tail", "N", "only the last N of the selected entries"),
+    OptionSpec{
+        .name = "follow", .letter = 'f', .help = "go on with new entries, as soon as they are committed"}};
+constexpr auto kDump = concat(kSelectionOptions, kLines, kPrinterOptions, kWalDir);
 constexpr auto kStat = concat(kSelectionOptions, kWalDir);
-
-constexpr auto kRepair = std::to_array<OptionSpec>({
-    {.name = "yes", .help = "repair the log; without this option, only show what would be lost"},
-    kWalDir[0],
-});
 
 constexpr auto kArchive = std::to_array<OptionSpec>({
     text_option("to", "ARCHIVE", "directory of the archive; it is created if it does not exist"),
@@ -48,7 +47,7 @@ Outcome<void> without_json(const ParsedOptions& parsed) {
 constexpr auto kCommands = std::to_array<Command>({
     {{.name = "ls",
       .arguments = "DIR",
-      .summary = "List the files and the terms of a log",
+      .summary = "List the terms and the files of a log",
       .options = kWalDir,
       .examples = "kvwal ls /var/lib/kvd"},
      list},
@@ -60,7 +59,8 @@ constexpr auto kCommands = std::to_array<Command>({
                  "If the log is damaged, all entries that can still be read are printed.",
       .options = kDump,
       .examples = "kvwal dump /var/lib/kvd --from 1000 --to 1010\n"
-                  "kvwal dump /var/lib/kvd --type delete --since \"1 hour ago\""},
+                  "kvwal dump /var/lib/kvd --type delete --since \"1 hour ago\"\n"
+                  "kvwal dump /var/lib/kvd --user root --tail 20"},
      dump},
     {{.name = "grep",
       .arguments = "TEXT DIR",
@@ -87,19 +87,6 @@ constexpr auto kCommands = std::to_array<Command>({
      [](const ParsedOptions& parsed) {
        return with_verdict_of_start(verify(parsed), parsed.arguments().front(), parsed.text("wal-dir"));
      }},
-    {{.name = "repair",
-      .arguments = "DATA_DIR",
-      .summary = "Repair a damaged log, or show what would be lost",
-      .details = "With --yes, replaces the log by one that continues from the database, and keeps the\n"
-                 "old one in wal.damaged-1. The server must be stopped, and must be the only voting\n"
-                 "member. In a larger cluster, the command prints how to replace the member instead,\n"
-                 "because a member must not forget entries that it has acknowledged.\n\n"
-                 "If a repair would lose writes, prefer kvsnap salvage, which also uses the backups.\n"
-                 "After a repair, the revisions of lost writes are used again, so restart clients that\n"
-                 "cache data.",
-      .options = kRepair,
-      .examples = "kvwal repair /var/lib/kvd"},
-     without_json<repair>},
     {{.name = "archive",
       .arguments = "DATA_DIR",
       .summary = "Copy committed entries to an archive, for kvsnap restore",
@@ -114,11 +101,10 @@ constexpr auto kCommands = std::to_array<Command>({
 
 constexpr auto kExitCodes = std::to_array<ExitStatus>({
     {kExitOk, "success; the log is not damaged"},
-    {kExitNo, "grep has found nothing"},
+    {kExitNo, "grep or --rev has found nothing"},
     {kExitUsage, "invalid options or arguments"},
     {kExitData, "the log is damaged"},
     {kExitNoInput, "there is no log in DIR"},
-    {kExitUnavailable, "the server must be stopped first"},
     {kExitOs, "out of memory or file descriptors"},
     {kExitIo, "input/output error"},
     {kExitTemporary,
@@ -133,8 +119,24 @@ constexpr std::string_view kUsage =
     "Usage:\n"
     "  kvwal COMMAND DIR [OPTIONS]\n"
     "\n"
-    "DIR is the data directory of a server, its wal directory, or an archive. Only\n"
-    "repair --yes changes it; for the other commands, the server can be running.\n";
+    "DIR is the data directory of a server, its wal directory, an archive, or the\n"
+    "directory of the backups. kvwal never changes it, so the server can be running.\n";
+
+Outcome<void> point_to_salvage(const ParsedOptions& parsed) {
+  const std::string directory = parsed.arguments().empty() ? "DATA_DIR" : parsed.arguments().front();
+  return refuse_usage(
+      "kvsnap salvage has replaced this command. A member of a larger cluster usually repairs itself; see "
+      "DAMAGED DATA in kvd-recovery(7). For a single server, run:\n  " +
+      salvage_command(directory, parsed.text("wal-dir")));
+}
+
+/// Help and completion do not list this command.
+constexpr std::array kRepairOptions = {OptionSpec{.name = "yes", .help = "has no effect"}, kWalDir[0]};
+constexpr std::array kRepair = {Command{{.name = "repair",
+                                         .arguments = "[DATA_DIR]",
+                                         .summary = "Use kvsnap salvage instead",
+                                         .options = kRepairOptions},
+                                        point_to_salvage}};
 
 }  // namespace
 
@@ -145,5 +147,7 @@ constexpr Program kProgram{
 
 int main(int argc, char** argv) {
   raft::raise_open_files_limit();  // all tables of a member are opened at once
-  return tools::run_program(tools::kvwal::kProgram, argc, argv);
+  tools::Program program = tools::kvwal::kProgram;
+  if (argc > 1 && std::string_view(argv[1]) == "repair") program.commands = tools::kvwal::kRepair;
+  return tools::run_program(program, argc, argv);
 }

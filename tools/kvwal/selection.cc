@@ -6,6 +6,7 @@
 
 #include "libkv/machine/command_table.h"
 #include "libraft/base/text.h"
+#include "tools/backups/input.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvwal/source.h"
 
@@ -21,18 +22,21 @@ const std::vector<std::string>& all_types() {
       names.emplace_back(command.kind == kv::DeleteRangeOp::kKind ? "delete" : command.name);
       std::ranges::replace(names.back(), '_', '-');
     }
-    names.insert(names.end(), {"disarm", "noop", "configuration", "unknown"});
+    names.insert(names.end(), {"disarm", "noop", "configuration", "command", "unknown"});
     return names;
   }();
   return types;
 }
 
+/// Also takes the names in the text of entries, such as delete_range.
 Outcome<std::vector<std::string>> read_types(const std::string& list) {
   std::vector<std::string> types;
   std::istringstream items(list);
   for (std::string type; std::getline(items, type, ',');) {
-    if (std::ranges::count(all_types(), types.emplace_back(type)) != 0) continue;
-    return refuse_usage("--type: '" + types.back() + "' is not a type of entries; the types are " +
+    types.push_back(type == kv::kInfoOf<kv::DeleteRangeOp>.name ? "delete" : type);
+    std::ranges::replace(types.back(), '_', '-');
+    if (std::ranges::count(all_types(), types.back()) != 0) continue;
+    return refuse_usage("--type: '" + type + "' is not a type of entries; the types are " +
                         raft::joined(all_types(), " "));
   }
   return types;
@@ -86,12 +90,15 @@ std::optional<std::int64_t> ended_lease(const kv::Operation& operation) {
 }
 
 Outcome<Selection> Selection::make(const ParsedOptions& parsed, std::optional<std::string> text) {
+  TRY(check_not_empty(parsed, {"type", "user", "key"}));
   Selection selection;
   selection.from_ = raft::Index(static_cast<std::uint64_t>(parsed.number("from")));
   if (parsed.is_set("to")) selection.to_ = raft::Index(static_cast<std::uint64_t>(parsed.number("to")));
   if (selection.from_ > selection.to_) return refuse_usage("--from must not be greater than --to");
   TRY_ASSIGN(selection.since_, read_time(parsed, "since", selection.since_));
   TRY_ASSIGN(selection.until_, read_time(parsed, "until", selection.until_));
+  if (selection.since_ > selection.until_) return refuse_usage("--since must not be later than --until");
+  if (parsed.is_set("user")) selection.user_ = parsed.text("user");
   if (parsed.is_set("term")) selection.term_ = raft::Term(static_cast<std::uint64_t>(parsed.number("term")));
   TRY_ASSIGN(selection.types_, read_types(parsed.text("type")));
   if (parsed.is_set("key")) selection.key_ = parsed.text("key");
@@ -104,8 +111,11 @@ bool Selection::contains(const LogEntry& entry, bool deletes) const {
   const raft::Entry& raw = entry.entry;
   if (raw.index < from_ || raw.index > to_ || raw.time < since_ || raw.time > until_) return false;
   if (term_ && raw.term != *term_) return false;
-  if (deletes && std::ranges::count(types_, "delete") != 0) return true;
-  if (!types_.empty() && std::ranges::count(types_, type_of(entry)) == 0) return false;
+  if (user_ && !(entry.command && entry.command->principal && entry.command->principal->user == *user_))
+    return false;
+  const auto has_type = [this](std::string_view type) { return std::ranges::count(types_, type) != 0; };
+  if (deletes && has_type("delete")) return true;
+  if (!types_.empty() && !has_type(type_of(entry)) && !has_type(name_of(raw.type))) return false;
   if (deletes) return true;
   if (!key_ && !prefix_ && !text_) return true;
   return entry.command && names_key(*this, entry.command->operation);

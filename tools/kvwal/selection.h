@@ -1,5 +1,5 @@
-// Selects entries by their index, term, time, type and keys. dump, grep and stat have the same options for
-// this.
+// Selects entries by their index, term, time, type, user and keys. dump, grep and stat have the same options
+// for this.
 #pragma once
 
 #include <array>
@@ -24,6 +24,7 @@ inline constexpr auto kSelectionOptions = std::to_array<OptionSpec>({
     text_option("until", "TIME", "only entries up to this time"),
     count_option("term", "N", "only entries of this term"),
     text_option("type", "LIST", "only entries of these types, e.g. put,delete,txn"),
+    text_option("user", "NAME", "only writes of this authenticated user"),
     text_option("key", "KEY", "only commands that compare, write or delete this key"),
     text_option("prefix", "PREFIX", "only commands that compare, write or delete keys with this prefix"),
 });
@@ -51,6 +52,8 @@ class Selection {
   [[nodiscard]] bool contains(const LogEntry& entry, bool deletes = false) const;
   /// Whether the options and the text select a key, or one in a range.
   [[nodiscard]] bool matches(const kv::KeyRange& range) const;
+  [[nodiscard]] bool is_everything() const { return *this == Selection(); }
+  bool operator==(const Selection&) const = default;
   /// The first entry that can be selected.
   [[nodiscard]] raft::Index from() const { return from_; }
 
@@ -61,6 +64,7 @@ class Selection {
   std::uint64_t until_ = std::numeric_limits<std::uint64_t>::max();
   std::optional<raft::Term> term_;
   std::vector<std::string> types_;  // empty: all
+  std::optional<std::string> user_;
   std::optional<std::string> key_;
   std::optional<std::string> prefix_;
   std::optional<std::string> text_;

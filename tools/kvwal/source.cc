@@ -6,9 +6,12 @@
 #include <utility>
 
 #include "libkv/backup/archive.h"
+#include "libkv/backup/backup_directory.h"
 #include "libkv/directory/member_files.h"
 #include "libraft/disk/disk_env.h"
+#include "tools/backups/backups.h"
 #include "tools/backups/input.h"
+#include "tools/backups/place.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/output/text.h"
 
@@ -17,8 +20,11 @@ namespace tools::kvwal {
 using namespace kv::backup;
 
 Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, raft::Index from,
-                           const raft::EntryVisitor& visit) {
+                           const raft::EntryVisitor& visit, std::optional<std::uint64_t> tail) {
   TRY_ASSIGN(const auto archive, Archive::open(directory, cluster));
+  // The newest segment may have no complete entry.
+  const std::uint64_t newest = archive.segments().back().id.first.value();
+  if (tail && *tail < newest) from = std::max(from, raft::Index(newest - *tail));
   std::string problems;
   const auto add = [&](const std::string& text) { problems += (problems.empty() ? "" : "; ") + text; };
   raft::Index after = std::max(from, archive.segments().front().id.first).previous();
@@ -52,7 +58,9 @@ std::string Source::advice() const {
 }
 
 Source source_of(const std::string& argument, const ParsedOptions& parsed) {
-  return {.path = argument, .log = parsed.text("wal-dir")};
+  const std::string archive = BackupDirectory(argument).archive();
+  const bool has_archive = !is_remote(argument) && !histories_in(archive).empty() && names_backups(argument);
+  return {.path = has_archive ? archive : argument, .log = parsed.text("wal-dir")};
 }
 
 Outcome<std::string> wal_directory(const Source& source) {
@@ -69,6 +77,9 @@ Outcome<std::string> wal_directory(const Source& source) {
     // The record of a separate log may be unreadable.
     if (const kv::DataDirectory directory(given); directory.is_in_use())
       TRY(kv::MemberFiles(directory).survey());
+    if (!is_remote(given) && names_backups(given))
+      return refuse(kExitNoInput, given + ": holds backups, but no archive of the log; run: kvsnap status " +
+                                      shell_word(given));
     return given;
   }
   TRY(check_readable(inside));
@@ -91,7 +102,8 @@ Failure damage_failure(const Source& source, const raft::InspectedLog& log) {
   return {kExitData, text + source.advice()};
 }
 
-Outcome<void> read_entries(const Source& source, raft::Index from, const raft::EntryVisitor& visit) {
+Outcome<void> read_entries(const Source& source, raft::Index from, const raft::EntryVisitor& visit,
+                           std::optional<std::uint64_t> tail) {
   const std::string& given = source.path;
   if (const std::vector<std::uint64_t> histories = histories_in(given); !histories.empty()) {
     Outcome<void> all;
@@ -99,7 +111,7 @@ Outcome<void> read_entries(const Source& source, raft::Index from, const raft::E
       std::fflush(stdout);
       if (histories.size() > 1)
         std::fprintf(stderr, "%s: history of cluster %s\n", given.c_str(), id_text(cluster).c_str());
-      if (auto read = read_history(given, cluster, from, visit); all) all = std::move(read);
+      if (auto read = read_history(given, cluster, from, visit, tail); all) all = std::move(read);
     }
     return all;
   }

@@ -1,6 +1,8 @@
 // Finds and reads the logs that the commands of kvwal are about: the log of a member, or an archive.
 #pragma once
 
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,6 +23,7 @@ struct Source {
   [[nodiscard]] std::string advice() const;
 };
 
+/// The directory of the backups stands for the archive in it.
 Source source_of(const std::string& argument, const ParsedOptions& parsed);
 
 /// Returns the directory of the log: the path itself, or the log that belongs to it if it is a data
@@ -37,12 +40,13 @@ Outcome<raft::InspectedLog> inspect(const std::string& path, const raft::EntryVi
 Failure damage_failure(const Source& source, const raft::InspectedLog& log);
 
 /// Passes all entries from `from` on to `visit`, in order. If something is damaged or missing, passes on the
-/// rest, and then fails with 65.
-Outcome<void> read_entries(const Source& source, raft::Index from, const raft::EntryVisitor& visit);
+/// rest, and then fails with 65. With `tail`, entries before the last so many may be left out.
+Outcome<void> read_entries(const Source& source, raft::Index from, const raft::EntryVisitor& visit,
+                           std::optional<std::uint64_t> tail = std::nullopt);
 
 /// The same for one of the histories in an archive, also with the entries after gaps.
 Outcome<void> read_history(const std::string& directory, std::uint64_t cluster, raft::Index from,
-                           const raft::EntryVisitor& visit);
+                           const raft::EntryVisitor& visit, std::optional<std::uint64_t> tail = std::nullopt);
 
 /// "entry 5", "entries 5 to 9 and entry 12".
 std::string describe(const std::vector<raft::EntryRange>& ranges);

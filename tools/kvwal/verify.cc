@@ -123,7 +123,7 @@ Outcome<void> verify_history(const std::string& directory, std::uint64_t cluster
 Outcome<void> verify(const ParsedOptions& parsed) {
   const Source source = source_of(parsed.arguments().front(), parsed);
   const std::string& given = source.path;
-  const bool is_json = format_of(parsed) == Format::kJson;  // with jsonl, scripts expect the text
+  const bool is_json = format_of(parsed) != Format::kSimple;
   if (const std::vector<std::uint64_t> histories = kv::backup::histories_in(given); !histories.empty()) {
     Outcome<void> all;
     JsonWriter json;
@@ -151,9 +151,11 @@ Outcome<void> verify(const ParsedOptions& parsed) {
   const raft::RecoveredLog& log = inspected.log;
   std::printf("%s: OK\n", directory.c_str());
   const raft::Index base = log.state.base.index;
-  std::printf("entries   %s\n", log.entries == 0
-                                    ? ("none after entry " + std::to_string(base.value())).c_str()
-                                    : describe({{base.next(), log.state.last}}).c_str());
+  if (log.entries == 0) {
+    std::printf("entries   none after %" PRIu64 "\n", base.value());
+  } else {
+    std::printf("entries   %" PRIu64 " to %" PRIu64 "\n", base.next().value(), log.state.last.value());
+  }
   std::printf("committed %" PRIu64 "\n", log.state.commit.value());
   const std::uint64_t bytes = log.state.payload_bytes;
   std::cout << "payload   "

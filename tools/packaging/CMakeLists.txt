@@ -58,7 +58,7 @@ kvd_package(kvd kvd database "fault-tolerant key-value store with the etcd API"
 kvd_package(kvctl kvctl database "command line client of kvd and etcd"
   "kvctl reads, writes and watches keys, takes locks and leases, and\nadministers clusters.")
 kvd_package(kv-tools kv-tools database "offline tools for the snapshots and logs of kvd"
-  "kvsnap reads backups and restores clusters from them. kvwal reads, repairs and\narchives the log of a server. A service for continuous backups is included.")
+  "kvsnap reads backups and restores clusters from them. kvwal reads and\narchives the log of a server. A service for continuous backups is included.")
 # Debian already has a package for another libraft. The names end with the version in the SONAME.
 if(BUILD_SHARED_LIBS)
   set(version ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})

@@ -134,8 +134,8 @@ TEST_F(AuthenticatorTest, ADivergedMemberIssuesNoToken) {
 TEST_F(AuthenticatorTest, ARightPasswordCostsOneBcryptAndEachWrongOneAnother) {
   for (std::uint64_t round = 1; round <= 3; ++round) {
     EXPECT_TRUE(authenticate("alice", "wonder"));
-    EXPECT_FALSE(authenticate("alice", "wrong"));
-    EXPECT_FALSE(authenticate("nobody", ""));  // the password of the dummy hash
+    EXPECT_FALSE(authenticate("alice", "wrong " + std::to_string(round)));
+    EXPECT_FALSE(authenticate("nobody " + std::to_string(round), ""));  // the password of the dummy hash
     EXPECT_EQ(authenticator().full_checks(), 1 + 2 * round);
   }
 }

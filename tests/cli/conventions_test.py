@@ -179,9 +179,6 @@ class Conventions(Base):
                 simple, whole, lines = (self.run_raw([*line.split(), "-w", name]) for name in ("simple", "json", "jsonl"))
                 self.assertLessEqual({simple.returncode, whole.returncode, lines.returncode}, {OK, NO}, whole.stderr)
                 self.assertTrue(json.loads(whole.stdout))
-                if command == "kvwal verify":  # as in all releases
-                    self.assertEqual(lines.stdout.splitlines()[0], simple.stdout.splitlines()[0])
-                    continue
                 for one in lines.stdout.splitlines():
                     self.assertIsInstance(json.loads(one), dict)
 

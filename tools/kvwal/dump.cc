@@ -317,11 +317,8 @@ std::unique_ptr<RevisionFinder> open_revisions(const Source& given) {
 /// Prints the selected entries, and returns how many there are.
 Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const Source& given,
                                       const Selection& selection) {
-  const auto number = [&](const char* option) {
-    return parsed.is_set(option) ? std::optional(parsed.number(option)) : std::nullopt;
-  };
-  const std::optional<std::int64_t> revision = number("rev");
-  if (revision && parsed.is_on("follow"))
+  const std::int64_t revision = parsed.number("rev");
+  if (revision != 0 && parsed.is_on("follow"))
     return refuse_usage("--rev selects one entry, so it excludes --follow");
   const auto revisions = parsed.is_on("follow") ? nullptr : open_revisions(given);
   DeletionFinder deletions(selection);
@@ -338,7 +335,8 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const Source&
     }
     ++count;
   };
-  std::optional<std::uint64_t> tail = number("tail");  // until the end of the log has been reached
+  std::optional<std::uint64_t> tail;  // until the end of the log has been reached
+  if (parsed.is_set("tail")) tail = static_cast<std::uint64_t>(parsed.number("tail"));
   std::deque<std::pair<raft::Entry, Effect>> last;
   const auto print_last = [&] {
     for (const auto& [raw, effect] : last) print(LogEntry(raw), effect);
@@ -350,7 +348,7 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const Source&
     const LogEntry entry(raw);
     Effect effect = revisions ? revisions->find(entry) : Effect();
     effect.deleted = deletions.find(entry, effect);
-    if (revision && effect.revision != revision) return;
+    if (revision != 0 && effect.revision != revision) return;
     has_revision = true;
     if (!selection.contains(entry, !effect.deleted.empty())) return;
     if (!tail) return print(entry, effect);
@@ -364,9 +362,9 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const Source&
   print_last();
   if (read || count > 0) objects.finish();
   if (!read) return refuse(read.error());
-  if (revision && !has_revision) {
+  if (revision != 0 && !has_revision) {
     return refuse(kExitNo,
-                  "no entry is known to have created revision " + std::to_string(*revision) +
+                  "no entry is known to have created revision " + std::to_string(revision) +
                       "; in an archive and in compacted history, select entries with --since and --until");
   }
   return count;

@@ -23,7 +23,7 @@ constexpr auto kCommon = std::to_array<OptionSpec>({
 constexpr std::array kWalDir = {
     text_option("wal-dir", "DIR", "log of the data directory, if it has moved since kvd ran")};
 constexpr std::array kLines = {
-    count_option("rev", "N", "only the entry that has created revision N"),
+    count_option("rev", "N", "only the entry that has created revision N (0: all)"),
     count_option("tail", "N", "only the last N of the selected entries"),
     OptionSpec{
         .name = "follow", .letter = 'f', .help = "go on with new entries, as soon as they are committed"}};

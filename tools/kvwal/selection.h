@@ -24,7 +24,7 @@ inline constexpr auto kSelectionOptions = std::to_array<OptionSpec>({
     text_option("until", "TIME", "only entries up to this time"),
     count_option("term", "N", "only entries of this term"),
     text_option("type", "LIST", "only entries of these types, e.g. put,delete,txn"),
-    text_option("user", "NAME", "only writes of this authenticated user"),
+    text_option("user", "USER", "only writes of this authenticated user"),
     text_option("key", "KEY", "only commands that compare, write or delete this key"),
     text_option("prefix", "PREFIX", "only commands that compare, write or delete keys with this prefix"),
 });

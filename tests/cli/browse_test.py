@@ -203,15 +203,15 @@ class DifferencesAndRestores(KvctlTestCase):
         for arguments, expected in ((("r/pods/shop/", "r/ns/", "r/pods/", "r/ns/"), keys[:5]),
                                     (("--exact", "r/pods/shop/a", "r/ns/shop", "r/ns/shop"), [keys[0], keys[2]]),
                                     (("--glob", "r/*/shop/*", "r/ns/shop"), [keys[0], keys[2], keys[3], keys[5]]),
-                                    (("--glob", "r/ns/sho[o-q]?", "r/pods/*c", "r/typo*"), [keys[1], keys[3]])):
+                                    (("--glob", "r/ns/sho[o-q]?", "r/pods/*c"), [keys[1], keys[3]])):
             self.kvctl("put", "r/ns/shop3" if arguments[0].startswith("--exact") else "r/other", "new")
             self.kvctl("restore-keys", *arguments, "--rev", revision, "--delete-new")
-            notices = self.stderr
             found = [json.loads(line) for line in self.kvctl("export", "--prefix", "r/").splitlines()]
             self.assertEqual([line["key"] for line in found if line["value"] == "1"], expected, arguments)
             self.assertEqual(len(found), len(expected) + 1, "a new key that is not selected stays")
             self.kvctl("del", "r/", "--prefix")
-        self.assertIn('no key matched "r/typo*"', notices)
+        self.kvctl("restore-keys", "--glob", "r/ns/*", "r/typo*", "--rev", revision, code=NO)
+        self.assertIn('no key matched "r/typo*"', self.stderr)
         self.kvctl("restore-keys", "--exact", "r/ns/", "--rev", revision, code=NO)
         self.kvctl("restore-keys", "--exact", "--glob", "r/", "--rev", revision, code=USAGE)
 

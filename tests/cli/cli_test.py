@@ -78,7 +78,7 @@ class Values(KvctlTestCase):
     def test_large_value_by_file(self):
         file = self.directory / "blob"
         file.write_bytes(os.urandom(1_000_000))
-        self.kvctl("put", "blob", f"@{file}")
+        self.kvctl("put", "blob", "--value-file", str(file))
         digest = self.shell("kvctl get blob -w raw | sha256sum | cut -d' ' -f1").strip()
         self.assertEqual(digest, hashlib.sha256(file.read_bytes()).hexdigest())
 
@@ -100,10 +100,10 @@ class Values(KvctlTestCase):
             self.assertEqual(self.kvctl("get", "dash", "-w", "raw"), value, line)
         self.kvctl("cas", "dash", "-", "-", code=USAGE)
 
-    def test_a_dash_without_input_is_an_empty_value_with_a_notice(self):
-        self.kvctl("put", "no input", "-")
+    def test_a_dash_without_input_is_refused(self):
+        self.kvctl("put", "no input", "-", code=USAGE)
         self.assertIn("for a dash, add --literal", self.stderr)
-        self.assertEqual(self.kvctl("get", "no input", "-w", "raw"), b"")
+        self.kvctl("get", "no input", code=NO)
 
     def test_the_name_of_a_lock_may_begin_with_a_dash(self):
         for rest in (("--", "printenv"), ("printenv",)):
@@ -111,7 +111,7 @@ class Values(KvctlTestCase):
         self.kvctl("lock", "--", "true", code=USAGE)
 
     def test_file_that_is_missing(self):
-        self.kvctl("put", "x", "@/no/such/file", code=NO_INPUT)
+        self.kvctl("put", "x", "--value-file=/no/such/file", code=NO_INPUT)
         self.assertIn("/no/such/file", self.stderr)
 
     def test_simple_output_equals_that_of_etcdctl(self):

@@ -50,7 +50,7 @@ SUGGESTED = {
     "kvctl no such command": ["words"],
     "kvctl lock name -- ": ["files 0"],
     "kvctl --cacert=": ["files 9"],
-    "kvctl put key @": ["files 1"],
+    "kvctl put key --value-file ": ["files 0"],
     "kvctl put key ": ["words"],
     "kvd --data-d": ["words", "--data-dir"],
     "kvd --data-dir ": ["directories 0"],
@@ -116,8 +116,8 @@ class Completion(unittest.TestCase):
         shell.enter("kvctl get app/greeting --write-o\tfie\t", r'\n"Value" : "hello"')
         # Keys from the cluster: first up to the slash, then the rest.
         shell.enter("kvctl get ap\tgr\t", r"\nhello")
-        # Names of files: as an argument, after @ and after =.
-        shell.enter("kvctl put blob @from\t", r"\nOK")
+        # Names of files: as an argument, after an option and after =.
+        shell.enter("kvctl put blob --value-file from\t", r"\nOK")
         shell.enter("kvctl get blob", r"\nof the file")
         shell.enter("kvsnap inf\tfrom\t", r"kvsnap: from-a-file: ")
         shell.enter("kvwal ver\t--write-out=tab\t/nowhere", r"kvwal: /nowhere")

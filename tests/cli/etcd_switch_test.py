@@ -140,7 +140,8 @@ class Switch(KvctlTestCase):
             self.call("kvctl get left", code=NO)
 
     def test_further_arguments_and_blank_values_are_ignored(self):
-        self.call("etcdctl put words hello world")
+        self.call("etcdctl put words hello")
+        self.call("etcdctl get words z world")
         self.assertIn('ignores the argument "world"', self.stderr)
         self.call("etcdctl put words other --if-mod-rev=-1", code=1)
         self.assertEqual(self.call("etcdctl get words --limit -1 --order= --password unused"), "words\nhello\n")

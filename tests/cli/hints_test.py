@@ -106,11 +106,10 @@ class Hints(AtTerminal):
     def test_a_long_option_with_one_dash_is_not_silently_read_as_a_letter(self):
         self.put("dash")
         kvctl = f"kvctl --endpoints={self.server.endpoint}"  # so that -d does not cause a lookup in DNS
-        self.assertRegex(self.errors(f"{kvctl} get dash -debug"), r"^warning: -debug is read as -d .*did you mean --debug\?\n$")
+        self.assertIn("did you mean --debug?", self.errors(f"{kvctl} get dash -debug", USAGE))
         self.assertIn("did you mean --wait?", self.errors("kvctl lock -wait=1s l true", USAGE))
-        for spelling in ("-dry-run", "-dry-run=1", "-dryrun", "-dry_run", "-dry"):
+        for spelling in ("-dry-run", "-dry-run=1", "-dry-run=false", "-dryrun", "-dry_run", "-dry"):
             self.assertIn("did you mean --dry-run?", self.errors(f"{kvctl} del dash {spelling}", USAGE))
-        self.assertIn("warning: -dry-run is read as -d", self.errors(f"{kvctl} del absent -dry-run=false"))
         self.assertEqual(self.errors("kvctl get dash -wjson --default -debug"), "")
 
     def test_an_invalid_port_is_blamed_on_ipv6_only_in_such_an_address(self):

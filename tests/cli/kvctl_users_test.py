@@ -85,7 +85,8 @@ class AuthCommands(LongRunningTestCase):
                 self.assert_same_output("role", "grant-permission", "X", "READ", "b", "c", *out)
                 self.assert_same_output("role", "grant-permission", "X", "write", "p/", "--prefix", *out)
                 self.assert_same_output("role", "grant-permission", "X", "read", "z", "--from-key", *out)
-                self.assert_same_output("role", "grant-permission", "X", "write", "", "--prefix", *out)
+                for role in ("et", "kv"):
+                    self.kvctl("role", "grant-permission", role, "write", "", "--prefix", "--all")
                 self.assert_same_output("role", "get", "X", *(out if form == "fields" else ()))
                 self.assert_same_output("user", "grant-role", "X", "X", *out)
                 self.assert_same_output("user", "get", "X", *(out if form != "fields" else ()))
@@ -188,7 +189,7 @@ class Login(AuthEnabledTestCase):
 
     def test_a_missing_permission_exits_with_77_and_changes_nothing(self):
         before = self.revision()
-        for words in (("put", "shared/x", "1"), ("get", "other"), ("del", "alice/", "zoo"), ("get", "", "--prefix"),
+        for words in (("put", "shared/x", "1"), ("get", "other"), ("del", "--range", "alice/", "zoo"), ("get", "", "--prefix"),
                       ("put", "alice/x", "1", "--user=alice:wrong"), ("put", "alice/x", "1", "--user=nobody:x"),
                       ("cas", "shared/x", "a", "b"), ("incr", "shared/n"), ("ls",), ("user", "list"),
                       ("auth", "disable"), ("snapshot", "save", "/dev/null"), *self.refused_only_by_kvd()):

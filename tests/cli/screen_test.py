@@ -145,11 +145,6 @@ class Screens(AtTerminal):
         self.put("app/db", "app-prod/db", value=b"new")
         for line in ("export app", f"diff app --rev {revision}"):
             self.assertIn("write: app/", self.screen(f"kvctl {line}", (OK, NO)))
-        for prefixes in ("app/", "ap", "app app-prod/"):
-            self.assertNotIn("warning", self.screen(f"kvctl restore-keys {prefixes} --rev {revision} --dry-run"))
-        self.kvctl("del", "app/db")
-        for option in ("--dry-run", "--quiet"):
-            self.assertIn('"app/": 1 (the first: "app-prod/db")', self.screen(f"kvctl restore-keys app --rev {revision} {option}"))
 
     def test_a_revision_or_a_permission_that_was_probably_not_meant_gets_a_hint(self):
         mistake = self.put("undo/a", "undo/a")

@@ -39,8 +39,8 @@ class ScriptTestCase(KvctlTestCase):
 class Input(ScriptTestCase):
     def test_a_transaction_does_nothing_if_a_part_would_be_dropped_or_misread(self):
         self.kvctl("put", "t/a", "1")
-        for text in ('\ndel "" --prefix\n', '\n\ndel "" --from-key\n', "\ndel t/ t0 extra\n",
-                     '\ndel "t/"z\n', "\ndel t/a\n\n\nput t/b 1\n"):
+        for text in ('\ndel "" --prefix\n\n\n', '\n\ndel "" --from-key\n\n', "\ndel t/ t0 extra\n\n\n",
+                     '\ndel "t/"z\n\n\n', "\ndel t/a\n\n\nput t/b 1\n"):
             self.kvctl("txn", stdin=text.encode(), code=DATA)
         self.assertEqual(self.values("t/"), {"t/a": "1"})
         self.kvctl("txn", stdin=b'\ndel "" --prefix --all\n\n\n\n')
@@ -108,7 +108,7 @@ class Input(ScriptTestCase):
                                    ("cas ttl 1 2 --lease 0", 0, False), ("put ttl 2", 0, True), ("put ttl 2 --if-value 1", 0, True),
                                    ("put ttl --ignore-value", 0, True), ("txn", 0, True)):
             self.kvctl("put", "ttl", "1", "--ttl", "10m")
-            self.kvctl(*line.split(), stdin=b"\nput ttl 2\n", KVCTL_EDITOR="echo 2 >")
+            self.kvctl(*line.split(), stdin=b"\nput ttl 2\n\n\n", KVCTL_EDITOR="echo 2 >")
             self.assertEqual(("no longer expires" in self.stderr, self.granted_ttl("ttl")), (says_so, ttl), line)
         self.kvctl("put", "ttl", "3")
         self.assertEqual(self.stderr, "")

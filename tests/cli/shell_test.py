@@ -224,7 +224,7 @@ class Watching(ShellTestCase):
         self.kvctl("put", "burst/old", "1")
         watch = self.start("watch", "burst/", "--prefix", "--on-change", "--count", "2", "--", "sh", "-c", "cat; echo end")
         watch.wait_for(b"end")
-        self.kvctl("txn", stdin=b"\nput burst/a 1\nput burst/b 2\ndel burst/old\n")
+        self.kvctl("txn", stdin=b"\nput burst/a 1\nput burst/b 2\ndel burst/old\n\n\n")
         self.assertEqual(watch.end(), OK)
         runs = [[json.loads(line)["key"] for line in run.splitlines() if line] for run in watch.out.decode().split("end")[:-1]]
         self.assertEqual(runs, [["burst/old"], ["burst/a", "burst/b"]])

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A slip in a command that changes or saves data causes a warning, and the printed command undoes the change."""
+"""A slip in a command that changes or saves data is refused, and the printed command does what may have been meant."""
 
 import base64
 import json
@@ -10,7 +10,7 @@ import signal
 import subprocess
 import unittest
 
-from cli_test import DATA, OK, USAGE
+from cli_test import DATA, LIMIT, NO, OK, USAGE
 from screen_test import AtTerminal
 
 import testenv
@@ -40,123 +40,135 @@ class SlipTestCase(AtTerminal):
         return done.stdout.decode(), done.stderr.decode()
 
 
-class Undo(SlipTestCase):
-    def assert_undone(self, said, before):
-        """Pastes the commands in `said`. They must not touch a key that another client has changed in the meantime."""
-        commands = re.findall(r"(?m)^  kvctl .*--expect-cluster=.*$", said)
-        self.assertTrue(commands, said)
-        self.assertNotEqual(self.stored(), before, said)
-        bystander = next((key for key, value in self.stored().items() if before.get(key) == value and key.isalpha()), None)
-        if bystander:
-            self.kvctl("put", bystander.decode(), before[bystander].decode() + "!")
-            before = before | {bystander: before[bystander] + b"!"}
-        done = subprocess.run([testenv.tool("dash", "dash"), "-e"], input="\n".join(commands).encode(), env=self.environment(),
-                              cwd=self.directory, capture_output=True, check=False)
-        self.assertEqual((done.returncode, self.stored()), (OK, before), (commands, done.stderr))
-        self.assertFalse((self.directory / "ran").exists())
+class Slips(SlipTestCase):
+    def refusal(self, line, code=USAGE):
+        """Returns the message of a line that must fail and change nothing."""
+        before = self.stored()
+        done = self.run_raw(["/bin/bash", "-c", f"cd {self.directory}; {line}"])
+        self.assertEqual((done.returncode, self.stored()), (code, before), (line, done.stderr))
+        return done.stderr.decode()
 
-    def test_a_slip_in_a_script_keeps_its_output_and_is_undone_by_the_printed_command(self):
-        self.put("a", "webz")
+    def paste(self, said, choice=0, shell="bash"):
+        """Runs a printed command. Returns the keys that it has changed, with None for those that it has deleted."""
+        before, command = self.stored(), re.findall(r"(?m)^  kvctl .*--expect-cluster=.*$", said)[choice]
+        done = subprocess.run([testenv.tool(shell, shell), "-c", command], stdin=subprocess.DEVNULL, env=self.environment(),
+                              cwd=self.directory, capture_output=True, check=False)
+        self.assertEqual(done.returncode, OK, (command, done.stderr))
+        self.assertFalse((self.directory / "ran").exists())
+        after = self.stored()
+        return {key: after.get(key) for key in before | after if before.get(key) != after.get(key)}
+
+    def test_a_slip_is_refused_and_the_printed_command_works(self):
         (self.directory / "empty").touch()
-        for line, output, warning in (
-                ("kvctl del app/b web/b", "4\n", 'all keys from "app/b" up to, but not including, "web/b"'),
-                ("kvctl del -q -- -dash a", "1\n", "add --range"),
-                ("kvctl del app/ prefix", "4\n", "write --prefix"),
-                ("kvctl del --key-hex 64622f00 64622f01", "1\n", "add --range"),
-                ('kvctl del app/a "$UNSET"', "1\n", "RANGE_END is empty"),
-                ("(exec -a etcdctl kvctl del app/ b)", "2\n", "add --range"),
-                ("(exec -a etcdctl kvctl put app/a two words)", "OK\n", 'ignores the argument "words"'),
-                ("false | kvctl put app/a", "OK\n", "standard input is empty"),
-                ("false | kvctl put -q app/a -", "OK\n", "standard input is empty"),
-                ("kvctl put $UNSET value </dev/null", "OK\n", "standard input is empty"),
-                (f"kvctl put app/a @{self.directory}/empty", "OK\n", "empty is empty"),
-                ("false | kvctl cas app/a 'was app/a' -", "OK\n", "standard input is empty"),
-                ("kvctl put app/a ignore-value", "OK\n", "write --ignore-value"),
-                ("echo v | kvctl put app/a \u2013if-present", "OK\n", "write --if-present"),
-                ("kvctl incr 'count '", "1\n", "white space"),
-                ("VISUAL='echo edited >' kvctl edit 'app/a '", "OK\n", "white space"),
-                (r"""printf 'version("app/a ") = "0"\n\nput app/a v\n\n\n' | kvctl txn""", "SUCCESS\n\nOK\n", "white space"),
-                ("kvctl put 'app/a ' v", "OK\n", "white space"),
-                ("kvctl put $'app/a\\r' v", "OK\n", "white space"),
-                (r"printf '\ndel app/b web/b\nput zone 1\n\n\n' | kvctl txn", "SUCCESS\n\n4\n\nOK\n", "add --range"),
-                (r"""printf '\nput "app/a " v\n\n\n' | kvctl txn""", "SUCCESS\n\nOK\n", "white space"),
-                (r"printf '\nput app/a ignore-value\n\n\n' | kvctl txn", "SUCCESS\n\nOK\n", "write --ignore-value"),
-                (r"printf '\ndel app/ prefix\n\n\n' | kvctl txn", "SUCCESS\n\n4\n", "write --prefix"),
-                (r"printf '\ndel app/ --prefix\n' | kvctl txn", "SUCCESS\n\n2\n", "ends too early")):
+        (self.directory / "file").write_text("content")
+        (self.directory / "old").write_text("was app/a")
+        for line, choice, changes in (
+                ("kvctl del app/b db/!", 0, {b"app/b": None, b"db/\0\xff": None}),
+                ("kvctl del -q -- -dash a", 0, {b"-dash": None}),
+                ("kvctl del app/ prefix", 0, {b"app/a": None, b"app/b": None}),
+                ("kvctl del --key-hex 64622f00 64622f01", 0, {b"db/\0\xff": None}),
+                ("false | kvctl put app/a", 0, {b"app/a": b""}),
+                ("false | kvctl put -q -- app/a -", 0, {b"app/a": b""}),
+                ("kvctl put app/a --value-file empty", 0, {b"app/a": b""}),
+                ("false | kvctl cas app/a --old-file old -", 0, {b"app/a": b""}),
+                ("kvctl put app/a @file", 0, {b"app/a": b"content"}),
+                ("kvctl put -- app/a '@@ $(touch ran)'", 1, {b"app/a": b"@@ $(touch ran)"}),
+                ("kvctl cas app/a @old @file", 0, {b"app/a": b"content"}),
+                ("kvctl put app/a two words --if-present", 0, {b"app/a": b"two words"}),
+                ("kvctl put app/a ignore-value", 0, {}),
+                ("kvctl del \u2014dry-run app/a", 0, {}),
+                ("kvctl incr 'count '", 0, {b"count ": b"1"}),
+                ("kvctl put $'app/a\\r' v", 0, {b"app/a\r": b"v"}),
+                ("kvctl lock 'l ' kvctl put held 1", 0, {b"held": b"1"}),
+                ("kvctl register 'r ' v -- kvctl put held 1", 0, {b"held": b"1"})):
             with self.subTest(line):
-                before = self.stored()
-                printed, said = self.in_script(line)
-                self.assertEqual(printed, output)
-                self.assertRegex(said, f"(?m)^warning: .*{re.escape(warning)}")
-                self.assert_undone(said, before)
+                self.setUp()
+                self.assertEqual(self.paste(self.refusal(line), choice), changes)
+
+    def test_a_transaction_has_the_same_rules(self):
+        (self.directory / "file").write_text("content")
+        for request, choice, value in (("put k @file", 0, b"content"), ('put k "@a b"', 1, b"@a b"), ("put k -", 0, b"-"),
+                                       ("put k two words", 0, b"two words"), ("del k l", 0, None)):
+            said = self.refusal(rf"printf '\n%s\n\n\n' '{request}' | kvctl txn", DATA)
+            meant = said.split(", write: ")[1].strip().split("; or: ")[choice]
+            self.in_script(rf"cd {self.directory}; printf '\n%s\n\n\n' '{meant}' | kvctl txn")
+            self.assertEqual(self.stored().get(b"k"), value, meant)
+        for text in (r'\nput "app/a " v', r"\nput app/a ignore-value", r"\nput app/a --value-file /dev/null",
+                     r'version("app/a ") = "0"\n\nput app/a v'):
+            self.refusal(rf"printf '{text}\n\n\n' | kvctl txn", DATA)
+
+    def test_other_slips_name_their_cause(self):
+        for line, cause in (("kvctl del web/a app/a", "its own del"), ("kvctl del --range web/a app/a", "range is empty"),
+                            ("kvctl del --range $UNSET app/a", "two arguments"), ("kvctl put app/a \u2013ttl=5", "--ttl"),
+                            ("kvctl restore-keys app/ dry-run --rev 2", "--dry-run"), ("kvctl restore-keys --glob '*' --rev 2", "--all"),
+                            ('kvctl --cacert "$UNSET" get app/a', "http://"), ('kvctl --context "$UNSET" del app/a', "which cluster")):
+            self.assertIn(cause, self.refusal(line), line)
+        for words in ("'bob :secret'", "' bob' --new-user-password secret"):
+            self.assertNotIn("secret", self.refusal(f"kvctl user add {words}"))
+
+    def test_a_permission_for_all_keys_needs_all(self):
+        self.kvctl("role", "add", "web")
+        said = self.refusal('kvctl role grant-permission web read "$UNSET" --prefix')
+        self.assertNotIn(b"open ended", self.kvctl("role", "get", "web"))
+        self.paste(said)
+        self.assertIn(b"open ended", self.kvctl("role", "get", "web"))
 
     def test_what_was_meant_is_silent_in_a_script(self):
         for line in ("kvctl put app/a ''", "kvctl put -- 'app/a ' prev-kv", "kvctl put mode lease", "kvctl del prefix",
+                     "kvctl put quote '\u2014 anonymous'", "kvctl cas mode lease literal", "echo @text | kvctl put k",
                      "kvctl del --range app/ db/", "kvctl del web/ --prefix", r"printf '\ndel db/ e --range\n\n\n' | kvctl txn",
-                     r"""printf '\nput -- "app/a " prev-kv\nput mode lease\ndel prefix\nget "a "\n\n\n' | kvctl txn"""):
+                     'kvctl --cacert "" --endpoints http://$KVCTL_ENDPOINTS put k v',
+                     r"""printf 'mod("a ") = "0"\n\nput -- "app/a " prev-kv\nput mode lease\ndel prefix\nget "a "\n\n\n' | kvctl txn"""):
             self.assertEqual(self.in_script(line)[1], "", line)
 
-    def test_a_slip_that_changes_nothing_has_only_the_warning(self):
-        for line, warning in (("kvctl del web/a app/a", "nothing is deleted"), ("false | kvctl txn", "ends too early"),
-                              ('kvctl --cacert "$UNSET" del nothing', "--cacert is empty"),
-                              ("kvctl role add 'r '", "white space"), ("kvctl lock 'l ' -- true", "white space"),
-                              ("kvctl user add 'bob :secret '", '"bob " begins'),
-                              ("kvctl role add q >/dev/null; kvctl role grant-permission q read 'app/ ' --prefix", "white space"),
-                              ("kvctl export file.json 2> >(grep -v ^exported >&2); wait $!", "redirect the output"),
-                              ("kvctl role add r >/dev/null; kvctl role grant-permission r read app/ prefix", "write --prefix")):
-            self.assertRegex(self.in_script(line)[1], rf"\Awarning: .*{warning}.*\n\Z")
-        self.assertEqual(set(self.stored()), set(KEYS))
+    def test_etcdctl_keeps_its_forms_but_drops_no_words_from_a_write(self):
+        self.kvctl("role", "add", "etcd")
+        for words in ("put app/a two words", "del app/ \u2013prefix", "role grant-permission etcd read a b c", "defrag elsewhere",
+                      "role revoke-permission etcd a b c"):
+            self.refusal(f"(exec -a etcdctl kvctl {words})", 128)
+        for words in ("put 'k ' prev-kv", "role grant-permission etcd read '' --prefix"):
+            self.assertEqual(self.in_script(f"(exec -a etcdctl kvctl {words})")[1], "")
+        printed, said = self.in_script("(exec -a etcdctl kvctl del app/ b)")
+        self.assertEqual((printed, set(self.paste(said))), ("2\n", {b"app/a", b"app/b"}))
 
-    def test_a_deletion_of_several_keys_at_a_terminal_can_be_undone(self):
-        for line in ("kvctl del app/ --prefix", "kvctl del db/ --prefix -w json", "kvctl del db/ --from-key",
-                     "kvctl del --range app/b web/b", "kvctl del '' --prefix --all",
-                     r"printf '\ndel app/a\ndel web/a\n\n\n' | kvctl txn"):
-            with self.subTest(line):
+    def test_the_undo_brings_back_only_the_deleted_keys_that_are_still_absent(self):
+        for words in ("app/ --prefix", "app/ --from-key -w json", "--range app/a web/b", "'' --prefix --all", "--glob 'a*/?'",
+                      "--range -- $'a\\t' z"):
+            with self.subTest(words):
+                self.setUp()
                 before = self.stored()
-                said = self.screen(line)
-                self.assertNotIn("warning", said)
-                self.assert_undone(said, before)
+                said = self.screen(f"kvctl del {words}")
+                deleted = {key: before[key] for key in before.keys() - self.stored().keys() - {b"app/a"}}
+                self.put("app/a", "app/new", "web/b" if b"web/b" not in deleted else "app/a", value=b"later")
+                self.assertEqual(self.paste(said, shell="dash"), deleted)
+
+    def test_only_a_del_of_several_keys_prints_an_undo(self):
         self.assertEqual(self.screen("kvctl del app/a; kvctl del -q web/ --prefix"), "1\n2\n")
+        said = self.screen("kvctl lease grant 1h --id 5; kvctl put l/a v --lease 5; kvctl put l/b v --lease 5; kvctl lease revoke 5;"
+                           r"printf '\ndel db/ --prefix\n\n\n' | kvctl txn")
+        self.assertNotIn("undo", said)
 
-    def test_the_keys_of_a_revoked_lease_come_back_with_that_lease(self):
-        for count in (2, 101):
-            lease = self.kvctl("lease", "grant", "1h", "--print-id").decode().strip()
-            puts = "".join(f"put leased/{count}/{number} v --lease {lease}\n" for number in range(count))
-            self.kvctl("txn", stdin=f"\n{puts}\n\n".encode())
-            before = self.stored()
-            self.assert_undone(self.screen(f"kvctl lease revoke {lease}"), before)
-            self.assertIn(b'"ttl":3600', self.kvctl("export", f"leased/{count}/1"))
-            self.assertEqual(self.lease_of(f"leased/{count}/1"), int(lease, 16))
-
-    def test_a_slip_that_changes_only_a_lease_is_undone(self):
-        lease = self.kvctl("lease", "grant", "1h", "--print-id").decode().strip()
-        for held, line in ((lease, "false | kvctl put lock"), ("0", "false | kvctl put lock --ttl 1h"),
-                           (lease, r"""printf '\nput lock ""\n' | kvctl txn""")):
-            self.kvctl("put", "lock", "", "--lease", held)
-            said = self.in_script(line)[1]
-            self.assertNotEqual(self.lease_of("lock"), int(held, 16))
-            self.in_script(" && ".join(re.findall(r"(?m)^  kvctl .*--expect-cluster=.*$", said)))
-            self.assertEqual((self.lease_of("lock"), self.stored()[b"lock"]), (int(held, 16), b""), said)
-
-    def lease_of(self, key):
-        return json.loads(self.kvctl("get", key, "-w", "json"))["kvs"][0].get("lease", 0)
-
-    def test_one_ctrl_d_ends_a_transaction(self):
+    def test_one_ctrl_d_cancels_a_transaction(self):
         terminal = Terminal([testenv.binary("kvctl"), "txn"], env=self.environment())
         terminal.wait_for(b"Ctrl-D")
         terminal.type(b"\nput app/a typed\n\x04")
-        terminal.wait_for(b"SUCCESS")
-        self.assertEqual((terminal.process.wait(), self.stored()[b"app/a"]), (OK, b"typed"))
+        terminal.wait_for(b"ends too early")
+        self.assertEqual((terminal.process.wait(), self.stored()[b"app/a"]), (DATA, b"was app/a"))
 
-    def test_a_restore_that_was_not_meant_is_undone(self):
-        self.put("a")
-        past = self.put("web/b")
-        self.kvctl("del", "app/a")
-        self.put("app/b", "app/new", "app/newer", value=b"new")
-        before = self.stored()
-        self.assert_undone(self.in_script(f"kvctl restore-keys app/ dry-run --rev {past}")[1], before)
-        before = self.stored()
-        self.assert_undone(self.screen(f"kvctl restore-keys --glob 'app/*' --delete-new --rev {past}"), before)
+    def test_restore_keys_takes_a_key_a_directory_or_with_the_option_a_prefix(self):
+        past = self.put("db", "db/a", "db-prod")
+        self.kvctl("snapshot", "save", str(self.directory / "past.snap"))
+        for source in (f"--rev={past}", f"--snapshot={self.directory}/past.snap"):
+            for words, restored in ((("db",), {b"db"}), (("db/",), {b"db/a"}), (("db", "db/", "db/a"), {b"db", b"db/a"}),
+                                    (("db", "--prefix"), {b"db", b"db/a", b"db-prod"})):
+                self.put("db", "db/a", "db-prod", value=b"new")
+                self.kvctl("restore-keys", source, *words)
+                self.assertEqual({key for key, value in self.stored().items() if value == b"old"}, restored, (source, words))
+            self.put("db", value=b"new")
+            self.assertIn("write app/", self.refusal(f"kvctl restore-keys db app {source}", NO))
+        self.kvctl("compaction", str(self.put("db")))
+        for source in (f"--rev={past}", "--at=1h"):
+            self.assertIn("--snapshot", self.refusal(f"kvctl restore-keys db {source}", LIMIT))
 
     def test_a_range_is_restored_from_a_snapshot_too(self):
         self.kvctl("snapshot", "save", str(self.directory / "range.snap"))
@@ -166,8 +178,8 @@ class Undo(SlipTestCase):
         for words in (("--range", "a"), ("--range", "a", ""), ("--from-key", "a", "b"), ("--range", "--exact", "a", "b")):
             self.kvctl("restore-keys", "--rev=2", *words, code=USAGE)
 
-    def test_ctrl_c_after_the_warning_keeps_the_keys(self):
-        terminal = Terminal([testenv.binary("kvctl"), "del", "app/a", "web/a"], env=self.environment())
+    def test_ctrl_c_after_the_warning_of_etcdctl_keeps_the_keys(self):
+        terminal = Terminal(["/bin/bash", "-c", "exec -a etcdctl kvctl del app/a web/a"], env=self.environment())
         terminal.wait_for(b"Ctrl-C")
         terminal.type(b"\x03")
         self.assertEqual((terminal.process.wait(), set(self.stored())), (-signal.SIGINT, set(KEYS)))

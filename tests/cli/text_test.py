@@ -89,7 +89,7 @@ class KubernetesObjects(KvctlTestCase):
         value = "k8s\0\n\t\n\x02v1\x12\x03Pod\x12\r\n\x0b\n\x03web\x1a\x04shop"
         decoded = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web", "namespace": "shop"}}
         self.kvctl("put", "text", "plain")
-        self.kvctl("txn", stdin=f"\nput pod {json.dumps(value)}\n".encode())
+        self.kvctl("txn", stdin=f"\nput pod {json.dumps(value)}\n\n\n".encode())
         directory = self.server.data_dir
         for command in ("kvctl get pod", "kvctl log pod", "kvctl watch pod --rev 1 --once",
                         f"kvsnap get {directory} pod", f"kvsnap dump {directory}"):

@@ -20,6 +20,8 @@ DEPARTURES: list[Departure] = [
     Departure("An error for `kvctl du --history`", facts=r"^option kvctl du --history$"),
     Departure("Exit code 64 of `kvwal repair`", "man/kvwal.1", old="kvwal repair", new="kvwal verify"),
     Departure("No file `kvd-etcd.tar`", "man/guides/kubernetes.md", old="kvd-etcd.tar", new="kvd.tar"),
+    Departure("a value that begins with `@`", "man/guides/working-with-keys.md", old="blob @/bin/true", new="blob --value-file /bin/true"),
+    Departure("a value that begins with `@`", facts=r"^exit kvctl put a @missing"),
 ]
 
 

@@ -87,7 +87,7 @@ BEFORE = {
     "man/guides/running.md": ("home$ unset KVCTL_ENDPOINTS",),  # from the cluster back to the single server
     "man/kvctl.1": (
         "home$ kvd --data-dir /tmp/kvd &",
-        "home$ kvctl put bin/blob @/bin/true; kvctl put app/name kvd; kvctl put cfg/x v0",
+        "home$ kvctl put bin/blob --value-file /bin/true; kvctl put app/name kvd; kvctl put cfg/x v0",
     ),
     "man/kvsnap.1": (*STOPPED_MEMBER, "f$ kvwal archive /var/lib/kvd --to /backup/log"),
     "man/kvwal.1": STOPPED_MEMBER,

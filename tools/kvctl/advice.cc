@@ -6,6 +6,7 @@
 #include "libraft/base/text.h"
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
+#include "tools/kvctl/keys/slips.h"
 
 namespace tools::kvctl {
 namespace {
@@ -50,8 +51,10 @@ AdvisedCommand local_command(CommandWords words) {
 AdvisedCommand kvctl_command(const CommandWords& name, const CommandWords& arguments) {
   CommandWords words{"kvctl"};
   words.insert(words.end(), name.begin(), name.end());
-  if (std::ranges::any_of(arguments, [](const std::string& word) { return word.starts_with('-'); }))
-    words.emplace_back("--");
+  const auto needs_separator = [](auto& word) {
+    return word.starts_with('-') || has_outer_white_space(word);
+  };
+  if (std::ranges::any_of(arguments, needs_separator)) words.emplace_back("--");
   words.insert(words.end(), arguments.begin(), arguments.end());
   return {.words = std::move(words), .scope = AdvisedCommand::Scope::kCluster};
 }

@@ -27,7 +27,6 @@ struct Io {
   bool out_is_terminal = false;
   /// The program was started as etcdctl. run() clears it for a command that etcdctl does not have.
   bool follows_etcd = false;
-  bool has_warned_of_slip = false;  ///< set by warn_of_slip()
 };
 
 /// Everything that a command can use. The referenced objects outlive the command.
@@ -50,11 +49,6 @@ struct Context {
   /// Prints a line on standard error, except with --quiet.
   void notify(const std::string& line) const {
     if (!settings.quiet) io.err << line << std::endl;
-  }
-  /// Whether the output goes to a pipe or a file, in a format that nobody has asked for. Where a terminal
-  /// would get other lines, a hint says so.
-  [[nodiscard]] bool is_piped_by_default() const {
-    return !io.out_is_terminal && !io.follows_etcd && !options.is_set("write-out");
   }
   /// Flushes standard output. Fails if it cannot be written.
   Outcome<void> flush() const {

@@ -7,6 +7,7 @@
 #include <iterator>
 #include <new>
 #include <span>
+#include <utility>
 
 #include "libraft/base/text.h"
 #include "libraft/base/url.h"
@@ -218,13 +219,17 @@ bool asks_for_help(const std::vector<std::string>& words) {
 
 /// Moves the arguments that follow -- from `to_run` back to `words`, which has `count` of them. In etcdctl's
 /// lock and elect, -- only ends the options. Otherwise, a missing argument is more likely a mistake, unless
-/// the word begins with a dash, as no command does.
+/// the word begins with a dash or has white space at one end, as no command does. A second -- ends them.
 void take_back_arguments(const CommandSpec& command, std::size_t count, bool as_etcdctl,
                          std::vector<std::string>& words, std::vector<std::string>& to_run) {
   const bool ends_options = as_etcdctl && (command.name == "lock" || command.name == "elect");
   const std::size_t wanted = ends_options ? command.argument_count->max : command.argument_count->min;
-  if (count >= wanted || to_run.empty() || !(ends_options || to_run.front().starts_with('-'))) return;
-  auto end = to_run.begin() + static_cast<std::ptrdiff_t>(std::min(wanted - count, to_run.size()));
+  if (count >= wanted || to_run.empty()) return;
+  if (!ends_options && !to_run.front().starts_with('-') && !has_outer_white_space(to_run.front())) return;
+  auto end = std::ranges::find(to_run, "--");
+  if (ends_options || end == to_run.end() ||
+      std::cmp_greater(end - to_run.begin(), command.argument_count->max - count))
+    end = to_run.begin() + static_cast<std::ptrdiff_t>(std::min(wanted - count, to_run.size()));
   words.emplace_back("--");
   words.insert(words.end(), to_run.begin(), end);
   if (end != to_run.end() && *end == "--") ++end;
@@ -406,11 +411,26 @@ bool only_reads(const CommandSpec& command, const ParsedOptions& parsed) {
          is_on("listen");
 }
 
+/// A certificate implies TLS. If its variable is empty by mistake, passwords and data would be sent in plain
+/// text, unless the endpoints have a scheme.
+Outcome<void> check_tls_is_not_dropped(const ParsedOptions& parsed, const Settings& settings) {
+  if (!settings.tls.trusted_ca_file.empty() || !settings.tls.cert_file.empty() || settings.tls.skip_verify ||
+      !settings.tls.allowed_uris.empty() ||
+      std::ranges::all_of(settings.endpoints, [](const Endpoint& one) { return one.tls.has_value(); }))
+    return {};
+  for (const std::string name : {"cacert", "cert"}) {
+    if (parsed.origin(name) == "--" + name)
+      return refuse_usage(
+          "--" + name +
+          " is empty, so TLS would not be used; if you mean that, write the endpoints with http://");
+  }
+  return {};
+}
+
 Outcome<ExitCode> run_command(const Command& command, const std::vector<std::string>& words,
                               const std::vector<std::string>& to_run, const Environment& environment,
                               bool as_etcdctl, Io& io) {
-  TRY_ASSIGN(const auto misread, check_option_names("kvctl", command.spec, common_options(), words));
-  for (const std::string& warning : misread) io.err << "warning: " << warning << '\n';
+  TRY(check_option_names("kvctl", command.spec, common_options(), words));
   TRY_ASSIGN(const ClientOptions parsed, options_of(command.spec, words, environment, as_etcdctl, io));
   if (!parsed.unread_choice.empty() && !only_reads(command.spec, parsed) &&
       !parsed.is_set("expect-cluster")) {
@@ -418,7 +438,12 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
                   parsed.unread_choice +
                       "; it may name the cluster to change, so make it readable, or use --endpoints");
   }
-  for (const std::string& warning : parsed.warnings) io.err << "warning: " << warning << '\n';
+  for (const std::string& empty : parsed.warnings) {
+    if (!as_etcdctl && !only_reads(command.spec, parsed) && parsed.origin("endpoints") != "--endpoints")
+      return refuse_usage(empty +
+                          ", so it is not clear which cluster to change; give it a value, or remove it");
+    io.err << "warning: " << empty << ", and is ignored\n";
+  }
   for (const std::string& warning : parsed.context_warnings) io.err << "warning: " << warning << '\n';
   TRY(check_arguments("kvctl", command.spec, parsed.arguments().size()));
   TRY_ASSIGN(Settings settings, read_settings(parsed));
@@ -434,6 +459,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
     set_layout_columns(io.out, 0);
   const bool discovers = uses_discovery(command.spec, parsed, as_etcdctl);
   if (discovers) TRY(discover_endpoints(parsed, io.err, settings));
+  if (!command.spec.offline && !as_etcdctl) TRY(check_tls_is_not_dropped(parsed, settings));
   if (!command.spec.offline) TRY(read_login_of(command.spec, parsed, io, settings));
   settings.login_endpoints = parsed.login_endpoints;
   settings.user_origin = parsed.user_origin;
@@ -449,8 +475,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   context.arguments_before_separator =
       find_arguments(words, {command.spec.options, common_options()}, words.size()).size();
   context.cluster_options = cluster_options_in(command.spec, words);
-  if (!command.spec.offline && !only_reads(command.spec, parsed))
-    warn_of_odd_arguments(context, command.spec);
+  if (!command.spec.offline && !only_reads(command.spec, parsed)) TRY(check_for_slips(context, command.spec));
   note_cluster_of_child(context, environment);
   auto outcome = io.follows_etcd ? etcdctl::run_with_its_exit_codes(command, context) : command.run(context);
   if (!outcome) name_denied_request(command.spec, context, outcome.error());

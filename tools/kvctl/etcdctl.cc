@@ -2,15 +2,16 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <csignal>
 #include <cstddef>
 #include <cstdlib>
 #include <optional>
+#include <thread>
 #include <utility>
 
 #include "tools/common/output/text.h"
 #include "tools/common/process/signals.h"
-#include "tools/kvctl/keys/slips.h"
 
 namespace tools::kvctl::etcdctl {
 namespace {
@@ -18,7 +19,8 @@ namespace {
 /// How a command of etcdctl differs from that of kvctl with the same name.
 struct Habits {
   std::string_view name;
-  std::optional<std::size_t> arguments_used;  ///< it ignores further arguments, instead of refusing them
+  /// It ignores further arguments. Only commands that change nothing do so here.
+  std::optional<std::size_t> arguments_used;
   EtcdExit failed_request = EtcdExit::kError;
   bool goes_to_each_endpoint = false;  ///< and reports a failed login as a failure of that endpoint
 };
@@ -29,10 +31,10 @@ constexpr auto kHabits = std::to_array<Habits>({
     {"auth disable"},
     {"auth enable"},
     {"auth status"},
-    {"check perf", 0},
+    {"check perf"},
     {"compaction"},
     {"completion"},
-    {"defrag", 0},
+    {"defrag"},
     {"del"},
     {"downgrade cancel"},
     {"elect"},
@@ -54,13 +56,13 @@ constexpr auto kHabits = std::to_array<Habits>({
     {"member remove"},
     {"member update"},
     {"move-leader"},
-    {"put", 2},
+    {"put"},
     {"role add"},
     {"role delete"},
     {"role get"},
-    {"role grant-permission", 4},
+    {"role grant-permission"},
     {"role list"},
-    {"role revoke-permission", 3},
+    {"role revoke-permission"},
     {"snapshot restore"},  // only to name its replacement
     {"snapshot save", {}, EtcdExit::kInterrupted, true},
     {"snapshot status"},
@@ -116,10 +118,22 @@ void unset_blank_values(std::span<const OptionSpec> options, ParsedOptions& pars
 void drop_further_arguments(const Habits& habits, ParsedOptions& parsed, Io& io) {
   const std::size_t count = parsed.arguments().size();
   if (count <= habits.arguments_used.value_or(count)) return;
-  warn_of_slip(io, std::string(habits.name) + " ignores the argument " +
-                       quote(parsed.arguments()[*habits.arguments_used]) +
-                       " and all that follow; put a value with spaces in quotes");
+  io.err << "warning: " << habits.name << " ignores the argument "
+         << quote(parsed.arguments()[*habits.arguments_used]) << " and all that follow\n";
   parsed.keep_arguments(*habits.arguments_used);
+}
+
+/// Like etcdctl, warns of a del with two keys. A user at a terminal gets the time to press Ctrl-C.
+void warn_of_implied_range(const ParsedOptions& parsed, Io& io) {
+  constexpr std::chrono::seconds kPause{2};
+  const auto& keys = parsed.arguments();
+  if (keys.size() != 2 || parsed.is_on("range") || (parsed.exists("dry-run") && parsed.is_on("dry-run")))
+    return;
+  io.err << "warning: this deletes all keys from " << quote(keys[0]) << " up to, but not including, "
+         << quote(keys[1]) << "; if you mean that, add --range\n";
+  if (!io.err_is_terminal) return;
+  io.err << "to cancel, press Ctrl-C within " << format_duration(kPause) << '\n' << std::flush;
+  std::this_thread::sleep_for(kPause);
 }
 
 /// A login that fails has an exit code of its own.
@@ -190,7 +204,8 @@ void translate(std::string_view command, std::span<const OptionSpec> options, Pa
     unset("password");
     unset("password-file");
   }
-  if (command == "del") set("all", "true");
+  if (command == "del") warn_of_implied_range(parsed, io);
+  if (command == "del" && !(parsed.exists("glob") && parsed.is_on("glob"))) set("all", "true");
   if (command == "get") set("allow-missing", "true");
   if (command == "user add" && parsed.is_on("no-password")) unset("new-user-password");
   if (command == "lock" && parse_integer(parsed.text("ttl")).value_or(1) <= 0) set("ttl", "60");

@@ -111,6 +111,8 @@ KNOWN = [
     Known("a misspelt command", "(help|version|options|completion)", "invalid|must be used together|the list is empty",
           holds=lambda finding: is_refused(finding) and finding.invocation.command in ("version", "help", "options", "completion")),
     Known("the help for an unknown topic", "etcdutl .*help", aspects=("output",), holds=lambda finding: not finding.expected["output"]),
+    Known("a surplus word in a command that changes", "put|defrag|permission", "too many arguments", holds=is_refused),
+    Known("an option with a typographic dash", "\u2013", "looks like the option", holds=is_refused),
     Known("a number with a plus sign", says=r'invalid .*"[-+]\d|invalid value "\d{19}" for --ttl', aspects=("exit", "store"),
           holds=is_refused),
     Known("a variable with an invalid value", says=r"environment variable \w+: invalid value", aspects=("exit", "store"), holds=is_refused),

@@ -50,7 +50,6 @@ USUAL = [
     (r" (N|BYTES|int|uint)$", ["1", "2", "3"]),
     (r" (TIME|duration)$", ["20s", "1m"]),
 ]
-VALUES_OR_FILES = "VALUE|-|@FILE"
 
 ODD_TEXTS = ["", "", "", "", "a:b", "-x", "a b", " a", "x" * 300]
 ODD_NUMBERS = ["", "0", "0", "-1", "+2", " 2", "2147483648", "9223372036854775807"]
@@ -68,7 +67,7 @@ ANY_INPUT = ["secret\n", "secret\nsecret\n", "two words\ntwo words\n", "3"]
 
 
 def usual(program, command, name, placeholder):
-    if placeholder == VALUES_OR_FILES:
+    if placeholder == "VALUE|-":
         placeholder = "VALUE"
     subject = f"{program} {command} {name} {placeholder}"
     found = next((values for pattern, values in USUAL if re.search(pattern, subject)), None)

@@ -36,17 +36,17 @@ TEST_F(Kvctl, AMissingKeyExitsWithOneAndPrintsNothing) {
 TEST_F(Kvctl, ValuesComeFromArgumentsInputAndFiles) {
   const auto path = std::filesystem::temp_directory_path() / ("kvctl_test_" + std::to_string(getpid()));
   std::ofstream(path, std::ios::binary) << "a\0b\n"s;
-  EXPECT_EQ(run({"put", "k", "@" + path.string()}).exit, 0);
+  EXPECT_EQ(run({"put", "k", "--value-file", path.string()}).exit, 0);
   EXPECT_EQ(run({"get", "k", "-w", "raw"}).out, "a\0b\n"s);
   std::filesystem::remove(path);
-  EXPECT_EQ(run({"put", "k", "@" + path.string()}).exit, kExitNoInput);
+  EXPECT_EQ(run({"put", "k", "--value-file", path.string()}).exit, kExitNoInput);
   EXPECT_EQ(run({"put", "k", "-"}, "in\n").exit, 0);
   EXPECT_EQ(run({"get", "k", "-w", "raw"}).out, "in\n");
   EXPECT_EQ(run({"put", "k"}, "in2").exit, 0);
   EXPECT_EQ(run({"get", "k", "-w", "raw"}).out, "in2");
-  EXPECT_EQ(run({"put", "k", "@@x"}).exit, 0);
-  EXPECT_EQ(run({"get", "k", "-w", "raw"}).out, "@x");
+  EXPECT_EQ(run({"put", "k", "@@x"}).exit, kExitUsage);
   EXPECT_EQ(run({"put", "--literal", "k", "@x"}).exit, 0);
+  EXPECT_EQ(run({"get", "k", "-w", "raw"}).out, "@x");
   EXPECT_EQ(run({"put", "k", ""}).exit, 0);
   EXPECT_EQ(run({"get", "k", "-w", "raw"}).out, "");
 }
@@ -66,14 +66,14 @@ TEST_F(Kvctl, AFalseConditionIsAConflict) {
   EXPECT_EQ(run({"cas", "k", "v3", "v5"}).exit, kExitConflict);
   EXPECT_EQ(run({"del", "k", "--if-value", "v3"}).exit, kExitConflict);
   EXPECT_EQ(run({"del", "k", "--if-value", "v4"}), ok("1\n"));
-  EXPECT_EQ(run({"del", "a", "b", "--if-absent"}).exit, kExitUsage);
+  EXPECT_EQ(run({"del", "a", "b", "--range", "--if-absent"}).exit, kExitUsage);
 }
 
 TEST_F(Kvctl, DeletingEverythingRequiresConfirmation) {
   run({"put", "a", "1"});
   run({"put", "b", "1"});
   EXPECT_EQ(run({"del", "", "--prefix"}).exit, kExitUsage);
-  EXPECT_EQ(run({"del", "00", "00", "--key-hex"}).exit, kExitUsage);
+  EXPECT_EQ(run({"del", "00", "00", "--key-hex", "--range"}).exit, kExitUsage);
   EXPECT_EQ(etcd.size(), 2U);
   EXPECT_EQ(run({"del", "", "--prefix", "--all"}), ok("2\n"));
   EXPECT_EQ(run({"del", "a"}), ok("0\n"));

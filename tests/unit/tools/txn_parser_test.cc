@@ -81,8 +81,8 @@ TEST(TxnParser, OperationsAcceptTheirOptions) {
   EXPECT_EQ(put->request_put().value(), "v\x01 w");
   EXPECT_EQ(put->request_put().lease(), 31);
   EXPECT_TRUE(put->request_put().prev_kv());
-  EXPECT_EQ(parse_operation("put k @file")->request_put().value(), "@file");
-  EXPECT_EQ(parse_operation("del a b")->request_delete_range().range_end(), "b");
+  EXPECT_EQ(parse_operation("put --literal k @file")->request_put().value(), "@file");
+  EXPECT_EQ(parse_operation("del --range a b")->request_delete_range().range_end(), "b");
 }
 
 TEST(TxnParser, ReportsInvalidOperations) {
@@ -105,18 +105,16 @@ TEST(TxnParser, ReadsAWholeTransaction) {
   EXPECT_EQ(prompts, "compares:success requests (get, put, del):failure requests (get, put, del):");
 }
 
-TEST(TxnParser, TheEndOfTheInputEndsTheTransaction) {
-  std::istringstream in("\nput a 1");
-  const auto request = parse_transaction(in, [](std::string_view) {});
-  ASSERT_TRUE(request);
-  EXPECT_EQ(request->compare_size(), 0);
-  EXPECT_EQ(request->success_size(), 1);
-  EXPECT_EQ(request->failure_size(), 0);
-}
-
 Outcome<etcdserverpb::TxnRequest> transaction_of(const std::string& text) {
   std::istringstream in(text);
   return parse_transaction(in, [](std::string_view) {});
+}
+
+TEST(TxnParser, NoBeginningOfATransactionIsAccepted) {
+  const std::string whole = "ver(\"a\") = \"0\"\n\nput a 10\nput b 2\n\nget a\n\n";
+  EXPECT_TRUE(transaction_of(whole));
+  for (std::size_t size = 0; size < whole.size(); ++size)
+    EXPECT_FALSE(transaction_of(whole.substr(0, size))) << size;
 }
 
 TEST(TxnParser, QuotedTextMaySpanLines) {
@@ -133,7 +131,7 @@ TEST(TxnParser, QuotedTextMaySpanLines) {
     quoted += '"';
     std::ostringstream text;
     text << "value(" << quoted << ")=" << quoted << "\n\nput it's " << quoted << "\n\nput 'k\n' ";
-    text << (value.contains('\'') ? quoted : '\'' + value + '\'') << "\nget a\n";
+    text << (value.contains('\'') ? quoted : '\'' + value + '\'') << "\nget a\n\n";
     SCOPED_TRACE(testing::Message() << "seed " << seed << ": " << text.str());
     const auto request = transaction_of(text.str());
     ASSERT_TRUE(request) << request.error().text;
@@ -151,7 +149,7 @@ TEST(TxnParser, AForgottenQuoteIsReportedWhereItOpens) {
 }
 
 TEST(TxnParser, AQuoteInsideAnOperandOpensNothing) {
-  EXPECT_EQ(transaction_of("value(\"disk\") = 3.5\"\n\nget a\n").value().compare(0).value(), "3.5\"");
+  EXPECT_EQ(transaction_of("value(\"disk\") = 3.5\"\n\nget a\n\n\n").value().compare(0).value(), "3.5\"");
 }
 
 TEST(TxnParser, ErrorsContainTheLineNumber) {

@@ -152,8 +152,6 @@ class Completer {
         add_paths("files", skip);
       } else if (name.ends_with("DIR") || name == "ARCHIVE" || name == "BACKUPS") {
         add_paths("directories", skip);
-      } else if (name == "@FILE") {
-        if (word_.substr(skip).starts_with('@')) add_paths("files", skip + 1);
       } else if (name == "COMMAND") {
         suggest_command("");
       } else if (!is_placeholder(name)) {

@@ -51,7 +51,7 @@ constexpr auto kForeignOptions = std::to_array<ForeignOption>({
     {"resource-version", "if-mod-rev"},
     {"watch|watch-only|follow", "keys-only", "to follow the changes, run kvctl watch"},
     {"l|selector|field-selector", "prefix", "keys have no labels; select them with --prefix"},
-    {"f|filename|from-file", "literal", "to read the value from a file, write @FILE in its place"},
+    {"f|file|filename|from-file", "value-file"},
     // Consul
     {"keys", "keys-only"},
     {"separator", "delim"},
@@ -110,11 +110,9 @@ std::string describe_unknown_option(std::string_view word, const OptionTables& t
          "write -- before an argument that starts with -";
 }
 
-Outcome<std::vector<std::string>> check_option_names(std::string_view program, const CommandSpec& command,
-                                                     std::span<const OptionSpec> common,
-                                                     const std::vector<std::string>& words) {
+Outcome<void> check_option_names(std::string_view program, const CommandSpec& command,
+                                 std::span<const OptionSpec> common, const std::vector<std::string>& words) {
   const OptionTables tables{command.options, common};
-  std::vector<std::string> warnings;
   for (const auto& [word, is_known] : find_options(words, tables)) {
     if (!is_known) {
       const std::string help = std::string(program) + " " + std::string(command.name) + " --help";
@@ -123,18 +121,14 @@ Outcome<std::vector<std::string>> check_option_names(std::string_view program, c
     }
     const OptionSpec* const letter = tables.find(word[1]);
     if (letter == nullptr || !tables.takes_value(*letter) || name_in(word).size() < 2) continue;
-    // Going on would make the change that the user only wanted to see. With a dot, it may be -d and a domain.
-    if (word.starts_with("-dry") && !word.contains('.') && !word.ends_with("=false") &&
-        tables.find("dry-run") != nullptr) {
-      return refuse(kExitUsage,
-                    "unknown option " + std::string(without_value(word)) + "; " + did_you_mean("dry-run"));
-    }
-    const std::string advice = advice_for_name(name_in(word), tables);
-    if (advice.empty()) continue;
-    warnings.push_back(std::string(without_value(word)) + " is read as -" + word[1] + " (--" +
-                       std::string(letter->name) + ") with a value; " + advice);
+    // With a dot, it may be -d and a domain.
+    const bool is_dry_run =
+        word.starts_with("-dry") && !word.contains('.') && tables.find("dry-run") != nullptr;
+    const std::string advice = is_dry_run ? did_you_mean("dry-run") : advice_for_name(name_in(word), tables);
+    if (!advice.empty())
+      return refuse(kExitUsage, "unknown option " + std::string(without_value(word)) + "; " + advice);
   }
-  return warnings;
+  return {};
 }
 
 }  // namespace tools

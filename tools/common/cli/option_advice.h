@@ -15,10 +15,9 @@ namespace tools {
 std::string describe_unknown_option(std::string_view word, const OptionTables& tables,
                                     bool may_be_argument = true, std::string_view otherwise = {});
 
-/// Fails with kExitUsage if `words` has an option that `command` lacks. Otherwise returns a warning for each
-/// long option that has only one dash, and is therefore read as a letter with a value.
-Outcome<std::vector<std::string>> check_option_names(std::string_view program, const CommandSpec& command,
-                                                     std::span<const OptionSpec> common,
-                                                     const std::vector<std::string>& words);
+/// Fails with kExitUsage if `words` has an option that `command` lacks, or a long option with only one dash,
+/// which would be read as a letter with a value.
+Outcome<void> check_option_names(std::string_view program, const CommandSpec& command,
+                                 std::span<const OptionSpec> common, const std::vector<std::string>& words);
 
 }  // namespace tools

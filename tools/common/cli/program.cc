@@ -57,8 +57,7 @@ Outcome<void> run_without_command(const Program& program, const std::vector<std:
 
 Outcome<void> run_command(const Program& program, const Command& command,
                           const std::vector<std::string>& words) try {
-  TRY_ASSIGN(const auto warnings, check_option_names(program.name, command.spec, program.common, words));
-  for (const std::string& warning : warnings) std::cerr << program.name << ": warning: " << warning << '\n';
+  TRY(check_option_names(program.name, command.spec, program.common, words));
   TRY_ASSIGN(const ParsedOptions parsed, parse_options({command.spec.options, program.common}, words));
   const std::string name(program.name);
   const std::string hint = "Run \"" + name + " --help\" for the options that every command has.";

@@ -87,10 +87,6 @@ class SourceChooser {
   Outcome<ClientOptions> parse(const OptionTables& tables, std::vector<std::string> words,
                                const ParsedOptions& typed) {
     TRY_ASSIGN(std::vector<std::string> warnings, check_empty_values());
-    for (const char* const name : {"cacert", "cert", "key"}) {
-      if (typed_.has(name) && typed_.get(name).value.empty())
-        warnings.push_back(typed_.get(name).origin + " is empty, so it names no file");
-    }
     TRY_ASSIGN(const SavedContext saved, find_context(named_ ? named_->value : "", environment_));
     std::vector<std::string> file_warnings = describe_unread(saved.unread);
     const bool has_address = is_context_typed_ ? typed_.has_address() : &target() != &context_;
@@ -163,8 +159,8 @@ class SourceChooser {
   [[nodiscard]] std::string context_text() const { return "the context " + quote(context_name_); }
 
   /// Finds the empty values that would otherwise have chosen the cluster. On a machine with contexts, the
-  /// command could then change another cluster than was meant, so they are refused. Elsewhere, the result has
-  /// warnings.
+  /// command could then change another cluster than was meant, so they are refused. Elsewhere, the result
+  /// names them, for the command to decide.
   [[nodiscard]] Outcome<std::vector<std::string>> check_empty_values() const {
     std::vector<std::string> empty;
     const auto check_option = [&](std::string_view name) {
@@ -190,7 +186,7 @@ class SourceChooser {
         check_variables({"KVCTL_DISCOVERY_SRV_NAME", "ETCDCTL_DISCOVERY_SRV_NAME"});
     }
     if (empty.empty() || context_names(environment_).empty()) {
-      for (std::string& name : empty) name += " is empty, and is ignored";
+      for (std::string& name : empty) name += " is empty";
       return empty;
     }
     return refuse_usage(empty.front() +

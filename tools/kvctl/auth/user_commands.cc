@@ -88,6 +88,10 @@ constexpr std::array kPermissionOptions = {
     OptionSpec{.name = "from-key", .help = "all keys greater than or equal to KEY"},
 };
 
+constexpr auto kGrantOptions =
+    concat(kPermissionOptions,
+           std::array{OptionSpec{.name = "all", .help = "allow an empty KEY, which stands for all keys"}});
+
 /// Returns the range for the arguments from index `first` on. As with etcdctl, an empty KEY with --prefix or
 /// --from-key means all keys.
 Outcome<KeyRange> permission_range(const ParsedOptions& options, std::ptrdiff_t first) {
@@ -129,10 +133,6 @@ Outcome<ExitCode> run_grant_permission(Context& context) {
   request.set_name(context.options.arguments()[0]);
   TRY_ASSIGN(const auto type, permission_type(context.options.arguments()[1]));
   TRY_ASSIGN(KeyRange range, permission_range(context.options, 2));
-  if (context.options.arguments()[2].empty() && !range.range_end.empty() && !context.io.follows_etcd) {
-    context.io.err << "warning: KEY is empty, so the permission is for all keys"
-                   << (covers_all_keys(range) ? "\n" : " before RANGE_END\n");
-  }
   if (range.key.ends_with('/') && range.range_end.empty())
     print_hint(context.io.err, "this permission is only for the key " + quote(range.key) +
                                    "; for the keys below it, add --prefix");
@@ -413,7 +413,7 @@ extern const CommandList kAuthCommands = {
              .summary = "Grant permission to a role to read or write keys",
              .details = "With RANGE_END, the permission covers the keys from KEY up to, but not including,\n"
                         "RANGE_END. It replaces an earlier permission for the same keys.",
-             .options = kPermissionOptions,
+             .options = kGrantOptions,
              .examples = "kvctl role grant-permission deploy readwrite app/ --prefix"}),
     Command(run_revoke_permission, kChangeFormats,
             {.name = "role revoke-permission",

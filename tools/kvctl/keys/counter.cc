@@ -67,7 +67,7 @@ class Addition {
         guesses_max_(std::clamp<std::size_t>(kGuessedKeyBytesMax / (key.size() + 1), 1, kGuessesMax)) {}
 
   /// Returns nothing if nothing was written.
-  Outcome<std::optional<CounterSum>> attempt() {
+  Outcome<std::optional<std::int64_t>> attempt() {
     const auto found = client_.get(key_);
     if (!found) return refuse(mark_not_applied(failure_of(found.error())));
     if (!*found) {
@@ -76,7 +76,7 @@ class Addition {
       creation.then(put_op(key_, std::to_string(increment_)));
       TRY_ASSIGN(const auto created, client_.call(creation.request));
       if (!created.succeeded()) return std::nullopt;
-      return CounterSum{increment_, created.header()};
+      return increment_;
     }
     TRY_ASSIGN(const std::vector<Guess> guesses, guess_from((*found)->value()));
     etcdserverpb::TxnRequest txn;
@@ -87,9 +87,7 @@ class Addition {
     guess_count_ = std::min(guess_count_ * kGuessesGrowth, guesses_max_);
     if (is_too_large) return std::nullopt;
     if (!response) return refuse(response.error());
-    TRY_ASSIGN(const auto written, follow_search(*response, guesses));
-    if (!written) return std::nullopt;
-    return CounterSum{*written, response->header()};
+    return outcome_of(follow_search(*response, guesses));
   }
 
  private:
@@ -134,7 +132,7 @@ std::optional<std::int64_t> parse_counter(std::string_view text) {
   return parse_number<std::int64_t>(text);
 }
 
-Outcome<CounterSum> add_to_counter(Client& client, const std::string& key, std::int64_t increment) {
+Outcome<std::int64_t> add_to_counter(Client& client, const std::string& key, std::int64_t increment) {
   const auto timeout = client.settings().timeout;
   // Only checked between attempts: a write that is cut short has an unknown outcome.
   const Until until{timeout.count() == 0 ? SteadyTime::max() : SteadyTime::clock::now() + timeout};

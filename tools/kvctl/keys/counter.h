@@ -13,14 +13,9 @@ namespace tools::kvctl {
 /// Parses a decimal integer, which may end with a newline.
 std::optional<std::int64_t> parse_counter(std::string_view text);
 
-struct CounterSum {
-  std::int64_t value = 0;
-  etcdserverpb::ResponseHeader header;  ///< of the write
-};
-
 /// Adds `increment` to the integer in `key`, and returns the sum. A missing key counts as 0, and an existing
 /// one keeps its lease. Fails with kExitData, and with kExitConflict if other clients are in the way for the
 /// client's whole timeout.
-Outcome<CounterSum> add_to_counter(Client& client, const std::string& key, std::int64_t increment);
+Outcome<std::int64_t> add_to_counter(Client& client, const std::string& key, std::int64_t increment);
 
 }  // namespace tools::kvctl

@@ -11,7 +11,6 @@
 #include "tools/kvctl/cluster/identity.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
-#include "tools/kvctl/keys/undo.h"
 
 namespace tools::kvctl {
 namespace {
@@ -61,10 +60,8 @@ Outcome<ExitCode> write_back(Context& context, const std::string& key, std::int6
                              std::string value) {
   auto write = put_op(key, std::move(value)).request_put();
   write.set_ignore_lease(mod_revision != 0);
-  TRY_ASSIGN(const auto response,
-             write_if(context.client, {mod_revision_of(key) == mod_revision}, std::move(write)));
+  TRY(write_if(context.client, {mod_revision_of(key) == mod_revision}, std::move(write)));
   context.io.out << "OK\n";
-  offer_undo_of_put(context, key, response.header());
   return kExitOk;
 }
 

@@ -18,7 +18,7 @@ constexpr std::array kOutputOptions = {
     OptionSpec{.name = "allow-missing", .help = "exit with code 0 even if no key was found"},
     text_option("default", "VALUE", "print VALUE if KEY does not exist, and exit with code 0"),
 };
-constexpr auto kGetOptions = concat(kGetRequestOptions, kTimeOption, kOutputOptions);
+constexpr auto kGetOptions = concat(kGetRequestOptions, std::array{kGlobOption}, kTimeOption, kOutputOptions);
 
 Outcome<Style> read_style(const Context& context) {
   const ParsedOptions& options = context.options;
@@ -36,28 +36,37 @@ Outcome<Style> read_style(const Context& context) {
   return style;
 }
 
-Result<RangeResponse> read_range(Client& client, RangeRequest request) {
-  if (!request.count_only() || !has_revision_filter(request)) return client.call(request);
+/// A server counts without regard to filters on revisions, and knows no patterns. In these cases, the count
+/// and the limit are applied here.
+Result<RangeResponse> read_range(Client& client, RangeRequest request, const std::optional<Glob>& glob) {
+  const bool counts = request.count_only();
+  if (!glob && (!counts || !has_revision_filter(request))) return client.call(request);
+  const std::int64_t limit = request.limit();
   request.set_count_only(false);
-  request.set_keys_only(true);
+  request.set_keys_only(counts || request.keys_only());
   request.set_limit(0);
   ASSIGN_OR_RETURN(RangeResponse response, client.call(request));
+  if (glob) glob->filter(response);
   response.set_count(response.kvs_size());
-  response.clear_kvs();
+  if (counts) response.clear_kvs();
+  response.set_more(limit > 0 && response.kvs_size() > limit);
+  while (limit > 0 && response.kvs_size() > limit) response.mutable_kvs()->RemoveLast();
   return response;
 }
 
 /// Returns the response, or with --stream its last part, after the others have been printed.
 Outcome<RangePart> read_last_part(const Context& context, const Style& style, const RangeRequest& request) {
   const bool streams = context.options.is_on("stream");
-  if (streams && (has_revision_filter(request) || request.sort_target() != RangeRequest::KEY ||
-                  request.sort_order() == RangeRequest::DESCEND))
+  TRY_ASSIGN(const auto glob, read_glob(context.options, context.options.arguments()));
+  const bool can_stream = !has_revision_filter(request) && request.sort_target() == RangeRequest::KEY &&
+                          request.sort_order() != RangeRequest::DESCEND;
+  if (streams && !can_stream)
     return refuse_usage(
         "--stream cannot be used with filters on revisions, or with another order than by key");
-  if (streams && !request.count_only())
-    return stream_range(context, request,
+  if (glob ? can_stream : streams && !request.count_only())
+    return stream_range(context, request, glob,
                         [&](RangePart part) { print_part(context.io.out, style, std::move(part)); });
-  TRY_ASSIGN(RangeResponse whole, read_range(context.client, request));
+  TRY_ASSIGN(RangeResponse whole, read_range(context.client, request, glob));
   return RangePart{.response = std::move(whole)};
 }
 
@@ -80,7 +89,7 @@ Outcome<ExitCode> run_get(Context& context) {
   const bool excused = with_default || context.options.is_on("allow-missing");
   const bool is_empty = style.count_only ? response.count() == 0 : missing;
   print_part(context.io.out, style, std::move(last));
-  if (is_empty && !excused && !has_revision_filter(request)) {
+  if (is_empty && !excused && !has_revision_filter(request) && !context.options.is_on("glob")) {
     const auto explain = missing ? explain_missing_key : hint_at_similar_keys;
     explain(context, {request.key(), request.range_end()}, state.revision);
   }
@@ -97,11 +106,12 @@ extern const CommandList kGetCommand = {Command(
      .details = "With RANGE_END, all keys from KEY up to, but not including, RANGE_END are printed.\n"
                 "Exits with code 1 if no key was found.\n\n"
                 "Only kvd supports --at. --stream needs little memory, but cannot sort keys or filter\n"
-                "them by revision, and leaves incomplete output after an error.",
+                "them by revision. --glob reads all keys that begin like the pattern.",
      .options = kGetOptions,
      .examples = "kvctl get cfg/x\n"
                  "kvctl get bin/blob -w raw | sha256sum\n"
                  "kvctl get app/ --prefix --print0 | xargs -0 -n2 printf '%s=%s\\n'\n"
+                 "kvctl get 'app/*/port' --glob\n"
                  "kvctl get cfg/x --default none --print-value-only\n"
                  "kvctl get app/ --prefix --at '5 minutes ago'"})};
 

@@ -1,11 +1,14 @@
 #include "tools/kvctl/keys/requests.h"
 
+#include <fstream>
 #include <utility>
 
 #include "libkv/client/txn.h"
 #include "libraft/base/base64.h"
 #include "tools/common/cluster/id.h"
+#include "tools/common/files/line_reader.h"
 #include "tools/common/output/text.h"
+#include "tools/kvctl/keys/glob.h"
 
 namespace tools::kvctl {
 namespace {
@@ -106,6 +109,8 @@ Outcome<std::string> read_key(const ParsedOptions& options, const std::string& a
 }
 
 Outcome<KeyRange> key_range(const ParsedOptions& options, const std::vector<std::string>& arguments) {
+  TRY_ASSIGN(const auto glob, read_glob(options, arguments));
+  if (glob) return glob->range();
   const bool prefix = options.is_on("prefix");
   const bool from_key = options.is_on("from-key");
   if (arguments.empty()) return refuse_usage("KEY is missing");
@@ -151,11 +156,32 @@ bool has_revision_filter(const RangeRequest& request) {
 
 Outcome<etcdserverpb::DeleteRangeRequest> delete_request(const ParsedOptions& options) {
   TRY_ASSIGN(KeyRange range, key_range(options, options.arguments()));
-  if (covers_all_keys(range) && !options.is_on("all"))
-    return refuse_usage("this would delete all keys in the store; add --all to confirm");
+  if (covers_all_keys(range) && !options.is_on("all")) {
+    return refuse_usage(options.exists("glob") && options.is_on("glob")
+                            ? "the pattern has no literal beginning, so it applies to all keys in the store; "
+                              "add --all to confirm"
+                            : "this would delete all keys in the store; add --all to confirm");
+  }
   auto request = remove_op(std::move(range)).request_delete_range();
   request.set_prev_kv(options.is_on("prev-kv"));
   return request;
+}
+
+Outcome<std::string> read_value(std::istream& in, const std::string& where) {
+  // Higher than the limit of any server, so that a value that is too large is normally refused by the server.
+  constexpr std::size_t kBytesMax = 64U << 20U;
+  std::string value;
+  const ReadAll result = read_all(in, kBytesMax, value);
+  if (result == ReadAll::kFailed) return refuse(kExitIo, where + ": cannot be read");
+  if (result == ReadAll::kDone) return value;
+  return refuse(kExitLimit,
+                where + ": more than the limit of " + std::to_string(kBytesMax) + " bytes for a value");
+}
+
+Outcome<std::string> read_value_file(const std::string& path) {
+  std::ifstream file(path, std::ios::binary);
+  if (!file) return refuse_errno(kExitNoInput, path);
+  return read_value(file, path);
 }
 
 Outcome<etcdserverpb::PutRequest> put_request(const ParsedOptions& options, std::string value) {

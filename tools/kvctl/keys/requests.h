@@ -3,6 +3,7 @@
 
 #include <array>
 #include <cstdint>
+#include <istream>
 #include <string>
 #include <vector>
 
@@ -42,12 +43,14 @@ inline constexpr std::array kPutOptions = {
     OptionSpec{.name = "prev-kv", .help = "also print the previous key and value"},
     OptionSpec{.name = "ignore-value", .help = "keep the current value; VALUE must be omitted"},
     OptionSpec{.name = "ignore-lease", .help = "keep the current lease"},
+    text_option("value-file", "FILE", "store the content of FILE; VALUE must be omitted"),
+    OptionSpec{.name = "literal", .help = "store VALUE as given, even if it is - or starts with @"},
 };
 
 inline constexpr std::array kDeleteOptions = {
     OptionSpec{.name = "prev-kv", .help = "also print the deleted keys and values"},
     OptionSpec{.name = "all", .help = "confirm that all keys in the store are to be deleted"},
-    OptionSpec{.name = "range", .help = "confirm that the keys from KEY up to RANGE_END are to be deleted"},
+    OptionSpec{.name = "range", .help = "delete the keys from KEY up to, but not including, RANGE_END"},
 };
 
 /// Conditions on the key of a put or a del (see conditions()).
@@ -75,8 +78,8 @@ Outcome<std::chrono::seconds> read_ttl(const std::string& text);
 
 bool covers_all_keys(const KeyRange& range);
 
-/// Returns the range for the arguments KEY [RANGE_END] and the options --prefix, --from-key, --key-hex and
-/// --key-b64. With --prefix or --from-key, an empty KEY means all keys. Fails with kExitUsage.
+/// Returns the range for the arguments KEY [RANGE_END] and the options --prefix, --from-key, --glob,
+/// --key-hex and --key-b64. With --prefix or --from-key, an empty KEY means all keys. Fails with kExitUsage.
 Outcome<KeyRange> key_range(const ParsedOptions& options, const std::vector<std::string>& arguments);
 
 /// Decodes a key if --key-hex or --key-b64 is set. Fails with kExitUsage.
@@ -88,6 +91,10 @@ Outcome<etcdserverpb::DeleteRangeRequest> delete_request(const ParsedOptions& op
 
 /// Whether the request has a filter on revisions. Servers ignore these when they count.
 bool has_revision_filter(const etcdserverpb::RangeRequest& request);
+
+/// Read all bytes of a value. Fail with kExitNoInput, kExitIo or kExitLimit.
+Outcome<std::string> read_value(std::istream& in, const std::string& where);
+Outcome<std::string> read_value_file(const std::string& path);
 
 /// Creates a request that writes `value` to the key in the first argument. Fails with kExitUsage, for example
 /// if the lease ID is invalid.

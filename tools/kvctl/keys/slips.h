@@ -1,35 +1,43 @@
-// Warns of command lines and input that are valid, but often not what the user meant. Scripts may rely on
-// them, so they are not refused.
+// Refuses requests that are well-formed, but likely to be mistakes, and says how to make them on purpose.
 #pragma once
 
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "tools/kvctl/advice.h"
 #include "tools/kvctl/command.h"
 
 namespace tools::kvctl {
 
-/// Prints a warning, also with --quiet. A change of keys that follows says how it is undone (see undo.h).
-void warn_of_slip(Io& io, const std::string& text);
+/// A corrected request. It keeps the options that were typed.
+struct Remedy {
+  CommandWords options;  ///< additional ones
+  CommandWords arguments;
+  bool needs_separator = false;  ///< the arguments must follow --, even if none begins with a dash
+};
 
-/// Warns if a key or another name begins or ends with white space.
-void warn_of_outer_white_space(Io& io, std::string_view name);
+struct Slip {
+  std::string text;  ///< what is wrong; if there are remedies, it ends with what they do
+  std::vector<Remedy> remedies;
+  std::string_view wrong_option;  ///< one that the remedies leave out
+};
 
-/// Does that for the arguments of a command, and warns of one that is one of the command's switches without
-/// its dashes. Arguments after -- are taken as meant.
-void warn_of_odd_arguments(const Context& context, const CommandSpec& command);
+/// Whether a name begins or ends with white space, as one from a file with CRLF does.
+bool has_outer_white_space(std::string_view name);
 
-/// The same for a put or a del in a transaction, whose `words` were `parsed` with `options`.
-void warn_of_odd_request(Io& io, std::span<const OptionSpec> options, const ParsedOptions& parsed,
-                         const std::vector<std::string>& words);
+/// Whether an argument stands for standard input. A dash right after -- does not. One that comes later does,
+/// as in `put -- "$key" -`, where -- only protects the key.
+bool names_input(const ParsedOptions& options, std::size_t position, std::size_t arguments_before_separator);
 
-/// Warns if the `options` of a deletion have two keys, but not --range. Returns whether there is a range
-/// between them.
-bool warn_of_implied_range(Io& io, const ParsedOptions& options);
+/// Returns the error for a slip in the command line of `command`, with a line for each remedy.
+std::unexpected<Failure> refuse_slip(const Context& context, const CommandSpec& command, const Slip& slip);
 
-/// Gives a user at a terminal the time to read a warning and to press Ctrl-C, as etcdctl does.
-void pause_before_deletion(const Context& context);
+/// Fails with kExitUsage if the command line of a command that changes something has a slip.
+Outcome<void> check_for_slips(const Context& context, const CommandSpec& command);
+
+/// The same for a put or a del in a transaction, whose `words` were `parsed` with the options of `request`.
+Outcome<void> check_for_slips(const CommandSpec& request, const std::vector<std::string>& words,
+                              const ParsedOptions& parsed, bool follows_etcd);
 
 }  // namespace tools::kvctl

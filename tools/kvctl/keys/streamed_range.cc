@@ -44,25 +44,31 @@ class WaitingPages {
 }  // namespace
 
 Outcome<RangePart> stream_range(const Context& context, const etcdserverpb::RangeRequest& request,
+                                const std::optional<Glob>& glob,
                                 const std::function<void(RangePart)>& print) {
   Pages pages(context.client, {.range = {.key = request.key(), .range_end = request.range_end()},
                                .revision = request.revision(),
-                               .keys_only = request.keys_only(),
+                               .keys_only = request.keys_only() || request.count_only(),
                                .serializable = request.serializable()});
   const std::int64_t limit = request.limit() > 0 ? request.limit() : std::numeric_limits<std::int64_t>::max();
   WaitingPages earlier;
-  for (std::int64_t keys = 0;;) {
+  for (std::int64_t keys = 0, found = 0;;) {
     RangePart part{.response = {}, .is_first = keys == 0};
     TRY_ASSIGN(part.response, pages.next());
+    if (glob) glob->filter(part.response);
+    found += part.response.kvs_size();
+    if (request.count_only()) part.response.clear_kvs();
+    // The first page that is printed need not be the first one that was read.
+    if (request.revision() == 0) part.response.mutable_header()->set_revision(pages.revision());
     for (keys += part.response.kvs_size(); keys > limit; --keys) part.response.mutable_kvs()->RemoveLast();
-    part.is_last = !pages.more() || keys == limit;
+    part.is_last = !pages.more() || (keys == limit && !glob);
     if (part.is_last) {
-      part.response.set_count(static_cast<std::int64_t>(pages.total()));
-      part.response.set_more(keys < part.response.count());
+      part.response.set_count(glob ? found : static_cast<std::int64_t>(pages.total()));
+      part.response.set_more(!request.count_only() && keys < part.response.count());
       TRY(earlier.pass_on(context, print));
       return part;
     }
-    earlier.add(part.response);
+    if (part.response.kvs_size() > 0) earlier.add(part.response);
   }
 }
 

@@ -11,6 +11,7 @@
 #include "tools/common/output/layout.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/glob.h"
 #include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/output/output.h"
@@ -48,7 +49,8 @@ ExitCode report_no_keys(const Context& context, const TreeOptions& options) {
 
 constexpr auto kLsOptions =
     concat(kTreeOptions,
-           std::array{OptionSpec{.name = "long",
+           std::array{kGlobOption,
+                      OptionSpec{.name = "long",
                                  .letter = 'l',
                                  .help = "also print the size, remaining TTL and revision of each key"}});
 
@@ -125,19 +127,22 @@ Outcome<ExitCode> run_ls(Context& context) {
   const Format format = context.settings.format;
   TRY_ASSIGN(TreeOptions tree, tree_options(context));
   tree.keys.keys_only = !context.options.is_on("long");
+  TRY_ASSIGN(const auto glob, read_glob(context.options, context.options.arguments()));
+  if (glob) tree.keys.range = glob->range();
   NamePrinter printer(context);
   Pages pages(context.client, tree.keys);
   std::string directory;  // prefix of the last directory that was printed
   bool found = false;
   while (pages.more()) {
-    TRY_ASSIGN(const auto page, pages.next());
+    TRY_ASSIGN(auto page, pages.next());
+    if (glob) glob->filter(page);
     for (const auto& kv : page.kvs()) {
       if (!directory.empty() && kv.key().starts_with(directory)) continue;
       const auto end = kv.key().find(tree.delimiter, tree.prefix.size());
-      const bool is_directory = end != std::string::npos;
+      const bool is_directory = !glob && end != std::string::npos;
       if (is_directory) directory = kv.key().substr(0, end + tree.delimiter.size());
       const std::string& path = is_directory ? directory : kv.key();
-      TRY(printer.print(path.substr(tree.hidden), is_directory ? nullptr : &kv, !found));
+      TRY(printer.print(path.substr(glob ? 0 : tree.hidden), is_directory ? nullptr : &kv, !found));
       found = true;
     }
     // The remaining keys of this directory do not have to be read.
@@ -146,7 +151,7 @@ Outcome<ExitCode> run_ls(Context& context) {
     if (pages.more() && inside) pages.skip_prefix(directory);
   }
   if (format == Format::kJson) context.io.out << (found ? "]\n" : "[]\n");
-  return found ? kExitOk : report_no_keys(context, tree);
+  return found ? kExitOk : glob ? kExitNo : report_no_keys(context, tree);
 }
 
 constexpr auto kTreeCommandOptions = concat(kTreeOptions, kDepthOptions);
@@ -262,6 +267,7 @@ extern const CommandList kTreeCommands = {
              .details = "Treats keys as paths and lists the names that begin with PREFIX, up to the next\n"
                         "delimiter. To list a directory, end PREFIX with the delimiter.\n"
                         "Exits with code 1 if no key was found.\n\n"
+                        "With --glob, lists the whole keys that match.\n"
                         "In a pipe, --long prints bytes and seconds, separated by tabs.",
              .options = kLsOptions,
              .examples = "kvctl ls\n"

@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <functional>
 #include <iostream>
 #include <ranges>
 #include <set>
@@ -15,7 +16,6 @@
 #include "tools/kvctl/keys/dropped_ttl.h"
 #include "tools/kvctl/keys/slips.h"
 #include "tools/kvctl/keys/txn_parser.h"
-#include "tools/kvctl/keys/undo.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
@@ -39,22 +39,35 @@ bool is_read_only(const TxnRequest& request) {
 
 Outcome<ParsedOptions> parse_request_words(Io& io, std::string_view verb, std::span<const OptionSpec> options,
                                            const std::vector<std::string>& words) {
-  if (!io.follows_etcd) return parse_options({options, {}}, words);
-  auto parsed = parse_options({etcdctl::loosened_in_transaction(verb, options), {}}, words);
-  if (parsed) etcdctl::translate(verb, options, *parsed, io);
+  TRY_ASSIGN(ParsedOptions parsed,
+             io.follows_etcd ? parse_options({etcdctl::loosened_in_transaction(verb, options), {}}, words)
+                             : parse_options({options, {}}, words));
+  if (io.follows_etcd) etcdctl::translate(verb, options, parsed, io);
+  if (verb == "get") return parsed;
+  const CommandSpec request{
+      .name = verb, .arguments = verb == "put" ? "KEY [VALUE]" : "KEY [RANGE_END]", .options = options};
+  TRY(check_for_slips(request, words, parsed, io.follows_etcd));
   return parsed;
 }
 
-ChangedKeys changed_by(const TxnRequest& request, const TxnResponse& response) {
-  const auto& operations = response.succeeded() ? request.success() : request.failure();
-  ChangedKeys changed;
-  for (int i = 0; i < std::min(operations.size(), response.responses_size()); ++i) {
-    if (operations[i].has_request_put()) changed.add(operations[i].request_put());
-    if (!operations[i].has_request_delete_range()) continue;
-    const auto& deletion = operations[i].request_delete_range();
-    changed.add({deletion.key(), deletion.range_end()}, response.responses(i).response_delete_range());
+/// A stray space in the key of a comparison lets the wrong requests run. The key counts as meant if a request
+/// has it too.
+Outcome<void> check_compared_keys(const TxnRequest& request) {
+  for (const auto& compare : request.compare()) {
+    const std::string& key = compare.key();
+    const auto has_key = [&key](const RequestOp& op) {
+      return op.request_range().key() == key || op.request_put().key() == key ||
+             op.request_delete_range().key() == key;
+    };
+    if (!has_outer_white_space(key) || std::ranges::any_of(request.success(), has_key) ||
+        std::ranges::any_of(request.failure(), has_key))
+      continue;
+    return refuse(
+        kExitData,
+        "the key of a comparison begins or ends with white space. If you mean that, add the request: get " +
+            quote(key));
   }
-  return changed;
+  return {};
 }
 
 /// The server does not say which key of a transaction it has denied, so this lists the first few.
@@ -84,24 +97,10 @@ Outcome<ExitCode> run_txn(Context& context) {
     return context.io.in.rdbuf()->in_avail() > 0 ||
            (&context.io.in == &std::cin && !context.io.in_is_terminal && poll(&input, 1, kLateInputMs) > 0);
   };
-  bool implies_range = false;
-  const ParseWords parse_words = [&](std::string_view verb, std::span<const OptionSpec> options,
-                                     const std::vector<std::string>& words) {
-    auto parsed = parse_request_words(context.io, verb, options, words);
-    if (parsed && verb != "get") warn_of_odd_request(context.io, options, *parsed, words);
-    if (parsed && verb == "del" && warn_of_implied_range(context.io, *parsed)) implies_range = true;
-    return parsed;
-  };
-  bool has_ended_early = false;
-  TRY_ASSIGN(const TxnRequest request,
-             parse_transaction(interactive ? context.io.in : context.input(), prompt, has_input, parse_words,
-                               context.io.follows_etcd, &has_ended_early));
-  for (const auto& compare : request.compare()) warn_of_outer_white_space(context.io, compare.key());
-  // The program that writes the transaction may have failed halfway.
-  if (has_ended_early)
-    warn_of_slip(context.io,
-                 "the input ends too early; each of the three sections should end with an empty line");
-  if (implies_range) pause_before_deletion(context);
+  const ParseWords parse_words = std::bind_front(parse_request_words, std::ref(context.io));
+  TRY_ASSIGN(const TxnRequest request, parse_transaction(interactive ? context.io.in : context.input(),
+                                                         prompt, has_input, parse_words));
+  if (!context.io.follows_etcd) TRY(check_compared_keys(request));
   const auto idempotency =
       is_read_only(request) ? kv::Idempotency::kIdempotent : kv::Idempotency::kDeduplicated;
   const auto answer = outcome_of(context.client.call(request, {}, idempotency));
@@ -115,7 +114,6 @@ Outcome<ExitCode> run_txn(Context& context) {
       permanent.push_back(op.request_put().key());
   }
   report_dropped_ttls(context, permanent, response.header().revision());
-  offer_undo(context, changed_by(request, response), response.header());
   return context.options.is_on("require") && !response.succeeded() ? kExitConflict : kExitOk;
 }
 

@@ -123,10 +123,17 @@ Outcome<RequestOp> make_operation(const std::string& verb, const std::vector<std
   } else if (verb == "put") {
     TRY_ASSIGN(const ParsedOptions options, parse(kPutRequestOptions));
     const auto& arguments = options.arguments();
-    if (arguments.size() != (options.is_on("ignore-value") ? 1U : 2U))
+    const bool is_in_file = options.is_set("value-file");
+    if (is_in_file && options.is_on("ignore-value"))
+      return bad_txn("--value-file and --ignore-value cannot be used together");
+    if (arguments.size() != (is_in_file || options.is_on("ignore-value") ? 1U : 2U))
       return bad_txn("put requires KEY and VALUE");
-    TRY_ASSIGN(*operation.mutable_request_put(),
-               put_request(options, arguments.size() > 1 ? arguments[1] : ""));
+    std::string value = arguments.size() > 1 ? arguments[1] : "";
+    if (is_in_file) {
+      TRY_ASSIGN(value, read_value_file(options.text("value-file")));
+      if (value.empty()) return bad_txn("the file is empty; for an empty value, write \"\" instead");
+    }
+    TRY_ASSIGN(*operation.mutable_request_put(), put_request(options, std::move(value)));
   } else {
     return bad_txn("unknown request \"" + verb + "\"; must be get, put or del");
   }
@@ -188,16 +195,21 @@ Failure txn_too_large() {
                           " bytes in all; to write more keys, use kvctl import"};
 }
 
-/// Reads a section, which ends with a blank line or with the input. Returns whether it has that line.
-/// Adds the size of its items to `bytes`.
+/// Reads a section, which ends with a blank line. Adds the size of its items to `bytes`.
 template <class Item, class Parse>
-Outcome<bool> read_section(LineReader& reader, std::size_t& bytes,
+Outcome<void> read_section(LineReader& reader, std::size_t& bytes,
                            google::protobuf::RepeatedPtrField<Item>& items, Parse parse) {
   for (;;) {
     auto line = read_txn_line(reader, 0);
     const std::size_t number = reader.number();
     if (!line) return with_line_number(number, line.error());
-    if (!*line || trim(**line).empty()) return line->has_value();
+    // The program that writes the transaction may have failed halfway.
+    if (!*line) {
+      return with_line_number(
+          number, bad_txn("the input ends too early; each of the three sections must end with an empty line")
+                      .error());
+    }
+    if (trim(**line).empty()) return {};
     auto item = read_item<Item>(reader, std::move(**line), parse);
     if (!item) return with_line_number(number, item.error());
     bytes += item->ByteSizeLong();
@@ -258,31 +270,23 @@ Outcome<RequestOp> parse_operation(std::string_view line, const ParseWords& pars
 }
 
 Outcome<TxnRequest> parse_transaction(std::istream& in, const std::function<void(std::string_view)>& prompt,
-                                      const std::function<bool()>& has_input, const ParseWords& parse_words,
-                                      bool must_be_complete, bool* has_ended_early) {
+                                      const std::function<bool()>& has_input, const ParseWords& parse_words) {
   const auto parse_request = [&](std::string_view line) { return parse_operation(line, parse_words); };
   TxnRequest request;
   std::size_t bytes = 0;
   LineReader reader(in, kInputLineBytesMax);
-  // Nothing is read after the end of the input, because a terminal would wait for another Ctrl-D.
-  bool is_complete = true;
   const auto read = [&](std::string_view title, auto& items, const auto& parse) -> Outcome<void> {
     prompt(title);
-    if (!is_complete) return {};
-    TRY_ASSIGN(is_complete, read_section(reader, bytes, items, parse));
-    return {};
+    return read_section(reader, bytes, items, parse);
   };
   TRY(read("compares:", *request.mutable_compare(), parse_compare));
   TRY(read("success requests (get, put, del):", *request.mutable_success(), parse_request));
   TRY(read("failure requests (get, put, del):", *request.mutable_failure(), parse_request));
-  if (must_be_complete && !is_complete)
-    return bad_txn("the input ends too early; each of the three sections must end with an empty line");
   for (std::string line; has_input && has_input() && reader.next(line) == LineReader::Next::kLine;) {
     if (trim(line).empty()) continue;
     return with_line_number(reader.number(),
                             {kExitData, "text after the third section; each empty line ends a section"});
   }
-  if (has_ended_early != nullptr) *has_ended_early = !is_complete;
   return request;
 }
 

@@ -38,16 +38,12 @@ Outcome<etcdserverpb::RequestOp> parse_operation(std::string_view line, const Pa
 /// Fails with kExitData.
 Outcome<std::vector<std::string>> split_words(std::string_view line);
 
-/// Reads a whole transaction. Sections that are missing at the end of the input are empty. `prompt` is called
+/// Reads a whole transaction. Each section must end with an empty line. `prompt` is called
 /// with the name of each section before it is read. Fails with kExitData if a line is invalid; the text
 /// contains its number. While `has_input` returns true after the last section, only empty lines may follow.
-/// The end of the input also ends the remaining sections, unless the transaction `must_be_complete`.
-/// `has_ended_early` is set to whether that has happened.
 Outcome<etcdserverpb::TxnRequest> parse_transaction(std::istream& in,
                                                     const std::function<void(std::string_view)>& prompt,
                                                     const std::function<bool()>& has_input = {},
-                                                    const ParseWords& parse_words = {},
-                                                    bool must_be_complete = false,
-                                                    bool* has_ended_early = nullptr);
+                                                    const ParseWords& parse_words = {});
 
 }  // namespace tools::kvctl

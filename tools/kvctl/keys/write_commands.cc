@@ -1,11 +1,11 @@
 // put, cas, del and incr. A value is an argument, or comes from a file or from standard input.
-#include <cerrno>
-#include <cstring>
-#include <fstream>
-#include <istream>
+#include <algorithm>
+#include <limits>
+#include <span>
 #include <string>
 
-#include "tools/common/files/line_reader.h"
+#include "libkv/client/pages.h"
+#include "libraft/base/text.h"
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/counter.h"
@@ -14,85 +14,56 @@
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/keys/slips.h"
 #include "tools/kvctl/keys/streamed_range.h"
-#include "tools/kvctl/keys/undo.h"
 #include "tools/kvctl/output/output.h"
+#include "tools/kvctl/transfer/batch_splitter.h"
 
 namespace tools::kvctl {
 namespace {
 
+using etcdserverpb::DeleteRangeResponse;
 using etcdserverpb::PutRequest;
 
-/// Higher than the limit of any server, so that a value that is too large is normally refused by the server.
-constexpr std::size_t kValueBytesMax = 64U << 20;
+/// By default, a server accepts 128 operations in a transaction and in one that is nested in it together.
+constexpr std::size_t kGroupKeysMax = 64;
 
-Outcome<std::string> read_stream(std::istream& in, const std::string& where) {
-  std::string value;
-  switch (read_all(in, kValueBytesMax, value)) {
-    case ReadAll::kDone:
-      return value;
-    case ReadAll::kTooLong:
-      return refuse(kExitLimit, where + ": more than the limit of " + std::to_string(kValueBytesMax) +
-                                    " bytes for a value");
-    case ReadAll::kFailed:
-      break;
-  }
-  return refuse(kExitIo, where + ": cannot be read");
-}
-
-/// Whether an argument stands for standard input. A dash right after -- does not. One that comes later does,
-/// as in `put -- "$key" -`, where -- only protects the key.
-bool names_input(const Context& context, std::size_t position) {
-  return context.options.arguments()[position] == "-" && !context.options.is_on("literal") &&
-         position != context.arguments_before_separator;
-}
-
-/// Reads a value that another program has produced. If there is none, that program has probably failed.
-Outcome<std::string> read_produced_value(const Context& context, std::istream& in, const std::string& where,
-                                         const std::string& otherwise = "") {
-  TRY_ASSIGN(std::string value, read_stream(in, where));
-  if (value.empty())
-    warn_of_slip(
-        context.io,
-        printable(where) + " is empty, so the value is empty; if you mean that, write \"\"" + otherwise);
-  return value;
-}
-
-/// Returns the value that an argument stands for: standard input (see names_input), the content of a file for
-/// "@FILE", the text "@X" for "@@X", and otherwise, or with --literal, the argument itself. All bytes are
-/// preserved. Fails with kExitNoInput, kExitIo or kExitLimit.
-Outcome<std::string> read_value(const Context& context, std::size_t position) {
-  const std::string& argument = context.options.arguments()[position];
-  if (context.options.is_on("literal")) return argument;
-  if (names_input(context, position))
-    return read_produced_value(context, context.input(), "standard input", "; for a dash, add --literal");
-  if (argument.starts_with("@@")) return argument.substr(1);
-  if (!argument.starts_with('@')) return argument;
-  const std::string path = argument.substr(1);
-  errno = 0;
-  std::ifstream file(path, std::ios::binary);
-  if (!file) return refuse(kExitNoInput, path + ": " + std::strerror(errno == 0 ? ENOENT : errno));
-  return read_produced_value(context, file, path);
+/// Returns a value of `command`: the content of the file in the option `file_option` if that is set, and
+/// otherwise the argument at `position`. Standard input stands in for a dash, and for a missing argument.
+Outcome<std::string> value_argument(const Context& context, const CommandSpec& command,
+                                    std::string_view file_option, std::size_t position) {
+  const ParsedOptions& options = context.options;
+  CommandWords arguments = options.arguments();
+  const bool is_in_file = options.is_set(file_option);
+  const bool is_argument = !is_in_file && position < arguments.size();
+  if (is_argument &&
+      (context.io.follows_etcd || !names_input(options, position, context.arguments_before_separator)))
+    return arguments[position];
+  const std::string where = is_in_file ? options.text(file_option) : "standard input";
+  TRY_ASSIGN(std::string value, is_in_file ? read_value_file(where) : read_value(context.input(), where));
+  if (!value.empty()) return value;
+  // The program that should have written the value has probably failed.
+  const auto place = arguments.begin() + static_cast<std::ptrdiff_t>(position);
+  arguments.insert(is_argument ? arguments.erase(place) : place, "");
+  return refuse_slip(context, command,
+                     {(is_in_file ? "the file in --" + std::string(file_option) : where) + " is empty" +
+                          (is_argument ? "; for a dash, add --literal" : "") + ". For an empty value",
+                      {{{}, arguments}},
+                      file_option});
 }
 
 constexpr std::array kOwnPutOptions = {
     text_option("ttl", "TIME", "delete the key after this time (seconds, or 1m30s)"),
-    OptionSpec{.name = "literal", .help = "store VALUE as given, even if it is - or starts with @"},
     OptionSpec{.name = "print-rev", .help = "print the revision of the write instead of OK"},
 };
 constexpr auto kPutCommandOptions = concat(kPutRequestOptions, kConditionOptions, kOwnPutOptions);
 
 Outcome<std::string> value_to_put(const Context& context) {
-  const auto& arguments = context.options.arguments();
-  if (context.options.is_on("ignore-value")) {
-    if (arguments.size() > 1) return refuse_usage("--ignore-value and VALUE cannot be used together");
-    return std::string();
-  }
-  if (arguments.size() > 1) return context.io.follows_etcd ? arguments[1] : read_value(context, 1);
-  if (!context.io.follows_etcd) return read_produced_value(context, context.input(), "standard input");
-  TRY_ASSIGN(std::string value, read_stream(context.input(), "standard input"));
-  if (value.empty())
-    return refuse_usage("VALUE is missing, and standard input is empty; for an empty value, write \"\"");
-  return value;
+  const ParsedOptions& options = context.options;
+  const std::array sources{options.arguments().size() > 1, options.is_set("value-file"),
+                           options.is_on("ignore-value")};
+  if (std::ranges::count(sources, true) > 1)
+    return refuse_usage("only one of VALUE, --value-file and --ignore-value can be used");
+  if (options.is_on("ignore-value")) return std::string();
+  return value_argument(context, {.name = "put", .options = kPutCommandOptions}, "value-file", 1);
 }
 
 /// Prints only the revision with --print-rev, and otherwise the response in the selected format.
@@ -107,7 +78,6 @@ Outcome<ExitCode> send_put(Context& context, std::vector<etcdserverpb::Compare> 
     print(context.io.out, style_of(context.settings), response);
   }
   if (may_drop_ttl) report_dropped_ttls(context, {key}, response.header().revision());
-  offer_undo_of_put(context, key, response.header());
   return kExitOk;
 }
 
@@ -146,17 +116,25 @@ constexpr std::array kOwnCasOptions = {
     text_option("lease", "ID", "attach the key to this lease (hexadecimal)"),
     OptionSpec{.name = "ignore-lease", .help = "keep the current lease (default)"},
     OptionSpec{.name = "prev-kv", .help = "also print the previous key and value"},
+    text_option("old-file", "FILE", "compare with the content of FILE; OLD must be omitted"),
+    text_option("new-file", "FILE", "store the content of FILE; NEW must be omitted"),
     OptionSpec{.name = "literal", .help = "use OLD and NEW as given, even if they are - or start with @"},
     OptionSpec{.name = "print-rev", .help = "print the revision of the write instead of OK"},
 };
 constexpr auto kCasOptions = concat(kOwnCasOptions, kKeyOptions);
 
 Outcome<ExitCode> run_cas(Context& context) {
-  if (names_input(context, 1) && names_input(context, 2)) {
+  const CommandSpec command{.name = "cas", .arguments = "KEY OLD NEW", .options = kCasOptions};
+  const ParsedOptions& options = context.options;
+  const std::size_t new_position = options.is_set("old-file") ? 1 : 2;
+  TRY(check_arguments(
+      "kvctl", command,
+      options.arguments().size() + (2 - new_position) + (options.is_set("new-file") ? 1U : 0U)));
+  if (names_input(options, 1, context.arguments_before_separator) &&
+      names_input(options, 2, context.arguments_before_separator))
     return refuse_usage("only one of OLD and NEW can come from standard input");
-  }
-  TRY_ASSIGN(const std::string old_value, read_value(context, 1));
-  TRY_ASSIGN(std::string new_value, read_value(context, 2));
+  TRY_ASSIGN(const std::string old_value, value_argument(context, command, "old-file", 1));
+  TRY_ASSIGN(std::string new_value, value_argument(context, command, "new-file", new_position));
   TRY_ASSIGN(PutRequest request, put_request(context.options, std::move(new_value)));
   const auto is_unchanged = value_of(request.key()) == old_value;
   const auto is_set = [&](const char* option) { return context.options.is_set(option); };
@@ -165,12 +143,13 @@ Outcome<ExitCode> run_cas(Context& context) {
 }
 
 constexpr std::array kOwnDelOptions = {
+    kGlobOption,
     OptionSpec{.name = "dry-run", .help = "only print the keys that would be deleted"},
 };
 constexpr auto kDelOptions = concat(kDeleteRequestOptions, kConditionOptions, kOwnDelOptions);
 
 Outcome<ExitCode> preview_deletion(const Context& context, std::vector<etcdserverpb::Compare> compares,
-                                   const KeyRange& range) {
+                                   const KeyRange& range, const std::optional<Glob>& glob) {
   Style style = style_of(context.settings);
   style.keys_only = !context.options.is_on("prev-kv");
   etcdserverpb::RangeRequest request = get_op(range).request_range();
@@ -185,30 +164,109 @@ Outcome<ExitCode> preview_deletion(const Context& context, std::vector<etcdserve
   if (range.range_end.empty()) {
     TRY_ASSIGN(last.response, read_if(context.client, std::move(compares), std::move(request)));
   } else {
-    TRY_ASSIGN(last, stream_range(context, request, show));
+    TRY_ASSIGN(last, stream_range(context, request, glob, show));
   }
   const std::int64_t count = last.response.count();
   show(std::move(last));
   out.flush();
   context.notify("dry run: would delete " + std::to_string(count) + (count == 1 ? " key" : " keys"));
-  if (count == 0) hint_at_similar_keys(context, range, 0);
+  if (count == 0 && !glob) hint_at_similar_keys(context, range, 0);
   return kExitOk;
+}
+
+/// Deletes `keys` in one transaction, and adds the result to `total`, which keeps the header of the first
+/// deletion. Nesting lets more keys fit into the server's limit on operations.
+Outcome<void> delete_keys(const Context& context, std::span<const std::string> keys,
+                          DeleteRangeResponse& total) {
+  etcdserverpb::TxnRequest request;
+  etcdserverpb::TxnRequest* group = &request;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if (keys.size() > kGroupKeysMax && i % kGroupKeysMax == 0)
+      group = request.add_success()->mutable_request_txn();
+    auto& deletion = *group->add_success()->mutable_request_delete_range();
+    deletion.set_key(keys[i]);
+    deletion.set_prev_kv(context.options.is_on("prev-kv"));
+  }
+  TRY_ASSIGN(const auto response, context.client.call(request));
+  if (total.deleted() == 0) *total.mutable_header() = response.header();
+  const auto add = [&total](const etcdserverpb::ResponseOp& one) {
+    total.set_deleted(total.deleted() + one.response_delete_range().deleted());
+    total.mutable_prev_kvs()->MergeFrom(one.response_delete_range().prev_kvs());
+  };
+  for (const auto& outer : response.responses()) {
+    add(outer);
+    std::ranges::for_each(outer.response_txn().responses(), add);
+  }
+  return {};
+}
+
+/// Adds to `total` even if it fails, because it may have deleted some of the keys by then.
+Outcome<void> delete_matches(const Context& context, const Glob& glob, DeleteRangeResponse& total) {
+  std::vector<std::string> keys;
+  Pages pages(context.client, {.range = glob.range(), .keys_only = true});
+  while (pages.more()) {
+    auto page = outcome_of(pages.next());
+    if (!page) return refuse(mark_not_applied(page.error()));
+    glob.filter(*page);
+    for (const auto& kv : page->kvs()) keys.push_back(kv.key());
+    *total.mutable_header() = page->header();
+  }
+  BatchSplitter splitter;
+  for (std::span<const std::string> rest = keys; !rest.empty();) {
+    const auto batch = rest.first(std::min(rest.size(), kGroupKeysMax * kGroupKeysMax));
+    TRY(splitter.write<std::string>(batch, [&](auto part) { return delete_keys(context, part, total); }));
+    rest = rest.subspan(batch.size());
+  }
+  return {};
+}
+
+/// Prints the command that undoes a deletion of several keys. It selects the same keys in the revision
+/// before, which are those that were deleted, and leaves out any that have been written since.
+void offer_undo(const Context& context, const DeleteRangeResponse& response) {
+  const ParsedOptions& options = context.options;
+  const bool was_warned = options.arguments().size() == 2 && !options.is_on("range");  // as etcdctl
+  if (response.deleted() < 2 || context.settings.quiet || !(context.io.err_is_terminal || was_warned)) return;
+  CommandWords words{"restore-keys", "--if-absent",
+                     "--rev=" + std::to_string(response.header().revision() - 1)};
+  if (options.arguments().size() == 2) words.emplace_back("--range");
+  for (const char* const name : {"prefix", "from-key", "glob", "all", "key-hex", "key-b64"}) {
+    if (options.is_on(name)) words.push_back(std::string("--") + name);
+  }
+  // Shells differ in how control characters are quoted.
+  const bool needs_hex =
+      std::ranges::any_of(options.arguments(), [](auto& key) { return printable(key) != key; });
+  if (needs_hex) words.emplace_back("--key-hex");
+  words.emplace_back("--");
+  const auto hex_of = [](unsigned char byte) { return format_hex(byte, 2); };
+  for (const std::string& key : options.arguments())
+    words.push_back(needs_hex ? raft::joined(key, "", hex_of) : key);
+  context.io.out.flush();
+  // With one write, because a later command of a pipeline may print to the same terminal.
+  context.io.err << advice_message({"To undo this, run", {guarded_command(words)}},
+                                   {context.cluster_options, response.header().cluster_id()}) +
+                        '\n'
+                 << std::flush;
 }
 
 Outcome<ExitCode> run_del(Context& context) {
   TRY_ASSIGN(auto request, delete_request(context.options));
+  TRY_ASSIGN(const auto glob, read_glob(context.options, context.options.arguments()));
   auto compares = conditions(context.options, request.key());
-  if (!compares.empty() && !request.range_end().empty())
+  if (!compares.empty() && (glob || !request.range_end().empty()))
     return refuse_usage("the --if options can only be used with a single key");
   const KeyRange range{request.key(), request.range_end()};
-  if (context.options.is_on("dry-run")) return preview_deletion(context, std::move(compares), range);
-  if (warn_of_implied_range(context.io, context.options)) pause_before_deletion(context);
-  TRY_ASSIGN(const auto response, write_if(context.client, std::move(compares), std::move(request)));
+  if (context.options.is_on("dry-run")) return preview_deletion(context, std::move(compares), range, glob);
+  DeleteRangeResponse response;
+  if (!glob) {
+    TRY_ASSIGN(response, write_if(context.client, std::move(compares), std::move(request)));
+  } else if (auto done = delete_matches(context, *glob, response); !done) {
+    if (response.deleted() == 0) return refuse(done.error());
+    offer_undo(context, response);
+    return refuse(kExitUnknown, "only some of the keys were deleted: " + done.error().text);
+  }
   print(context.io.out, style_of(context.settings), response);
-  ChangedKeys changed;
-  changed.add(range, response);
-  offer_undo(context, changed, response.header());
-  if (response.deleted() == 0) hint_at_similar_keys(context, range, 0);
+  offer_undo(context, response);
+  if (response.deleted() == 0 && !glob) hint_at_similar_keys(context, range, 0);
   return kExitOk;
 }
 
@@ -217,9 +275,8 @@ Outcome<ExitCode> run_incr(Context& context) {
   TRY_ASSIGN(const std::string key, read_key(context.options, arguments[0]));
   const auto increment = arguments.size() > 1 ? parse_counter(arguments[1]) : std::optional<std::int64_t>(1);
   if (!increment) return refuse_usage("invalid N \"" + arguments[1] + "\": must be an integer");
-  TRY_ASSIGN(const CounterSum sum, add_to_counter(context.client, key, *increment));
-  context.io.out << sum.value << '\n';
-  offer_undo_of_put(context, key, sum.header);
+  TRY_ASSIGN(const std::int64_t sum, add_to_counter(context.client, key, *increment));
+  context.io.out << sum << '\n';
   return kExitOk;
 }
 
@@ -229,12 +286,11 @@ extern const CommandList kWriteCommands = {
     Command(
         run_put, kKeyFormats,
         {.name = "put",
-         .arguments = "KEY [VALUE|-|@FILE]",
+         .arguments = "KEY [VALUE|-]",
          .summary = "Write a value to a key",
-         .details = "VALUE is stored as given. @FILE stands for the content of FILE, and - for\n"
-                    "standard input, which is also read if VALUE is omitted. Write @@text for a value\n"
-                    "that starts with @, or use --literal, and write -- before one that starts with a dash.\n"
-                    "A dash right after -- is stored as a dash.\n"
+         .details = "VALUE is stored as given. If it is - or is omitted, standard input is stored, which\n"
+                    "must not be empty; nor must the file in --value-file. A value that starts with @ needs\n"
+                    "--literal, and one that starts with a dash must follow --, as must a dash itself.\n"
                     "As in etcd, the key loses its TTL unless --ignore-lease is given.\n"
                     "\n"
                     "With one of the --if options, the command is an atomic compare-and-swap: if a\n"
@@ -244,22 +300,26 @@ extern const CommandList kWriteCommands = {
          .examples = "kvctl put cfg/x v1 --if-absent\n"
                      "rev=$(kvctl put cfg/x v2 --if-version 1 --print-rev)\n"
                      "kvctl put done/report 1 --if-absent --ttl 1h\n"
-                     "kvctl put bin/blob @picture.png"}),
+                     "kvctl put bin/blob --value-file picture.png",
+         // check_for_slips() refuses further arguments, and shows how to quote them.
+         .argument_count = ArgumentCount{.min = 1, .max = std::numeric_limits<std::size_t>::max()}}),
     Command(run_del, kKeyFormats,
             {.name = "del",
              .arguments = "KEY [RANGE_END]",
              .summary = "Delete a key, or the keys in a range",
-             .details = "Prints the number of deleted keys. It is not an error if that number is 0.\n"
-                        "With RANGE_END, all keys from KEY up to, but not including, RANGE_END are deleted.\n"
-                        "Unless --range confirms that, kvctl warns, and prints the command that undoes it.\n"
-                        "\n"
-                        "With one of the --if options, the command is an atomic compare-and-swap: if a\n"
-                        "condition does not hold, nothing is deleted, the key's current version and\n"
-                        "revisions are printed to standard error, and the exit code is 2.\n\n"
-                        "The conditions are for a single key. --dry-run does not check the write permission.",
+             .details =
+                 "Prints the number of deleted keys. It is not an error if that number is 0.\n"
+                 "Deletes only KEY, unless --prefix, --from-key, --range or --glob selects more. A pattern\n"
+                 "that begins with a wildcard needs --all. Up to 4,096 matches are deleted in one step.\n"
+                 "\n"
+                 "With one of the --if options, the command is an atomic compare-and-swap: if a\n"
+                 "condition does not hold, nothing is deleted, the key's current version and\n"
+                 "revisions are printed to standard error, and the exit code is 2.\n\n"
+                 "The conditions are for a single key. --dry-run does not check the write permission.",
              .options = kDelOptions,
              .examples = "kvctl del cfg/x\n"
                          "kvctl del app/ --prefix --dry-run\n"
+                         "kvctl del 'app/*.tmp' --glob\n"
                          "kvctl del lock/a --if-value \"$me\""}),
     Command(run_cas, kKeyFormats,
             {.name = "cas",
@@ -267,10 +327,11 @@ extern const CommandList kWriteCommands = {
              .summary = "Compare and swap: replace a value if it is the expected one",
              .details = "Writes NEW to KEY if the current value is OLD, in one atomic step. Exits with\n"
                         "code 2 if KEY has another value or does not exist. As for kvctl put, OLD and NEW\n"
-                        "may also be @FILE or -. KEY keeps its TTL; --lease 0 removes it.",
+                        "may also be -. KEY keeps its TTL; --lease 0 removes it.",
              .options = kCasOptions,
              .examples = "kvctl cas leader node1 node2\n"
-                         "kvctl cas cfg/x @old.json @new.json || [ $? -eq 2 ]"}),
+                         "kvctl cas cfg/x --old-file old.json --new-file new.json || [ $? -eq 2 ]",
+             .argument_count = ArgumentCount{.min = 1, .max = 3}}),
     Command(
         run_incr, kNumberFormats,
         {.name = "incr",

@@ -12,7 +12,6 @@
 #include "tools/common/output/text.h"
 #include "tools/kvctl/command.h"
 #include "tools/kvctl/keys/requests.h"
-#include "tools/kvctl/keys/undo.h"
 #include "tools/kvctl/output/output.h"
 #include "tools/kvctl/retries.h"
 
@@ -20,8 +19,6 @@ namespace tools::kvctl {
 namespace {
 
 using std::chrono::milliseconds;
-
-constexpr std::chrono::seconds kKeysLookUpTimeout{2};
 
 constexpr std::array kLeaseGrantOptions = {
     text_option("id", "ID", "ID of the lease, in hexadecimal (default: chosen by the server)"),
@@ -134,18 +131,9 @@ Outcome<ExitCode> run_lease_revoke(Context& context) {
   etcdserverpb::LeaseRevokeRequest request;
   TRY_ASSIGN(const std::int64_t id, parse_lease_id(context.options.arguments()[0]));
   request.set_id(id);
-  // Afterwards, nothing tells which keys the lease had.
-  etcdserverpb::LeaseTimeToLiveResponse before;
-  if (context.io.err_is_terminal && !context.settings.quiet) {
-    etcdserverpb::LeaseTimeToLiveRequest with_keys;
-    with_keys.set_id(id);
-    with_keys.set_keys(true);
-    before = context.client.call(with_keys, {SteadyTime::clock::now() + kKeysLookUpTimeout}).value_or(before);
-  }
   const auto response = outcome_of(context.client.call(request));
   if (response) {
     show_response(context, *response, "lease " + lease_text(id) + " revoked\n");
-    offer_undo(context, before, response->header());
     return kExitOk;
   }
   if (response.error().exit == kExitNo) {

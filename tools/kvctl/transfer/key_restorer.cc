@@ -166,7 +166,6 @@ Outcome<void> KeyRestorer::write(std::span<const Change> changes) {
   }
   if (!response) return refuse(std::move(response.error()));
   if (response->succeeded()) {
-    if (counts_.total() == 0) first_write_ = response->header();
     for (const Change& change : changes) count(change);
   } else if (changes.size() > 1) {
     // Another client has changed at least one of the keys. The others are restored nevertheless.

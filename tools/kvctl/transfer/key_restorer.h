@@ -73,8 +73,6 @@ class KeyRestorer {
   Outcome<RangeState> flush_atomically(const RangeState& read);
 
   [[nodiscard]] const RestoreCounts& counts() const { return counts_; }
-  /// The header of the first transaction that has changed a key. Valid if there is one.
-  [[nodiscard]] const etcdserverpb::ResponseHeader& first_write() const { return first_write_; }
 
  private:
   struct Change {
@@ -104,7 +102,6 @@ class KeyRestorer {
   std::size_t bytes_ = 0;                // of the keys and values in pending_
   std::map<std::int64_t, bool> leases_;  // whether they exist, as far as this is known
   RestoreCounts counts_;
-  etcdserverpb::ResponseHeader first_write_;
 };
 
 }  // namespace tools::kvctl

@@ -1,11 +1,10 @@
 // restore-keys: brings keys back to an earlier state, from the history or from a backup.
-#include <fnmatch.h>
-
 #include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <limits>
 #include <memory>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -19,10 +18,9 @@
 #include "tools/common/output/text.h"
 #include "tools/common/output/timestamp.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/glob.h"
 #include "tools/kvctl/keys/history.h"
 #include "tools/kvctl/keys/requests.h"
-#include "tools/kvctl/keys/slips.h"
-#include "tools/kvctl/keys/undo.h"
 #include "tools/kvctl/output/output.h"
 #include "tools/kvctl/transfer/backup_keys.h"
 #include "tools/kvctl/transfer/key_restorer.h"
@@ -30,139 +28,44 @@
 namespace tools::kvctl {
 namespace {
 
-bool matches_pattern(const std::string& pattern, std::string key) {
-  // fnmatch() would stop at a NUL byte. A pattern cannot contain one, so only wildcards should match it.
-  char unused = 1;
-  while (pattern.contains(unused) && unused < ' ') ++unused;
-  std::ranges::replace(key, '\0', unused);
-  return ::fnmatch(pattern.c_str(), key.c_str(), 0) == 0;
-}
+/// The keys that one argument selects.
+struct SelectedRange {
+  std::string text;
+  KeyRange range;
+  std::optional<Glob> glob;
 
-/// Returns what all keys of a range start with.
-std::string common_start(const KeyRange& range) {
-  if (range.range_end == std::string(1, '\0')) return "";
-  return {range.key.begin(), std::ranges::mismatch(range.key, range.range_end).in1};
-}
-
-/// The keys that the arguments select.
-class KeySelection {
- public:
-  enum class Kind : std::uint8_t {
-    kPrefixes,
-    kKeys,
-    kPatterns,  ///< as in glob(7), but wildcards also match slashes
-    kRange,
-  };
-
-  /// `arguments` must not be empty.
-  KeySelection(Kind kind, std::vector<std::string> arguments) : kind_(kind) {
-    for (std::string& text : arguments) {
-      std::string literal = kind == Kind::kPatterns ? text.substr(0, text.find_first_of("*?[\\")) : text;
-      const bool is_exact = (kind == Kind::kKeys || kind == Kind::kPatterns) && literal == text;
-      arguments_.push_back({.text = std::move(text), .literal = std::move(literal), .is_exact = is_exact});
-    }
-    // In this order, a prefix comes directly before everything that it covers.
-    std::ranges::sort(arguments_, {},
-                      [](const Argument& one) { return std::tie(one.literal, one.is_exact); });
-    const Argument* last = nullptr;
-    for (const Argument& argument : arguments_) {
-      if (last != nullptr &&
-          (last->is_exact ? argument.literal == last->literal : argument.literal.starts_with(last->literal)))
-        continue;
-      ranges_.push_back(argument.is_exact ? KeyRange{.key = argument.literal, .range_end = ""}
-                                          : prefix_range(argument.literal));
-      last = &argument;
-    }
+  [[nodiscard]] bool has_no_end() const { return range.range_end == std::string(1, '\0'); }
+  [[nodiscard]] bool spans(const std::string& key) const {
+    return range.range_end.empty() ? key == range.key
+                                   : key >= range.key && (has_no_end() || key < range.range_end);
   }
-
-  explicit KeySelection(const KeyRange& range) : KeySelection(Kind::kRange, {common_start(range)}) {
-    ranges_ = {range};
+  [[nodiscard]] bool matches(const std::string& key) const {
+    return spans(key) && (!glob || glob->matches(key));
   }
-
-  /// Ranges that contain all selected keys, in ascending order and without overlap.
-  [[nodiscard]] const std::vector<KeyRange>& ranges() const { return ranges_; }
-  /// What all selected keys start with.
-  [[nodiscard]] std::string common_prefix() const {
-    const std::string& first = arguments_.front().literal;
-    return {first.begin(), std::ranges::mismatch(first, arguments_.back().literal).in1};
-  }
-
-  /// Returns whether a key is selected, and remembers the arguments that match it.
-  bool match(const std::string& key) {
-    if (const auto& [first, end] = ranges_.front();
-        kind_ == Kind::kRange && (key < first || (key >= end && end != std::string(1, '\0'))))
-      return false;
-    bool any = false;
-    for (Argument& argument : arguments_) {
-      if (argument.is_exact ? key != argument.literal : !key.starts_with(argument.literal)) continue;
-      if (kind_ == Kind::kPatterns && !matches_pattern(argument.text, key)) continue;
-      any = argument.has_matched = true;
-      if (argument.has_in_directory(key)) argument.is_directory = true;
-    }
-    return any;
-  }
-
-  /// The arguments that have not matched any key in match().
-  [[nodiscard]] std::vector<std::string> unmatched() const {
-    std::vector<std::string> texts;
-    for (const Argument& argument : arguments_) {
-      if (!argument.has_matched) texts.push_back(argument.text);
-    }
-    return texts;
-  }
-
-  /// Remembers a key that the restore changes, if it is in none of the directories that the prefixes name.
-  void note_change(const std::string& key) {
-    const auto is_meant = [&key](const Argument& one) {
-      return key == one.literal || one.has_in_directory(key);
-    };
-    if (kind_ != Kind::kPrefixes || std::ranges::any_of(arguments_, is_meant)) return;
-    for (Argument& argument : arguments_) {
-      if (key.starts_with(argument.literal) && argument.neighbours++ == 0) argument.first_neighbour = key;
-    }
-  }
-
-  /// Warns of prefixes such as app that have changed keys beside the directory app/, which is all that `ls
-  /// app` shows. `now` is the copy that has matched the current keys.
-  void warn_of_neighbours(Io& io, const KeySelection& now) const {
-    for (std::size_t i = 0; i < arguments_.size(); ++i) {
-      const Argument& one = arguments_[i];
-      if (one.neighbours == 0 || !(one.is_directory || now.arguments_[i].is_directory)) continue;
-      warn_of_slip(io, "the prefix " + quote(one.text) + " also restores keys outside of " +
-                           quote(one.text + '/') + ": " + std::to_string(one.neighbours) +
-                           " (the first: " + quote(one.first_neighbour) + ")");
-    }
-  }
-
-  [[nodiscard]] std::size_t size() const { return arguments_.size(); }
-
- private:
-  struct Argument {
-    std::string text;
-    std::string literal;    // the beginning of all keys that it matches
-    bool is_exact = false;  // it matches only `literal`
-    bool has_matched = false;
-    bool is_directory = false;
-    std::uint64_t neighbours = 0;  // see note_change()
-    std::string first_neighbour;
-
-    [[nodiscard]] bool has_in_directory(std::string_view key) const {
-      return key.starts_with(literal) &&
-             (literal.empty() || literal.ends_with('/') || key.substr(literal.size()).starts_with('/'));
-    }
-  };
-
-  Kind kind_;
-  std::vector<Argument> arguments_;  // sorted by `literal`
-  std::vector<KeyRange> ranges_;
 };
 
+/// Not empty. If there are several, each is a key or a prefix, and comes directly before those that it spans.
+using KeySelection = std::vector<SelectedRange>;
+
+/// Returns what all selected keys start with.
+std::string common_prefix(const KeySelection& selection) {
+  std::string prefix = selection.front().range.key;
+  for (const SelectedRange& one : selection) {
+    if (one.has_no_end()) return "";
+    prefix.erase(std::ranges::mismatch(prefix, one.range.key).in1, prefix.end());
+    if (!one.range.range_end.empty() && one.range.range_end != prefix_range(one.range.key).range_end)
+      prefix.erase(std::ranges::mismatch(prefix, one.range.range_end).in1, prefix.end());
+  }
+  return prefix;
+}
+
 /// The selected keys of `parts`, one part after the other. `selection` must outlive the result.
-KeySequence selected_keys(std::deque<KeySequence> parts, KeySelection& selection) {
+KeySequence selected_keys(std::deque<KeySequence> parts, const KeySelection& selection) {
   return [rest = std::move(parts), &selection]() mutable -> Outcome<MaybeKey> {
     while (!rest.empty()) {
       TRY_ASSIGN(MaybeKey found, rest.front()());
-      if (found && selection.match(found->key)) return found;
+      const auto matches = [&found](const SelectedRange& one) { return one.matches(found->key); };
+      if (found && std::ranges::any_of(selection, matches)) return found;
       if (!found) rest.pop_front();
     }
     return std::nullopt;
@@ -176,8 +79,9 @@ constexpr std::array kRestoreOptions = {
     text_option("archive", "DIR", "continue the backup with the log that is archived in DIR"),
     kIdentityOption,
     kHistoryOption,
-    OptionSpec{.name = "exact", .help = "the arguments are keys, not prefixes"},
-    OptionSpec{.name = "glob", .help = "the arguments are patterns with *, ? and [...]"},
+    OptionSpec{.name = "exact", .help = "the arguments are single keys, even if they end with a slash"},
+    OptionSpec{.name = "prefix", .help = "restore all keys that start with an argument"},
+    kGlobOption,
     OptionSpec{.name = "range", .help = "the arguments are KEY and RANGE_END, as for del"},
     OptionSpec{.name = "from-key", .help = "restore all keys greater than or equal to the argument"},
     kKeyOptions[0],
@@ -185,14 +89,14 @@ constexpr std::array kRestoreOptions = {
     duration_option("ttl", "restore keys whose lease has ended with a new lease of this TTL"),
     OptionSpec{.name = "permanent", .help = "restore keys whose lease has ended without a lease"},
     OptionSpec{.name = "delete-new", .help = "also delete the keys that did not exist then"},
-    OptionSpec{.name = "all", .help = "allow an empty PREFIX, which stands for all keys"},
+    OptionSpec{.name = "if-absent", .help = "only bring deleted keys back; do not change existing ones"},
+    OptionSpec{.name = "all", .help = "allow an empty KEY, or a pattern that begins with a wildcard"},
     OptionSpec{.name = "dry-run", .help = "only print what would be changed"},
 };
 
 Outcome<KeySelection> read_selection(const ParsedOptions& options) {
-  using enum KeySelection::Kind;
   std::string chosen;
-  for (const char* const name : {"exact", "glob", "range", "from-key"}) {
+  for (const char* const name : {"exact", "prefix", "glob", "range", "from-key"}) {
     if (!options.is_on(name)) continue;
     if (!chosen.empty()) return refuse_usage("--" + chosen + " and --" + name + " cannot be used together");
     chosen = name;
@@ -201,19 +105,30 @@ Outcome<KeySelection> read_selection(const ParsedOptions& options) {
   for (const std::string& argument : options.arguments()) {
     TRY_ASSIGN(keys.emplace_back(), read_key(options, argument));
   }
-  if (!chosen.empty() && std::ranges::count(keys, "") > 0)
-    return refuse_usage("a key or a pattern must not be empty");
-  if (std::ranges::count(keys, "") > 0 && !options.is_on("all") && !options.is_on("dry-run"))
-    return refuse_usage("an empty prefix would restore all keys in the store; add --all to confirm");
-  if (chosen == "range") {
-    if (keys.size() != 2) return refuse_usage("--range needs two arguments, KEY and RANGE_END");
-    return KeySelection(KeyRange{keys[0], keys[1]});
+  if (chosen == "range" && (keys.size() != 2 || (keys[1] <= keys[0] && keys[1] != std::string(1, '\0'))))
+    return refuse_usage("--range needs two arguments, KEY and a greater RANGE_END");
+  if (chosen == "from-key" && keys.size() != 1) return refuse_usage("--from-key needs one argument");
+  if (chosen == "from-key") keys.emplace_back(1, '\0');
+  KeySelection selection;
+  for (const std::string& key : keys) {
+    SelectedRange& one = selection.emplace_back(SelectedRange{.text = key, .range = {key, ""}});
+    if (chosen == "glob") {
+      TRY_ASSIGN(one.glob, Glob::parse(key));
+      one.range = one.glob->range();
+    } else if (chosen == "range" || chosen == "from-key") {
+      one.range = {key.empty() ? std::string(1, '\0') : key, keys[1]};
+    } else if (chosen == "prefix" || (chosen.empty() && (key.empty() || key.ends_with('/')))) {
+      one.range = prefix_range(key);
+    }
+    if (key.empty() && chosen == "exact") return refuse_usage("KEY is empty");
+    if ((key.empty() || covers_all_keys(one.range)) && !options.is_on("all") && !options.is_on("dry-run"))
+      return refuse_usage(quote(key) + " would apply to all keys in the store; add --all to confirm");
+    if (chosen == "range" || chosen == "from-key") break;
   }
-  if (chosen == "from-key") {
-    if (keys.size() != 1) return refuse_usage("--from-key needs one argument");
-    return KeySelection(KeyRange{keys[0], std::string(1, '\0')});
-  }
-  return KeySelection(chosen == "exact" ? kKeys : chosen == "glob" ? kPatterns : kPrefixes, std::move(keys));
+  std::ranges::sort(selection, {}, [](const SelectedRange& one) {
+    return std::tuple(one.range.key, !one.has_no_end(), one.range.range_end.empty());
+  });
+  return selection;
 }
 
 Outcome<LostLeases> read_lost_leases(const ParsedOptions& options) {
@@ -225,41 +140,65 @@ Outcome<LostLeases> read_lost_leases(const ParsedOptions& options) {
   return lost;
 }
 
-KeySequence keys_in_cluster(Client& client, KeySelection& selection, std::int64_t revision) {
+KeySequence keys_in_cluster(Client& client, const KeySelection& selection, std::int64_t revision) {
   std::deque<KeySequence> parts;
-  for (const KeyRange& range : selection.ranges())
-    parts.push_back(cluster_sequence(client, {.range = range, .revision = revision}));
+  const SelectedRange* last = nullptr;
+  for (const SelectedRange& one : selection) {
+    if (last != nullptr && last->spans(one.range.key)) continue;
+    parts.push_back(cluster_sequence(client, {.range = one.range, .revision = revision}));
+    last = &one;
+  }
   return selected_keys(std::move(parts), selection);
+}
+
+Outcome<bool> matches_key_in_cluster(Client& client, const SelectedRange& argument, std::int64_t revision) {
+  for (Pages pages(client, {.range = argument.range, .revision = revision, .keys_only = true});
+       pages.more();) {
+    TRY_ASSIGN(const auto page, pages.next());
+    if (std::ranges::any_of(page.kvs(), [&](const auto& kv) { return argument.matches(kv.key()); }))
+      return true;
+  }
+  return false;
 }
 
 struct RestoreSource {
   KeySequence keys;
-  std::string name;  ///< completes "restored the keys ..."
+  std::string name;        ///< completes "restored the keys ..."
+  KeySelection unmatched;  ///< the arguments for which it has no key
 };
 
-Outcome<RestoreSource> history_source(Context& context, KeySelection& selection) {
+Outcome<RestoreSource> history_source(Context& context, const KeySelection& selection) {
   if (context.options.is_set("archive"))
     return refuse_usage("--archive needs the backup that it continues: specify it with --snapshot");
   TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
   if (state.revision == 0)
     return refuse_usage(
         "specify the state to restore with --at, --rev or --snapshot, e.g. --at \"5 minutes ago\"");
-  std::string name = "as of revision " + std::to_string(state.revision);
-  if (state.time != 0) name += " (" + format_timestamp(state.time) + ')';
-  return RestoreSource{keys_in_cluster(context.client, selection, state.revision), std::move(name)};
+  RestoreSource source{keys_in_cluster(context.client, selection, state.revision),
+                       "as of revision " + std::to_string(state.revision)};
+  if (state.time != 0) source.name += " (" + format_timestamp(state.time) + ')';
+  for (const SelectedRange& one : selection) {
+    TRY_ASSIGN(const bool has_match, matches_key_in_cluster(context.client, one, state.revision));
+    if (!has_match) source.unmatched.push_back(one);
+  }
+  return source;
 }
 
-Outcome<RestoreSource> backup_source(const ParsedOptions& options, KeySelection& selection) {
+Outcome<RestoreSource> backup_source(const ParsedOptions& options, const KeySelection& selection) {
   TRY_ASSIGN(kv::backup::Target target, read_target(options));
   if (target.revision == 0) target.revision.reset();
   std::string name = "from " + printable(options.text("snapshot"));
   if (!target.archive.empty()) name += " and " + printable(target.archive);
   if (target.revision) name += " as of revision " + std::to_string(*target.revision);
   if (target.time) name += " as of " + format_timestamp(*target.time);
-  TRY_ASSIGN(SnapshotKeys keys, backup_keys(options, target, selection.common_prefix()));
+  TRY_ASSIGN(SnapshotKeys keys, backup_keys(options, target, common_prefix(selection)));
+  KeySelection unmatched = selection;
+  std::erase_if(unmatched, [&keys](const SelectedRange& one) {
+    return std::ranges::any_of(keys.index(), [&one](const auto& item) { return one.matches(item.first); });
+  });
   std::deque<KeySequence> parts;
   parts.push_back(std::move(keys).sequence());
-  return RestoreSource{selected_keys(std::move(parts), selection), std::move(name)};
+  return RestoreSource{selected_keys(std::move(parts), selection), std::move(name), std::move(unmatched)};
 }
 
 /// Prints what was done, or what would be done.
@@ -289,44 +228,57 @@ std::string hint_at_earlier_revision(const ParsedOptions& options) {
          std::to_string(revision - 1);
 }
 
-/// A restore is undone by another one of the same keys, to the revision before its first write.
-void offer_undo_of_restore(const Context& context, const KeyRestorer& restorer) {
-  const RestoreCounts& counts = restorer.counts();
-  if (counts.total() == 0 || !offers_undo(context, static_cast<std::int64_t>(counts.deleted))) return;
-  CommandWords name{"restore-keys", "--rev=" + std::to_string(restorer.first_write().revision() - 1)};
-  if (counts.created > 0) name.emplace_back("--delete-new");
-  for (const char* const option : {"exact", "glob", "range", "from-key", "key-hex", "key-b64", "all"}) {
-    if (context.options.is_on(option)) name.push_back(std::string("--") + option);
+/// An argument without keys is misspelt, or was meant as something else, such as a part of --at without
+/// quotes. With --delete-new, it also has a purpose if it matches only keys of today.
+Outcome<void> check_all_match(const Context& context, const RestoreSource& source) {
+  for (const SelectedRange& one : source.unmatched) {
+    if (context.options.is_on("delete-new")) {
+      TRY_ASSIGN(const bool matches_today, matches_key_in_cluster(context.client, one, 0));
+      if (matches_today) continue;
+    }
+    const bool is_key = one.range.range_end.empty() && !one.glob;
+    return refuse(kExitNo, "nothing was restored: no key matched " + quote(one.text) + " in the state " +
+                               source.name +
+                               (is_key ? "; for a directory, write " + shell_word(one.text + '/') +
+                                             ", and for a prefix, add --prefix"
+                                       : "") +
+                               hint_at_earlier_revision(context.options));
   }
-  // After --, an argument that has caused a warning is taken as meant.
-  name.emplace_back("--");
-  AdvisedCommand command = guarded_command(name);
-  const auto& arguments = context.options.arguments();
-  command.words.insert(command.words.end(), arguments.begin(), arguments.end());
-  print_undo(context, restorer.first_write().cluster_id(), {std::move(command)});
+  return {};
+}
+
+Outcome<RestoreSource> open_source(Context& context, const KeySelection& selection) {
+  if (context.options.is_set("snapshot")) return backup_source(context.options, selection);
+  auto source = history_source(context, selection);
+  if (!source && source.error().exit == kExitLimit)
+    source.error().text +=
+        "; to restore the keys from a backup or a directory of backups, add --snapshot FILE";
+  return source;
 }
 
 Outcome<ExitCode> run_restore_keys(Context& context) {
   const ParsedOptions& options = context.options;
   const bool deletes_new = options.is_on("delete-new");
+  const bool only_creates = options.is_on("if-absent");
   const bool dry_run = options.is_on("dry-run");
-  TRY_ASSIGN(KeySelection then, read_selection(options));
-  KeySelection now = then;  // a copy, because `then` remembers which arguments have matched
+  if (deletes_new && only_creates)
+    return refuse_usage("--delete-new and --if-absent cannot be used together");
+  TRY_ASSIGN(const KeySelection selection, read_selection(options));
   TRY_ASSIGN(const LostLeases lost, read_lost_leases(options));
-  TRY_ASSIGN(const RestoreSource source,
-             options.is_set("snapshot") ? backup_source(options, then) : history_source(context, then));
-  const auto current = keys_in_cluster(context.client, now, 0);
+  TRY_ASSIGN(const RestoreSource source, open_source(context, selection));
+  TRY(check_all_match(context, source));
+  const auto current = keys_in_cluster(context.client, selection, 0);
   KeyRestorer restorer(context.client, dry_run, lost);
   std::uint64_t kept = 0;
   {
     Progress progress(dry_run ? nullptr : context.progress(), "restoring", "keys");
     const auto restore = [&](const MaybeKey& before, const MaybeKey& after) -> Outcome<void> {
+      if (after && only_creates) return {};
       if (!before && !deletes_new) {
         ++kept;
         return {};
       }
       TRY_ASSIGN(const bool is_left_out, restorer.leaves_out(before.value_or(KeyState())));
-      if (!is_left_out) then.note_change(before ? before->key : after->key);
       if (dry_run && !is_left_out && context.settings.format == Format::kSimple)
         print_change(context.io.out, {}, after, before);  // from the present to the past
       progress.update(restorer.counts().total(), 0);
@@ -335,22 +287,11 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
     TRY(for_each_difference(source.keys, current, restore));
     TRY(restorer.flush());
   }
-  const std::vector<std::string> unmatched = then.unmatched();
-  if (unmatched.size() == then.size() && !deletes_new)
-    return refuse(kExitNo, "nothing to restore: none of these keys existed in the state " + source.name +
-                               hint_at_earlier_revision(options));
   if (std::ostream* const notices = context.notices()) {
     report_restore(*notices, options, source.name, restorer.counts(), kept);
     if (const std::string hint = hint_at_earlier_revision(options);
-        restorer.counts().total() == 0 && !hint.empty())
+        restorer.counts().total() == 0 && !only_creates && !hint.empty())
       print_hint(*notices, "nothing has changed" + hint);
-  }
-  then.warn_of_neighbours(context.io, now);
-  // With --delete-new, an argument also has a purpose if it only matches keys of today.
-  const std::vector<std::string> unmatched_now = now.unmatched();
-  for (const std::string& argument : unmatched) {
-    if (!deletes_new || std::ranges::count(unmatched_now, argument) > 0)
-      warn_of_slip(context.io, "no key matched " + quote(argument) + " then");
   }
   const RestoreCounts& counts = restorer.counts();
   if (counts.other_lease > 0) {
@@ -363,7 +304,6 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
                          {"kept", kept},
                          {"lost_lease", counts.lost_lease},
                          {"conflicts", counts.conflicts}});
-  if (!dry_run) offer_undo_of_restore(context, restorer);
   return counts.conflicts > 0 ? kExitConflict : kExitOk;
 }
 
@@ -372,23 +312,23 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
 extern const CommandList kRestoreKeysCommand = {Command(
     run_restore_keys, kJsonFormats,
     {.name = "restore-keys",
-     .arguments = "PREFIX...",
+     .arguments = "KEY...",
      .summary = "Bring deleted and changed keys back",
-     .details = "Gives the keys that start with PREFIX the values that they had at an earlier time:\n"
-                "deleted keys are created again, and changed ones get their old values. Keys that\n"
-                "did not exist then, keys whose lease has ended, and all other keys stay as they are.\n"
+     .details = "Gives each KEY the value that it had at an earlier time: deleted keys are created\n"
+                "again, and changed ones get their old values and leases. A KEY that ends with a slash\n"
+                "stands for all keys below it. Keys that did not exist then, keys whose lease has\n"
+                "ended, and all other keys stay as they are.\n"
                 "\n"
-                "Without --snapshot, the history must not have been compacted since that time. A\n"
-                "restore that failed can safely be repeated. Exits with code 1 if there were no keys,\n"
-                "and with code 2 if other clients have changed some of the keys meanwhile.\n\n"
-                "The restore is not atomic, and --dry-run does not check the write permission. The\n"
-                "wildcards of --glob also match slashes. --snapshot also takes a data directory, a\n"
-                "directory of backups or a remote; with --archive or --at, it needs space for two\n"
-                "copies of the data in TMPDIR.",
+                "A restore that failed can safely be repeated. If an argument matches no key, nothing is\n"
+                "restored, and the exit code is 1. It is 2 if other clients have changed some of the\n"
+                "keys meanwhile.\n\n"
+                "The restore is not atomic, and --dry-run does not check the write permission.\n"
+                "--snapshot also takes a data directory, a directory of backups or a remote; with\n"
+                "--archive or --at, it needs space for two copies of the data in TMPDIR.",
      .options = kRestoreOptions,
      .examples =
          "kvctl restore-keys app/ --at '5 minutes ago' --dry-run\n"
-         "kvctl restore-keys --exact app/a app/b --at 2026-12-17T14:00Z\n"
+         "kvctl restore-keys app/a app/b --at 2026-12-17T14:00Z\n"
          "kvctl restore-keys --glob '/registry/*/shop/*' --at 1h --snapshot backup.snap --archive log\n"
          "kvctl restore-keys app/ --rev 1200 --delete-new",
      .argument_count = ArgumentCount{.min = 1, .max = std::numeric_limits<std::size_t>::max()}})};

@@ -19,6 +19,7 @@
 #include "tools/common/files/spool.h"
 #include "tools/common/process/signals.h"
 #include "tools/kvctl/command.h"
+#include "tools/kvctl/keys/glob.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/keys/txn_parser.h"
 #include "tools/kvctl/output/output.h"
@@ -40,12 +41,27 @@ constexpr std::array kWatchOnlyOptions = {
     count_option("count", "N", "exit after N events (0: never)"),
 };
 /// All options of a single watch.
-constexpr auto kWatchOptions = concat(kKeyRangeOptions, kWatchOnlyOptions, kKeyOptions);
+constexpr auto kWatchOptions =
+    concat(kKeyRangeOptions, std::array{kGlobOption}, kWatchOnlyOptions, kKeyOptions);
 
 struct WatchArguments {
   WatchOptions watch;
   std::int64_t limit = 0;  ///< number of events after which the watch ends; 0: no limit
+  std::optional<Glob> glob;
 };
+
+/// Like Watcher::next(), but only with the events that match `glob`.
+Result<std::optional<etcdserverpb::WatchResponse>> next_match(Watcher& watcher,
+                                                              const std::optional<Glob>& glob,
+                                                              const Until& until) {
+  do {
+    ASSIGN_OR_RETURN(auto response, watcher.next(until));
+    if (!glob || !response || response->events().empty()) return response;
+    glob->filter(*response);
+    if (!response->events().empty()) return response;
+  } while (!until.is_over());
+  return std::nullopt;
+}
 
 /// If the arguments do not contain a key, it is taken from KVCTL_WATCH_KEY or ETCDCTL_WATCH_KEY in the
 /// environment, as with etcdctl.
@@ -79,7 +95,9 @@ Outcome<WatchArguments> parse_watch(const ParsedOptions& options, std::ostream* 
   }
   const bool once = options.is_on("once");
   if (once && options.is_set("count")) return refuse_usage("--once and --count cannot be used together");
-  return WatchArguments{.watch = std::move(watch), .limit = once ? 1 : options.number("count")};
+  TRY_ASSIGN(auto glob, read_glob(options, key_arguments(options)));
+  return WatchArguments{
+      .watch = std::move(watch), .limit = once ? 1 : options.number("count"), .glob = std::move(glob)};
 }
 
 /// The input of a command is kept in memory up to this size.
@@ -115,13 +133,14 @@ struct WatchResult {
 };
 
 /// Prints the responses of a watch, and runs `command` for each event unless it is empty, both with `output`
-/// locked. Ends when `limit` events have been received (0: no limit), `until` is over, or a command fails.
-Outcome<WatchResult> run_watch_loop(const Context& context, Watcher& watcher, std::int64_t limit,
+/// locked. Ends when the limit of events is reached, `until` is over, or a command fails.
+Outcome<WatchResult> run_watch_loop(const Context& context, Watcher& watcher, const WatchArguments& arguments,
                                     const Until& until, const std::vector<std::string>& command,
                                     std::mutex& output) {
+  const std::int64_t limit = arguments.limit;
   WatchResult result;
   while (limit == 0 || result.event_count < limit) {
-    auto next = watcher.next(until);
+    auto next = next_match(watcher, arguments.glob, until);
     if (!next && next.error().code == ErrorCode::kCompacted && context.io.follows_etcd)
       next.error().text.insert(0, "etcdserver: mvcc: required revision has been compacted: ");
     if (!next && context.io.follows_etcd && watcher.cancellation() &&
@@ -191,17 +210,17 @@ class InteractiveSession {
     words.erase(dashes, words.end());
     TRY_ASSIGN(const ParsedOptions parsed, parse_options({kWatchOptions, {}}, words));
     TRY_ASSIGN(WatchArguments wanted, parse_watch(parsed, context_.notices()));
-    auto watcher = std::make_unique<Watcher>(context_.client, std::move(wanted.watch));
+    auto watcher = std::make_unique<Watcher>(context_.client, wanted.watch);
     TRY(watcher->open());  // all later changes are printed
     watchers_.push_back(std::move(watcher));
     threads_.emplace_back(std::bind_front(&InteractiveSession::follow, this), std::ref(*watchers_.back()),
-                          wanted.limit, std::move(command));
+                          std::move(wanted), std::move(command));
     return {};
   }
 
-  void follow(const std::stop_token& stop, Watcher& watcher, std::int64_t limit,
+  void follow(const std::stop_token& stop, Watcher& watcher, const WatchArguments& arguments,
               const std::vector<std::string>& command) {
-    const auto result = run_watch_loop(context_, watcher, limit, {.stop = stop}, command, output_mutex_);
+    const auto result = run_watch_loop(context_, watcher, arguments, {.stop = stop}, command, output_mutex_);
     if (!result) {
       print_error("Error: " + result.error().text);
       exit_ = result.error().exit;
@@ -245,10 +264,12 @@ struct CurrentKeys {
   std::unique_ptr<Spool> lines = std::make_unique<Spool>(kHandlerInputBytesHeld);
 };
 
-Result<CurrentKeys> read_current_keys(Client& client, const KeyRange& range) {
+Result<CurrentKeys> read_current_keys(Client& client, const WatchArguments& arguments) {
   CurrentKeys keys;
-  const auto add = [&keys](const mvccpb::KeyValue& kv) { keys.lines->append(kv_json(kv, {}) + '\n'); };
-  const auto revision = for_each_key(client, {.range = range}, add);
+  const auto add = [&](const mvccpb::KeyValue& kv) {
+    if (!arguments.glob || arguments.glob->matches(kv.key())) keys.lines->append(kv_json(kv, {}) + '\n');
+  };
+  const auto revision = for_each_key(client, {.range = arguments.watch.range}, add);
   if (!revision && revision.error().code == ErrorCode::kCompacted)  // between two pages
     return fail(ErrorCode::kTemporary, revision.error().text);
   ASSIGN_OR_RETURN(keys.revision, revision);
@@ -256,16 +277,17 @@ Result<CurrentKeys> read_current_keys(Client& client, const KeyRange& range) {
 }
 
 /// Waits for a change after `revision`, and for the end of its burst.
-Result<void> await_burst(const Context& context, WatchOptions watch, std::int64_t revision,
+Result<void> await_burst(const Context& context, const WatchArguments& arguments, std::int64_t revision,
                          SteadyTime deadline) {
+  WatchOptions watch = arguments.watch;
   watch.revision = revision + 1;
   Watcher watcher(context.client, watch);
-  auto change = watcher.next({deadline});
+  auto change = next_match(watcher, arguments.glob, {deadline});
   if (change && !*change) return fail(ErrorCode::kTimeout, "no change");
   const auto settle = context.options.milliseconds("settle");
   const SteadyTime latest = SteadyTime::clock::now() + settle * kSettlePeriodsMax;
   while (change && *change && SteadyTime::clock::now() < latest)
-    change = watcher.next({std::min(latest, SteadyTime::clock::now() + settle)});
+    change = next_match(watcher, arguments.glob, {std::min(latest, SteadyTime::clock::now() + settle)});
   // After a compaction, or a restore from a backup, it is not known whether the keys have changed.
   if (change || change.error().code == ErrorCode::kCompacted || is_other_cluster(change.error())) return {};
   return std::unexpected(change.error());
@@ -280,11 +302,11 @@ Outcome<ExitCode> run_on_change(const Context& context, const WatchArguments& ar
     if (context.options.is_set(name)) return refuse_usage("--on-change cannot be used with --" + name);
   }
   Retries retries(context, "watch");
-  const auto read = [&] { return read_current_keys(context.client, arguments.watch.range); };
+  const auto read = [&] { return read_current_keys(context.client, arguments); };
   TRY_ASSIGN(CurrentKeys keys,
              context.options.is_on("keep-going") ? retries.persist(read, {deadline}) : read());
   const auto read_changed = [&]() -> Result<CurrentKeys> {
-    RETURN_IF_ERROR(await_burst(context, arguments.watch, keys.revision, deadline));
+    RETURN_IF_ERROR(await_burst(context, arguments, keys.revision, deadline));
     return retries.persist(read, {deadline});
   };
   for (std::int64_t runs = 1;; ++runs) {
@@ -321,8 +343,8 @@ Outcome<ExitCode> run_watch(Context& context) {
   if (const Until until{deadline, closed.token()}; context.options.is_on("keep-going"))
     TRY(Retries(context, "watch").persist([&] { return watcher.open(until); }, until));
   std::mutex output;
-  TRY_ASSIGN(const WatchResult result,
-             run_watch_loop(context, watcher, limit, {deadline, closed.token()}, context.command, output));
+  TRY_ASSIGN(const WatchResult result, run_watch_loop(context, watcher, arguments, {deadline, closed.token()},
+                                                      context.command, output));
   if (result.exit != 0) return static_cast<ExitCode>(result.exit);
   if (limit != 0 && result.event_count >= limit) return kExitOk;
   if (closed.token().stop_requested()) raise(SIGPIPE);

@@ -11,8 +11,13 @@ namespace tools {
 LineReader::Next LineReader::next(std::string& line) try {
   const bool continues = std::exchange(is_cut_, false);
   if (!continues) ++number_;
+  const int first = in_.rdbuf()->sgetc();
+  if (first == EOF && !continues) {  // a terminal reports the end only once
+    line.clear();
+    return in_.bad() ? Next::kFailed : Next::kEnd;
+  }
   // UTF-8 has neither 0xfe nor 0xff.
-  if (!continues && mark_.empty() && in_.rdbuf()->sgetc() >= 0xfe) {
+  if (!continues && mark_.empty() && first >= 0xfe) {
     mark_.resize(2);
     in_.rdbuf()->sgetn(mark_.data(), 2);
     if (number_ > 1 || (mark_ != "\xff\xfe" && mark_ != "\xfe\xff")) {

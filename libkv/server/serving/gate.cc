@@ -55,8 +55,9 @@ void ServingGate::listen(Listener listener) {
 /// A short time is best for a client that has a better endpoint. The others need a longer one:
 ///   - A hundred attempts of 100 ms would be used up in 15 seconds. So the time is a twelfth of the outage so
 ///     far, with which they last for about six minutes. A large call is held longer, so that it is not sent
-///     at more than 1 MB/s. But the attempts need not outlast the deadline: a call with a timeout of 5 s is
-///     never held for much more than 200 ms. The time stays below the request timeout, at which a read fails.
+///     at more than 1 MB/s. But the attempts need not outlast the deadline: the time is at most a 24th of
+///     what is left, and does not grow if that is less than the request timeout. It also stays below the
+///     request timeout, at which a read fails.
 ///   - Endless attempts only have to be cheap.
 ///   - Two attempts must together last as long as the call would wait at a member of etcd.
 ServingGate::Clock::duration ServingGate::holding_time(const CallAttempt& attempt,
@@ -66,6 +67,7 @@ ServingGate::Clock::duration ServingGate::holding_time(const CallAttempt& attemp
     case CallAttempt::Retries::kUntilServed:
       break;
     case CallAttempt::Retries::kHundred: {
+      if (attempt.deadline && *attempt.deadline - now < options_.request_timeout) break;
       Clock::duration longest = options_.request_timeout * 9 / 10;
       if (attempt.deadline) longest = std::min(longest, (*attempt.deadline - now) / kDeadlineParts);
       return std::min(longest, grown + (static_cast<std::int64_t>(attempt.bytes) * kHoldPerByte));
@@ -180,7 +182,7 @@ void ServingGate::release_held(Clock::time_point now, Actions& actions) {
 /// Open watches sit out an election that takes a little longer, because moving them costs a login each.
 void ServingGate::end_waits(Clock::time_point now, Actions& actions) {
   const Obstacle obstacle = verdict().obstacle;
-  const bool moves_watches = now - served_at_ >= timeout_ * 3 / 4;
+  const bool moves_watches = now - served_at_ >= timeout_ / 2;
   std::erase_if(waiting_, [&](const Waiting& one) {
     if (one.wait.expired()) return true;
     if (now < one.call.due || (one.need == Need::kLeader && !is_cut_off(obstacle)) ||

@@ -306,7 +306,8 @@ TEST_F(Gate, TheAttemptsOfACallLastAlmostUntilItsDeadline) {
 TEST_F(Gate, OnlyCallsThatCouldRunOutOfAttemptsAreHeldLongInALongOutage) {
   cut_off();
   run(10min);
-  EXPECT_LE(held_for({.deadline = seen_.now + 5s}), 270ms);
+  EXPECT_LE(held_for({.deadline = seen_.now + 5s}), 160ms);
+  EXPECT_LE(held_for({.deadline = seen_.now + 24s}), 1060ms);
   EXPECT_LE(held_for({.retries = kUntilServed}), 160ms);
   EXPECT_LE(held_for({.retries = kEndless}), 560ms);
 }
@@ -345,9 +346,9 @@ TEST_F(Gate, AWatchThatRequiresALeaderMovesAndGetsItsErrorOnlyWhenThatIsDue) {
   const auto lost_at = seen_.now;
   const auto watch = wait_for(Need::kEvents, stream);
   seen_.has_leader = false;
-  run(700ms);
+  run(450ms);
   EXPECT_EQ(refused_, 0) << "it sits out an election";
-  run(400ms);
+  run(100ms);
   EXPECT_EQ(refused_, 1);
   while (begun_ == 0 && refused_ < 100) held_for(stream);
   EXPECT_EQ(seen_.now - lost_at, 4s);

@@ -24,7 +24,7 @@ from cluster import Cluster
 from lossy_proxy import LossyProxy
 from waiting import wait_until
 
-UNKNOWN, CANT_CREATE = 3, 73
+UNKNOWN, CANT_CREATE, TEMPORARY = 3, 73, 75
 SEEDS = range(int(os.environ.get("KVD_SEEDS", "3")))
 PATIENCE = 60 * testenv.time_scale()
 PIECES = (*"'\"\\$`#= \t\n\r~!*;&\x01\x7fa\u00e4\u20ac\u00a0\U0001f600", "\r\n", "\\\n", "\\n",
@@ -136,8 +136,9 @@ class Apply(FilesTestCase):
         self.store({b"same": b"1", b"changed": b"old\n", b"surplus": b"1"})
         before = self.stored("mod_revision")
         self.assertEqual(self.apply("--dry-run", "--prune", code=NO).decode().splitlines(),
-                         ["~ changed", "  @ line 1", "  - old", "  + new", "+ sub/added", "  + ", "- surplus", "  - 1"])
+                         ["~ changed", "  @ line 1", "  - old", "  + new", "+ sub/added", "  + ", "- surplus"])
         self.assertEqual([one["key"] for one in json.loads(self.apply("--dry-run", "-w", "json", code=NO))], ["changed", "sub/added"])
+        self.assertEqual(json.loads(self.apply("--dry-run", "--prune", "-w", "json", code=NO))[-1], {"change": "removed", "key": "surplus"})
         self.assertEqual(self.stored("mod_revision"), before)
         done = json.loads(self.apply("-w", "json"))
         self.assertEqual([done[name] for name in ("created", "changed", "deleted", "kept")], [1, 1, 0, 1])
@@ -178,6 +179,16 @@ class Apply(FilesTestCase):
                              (USAGE, f"--from-prefix={self.prefix}", self.prefix + "sub/")):
             self.kvctl("apply", "--prune", *words, code=code)
         self.assertEqual(self.stored(), {b"a": b"1"})
+
+    def test_an_empty_variable_before_the_slash_changes_nothing(self):
+        write_tree(self.source, {b"b": b"1"})
+        self.kvctl("put", "/kept", "1")
+        for words in (("apply", self.source, "/", "--prune"), ("apply", self.source, self.prefix + "/"), ("del", "--prefix", "/"),
+                      ("del", "--glob", "/*"), ("restore-keys", "--rev=1", "/"), ("consume", "/", "--", "true")):
+            self.kvctl(*words, code=USAGE)
+            self.assertRegex(self.stderr, "add --all|add --prefix")
+        self.kvctl("apply", self.source, "/", "--all")
+        self.assertEqual(self.kvctl("del", "--prefix", "/", "--all"), b"2\n")
 
     def test_skipped_files_keep_their_keys(self):
         write_tree(self.source, {b"a": b"1", b".env": b"new", b"sub/.d/x": b"new", b".git/config": b"token"})
@@ -318,7 +329,7 @@ class Directories(FilesTestCase):
         self.store({b"sub/new": b"1"})
         self.kvctl(*env)
         self.export("dir")
-        self.assertEqual((list(map(access, paths)), access(self.out / "sub/new")[0]), (before, 0o600))
+        self.assertEqual((list(map(access, paths)), access(self.out / "sub/new")), (before, (0o600, *before[0][1:])))
         self.assertEqual(len(os.listdir(self.out)), 4)
         (self.out / "sub").chmod(0o700)
 
@@ -327,7 +338,7 @@ class Directories(FilesTestCase):
         for kind in ("env", "dir"):
             self.out = self.home / kind
             with self.held(b"held-value", "export", self.prefix, "--format", kind, "--to", self.out):
-                self.export(kind, code=CANT_CREATE)
+                self.export(kind, code=TEMPORARY)
             self.assertEqual(self.code, OK, self.stderr)
 
     def test_slips_are_refused(self):

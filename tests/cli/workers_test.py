@@ -41,7 +41,7 @@ class Consume(WorkersTestCase):
         self.add("share/", "s1", "s2")
         first = self.start("consume", "share/", "--ttl=600", *GATED)
         first.wait_for(b"s1")
-        second = self.start("consume", "share", "--ttl=600", *GATED)
+        second = self.start("consume", "share", "--prefix", "--ttl=600", *GATED)
         second.wait_for(b"s2")
         self.assertEqual(self.kvctl("consume", "share/", "--wait=200ms", *ECHO, code=TIMEOUT), b"")
         self.add("go/", "s2")
@@ -165,7 +165,7 @@ class Slips(WorkersTestCase):
         for line in ("lock '' -- true", "elect '' me -- true", "elect e '' -- true", "register k '' -- true", "register k/ v -- true",
                      "lock l --", "elect e me --", "register k v --", "rollout run r -- ''", "consume q/ -- ''", "lease run -- ''",
                      "register k two words -- true", "elect e two words -- true", "rollout run two words -- true",
-                     "lock two words -- true", "consume q/ r/ -- true",
+                     "lock two words -- true", "consume q/ r/ -- true", "consume q -- true", "consume q/ --failed bad -- false",
                      "register k v --check= -- true", "register k v --check-timeout=1s -- true",
                      "register k v --check=true --check-interval=0 -- true"):
             self.shell(f"kvctl {line}", code=USAGE)
@@ -191,6 +191,11 @@ class Users(WorkersTestCase):
     def test_a_worker_needs_no_permission_outside_of_its_prefix(self):
         self.kvctl("put", "own/jobs/1", "a", "--user=worker:w")
         self.assertEqual(self.kvctl("consume", "own/jobs/", "--ttl=600", "--user=worker:w", *ECHO), b"a\n")
+
+    def test_a_refusal_names_the_prefix_for_failed_jobs_too(self):
+        self.kvctl("put", "own/failing/1", "a", "--user=worker:w")
+        self.kvctl("consume", "own/failing/", "--failed=other/", "--ttl=600", "--user=worker:w", "--", "false", code=77)
+        self.assertIn('prefix "own/failing/", or prefix "other/"', self.stderr)
 
     def test_a_service_with_a_check_does_not_start_if_its_key_is_refused(self):
         self.assertEqual(self.kvctl("register", "other", "up", "--check=false", "--user=worker:w", *ECHO, code=NO_PERMISSION), b"")

@@ -369,6 +369,11 @@ void name_denied_request(const CommandSpec& command, const Context& context, Fai
           "keys " + raft::joined(parsed.arguments(), ", ", [](const std::string& one) { return quote(one); });
     hint_at_narrow_permission(context, key);
   }
+  if (command.name == "apply" && !parsed.arguments().empty())
+    facts.push_back("prefix " + quote(parsed.arguments().back()));
+  for (const char* const name : {"failed", "from-prefix"}) {
+    if (parsed.exists(name) && parsed.is_set(name)) facts.push_back("or prefix " + quote(parsed.text(name)));
+  }
   if (!facts.empty()) failure.text.insert(at + kDenied.size(), " (" + raft::joined(facts, ", ") + ")");
 }
 

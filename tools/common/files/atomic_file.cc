@@ -122,7 +122,7 @@ Outcome<void> AtomicFile::open_partial() {
   // The lock is held until the file has been renamed.
   if (!lock_.take(partial)) {
     if (errno != EWOULDBLOCK) return refuse_errno(kExitCantCreate, name_);
-    return refuse(kExitCantCreate, partial + ": another process is writing it");
+    return refuse(kExitTemporary, partial + ": another process is writing it");
   }
   fd_ = lock_.fd();
   partial_ = partial;

@@ -11,15 +11,16 @@
 namespace tools {
 namespace {
 
-std::string change_json(const MaybeKey& before, const MaybeKey& after, bool decode) {
+std::string change_json(const MaybeKey& before, const MaybeKey& after, const KeyDiffOptions& options) {
   JsonWriter json;
   json.begin_object();
   json.key("change").string(!before ? "added" : !after ? "removed" : "changed");
   json.member("key", before ? before->key : after->key);
+  if (!after && !options.removed_values) return json.end_object().take();
   if (before) json.member("before", before->value);
   if (after) json.member("after", after->value);
-  if (decode && before) write_decoded(json, before->value, "before_decoded");
-  if (decode && after) write_decoded(json, after->value, "after_decoded");
+  if (options.decode && before) write_decoded(json, before->value, "before_decoded");
+  if (options.decode && after) write_decoded(json, after->value, "after_decoded");
   return json.end_object().take();
 }
 
@@ -69,9 +70,9 @@ void print_change(std::ostream& out, const KeyDiffOptions& options, const MaybeK
                   const MaybeKey& after) {
   const std::string& key = before ? before->key : after->key;
   if (options.format == Format::kJsonl)
-    return JsonList(out, options.format).add(change_json(before, after, options.decode));
+    return JsonList(out, options.format).add(change_json(before, after, options));
   print_marked(out, !before ? "+ " : !after ? "- " : "~ ", key);
-  if (!options.values) return;
+  if (!options.values || (!after && !options.removed_values)) return;
   const auto shown = [&options](const MaybeKey& side) -> std::optional<std::string> {
     if (!side) return std::nullopt;
     return (options.decode ? kubernetes_json(side->value) : std::nullopt).value_or(side->value);
@@ -121,7 +122,7 @@ Outcome<bool> print_key_diff(std::ostream& out, const KeyDiffOptions& options, c
     TRY_ASSIGN(const bool is_shown, filter ? filter(before, after) : Outcome<bool>(true));
     if (!is_shown) return {};
     if (options.format == Format::kJson) {
-      list.add(change_json(before, after, options.decode));
+      list.add(change_json(before, after, options));
     } else {
       print_change(out, options, before, after);
     }

@@ -39,6 +39,7 @@ struct KeyDiffOptions {
   Format format = Format::kSimple;  ///< kSimple, or kJsonl with the values
   bool values = false;              ///< kSimple: also print the values; of text, the lines that differ
   bool decode = false;              ///< print objects of Kubernetes as JSON
+  bool removed_values = true;       ///< otherwise only the names of removed keys are printed
 };
 
 /// Prints one difference.

@@ -12,6 +12,7 @@
 #include "tools/kvctl/files/env_file.h"
 #include "tools/kvctl/files/export_files.h"
 #include "tools/kvctl/files/layout.h"
+#include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/output/output.h"
 #include "tools/kvctl/transfer/key_restorer.h"
 
@@ -23,7 +24,9 @@ constexpr std::array kApplyOptions = {
                   "the source is a directory (dir) or a file of variables (env)", "dir"),
     text_option("from-prefix", "PREFIX", "the source is the keys below this prefix"),
     OptionSpec{.name = "prune", .help = "also delete the keys that the source lacks"},
-    OptionSpec{.name = "dry-run", .help = "only print the changes; exit with code 1 if there are any"},
+    OptionSpec{.name = "dry-run",
+               .help = "only print the changed keys and lines; exit with code 1 if there are any"},
+    OptionSpec{.name = "all", .help = "allow a PREFIX that is / or ends with //"},
     OptionSpec{.name = "hidden", .help = "also read files and directories whose names begin with a dot"},
     OptionSpec{.name = "follow-links", .help = "also follow symbolic links that lead out of DIR"},
 };
@@ -34,6 +37,9 @@ Outcome<void> check_apply_arguments(const ParsedOptions& options) {
     return refuse_usage("specify one source, which is DIR, FILE or --from-prefix, and then PREFIX");
   const std::string& prefix = options.arguments().back();
   TRY(check_directory_prefix(prefix));
+  TRY(check_is_not_root(prefix_range(prefix), options));
+  if (prefix.ends_with("//") && !options.is_on("all"))
+    return refuse_usage("the prefix ends with two slashes, as after an empty variable; add --all to confirm");
   if ((has_prefix || options.text("format") != "dir") &&
       (options.is_on("hidden") || options.is_on("follow-links")))
     return refuse_usage("--hidden and --follow-links apply only to a directory");
@@ -170,8 +176,10 @@ Outcome<RangeState> plan_changes(const Context& context, KeyRestorer& writer, st
       cluster_sequence(context.client, {.range = target.range, .revision = target.revision}, prefix.size());
   ApplyPlan plan(context, source, writer);
   if (options.is_on("dry-run")) {
-    const KeyDiffOptions shown{
-        .format = context.settings.format, .values = true, .decode = context.settings.decode};
+    const KeyDiffOptions shown{.format = context.settings.format,
+                               .values = true,
+                               .decode = context.settings.decode,
+                               .removed_values = false};
     TRY(print_key_diff(context.io.out, shown, current, source.keys, std::bind_front(&ApplyPlan::add, &plan)));
   } else {
     TRY(for_each_difference(current, source.keys, [&plan](MaybeKey before, MaybeKey after) -> Outcome<void> {

@@ -81,7 +81,7 @@ struct FileListing {
   }
 };
 
-Outcome<std::string> read_value_file(const std::string& path) {
+Outcome<std::string> read_source_file(const std::string& path) {
   const Descriptor file(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
   struct stat status{};
   if (!file || ::fstat(*file, &status) != 0) return refuse_errno(kExitNoInput, printable(path));
@@ -107,7 +107,7 @@ Outcome<SourceKeys> read_key_directory(const std::string& directory, DirectoryOp
       return refuse(kExitTemporary, printable(root.string()) + ": was updated while it was read; try again");
     }
     auto file = files.extract(files.begin());
-    TRY_ASSIGN(std::string value, read_value_file(file.mapped()));
+    TRY_ASSIGN(std::string value, read_source_file(file.mapped()));
     return KeyState{.key = std::move(file.key()), .value = std::move(value)};
   };
   return source;

@@ -59,7 +59,7 @@ Outcome<void> DirectoryWriter::open() {
   if (is_new_ || errno == EEXIST) root_fd_.reset(::open(root_.c_str(), kOpenDirectory));
   if (!root_fd_) return refuse_errno(kExitCantCreate, root_.string());
   if (::flock(*root_fd_, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
-    return refuse(kExitCantCreate, root_.string() + ": another process is writing it");
+    return refuse(kExitTemporary, root_.string() + ": another process is writing it");
   TRY(check_has_no_other_files());
   is_ours_ = true;
   remove_unused();
@@ -146,6 +146,10 @@ Outcome<void> DirectoryWriter::write_file(const std::string& name, std::string_v
 }
 
 Outcome<void> DirectoryWriter::seal(Descriptor& file, const std::string& name) {
+  // What root adds belongs to the owner of the directory, who could not read a private file otherwise.
+  if (struct stat owner{}; ::geteuid() == 0 && ::fstat(*root_fd_, &owner) == 0 && owner.st_uid != 0 &&
+                           ::fchown(*file, owner.st_uid, owner.st_gid) != 0)
+    return failed(name);
   TRY(copy_access(root_.string() + '/' + kDataLink + '/' + name, *file));
   if ((++sealed_ <= kSingleSyncsMax && ::fsync(*file) != 0) || !file.reset()) return failed(name);
   return {};

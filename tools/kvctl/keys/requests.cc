@@ -154,6 +154,14 @@ bool has_revision_filter(const RangeRequest& request) {
          request.min_mod_revision() != 0 || request.max_mod_revision() != 0;
 }
 
+Outcome<void> check_is_not_root(const KeyRange& range, const ParsedOptions& options) {
+  const KeyRange root = prefix_range("/");
+  if (range.key != root.key || range.range_end != root.range_end || options.is_on("all")) return {};
+  return refuse_usage(
+      "the prefix is only a slash, as after an empty variable, and covers all keys that begin with one; add "
+      "--all to confirm");
+}
+
 Outcome<etcdserverpb::DeleteRangeRequest> delete_request(const ParsedOptions& options) {
   TRY_ASSIGN(KeyRange range, key_range(options, options.arguments()));
   if (covers_all_keys(range) && !options.is_on("all")) {
@@ -162,6 +170,7 @@ Outcome<etcdserverpb::DeleteRangeRequest> delete_request(const ParsedOptions& op
                               "add --all to confirm"
                             : "this would delete all keys in the store; add --all to confirm");
   }
+  TRY(check_is_not_root(range, options));
   auto request = remove_op(std::move(range)).request_delete_range();
   request.set_prev_kv(options.is_on("prev-kv"));
   return request;

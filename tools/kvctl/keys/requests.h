@@ -49,7 +49,7 @@ inline constexpr std::array kPutOptions = {
 
 inline constexpr std::array kDeleteOptions = {
     OptionSpec{.name = "prev-kv", .help = "also print the deleted keys and values"},
-    OptionSpec{.name = "all", .help = "confirm that all keys in the store are to be deleted"},
+    OptionSpec{.name = "all", .help = "confirm that all keys, or all below /, are to be deleted"},
     OptionSpec{.name = "range", .help = "delete the keys from KEY up to, but not including, RANGE_END"},
 };
 
@@ -87,6 +87,9 @@ Outcome<std::string> read_key(const ParsedOptions& options, const std::string& a
 
 /// Create the requests of get and del from their options and arguments. Fail with kExitUsage.
 Outcome<etcdserverpb::RangeRequest> range_request(const ParsedOptions& options);
+/// Refuses to change all keys that begin with a slash, as "$UNSET/" would, unless --all is given.
+Outcome<void> check_is_not_root(const KeyRange& range, const ParsedOptions& options);
+
 Outcome<etcdserverpb::DeleteRangeRequest> delete_request(const ParsedOptions& options);
 
 /// Whether the request has a filter on revisions. Servers ignore these when they count.

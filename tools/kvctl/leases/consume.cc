@@ -295,6 +295,7 @@ class QueueWorker {
 
 constexpr std::array kConsumeOptions = {
     text_option("failed", "PREFIX", "if COMMAND fails, move the key below this prefix and go on"),
+    OptionSpec{.name = "prefix", .help = "allow prefixes that are no name followed by a slash"},
     OptionSpec{.name = "stdin", .help = "pass the value on standard input instead of as an argument"},
     OptionSpec{.name = "follow", .help = "wait for new jobs when none is left"},
     duration_option("wait", "exit with code 124 if no job can be taken for this long"),
@@ -309,6 +310,12 @@ Outcome<ExitCode> run_consume(Context& context) {
     return refuse_usage("COMMAND is missing; usage: kvctl consume PREFIX -- COMMAND [ARG...]");
   if (context.options.is_set("failed") && (failed.starts_with(prefix) || prefix.starts_with(failed)))
     return refuse_usage("--failed must not be empty or overlap with PREFIX");
+  for (const std::string& one : {prefix, failed}) {
+    if (one.empty() || (one.ends_with('/') && one != "/") || context.options.is_on("prefix")) continue;
+    return refuse_usage(quote(one) +
+                        " could cover the keys of others; write a name and a slash, such as jobs/, or add "
+                        "--prefix to take it as it is");
+  }
   for (const char* const variable : {"KV_LOCK_KEY", "KV_ELECTION_KEY"}) {
     if (process_environment(variable).value_or("").starts_with(prefix))
       return refuse_usage(

@@ -120,8 +120,9 @@ extern const CommandList kExportCommand = {Command(
                 "lease has ended, it has \"lease_ended\" instead.\n\n"
                 "With --format dir or env, PREFIX must end with a slash, and is left out of the names.\n"
                 "The result appears in one step, also after a crash. What it replaces keeps its owner\n"
-                "and mode; new files are private. Nothing changes if there is no key (exit code 1), or\n"
-                "if one cannot be a file or a variable (65). kvctl apply reads both formats.\n\n"
+                "and mode. New files are private, in DIR to its owner. Nothing changes if there is no key\n"
+                "(exit code 1), or if one cannot be a file or a variable (65). kvctl apply reads both\n"
+                "formats.\n\n"
                 "DIR must be new, empty or an earlier export. As in a ConfigMap of Kubernetes, its\n"
                 "names are links that lead through the hidden link ..data. To read several files of\n"
                 "one revision, resolve that link once.",

@@ -90,7 +90,7 @@ constexpr std::array kRestoreOptions = {
     OptionSpec{.name = "permanent", .help = "restore keys whose lease has ended without a lease"},
     OptionSpec{.name = "delete-new", .help = "also delete the keys that did not exist then"},
     OptionSpec{.name = "if-absent", .help = "only bring deleted keys back; do not change existing ones"},
-    OptionSpec{.name = "all", .help = "allow an empty KEY, or a pattern that begins with a wildcard"},
+    OptionSpec{.name = "all", .help = "allow an empty KEY, /, or a pattern that begins with a wildcard"},
     OptionSpec{.name = "dry-run", .help = "only print what would be changed"},
 };
 
@@ -123,6 +123,7 @@ Outcome<KeySelection> read_selection(const ParsedOptions& options) {
     if (key.empty() && chosen == "exact") return refuse_usage("KEY is empty");
     if ((key.empty() || covers_all_keys(one.range)) && !options.is_on("all") && !options.is_on("dry-run"))
       return refuse_usage(quote(key) + " would apply to all keys in the store; add --all to confirm");
+    if (!options.is_on("dry-run")) TRY(check_is_not_root(one.range, options));
     if (chosen == "range" || chosen == "from-key") break;
   }
   std::ranges::sort(selection, {}, [](const SelectedRange& one) {

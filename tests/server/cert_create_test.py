@@ -243,6 +243,28 @@ class CertCreate(unittest.TestCase):
         settings.write_text(settings.read_text().replace(line, ""))
         self.assertIn(line, self.kvctl("cert", "create", "--client=bob", f"--output-dir={self.certs}").stdout)
 
+    def test_the_names_of_load_balancers_add_up(self):
+        def hosts(name: str, *options: str) -> set:
+            done = self.kvctl("cert", "create", f"--initial-cluster={name}=https://n.x:2380", f"--output-dir={self.certs}", *options)
+            self.assertEqual(done.returncode, 0, done.stderr)
+            text = subprocess.check_output(["openssl", "x509", "-noout", "-text", "-in", self.certs / name / "member.crt"], text=True)
+            return set(re.findall(r"DNS:([\w*.]+\.x)", text)) - {"n.x"}
+
+        self.assertEqual(hosts("n1", "--load-balancer=a.x", "--load-balancer=b.x,*.c.x,10.0.0.255,::1"), {"a.x", "b.x", "*.c.x"})
+        self.assertEqual(hosts("n2", "--load-balancer=d.x", "--client=alice", "--client=bob"), {"a.x", "b.x", "*.c.x", "d.x"})
+        self.assertEqual(len(list(self.certs.glob("client-*"))), 2)
+        saved = self.certs / ".load-balancer"
+        saved.write_text(saved.read_text().replace("a.x\n", ""))
+        self.assertEqual(hosts("n3"), {"b.x", "*.c.x", "d.x"})
+
+    def test_invalid_hosts_are_refused(self):
+        for host in ("10.0.0.256", "10.0.0", "a..x", "a.x.", "a.x,", "a.*.x", "*", "a.x:2379", ""):
+            done = self.kvctl("cert", "create", "--initial-cluster=n1=https://10.0.0.1:2380", f"--output-dir={self.certs}",
+                              f"--load-balancer={host}")
+            self.assertEqual(done.returncode, USAGE, host)
+        self.create("n1=https://10.0.0.256:2380", code=USAGE)
+        self.assertFalse(self.certs.exists())
+
     def test_invalid_lists_are_refused(self):
         for members in ("", "n1", "n1=http://10.0.0.1:2380", "../n1=https://10.0.0.1:2380", "client=https://10.0.0.1:2380"):
             self.assertIn("--initial-cluster", self.create(members, code=USAGE))

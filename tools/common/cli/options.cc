@@ -150,6 +150,10 @@ Outcome<void> set(const OptionSpec& spec, Setting setting, const OptionTables& t
                           resolved.kind == ValueKind::kChoice ? EtcdExit::kBadFeature : EtcdExit::kError});
   }
   if (resolved.kind == ValueKind::kChoice) setting.value = find_choice(setting.value, resolved.choices);
+  // An option that the help shows as --name ITEM,... can be repeated, and its lists add up.
+  if (const auto earlier = settings.find(resolved.name);
+      earlier != settings.end() && resolved.placeholder.ends_with(",..."))
+    setting.value = earlier->second.value + "," + setting.value;
   settings.insert_or_assign(std::string(resolved.name), std::move(setting));
   return {};
 }

@@ -30,8 +30,8 @@ namespace fs = std::filesystem;
 
 constexpr std::array kCreateOptions = {
     text_option("initial-cluster", "LIST", "the members and their peer URLs, as for kvd"),
-    text_option("client", "LIST", "also create certificates for the users with these names"),
-    text_option("load-balancer", "LIST", "further host names or IP addresses for all members"),
+    text_option("client", "NAME,...", "also create certificates for the users with these names"),
+    text_option("load-balancer", "HOST,...", "further host names or IP addresses for all members"),
     text_option("output-dir", "DIR", "directory for the files", "certs"),
     measured_option("days", Measure::kDays, "validity of the certificates", "3650"),
 };
@@ -195,6 +195,14 @@ std::string configuration(const CertifiedMember& member, const std::string& init
   return text;
 }
 
+/// Whether `host` is written like an IP address, but is none. The last label of a DNS name is never a number.
+bool is_invalid_address(const std::string& host) {
+  const bool is_v6 = host.contains(':');
+  if (!is_v6 && host.find_first_not_of("0123456789", host.rfind('.') + 1) != std::string::npos) return false;
+  in6_addr address{};
+  return ::inet_pton(is_v6 ? AF_INET6 : AF_INET, host.c_str(), &address) != 1;
+}
+
 Outcome<std::vector<CertifiedMember>> read_members(const std::string& list) {
   if (list.empty()) return std::vector<CertifiedMember>();
   const auto cluster = parse_initial_cluster(list);
@@ -211,6 +219,8 @@ Outcome<std::vector<CertifiedMember>> read_members(const std::string& list) {
     for (const std::string& text : urls) {
       const Url url = *parse_url(text);
       if (!url.has_tls()) return refuse_usage("--initial-cluster: " + text + " must begin with https://");
+      if (url.host.find_first_not_of("0123456789.") == std::string::npos && is_invalid_address(url.host))
+        return refuse_usage("--initial-cluster: " + url.host + " is not an IP address");
       member.peer_urls.push_back(url);
     }
   }
@@ -311,21 +321,32 @@ Outcome<std::set<std::string>> read_users(const std::string& list,
   return users;
 }
 
-/// Returns the list of --load-balancer, or else the one that an earlier call has saved in `directory`.
-Outcome<std::string> read_balancers(const ParsedOptions& options, const fs::path& directory) {
-  if (!options.is_set("load-balancer")) {
-    const std::string saved = read_text_file(directory / kBalancerFile).value_or("");
-    return saved.substr(0, saved.find('\n'));
-  }
-  const std::string list = options.text("load-balancer");
-  const auto is_host = [](std::string_view host) {
-    const std::string name = raft::lower_case(std::string(host));
-    if (in6_addr address{}; name.contains(':')) return ::inet_pton(AF_INET6, name.c_str(), &address) == 1;
-    return !name.empty() &&
-           name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-_*") == std::string::npos;
+bool is_host(const std::string& host) {
+  if (is_invalid_address(host)) return false;
+  const auto is_label = [](std::string_view label) {
+    return !label.empty() && !label.starts_with('-') && !label.ends_with('-') &&
+           label.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") == std::string_view::npos;
   };
-  if (!list.empty() && std::ranges::all_of(raft::split_list(list, ','), is_host)) return list;
-  return refuse_usage("--load-balancer: must be host names or IP addresses, without scheme and port");
+  const std::string name = host.starts_with("*.") ? host.substr(2) : host;
+  return host.contains(':') || std::ranges::all_of(raft::split_list(name, '.'), is_label);
+}
+
+/// Returns the hosts of --load-balancer, and those that earlier calls have saved in `directory`.
+Outcome<std::set<std::string>> read_balancers(const ParsedOptions& options, const fs::path& directory) {
+  std::set<std::string> hosts;
+  const std::string saved = read_text_file(directory / kBalancerFile).value_or("");
+  for (const std::string_view host : raft::split_list(saved, '\n')) {
+    if (!host.empty()) hosts.emplace(host);
+  }
+  if (!options.is_set("load-balancer")) return hosts;
+  const std::string list = raft::lower_case(options.text("load-balancer"));
+  if (list.empty()) return refuse_usage("--load-balancer must not be empty");
+  for (const std::string_view host : raft::split_list(list, ',')) {
+    if (!is_host(*hosts.emplace(host).first))
+      return refuse_usage("--load-balancer: " + quote(host) +
+                          " must be a host name or an IP address, without scheme and port");
+  }
+  return hosts;
 }
 
 /// `ending` follows each command that changes the cluster.
@@ -408,7 +429,7 @@ Outcome<ExitCode> run_create(Context& context) {
     if (std::ranges::count(members, name, &CertifiedMember::name) == 0) cluster.push_back(member);
   }
 
-  TRY_ASSIGN(const std::string balancers, read_balancers(context.options, directory));
+  TRY_ASSIGN(const auto balancers, read_balancers(context.options, directory));
   const bool sets_balancers = context.options.is_set("load-balancer");
   std::vector<Identity> identities;
   const std::uint64_t id = context.settings.expected_cluster;
@@ -419,10 +440,7 @@ Outcome<ExitCode> run_create(Context& context) {
         directory / member.name, "member",
         raft::CertificateSubject{.common_name = member.name, .hosts = member.hosts()});
     const bool is_kept = fs::exists(identity.directory, error);
-    if (!balancers.empty() && (sets_balancers || !is_kept)) {
-      for (const std::string_view host : raft::split_list(balancers, ','))
-        identity.subject.hosts.emplace_back(host);
-    }
+    if (sets_balancers || !is_kept) std::ranges::copy(balancers, std::back_inserter(identity.subject.hosts));
     if (is_kept) continue;
     const std::string urls = comma_list(texts(member.peer_urls));
     const bool is_renewal =
@@ -460,7 +478,7 @@ Outcome<ExitCode> run_create(Context& context) {
   }
   if (sets_balancers) {
     fs::remove(directory / kBalancerFile, error);
-    TRY(create_file(directory / kBalancerFile, balancers + "\n"));
+    TRY(create_file(directory / kBalancerFile, raft::joined(balancers, "\n") + "\n"));
   }
   const std::string endpoints =
       raft::joined(cluster, ",", [](const auto& member) { return member.client_url().text(); });
@@ -499,7 +517,8 @@ extern const CommandList kCertCreateCommand = {
                         "\n"
                         "If DIR has a CA already, only what is missing is created: for members that\n"
                         "join, for users, or for a member whose directory was moved away to renew it.\n"
-                        "DIR remembers --load-balancer for these calls.",
+                        "The hosts of --load-balancer add up over all calls. To drop one from new\n"
+                        "certificates, delete its line in DIR/.load-balancer.",
              .options = kCreateOptions,
              .examples = "kvctl cert create \\\n"
                          "  --initial-cluster n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380",

@@ -533,13 +533,71 @@ class Log(unittest.TestCase):
         until = self.entries("--until", found[0]["time"])
         self.assertIn(found[0], until)
         self.assertEqual(until[-1]["time"], found[0]["time"])  # the next entry may have the same time
-        self.assertEqual(self.kvwal("grep", "txn", directory, "--type", "txn").count("txn/x"), 4)
+        self.assertEqual(self.kvwal("grep", "txn", directory, "--type", "txn").count("txn/x"), 6)
         self.assertRegex(self.kvwal("grep", "cfg/x", directory), r'put key="cfg/x" .* value="found" -> revision \d+\n')
         self.kvwal("grep", "nowhere", directory, code=NO)
         self.kvwal("dump", directory, "--type", "putt", code=USAGE)
         statistics = json.loads(self.kvwal("stat", directory, "--prefix", "txn/", "-w", "jsonl"))
         self.assertEqual((statistics["entries"], statistics["keys"][0]["key"]), (3, "txn/x"))
         self.assertIn('"txn/"', self.kvwal("stat", directory))
+
+    def kvctl(self, *words: str, text: str = "", code: int = OK) -> str:
+        done = subprocess.run([testenv.binary("kvctl"), *words], input=text, capture_output=True, text=True, check=False,
+                              env=testenv.environment(KVCTL_ENDPOINTS=self.server.endpoint))
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done.stdout
+
+    def test_a_key_selects_the_transactions_that_write_it(self):
+        files, directory = self.cluster.directory / "files", str(self.server.data_dir)
+        files.mkdir()
+        for n in range(300):  # more than fit in one transaction, so they are nested
+            (files / f"{n:03}").write_text(f"first {n}")
+        self.kvctl("apply", str(files), "w/")
+        (files / "000").write_text("second")
+        (files / "001").unlink()
+        self.kvctl("apply", str(files), "w/", "--prune")
+        self.kvctl("txn", text='version("w/299") = "1"\n\nput other 1\n\nput w/299 untaken\n\n')
+        self.kvctl("del", "w/00", "--prefix")
+        self.server.terminate()
+        first, second, third, _ = self.entries("--tail", "4", "--type", "txn", "--type", "delete")
+
+        self.assertEqual(self.entries("--key", "w/299"), [first])
+        self.assertEqual(self.entries("--key", "w/299", "--type", "put"), [first])
+        self.assertEqual(self.entries("--key", "w/299", "--type", "txn"), [first, second, third])
+        self.assertEqual(self.entries("--key", "w/000", "--type", "put"), [first, second])
+        self.assertEqual([self.entries("--key", "w/001", "--type", kind) for kind in ("put", "delete")], [[first], [second]])
+        self.assertEqual(self.entries("--key", "w/00never"), [])
+        self.kvwal("grep", "w/never", directory, code=NO)
+
+        self.assertRegex(self.kvwal("grep", "w/299", directory), r'\A.* selected=\[put key="w/299" [^;]*value="first 299"\] -> revision.*\n\Z')
+        self.assertIn('selected=[delete_range key="w/001"]', self.kvwal("dump", directory, "--key", "w/001"))
+        self.assertIn("; 92 more]", self.kvwal("dump", directory, "--prefix", "w/2"))
+        self.assertEqual(self.kvwal("dump", directory, "--prefix", "w/2", "--values", "escaped").count('value="first'), 100)
+        self.assertNotIn("first", self.kvwal("dump", directory, "--prefix", "w/2", "--values", "none"))
+
+    def test_a_refused_write_never_looks_like_a_change(self):
+        def outcomes():
+            return [line.split(" -> ")[1] for line in self.kvwal("grep", "tried", str(self.server.data_dir)).splitlines()]
+
+        revision = self.kvctl("put", "tried", "1", "--print-rev").strip()
+        self.kvctl("put", "tried", "2", "--if-absent", code=2)
+        last = self.kvctl("put", "other", "1", "--print-rev").strip()
+        self.server.terminate()
+        self.assertEqual(outcomes(), [f"revision {revision}", "no change"])
+        self.server.start().wait_healthy()
+        self.kvctl("compaction", last, "--physical")
+        self.server.terminate()
+        self.assertEqual(outcomes(), ["outcome unknown"] * 2)
+
+    def test_the_directory_of_etcd_is_named_as_such(self):
+        data = self.cluster.directory / "etcd"
+        for file in (data / "member/snap/db", data / "member/wal/0000000000000000-0000000000000000.wal"):
+            file.parent.mkdir(parents=True)
+            file.write_bytes(bytes(4096))
+        for command in (["ls"], ["dump"], ["dump", "--follow"], ["grep", "k"], ["stat"], ["verify"]):
+            for directory in (data, data / "member/wal"):
+                self.kvwal(*command, str(directory), code=NO_INPUT)
+                self.assertIn("belongs to etcd", self.stderr)
 
     def test_entries_are_selected_by_their_revision_and_from_the_end(self):
         with Api(self.server.endpoint) as api:
@@ -563,7 +621,7 @@ class Log(unittest.TestCase):
                 self.assertIn(b'value="4"', follower.stdout.readline())
                 for value in (b"5", b"6"):
                     api.put(b"tail", value)
-                self.assertRegex(follower.stdout.readline() + follower.stdout.readline(), b'value="5"\n.*value="6"')
+                self.assertRegex(follower.stdout.readline() + follower.stdout.readline(), b'value="5" -> outcome unknown\n.*value="6"')
             finally:
                 follower.kill()
 

@@ -70,13 +70,6 @@ bool can_make_all(const kv::Operation& operation, const std::vector<Change>& cha
   return std::ranges::all_of(changes, [&](const Change& change) { return can_make(operation, change); });
 }
 
-/// Whether the command is one of those that change keys.
-bool writes_keys(const kv::Operation& operation) {
-  return std::holds_alternative<kv::PutOp>(operation) ||
-         std::holds_alternative<kv::DeleteRangeOp>(operation) ||
-         std::holds_alternative<kv::TxnOp>(operation) || ended_lease(operation);
-}
-
 /// The database of a member contains the history of the keys, and the time of the entry that made each
 /// change. So a command has created the next revision with its time, unless this one consists of other
 /// changes. Nothing is known of entries that the member has not applied yet, and of compacted revisions.
@@ -146,7 +139,11 @@ class RevisionFinder {
     if (const auto* const txn = std::get_if<kv::TxnOp>(&operation))
       effect.succeeded = can_make_all(txn->success, next_->changes);
     for (Change& change : next_->changes) {
-      if (change.deleted) effect.deleted.push_back(std::move(change.key));
+      if (change.deleted) {
+        effect.deleted.push_back(std::move(change.key));
+      } else {
+        effect.written.emplace(std::move(change.key), std::move(change.value));
+      }
     }
     read_next();
     return effect;
@@ -329,9 +326,9 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const Source&
   const auto print = [&](const LogEntry& entry, const Effect& effect) {
     if (format == Format::kSimple) {
       if (count == 0 && is_for_people(std::cout)) std::cout << kEntryHeading << '\n';
-      std::cout << entry_line(parsed, entry, effect) << '\n';
+      std::cout << entry_line(parsed, selection, entry, effect) << '\n';
     } else {
-      objects.add(entry_line(parsed, entry, effect));
+      objects.add(entry_line(parsed, selection, entry, effect));
     }
     ++count;
   };
@@ -350,7 +347,7 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const Source&
     effect.deleted = deletions.find(entry, effect);
     if (revision != 0 && effect.revision != revision) return;
     has_revision = true;
-    if (!selection.contains(entry, !effect.deleted.empty())) return;
+    if (!selection.contains(entry, effect)) return;
     if (!tail) return print(entry, effect);
     last.emplace_back(raw, std::move(effect));
     if (last.size() > *tail) last.pop_front();

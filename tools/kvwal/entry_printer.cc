@@ -260,21 +260,39 @@ std::string comparisons_text(const kv::TxnOp& txn, Values values) {
   return text.empty() ? "" : " compare=[" + text + "]";
 }
 
-std::string decoded_value(const kv::PutOp& put) {
-  const auto decoded = kubernetes_json(put.value);
-  return " value=" + (decoded ? printable(*decoded) : quote(put.value));
+std::string put_value(const kv::PutOp& put, Values values) {
+  if (values == Values::kNone) return "";
+  const auto decoded = values == Values::kDecoded ? kubernetes_json(put.value) : std::nullopt;
+  return " value=" + (decoded ? printable(*decoded) : value_text(put.value, values));
+}
+
+/// Returns ` selected=[put key="k" value="v"; delete_range key="l"]`.
+/// With short values, only the first operations are listed.
+std::string selected_text(const std::vector<const kv::Op*>& writes, Values values) {
+  constexpr std::size_t kShownMax = 8;
+  const std::size_t shown = values == Values::kShort ? std::min(writes.size(), kShownMax) : writes.size();
+  std::string text;
+  for (const kv::Op* op : std::span(writes).first(shown)) {
+    if (!text.empty()) text += "; ";
+    const auto* put = std::get_if<kv::PutOp>(&op->value);
+    text += put != nullptr ? kv::describe(*put) + put_value(*put, values)
+                           : kv::describe(std::get<kv::DeleteRangeOp>(op->value));
+  }
+  if (shown < writes.size()) text += "; " + std::to_string(writes.size() - shown) + " more";
+  return " selected=[" + text + "]";
 }
 
 /// Kubernetes writes its objects in the first branch of transactions.
 std::string decoded_values(const kv::TxnOp& txn) {
   std::string text;
   for (const kv::Op& op : txn.success) {
-    if (const auto* const put = std::get_if<kv::PutOp>(&op.value)) text += decoded_value(*put);
+    if (const auto* const put = std::get_if<kv::PutOp>(&op.value)) text += put_value(*put, Values::kDecoded);
   }
   return text;
 }
 
-std::string table_line(const LogEntry& entry, const Effect& effect, Values values) {
+std::string table_line(const Selection& selection, const LogEntry& entry, const Effect& effect,
+                       Values values) {
   const raft::Entry& raw = entry.entry;
   char head[96];
   std::snprintf(head, sizeof(head), "%10" PRIu64 " %6" PRIu64 "  %-24s  ", raw.index.value(),
@@ -294,27 +312,33 @@ std::string table_line(const LogEntry& entry, const Effect& effect, Values value
   if (command.session)
     line += " session=" + session_text(*command.session) + "/" + std::to_string(command.session->sequence);
   if (command.principal) line += " as " + quote(command.principal->user);
-  if (const std::string reason = reason_without_effect(entry); !reason.empty()) line += " (" + reason + ")";
-  const auto* put = std::get_if<kv::PutOp>(&command.operation);
-  if (put != nullptr && values != Values::kNone)
-    line += values == Values::kDecoded ? decoded_value(*put) : " value=" + value_text(put->value, values);
-  if (txn != nullptr && values == Values::kDecoded) line += decoded_values(*txn);
+  const std::string reason = reason_without_effect(entry);
+  if (!reason.empty()) line += " (" + reason + ")";
+  if (const auto* put = std::get_if<kv::PutOp>(&command.operation)) line += put_value(*put, values);
+  if (txn != nullptr && selection.selects_keys()) {
+    line += selected_text(selection.writes_in(*txn, effect), values);
+  } else if (txn != nullptr && values == Values::kDecoded) {
+    line += decoded_values(*txn);
+  }
   if (effect.revision) line += " -> revision " + std::to_string(*effect.revision);
   if (effect.succeeded) line += *effect.succeeded ? ", succeeded" : ", failed";
   if (effect.nothing) line += " -> no change";
+  if (writes_keys(command.operation) && !effect.revision && !effect.nothing && reason.empty())
+    line += " -> outcome unknown";
   return line;
 }
 
 }  // namespace
 
-std::string entry_line(const ParsedOptions& parsed, const LogEntry& entry, const Effect& effect) {
+std::string entry_line(const ParsedOptions& parsed, const Selection& selection, const LogEntry& entry,
+                       const Effect& effect) {
   const Values values = parsed.text("values") == "none"    ? Values::kNone
                         : parsed.text("values") == "hex"   ? Values::kHex
                         : parsed.is_on("decode")           ? Values::kDecoded
                         : parsed.text("values") == "short" ? Values::kShort
                                                            : Values::kEscaped;
-  const auto line = format_of(parsed) == Format::kSimple ? table_line : json_line;
-  return line(entry, effect, values);
+  return format_of(parsed) == Format::kSimple ? table_line(selection, entry, effect, values)
+                                              : json_line(entry, effect, values);
 }
 
 }  // namespace tools::kvwal

@@ -2,11 +2,8 @@
 #pragma once
 
 #include <array>
-#include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "tools/common/cli/options.h"
 #include "tools/common/keys/kubernetes.h"
@@ -19,18 +16,11 @@ inline constexpr std::array kPrinterOptions = {
                   "how to print values: none, short, escaped or hex", "short"),
     kDecodeOption[0]};
 
-/// What a command has done, as far as it is known.
-struct Effect {
-  std::optional<std::int64_t> revision;  ///< that it has created
-  bool nothing = false;                  ///< it has changed no key
-  std::optional<bool> succeeded;         ///< of a transaction: whether its comparisons succeeded
-  std::vector<std::string> deleted;      ///< the keys that it has deleted in `revision`
-};
-
 /// The titles of the columns of entry_line() in the simple format.
 inline constexpr std::string_view kEntryHeading = "     INDEX   TERM  TIME                      CONTENT";
 
 /// Reads kPrinterOptions and --write-out.
-std::string entry_line(const ParsedOptions& parsed, const LogEntry& entry, const Effect& effect);
+std::string entry_line(const ParsedOptions& parsed, const Selection& selection, const LogEntry& entry,
+                       const Effect& effect);
 
 }  // namespace tools::kvwal

@@ -64,7 +64,7 @@ constexpr auto kCommands = std::to_array<Command>({
      dump},
     {{.name = "grep",
       .arguments = "TEXT DIR",
-      .summary = "Print the entries with commands for keys that contain TEXT",
+      .summary = "Print the entries that write or delete keys that contain TEXT",
       .details = "This includes transactions, range deletions, and the end of a lease that deleted\n"
                  "such a key. In an archive or in compacted history, a deletion by a range or a lease\n"
                  "may be missed, unless the log also has the write of that key.",

@@ -1,6 +1,7 @@
 #include "tools/kvwal/selection.h"
 
 #include <algorithm>
+#include <iterator>
 #include <sstream>
 #include <utility>
 
@@ -48,19 +49,33 @@ Outcome<std::uint64_t> read_time(const ParsedOptions& parsed, const std::string&
   return parse_timestamp(parsed.text(option));
 }
 
-/// Whether an operation, or one in a transaction, compares, writes or deletes a selected key.
-bool names_key(const Selection& selection, const auto& operation) {
-  const auto in_range = [&](const auto& op) {
-    return selection.matches(kv::key_range(op.key, op.range_end));
+/// Whether an operation is a put or a deletion of a selected key, and a part of the revision if that is
+/// known.
+bool is_selected_write(const Selection& selection, const auto& operation, const Effect& effect) {
+  if (const auto* put = std::get_if<kv::PutOp>(&operation)) {
+    if (!selection.matches(kv::key_range(put->key, ""))) return false;
+    if (!effect.revision) return true;
+    const auto written = effect.written.find(put->key);
+    return written != effect.written.end() && (put->ignore_value || written->second == put->value);
+  }
+  const auto* deletion = std::get_if<kv::DeleteRangeOp>(&operation);
+  if (deletion == nullptr) return false;
+  const kv::KeyRange range = kv::key_range(deletion->key, deletion->range_end);
+  const auto is_in_range = [&](const std::string& key) { return range.contains(key); };
+  return selection.matches(range) && (!effect.revision || std::ranges::any_of(effect.deleted, is_in_range));
+}
+
+/// Whether a transaction, or one that is nested in it, compares a selected key.
+bool compares_key(const Selection& selection, const kv::TxnOp& txn) {
+  const auto in_range = [&](const kv::Compare& compare) {
+    return selection.matches(kv::key_range(compare.key, compare.range_end));
   };
-  const auto in_op = [&](const kv::Op& op) { return names_key(selection, op.value); };
-  if (const auto* put = std::get_if<kv::PutOp>(&operation))
-    return selection.matches(kv::key_range(put->key, ""));
-  if (const auto* deletion = std::get_if<kv::DeleteRangeOp>(&operation)) return in_range(*deletion);
-  const auto* txn = std::get_if<kv::TxnOp>(&operation);
-  return txn != nullptr &&
-         (std::ranges::any_of(txn->compares, in_range) || std::ranges::any_of(txn->success, in_op) ||
-          std::ranges::any_of(txn->failure, in_op));
+  const auto in_op = [&](const kv::Op& op) {
+    const auto* nested = std::get_if<kv::TxnOp>(&op.value);
+    return nested != nullptr && compares_key(selection, *nested);
+  };
+  return std::ranges::any_of(txn.compares, in_range) || std::ranges::any_of(txn.success, in_op) ||
+         std::ranges::any_of(txn.failure, in_op);
 }
 
 bool has_prefix(const kv::KeyRange& range, std::string_view prefix) {
@@ -89,6 +104,12 @@ std::optional<std::int64_t> ended_lease(const kv::Operation& operation) {
   return std::nullopt;
 }
 
+bool writes_keys(const kv::Operation& operation) {
+  return std::holds_alternative<kv::PutOp>(operation) ||
+         std::holds_alternative<kv::DeleteRangeOp>(operation) ||
+         std::holds_alternative<kv::TxnOp>(operation) || ended_lease(operation);
+}
+
 Outcome<Selection> Selection::make(const ParsedOptions& parsed, std::optional<std::string> text) {
   TRY(check_not_empty(parsed, {"type", "user", "key"}));
   Selection selection;
@@ -107,18 +128,38 @@ Outcome<Selection> Selection::make(const ParsedOptions& parsed, std::optional<st
   return selection;
 }
 
-bool Selection::contains(const LogEntry& entry, bool deletes) const {
+bool Selection::contains(const LogEntry& entry, const Effect& effect) const {
   const raft::Entry& raw = entry.entry;
   if (raw.index < from_ || raw.index > to_ || raw.time < since_ || raw.time > until_) return false;
   if (term_ && raw.term != *term_) return false;
   if (user_ && !(entry.command && entry.command->principal && entry.command->principal->user == *user_))
     return false;
   const auto has_type = [this](std::string_view type) { return std::ranges::count(types_, type) != 0; };
-  if (deletes && has_type("delete")) return true;
-  if (!types_.empty() && !has_type(type_of(entry)) && !has_type(name_of(raw.type))) return false;
-  if (deletes) return true;
-  if (!key_ && !prefix_ && !text_) return true;
-  return entry.command && names_key(*this, entry.command->operation);
+  const bool has_own_type = types_.empty() || has_type(type_of(entry)) || has_type(name_of(raw.type));
+  if (has_own_type && !selects_keys()) return true;
+  if (!effect.deleted.empty() && (has_own_type || has_type("delete"))) return true;
+  if (!entry.command) return false;
+  const auto* txn = std::get_if<kv::TxnOp>(&entry.command->operation);
+  if (txn == nullptr) return has_own_type && is_selected_write(*this, entry.command->operation, effect);
+  if (has_type("txn") && compares_key(*this, *txn)) return true;
+  return std::ranges::any_of(writes_in(*txn, effect), [&](const kv::Op* op) {
+    return has_own_type ||
+           (!effect.nothing && has_type(std::holds_alternative<kv::PutOp>(op->value) ? "put" : "delete"));
+  });
+}
+
+std::vector<const kv::Op*> Selection::writes_in(const kv::TxnOp& txn, const Effect& effect) const {
+  std::vector<const kv::Op*> writes;
+  for (const auto* branch : {&txn.success, &txn.failure}) {
+    for (const kv::Op& op : *branch) {
+      if (const auto* nested = std::get_if<kv::TxnOp>(&op.value)) {
+        std::ranges::copy(writes_in(*nested, effect), std::back_inserter(writes));
+      } else if (is_selected_write(*this, op.value, effect)) {
+        writes.push_back(&op);
+      }
+    }
+  }
+  return writes;
 }
 
 bool Selection::matches(const kv::KeyRange& range) const {

@@ -63,7 +63,9 @@ Source source_of(const std::string& argument, const ParsedOptions& parsed) {
   return {.path = has_archive ? archive : argument, .log = parsed.text("wal-dir")};
 }
 
-Outcome<std::string> wal_directory(const Source& source) {
+namespace {
+
+Outcome<std::string> find_log(const Source& source) {
   const std::string& given = source.path;
   TRY(check_readable(given));
   if (!source.log.empty()) {
@@ -84,6 +86,25 @@ Outcome<std::string> wal_directory(const Source& source) {
   }
   TRY(check_readable(inside));
   return inside;
+}
+
+bool has_log_of_etcd(const std::string& directory) {
+  std::error_code ignored;
+  return std::ranges::any_of(std::filesystem::directory_iterator(directory, ignored),
+                             [](const auto& file) { return file.path().extension() == ".wal"; });
+}
+
+}  // namespace
+
+Outcome<std::string> wal_directory(const Source& source) {
+  TRY_ASSIGN(std::string wal, find_log(source));
+  if (!has_log_of_etcd(wal) && !kv::DataDirectory(source.path).has_etcd_database()) return wal;
+  // After kvd move --back, the log of kvd is still among the files of etcd.
+  if (const auto log = inspect(wal); log || log.error().exit != kExitNoInput) return wal;
+  return refuse(kExitNoInput,
+                source.path +
+                    ": belongs to etcd, whose log kvwal cannot read; use etcd-dump-logs for the "
+                    "log, and kvsnap for the keys");
 }
 
 kv::DataDirectory data_directory(const Source& source, const std::string& wal) {

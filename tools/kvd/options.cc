@@ -245,7 +245,9 @@ const auto kOptions = std::to_array<Option>({
               "longest wait for a silent leader, in ms", {.measure = Measure::kMilliseconds}),
     note("It must be at least five heartbeat intervals. Use the same two values on all members. A silent "
          "leader is normally replaced after a quarter of this time, but at least 2.5 heartbeat intervals "
-         "and 250 ms, plus a round trip. After a false alarm, the members wait longer for 60 timeouts."),
+         "and 250 ms, plus a round trip. If a leader was only stalled, and is heard again within the "
+         "timeout, followers wait for twice that stall, up to the whole timeout, during the next 60 "
+         "timeouts."),
     supported("election-priority", kCount, &Config::election_priority,
               "0 to 255; the highest is preferred as leader"),
     supported("pre-vote", kSwitch, &Config::pre_vote, "run a pre-vote before an election"),

@@ -121,7 +121,7 @@ class Backup(Snapshots):
         converted = self.directory / "backup.db"
         self.addCleanup(os.umask, os.umask(0))
         for path in (self.file, self.file.with_name("backup.snap.part"), converted, converted.with_name("backup.db.part")):
-            path.write_bytes(b"old")
+            path.write_bytes(b"kvd-snap")
             path.chmod(0o644)
         self.save()
         run("kvsnap", "convert", "--format", "etcd", self.file, converted)
@@ -211,6 +211,23 @@ class Backup(Snapshots):
         run("kvsnap", "diff", self.file, salvaged)
         run("kvsnap", "restore", salvaged, "--data-dir", self.directory / "new")
         run("kvsnap", "diff", self.file, self.directory / "new")
+
+    def test_only_a_snapshot_or_what_is_left_of_one_is_replaced(self):
+        self.save()
+        target, of_etcd = self.directory / "target", self.directory / "of-etcd"
+        run("kvsnap", "convert", "--format=etcd", self.file, of_etcd)
+        remains = [b""]
+        for whole in (self.file.read_bytes(), of_etcd.read_bytes()):
+            remains += [whole, whole[:100], bytes(64) + whole[64:], b"x" + whole[1:-32]]
+        for command in (("kvctl", "snapshot", "save", "--endpoints", self.server.endpoint), ("kvsnap", "convert", self.file)):
+            for content in (b"precious\n", b"x", b"x" * 544, b"\x1f\x8b" + bytes(5000)):
+                target.write_bytes(content)
+                run(*command, target, code=CANT_CREATE)
+                self.assertEqual(target.read_bytes(), content)
+            for content in remains:
+                target.write_bytes(content)
+                run(*command, target)
+                run("kvsnap", "verify", target)
 
     def test_a_save_that_fails_leaves_the_old_file(self):
         self.file.write_bytes(b"precious")

@@ -29,7 +29,7 @@ class ScriptTestCase(KvctlTestCase):
         return [json.loads(line) for line in self.kvctl(*words, "-w", "jsonl", code=code).splitlines()]
 
     def values(self, prefix: str) -> dict:
-        return {one["key"]: one["value"] for one in self.objects("export", "--prefix", prefix)}
+        return {one["key"]: one["value"] for one in self.objects("export") if one["key"].startswith(prefix)}
 
     def granted_ttl(self, key: str) -> int:
         lease = self.objects("get", key)[0].get("lease")

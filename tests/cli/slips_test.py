@@ -10,7 +10,7 @@ import signal
 import subprocess
 import unittest
 
-from cli_test import DATA, LIMIT, NO, OK, USAGE
+from cli_test import CONFLICT, DATA, LIMIT, NO, OK, USAGE
 from screen_test import AtTerminal
 
 import testenv
@@ -57,6 +57,35 @@ class Slips(SlipTestCase):
         self.assertFalse((self.directory / "ran").exists())
         after = self.stored()
         return {key: after.get(key) for key in before | after if before.get(key) != after.get(key)}
+
+    def test_register_takes_a_permanent_key_only_if_it_has_the_same_value(self):
+        for options in ("", "--check=true"):
+            said = self.refusal(f"kvctl register app/b x {options} -- kvctl put ran 1", CONFLICT)
+        self.assertEqual(self.paste("  " + said[said.index("kvctl del"):]), {b"app/b": None})
+        self.in_script("set -e; kvctl put app/b old --ttl=600; kvctl register app/b x --ttl=600 -- true;"
+                       "kvctl register app/a 'was app/a' --ttl=600 -- true")
+
+    def test_import_refuses_a_history_and_says_how_to_accept_a_part_or_empty_values(self):
+        self.in_script("kvctl put app/a new; kvctl put empty ''")
+        for form in ("json", "jsonl"):
+            self.assertIn("older revision", self.refusal(f"kvctl log app/a --limit=2 -w {form} | kvctl import --format=kvctl", DATA))
+        self.in_script("kvctl log app/a --limit=2 -w jsonl | tac | kvctl import --format=kvctl")
+        self.assertEqual(self.stored()[b"app/a"], b"new")
+        for key, words in (("app/a", "app/ --prefix --limit=1"), ("empty", "empty")):
+            before, said = self.stored(), self.refusal(f"kvctl get {words} -w json | tee saved | kvctl import", DATA)
+            advice = re.search("sed '.*'", said)[0]
+            self.in_script(f"kvctl del {key}; {advice} {self.directory}/saved | kvctl import")
+            self.assertEqual(self.stored(), before)
+
+    def test_an_export_fails_if_its_prefix_selects_nothing(self):
+        for words in ("none", "none/", "--prefix none", "'app/*'"):
+            self.assertEqual("kvctl export >" in self.refusal(f"kvctl export {words}", NO), words == "none")
+        self.refusal("kvctl export app/ --format=env --hex")
+
+    def test_errors_name_an_empty_path_and_advise_no_salvage_of_a_pipe(self):
+        self.assertIn("the path is an empty string", self.refusal("kvctl snapshot save ''", CANNOT_CREATE))
+        said = self.refusal("kvctl snapshot save whole.snap; head -c 200 whole.snap | kvsnap dump -", DATA)
+        self.assertIn("write it to a file, and run: kvsnap salvage FILE", said)
 
     def test_a_slip_is_refused_and_the_printed_command_works(self):
         (self.directory / "empty").touch()

@@ -200,6 +200,14 @@ class Users(WorkersTestCase):
     def test_a_service_with_a_check_does_not_start_if_its_key_is_refused(self):
         self.assertEqual(self.kvctl("register", "other", "up", "--check=false", "--user=worker:w", *ECHO, code=NO_PERMISSION), b"")
 
+    def test_a_user_who_may_only_write_a_key_can_register_it(self):
+        self.kvctl("role", "grant-permission", "own", "write", "blind", "--user=root:root")
+        self.kvctl("register", "blind", "up", "--ttl=600", "--user=worker:w", "--", "true")
+
+    def test_a_carriage_return_in_a_refused_password_is_pointed_out(self):
+        self.kvctl("get", "own/k", "--user=worker", "--password=w\r", code=NO_PERMISSION)
+        self.assertIn("carriage return", self.stderr)
+
     def test_register_gives_up_on_a_refused_password(self):
         alone = self.start("register", "own/alone", "up", "--ttl=1", "--user=web:old")
         self.kvctl("wait", "key", "own/alone", "--user=root:root")

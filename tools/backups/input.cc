@@ -29,6 +29,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
+constexpr const char* kStandardInputName = "standard input";
+
 /// Also true of a new volume, and of a directory of backups before its first file.
 bool is_unused_directory(const std::string& directory) {
   const auto paths = raft::list_directory(directory);
@@ -232,6 +234,17 @@ Outcome<std::unique_ptr<Input>> open_etcd(const std::string& path, WrongChecksum
   return input;
 }
 
+Failure damage_in(const std::string& path, const raft::Error& error) {
+  Failure failure = failure_of(error);
+  if (error.code != raft::ErrorCode::kCorruption) return failure;
+  std::error_code ignored;
+  const bool is_stream = path == kStandardInputName || fs::is_fifo(path, ignored);
+  failure.text +=
+      "; to save what is readable, " + (is_stream ? "write it to a file, and run: " + salvage_command("FILE")
+                                                  : "run: " + salvage_command(path));
+  return failure;
+}
+
 Outcome<kv::SnapshotHeader> Input::header() {
   for (kv::StreamReader reader({}, kv::FileChecksum::kAllowed); !header_; header_ = reader.header()) {
     TRY_ASSIGN(const std::string bytes, next());
@@ -297,7 +310,7 @@ Outcome<std::unique_ptr<Input>> open_input(const std::string& path, const std::s
   TRY(check_takes_log(path, log));
   if (path.empty()) return refuse(kExitNoInput, "the path is an empty string");
   if (path == "-") TRY(check_binary_standard_input());
-  if (path == "-") return std::make_unique<FileInput>(STDIN_FILENO, "standard input");
+  if (path == "-") return std::make_unique<FileInput>(STDIN_FILENO, kStandardInputName);
   if (names_member(path)) return open_member(path, std::nullopt);
   if (is_remote(path))
     return refuse(kExitNoInput,

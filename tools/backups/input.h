@@ -88,12 +88,7 @@ inline std::string salvage_command(const std::string& path, const std::string& l
 
 /// Returns the failure for an error in the content of a snapshot. If it is damaged, the message says how to
 /// save the rest.
-inline Failure damage_in(const std::string& path, const raft::Error& error) {
-  Failure failure = failure_of(error);
-  if (error.code == raft::ErrorCode::kCorruption)
-    failure.text += "; to save what is readable, run: " + salvage_command(path);
-  return failure;
-}
+Failure damage_in(const std::string& path, const raft::Error& error);
 
 /// Returns the failure for an error in the content of `input`, with its name.
 inline Failure failure_in(const Input& input, const raft::Error& error) {

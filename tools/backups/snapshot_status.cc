@@ -2,11 +2,15 @@
 
 #include <filesystem>
 #include <fstream>
+#include <functional>
+#include <numeric>
 #include <sstream>
 #include <system_error>
 
 #include "libkv/etcd/bbolt/database.h"
+#include "libkv/etcd/bbolt/format.h"
 #include "libkv/etcd/database_reader.h"
+#include "libkv/snapshot/format.h"
 #include "libraft/base/durable_file.h"
 #include "tools/backups/input.h"
 #include "tools/common/output/text.h"
@@ -41,11 +45,34 @@ Outcome<kv::EndMark> verify_stream(std::istream& in, SnapshotVerifier& verifier)
   return verifier.finish();
 }
 
+/// Whether a file that begins with `head` is a snapshot or what is left of one, even if that is nothing.
+bool resembles_snapshot(std::string_view head, std::uintmax_t file_bytes) {
+  const std::string_view magic = head.substr(0, kv::kSnapshotMagic.size());
+  const int wrong_bytes = std::inner_product(magic.begin(), magic.end(), kv::kSnapshotMagic.begin(), 0,
+                                             std::plus(), std::not_equal_to());
+  if (wrong_bytes == 0) return true;
+  if (!head.contains('\0')) return false;  // text
+  const auto has_meta_page = [head](std::size_t at) {
+    return at < head.size() && kv::bbolt::decode_meta_page(head.substr(at)).has_value();
+  };
+  // If the beginning is destroyed, the size still shows the checksum at the end.
+  const bool has_checksum =
+      file_bytes > kv::kFileChecksumAlignment && file_bytes % kv::kFileChecksumAlignment == kv::kDigestBytes;
+  return (wrong_bytes == 1 && magic.size() < head.size()) || has_meta_page(0) ||
+         has_meta_page(kv::bbolt::kPageBytes) || has_checksum;
+}
+
 }  // namespace
 
-Outcome<void> check_replaces_no_later_state(const std::string& path, std::int64_t revision) {
-  if (std::error_code ignored; !std::filesystem::is_regular_file(path, ignored)) return {};
-  std::int64_t kept = 0;  // a file that is no snapshot may be replaced
+Outcome<void> check_replaceable(const std::string& path, std::int64_t revision) {
+  std::error_code ignored;
+  if (!std::filesystem::is_regular_file(path, ignored)) return {};
+  std::ifstream old(path, std::ios::binary);
+  if (!old) return refuse_errno(kExitCantCreate, path);
+  if (!resembles_snapshot(raft::read_up_to(old, kReadBytes), std::filesystem::file_size(path, ignored)))
+    return refuse(kExitCantCreate,
+                  path + ": exists, and is no snapshot; choose a new file, or delete this one first");
+  std::int64_t kept = 0;  // a damaged snapshot may be replaced
   if (is_from_etcd(path)) {
     kept = kv::read_etcd_status(path).value_or(kv::EtcdStatus()).revision;
   } else if (const auto file = open_input(path)) {

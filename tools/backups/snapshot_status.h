@@ -64,9 +64,9 @@ class SnapshotVerifier {
 Outcome<void> print_snapshot_status(const std::string& path, std::istream& in, std::ostream& out,
                                     Format format, bool follows_etcd);
 
-/// Fails with kExitCantCreate if `path` is a snapshot with a higher revision. So neither a member that is
-/// behind, nor the empty store of a reinstalled machine, replaces a good backup. A restored cluster has
-/// higher revisions.
-Outcome<void> check_replaces_no_later_state(const std::string& path, std::int64_t revision);
+/// Fails with kExitCantCreate if `path` has other data than a snapshot, or a higher revision. So neither a
+/// member that is behind, nor the empty store of a reinstalled machine, replaces a good backup. A restored
+/// cluster has higher revisions.
+Outcome<void> check_replaceable(const std::string& path, std::int64_t revision);
 
 }  // namespace tools

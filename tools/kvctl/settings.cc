@@ -115,6 +115,8 @@ std::string login_advice(const Settings& settings, std::string_view error) {
       error.contains("etcdserver: permission denied") || error.contains(": authentication failed") ||
       error.contains("etcdserver: user name not found") || error.contains("etcdserver: invalid auth token");
   if (!is_refused || settings.follows_etcd) return "";
+  if (error.contains(": authentication failed") && (settings.user + settings.password).contains('\r'))
+    return "; the user name or the password has a carriage return (CR), as from a file of Windows";
   if (!settings.user.empty() || !settings.token.empty())
     return settings.user_origin.starts_with("--") ? "" : "; the user comes from " + settings.user_origin;
   if (settings.tls.cert_file.empty()) return "";

@@ -64,12 +64,12 @@ Outcome<void> convert(const ParsedOptions& parsed) {
   const std::string& to = parsed.arguments()[1];
   TRY_ASSIGN(const auto input, open_input(from, parsed));
   TRY(input->check_whole(Use::kCopy));
-  if (std::error_code ignored; std::filesystem::exists(to, ignored)) {
-    TRY_ASSIGN(const kv::SnapshotHeader header, input->header());
-    TRY(check_replaces_no_later_state(to, header.revision));
-  }
   AtomicFile file(to);
   TRY(file.open());
+  if (std::error_code ignored; !file.is_stream() && std::filesystem::exists(to, ignored)) {
+    TRY_ASSIGN(const kv::SnapshotHeader header, input->header());
+    TRY(check_replaceable(to, header.revision));
+  }
   if (parsed.text("format") == "etcd") {
     TRY(write_for_etcd(*input, file));
   } else {

@@ -95,6 +95,7 @@ AtomicFile::~AtomicFile() {
 }
 
 Outcome<void> AtomicFile::open(bool is_quiet) {
+  if (path_.empty()) return refuse(kExitCantCreate, "the path is an empty string");
   const fs::path target = follow_links(path_);
   const auto open = path_ == "-" ? std::optional<int>(STDOUT_FILENO) : own_descriptor(target);
   if (open) {

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "libkv/client/watcher.h"
+#include "tools/kvctl/advice.h"
 #include "tools/kvctl/keys/requests.h"
 #include "tools/kvctl/leases/holding.h"
 #include "tools/kvctl/retries.h"
@@ -55,10 +56,12 @@ class Registration {
   /// that does not run.
   Result<void> check_permission(const SignalCatcher& signals) {
     report_attempt({});
-    const auto tried =
-        context_.client.call(Txn().otherwise(put_op(key_, value_)).request,
-                             {SteadyTime::clock::now() + kFirstRegistrationWait, signals.interrupted()},
-                             kv::Idempotency::kIdempotent);
+    const Until until{SteadyTime::clock::now() + kFirstRegistrationWait, signals.interrupted()};
+    const auto tried = [&]() -> Result<void> {
+      RETURN_IF_ERROR(context_.client.call(Txn().otherwise(put_op(key_, value_)).request, until,
+                                           kv::Idempotency::kIdempotent));
+      return check_no_value_is_lost(until);
+    }();
     if (tried || is_outage(tried.error()) || tried.error().code == ErrorCode::kCancelled) return {};
     return std::unexpected(tried.error());
   }
@@ -118,11 +121,30 @@ class Registration {
     return true;
   }
 
+  /// Fails if the key is permanent and has another value. One with the same value is a copy of a
+  /// registration, as from a mirror. A user who may only write the key cannot check it.
+  Result<void> check_no_value_is_lost(const Until& until) const {
+    const auto found = context_.client.call(get_op({key_}).request_range(), until);
+    if (!found && found.error().text.contains("permission denied")) return {};
+    if (!found) return std::unexpected(found.error());
+    if (found->kvs().empty() || found->kvs(0).lease() != 0 || found->kvs(0).value() == value_) return {};
+    const Advice advice{.text = quote(key_) +
+                                " is a permanent key with another value, which would be lost; "
+                                "choose another key, or delete this one first",
+                        .commands = {guarded_command({"del"}, {key_})},
+                        .machine = {}};
+    return std::unexpected(
+        Error{.code = ErrorCode::kConflict,
+              .text = advice_in_one_line(advice, {context_.cluster_options, found->header().cluster_id()})});
+  }
+
   /// Returns when the key has been deleted.
   Result<void> write_and_watch(Lease& lease, const Until& until) {
     RETURN_IF_ERROR(lease.grant(ttl_, until));
+    if (!has_written_) RETURN_IF_ERROR(check_no_value_is_lost(until));
     ASSIGN_OR_RETURN(const auto written, context_.client.call(put_op(key_, value_, lease.id()).request_put(),
                                                               until, kv::Idempotency::kIdempotent));
+    has_written_ = true;
     refused_logins_ = 0;
     if (!report_attempt({})) context_.notify("register: " + quote(key_) + " is registered now");
     Watcher watcher(context_.client, {.range = {key_},
@@ -152,6 +174,7 @@ class Registration {
   const std::chrono::seconds ttl_;
   std::optional<Result<void>> first_;    // guarded by the mutex of notifier_
   std::atomic<int> refused_logins_ = 0;  // in a row
+  bool has_written_ = false;             // used by thread_
   std::jthread thread_;                  // last, because it uses the other members
 };
 
@@ -251,6 +274,7 @@ extern const CommandList kRegisterCommand = {Command(
      .summary = "Keep a key in the store while a command runs",
      .details = "Writes KEY with a lease, runs COMMAND, and deletes KEY at the end. Without COMMAND,\n"
                 "keeps KEY until interrupted. The exit code is that of COMMAND.\n"
+                "If KEY has no lease and another value at the start, kvctl exits with code 2 instead.\n"
                 "\n"
                 "COMMAND starts and goes on even if the cluster is unavailable. If KEY expires or is\n"
                 "deleted, it is written again. If the password is no longer accepted, kvctl gives up after\n"

@@ -66,6 +66,8 @@ Outcome<ExitCode> run_export(Context& context) {
   TRY_ASSIGN(const std::string prefix, prefix_argument(context.options, 0));
   const std::string format = context.options.text("format");
   if (format != "env" && context.options.is_set("allow")) return refuse_usage("--allow needs --format env");
+  if (format != "jsonl" && context.settings.hex && context.options.origin("hex") == "--hex")
+    return refuse_usage("--hex needs --format jsonl");
   if (format != "jsonl") return export_files(context, prefix);
   if (context.options.is_set("to"))
     return refuse_usage("--to needs --format dir or --format env; for JSON Lines, redirect the output");
@@ -99,12 +101,15 @@ Outcome<ExitCode> run_export(Context& context) {
   context.notify("exported " + count_with_noun(keys, "key") + " at revision " +
                  std::to_string(pages.revision()) + " in " + format_duration(took));
   if (keys > 0) hint_at_neighbours(context, prefix);
-  if (keys == 0) hint_at_similar_keys(context, prefix_range(prefix), state.revision);
-  if (keys == 0 && !context.options.is_set("prefix") && !prefix.empty() && !prefix.ends_with('/')) {
-    return refuse(kExitNo, "no key begins with " + quote(prefix) +
-                               "; to export into a file, run: kvctl export > " + shell_word(prefix));
+  if (keys > 0 || prefix.empty()) return kExitOk;
+  hint_at_similar_keys(context, prefix_range(prefix), state.revision);
+  std::string text = "no key begins with " + quote(prefix);
+  if (prefix.find_first_of("*?") != std::string::npos) {
+    text += "; a prefix has no wildcards";
+  } else if (!context.options.is_set("prefix") && !prefix.ends_with('/')) {
+    text += "; to export into a file, run: kvctl export > " + shell_word(prefix);
   }
-  return kExitOk;
+  return refuse(kExitNo, std::move(text));
 }
 
 }  // namespace
@@ -115,7 +120,8 @@ extern const CommandList kExportCommand = {Command(
      .arguments = "[PREFIX]",
      .summary = "Write keys as JSON Lines, as files or as variables",
      .details = "Prints one JSON object per line, sorted by key, all as of the same revision.\n"
-                "kvctl import reads this format.\n\n"
+                "kvctl import reads this format. Exits with code 1 if PREFIX is given and selects no key.\n"
+                "Data that is not UTF-8 is written in base64; --hex changes only the IDs of leases.\n\n"
                 "A key with a lease also has the fields \"lease\" and \"ttl\", the granted TTL. If the\n"
                 "lease has ended, it has \"lease_ended\" instead.\n\n"
                 "With --format dir or env, PREFIX must end with a slash, and is left out of the names.\n"

@@ -192,6 +192,7 @@ extern const CommandList kImportCommand = {Command(
                 "Also reads arrays of such objects, and the output of kvsnap dump, etcdctl get -w json\n"
                 "and consul kv export, which have the marks \"format\", \"header\" and \"flags\". Objects\n"
                 "with revisions and without a mark need --format. Consul's flags are not stored.\n"
+                "A repeated key gets its last value.\n"
                 "\n"
                 "Keys that had a lease get it again, and expire with it. If neither the input nor the\n"
                 "cluster has its TTL, they need --ttl or --permanent. Only --permanent takes the\n"
@@ -199,7 +200,7 @@ extern const CommandList kImportCommand = {Command(
                 "\n"
                 "An import is not atomic, and one that failed can safely be repeated. Exits with code 2\n"
                 "if --mode create found keys that have a different value, or if a key would lose its\n"
-                "lease, and with code 65 if the input is empty or malformed.",
+                "lease, and with code 65 if the input is empty, malformed or cut by get --limit.",
      .options = kImportOptions,
      .examples = "kvctl import backup.jsonl\n"
                  "kvctl export --endpoints old:2379 | kvctl import --mode create"})};

@@ -75,6 +75,8 @@ struct Reading {
   bool has_base64 = false;             // a mark has made a member "value" base64
   bool has_unmarked = false;           // one without a mark was taken for plain text
   IgnoredMembers ignored;
+  std::string last_key;
+  std::int64_t last_revision = 0;  // of last_key; 0: not known
 };
 
 /// `below_header`: the object is in a document of etcdctl.
@@ -141,6 +143,14 @@ Outcome<ImportLine> read_object(const json::value& value, bool below_header, Rea
     TRY_ASSIGN(result.value, take_bytes(*object, "value", format));
   }
   if (result.key.empty()) return bad_line("the key is empty");
+  const std::int64_t revision = member("mod_revision").is_int64() ? member("mod_revision").get_int64() : 0;
+  if (result.key == reading.last_key && revision != 0 && revision < reading.last_revision) {
+    return bad_line(quote(result.key) +
+                    " is repeated with an older revision, as by kvctl log, and would get its oldest value; "
+                    "import only the version that you want");
+  }
+  reading.last_key = result.key;
+  reading.last_revision = revision;
   const auto is_set = [](const json::value& one) { return !one.is_null() && one != 0 && one != "0"; };
   result.had_lease = is_set(member("lease")) || is_set(member("ttl"));
   result.lease_ended = member("lease_ended") == true;
@@ -195,8 +205,20 @@ Outcome<void> read_document(JsonDocument& parsed, std::size_t line, const Import
     return one ? visit(std::move(*one), line) : at_position("line", line, one.error());
   }
   TRY_ASSIGN(const bool lacks_values, of_etcd ? has_only_keys(parsed) : Outcome<bool>(false));
-  if (lacks_values)
-    return at_position("line", line, {kExitData, "no key has a value; run etcdctl get without --keys-only"});
+  if (lacks_values) {
+    return at_position("line", line,
+                       {kExitData,
+                        "no key has a value, as with get --keys-only; if the values really are empty, pipe "
+                        "the input through: "
+                        R"(sed 's/"key":/"value":"",&/g')"});
+  }
+  if (of_etcd && object->contains("more") && object->at("more") == true) {
+    return at_position(
+        "line", line,
+        {kExitData,
+         "has only a part of the keys, as with get --limit; to import this part, pipe the input through: "
+         R"(sed 's/"more": *true/"more":false/')"});
+  }
   std::size_t number = 0;
   return parsed.for_each_element([&](const json::value& item) -> Outcome<bool> {
     auto one = read_object(item, of_etcd, reading);
@@ -214,7 +236,7 @@ Outcome<IgnoredMembers> read_import(std::istream& in, const ImportVisitor& visit
   using enum LineReader::Next;
   LineReader reader(in, kInputLineBytesMax);
   JsonDocument parser;
-  Reading reading{.format = format, .ignored = {}};
+  Reading reading{.format = format, .ignored = {}, .last_key = {}};
   std::size_t bytes = 0;  // of the document that is being read
   std::size_t first = 0;  // its first line
   std::string text;

@@ -63,8 +63,7 @@ Outcome<ExitCode> run_save(Context& context) {
   const bool is_current = source.confirmed && (verifier.is_etcd() || end.revision >= *source.confirmed);
   if (!is_current && !may_be_stale) return refuse_unconfirmed("the snapshot");
   if (!context.io.follows_etcd && !file.is_stream())
-    TRY(check_replaces_no_later_state(path,
-                                      verifier.is_etcd() ? source.confirmed.value_or(0) : end.revision));
+    TRY(check_replaceable(path, verifier.is_etcd() ? source.confirmed.value_or(0) : end.revision));
   TRY(file.finish());
   if (!is_current)
     context.io.err << "warning: " << (path == "-" ? "the snapshot" : path) << kUnconfirmedText << std::endl;
@@ -99,7 +98,7 @@ extern const CommandList kSnapshotCommands = {
                     "It comes from a member that confirms with a majority that it is current. If none can,\n"
                     "the command fails; kvsnap convert can still save the data directory of a member.\n"
                     "Under the name etcdctl, it then only warns, unless it would replace a file.\n"
-                    "kvctl does not replace a snapshot that has a higher revision.\n"
+                    "kvctl does not replace a file that is no snapshot, or that has a higher revision.\n"
                     "\n"
                     "Use kvsnap to read a snapshot and to restore a cluster from it. Snapshots with\n"
                     "--format etcd can also be restored with etcd's tools.",

@@ -182,9 +182,11 @@ Outcome<RangeState> plan_changes(const Context& context, KeyRestorer& writer, st
                                .removed_values = false};
     TRY(print_key_diff(context.io.out, shown, current, source.keys, std::bind_front(&ApplyPlan::add, &plan)));
   } else {
-    TRY(for_each_difference(current, source.keys, [&plan](MaybeKey before, MaybeKey after) -> Outcome<void> {
-      return plan.add(std::move(before), std::move(after)).transform([](bool /*is_changed*/) {});
-    }));
+    const auto add = [&plan](MaybeKey before, MaybeKey after) -> Outcome<void> {
+      TRY(plan.add(std::move(before), std::move(after)));
+      return {};
+    };
+    TRY(for_each_difference(current, source.keys, add));
   }
   kept = plan.kept();
   return target;

@@ -17,6 +17,12 @@ std::unexpected<Error> invalid_endpoint(std::string_view text, std::string_view 
               "invalid endpoint \"" + std::string(text) + "\": " + std::string(why));
 }
 
+/// Leaves out all that comes before the last @ in `text`.
+std::unexpected<Error> endpoint_with_login(std::string_view text) {
+  return invalid_endpoint(std::string("...").append(text.substr(text.rfind('@'))),
+                          "the user and the password must be given separately");
+}
+
 /// Removes the scheme from the beginning of `rest`, and the path of a Unix socket. Returns false if the
 /// scheme is not supported.
 bool take_scheme(std::string_view& rest, Endpoint& endpoint) {
@@ -39,8 +45,9 @@ bool take_scheme(std::string_view& rest, Endpoint& endpoint) {
 Result<Endpoint> parse_endpoint(std::string_view text) {
   Endpoint endpoint{.text = std::string(text), .port = kDefaultPort};
   std::string_view rest = text;
-  if (!take_scheme(rest, endpoint))
-    return invalid_endpoint(text, "the scheme must be http, https, unix or unixs");
+  const bool has_valid_scheme = take_scheme(rest, endpoint);
+  if (endpoint.unix_path.empty() && text.contains('@')) return endpoint_with_login(text);
+  if (!has_valid_scheme) return invalid_endpoint(text, "the scheme must be http, https, unix or unixs");
   if (!endpoint.unix_path.empty()) return endpoint;
   std::string_view port;
   if (rest.starts_with('[')) {
@@ -73,8 +80,10 @@ Result<std::vector<Endpoint>> parse_endpoints(std::string_view list, std::string
     // etcdctl reads the list as CSV, so scripts pass on the quotes of jq or of "-w fields".
     if (item.size() > 2 && item.front() == '"' && item.back() == '"') item = item.substr(1, item.size() - 2);
     if (item.empty()) continue;
-    ASSIGN_OR_RETURN(Endpoint endpoint, parse_endpoint(item));
-    endpoints.push_back(std::move(endpoint));
+    auto endpoint = parse_endpoint(item);
+    // A password can contain a comma, and there can be one in each item.
+    if (!endpoint) return list.contains('@') ? endpoint_with_login(list) : std::unexpected(endpoint.error());
+    endpoints.push_back(std::move(*endpoint));
   }
   if (endpoints.empty()) return fail(ErrorCode::kInvalidArgument, std::string(name) + ": the list is empty");
   return endpoints;

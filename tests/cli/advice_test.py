@@ -204,7 +204,8 @@ class SettingsFiles(AtTerminal):
         # These commands lack their arguments, so that none of them reaches the default endpoint.
         self.kvctl("put", code=NO_INPUT, KVCTL_ENDPOINTS=None, **saved)
         self.assertIn(f"Error: {file} cannot be read", self.stderr)
-        for reader in (("get",), ("role", "get"), ("del", "--dry-run")):
+        self.kvctl("del", "--dry-run", code=NO_INPUT, KVCTL_ENDPOINTS=None, **saved)
+        for reader in (("get",), ("role", "get")):
             self.kvctl(*reader, code=USAGE, KVCTL_ENDPOINTS=None, **saved)
             self.assertIn(f"warning: {file} cannot be read", self.stderr)
         self.kvctl("put", "k", "v", **saved)

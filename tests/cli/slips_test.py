@@ -135,6 +135,54 @@ class Slips(SlipTestCase):
         for words in ("'bob :secret'", "' bob' --new-user-password secret"):
             self.assertNotIn("secret", self.refusal(f"kvctl user add {words}"))
 
+    def test_an_option_without_its_value_does_not_take_the_next_option(self):
+        for line in ("kvctl del app/ --prefix --user root --password $UNSET --dry-run", "kvctl put k --if-value $UNSET -- v",
+                     "kvctl user add carl --new-user-password $UNSET --interactive=false", "kvctl get k --default $UNSET -q",
+                     "kvctl consume app/ --failed $UNSET --stdin -- false", "kvctl register svc/a --value $UNSET --ttl=10 -- true",
+                     "kvctl get k --user $UNSET --password=secret", "kvsnap dump file --at $UNSET --write-out=json",
+                     "kvwal dump data --user $UNSET --follow"):
+            said = self.refusal(line)
+            self.assertRegex(said, "the value of --[a-z-]+ is missing; .*=VALUE", line)
+            self.assertNotIn("secret", said)
+        self.assertEqual(self.kvctl("get", "none", "--default=--prefix", "--print-value-only"), b"--prefix\n")
+        for option in ("--identity", "--history"):
+            self.assertIn("--snapshot", self.refusal(f"kvctl restore-keys app/ --rev 2 {option} 1"))
+
+    def test_a_write_that_meets_the_option_for_help_fails(self):
+        for words in ("put k -h", "put --help v", "cas app/a -h new"):
+            self.assertIn("write --", self.refusal(f"kvctl {words}"))
+        for line in ("kvctl put --help", "kvctl get k -h", "kvctl bench put -h", "(exec -a etcdctl kvctl put k -h)"):
+            self.assertIn("Usage", self.in_script(line)[0])
+
+    def test_a_password_in_the_wrong_place_is_not_repeated(self):
+        for line in ("kvctl get k --endpoints http://root:secret@$KVCTL_ENDPOINTS", "kvctl user passwd bob:secret",
+                     "kvctl get k --endpoints root:secret,secret/@$KVCTL_ENDPOINTS",
+                     "kvsnap ls http://root:secret@$KVCTL_ENDPOINTS"):
+            self.assertNotRegex(self.refusal(line), "secret|IPv6", line)
+        self.in_script("kvctl user add a:b --new-user-password old && echo new | kvctl user passwd --interactive=false -- a:b")
+
+    def test_a_read_does_not_take_a_mistyped_option_for_the_end_of_a_range(self):
+        for words in ("get app/a prefix", "get app/ \u2013prefix", "watch app/ prefix"):
+            self.assertIn("--prefix", self.refusal(f"kvctl {words}"))
+        self.refusal(r"printf '\nget app/ prefix\n\n\n' | kvctl txn", DATA)
+        self.assertIn(b"app/b", self.kvctl("get", "--", "app/a", "prefix"))
+
+    def test_a_dry_run_refuses_the_same_but_needs_no_confirmation(self):
+        for words in ("del app/ '' --range", "del app/ db/", "del 'app/a '", "del app/a --context ''"):
+            self.refusal(f"kvctl {words} --dry-run")
+        for words in ("del / --from-key", "del / z --range", "del '' --prefix"):
+            self.assertIn("--all", self.refusal(f"kvctl {words}"))
+            self.assertIn("web/a", self.in_script(f"kvctl {words} --dry-run | grep -a web/")[0])
+
+    def test_a_wildcard_is_not_taken_for_a_key(self):
+        self.assertIn("--glob", self.refusal(f"kvctl restore-keys 'app/*' --rev {self.put('k')}", NO))
+        self.kvctl("role", "add", "stars")
+        said = self.refusal("kvctl role grant-permission stars write 'app/*'")
+        for choice, permission in enumerate((b"(prefix app/)", b"app/*")):
+            self.assertNotIn(permission, self.kvctl("role", "get", "stars"))
+            self.paste(said, choice)
+            self.assertIn(permission, self.kvctl("role", "get", "stars"))
+
     def test_a_permission_for_all_keys_needs_all(self):
         self.kvctl("role", "add", "web")
         said = self.refusal('kvctl role grant-permission web read "$UNSET" --prefix')

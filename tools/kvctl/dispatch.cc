@@ -405,15 +405,34 @@ std::vector<std::string> cluster_options_in(const CommandSpec& command,
 }
 
 /// Whether the command cannot change the cluster. One that is not listed is assumed to change it.
-bool only_reads(const CommandSpec& command, const ParsedOptions& parsed) {
+bool is_reader(const CommandSpec& command) {
   constexpr std::string_view kReaders =
       "get|ls|tree|du|log|diff|export|watch|wait key|wait quorum|wait leader|wait member|rollout status|"
       "lease timetolive|lease list|status|endpoint status|endpoint health|endpoint hashkv|cluster status|"
       "doctor|top|member list|upgrade status|snapshot save|snapshot status|alarm list|auth status|user get|"
       "user list|role get|role list";
-  const auto is_on = [&parsed](std::string_view name) { return parsed.exists(name) && parsed.is_on(name); };
-  return std::ranges::count(raft::split_list(kReaders, '|'), command.name) > 0 || is_on("dry-run") ||
-         is_on("listen");
+  return command.offline || std::ranges::count(raft::split_list(kReaders, '|'), command.name) > 0;
+}
+
+/// A dry run counts as a change, so that it is refused where the real run would be.
+bool only_reads(const CommandSpec& command, const ParsedOptions& parsed) {
+  return is_reader(command) || (parsed.exists("listen") && parsed.is_on("listen"));
+}
+
+/// Beside other arguments, -h may be a key or a value from a variable. A script must then learn that nothing
+/// was written. The argument of bench only selects a benchmark.
+Outcome<ExitCode> print_command_help(const CommandSpec& command, const std::vector<std::string>& words,
+                                     Io& io) {
+  TRY(print_help(io.out, {std::string(command.name)}));
+  if (is_reader(command) || command.name == "bench" ||
+      find_arguments(words, {command.options, common_options()}, 1).empty())
+    return kExitOk;
+  const std::string text =
+      "nothing was changed, because -h and --help ask for help; write -- before an argument that starts with "
+      "-";
+  if (!io.follows_etcd) return refuse_usage(text);
+  io.err << "warning: " << text << '\n';
+  return kExitOk;
 }
 
 /// A certificate implies TLS. If its variable is empty by mistake, passwords and data would be sent in plain
@@ -480,7 +499,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
   context.arguments_before_separator =
       find_arguments(words, {command.spec.options, common_options()}, words.size()).size();
   context.cluster_options = cluster_options_in(command.spec, words);
-  if (!command.spec.offline && !only_reads(command.spec, parsed)) TRY(check_for_slips(context, command.spec));
+  TRY(check_for_slips(context, command.spec, only_reads(command.spec, parsed)));
   note_cluster_of_child(context, environment);
   auto outcome = io.follows_etcd ? etcdctl::run_with_its_exit_codes(command, context) : command.run(context);
   if (!outcome) name_denied_request(command.spec, context, outcome.error());
@@ -549,7 +568,7 @@ Outcome<ExitCode> run_words(std::vector<std::string> words, const Environment& e
   const bool as_etcdctl = io.follows_etcd;
   io.follows_etcd = as_etcdctl && etcdctl::has_command(command->spec.name);
   TRY_ASSIGN(const auto to_run, split_off_command(*command, words, io.follows_etcd));
-  if (asks_for_help(words)) return print_help(io.out, {std::string(command->spec.name)});
+  if (asks_for_help(words)) return print_command_help(command->spec, words, io);
   return run_command(*command, words, to_run, environment, as_etcdctl, io);
 } catch (const std::bad_alloc&) {
   return refuse(kExitOs, "out of memory");

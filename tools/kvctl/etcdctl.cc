@@ -184,7 +184,9 @@ std::vector<OptionSpec> loosened_in_transaction(std::string_view verb, std::span
 std::vector<std::string> with_joined_endpoints(const std::vector<std::string>& words,
                                                const OptionTables& tables) {
   auto items = read_command_line(words, tables);
-  if (!items || std::ranges::count(*items, "endpoints", &CommandLineItem::name) < 2) return words;
+  if (!items || std::ranges::count(*items, "endpoints", &CommandLineItem::name) < 2 ||
+      !parse_options(tables, words))
+    return words;
   std::string all;
   for (CommandLineItem& item : *items) {
     if (item.name == "endpoints") item.value = all.append(all.empty() ? "" : ",").append(item.value);

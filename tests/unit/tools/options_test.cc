@@ -101,9 +101,17 @@ TEST(Options, SwitchesDoNotTakeTheNextWordAsTheirValue) {
   EXPECT_EQ(parse({"-qw", "json", "x"})->text("write-out"), "json");
 }
 
+TEST(Options, AnOptionIsAValueOnlyAfterAnEqualsSign) {
+  for (const std::string word : {"--prefix", "--limit=3", "-q", "--"}) {
+    EXPECT_EQ(fault({"--default", word, "x"}),
+              "the value of --default is missing; if it is the next word, write --default=VALUE");
+    EXPECT_EQ(parse({"--default=" + word, "x"})->text("default"), word);
+  }
+}
+
 TEST(Options, AValueMayLookLikeAnOption) {
-  EXPECT_EQ(parse({"--default", "--prefix", "x"})->text("default"), "--prefix");
-  EXPECT_EQ(parse({"--default", "--"})->text("default"), "--");
+  EXPECT_EQ(parse({"--default", "--zebra", "x"})->text("default"), "--zebra");
+  EXPECT_EQ(parse({"--default", "-quiet"})->text("default"), "-quiet");
   EXPECT_EQ(parse({"--default", "a=b=c"})->text("default"), "a=b=c");
   EXPECT_EQ(parse({"--default", ""})->text("default"), "");
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
 
 #include "libraft/base/text.h"
 #include "libraft/base/url.h"
@@ -74,8 +75,11 @@ std::string did_you_mean(std::string_view option) {
   return "did you mean --" + std::string(option) + "?";
 }
 
+constexpr std::string_view kSeparatorAdvice = "write -- before an argument that starts with -";
+
+/// What follows the name may be a password.
 std::string_view without_value(std::string_view word) {
-  return word.substr(0, word.find('='));
+  return word.substr(0, word.find_first_of("=: "));
 }
 
 std::string_view name_in(std::string_view word) {
@@ -98,16 +102,21 @@ std::string advice_for_name(std::string_view name, const OptionTables& tables) {
 
 std::string describe_unknown_option(std::string_view word, const OptionTables& tables, bool may_be_argument,
                                     std::string_view otherwise) {
-  const std::string text = "unknown option " + std::string(without_value(word));
+  std::string text = "unknown option " + std::string(without_value(word));
   const std::string_view name = name_in(word);
   if (const std::string advice = advice_for_name(name, tables); !advice.empty()) return text + "; " + advice;
   const std::string_view near = nearest(name, tables.names());
+  if (near.empty() && tables.has_letters() && !name.empty() && tables.find(word[1]) == nullptr &&
+      std::isalpha(static_cast<unsigned char>(word[1])) != 0) {
+    text = "unknown option " + std::string(word.substr(0, 2));  // the rest may be a password
+    if (word[1] == 'u' && word.contains(':') && tables.find("user") != nullptr)
+      return text + "; " + did_you_mean("user");
+  }
   if (!may_be_argument || word.starts_with("--")) {
     if (!near.empty()) return text + "; " + did_you_mean(near);
     return otherwise.empty() ? text : text + "; " + std::string(otherwise);
   }
-  return text + "; " + (near.empty() ? "" : did_you_mean(near) + " If not, ") +
-         "write -- before an argument that starts with -";
+  return text + "; " + (near.empty() ? "" : did_you_mean(near) + " If not, ") + std::string(kSeparatorAdvice);
 }
 
 Outcome<void> check_option_names(std::string_view program, const CommandSpec& command,
@@ -116,8 +125,12 @@ Outcome<void> check_option_names(std::string_view program, const CommandSpec& co
   for (const auto& [word, is_known] : find_options(words, tables)) {
     if (!is_known) {
       const std::string help = std::string(program) + " " + std::string(command.name) + " --help";
-      return refuse(kExitUsage, describe_unknown_option(word, tables, !command.arguments.empty(),
-                                                        "run \"" + help + "\" for a list of options"));
+      std::string text = describe_unknown_option(word, tables, !command.arguments.empty(),
+                                                 "run \"" + help + "\" for a list of options");
+      const bool may_be_value = command.arguments.contains("VALUE") || command.arguments.contains("NEW");
+      if (may_be_value && !text.ends_with(kSeparatorAdvice))
+        text.append(text.ends_with('?') ? " If not, " : "; or ").append(kSeparatorAdvice);
+      return refuse(kExitUsage, text);
     }
     const OptionSpec* const letter = tables.find(word[1]);
     if (letter == nullptr || !tables.takes_value(*letter) || name_in(word).size() < 2) continue;

@@ -134,6 +134,31 @@ Failure describe(const CommandLineError& error, const OptionTables& tables) {
                                                  std::string(spec->help) + ")")};
 }
 
+/// Whether `word` is --, or plainly one of the options. A word such as -debug or -5 is not.
+bool is_option_word(std::string_view word, const OptionTables& tables) {
+  const std::string_view name = word.substr(0, word.find('='));
+  if (name.starts_with("--")) return word == "--" || tables.find(name.substr(2)) != nullptr;
+  return name.size() == 2 && name[0] == '-' && tables.find(name[1]) != nullptr;
+}
+
+/// An empty variable without quotes leaves no word, so its option would take the next one for its value.
+/// The message does not repeat that word, which may be a password after all.
+Outcome<void> check_no_option_is_swallowed(const std::vector<std::string>& words,
+                                           const OptionTables& tables) {
+  for (auto rest = words; !rest.empty() && rest.front() != "--";) {
+    const std::size_t before = rest.size();
+    const auto options = OptionReader(tables)(rest);
+    if (options.empty()) {
+      rest.erase(rest.begin());
+    } else if (before - rest.size() == 2 && is_option_word(options.back().value.front(), tables)) {
+      const std::string name = "--" + options.back().string_key;
+      return refuse_usage("the value of " + name + " is missing; if it is the next word, write " + name +
+                          "=VALUE");
+    }
+  }
+  return {};
+}
+
 /// Checks a value, and adds it to `settings`.
 Outcome<void> set(const OptionSpec& spec, Setting setting, const OptionTables& tables, Settings& settings) {
   const OptionSpec& resolved = tables.resolve(spec);
@@ -347,6 +372,7 @@ std::chrono::nanoseconds ParsedOptions::duration(std::string_view name) const {
 Outcome<ParsedOptions> parse_options(const OptionTables& tables, const std::vector<std::string>& words,
                                      const Environment& environment,
                                      std::span<const std::string_view> prefixes) {
+  TRY(check_no_option_is_swallowed(words, tables));
   auto items = read_command_line(words, tables);
   if (!items) return refuse(describe(items.error(), tables));
   Settings settings;

@@ -14,11 +14,11 @@ std::string describe_similar_keys(const Context& context, const std::string& key
   const auto advice = [is_prefix](const std::string& prefix) {
     return shell_word(prefix) + (is_prefix ? "" : " --prefix");
   };
+  if (key.find_first_of("*?") != std::string::npos && context.options.exists("glob"))
+    return "* and ? are wildcards only with --glob; instead, write: " + shell_word(key) + " --glob";
   if (const std::string start = key.substr(0, key.size() - 1);
       key.ends_with('*') && has_keys(prefix_range(start)))
     return "* is not a wildcard; instead, write: " + advice(start);
-  if (key.find_first_of("*?") != std::string::npos && context.options.exists("glob"))
-    return "* and ? are wildcards only with --glob";
   if (const std::string directory = key.ends_with('/') ? key : key + '/';
       !is_prefix && has_keys(prefix_range(directory)))
     return quote(key) + " is not a key; for the keys below it, write: " + advice(directory);

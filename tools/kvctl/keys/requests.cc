@@ -37,6 +37,11 @@ RangeRequest::SortOrder sort_order(const ParsedOptions& options) {
   return options.is_set("order") || is_implied ? RangeRequest::ASCEND : RangeRequest::NONE;
 }
 
+/// A dry run shows what --all would confirm.
+bool may_cover_all(const ParsedOptions& options) {
+  return options.is_on("all") || (options.exists("dry-run") && options.is_on("dry-run"));
+}
+
 Failure conflict(const std::string& key, const TxnResponse& response) {
   std::string text = "conflict: " + quote(key);
   const bool has_range = response.responses_size() == 1 && response.responses(0).has_response_range();
@@ -156,15 +161,17 @@ bool has_revision_filter(const RangeRequest& request) {
 
 Outcome<void> check_is_not_root(const KeyRange& range, const ParsedOptions& options) {
   const KeyRange root = prefix_range("/");
-  if (range.key != root.key || range.range_end != root.range_end || options.is_on("all")) return {};
+  const bool covers_root = range.range_end == kZero || range.range_end >= root.range_end;
+  if (range.key != root.key || !covers_root || may_cover_all(options)) return {};
   return refuse_usage(
-      "the prefix is only a slash, as after an empty variable, and covers all keys that begin with one; add "
+      "the argument is only a slash, as after an empty variable, and covers all keys that begin with one; "
+      "add "
       "--all to confirm");
 }
 
 Outcome<etcdserverpb::DeleteRangeRequest> delete_request(const ParsedOptions& options) {
   TRY_ASSIGN(KeyRange range, key_range(options, options.arguments()));
-  if (covers_all_keys(range) && !options.is_on("all")) {
+  if (covers_all_keys(range) && !may_cover_all(options)) {
     return refuse_usage(options.exists("glob") && options.is_on("glob")
                             ? "the pattern has no literal beginning, so it applies to all keys in the store; "
                               "add --all to confirm"

@@ -134,7 +134,6 @@ std::optional<Slip> find_implied_range(const TypedRequest& typed) {
 
 std::optional<Slip> find_permission_for_all_keys(const TypedRequest& typed) {
   const auto& arguments = typed.options.arguments();
-  if (!arguments[2].empty()) return std::nullopt;
   if (arguments.size() == 3 && !typed.is_on("prefix") && !typed.is_on("from-key"))
     return Slip{"KEY is empty"};
   if (typed.is_on("all")) return std::nullopt;
@@ -143,20 +142,37 @@ std::optional<Slip> find_permission_for_all_keys(const TypedRequest& typed) {
               {{{"--all"}, arguments}}};
 }
 
-std::optional<Slip> find_slip(const TypedRequest& typed) {
+std::optional<Slip> find_wildcard_in_permission(const TypedRequest& typed) {
+  const auto& arguments = typed.options.arguments();
+  const std::string& key = arguments[2];
+  if (!key.contains('*') || typed.arguments_before_separator <= 2) return std::nullopt;
+  Slip slip{"a permission has no wildcards. For a key with a *", {{{}, arguments, true}}};
+  if (key.find('*') + 1 < key.size() || arguments.size() > 3 || typed.is_on("from-key")) return slip;
+  slip.text = "a permission has no wildcards. For the prefix before the *, or else for a key with a *";
+  Remedy as_prefix{{}, {arguments[0], arguments[1], key.substr(0, key.size() - 1)}};
+  if (!typed.is_on("prefix")) as_prefix.options = {"--prefix"};
+  slip.remedies.insert(slip.remedies.begin(), as_prefix);
+  return slip;
+}
+
+std::optional<Slip> find_slip(const TypedRequest& typed, bool only_reads) {
   const std::string_view name = typed.command.name;
   const auto& arguments = typed.options.arguments();
+  if (only_reads)
+    return typed.command.arguments.contains("RANGE_END") ? find_mistyped_option(typed) : std::nullopt;
   if (auto slip = find_mistyped_option(typed)) return slip;
   if (name == "put" && arguments.size() > 2) {
     return Slip{"too many arguments; a value with spaces needs quotes. To store all these words",
                 {{{}, {arguments[0], raft::joined(std::span(arguments).subspan(1), " ")}}}};
   }
   if (typed.follows_etcd) return std::nullopt;
+  if (name == "user passwd" && typed.arguments_before_separator > 0 && arguments[0].contains(':'))
+    return Slip{"give only NAME, and kvctl asks for the password; write -- before a name with a colon"};
   if (auto slip = find_odd_name(typed)) return slip;
   if ((name == "put" || name == "cas") && !arguments.empty()) return find_at_sign(typed);
   if (name == "del") return find_implied_range(typed);
-  if (name == "role grant-permission") return find_permission_for_all_keys(typed);
-  return std::nullopt;
+  if (name != "role grant-permission") return std::nullopt;
+  return arguments[2].empty() ? find_permission_for_all_keys(typed) : find_wildcard_in_permission(typed);
 }
 
 /// Returns the corrected request, from its name on. Passwords are left out, so that it asks for them.
@@ -213,8 +229,8 @@ std::unexpected<Failure> refuse_slip(const Context& context, const CommandSpec& 
       advice_message(advice, {context.cluster_options, cluster_id_of(context.client).value_or(0)}));
 }
 
-Outcome<void> check_for_slips(const Context& context, const CommandSpec& command) {
-  const auto slip = find_slip(command_line_of(context, command));
+Outcome<void> check_for_slips(const Context& context, const CommandSpec& command, bool only_reads) {
+  const auto slip = find_slip(command_line_of(context, command), only_reads);
   return slip ? refuse_slip(context, command, *slip) : Outcome<void>();
 }
 
@@ -222,7 +238,7 @@ Outcome<void> check_for_slips(const CommandSpec& request, const std::vector<std:
                               const ParsedOptions& parsed, bool follows_etcd) {
   const TypedRequest typed{request, parsed, find_arguments(words, {request.options, {}}, words.size()).size(),
                            follows_etcd};
-  auto slip = find_slip(typed);
+  auto slip = find_slip(typed, request.name == "get");
   if (!slip && request.name == "put" && !follows_etcd &&
       names_input(parsed, 1, typed.arguments_before_separator))
     slip = Slip{"standard input has the transaction, not the value. For a dash",

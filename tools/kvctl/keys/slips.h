@@ -33,10 +33,11 @@ bool names_input(const ParsedOptions& options, std::size_t position, std::size_t
 /// Returns the error for a slip in the command line of `command`, with a line for each remedy.
 std::unexpected<Failure> refuse_slip(const Context& context, const CommandSpec& command, const Slip& slip);
 
-/// Fails with kExitUsage if the command line of a command that changes something has a slip.
-Outcome<void> check_for_slips(const Context& context, const CommandSpec& command);
+/// Fails with kExitUsage if the command line has a slip. In a read, that is only an option which would be
+/// taken for the end of a range.
+Outcome<void> check_for_slips(const Context& context, const CommandSpec& command, bool only_reads);
 
-/// The same for a put or a del in a transaction, whose `words` were `parsed` with the options of `request`.
+/// The same for a request in a transaction, whose `words` were `parsed` with the options of `request`.
 Outcome<void> check_for_slips(const CommandSpec& request, const std::vector<std::string>& words,
                               const ParsedOptions& parsed, bool follows_etcd);
 

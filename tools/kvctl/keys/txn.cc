@@ -43,7 +43,6 @@ Outcome<ParsedOptions> parse_request_words(Io& io, std::string_view verb, std::s
              io.follows_etcd ? parse_options({etcdctl::loosened_in_transaction(verb, options), {}}, words)
                              : parse_options({options, {}}, words));
   if (io.follows_etcd) etcdctl::translate(verb, options, parsed, io);
-  if (verb == "get") return parsed;
   const CommandSpec request{
       .name = verb, .arguments = verb == "put" ? "KEY [VALUE]" : "KEY [RANGE_END]", .options = options};
   TRY(check_for_slips(request, words, parsed, io.follows_etcd));

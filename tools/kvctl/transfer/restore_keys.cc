@@ -123,7 +123,7 @@ Outcome<KeySelection> read_selection(const ParsedOptions& options) {
     if (key.empty() && chosen == "exact") return refuse_usage("KEY is empty");
     if ((key.empty() || covers_all_keys(one.range)) && !options.is_on("all") && !options.is_on("dry-run"))
       return refuse_usage(quote(key) + " would apply to all keys in the store; add --all to confirm");
-    if (!options.is_on("dry-run")) TRY(check_is_not_root(one.range, options));
+    TRY(check_is_not_root(one.range, options));
     if (chosen == "range" || chosen == "from-key") break;
   }
   std::ranges::sort(selection, {}, [](const SelectedRange& one) {
@@ -169,8 +169,10 @@ struct RestoreSource {
 };
 
 Outcome<RestoreSource> history_source(Context& context, const KeySelection& selection) {
-  if (context.options.is_set("archive"))
-    return refuse_usage("--archive needs the backup that it continues: specify it with --snapshot");
+  for (const std::string name : {"archive", "identity", "history"}) {
+    if (context.options.is_set(name))
+      return refuse_usage("--" + name + " needs a backup: specify it with --snapshot");
+  }
   TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
   if (state.revision == 0)
     return refuse_usage(
@@ -237,13 +239,14 @@ Outcome<void> check_all_match(const Context& context, const RestoreSource& sourc
       TRY_ASSIGN(const bool matches_today, matches_key_in_cluster(context.client, one, 0));
       if (matches_today) continue;
     }
-    const bool is_key = one.range.range_end.empty() && !one.glob;
+    std::string advice;
+    if (!one.glob && one.text.find_first_of("*?") != std::string::npos) {
+      advice = "; * and ? are wildcards only with --glob";
+    } else if (!one.glob && one.range.range_end.empty()) {
+      advice = "; for a directory, write " + shell_word(one.text + '/') + ", and for a prefix, add --prefix";
+    }
     return refuse(kExitNo, "nothing was restored: no key matched " + quote(one.text) + " in the state " +
-                               source.name +
-                               (is_key ? "; for a directory, write " + shell_word(one.text + '/') +
-                                             ", and for a prefix, add --prefix"
-                                       : "") +
-                               hint_at_earlier_revision(context.options));
+                               source.name + advice + hint_at_earlier_revision(context.options));
   }
   return {};
 }

@@ -117,8 +117,11 @@ class Recipe:
                 os.killpg(self.scripts[machine].pid, signal.SIGKILL)
                 self.scripts[machine].wait()
 
-    def kvctl(self, *words, value=b"", codes=(0,)):
-        done = subprocess.run([testenv.binary("kvctl"), *words], input=value, capture_output=True, env=self.environment, check=False)
+    def kvctl(self, *words, value=None, codes=(0,)):
+        if value == b"":  # put refuses an empty input
+            words = (*words, "")
+        done = subprocess.run([testenv.binary("kvctl"), *words], input=value or b"", capture_output=True, env=self.environment,
+                              check=False)
         expect.assertIn(done.returncode, codes, done.stderr)
         return done.stdout
 

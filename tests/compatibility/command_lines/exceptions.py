@@ -117,6 +117,8 @@ KNOWN = [
           holds=is_refused),
     Known("a variable with an invalid value", says=r"environment variable \w+: invalid value", aspects=("exit", "store"), holds=is_refused),
     Known("`role grant-permission` with", "grant-permission", "RANGE_END cannot be used", holds=is_refused),
+    Known("`snapshot save` with several endpoints", "snapshot save", aspects=("warns",),
+          holds=lambda finding: "one selected node" in finding.expected["errors"]),
     Known("`get --stream`", "--stream", "trying to send message larger than max", holds=is_refused),
     Known("`get --count-only` with", "count-only", aspects=("output",),
           holds=lambda finding: re.search(r"(?i)m(in|ax).(mod|create).rev", str(finding.invocation))

@@ -326,8 +326,10 @@ class Registration(Recipe):
         expect.assertEqual([is_running(call.pid) for call in self.calls()], [True, True])
 
     def unusual_data(self):
-        expect.assertEqual((self.run("a", HOSTNAME=""), self.calls()), (64, []))
-        for name in filter(None, UNUSUAL):
+        refused = (b"", b"two\nlines\n\n")  # the key would end with a slash, or with white space
+        for name in refused:
+            expect.assertEqual((self.run("a", HOSTNAME=name), self.calls()), (64, []))
+        for name in (one for one in UNUSUAL if one not in refused):
             self.finish(self.register(name))
             expect.assertEqual(self.exits("a"), [0])
 

@@ -299,7 +299,7 @@ class Changing(KvctlTestCase):
     def test_edit_changes_only_what_its_user_changes(self):
         ends_last_line = "sed -i '$a\\'"  # adds a missing newline at the end, as vi does
         for value in (b"v1", b"v1\n", b"", b"\n", EVERY_BYTE):
-            self.kvctl("put", "same", "-", stdin=value)
+            self.kvctl("put", "same", "-" if value else "", stdin=value)
             self.kvctl("edit", "same", KVCTL_EDITOR=ends_last_line)
             self.assertEqual(self.stderr, "no changes were made\n")
             self.assertEqual(self.kvctl("get", "same", "-w", "raw"), value)

@@ -21,10 +21,12 @@ class LeaderTrackerTest : public ::testing::Test {
     raft::CoreStatus status;
     status.leader = leader;
     status.role = role;
+    status.term = term_;
     tracker_.on_status_changed(status);
   }
 
   LeaderTracker tracker_{1h, 100ms};
+  raft::Term term_{1};
   Answer first_;
   Answer second_;
 };
@@ -88,6 +90,10 @@ TEST_F(LeaderTrackerTest, CountsLeaderChanges) {
   set_leader(NodeId(1));
   set_leader(NodeId(1));
   set_leader(std::nullopt);
+  set_leader(NodeId(1));
+  EXPECT_EQ(tracker_.changes(), 1U) << "it has only missed some heartbeats";
+  set_leader(std::nullopt);
+  term_ = term_.next();
   set_leader(NodeId(2));
   EXPECT_EQ(tracker_.changes(), 2U);
   EXPECT_TRUE(tracker_.changed_since(before));

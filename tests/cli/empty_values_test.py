@@ -33,7 +33,7 @@ ARGUMENTS = {"RANGE_END": "minf", "N": "1", "TTL": "600", "ID": "1", "REVISION":
 NEEDS = {
     "kvctl restore-keys": "--rev=2", "kvctl diff": "--rev=2", "kvctl make-mirror": "--prefix=mine", "kvctl watch": "--once --rev=2",
     "kvctl lock": "-- true", "kvctl elect": "-- true", "kvctl lease run": "-- true", "kvctl top": "--count=1 --interval=100ms",
-    "kvctl register": "-- true", "kvctl consume": "-- true", "kvctl rollout run": "-- true",
+    "kvctl register": "-- true", "kvctl consume": "--prefix -- true", "kvctl rollout run": "-- true",
     "kvctl wait key": "--timeout=100ms", "kvctl wait member": "--timeout=100ms", "kvctl bench": "--duration=50ms --warm-up=0s --rate=100",
     "kvctl check perf": "--duration=50ms", "kvctl cert create": "--initial-cluster=a=https://127.0.0.1:1 --output-dir=../new/certs",
     "kvsnap restore": "--data-dir=../new/data", "kvsnap backup": "--to=../backups", "kvsnap prune": "--keep-days=1",

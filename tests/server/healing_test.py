@@ -5,6 +5,7 @@ Sweep tries a sample of its cases. KVD_SWEEP=all tries every kind of file, place
 """
 
 import contextlib
+import ctypes
 import http.client
 import itertools
 import mmap
@@ -531,14 +532,16 @@ class Settings(unittest.TestCase):
 class PageCache(unittest.TestCase):
     def test_the_check_does_not_fill_it(self):
         def is_cached(path):
-            with path.open("rb") as file:
-                try:
-                    return os.preadv(file.fileno(), [bytearray(1)], path.stat().st_size // 2, os.RWF_NOWAIT) == 1
-                except BlockingIOError:
-                    return False
+            """Asks the kernel. A read would fetch the page itself, even one that may not wait for it."""
+            middle = path.stat().st_size // 2 // mmap.PAGESIZE * mmap.PAGESIZE
+            with path.open("rb") as file, mmap.mmap(file.fileno(), mmap.PAGESIZE, access=mmap.ACCESS_COPY, offset=middle) as page:
+                address, state = ctypes.c_void_p(ctypes.addressof(ctypes.c_char.from_buffer(page))), ctypes.c_ubyte()
+                self.assertEqual(ctypes.CDLL(None).mincore(address, ctypes.c_size_t(mmap.PAGESIZE), ctypes.byref(state)), 0)
+                return bool(state.value & 1)
 
         def evict(path):
             with path.open("rb") as file:
+                os.fsync(file.fileno())  # pages that are still to be written would stay
                 os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
         with prepared_cluster(1) as (cluster, kvctl), tempfile.TemporaryDirectory(dir=testenv.bin_dir()) as disk:  # not in memory
@@ -554,6 +557,8 @@ class PageCache(unittest.TestCase):
             server.wait_for_log("condition=damaged")
             server.kill()
             self.assertFalse(is_cached(table))
+            table.read_bytes()
+            self.assertTrue(is_cached(table))
 
 
 class Load(threading.Thread):

@@ -131,7 +131,8 @@ def observe(job: Job, cluster: Cluster, processes: ExitStack) -> tuple[list[Reco
     await_service(list(apis.values()))
     print("ready", flush=True)
     input()
-    time.sleep(random.uniform(0, TTL_SECONDS / 3))  # the fault may come at any time between two renewals
+    # The fault may come at any time between two renewals. But the Go client gives up a lease whose first one is not answered in time.
+    time.sleep(1 + random.uniform(0, TTL_SECONDS / 3))
 
     leader = cluster.leader(connect=connect)
     members = [leader, *(server for server in cluster.servers if server is not leader)]

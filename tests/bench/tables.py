@@ -167,10 +167,10 @@ def nodes(kind: str, settings: Settings) -> Iterator[Figure]:
 
 
 def leader_failures(kind: str, settings: Settings) -> Iterator[Figure]:
-    rounds = 3
+    """Each cluster fails once: a frozen leader returns at once, and kvd takes that for a false alarm."""
     for fault, text in (("kill", "killed"), ("freeze", "frozen"), ("stop", "stopped")):
         with cluster_of(kind, 3, settings) as cluster:
-            results = failover.measure(cluster, fault, rounds, {"api": []})
+            results = failover.measure(cluster, fault, 1, {"api": []})
         pauses = [result.pause for result in results if result.pause is not None]
         yield Figure(f"no writes after the leader was {text}", 1000 * statistics.median(pauses), "ms")
 

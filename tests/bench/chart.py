@@ -22,7 +22,7 @@ class Pair:
 
 PAIRS = (
     Pair("outages", "follower, cut off, plain: failed calls", "Failed calls while a follower is cut off",
-         "seconds 3 to 15; all endpoints", "calls"),
+         "in 15 seconds; all endpoints", "calls"),
     Pair("disks", "slow follower: put, p99", "A write while one member has a slow disk", "99th percentile", "ms"),
     Pair("disks", "healthy disks: put, p50", "A write on ordinary cloud disks", "median, on models of such disks", "ms"),
     Pair("apiserver", "100 writes/s: list, median", "A list through the Kubernetes API server", "median, in a busy cluster", "ms"),

@@ -10,6 +10,8 @@ kvd_tool(compression_bench STATIC_MODULES SOURCES compression_bench.cc LINKS kv_
 kvd_tool(log_bench STATIC_MODULES SOURCES log_bench.cc LINKS raft_log)
 kvd_tool(snapshot_bench STATIC_MODULES SOURCES snapshot_bench.cc LINKS kv_machine)
 kvd_tool(watch_bench STATIC_MODULES SOURCES watch_bench.cc LINKS kv_rpc kv_proto)
+kvd_tool(node_bench SOURCES node_bench.cc LINKS raft_node)
+kvd_tool(client_bench SOURCES client_bench.cc LINKS kvd_lib)
 
 # Tests of the benchmarks themselves.
 kvd_python_test(bench_results SCRIPT results_test.py LABELS release)
@@ -17,3 +19,5 @@ kvd_python_test(bench_outages SCRIPT outages_test.py LABELS release)
 kvd_python_test(bench_disks SCRIPT disks_test.py LABELS release)
 kvd_python_test(bench_memory SCRIPT memory_test.py LABELS release)
 kvd_python_test(bench_operations SCRIPT operations_test.py NEEDS twin LABELS release)
+kvd_python_test(bench_tables SCRIPT tables_test.py LABELS release)
+add_dependencies(release_tests node_bench client_bench)

@@ -25,12 +25,13 @@ def client_of(kind: str, etcd: str) -> str:
     return str(beside) if etcd and beside.exists() else testenv.tool("etcdctl", "etcd-client")
 
 
-def run(command: list[str], environment: dict[str, str]) -> tuple[float, float]:
+def run(command: list[str], environment: dict[str, str], output: str | Path = os.devnull) -> tuple[float, float]:
     """Returns the elapsed time and the CPU time of the process, in ms. The module subprocess would add to the former."""
-    began = time.perf_counter()
-    child = os.posix_spawn(command[0], command, environment, file_actions=[(os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0)])
-    _, status, usage = os.wait4(child, 0)
-    elapsed = time.perf_counter() - began
+    with open(output, "wb") as file:
+        began = time.perf_counter()
+        child = os.posix_spawn(command[0], command, environment, file_actions=[(os.POSIX_SPAWN_DUP2, file.fileno(), 1)])
+        _, status, usage = os.wait4(child, 0)
+        elapsed = time.perf_counter() - began
     if status != 0:
         raise subprocess.CalledProcessError(os.waitstatus_to_exitcode(status), command)
     return 1000 * elapsed, 1000 * (usage.ru_utime + usage.ru_stime)

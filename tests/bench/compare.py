@@ -124,7 +124,8 @@ def main() -> int:
                         + "\nall; default: those that are not long")
     parser.add_argument("--cases", nargs="+", default=Settings.cases, metavar="PATTERN",
                         help="only these of objects, updates, requests, single, apiserver, distance, capacity, application,\n"
-                        "neighbours, outages and disks, such as '4 KiB', 'get, *', writes or 'leader, cut off, *'")
+                        "neighbours, outages, disks, node, client, heavy, maintenance and tools, such as\n"
+                        "'4 KiB', 'get, *', writes or 'leader, cut off, *'")
     parser.add_argument("--closest", action="store_true", help="only the cases in which etcd is ahead or close, apart from the table join")
     parser.add_argument("--results", type=Path, default=testenv.ROOT / "build/bench.jsonl", metavar="FILE",
                         help="merge the medians into this file, unless with --alone (default: build/bench.jsonl)")
@@ -141,7 +142,10 @@ def main() -> int:
     parser.add_argument("--rate", type=int, default=Settings.rate, help="updates per second in the table capacity (default: %(default)s)")
     outages.add_options(parser)
     parser.add_argument("--alone", action="store_true", help="measure only kvd")
-    parser.add_argument("--members", type=int, nargs="+", default=Settings.sizes, help="in the table requests (default: 1 3)")
+    parser.add_argument("--members", type=int, nargs="+", default=Settings.sizes,
+                        help="in the tables requests (default: 1 3), and client, heavy, maintenance and tools (default: 1)")
+    parser.add_argument("--scale", type=float, default=Settings.scale, metavar="FACTOR",
+                        help="multiplies the sizes in node, client, heavy, maintenance and tools (default: %(default)s)")
     parser.add_argument("--rounds", type=int, default=1, help="measure several times in turns, and print medians and ranges")
     parser.add_argument("--plot", type=Path, metavar="DIR", help="also draw the tables with curves as SVG files")
     options = parser.parse_args()
@@ -158,19 +162,21 @@ def main() -> int:
         os.environ["KVD_BIN_DIR"] = str(Path(options.bin).resolve())
     settings = Settings(seconds=options.seconds, keys=options.keys, gigabytes=options.gigabytes, sizes=tuple(options.members),
                         objects=options.objects, minutes=options.minutes, etcd=options.etcd, joins=options.joins,
-                        rate=options.rate, outage=outages.options_of(parser, options), cases=tuple(options.cases))
-    kinds = ("kvd",) if options.alone else KINDS
+                        rate=options.rate, outage=outages.options_of(parser, options), cases=tuple(options.cases), scale=options.scale)
     etcd = options.etcd or testenv.tool("etcd", "etcd-server")
     print(subprocess.check_output([etcd, "--version"], text=True).splitlines()[0])
     for subject in TABLES if "all" in options.tables else options.tables:
         table = TABLES[subject]
+        kinds = KINDS if table.has_peer and not options.alone else ("kvd",)
         try:
             found = measure(table, settings, options.rounds, kinds)
         except testenv.MissingTool as missing:
             print(f"\n{table.title}\nnot measured: {missing}")
             continue
         print_spreads(found, kinds)
-        if options.alone:
+        if not table.has_peer:
+            found = {key: (replace(kvd, value=0, rounds={}), kvd) for key, (kvd,) in found.items()}
+        elif options.alone:
             print_alone(table, found)
             continue
         rows = results_of(table.part_of or subject, found)

@@ -56,7 +56,7 @@ def range_text(result: Result) -> str:
 
 
 def label(name: str, unit: str) -> str:
-    return f"{name} per second" if unit == "/s" else f"{name}, {unit}" if unit else name
+    return f"{name}{',' * name.endswith(('caller', 'callers'))} per second" if unit == "/s" else f"{name}, {unit}" if unit else name
 
 
 def row(*cells: object) -> str:
@@ -67,11 +67,12 @@ def header(*cells: str) -> str:
     return row(*cells) + "\n|" + "---|" * len(cells)
 
 
-def markdown(results: list[Result]) -> str:
-    def cell(value: float, unit: str) -> str:
-        return f"{value:,.0f}" if not unit else number(value) if value or unit in SIZES else "no answer"
+def cell(value: float, unit: str) -> str:
+    return f"{value:,.0f}" if not unit else number(value) if value or unit in SIZES else "no answer"
 
-    return "\n".join([header("", "kvd", "etcd", "times better"), *(
+
+def markdown(results: list[Result], ours: str = "kvd") -> str:
+    return "\n".join([header("", ours, "etcd", "times better"), *(
         row(label(one.name, one.unit), cell(one.kvd, one.unit), cell(one.etcd, one.unit), ratio_text(one.ratio) + range_text(one))
         for one in results)])
 

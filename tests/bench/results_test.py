@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """The benchmark's tables, its file of results and its chart show what was measured."""
 
+import io
 import re
 import tempfile
 import unittest
+from contextlib import redirect_stdout
 from math import inf, isclose
 from pathlib import Path
 from xml.etree import ElementTree
@@ -14,7 +16,7 @@ import results
 import testenv
 from load import Figure
 from results import Result
-from tables import Settings, Table
+from tables import TABLES, Settings, Table
 
 
 def timed(name, kvd, etcd, table="table"):
@@ -41,6 +43,29 @@ class Results(unittest.TestCase):
             results.save(path, [timed("a", 1, 2), timed("b", 1, 2)])
             results.save(path, [timed("b", 5, 6, "other"), timed("a", 3, 2)])
             self.assertEqual(results.load(path), [timed("a", 3, 2), timed("b", 1, 2), timed("b", 5, 6, "other")])
+
+
+class Documents(unittest.TestCase):
+    PLACES = {"node": "libraft/README.md", "client": "libkv/README.md"} | dict.fromkeys(
+        ("heavy", "maintenance", "tools"), "man/guides/performance.md")
+
+    def printed(self, subject, rows):
+        with redirect_stdout(io.StringIO()) as output:
+            compare.print_table(Table("", TABLES[subject].measure, show=TABLES[subject].show), rows)
+        return output.getvalue().strip()
+
+    def test_a_node_is_compared_with_the_better_peer(self):
+        rows = [timed("a: hashicorp/raft", 1, 3), timed("a: dragonboat", 1, 2), Result("node", "b: failed: dragonboat", "", 0, 7)]
+        self.assertEqual(self.printed("node", rows).splitlines()[2:], ["| a, s | 1 | 3 | 2 | 2.0 |", "| b: failed | 0 | | 7 | |"])
+
+    def test_a_command_without_a_peer_is_compared_with_its_plain_read(self):
+        rows = [timed("export", 30, 0), timed("export: plain read", 10, 0)]
+        self.assertEqual(self.printed("tools", rows).splitlines()[2:], ["| export | 30 | 10 | 3.0 |"])
+
+    def test_they_have_the_saved_tables_as_printed(self):
+        for subject, path in self.PLACES.items():
+            table = self.printed(subject, [one for one in Chart.SAVED if one.table == subject])
+            self.assertTrue(f"\n{table}\n\n" in (testenv.ROOT / path).read_text(), f"{path} lacks this table:\n{table}")
 
 
 class Rounds(unittest.TestCase):

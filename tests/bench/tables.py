@@ -18,12 +18,15 @@ import failover
 import fairness
 import floods
 import growth
+import heavy
 import leases
+import libraries
 import neighbours
 import objects
 import outages
 import scale
 import single
+import stores
 import testenv
 from api import Api, rpc_pb2
 from cluster import Cluster
@@ -46,7 +49,8 @@ class Settings:
     objects: int = objects.OBJECTS  # of the table "objects"
     gigabytes: float = 5  # of the tables "size", "size3" and "pods"
     minutes: float = 30  # of the table "long"
-    sizes: tuple = (1, 3)  # members of the clusters in the table "requests"
+    sizes: tuple = ()  # members of the clusters, instead of those that a table chooses
+    scale: float = 1  # of the sizes in the tables of libraries.py and heavy.py
     etcd: str = ""  # path of another etcd than Debian's
     joins: int = 3  # of the tables "join", "size" and "size3"
     rate: int = 10000  # updates per second in the table "capacity"
@@ -68,6 +72,7 @@ class Table:
     is_long: bool = False  # only measured on request
     show: Callable[[list], None] | None = None  # prints the rows, instead of one for each figure
     part_of: str = ""  # the table under which its results are saved
+    has_peer: bool = True  # otherwise, only kvd is measured
 
 
 def cluster_of(kind: str, members: int, settings: Settings) -> Cluster:
@@ -80,7 +85,7 @@ def shape_text(connections: int, streams: int) -> str:
 
 def requests(kind: str, settings: Settings) -> Iterator[Figure]:
     keys = 20000
-    for members in settings.sizes:
+    for members in settings.sizes or (1, 3):
         cases = {f"{operation}, {members} member{'s' * (members > 1)}, {shape_text(*shape)}": (operation, *shape)
                  for operation in ("put", "get") for shape in SHAPES}
         if not any(map(settings.wants, cases)):
@@ -206,6 +211,12 @@ def on_disks(kind: str, settings: Settings) -> Iterator[Figure]:
 
 def greedy_neighbour(kind: str, settings: Settings) -> Iterator[Figure]:
     return neighbours.measure(kind, settings.etcd if kind == "etcd" else "", 2 * settings.seconds, filter(settings.wants, neighbours.LOADS))
+
+
+def briefly(measure: Callable, kind: str, settings: Settings, has_servers: bool = True) -> Iterator[Figure]:
+    """For the tables of libraries.py and heavy.py, which have many rows: each is repeated for a third of a second by default."""
+    options = stores.Options(kind, settings.seconds / 15, settings.scale, etcd=settings.etcd, wants=settings.wants)
+    return stores.for_each_size(measure, options, settings.sizes or (1,)) if has_servers else measure(options)
 
 
 @cache
@@ -341,6 +352,16 @@ TABLES = {
                                  "p99 of puts, while a member catches up")),
     "neighbours": Table("A modest client beside a greedy one with 32 calls at once; one member, etcd's Go client", greedy_neighbour,
                         neighbours.TARGETS),
+    "node": Table("Three nodes of libraft and of Raft libraries for Go, with fsync",
+                  partial(briefly, libraries.measure_nodes, has_servers=False), libraries.NODE_TARGETS, is_long=True,
+                  show=libraries.show_nodes),
+    "client": Table("libkv's client and embedded member, and those of etcd", partial(briefly, libraries.measure_clients),
+                    libraries.CLIENT_TARGETS, is_long=True, show=libraries.show_clients),
+    "heavy": Table("Large requests and TLS handshakes", partial(briefly, heavy.measure_requests), heavy.HEAVY_TARGETS),
+    "maintenance": Table("Hash, defragmentation, snapshot, stop and restore", partial(briefly, heavy.measure_maintenance),
+                         heavy.MAINTENANCE_TARGETS),
+    "tools": Table("Commands that etcd lacks, beside kvctl get of the same keys", partial(briefly, heavy.measure_tools),
+                   show=heavy.show_tools, has_peer=False),
     "outages": Table("Clients while one member is faulty, or the quorum is lost", faulty_member, is_long=True, show=outages.show),
     "disks": Table("Three members on models of block devices, of which one may be slow", on_disks, is_long=True, show=disks.show),
     "size": Table("One member with many objects", partial(growth.large_store, 1),

@@ -23,6 +23,7 @@ FOLDERS = (".ci", "libraft", "libkv", "tools", "tests")
 CLANG_TIDY = shutil.which("clang-tidy-22") or "clang-tidy-19"
 GO_MODULE = Path("tests/twin/clients/go")
 GO_OF_SUITES = Path("tests/suites/go")  # these files only compile within others' packages, where suites.sh vets them
+GO_OF_PEERS = Path("tests/bench/peers")  # their modules are fetched on demand, by tests/bench/libraries.py, which also vets them
 Command = list[str]
 Check = Callable[[], bool]
 
@@ -89,7 +90,8 @@ def clang_tidy(sources: list[str], headers: list[str], build: Path, scratch: Pat
 
 def go_vet(sources: list[Path]) -> list[Check]:
     """Each folder is one program. One that belongs to no module is checked in a module that has etcd's client."""
-    folders = sorted({source.parent for source in sources} - {GO_OF_SUITES}) if shutil.which("go") else []
+    elsewhere = {GO_OF_SUITES, *GO_OF_PEERS.iterdir()}
+    folders = sorted({source.parent for source in sources} - elsewhere) if shutil.which("go") else []
     modules = [next((one for one in (folder, *folder.parents) if (one / "go.mod").exists()), GO_MODULE) for folder in folders]
     return [partial(passes, ["go", "-C", str(module), "vet", *map(str, (ROOT / folder).glob("*.go"))])
             for folder, module in zip(folders, modules, strict=True)]

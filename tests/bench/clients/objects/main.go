@@ -1,6 +1,6 @@
 // Uses a cluster as Kubernetes' API server does, with etcd's Go client, and prints the result as JSON.
 //
-// usage: objects [OPTION...] create|fill|overwrite|update|list|namespace|stream|watch|floor|application|leases|modest|greedy|survive|single
+// usage: objects [OPTION...] create|fill|overwrite|update|list|namespace|stream|watch|floor|application|leases|modest|greedy|survive|single|heavy
 package main
 
 import (
@@ -280,10 +280,10 @@ func main() {
 	flag.Parse()
 	commands := map[string]func(*clientv3.Client) result{"create": create, "update": update, "watch": watch, "stream": stream,
 		"fill": fill, "namespace": listNamespace, "modest": modest, "greedy": greedy, "overwrite": overwrite, "survive": survive,
-		"single": single, "list": listOnce, "application": application, "leases": leases, "floor": func(*clientv3.Client) result { return floor() }}
+		"single": single, "heavy": heavy, "list": listOnce, "application": application, "leases": leases, "floor": func(*clientv3.Client) result { return floor() }}
 	command, known := commands[flag.Arg(0)]
 	if !known {
-		log.Fatal("usage: objects [OPTION...] create|fill|overwrite|update|list|namespace|stream|watch|floor|application|leases|modest|greedy|survive|single")
+		log.Fatal("usage: objects [OPTION...] create|fill|overwrite|update|list|namespace|stream|watch|floor|application|leases|modest|greedy|survive|single|heavy")
 	}
 	must(0, json.NewEncoder(os.Stdout).Encode(command(connect())))
 }

@@ -22,7 +22,7 @@ const (
 	warmUpShare           = 10 // the warm-up takes a tenth of -duration
 )
 
-var workloadName = flag.String("operation", "put", "for single: put, get, event, lock, list or renew")
+var workloadName = flag.String("operation", "put", "for single: put, get, event, lock, list or renew; for heavy, see heavy.go")
 
 // A workload has several callers, each of which makes one call after the other.
 type workload struct {

@@ -17,6 +17,7 @@ add_subdirectory(legacy)
 add_subdirectory(repair)
 add_subdirectory(log)
 add_subdirectory(net)
+add_subdirectory(replica)
 add_subdirectory(cluster)
 add_subdirectory(node)
 

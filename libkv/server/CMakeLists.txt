@@ -12,4 +12,4 @@ kvd_module(kv_server
     serving/gate.cc serving/judge.cc
     space/auto_compaction.cc space/disk_monitor.cc space/history_compactor.cc
     space/shared_quota.cc space/space_monitor.cc space/space_policy.cc
-  LINKS kv_auth kv_lease kv_machine kv_watch raft_node OpenSSL::Crypto Boost::json PkgConfig::CRYPT)
+  LINKS kv_auth kv_lease kv_machine kv_watch raft_cluster raft_replica OpenSSL::Crypto Boost::json PkgConfig::CRYPT)

@@ -27,7 +27,7 @@
 #include "libraft/cluster/membership_manager.h"
 #include "libraft/membership/reconfiguration.h"
 #include "libraft/node/driver.h"
-#include "libraft/node/early_state_machine.h"
+#include "libraft/replica/early_state_machine.h"
 
 namespace kv {
 namespace {

@@ -16,7 +16,7 @@ class ServerRunner {
  public:
   /// Valid as long as the server exists.
   struct Stages {
-    raft::Driver* driver = nullptr;  ///< has no threads; see libraft/node/driver_impl.h
+    raft::Driver* driver = nullptr;  ///< has no threads; see libraft/replica/driver_impl.h
     WatchService* watches = nullptr;
     /// Returns the Command::sequence of the next write that is proposed.
     std::function<std::uint64_t()> next_sequence;

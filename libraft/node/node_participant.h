@@ -23,7 +23,7 @@
 #include "libraft/node/node.h"
 #include "libraft/node/node_directory.h"
 #include "libraft/node/pending_requests.h"
-#include "libraft/node/proposal_queue.h"
+#include "libraft/replica/proposal_queue.h"
 
 namespace raft {
 

@@ -17,8 +17,9 @@ MODULES = {
     "libraft/repair": ("raft_repair", ["raft_directory"]),
     "libraft/log": ("raft_log", ["raft_base", "raft_core", "raft_disk"]),
     "libraft/net": ("raft_net", ["raft_base", "raft_core", "raft_socket"]),
+    "libraft/replica": ("raft_replica", ["raft_core", "raft_log", "raft_net"]),
     "libraft/cluster": ("raft_cluster", ["raft_directory", "raft_founding", "raft_membership", "raft_net", "raft_repair"]),
-    "libraft/node": ("raft_node", ["raft_base", "raft_cluster", "raft_core", "raft_legacy", "raft_log", "raft_net"]),
+    "libraft/node": ("raft_node", ["raft_cluster", "raft_legacy", "raft_replica"]),
     "libkv/version": ("kv_version", []),
     "libkv/etcd/bbolt": ("kv_bbolt", ["raft_base"]),
     "libkv/mvcc": ("kv_mvcc", ["raft_base", "raft_core", "raft_disk"]),
@@ -30,7 +31,7 @@ MODULES = {
     "libkv/machine": ("kv_machine", ["raft_base", "raft_core", "raft_disk", "raft_log", "raft_membership", "kv_auth", "kv_lease", "kv_mvcc", "kv_session", "kv_snapshot"]),
     "libkv/salvage": ("kv_salvage", ["raft_base", "raft_core", "raft_disk", "raft_log", "kv_auth", "kv_backup", "kv_lease", "kv_machine", "kv_mvcc", "kv_snapshot"]),
     "libkv/etcd": ("kv_etcd", ["raft_base", "raft_core", "raft_disk", "kv_auth", "kv_bbolt", "kv_lease", "kv_machine", "kv_mvcc", "kv_proto", "kv_snapshot"]),
-    "libkv/server": ("kv_server", ["raft_base", "raft_core", "raft_node", "kv_mvcc", "kv_auth", "kv_lease", "kv_session", "kv_machine", "kv_watch"]),
+    "libkv/server": ("kv_server", ["raft_base", "raft_cluster", "raft_core", "raft_replica", "kv_mvcc", "kv_auth", "kv_lease", "kv_session", "kv_machine", "kv_watch"]),
     "libkv/rpc": ("kv_rpc", ["raft_base", "raft_socket"]),
     "libkv/api/proto": ("kv_proto", []),
     "libkv/json": ("kv_json", ["raft_base", "kv_proto"]),
@@ -54,8 +55,11 @@ CORE_TYPE_HEADERS = {f"libraft/core/{name}.h" for name in ("types", "message", "
 CORE_TYPES_ONLY = ("libraft/disk", "libraft/founding", "libraft/log", "libraft/membership", "libraft/net")
 # Only these starts may include what converts the data of older releases.
 STARTS = {"libkv/member/member.cc", "libkv/member/participant.cc", "libraft/node/node_participant.cc"}
-# Headers with interfaces that other modules implement without linking the module, and the module that they count as.
-INTERFACE_HEADERS = {"libraft/node/snapshot.h": "libraft/core"}
+# Documented headers, whose paths cannot change, and the module that they count as.
+INTERFACE_HEADERS = {
+    "libraft/node/snapshot.h": "libraft/core",
+    **{f"libraft/node/{name}.h": "libraft/replica" for name in ("driver", "options", "state_machine")},
+}
 # Defines the macro that marks the exports of a library. All modules of the library may include it.
 EXPORT = "export.h"
 # External libraries: the beginning of their includes, and the target that must be linked.
@@ -75,7 +79,7 @@ EXTERNAL_LIBRARIES = {
     "crypt.h": "PkgConfig::CRYPT",
     "yaml-cpp/": "PkgConfig::YAML",
 }
-PURE = ("libraft/core/", "libraft/founding/", "libraft/membership/", "libraft/repair/", "libkv/mvcc/", "libkv/watch/", "libkv/lease/", "libkv/session/", "libkv/auth/", "libkv/machine/", "libraft/node/replica.", "tools/backups/service/steps/")
+PURE = ("libraft/core/", "libraft/founding/", "libraft/membership/", "libraft/repair/", "libkv/mvcc/", "libkv/watch/", "libkv/lease/", "libkv/session/", "libkv/auth/", "libkv/machine/", "libraft/replica/replica.", "tools/backups/service/steps/")
 IMPURE_INCLUDES = {
     "atomic", "barrier", "condition_variable", "ctime", "filesystem", "fstream", "future", "iostream", "latch",
     "mutex", "random", "semaphore", "shared_mutex", "stop_token", "thread", "time.h", "unistd.h", "pthread.h",

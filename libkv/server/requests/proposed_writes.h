@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "libraft/core/types.h"
-#include "libraft/node/proposal_queue.h"
+#include "libraft/replica/proposal_queue.h"
 
 namespace kv {
 

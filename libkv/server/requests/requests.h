@@ -1,7 +1,8 @@
 // The way of a client's request through this member. A write has four stages, and requests.cc has them in
 // this order:
 //   admitted  write() checks the state of this member, the disk quota and the command version
-//   proposed  propose() gives it a ticket and queues it (libraft/node/proposal_queue.h). In its turn, it is
+//   proposed  propose() gives it a ticket and queues it (libraft/replica/proposal_queue.h). In its turn, it
+//   is
 //             passed to Raft, which forwards it to the leader
 //   waiting   in writes_, until this member has applied the log entry with this ticket (Command::sequence)
 //   answered  on_applied() returns the outcome; on_tick() and fail_requests() return errors
@@ -9,9 +10,9 @@
 // read waits in reads_ until this member has applied all entries up to this index. Then reads_ready() answers
 // it.
 //
-// If the leader changes while they wait, Raft repeats the request for a read (libraft/node/pending_reads.h).
-// A write that was lost with the old leader is proposed again as soon as this is certain
-// (libkv/server/requests/proposed_writes.h).
+// If the leader changes while they wait, Raft repeats the request for a read
+// (libraft/replica/pending_reads.h). A write that was lost with the old leader is proposed again as soon as
+// this is certain (libkv/server/requests/proposed_writes.h).
 #pragma once
 
 #include <atomic>

@@ -7,7 +7,7 @@
 #include <variant>
 #include <vector>
 
-#include "libraft/node/driver_impl.h"
+#include "libraft/replica/driver_impl.h"
 
 namespace raft {
 

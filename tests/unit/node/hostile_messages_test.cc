@@ -7,7 +7,7 @@
 
 #include "libraft/base/random.h"
 #include "libraft/core/describe.h"
-#include "libraft/node/replica.h"
+#include "libraft/replica/replica.h"
 #include "tests/support/invariants.h"
 #include "tests/support/memory_log.h"
 

@@ -1,4 +1,4 @@
-#include "libraft/node/outbox.h"
+#include "libraft/replica/outbox.h"
 
 #include <gtest/gtest.h>
 

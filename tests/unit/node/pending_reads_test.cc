@@ -1,4 +1,4 @@
-#include "libraft/node/pending_reads.h"
+#include "libraft/replica/pending_reads.h"
 
 #include <gtest/gtest.h>
 

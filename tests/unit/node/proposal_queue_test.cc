@@ -1,4 +1,4 @@
-#include "libraft/node/proposal_queue.h"
+#include "libraft/replica/proposal_queue.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "libraft/node/replica.h"
+#include "libraft/replica/replica.h"
 
 #include <gtest/gtest.h>
 

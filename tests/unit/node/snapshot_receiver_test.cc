@@ -1,6 +1,6 @@
 // When chunks of a snapshot are stored and acknowledged, where a transfer continues after a restart, and when
 // it ends.
-#include "libraft/node/snapshot_receiver.h"
+#include "libraft/replica/snapshot_receiver.h"
 
 #include <gtest/gtest.h>
 

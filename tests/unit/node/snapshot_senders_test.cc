@@ -1,6 +1,6 @@
 // Limits of snapshot transfers: how many there are at a time, how many chunks are unacknowledged, and when a
 // transfer is aborted.
-#include "libraft/node/snapshot_senders.h"
+#include "libraft/replica/snapshot_senders.h"
 
 #include <gtest/gtest.h>
 

@@ -11,7 +11,7 @@
 #include "libraft/core/quorum.h"
 #include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/space.h"
-#include "libraft/node/driver_impl.h"
+#include "libraft/replica/driver_impl.h"
 
 namespace raft {
 namespace {

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "libraft/core/types.h"
-#include "libraft/node/outbox.h"
 #include "libraft/node/snapshot.h"
+#include "libraft/replica/outbox.h"
 
 namespace raft {
 

@@ -8,10 +8,10 @@
 #include <variant>
 
 #include "libraft/base/queue.h"
-#include "libraft/node/applier.h"
 #include "libraft/node/driver.h"
-#include "libraft/node/early_state_machine.h"
-#include "libraft/node/inbox.h"
+#include "libraft/replica/applier.h"
+#include "libraft/replica/early_state_machine.h"
+#include "libraft/replica/inbox.h"
 
 namespace raft {
 

@@ -10,7 +10,7 @@
 #include "libraft/core/event.h"
 #include "libraft/core/status.h"
 #include "libraft/node/options.h"
-#include "libraft/node/snapshot_jobs.h"
+#include "libraft/replica/snapshot_jobs.h"
 
 namespace raft {
 

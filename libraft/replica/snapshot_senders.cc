@@ -1,4 +1,4 @@
-#include "libraft/node/snapshot_senders.h"
+#include "libraft/replica/snapshot_senders.h"
 
 #include <algorithm>
 #include <iterator>

@@ -1,4 +1,4 @@
-#include "libraft/node/compaction_policy.h"
+#include "libraft/replica/compaction_policy.h"
 
 #include <algorithm>
 #include <utility>

@@ -36,7 +36,7 @@
 #include <utility>
 #include <vector>
 
-#include "libraft/node/proposal_window.h"
+#include "libraft/replica/proposal_window.h"
 
 namespace raft {
 

@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "libraft/core/event.h"
-#include "libraft/node/compaction_policy.h"
 #include "libraft/node/options.h"
-#include "libraft/node/snapshot_jobs.h"
+#include "libraft/replica/compaction_policy.h"
+#include "libraft/replica/snapshot_jobs.h"
 
 namespace raft {
 

@@ -1,4 +1,4 @@
-#include "libraft/node/applier.h"
+#include "libraft/replica/applier.h"
 
 #include <algorithm>
 #include <iterator>

@@ -1,4 +1,4 @@
-#include "libraft/node/snapshot_worker.h"
+#include "libraft/replica/snapshot_worker.h"
 
 #include <utility>
 

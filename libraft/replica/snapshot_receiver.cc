@@ -1,4 +1,4 @@
-#include "libraft/node/snapshot_receiver.h"
+#include "libraft/replica/snapshot_receiver.h"
 
 #include <algorithm>
 

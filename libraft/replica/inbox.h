@@ -9,7 +9,7 @@
 
 #include "libraft/base/delayed_wakeups.h"
 #include "libraft/base/waiter.h"
-#include "libraft/node/replica.h"
+#include "libraft/replica/replica.h"
 
 namespace raft {
 

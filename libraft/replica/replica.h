@@ -13,13 +13,13 @@
 #include "libraft/base/result.h"
 #include "libraft/core/core.h"
 #include "libraft/log/log_store.h"
-#include "libraft/node/compaction_policy.h"
 #include "libraft/node/options.h"
-#include "libraft/node/outbox.h"
-#include "libraft/node/pending_reads.h"
-#include "libraft/node/snapshot_jobs.h"
-#include "libraft/node/snapshot_receiver.h"
-#include "libraft/node/snapshot_senders.h"
+#include "libraft/replica/compaction_policy.h"
+#include "libraft/replica/outbox.h"
+#include "libraft/replica/pending_reads.h"
+#include "libraft/replica/snapshot_jobs.h"
+#include "libraft/replica/snapshot_receiver.h"
+#include "libraft/replica/snapshot_senders.h"
 
 namespace raft {
 

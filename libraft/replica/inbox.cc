@@ -1,4 +1,4 @@
-#include "libraft/node/inbox.h"
+#include "libraft/replica/inbox.h"
 
 #include <algorithm>
 #include <utility>

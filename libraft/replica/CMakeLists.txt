@@ -1,0 +1,12 @@
+# The documented headers of this module are in libraft/node: driver.h, options.h, snapshot.h and state_machine.h.
+kvd_module(raft_replica
+  SOURCES
+    applier.cc
+    compaction_policy.cc
+    driver.cc
+    inbox.cc
+    replica.cc
+    snapshot_receiver.cc
+    snapshot_senders.cc
+    snapshot_worker.cc
+  LINKS raft_core raft_log raft_net)

@@ -227,7 +227,7 @@ struct Command {
   /// authentication is off.
   std::optional<Principal> principal;
   /// If set, the command has no effect in a log entry of another term. So its origin can tell when it is
-  /// lost, and propose it again (libkv/server/requests/proposed_writes.h).
+  /// lost, and propose it again (libraft/replica/proposed_writes.h).
   std::optional<raft::Term> term;
 
   bool operator==(const Command&) const = default;

@@ -8,7 +8,7 @@ kvd_module(kv_server
     health/condition.cc health/damage_monitor.cc health/health_monitor.cc
     leases/lease_service.cc leases/lease_timers.cc
     membership/membership_manager.cc membership/version_monitor.cc membership/voter_names.cc
-    requests/leader_tracker.cc requests/proposed_writes.cc requests/requests.cc
+    requests/leader_tracker.cc requests/requests.cc
     serving/gate.cc serving/judge.cc
     space/auto_compaction.cc space/disk_monitor.cc space/history_compactor.cc
     space/shared_quota.cc space/space_monitor.cc space/space_policy.cc

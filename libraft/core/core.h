@@ -35,6 +35,9 @@ class Core {
   /// Returns the entries that this member has committed, and would lose with the snapshot of this chunk.
   [[nodiscard]] std::optional<LostHistory> check_snapshot(NodeId from, const SnapshotChunk& chunk) const;
 
+  /// If not, the message is ignored.
+  [[nodiscard]] bool is_expected_sender(NodeId from, const Message& message) const;
+
   [[nodiscard]] CoreStatus status() const;
   /// See Driver::is_quorum_silent.
   [[nodiscard]] bool is_quorum_silent() const;
@@ -47,7 +50,6 @@ class Core {
  private:
   void handle(Event&& event);
   void receive(NodeId from, Message&& message);
-  [[nodiscard]] bool is_expected_sender(NodeId from, const Message& message) const;
   void approach_term_of(const Message& message);
   void receive_append(NodeId from, AppendEntries&& append);
   void restore_snapshot(Restore&& restore);

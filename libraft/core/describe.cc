@@ -41,7 +41,7 @@ std::string body(const TimeoutNow& /*m*/) {
   return "timeout-now";
 }
 std::string body(const ForwardProposals& m) {
-  return "forward proposals=" + number(m.payloads.size());
+  return "forward proposals=" + number(m.payloads.size()) + (m.is_bound ? " bound" : "");
 }
 std::string body(const ReadIndexRequest& m) {
   return "read-index id=" + number(m.id);

@@ -77,8 +77,10 @@ struct TimeoutNow {
 
 /// Proposals that a follower forwards to the leader. If they are lost, the client's request times out.
 struct ForwardProposals {
-  Term term;  ///< the sender's term; for information only: it never makes the receiver step down
+  Term term;  ///< the sender's term; it never makes the receiver step down
   std::vector<SharedBytes> payloads;
+  /// Only the leader of `term` may append them (libraft/replica/bound_proposals.h). Only a Node sets this.
+  bool is_bound = false;
 };
 
 /// Requests a read index from the leader (§8), for all reads that are waiting on the sender.

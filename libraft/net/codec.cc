@@ -23,6 +23,8 @@ constexpr std::size_t kReservedElementsMax = 65536;
 
 /// Added to the type of an entry if its time follows.
 constexpr std::uint8_t kEntryHasTime = 0x80;
+/// The kind of ForwardProposals with is_bound.
+constexpr std::size_t kBoundProposalsKind = 0x86;
 
 // The first byte of a message is its kind: its position in this list, from 1. These numbers are sent to other
 // members and must never change.
@@ -123,7 +125,8 @@ struct ByteCounter {
 template <class Output>
 struct FieldWriter {
   void message(const Message& any) {
-    byte(any.index() + 1);
+    const auto* const forward = std::get_if<ForwardProposals>(&any);
+    byte(forward != nullptr && forward->is_bound ? kBoundProposalsKind : any.index() + 1);
     number(term_of(any));
     std::visit([this](const auto& m) { layout(*this, m); }, any);
   }
@@ -161,15 +164,18 @@ struct FieldReader {
   template <std::size_t position = 0>
   void message(std::size_t kind, Message& any) {
     if constexpr (position == std::variant_size_v<Message>) {
-      require(false, "unknown kind of message");
+      require(kind == kBoundProposalsKind, "unknown kind of message");
+      fields(any.emplace<ForwardProposals>(ForwardProposals{.term = {}, .payloads = {}, .is_bound = true}));
     } else if (kind != position + 1) {
       message<position + 1>(kind, any);
     } else {
-      auto& m = any.emplace<position>();
-      numbers(m.term);
-      layout(*this, m);
-      require(m.term < Term(kCountMax), "the term is higher than any that elections can reach");
+      fields(any.emplace<position>());
     }
+  }
+  void fields(auto& m) {
+    numbers(m.term);
+    layout(*this, m);
+    require(m.term < Term(kCountMax), "the term is higher than any that elections can reach");
   }
   void require(bool is_valid, const char* reason) {
     if (is_valid || !from.ok()) return;

@@ -7,6 +7,7 @@
 #include <boost/asio/steady_timer.hpp>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
@@ -59,7 +60,7 @@ class ProposalBypass {
     std::size_t bytes = 0;
     for (const Message& message : messages) {
       const auto* const forward = std::get_if<ForwardProposals>(&message);
-      if (forward == nullptr) return false;
+      if (forward == nullptr || forward->is_bound) return false;  // bound ones keep their order
       for (const SharedBytes& payload : forward->payloads) bytes += payload ? payload->size() : 0;
     }
     if (bytes >= kLargeBytes) {
@@ -88,6 +89,8 @@ class Peer : public std::enable_shared_from_this<Peer> {
   [[nodiscard]] std::chrono::microseconds delay() const {
     return std::chrono::microseconds(static_cast<std::uint64_t>(stats_->delay_us));
   }
+  /// The protocol version of the last connection; the newest if there has been none.
+  [[nodiscard]] std::uint32_t version() const { return version_; }
   /// See Transport.
   [[nodiscard]] std::chrono::milliseconds stalled_for() const {
     return std::chrono::milliseconds(std::max<std::uint64_t>(stalls_->messages, stalls_->entries));
@@ -133,6 +136,7 @@ class Peer : public std::enable_shared_from_this<Peer> {
   const std::shared_ptr<Sender> main_;  // both are shared with their pending operations
   const std::shared_ptr<Sender> entries_;
   ProposalBypass bypass_;
+  std::atomic<std::uint32_t> version_ = kPeerProtocolNewest;
   const std::shared_ptr<OutgoingConnection::Stalls> stalls_ = std::make_shared<OutgoingConnection::Stalls>();
 
   // Used only by the I/O thread.

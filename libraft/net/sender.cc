@@ -159,6 +159,10 @@ void Sender::fill_frame() {
     if (auto* chunk = std::get_if<SnapshotChunk>(&next);
         chunk != nullptr && connection_->version() < kTermStartsVersion)
       chunk->term_starts.clear();
+    // The peer was rolled back since these were proposed. It could append them in any term, so they are lost.
+    if (auto* forward = std::get_if<ForwardProposals>(&next);
+        forward != nullptr && forward->is_bound && connection_->version() < kBoundProposalsVersion)
+      *forward = {.term = forward->term, .payloads = {}};
     encode(next, frame_);
   }
   frame_messages_ = batch_next_ - first;

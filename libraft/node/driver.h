@@ -155,6 +155,8 @@ class RAFT_EXPORT Driver {
   Driver();
   /// Takes the place of `started`, or of none if that is null. The previous one must have stopped.
   void adopt(std::unique_ptr<Driver> started);
+  /// Like propose(), but the command is appended in `term` or never. The transport must support that.
+  [[nodiscard]] bool propose_in_term(SharedBytes payload, Term term);
   /// Keeps impl_ in place. Only the driver of a Node needs a lock for that.
   [[nodiscard]] std::shared_lock<std::shared_mutex> hold() const;
 

@@ -230,6 +230,7 @@ Result<void> MemoryStateMachine::apply(std::span<const Entry> entries) {
     is_changed |= !members_.take_changed().empty();
   }
   if (is_changed) options_.members_changed();
+  if (!entries.empty()) options_.batch_applied(results, entries.back().term);
   for (auto& [id, result] : results) applied_(id, std::move(result));
   return {};
 }
@@ -267,6 +268,7 @@ Result<void> MemoryStateMachine::install(std::unique_ptr<SnapshotSink> received)
   std::lock_guard lock(mutex_);
   RETURN_IF_ERROR(take(text->content(), path_));
   options_.members_changed();
+  options_.installed(position_.last.term);
   RETURN_IF_ERROR(to_result(options_.env->RenameFile(received_path_, path_), path_));
   has_file_ = true;
   return {};

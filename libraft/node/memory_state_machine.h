@@ -31,6 +31,8 @@ struct CommandId {
 [[nodiscard]] std::string encode_command(CommandId id, std::string_view command);
 [[nodiscard]] std::string encode_command(CommandId id, const MemberCommand& change);
 
+using CommandResult = std::pair<CommandId, Result<std::string>>;
+
 struct MemoryStateMachineOptions {
   leveldb::Env* env = nullptr;  ///< not owned
   std::string directory;
@@ -41,6 +43,10 @@ struct MemoryStateMachineOptions {
   /// Called on the apply thread when the member table or the configuration has changed, before Applied.
   std::function<void()> members_changed = [] {};
   bool may_be_empty = false;  ///< the state may lack entries before the base: it is being fetched again
+  /// Called on the apply thread after each batch, before Applied, with the term of its last entry.
+  std::function<void(std::span<const CommandResult>, Term)> batch_applied = [](auto, Term) {};
+  /// Called on the apply thread when a snapshot that ends in this term has replaced the state.
+  std::function<void(Term)> installed = [](Term) {};
 };
 
 /// Thread: as described in StateMachine. `read`, `members` and `configuration` may be called from any thread.

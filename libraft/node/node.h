@@ -91,9 +91,13 @@ class RAFT_EXPORT Node {
   ~Node();                                    ///< calls stop()
 
   /// Replicates `command`, through the leader if this member is not the leader, and applies it. On success,
-  /// the command is durable on a majority of the members. After kUnavailable and kLimit, it was not and will
-  /// not be applied. After any other error, such as kTimeout, it may have been applied or may still be
-  /// applied, so only idempotent commands can safely be sent again.
+  /// the command is durable on a majority of the members, and was applied exactly once. After kUnavailable
+  /// and kLimit, it was not and will not be applied. After any other error, such as kTimeout, it may have
+  /// been applied or may still be applied, at most once, so only idempotent commands can safely be sent
+  /// again.
+  ///
+  /// If the command is lost with its leader, the node proposes it again until the request times out, and
+  /// never behind a later command of this node. libraft/README.md lists the cases in which it cannot.
   void propose(std::string_view command, Done done);
   /// Like the method above, but waits for the result.
   [[nodiscard]] Result<std::string> propose(std::string_view command);

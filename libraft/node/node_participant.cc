@@ -120,6 +120,20 @@ NodeParticipant::~NodeParticipant() {
   driver_->adopt(nullptr);
 }
 
+/// Calls `change` with the lock held, and then proposes what is due. The lock keeps the commands in order.
+/// One that the driver has no room for is lost, like one that the network drops.
+template <class Change>
+void NodeParticipant::update_proposals(Change change) {
+  const std::lock_guard lock(proposals_mutex_);
+  const auto now = Clock::now();
+  change(now);
+  const bool can_bind = !other_leader_ || transport().takes_bound_proposals(*other_leader_);
+  proposals_.propose_due(now, can_bind, [this](SharedBytes payload, std::optional<Term> term) {
+    static_cast<void>(term ? driver_->propose_in_term(std::move(payload), *term)
+                           : driver_->propose(std::move(payload)));
+  });
+}
+
 std::shared_ptr<Driver> NodeParticipant::make_driver() {
   struct Vacant final : Driver {
     Vacant() {}  // make_shared() cannot call the private constructor itself
@@ -351,12 +365,15 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   RETURN_IF_ERROR(directory_->record_log(owner));
   RETURN_IF_ERROR(directory_->end_first_start());
   RETURN_IF_ERROR(repair_steps().opening_state(owner, OpenedParts::of({}, log_store_->initial_state())));
-  MemoryStateMachineOptions machine{.env = env_.get(),
-                                    .directory = options_.directory,
-                                    .log_base = log_store_->initial_state().base,
-                                    .has_tls = options_.tls.has_value(),
-                                    .members_changed = [this] { on_members_changed(); },
-                                    .may_be_empty = repairs().fetches_state()};
+  MemoryStateMachineOptions machine{
+      .env = env_.get(),
+      .directory = options_.directory,
+      .log_base = log_store_->initial_state().base,
+      .has_tls = options_.tls.has_value(),
+      .members_changed = [this] { on_members_changed(); },
+      .may_be_empty = repairs().fetches_state(),
+      .batch_applied = std::bind_front(&NodeParticipant::on_batch_applied, this),
+      .installed = [this](Term term) { on_state_loaded(term); }};
   if (machine.log_base == kInitialBase) {
     const NodeTable initial(initial_members());
     std::vector<NodeId> voters = initial.target().voters;
@@ -371,9 +388,7 @@ Result<void> NodeParticipant::open_storage(bool /*is_new*/) {
   }
   const bool has_late_members = !machine.initial_table.list().empty();
   const auto applied = [this](CommandId id, Result<std::string> result) {
-    if (id.run != run_) return;
-    update_proposals([&](Clock::time_point now) { proposals_.applied(id.number, now); });
-    requests_.complete(id.number, std::move(result));
+    if (id.run == run_) requests_.complete(id.number, std::move(result));
   };
   ASSIGN_OR_RETURN(machine_, MemoryStateMachine::open(std::move(machine), state_, applied));
   RETURN_IF_ERROR(accept_parts(*directory_, owner, repair_steps().opened(machine_->applied()), run_));
@@ -401,8 +416,8 @@ Result<RunningReplica*> NodeParticipant::start_replica() {
                           .has_threads = environment_.has_threads,
                           .state_sources = repairs().state_sources(),
                           .copy_caught_up = on_copy_caught_up()};
-  update_proposals(
-      [this](Clock::time_point now) { proposals_.set_paused(true, now); });  // until a leader is known
+  update_proposals([this](Clock::time_point) { proposals_.enter({}, false); });
+  on_state_loaded(machine_->applied().term);
   ASSIGN_OR_RETURN(auto started, Driver::start(replica, parts, events(), log()));
   driver_->adopt(std::move(started));
   return this;
@@ -415,7 +430,10 @@ DriverEvents NodeParticipant::events() {
               },
           .status_changed =
               [this](const CoreStatus& status) {
-                update_proposals([&](Clock::time_point now) { proposals_.set_paused(!status.leader, now); });
+                update_proposals([&](Clock::time_point) {
+                  proposals_.enter(status.term, status.leader.has_value());
+                  other_leader_ = status.role == RoleName::kLeader ? std::nullopt : status.leader;
+                });
               },
           .membership_changed = [this](const Membership& now) { membership_->peers().configured(now); },
           .ticked =
@@ -514,21 +532,29 @@ void NodeParticipant::request(Submit submit, Node::Done done) {
 }
 
 bool NodeParticipant::enqueue(std::uint64_t number, std::string command, ProposalLane lane) {
-  const std::size_t bytes = command.size();
+  ProposedWrites::Write write{.command = std::move(command), .lane = lane, .is_abandoned = [this, number] {
+                                return !requests_.contains(number);
+                              }};
   bool is_accepted = false;
-  update_proposals([&](Clock::time_point now) {
-    is_accepted = proposals_.add(number, std::move(command), bytes, lane, now);
-  });
+  update_proposals(
+      [&](Clock::time_point now) { is_accepted = proposals_.add(number, std::move(write), now); });
   return is_accepted;
 }
 
-/// Calls `change` with the lock held, and then proposes what is due.
-void NodeParticipant::update_proposals(const std::function<void(Clock::time_point)>& change) {
-  const std::lock_guard lock(proposals_mutex_);
-  const auto now = Clock::now();
-  change(now);
-  proposals_.release(now, [this](std::string& command, bool /*has_waited*/) {
-    return driver_->propose(std::make_shared<const std::string>(std::move(command)));
+void NodeParticipant::on_batch_applied(std::span<const CommandResult> results, Term term) {
+  update_proposals([&](Clock::time_point now) {
+    for (const auto& [id, result] : results) {
+      if (id.run == run_) proposals_.applied(id.number, now);
+    }
+    proposals_.applied_entry_of(term);
+  });
+}
+
+/// The state may contain commands of this member, but not their results. They time out.
+void NodeParticipant::on_state_loaded(Term term) {
+  update_proposals([&](Clock::time_point) {
+    proposals_.forget_proposed();
+    proposals_.applied_entry_of(term);
   });
 }
 

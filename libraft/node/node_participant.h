@@ -10,6 +10,7 @@
 #include <mutex>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -23,7 +24,7 @@
 #include "libraft/node/node.h"
 #include "libraft/node/node_directory.h"
 #include "libraft/node/pending_requests.h"
-#include "libraft/replica/proposal_queue.h"
+#include "libraft/replica/proposed_writes.h"
 
 namespace raft {
 
@@ -140,7 +141,10 @@ class NodeParticipant : public Participant, public RunningReplica {
   void release_requests();
   /// Returns false if the command is refused.
   bool enqueue(std::uint64_t number, std::string command, ProposalLane lane);
-  void update_proposals(const std::function<void(std::chrono::steady_clock::time_point)>& change);
+  template <class Change>
+  void update_proposals(Change change);
+  void on_batch_applied(std::span<const CommandResult> results, Term term);
+  void on_state_loaded(Term term);
   void reject(std::uint64_t number);
 
   const NodeOptions options_;
@@ -150,8 +154,9 @@ class NodeParticipant : public Participant, public RunningReplica {
   const std::shared_ptr<const NodeDirectory> directory_;  // shared with the ClusterConfig
   const std::uint64_t run_;                               // different for each start of each member
   PendingRequests requests_{options_.request_timeout};
-  std::mutex proposals_mutex_;  // guards the following member
-  ProposalQueue<std::string> proposals_{options_.request_timeout};
+  std::mutex proposals_mutex_;  // guards the following two members
+  ProposedWrites proposals_{{.timeout = options_.request_timeout, .keeps_order = true}};
+  std::optional<NodeId> other_leader_;  // nothing while this member leads
 
   MemberDirectory::Inodes inodes_;            // when the storage was opened
   std::optional<std::uint64_t> check_nonce_;  // see RepairRequest

@@ -5,6 +5,7 @@ kvd_module(raft_replica
     compaction_policy.cc
     driver.cc
     inbox.cc
+    proposed_writes.cc
     replica.cc
     snapshot_receiver.cc
     snapshot_senders.cc

@@ -186,6 +186,12 @@ bool Driver::propose(SharedBytes payload) {
   return impl_->inbox->propose(std::move(payload));
 }
 
+bool Driver::propose_in_term(SharedBytes payload, Term term) {
+  const auto held = hold();
+  if (!impl_) return false;
+  return impl_->inbox->propose_bound({std::move(payload), term});
+}
+
 bool Driver::read(std::uint64_t ticket) {
   const auto held = hold();
   if (!impl_) return false;
@@ -297,7 +303,8 @@ void Driver::Impl::run_raft() {
 /// Under load, the raft thread is better: it collects the input of all threads in one batch, and they go on.
 bool Driver::Impl::meets_no_queue(const ReplicaInput& input) const {
   if (input.persisted) return log_jobs.size() == 0;
-  return input.proposals.size() + input.read_tickets.size() == 1 && replica.is_idle();
+  return input.proposals.size() + input.bound_proposals.size() + input.read_tickets.size() == 1 &&
+         replica.is_idle();
 }
 
 StandIn Driver::Impl::stand_in() {

@@ -35,6 +35,9 @@ class Inbox final : public WakeableQueue {
   [[nodiscard]] bool propose(SharedBytes payload) {
     return add_request(input_.proposals, std::move(payload));
   }
+  [[nodiscard]] bool propose_bound(BoundProposal proposal) {
+    return add_request(input_.bound_proposals, std::move(proposal));
+  }
   [[nodiscard]] bool read(std::uint64_t ticket) { return add_request(input_.read_tickets, ticket); }
   [[nodiscard]] bool read_for(ForwardedRead read) { return add_request(input_.forwarded_reads, read); }
   /// Messages beyond the limit are dropped. Raft tolerates lost messages.

@@ -97,6 +97,18 @@ class ProposalQueue {
     for (auto& [number, one] : proposed_) one.lane->proposed_bytes -= std::exchange(one.bytes, 0);
   }
 
+  /// The proposed writes are under way again, and take their room.
+  void count_proposed_again() {
+    for (auto& [number, one] : proposed_)
+      one.lane->proposed_bytes += one.whole_bytes - std::exchange(one.bytes, one.whole_bytes);
+  }
+
+  /// Null if there is no such write.
+  [[nodiscard]] const Write* find_proposed(std::uint64_t number) const {
+    const auto found = proposed_.find(number);
+    return found != proposed_.end() ? &found->second.write : nullptr;
+  }
+
   void applied(std::uint64_t number, Time now) {
     const auto found = proposed_.find(number);
     if (found == proposed_.end()) return;
@@ -160,7 +172,8 @@ class ProposalQueue {
   };
   struct Proposed {
     Write write;
-    std::size_t bytes = 0;
+    std::size_t bytes = 0;  // the room that it takes
+    std::size_t whole_bytes = 0;
     Lane* lane = nullptr;
     Time arrived;
     Time at;
@@ -199,7 +212,7 @@ class ProposalQueue {
     if (is_probe) window_.on_probe_proposed(now);
     lane.proposed_bytes += one.bytes;
     proposed_.emplace_hint(proposed_.end(), one.number,
-                           Proposed{std::move(one.write), one.bytes, &lane, one.arrived, now,
+                           Proposed{std::move(one.write), one.bytes, one.bytes, &lane, one.arrived, now,
                                     is_probe ? lane.proposed_bytes : 0});
   }
 

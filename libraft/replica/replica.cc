@@ -89,8 +89,8 @@ bool Replica::is_caught_up(NodeId peer) const {
 }
 
 std::uint32_t Replica::quiet_ticks() const {
-  const bool is_waiting = !reads_.empty() || !held_proposals_.empty() || !senders_.empty() ||
-                          scheduled_ < last_to_apply() || lacks_state();
+  const bool is_waiting = !reads_.empty() || !held_proposals_.empty() || !bound_.empty() ||
+                          !senders_.empty() || scheduled_ < last_to_apply() || lacks_state();
   return is_waiting ? 0 : core_.quiet_ticks();
 }
 
@@ -198,13 +198,38 @@ void Replica::answer_forwarded_reads(ReplicaInput& input, ReplicaWork& work) con
   }
 }
 
-void Replica::add_events(ReplicaInput& input, std::vector<Event>& events) {
+/// The core gets them before any event that can change its term or its role, and only if it will append them.
+void Replica::pass_on_bound_proposals(ReplicaInput& input, std::vector<Event>& events, ReplicaWork& work) {
+  const CoreStatus status = core_.status();
+  const auto* const leader = std::get_if<Leader>(&core_.role());
+  bound_.begin_step(status.term, input.ticks);
+  for (auto& [from, messages] : input.messages) {
+    for (Message& message : messages) {
+      auto* const forward = std::get_if<ForwardProposals>(&message);
+      if (forward == nullptr || !forward->is_bound) continue;
+      std::vector<SharedBytes> payloads = std::exchange(forward->payloads, {});
+      if (leader == nullptr || !core_.is_expected_sender(from, message)) continue;
+      for (SharedBytes& payload : payloads) bound_.add({std::move(payload), forward->term});
+    }
+  }
+  for (BoundProposal& proposal : input.bound_proposals) bound_.add(std::move(proposal));
+  if (bound_.empty()) return;
+  if (leader != nullptr) {
+    if (!leader->transfer) events.emplace_back(Propose{bound_.take(status.term)});
+  } else if (status.leader) {
+    work.outgoing[*status.leader].emplace_back(
+        ForwardProposals{.term = status.term, .payloads = bound_.take(status.term), .is_bound = true});
+  }
+}
+
+void Replica::add_events(ReplicaInput& input, std::vector<Event>& events, ReplicaWork& work) {
   events.emplace_back(WallTime{input.wall_time});
   // A batch whose last entry the log lacks is no delay of the state.
   if (input.ticks > 0 && !lacks_state())
     events.emplace_back(Applied{input.state_awaits_log ? std::max(stored_, to_apply_) : stored_});
   // After a heartbeat, these would shorten the election timeout and the promise for lease reads.
   for (std::uint32_t i = 0; i < input.slept_ticks; ++i) events.emplace_back(Tick{});
+  pass_on_bound_proposals(input, events, work);
   if (input.paused) events.emplace_back(Paused{});
   if (input.persisted) events.emplace_back(Persisted{*input.persisted});
   if (input.round_trip) events.emplace_back(*input.round_trip);
@@ -272,7 +297,7 @@ ReplicaWork Replica::step(ReplicaInput input) {
   events.reserve(kUsualEvents + input.slept_ticks);
   process_entries_read(input, events, work);
   answer_forwarded_reads(input, work);
-  add_events(input, events);
+  add_events(input, events, work);
   Effects effects = core_.step(std::move(events));
   handle_restore_result(effects);
   handle_effects(std::move(effects), work);

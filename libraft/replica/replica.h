@@ -14,6 +14,7 @@
 #include "libraft/core/core.h"
 #include "libraft/log/log_store.h"
 #include "libraft/node/options.h"
+#include "libraft/replica/bound_proposals.h"
 #include "libraft/replica/compaction_policy.h"
 #include "libraft/replica/outbox.h"
 #include "libraft/replica/pending_reads.h"
@@ -63,6 +64,7 @@ struct ReplicaInput {
   std::optional<Index> stored;  ///< the last entry in the files of the state, if it can differ from `applied`
   bool state_awaits_log = false;  ///< its next write waits for the log
   bool is_state_full = false;     ///< it has no memory for more entries that are not in its files
+  std::vector<BoundProposal> bound_proposals;
 };
 
 /// The work that a step requests. Its parts are independent of each other: the replica holds back whatever
@@ -126,7 +128,8 @@ class Replica {
   [[nodiscard]] bool lacks_state() const { return core_.shared().lacks_state; }
   void on_transfer_request(NodeId from, Index needed);
   void answer_forwarded_reads(ReplicaInput& input, ReplicaWork& work) const;
-  void add_events(ReplicaInput& input, std::vector<Event>& events);
+  void pass_on_bound_proposals(ReplicaInput& input, std::vector<Event>& events, ReplicaWork& work);
+  void add_events(ReplicaInput& input, std::vector<Event>& events, ReplicaWork& work);
   void hold_proposals(std::vector<SharedBytes> proposals);
   void handle_effects(Effects effects, ReplicaWork& work);
   void process_snapshot_results(std::vector<SnapshotResult> results, std::vector<Event>& events);
@@ -152,6 +155,7 @@ class Replica {
     std::uint64_t until_tick;
   };
   std::deque<HeldProposal> held_proposals_;  // proposals that wait for a leader, oldest first
+  BoundProposals bound_{options_.held_proposals_max, options_.held_ticks_max};
   std::uint64_t tick_ = 0;
   bool is_reading_ = false;                             // entries to apply were requested from the log
   Index to_apply_;                                      // the last entry that is committed and durable

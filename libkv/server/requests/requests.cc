@@ -12,6 +12,11 @@
 namespace kv {
 namespace {
 
+raft::ProposalLane lane_by_size(std::size_t bytes) {
+  constexpr std::size_t kSmallBytesMax = 32U << 10U;
+  return bytes > kSmallBytesMax ? raft::ProposalLane::kLarge : raft::ProposalLane::kSmall;
+}
+
 WriteDone with_whole_result(WriteDone done) {
   return [done = std::move(done)](std::expected<Outcome, RequestFailure> outcome) {
     if (outcome && !read_unread(*outcome))
@@ -87,16 +92,16 @@ void Requests::propose(Operation operation, WriteDone done, const WriteOptions& 
   const auto ticket = writes_.add(std::move(done));
   if (!ticket) return;
   const std::uint32_t version = command_version_.load(std::memory_order_relaxed);
-  ProposedWrites::Write write{.command = {},
-                              .saved_bytes = compress_values(operation, version),
-                              .has_term = version >= kTermVersion,
-                              .is_upkeep = is_upkeep,
-                              .is_abandoned = options.is_abandoned};
+  raft::ProposedWrites::Write write{.command = {},
+                                    .saved_bytes = compress_values(operation, version),
+                                    .has_term = version >= kTermVersion,
+                                    .is_abandoned = options.is_abandoned};
   write.command =
       encode_command(options_.replica.self, *ticket, operation, options.session, options.principal,
                      write.has_term ? std::optional<raft::Term>(0) : std::nullopt);
-  if (write.command.size() + write.saved_bytes > options_.request_bytes_max)
-    return writes_.refuse(*ticket, ServerError::kTooLarge);
+  const std::size_t bytes = write.command.size() + write.saved_bytes;
+  if (bytes > options_.request_bytes_max) return writes_.refuse(*ticket, ServerError::kTooLarge);
+  write.lane = is_upkeep ? raft::ProposalLane::kUpkeep : lane_by_size(bytes);
   bool is_accepted = false;
   update_proposed(
       [&](Clock::time_point now) { is_accepted = proposed_.add(*ticket, std::move(write), now); });
@@ -110,7 +115,10 @@ void Requests::update_proposed(Change change) {
   std::unique_lock lock(proposed_mutex_);
   const auto now = Clock::now();
   change(now);
-  std::vector<raft::SharedBytes> due = proposed_.take_due(now);
+  std::vector<raft::SharedBytes> due;
+  proposed_.propose_due(now, true, [&](raft::SharedBytes payload, std::optional<raft::Term>) {
+    due.push_back(std::move(payload));
+  });
   lock.unlock();
   for (raft::SharedBytes& payload : due) static_cast<void>(driver_->propose(std::move(payload)));
 }
@@ -145,8 +153,7 @@ void Requests::on_snapshot_installed() {
 }
 
 void Requests::on_status_changed(const raft::CoreStatus& status) {
-  update_proposed(
-      [&](Clock::time_point now) { proposed_.enter(status.term, status.leader.has_value(), now); });
+  update_proposed([&](Clock::time_point) { proposed_.enter(status.term, status.leader.has_value()); });
 }
 
 // Reads: admitted and waiting, and then answered.
@@ -198,7 +205,7 @@ ServerError Requests::timeout_error(Clock::time_point since) const {
 }
 
 void Requests::fail_requests() {
-  update_proposed([this](Clock::time_point now) { proposed_.enter({}, false, now); });
+  update_proposed([this](Clock::time_point) { proposed_.enter({}, false); });
   writes_.fail_all(ServerError::kStopped);
   reads_.fail_all(ServerError::kStopped);
 }

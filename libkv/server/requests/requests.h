@@ -12,7 +12,7 @@
 //
 // If the leader changes while they wait, Raft repeats the request for a read
 // (libraft/replica/pending_reads.h). A write that was lost with the old leader is proposed again as soon as
-// this is certain (libkv/server/requests/proposed_writes.h).
+// this is certain (libraft/replica/proposed_writes.h).
 #pragma once
 
 #include <atomic>
@@ -29,11 +29,11 @@
 #include "libkv/server/replica_server.h"
 #include "libkv/server/requests/leader_tracker.h"
 #include "libkv/server/requests/pending_requests.h"
-#include "libkv/server/requests/proposed_writes.h"
 #include "libkv/server/server.h"
 #include "libkv/server/space/space_monitor.h"
 #include "libraft/cluster/membership_manager.h"
 #include "libraft/node/driver.h"
+#include "libraft/replica/proposed_writes.h"
 
 namespace kv {
 
@@ -59,7 +59,7 @@ class Requests final : public MemberComponent {
         writes_(options.request_timeout, options.first_sequence),
         reads_(options.request_timeout, 1) {
     update_command_version();
-    proposed_.enter({}, false, {});
+    proposed_.enter({}, false);
   }
 
   /// Must be called before the first request. The driver must exist until the last one is completed.
@@ -109,7 +109,7 @@ class Requests final : public MemberComponent {
   PendingRequests<ReadView> reads_;
   std::atomic<std::uint32_t> command_version_ = 0;  // of the cluster
   mutable std::mutex proposed_mutex_;               // guards the next member
-  ProposedWrites proposed_{options_.request_timeout};
+  raft::ProposedWrites proposed_{{.timeout = options_.request_timeout, .set_term = set_term}};
   std::atomic<std::uint64_t> applied_writes_ = 0;
   std::atomic<std::uint64_t> failed_writes_ = 0;
   std::atomic<std::uint64_t> failed_reads_ = 0;

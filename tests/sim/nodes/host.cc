@@ -42,24 +42,57 @@ class Host::Process final : private raft::MemoryState, public raft::NodeParticip
 
   Record& record() { return host_.world().clusters[list().cluster]; }
 
-  /// Returns the handler for the result of a request that begins now. `is_write`: it must add to the state.
-  raft::Node::Done checked(bool is_write) {
+  void write() {
+    std::vector<std::uint64_t>& proposers = host_.world().proposers;
+    proposers.push_back(number_);
+    propose_command(text_of(proposers.size() - 1), checked(proposers.size() - 1));
+  }
+
+  /// Returns the handler for the result of a request that begins now: a read, or this command.
+  raft::Node::Done checked(std::optional<std::uint64_t> command) {
     std::map<std::uint64_t, std::size_t> before;
     for (const auto& [cluster, its] : host_.world().clusters) before[cluster] = its.observed;
-    return [this, before, is_write](const raft::Result<std::string>& result) mutable {
-      if (!result) return;
+    return [this, before, command](const raft::Result<std::string>& result) mutable {
+      if (!result) return note_failure(command, result.error());
+      const bool is_write = command.has_value();
       const std::size_t length = is_write ? std::stoul(*result) : commands_.size();
       EXPECT_GE(length, before[list().cluster] + (is_write ? 1 : 0)) << "an acknowledged command is missing";
+      EXPECT_TRUE(!is_write ||
+                  std::string_view(record().applied).substr(0, length).ends_with(text_of(*command)))
+          << "a command has the result of another one";
       record().observed = std::max(record().observed, length);
       ++host_.successes;
     };
   }
 
  private:
+  static std::string text_of(std::uint64_t command) { return " " + std::to_string(command); }
+
+  void note_failure(std::optional<std::uint64_t> command, const raft::Error& why) {
+    ++host_.failures;
+    if (!command || why.code != raft::ErrorCode::kUnavailable) return;
+    host_.world().refused.insert(*command);
+    for (const auto& [cluster, its] : host_.world().clusters)
+      EXPECT_FALSE(its.commands.contains(*command)) << "applied command " << *command << " is refused";
+  }
+
+  /// For the first node that applies an entry.
+  void check_new_command(std::uint64_t command) {
+    const World& world = host_.world();
+    EXPECT_TRUE(record().commands.insert(command).second) << "command " << command << " is applied twice";
+    EXPECT_FALSE(world.refused.contains(command)) << "refused command " << command << " is applied";
+    const std::uint64_t previous = std::exchange(record().newest[world.proposers.at(command)], command);
+    EXPECT_TRUE(!world.is_network_ordered || previous <= command)
+        << "command " << command << " is applied after " << previous;
+  }
+
   std::string apply(std::string_view command) override {
     commands_ += command;
     std::string& longest = record().applied;
-    if (commands_.starts_with(longest)) longest = commands_;
+    if (commands_.size() > longest.size()) {
+      check_new_command(std::stoull(std::string(command)));
+      longest += command;
+    }
     EXPECT_TRUE(longest.starts_with(commands_)) << "nodes have applied different commands";
     return std::to_string(commands_.size());
   }
@@ -70,6 +103,7 @@ class Host::Process final : private raft::MemoryState, public raft::NodeParticip
   }
 
   Host& host_;
+  const std::uint64_t number_ = ++host_.world().processes;
   std::string commands_;
 };
 
@@ -94,7 +128,7 @@ Host::~Host() {
 void Host::start() {
   if (process_) return;
   error.reset();
-  successes = 0;
+  successes = failures = 0;
   process_ = std::make_unique<Process>(
       *this,
       raft::NodeEnvironment{
@@ -156,11 +190,11 @@ void Host::drive() {
 }
 
 void Host::write() {
-  if (process_) process_->propose_command(std::to_string(world_.random.next()), process_->checked(true));
+  if (process_) process_->write();
 }
 
 void Host::read() {
-  if (process_) process_->request_read(process_->checked(false));
+  if (process_) process_->request_read(process_->checked(std::nullopt));
 }
 
 bool Host::votes() const {

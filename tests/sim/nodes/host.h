@@ -12,6 +12,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "libraft/node/node_participant.h"
 #include "tests/sim/cluster/event_queue.h"
@@ -44,7 +45,7 @@ class Host {
   /// Only for the main thread.
   void sleep(std::chrono::nanoseconds duration);
 
-  /// These send a request, check its result, and count it in `successes`.
+  /// These send a request, check its result, and count it in `successes` or `failures`.
   void write();
   void read();
   /// Whether it runs, and has applied a configuration in which it votes and no change is in progress.
@@ -58,6 +59,9 @@ class Host {
   Port* port = nullptr;              ///< while it is open
   std::optional<raft::Error> error;  ///< with which the last process has ended, unless the power failed
   std::uint64_t successes = 0;       ///< of the last process
+  std::uint64_t failures = 0;        ///< likewise
+  /// If not, the others treat it as a node of the last release. May only change while there is no process.
+  bool takes_bound_proposals = true;
 
  private:
   class Process;
@@ -72,8 +76,10 @@ class Host {
 
 /// What the nodes of one cluster have done.
 struct Record {
-  std::string applied;       ///< the longest state, with which all others begin
-  std::size_t observed = 0;  ///< the length of the longest state that a client has learned of
+  std::string applied;               ///< the longest state, with which all others begin
+  std::size_t observed = 0;          ///< the length of the longest state that a client has learned of
+  std::set<std::uint64_t> commands;  ///< the numbers of those in `applied`
+  std::map<std::uint64_t, std::uint64_t> newest;  ///< the last applied command of each process
   std::map<raft::Term, raft::NodeId> leaders;
 };
 
@@ -94,6 +100,11 @@ struct World {
   EventQueue queue;
   ProcessClock clock{queue, 0};
   std::set<std::pair<raft::NodeId, raft::NodeId>> cuts;  ///< each one counts in both directions
+  /// As with TCP: only cuts and crashes lose messages. The commands of a process must then keep their order.
+  bool is_network_ordered = false;
+  std::uint64_t processes = 0;           ///< how many were started
+  std::vector<std::uint64_t> proposers;  ///< the process of each command, which is its position here
+  std::set<std::uint64_t> refused;       ///< commands that must never be applied
   std::map<std::uint64_t, Record> clusters;
   std::map<std::string, Host> hosts;  ///< last, because they use the other members
 };

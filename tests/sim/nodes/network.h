@@ -1,4 +1,5 @@
-// What the process of a Host has instead of libraft/net. Messages are delayed, reordered and lost.
+// What the process of a Host has instead of libraft/net. Messages are delayed, reordered and lost, unless
+// World::is_network_ordered.
 #pragma once
 
 #include <chrono>
@@ -31,6 +32,7 @@ class Port final : public raft::PeerTransport {
   [[nodiscard]] raft::TransportCounters counters() const override { return {}; }
   void send(raft::NodeId to, std::vector<raft::Message> messages) override;
   [[nodiscard]] bool connected(raft::NodeId peer) const override;
+  [[nodiscard]] bool takes_bound_proposals(raft::NodeId peer) const override;
   void wait(std::chrono::nanoseconds /*limit*/) override {}
   void wake() override {}
 

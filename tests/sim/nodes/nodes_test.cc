@@ -107,6 +107,81 @@ void survive_faults(World& world) {
   EXPECT_EQ(world.clusters.size(), 1U);
 }
 
+/// Null if there is none.
+Host* leader_of(World& world) {
+  for (auto& [name, host] : world.hosts) {
+    if (host.node() != nullptr && host.node()->driver().status().role == raft::RoleName::kLeader)
+      return &host;
+  }
+  return nullptr;
+}
+
+void write_everywhere_for(World& world, Micros time) {
+  for (const Micros end = world.queue.now() + time;
+       world.queue.now() < end && !::testing::Test::HasFailure();) {
+    for (auto& [name, host] : world.hosts) host.write();
+    world.run_for(20 * kMillisecond);
+  }
+}
+
+/// Leaders hand over, crash and are cut off, while all nodes have commands in flight.
+void change_leaders_under_load(World& world, bool has_rollbacks) {
+  for (int round = 0; round < 40 && !::testing::Test::HasFailure(); ++round) {
+    Host* const leader = leader_of(world);
+    Host& any = world.host(static_cast<int>(world.random.between(1, world.hosts.size())));
+    const std::uint64_t kind = world.random.below(6);
+    if (kind < 3 && leader != nullptr) leader->node()->driver().transfer_leadership(std::nullopt);
+    if (kind == 3) (leader != nullptr ? *leader : any).stop();
+    if (kind == 4 && leader != nullptr) world.cuts.emplace(leader->options.self, any.options.self);
+    if (kind == 5) {
+      for (auto& [name, host] : world.hosts) world.cuts.emplace(host.options.self, any.options.self);
+    }
+    write_everywhere_for(world, world.random.long_tailed(150 * kMillisecond));
+    if (world.random.percent(60)) world.cuts.clear();
+    for (auto& [name, host] : world.hosts) {
+      if (has_rollbacks && host.node() == nullptr) host.takes_bound_proposals = world.random.percent(50);
+      host.start();
+    }
+  }
+  world.cuts.clear();
+  for (auto& [name, host] : world.hosts) ASSERT_TRUE(writes(host)) << name;
+}
+
+TEST(SimulatedNodes, NoCommandFailsWhenLeadersCrashOrHandOver) {
+  for_seeds(3, [](World& world) {
+    world.is_network_ordered = true;
+    for (auto& [name, host] : world.hosts) host.options.replica.compaction = {};
+    ASSERT_TRUE(bootstrap(world, 3));
+    for (int round = 0; round < 4; ++round) {
+      write_everywhere_for(world, 200 * kMillisecond);
+      Host* const leader = leader_of(world);
+      ASSERT_NE(leader, nullptr);
+      ASSERT_EQ(leader->failures, 0U);
+      round % 2 == 0 ? leader->stop() : leader->node()->driver().transfer_leadership(std::nullopt);
+      write_everywhere_for(world, kSecond);
+      leader->start();
+      ASSERT_TRUE(writes(*leader));
+    }
+    world.run_for(2 * micros_of(world.host(1).options.request_timeout));
+    for (auto& [name, host] : world.hosts) EXPECT_EQ(host.failures, 0U) << name;
+  });
+}
+
+TEST(SimulatedNodes, CommandsAreAppliedOnceAmidFaultsAndRollbacks) {
+  for_seeds(3, [](World& world) {
+    ASSERT_TRUE(bootstrap(world, 3));
+    change_leaders_under_load(world, true);
+  });
+}
+
+TEST(SimulatedNodes, RepeatedCommandsKeepTheirOrder) {
+  for_seeds(3, [](World& world) {
+    world.is_network_ordered = true;
+    ASSERT_TRUE(bootstrap(world, 3));
+    change_leaders_under_load(world, false);
+  });
+}
+
 TEST(SimulatedNodes, LateOnesJoinAmidCrashesCutsAndLostDisks) {
   for (const int size : {3, 5}) {
     for_seeds(size, [size](World& world) {

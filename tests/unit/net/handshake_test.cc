@@ -131,7 +131,7 @@ TEST(Handshake, ThePreviousReleaseIsAccepted) {
   EXPECT_EQ(check_hello(hello, expected()), std::nullopt);
 }
 
-TEST(Handshake, TheTermsOfASnapshotAreOnlySentToPeersThatKnowThem) {
+TEST(Handshake, BoundProposalsAndTheTermsOfASnapshotAreOnlySentToPeersThatKnowThem) {
   for (const std::uint32_t version : {4U, 5U}) {
     Member a(1);
     RawListener listener;
@@ -150,13 +150,20 @@ TEST(Handshake, TheTermsOfASnapshotAreOnlySentToPeersThatKnowThem) {
     };
     while (accept() != ConnectionKind::kEntries) continue;
     ASSERT_TRUE(a.wait_connected(NodeId(2)));
+    const auto next_message = [&] {
+      auto frame = sockets.back().receive();
+      while (frame.value().type != FrameType::kMessages) frame = sockets.back().receive();
+      std::vector<Message> heard;
+      EXPECT_TRUE(decode_messages(frame->body, heard));
+      return heard.at(0);
+    };
+    a.send(NodeId(2), ForwardProposals{Term(2), {std::make_shared<const std::string>("bound")}, true});
+    const auto forward = std::get<ForwardProposals>(next_message());
+    EXPECT_EQ(forward.is_bound, version == 5);
+    EXPECT_EQ(forward.payloads.size(), version - 4) << "it must not arrive unbound";
     a.send(NodeId(2), SnapshotChunk{.term = Term(2), .term_starts = {{Index(2), Term(2), Term(1)}}});
     ASSERT_EQ(accept(), ConnectionKind::kSnapshots);
-    auto frame = sockets.back().receive();
-    while (frame.value().type != FrameType::kMessages) frame = sockets.back().receive();
-    std::vector<Message> heard;
-    ASSERT_TRUE(decode_messages(frame->body, heard));
-    EXPECT_EQ(std::get<SnapshotChunk>(heard.at(0)).term_starts.size(), version - 4);
+    EXPECT_EQ(std::get<SnapshotChunk>(next_message()).term_starts.size(), version - 4);
   }
 }
 

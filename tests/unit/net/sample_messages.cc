@@ -72,6 +72,7 @@ std::vector<Message> sample_messages() {
   all.push_back(TimeoutNow{Term(7)});
   all.push_back(ForwardProposals{Term(7), {}});
   all.push_back(ForwardProposals{Term(7), {shared("a"), shared(""), shared(std::string(300, 'p'))}});
+  all.push_back(ForwardProposals{Term(7), {shared("a")}, true});
   all.push_back(ReadIndexRequest{Term(7), kLargest});
   all.push_back(ReadIndexReply{Term(7), kLargest, Index(kLargest)});
   all.push_back(SnapshotChunk{Term(7), 3, {Index(9), Term(6)}, 4, shared(std::string("\0x", 2))});

@@ -152,7 +152,7 @@ class Attacker {
       case 4:
         return TimeoutNow{term};
       case 5:
-        return ForwardProposals{term, {payload(), payload()}};
+        return ForwardProposals{term, {payload(), payload()}, flag()};
       case 6:
         return ReadIndexRequest{term, near({0})};
       case 7:

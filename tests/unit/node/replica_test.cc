@@ -120,6 +120,24 @@ TEST(Replica, HoldsProposalsUntilThereIsALeader) {
   EXPECT_EQ(harness.applied_[1].bytes(), "early");
 }
 
+TEST(Replica, AppendsABoundProposalOnlyInItsTerm) {
+  testing::MemoryLog log;
+  ReplicaHarness harness(single_member_options(), log, state_of(1));
+  ReplicaInput early;
+  early.bound_proposals.push_back({bytes("early"), harness.replica_.status().term});
+  harness.step(std::move(early));
+  harness.tick_until_leader();
+  const Term term = harness.replica_.status().term;
+  ReplicaInput input;
+  input.bound_proposals = {{bytes("stale"), Term(term.value() - 1)}, {bytes("now"), term}};
+  input.messages.push_back({NodeId(9), {ForwardProposals{term, {bytes("of a stranger")}, true}}});
+  harness.step(std::move(input));
+  harness.step({.ticks = 1});
+  harness.settle();
+  ASSERT_EQ(harness.applied_.size(), 2U);
+  EXPECT_EQ(harness.applied_[1].bytes(), "now");
+}
+
 TEST(Replica, DropsAHeldProposalAfterItsTimeout) {
   testing::MemoryLog log;
   ReplicaHarness harness(single_member_options(), log, state_of(3));

@@ -23,7 +23,6 @@ kvd_test(server_test
     passwords_test.cc
     state_hash_message_test.cc
     promotion_test.cc
-    proposed_writes_test.cc
     replica_server_test.cc
     serving_test.cc
     session_server_test.cc

@@ -103,13 +103,8 @@ Time seconds_of(const ASN1_TIME* time, Time missing) {
   return Time(std::chrono::seconds(::timegm(&parts)));
 }
 
-Validity validity_of(const X509* certificate) {
-  return {.from = seconds_of(X509_get0_notBefore(certificate), Time()),
-          .until = seconds_of(X509_get0_notAfter(certificate), Time())};
-}
-
 /// A list without a time for the next one is always current.
-Validity validity_of(const X509_CRL* list) {
+Validity validity_of_list(const X509_CRL* list) {
   return {.from = seconds_of(X509_CRL_get0_lastUpdate(list), Time()),
           .until = seconds_of(X509_CRL_get0_nextUpdate(list), kNever)};
 }
@@ -154,11 +149,16 @@ Result<std::vector<RevocationList>> read_revocation_lists(const std::string& pat
   return lists;
 }
 
+Validity validity_of(const X509* certificate) {
+  return {.from = seconds_of(X509_get0_notBefore(certificate), Time()),
+          .until = seconds_of(X509_get0_notAfter(certificate), Time())};
+}
+
 Result<Validity> validity_of(const std::string& file, CertificateUse use) {
   std::vector<Validity> all;
   if (use == CertificateUse::kRevocations) {
     ASSIGN_OR_RETURN(const auto lists, read_revocation_lists(file));
-    for (const RevocationList& list : lists) all.push_back(validity_of(list.get()));
+    for (const RevocationList& list : lists) all.push_back(validity_of_list(list.get()));
   } else {
     ASSIGN_OR_RETURN(const CertificateBundle bundle, read_certificates(file));
     for (const OwnedCertificate& certificate : bundle.certificates)

@@ -45,6 +45,7 @@ struct Validity {
   std::chrono::sys_seconds until;
 };
 
+Validity validity_of(const x509_st* certificate);
 /// Returns when the certificate or list is valid that decides about the file. kInvalidArgument as above.
 RAFT_EXPORT Result<Validity> validity_of(const std::string& file, CertificateUse use);
 

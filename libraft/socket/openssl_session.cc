@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "libraft/socket/certificate_rules.h"
+#include "libraft/socket/resumption.h"
 #include "libraft/socket/revocations.h"
 
 namespace raft {
@@ -211,7 +212,7 @@ class OpensslSession final : public TlsSession {
   bool is_revoked(error_code& error) {
     const std::uint64_t version = revocations_.version();
     if (version == checked_version_) return false;
-    if (verified_certificate() == nullptr || !revocations_.has_any_of(SSL_get0_verified_chain(tls_.get()))) {
+    if (verified_certificate() == nullptr || !revocations_.has_any_of(verified_chain_of(tls_.get()))) {
       checked_version_ = version;
       return false;
     }

@@ -3,6 +3,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509_vfy.h>
+#include <openssl/x509v3.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -25,6 +26,7 @@
 #include "libraft/base/text.h"
 #include "libraft/socket/certificate_rules.h"
 #include "libraft/socket/openssl_session.h"
+#include "libraft/socket/resumption.h"
 #include "libraft/socket/revocations.h"
 #include "libraft/socket/system_cas.h"
 #include "libraft/socket/tls_options.h"
@@ -84,6 +86,7 @@ Result<void> apply(const TlsPolicy& policy, SSL_CTX* context) {
   SSL_CTX_set_max_proto_version(context, openssl_version(policy.max));
   // Renegotiation lets clients cause work at will, and HTTP/2 forbids it.
   SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
+  // Only for_server() enables resumption.
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
   SSL_CTX_set_num_tickets(context, 0);
@@ -143,6 +146,12 @@ Result<void> trust(SSL_CTX* context, const TlsOptions& options, TlsRole role) {
       name_bytes += 2 + i2d_X509_NAME(X509_get_subject_name(one.get()), nullptr);
   }
   if (name_bytes > kAuthorityNamesBytesMax) SSL_CTX_set_client_CA_list(context, nullptr);
+  // If the own certificate has no intermediate ones, OpenSSL searches the CAs for them in every handshake,
+  // verifies the chain, and sends its root too. Among roots, it can find nothing that the other side needs.
+  const auto is_root = [](const OwnedCertificate& one) {
+    return (X509_get_extension_flags(one.get()) & EXFLAG_SS) != 0;
+  };
+  if (std::ranges::all_of(bundle.certificates, is_root)) SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN);
   return {};
 }
 
@@ -465,6 +474,7 @@ Result<TlsContext> TlsContext::for_server(TlsOptions options, const char* protoc
                                      LoadedContexts*) -> Result<LoadedContexts> {
     LoadedContexts contexts;
     ASSIGN_OR_RETURN(contexts.server, load_server(options, protocols, revoked));
+    allow_resumption(contexts.server->native_handle());
     return contexts;
   };
   auto loaded = std::make_shared<Loaded>(std::move(loader), std::move(options), std::move(log));
@@ -498,6 +508,8 @@ std::string find_refusal_by_peers(const PeerTlsOptions& options) {
 }
 
 const TlsFactories* raft_tls_factories() {
+  // Freeing OpenSSL's tables at the exit would only prolong a short command.
+  OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
   static constexpr TlsFactories kFactories{TlsContext::for_server, TlsContext::for_client};
   return &kFactories;
 }

@@ -53,8 +53,8 @@ class TlsSessionSource {
 
 /// Certificates are loaded here, for members and clients of both libraries, and every TLS connection gets its
 /// certificates from begin(). When the files have changed on disk, new connections use the new ones; this is
-/// checked at most once a second. Sessions cannot be resumed, because a resumed session would not verify
-/// certificates again. Thread-safe. Copies share the loaded files.
+/// checked at most once a second. Only for_server() lets clients resume sessions, until the files change or a
+/// certificate expires. Thread-safe. Copies share the loaded files.
 class RAFT_EXPORT TlsContext {
  public:
   using Clock = std::chrono::steady_clock;

@@ -1,18 +1,24 @@
 #include "libraft/socket/tls_context.h"
 
 #include <gtest/gtest.h>
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <array>
 #include <boost/asio/io_context.hpp>
 #include <filesystem>
 #include <fstream>
 #include <future>
+#include <memory>
 #include <string>
+#include <thread>
 #include <vector>
 
+#include "libraft/socket/certificate_files.h"
+#include "libraft/socket/new_certificate.h"
 #include "libraft/socket/stream.h"
 #include "libraft/socket/uri_pattern.h"
 #include "tests/support/certificates.h"
@@ -170,7 +176,7 @@ TEST_F(ReplacedFilesTest, AnAuthorityThatWasReplacedIsNoLongerTrusted) {
   copy("stranger.pem", options_.trusted_ca_file);
   pass_time({server});
   EXPECT_EQ(connect(server, client, Observer::kServer),
-            refusal("client", "self-signed certificate in certificate chain"));
+            refusal("client", "unable to get local issuer certificate"));
 }
 
 TEST_F(ReplacedFilesTest, ACertificateCanBeRevoked) {
@@ -198,7 +204,7 @@ TEST_F(ReplacedFilesTest, AnEmptyRevocationFileKeepsItsListAndDelaysNoOtherFile)
   copy("stranger.pem", options_.trusted_ca_file);
   pass_time({server});
   EXPECT_EQ(connect(server, client_with(options_for("client")), Observer::kServer),
-            refusal("client", "self-signed certificate in certificate chain"));
+            refusal("client", "unable to get local issuer certificate"));
 }
 
 class PeerFilesTest : public ReplacedFilesTest {
@@ -264,7 +270,7 @@ TEST_F(PeerFilesTest, AnAuthorityIsRemovedAlthoughItHasSignedTheOwnCertificate) 
   copy("stranger.pem", options_.trusted_ca_file);
   pass_time({context});
   EXPECT_EQ(connect(context, client_with(options_for("client")), Observer::kServer),
-            refusal("client", "self-signed certificate in certificate chain"));
+            refusal("client", "unable to get local issuer certificate"));
   ASSERT_EQ(lines_.size(), 2U);
   EXPECT_TRUE(lines_[1].starts_with("event=peer-certificate-unusable")) << lines_[1];
 }
@@ -369,31 +375,255 @@ TEST(TlsContextTest, AClientPresentsItsOwnCertificateIfThereIsOne) {
   EXPECT_EQ(connect(server_with(options), client_with(options), Observer::kClient), "server");
 }
 
-/// A resumed session would not verify certificates again.
-TEST(TlsContextTest, SessionsCannotBeResumed) {
-  for (const TlsVersion version : {TlsVersion::kTls12, TlsVersion::kTls13}) {
-    TlsOptions options = options_for("server");
-    options.policy = {.min = version, .max = version};
-    const TlsConnection server = server_with(options).begin("");
-    const TlsConnection client = client_with(options).begin("localhost");
-    std::array<int, 2> ends{};
-    ASSERT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()), 0);
-    SSL_set_fd(client.get(), ends[0]);
-    SSL_set_fd(server.get(), ends[1]);
-    SSL_clear_options(client.get(), SSL_OP_NO_TICKET);
-    for (int done = 0; done < 2;) {
-      done = SSL_do_handshake(client.get()) == 1 ? 1 : 0;
-      if (SSL_do_handshake(server.get()) == 1) ++done;
+using Ticket = std::shared_ptr<SSL_SESSION>;
+
+/// A connection of a client that resumes sessions, as ours do not. It ends without close_notify.
+class Visit {
+ public:
+  Visit(const TlsContext& server, const TlsContext& client, const Ticket& ticket = nullptr)
+      : client_(client.begin("localhost")) {
+    EXPECT_EQ(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends_.data()), 0);
+    SSL_set_fd(client_.get(), ends_[0]);
+    if (ticket) SSL_set_session(client_.get(), Ticket(SSL_SESSION_dup(ticket.get()), SSL_SESSION_free).get());
+    server_ = server.sessions().open("", ends_[1], refusal_);
+    error_code error;
+    TlsSession::Wait ignored{};
+    for (int flights = 0; flights < 10 && !is_complete_ && !error; ++flights) {
+      SSL_do_handshake(client_.get());
+      is_complete_ = server_->handshake(error, ignored);
     }
     char byte = 0;
-    ASSERT_EQ(SSL_write(server.get(), "x", 1), 1);
-    ASSERT_EQ(SSL_read(client.get(), &byte, 1), 1);
-    const SSL_SESSION* const session = SSL_get0_session(client.get());
-    unsigned id_size = 0;
-    SSL_SESSION_get_id(session, &id_size);
-    EXPECT_EQ(SSL_SESSION_has_ticket(session), 0);
-    EXPECT_EQ(SSL_SESSION_is_resumable(session), 0) << id_size;
+    if (is_complete_ && is_served()) {
+      EXPECT_EQ(SSL_read(client_.get(), &byte, 1), 1);  // and with it the ticket
+    }
   }
+  Visit(const Visit&) = delete;
+  Visit& operator=(const Visit&) = delete;
+  ~Visit() {
+    for (const int end : ends_) ::close(end);
+  }
+
+  bool is_served() {
+    error_code error;
+    TlsSession::Wait ignored{};
+    return server_->write("x", error, ignored) == 1;
+  }
+  [[nodiscard]] std::string outcome() const {
+    if (!is_complete_) return "refused";
+    return (SSL_session_reused(client_.get()) == 1 ? "resumed as " : "verified as ") +
+           server_->certificate_name();
+  }
+  [[nodiscard]] Ticket ticket() const {
+    return {SSL_SESSION_dup(SSL_get0_session(client_.get())), SSL_SESSION_free};
+  }
+  [[nodiscard]] const TlsSession& at_server() const { return *server_; }
+  [[nodiscard]] int certificates_of_server() const {
+    return sk_X509_num(SSL_get_peer_cert_chain(client_.get()));
+  }
+
+ private:
+  std::array<int, 2> ends_{};
+  std::string refusal_;
+  TlsConnection client_;
+  std::unique_ptr<TlsSession> server_;
+  bool is_complete_ = false;
+};
+
+class ResumptionTest : public ReplacedFilesTest, public ::testing::WithParamInterface<TlsVersion> {
+ protected:
+  ResumptionTest() {
+    options_.policy = {.min = GetParam(), .max = GetParam()};
+    options_.trusted_ca_file = directory_.path() + "/ca.pem";
+    copy("ca.pem", options_.trusted_ca_file);
+  }
+
+  /// Returns the ticket from a resumption, and so proves that one was possible.
+  static Ticket resumable(const TlsContext& server, const TlsContext& client) {
+    const Visit second(server, client, Visit(server, client).ticket());
+    EXPECT_TRUE(second.outcome().starts_with("resumed")) << second.outcome();
+    return second.ticket();
+  }
+
+  void write_list_that_revokes(const std::string& who) {
+    const OwnedCertificate ca = certificate_of("ca");
+    const RevocationList list(X509_CRL_new(), X509_CRL_free);
+    X509_CRL_set_issuer_name(list.get(), X509_get_subject_name(ca.get()));
+    X509_CRL_set1_lastUpdate(list.get(), X509_get0_notBefore(ca.get()));
+    X509_REVOKED* const entry = X509_REVOKED_new();
+    X509_REVOKED_set_serialNumber(entry, X509_get_serialNumber(certificate_of(who).get()));
+    X509_REVOKED_set_revocationDate(entry, X509_getm_notBefore(ca.get()));
+    X509_CRL_add0_revoked(list.get(), entry);
+    EXPECT_GT(X509_CRL_sign(list.get(), key_of("ca").get(), EVP_sha256()), 0);
+    options_.crl_file = directory_.path() + "/ca.crl";
+    EXPECT_EQ(PEM_write_bio_X509_CRL(new_file(options_.crl_file).get(), list.get()), 1);
+  }
+
+  static OwnedCertificate certificate_of(const std::string& who) {
+    return std::move(read_certificates(certificate_file(who + ".pem")).value().certificates.front());
+  }
+  static OwnedPrivateKey key_of(const std::string& who) {
+    return read_private_key(certificate_file(who + ".key")).value();
+  }
+  static std::shared_ptr<BIO> new_file(const std::string& path) {
+    std::filesystem::remove(path);
+    return {BIO_new_file(path.c_str(), "w"), BIO_free};
+  }
+
+  /// Returns the path of a copy of a certificate that expires at `end`.
+  std::string expiring(const std::string& who, std::time_t end) {
+    const OwnedCertificate certificate = certificate_of(who);
+    ASN1_TIME_set(X509_getm_notAfter(certificate.get()), end);
+    EXPECT_GT(X509_sign(certificate.get(), key_of("ca").get(), EVP_sha256()), 0);
+    std::string path = directory_.path() + "/expiring-" + who + ".pem";
+    EXPECT_EQ(PEM_write_bio_X509(new_file(path).get(), certificate.get()), 1);
+    return path;
+  }
+
+  const TlsContext client_ = client_with(options_for("client"));
+};
+
+INSTANTIATE_TEST_SUITE_P(Versions, ResumptionTest, ::testing::Values(TlsVersion::kTls12, TlsVersion::kTls13));
+
+TEST_P(ResumptionTest, AResumedSessionHasTheIdentityOfItsFullHandshake) {
+  options_.client_name = CertificateName::kUriOrCommonName;
+  options_.allowed_common_names = {"client", "elsewhere"};
+  options_.allowed_uris = {"spiffe://test/kvd/*"};
+  const TlsContext server = server_with(options_);
+  const TlsContext anonymous = client_with({.trusted_ca_file = certificate_file("ca.pem")});
+  for (const auto& [who, name] : {std::pair("client", "client"), std::pair("elsewhere", "elsewhere"),
+                                  std::pair("workload", "spiffe://test/kvd/a")}) {
+    const TlsContext client = client_with(options_for(who));
+    const Visit full(server, client);
+    const Visit resumed(server, anonymous, resumable(server, client));
+    EXPECT_EQ(full.outcome(), std::string("verified as ") + name);
+    EXPECT_EQ(resumed.outcome(), std::string("resumed as ") + name);
+    EXPECT_EQ(resumed.at_server().certificate_subject(), full.at_server().certificate_subject());
+    EXPECT_EQ(resumed.at_server().certificate_is_valid_for("elsewhere.example"),
+              who == std::string("elsewhere"));
+  }
+}
+
+TEST_P(ResumptionTest, AClientWithoutACertificateStaysAnonymous) {
+  options_.client_cert_auth = false;
+  const TlsContext server = server_with(options_);
+  const TlsContext anonymous = client_with({.trusted_ca_file = certificate_file("ca.pem")});
+  EXPECT_EQ(Visit(server, anonymous, resumable(server, anonymous)).outcome(), "resumed as ");
+}
+
+TEST_P(ResumptionTest, ASessionIsUnknownToOtherListeners) {
+  const TlsContext server = server_with(options_);
+  const Ticket ticket = resumable(server, client_);
+  EXPECT_EQ(Visit(server_with(options_), client_, ticket).outcome(), "verified as client");
+  options_.allowed_common_names = {"server"};
+  EXPECT_EQ(Visit(server_with(options_), client_, ticket).outcome(), "refused");
+  EXPECT_EQ(Visit(server, client_, ticket).outcome(), "resumed as client");
+}
+
+TEST_P(ResumptionTest, MembersResumeNoSessions) {
+  const TlsContext member = TlsContext::for_peers({.tls = options_, .listens = true}, nullptr).value();
+  EXPECT_EQ(Visit(member, client_, Visit(member, client_).ticket()).outcome(), "verified as client");
+}
+
+TEST_P(ResumptionTest, ASessionEndsWhenTheCertificateOrTheCaIsReplaced) {
+  const TlsContext server = server_with(options_);
+  Ticket ticket = resumable(server, client_);
+  install("client");
+  pass_time({server});
+  EXPECT_EQ(Visit(server, client_, ticket).outcome(), "verified as client");
+  ticket = resumable(server, client_);
+  copy("stranger.pem", options_.trusted_ca_file);
+  pass_time({server});
+  EXPECT_EQ(Visit(server, client_, ticket).outcome(), "refused");
+}
+
+TEST_P(ResumptionTest, ARevocationEndsSessionsAndResumedConnectionsEvenIfTheOtherFilesAreUnusable) {
+  for (const std::string who : {"client", "ca", "server"}) {
+    install("server");
+    write_list_that_revokes("elsewhere");
+    const TlsContext server = server_with(options_);
+    const Ticket ticket = resumable(server, client_);
+    Visit open(server, client_, ticket);
+    EXPECT_EQ(open.outcome(), "resumed as client");
+    std::filesystem::resize_file(options_.key_file, 0);
+    write_list_that_revokes(who);
+    pass_time({server});
+    EXPECT_EQ(Visit(server, client_, ticket).outcome(), who == "server" ? "verified as client" : "refused")
+        << who;
+    EXPECT_EQ(open.is_served(), who == "server") << who;
+  }
+}
+
+TEST_P(ResumptionTest, ASessionEndsWhenACertificateOfEitherSideOrTheCaExpires) {
+  struct Pair {
+    TlsContext server;
+    TlsContext client;
+    Ticket ticket = nullptr;
+  };
+  std::vector<Pair> pairs;
+  std::time_t end = 0;
+  const auto now = [] { return std::chrono::system_clock::to_time_t(std::chrono::system_clock::now()); };
+  bool are_resumed = false;
+  // On a slow machine, the certificates may expire before the sessions have begun.
+  for (std::time_t lifetime = 2; now() >= end; lifetime *= 2) {
+    end = now() + lifetime;
+    TlsOptions client = options_for("client");
+    TlsOptions server = options_;
+    TlsOptions authority = options_;
+    client.cert_file = expiring("client", end);
+    server.cert_file = expiring("server", end);
+    authority.trusted_ca_file = expiring("ca", end);
+    pairs = {{server_with(options_), client_with(client)},
+             {server_with(server), client_},
+             {server_with(authority), client_}};
+    are_resumed = true;
+    for (Pair& pair : pairs) {
+      const Visit second(pair.server, pair.client, Visit(pair.server, pair.client).ticket());
+      are_resumed = are_resumed && second.outcome() == "resumed as client";
+      pair.ticket = second.ticket();
+    }
+  }
+  ASSERT_TRUE(are_resumed);
+  while (std::time(nullptr) <= end) std::this_thread::sleep_for(std::chrono::milliseconds(20));
+  for (const Pair& pair : pairs) EXPECT_EQ(Visit(pair.server, pair.client, pair.ticket).outcome(), "refused");
+}
+
+TEST_P(ResumptionTest, ASessionIsDroppedForNewerOnes) {
+  const TlsContext server = server_with(options_);
+  const Ticket oldest = resumable(server, client_);
+  TlsOptions verbose = options_for("client");
+  verbose.cert_file = directory_.path() + "/long-chain.pem";
+  {
+    std::ofstream chain(verbose.cert_file);
+    for (int i = 0; i < 100; ++i)
+      chain << std::ifstream(certificate_file(i == 0 ? "client.pem" : "elsewhere.pem")).rdbuf();
+  }
+  const TlsContext client = client_with(verbose);
+  Ticket newest;
+  for (int i = 0; i < 12; ++i) newest = Visit(server, client).ticket();
+  EXPECT_EQ(Visit(server, client, newest).outcome(), "resumed as client");
+  EXPECT_EQ(Visit(server, client_, oldest).outcome(), "verified as client");
+}
+
+TEST_F(ReplacedFilesTest, AnIntermediateCaIsSentAlthoughOnlyTheCaFileHasIt) {
+  const std::chrono::days days(2);
+  const NewCertificate root = create_certificate({"root", {}, true}, days).value();
+  const NewCertificate middle = create_certificate({"middle", {}, true}, days, &root).value();
+  const NewCertificate own = create_certificate({"own", {"localhost"}, false}, days, &middle).value();
+  const std::string only_root = directory_.path() + "/root.pem";
+  options_.trusted_ca_file = directory_.path() + "/both.pem";
+  options_.client_cert_auth = false;
+  std::ofstream(only_root) << root.certificate;
+  std::ofstream(options_.trusted_ca_file) << root.certificate << middle.certificate;
+  std::ofstream(options_.cert_file) << own.certificate;
+  std::ofstream(options_.key_file) << own.key;
+  EXPECT_EQ(connect(server_with(options_), client_with({.trusted_ca_file = only_root}), Observer::kClient),
+            "own");
+}
+
+TEST(TlsContextTest, TheRootIsNotSent) {
+  EXPECT_EQ(
+      Visit(server_with(options_for("server")), client_with(options_for("client"))).certificates_of_server(),
+      1);
 }
 
 }  // namespace

@@ -1,6 +1,5 @@
 #include "tools/kvd/log.h"
 
-#include <spdlog/pattern_formatter.h>
 #include <spdlog/sinks/ostream_sink.h>
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
@@ -25,6 +24,7 @@
 #include <vector>
 
 #include "libraft/base/thread_name.h"
+#include "libraft/base/timestamp.h"
 #include "tools/kvd/systemd.h"
 
 namespace tools::kvd {
@@ -51,13 +51,6 @@ std::string_view priority(raft::LogLevel level) {
   return kOutputLevels[static_cast<std::size_t>(level)].priority;
 }
 
-/// `msg` is the event's own `msg` field, or else its name.
-std::string to_json(std::string_view event, const raft::LogFields& fields) {
-  boost::json::object object{{"msg", event}, {"event", event}};
-  for (const raft::LogField& field : fields) object[field.name] = field.value;
-  return boost::json::serialize(object);
-}
-
 /// Formats a field for the journal, in which names have only capital letters, digits and underscores:
 /// leader-changes becomes KVD_LEADER_CHANGES.
 std::string journal_field(std::string_view key, std::string_view value) {
@@ -78,33 +71,12 @@ bool send_entry(const JournalSend& send, raft::LogLevel level, std::string_view 
   return send(parts.data(), static_cast<int>(parts.size())) >= 0;
 }
 
-/// Writes the level as etcd names it.
-class EtcdLevel final : public spdlog::custom_flag_formatter {
- public:
-  void format(const spdlog::details::log_msg& message, const std::tm& /*time*/,
-              spdlog::memory_buf_t& out) override {
-    const spdlog::string_view_t name =
-        message.level == spdlog::level::warn ? "warn" : spdlog::level::to_string_view(message.level);
-    out.append(name.data(), name.data() + name.size());
-  }
-  [[nodiscard]] std::unique_ptr<custom_flag_formatter> clone() const override {
-    return std::make_unique<EtcdLevel>();
-  }
-};
-
 std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options, spdlog::sink_ptr sink) {
   auto logger = std::make_shared<spdlog::logger>("kvd", std::move(sink));
   logger->set_level(spdlog::level::debug);
   logger->flush_on(spdlog::level::debug);
-  if (options.json) {
-    auto formatter = std::make_unique<spdlog::pattern_formatter>(spdlog::pattern_time_type::utc);
-    if (options.has_etcd_levels) formatter->add_flag<EtcdLevel>('l');
-    formatter->set_pattern(R"({"level":"%l","ts":"%Y-%m-%dT%H:%M:%S.%eZ",%v)");
-    logger->set_formatter(std::move(formatter));
-  } else {
-    logger->set_pattern(options.journal ? "%v" : "%Y-%m-%dT%H:%M:%S.%eZ %l %v",
-                        spdlog::pattern_time_type::utc);
-  }
+  logger->set_pattern(options.json || options.journal ? "%v" : "%Y-%m-%dT%H:%M:%S.%eZ %l %v",
+                      spdlog::pattern_time_type::utc);
   return logger;
 }
 
@@ -115,14 +87,29 @@ struct Event {
   raft::LogFields fields;
 };
 
+/// `msg` is the event's own `msg` field, or else its name.
+std::string to_json(const LogOptions& options, const Event& event) {
+  const auto level = kOutputLevels[static_cast<std::size_t>(event.level)].level;
+  const spdlog::string_view_t name =
+      options.has_etcd_levels && level == spdlog::level::warn ? "warn" : spdlog::level::to_string_view(level);
+  const auto time = std::chrono::floor<std::chrono::milliseconds>(event.time.time_since_epoch());
+  std::string timestamp = raft::format_timestamp(static_cast<std::uint64_t>(time.count()));
+  if (time.count() % 1000 == 0) timestamp.insert(timestamp.size() - 1, ".000");  // always the same width
+  boost::json::object object{{"level", std::string_view(name.data(), name.size())},
+                             {"ts", timestamp},
+                             {"msg", event.name},
+                             {"event", event.name}};
+  for (const raft::LogField& field : event.fields) object[field.name] = field.value;
+  return boost::json::serialize(object);
+}
+
 void write_event(spdlog::logger& logger, const LogOptions& options, const Event& event) {
   const auto& [time, level, name, fields] = event;
   if (!options.json && options.journal && options.send_to_journal != nullptr &&
       send_entry(options.send_to_journal, level, name, fields))
     return;
-  // JSON is without the first brace, which is part of the pattern.
   const std::string line =
-      options.json ? to_json(name, fields).substr(1)
+      options.json ? to_json(options, event)
                    : std::string(options.journal ? priority(level) : "") + raft::log_line(name, fields);
   logger.log(time, {}, kOutputLevels[static_cast<std::size_t>(level)].level, spdlog::string_view_t(line));
 }

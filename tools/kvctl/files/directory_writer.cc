@@ -27,6 +27,8 @@ constexpr const char* kNamesFile = "..names";
 constexpr std::size_t kFilePathBytesMax = 1024;
 /// Beyond this number of files, one sync of the whole file system is faster than one for each.
 constexpr std::size_t kSingleSyncsMax = 256;
+/// So many files are written before the first of them is synced, so that they share the work of the disk.
+constexpr std::size_t kOpenEntriesMax = 64;
 constexpr int kOpenDirectory = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
 
 /// Also removes directories whose mode forbids that. What stays is left to the next writer.
@@ -139,19 +141,38 @@ Outcome<void> DirectoryWriter::add(const std::string& name, std::string_view con
 }
 
 Outcome<void> DirectoryWriter::write_file(const std::string& name, std::string_view content) {
-  Descriptor file(
-      ::openat(*version_fd_, name.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR));
-  if (!file || !raft::write_all(*file, content)) return failed(name);
+  const int file = open_entry(name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC);
+  if (file < 0 || !raft::write_all(file, content)) return failed(name);
   return seal(file, name);
 }
 
-Outcome<void> DirectoryWriter::seal(Descriptor& file, const std::string& name) {
+int DirectoryWriter::open_entry(const std::string& name, int flags) {
+  OpenEntry& entry = open_.emplace_back();
+  entry.name = name;
+  entry.file.reset(::openat(*version_fd_, name.c_str(), flags, S_IRUSR | S_IWUSR));
+  return *entry.file;
+}
+
+Outcome<void> DirectoryWriter::seal(int file, const std::string& name) {
   // What root adds belongs to the owner of the directory, who could not read a private file otherwise.
   if (struct stat owner{}; ::geteuid() == 0 && ::fstat(*root_fd_, &owner) == 0 && owner.st_uid != 0 &&
-                           ::fchown(*file, owner.st_uid, owner.st_gid) != 0)
+                           ::fchown(file, owner.st_uid, owner.st_gid) != 0)
     return failed(name);
-  TRY(copy_access(root_.string() + '/' + kDataLink + '/' + name, *file));
-  if ((++sealed_ <= kSingleSyncsMax && ::fsync(*file) != 0) || !file.reset()) return failed(name);
+  TRY(copy_access(root_.string() + '/' + kDataLink + '/' + name, file));
+  ++sealed_;
+  return open_.size() < kOpenEntriesMax ? Outcome<void>() : close_entries();
+}
+
+Outcome<void> DirectoryWriter::close_entries() {
+  const bool syncs = sealed_ <= kSingleSyncsMax;  // or else finish() syncs the file system
+  // This only starts the writes. fsync() reports their errors.
+  for (const OpenEntry& entry : open_) {
+    if (syncs) ::sync_file_range(*entry.file, 0, 0, SYNC_FILE_RANGE_WRITE);
+  }
+  for (OpenEntry& entry : open_) {
+    if ((syncs && ::fsync(*entry.file) != 0) || !entry.file.reset()) return failed(entry.name);
+  }
+  open_.clear();
   return {};
 }
 
@@ -168,14 +189,17 @@ Outcome<void> DirectoryWriter::finish() {
   }
   // From the inside out, because a directory may get an owner or a mode that keeps this process out.
   for (auto name = directories_.rbegin(); name != directories_.rend(); ++name) {
-    Descriptor directory(::openat(*version_fd_, name->c_str(), kOpenDirectory));
-    if (!directory || !publish(*name)) return failed(*name);
+    const int directory = open_entry(*name, kOpenDirectory);
+    if (directory < 0 || !publish(*name)) return failed(*name);
     TRY(seal(directory, *name));
   }
   TRY(write_file(kNamesFile, names));
   // It stands for the directory itself, whose mode decides who gets this far.
-  if (::fchmod(*version_fd_, S_IRWXU | S_IRGRP | S_IXGRP | S_IROTH | S_IXOTH) != 0) return failed(version_);
-  TRY(seal(version_fd_, "."));
+  const int version = open_entry(".", kOpenDirectory);
+  if (version < 0 || ::fchmod(version, S_IRWXU | S_IRGRP | S_IXGRP | S_IROTH | S_IXOTH) != 0)
+    return failed(version_);
+  TRY(seal(version, "."));
+  TRY(close_entries());
   if ((sealed_ > kSingleSyncsMax ? ::syncfs(*root_fd_) : ::fsync(*root_fd_)) != 0 ||
       ::symlinkat(version_.c_str(), *root_fd_, kNextLink) != 0 ||
       ::renameat(*root_fd_, kNextLink, *root_fd_, kDataLink) != 0 || ::fsync(*root_fd_) != 0)

@@ -1,6 +1,7 @@
 // Replaces all files of a directory in one step.
 #pragma once
 
+#include <deque>
 #include <filesystem>
 #include <set>
 #include <string>
@@ -36,11 +37,20 @@ class DirectoryWriter {
   Outcome<void> finish();
 
  private:
+  struct OpenEntry {
+    std::string name;
+    Descriptor file;
+  };
+
   [[nodiscard]] Outcome<void> check_has_no_other_files() const;
   void remove_unused() const;
   Outcome<void> write_file(const std::string& name, std::string_view content);
-  /// Gives a complete file or directory its owner and mode, and closes it.
-  Outcome<void> seal(Descriptor& file, const std::string& name);
+  /// Opens a file or directory of the new version, until close_entries(). Returns -1 if that fails.
+  int open_entry(const std::string& name, int flags);
+  /// Gives a complete file or directory its owner and mode. It may be closed afterwards.
+  Outcome<void> seal(int file, const std::string& name);
+  /// Syncs and closes the open entries, which must be sealed.
+  Outcome<void> close_entries();
   [[nodiscard]] std::unexpected<Failure> failed(const std::string& name) const;
 
   const std::filesystem::path root_;
@@ -51,6 +61,7 @@ class DirectoryWriter {
   Descriptor version_fd_;
   std::set<std::string, std::less<>> files_;
   std::set<std::string> directories_;
+  std::deque<OpenEntry> open_;
   std::size_t sealed_ = 0;
 };
 

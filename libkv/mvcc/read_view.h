@@ -8,7 +8,9 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
+#include <vector>
 
 #include "libkv/export.h"
 #include "libkv/mvcc/change.h"
@@ -110,6 +112,10 @@ class KV_EXPORT ReadView {
   /// Finds the revision that was the newest one at `time`, in milliseconds since 1970. Reads O(log n) records
   /// from disk.
   [[nodiscard]] std::expected<RevisionsAround, ReadFault> revisions_around(std::uint64_t time) const;
+  /// Returns when the revisions were created; 0 if that is not known. Reads a record for each from disk, and
+  /// ends early when `budget` is used up. Ascending order is fastest.
+  [[nodiscard]] std::expected<std::vector<std::uint64_t>, ReadFault> times_of(
+      std::span<const std::int64_t> revisions, ReadBudget budget) const;
 
  private:
   std::shared_ptr<const Impl> impl_;  // shared by all copies of the view

@@ -1,5 +1,7 @@
 # Tests of kvctl as people and scripts use it. They start it very often, so they run in the optimised build.
 kvd_python_test(browse SCRIPT browse_test.py LABELS tools)
+kvd_python_test(batches SCRIPT batches_test.py LABELS release)
+kvd_python_test(batches_with_etcd SCRIPT batches_test.py LABELS release ENVIRONMENT KVD_TEST_SERVER=etcd)
 kvd_python_test(apply SCRIPT apply_test.py LABELS tools)
 kvd_python_test(apply_with_etcd SCRIPT apply_test.py ARGUMENTS Apply Directories LABELS release ENVIRONMENT KVD_TEST_SERVER=etcd)
 kvd_python_test(export_faults SCRIPT export_faults_test.py NEEDS mounts LABELS release)

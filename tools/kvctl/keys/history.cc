@@ -1,7 +1,6 @@
 #include "tools/kvctl/keys/history.h"
 
 #include <algorithm>
-#include <limits>
 
 #include "libkv/api/proto/history.pb.h"
 #include "libraft/base/units.h"
@@ -13,7 +12,8 @@ namespace tools::kvctl {
 namespace {
 
 /// The time without events after which the server is asked whether there are more. Older versions of etcd
-/// answer ahead of their events, which they look for every 100 ms.
+/// answer ahead of their events, which they look for every 100 ms. kvd answers after its events, so it is
+/// asked at once as well.
 constexpr std::chrono::milliseconds kReplayPause{250};
 /// A server may search a long history for this time, or for --timeout, without finding an event.
 constexpr std::chrono::milliseconds kReplaySilenceMin{30'000};
@@ -52,6 +52,13 @@ Outcome<PastState> find_state(Client& client, const std::string& text, bool seri
                 wanted + " cannot be found, because the times of the changes are not known; " + advice);
 }
 
+bool is_kvd(Client& client, SteadyTime deadline) {
+  kvd::RevisionAtRequest request;
+  request.set_serializable(true);
+  request.add_revisions(0);
+  return client.call(request, {deadline}).has_value();
+}
+
 }  // namespace
 
 Outcome<std::int64_t> oldest_revision(Client& client, const std::string& key, std::int64_t latest) {
@@ -76,8 +83,11 @@ Outcome<std::int64_t> oldest_revision(Client& client, const std::string& key, st
 Outcome<void> replay_history(Client& client, const WatchOptions& watch, std::int64_t last,
                              const std::function<void(const mvccpb::Event&)>& visit, SteadyTime deadline) {
   if (watch.revision > last) return {};
-  Watcher watcher(client, watch);
+  WatchOptions options = watch;
+  options.progress = true;  // a member that has answered below `last` reports its next revisions
+  Watcher watcher(client, std::move(options));
   TRY(watcher.open({deadline}));
+  if (is_kvd(client, deadline)) watcher.request_progress();
   const std::chrono::milliseconds silence_max = std::max(client.settings().timeout, kReplaySilenceMin);
   SteadyTime heard = SteadyTime::clock::now();
   while (watcher.next_revision() <= last && SteadyTime::clock::now() < deadline) {
@@ -97,25 +107,17 @@ Outcome<void> replay_history(Client& client, const WatchOptions& watch, std::int
   return {};
 }
 
-std::uint64_t time_of_revision(Client& client, std::int64_t revision) {
-  // The server finds the revision of a time, so this is a binary search.
-  std::int64_t low = 0;
-  std::int64_t high = std::numeric_limits<std::int64_t>::max();
-  bool has_timed_predecessor = false;
-  kvd::RevisionAtRequest request;
-  while (low < high) {
-    request.set_time(low + (high - low) / 2);
+std::vector<std::uint64_t> times_of_revisions(Client& client, std::span<const std::int64_t> revisions) {
+  std::vector<std::uint64_t> times;
+  while (times.size() < revisions.size()) {
+    kvd::RevisionAtRequest request;
+    for (const std::int64_t revision : revisions.subspan(times.size())) request.add_revisions(revision);
     const auto found = client.call(request);
-    if (!found || (found->revision() < revision && found->next_time() <= request.time())) return 0;
-    if (found->revision() == revision) return static_cast<std::uint64_t>(found->time());
-    if (found->revision() > revision) {
-      high = std::min(found->time(), request.time());
-    } else {
-      low = found->next_time();
-      has_timed_predecessor = found->revision() > 0;
-    }
+    if (!found || found->times().empty()) break;
+    for (const std::int64_t time : found->times()) times.push_back(static_cast<std::uint64_t>(time));
   }
-  return has_timed_predecessor ? static_cast<std::uint64_t>(high) : 0;
+  times.resize(revisions.size());
+  return times;
 }
 
 Outcome<PastState> past_state(Client& client, const ParsedOptions& options, std::string_view revision,

@@ -4,8 +4,10 @@
 #include <array>
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "libkv/client/client.h"
 #include "libkv/client/watcher.h"
@@ -42,7 +44,8 @@ Outcome<void> replay_history(Client& client, const WatchOptions& watch, std::int
                              const std::function<void(const mvccpb::Event&)>& visit,
                              SteadyTime deadline = SteadyTime::max());
 
-/// Returns when a revision was created, in milliseconds since 1970; 0 if the server cannot tell.
-std::uint64_t time_of_revision(Client& client, std::int64_t revision);
+/// Returns when each revision was created, in milliseconds since 1970; 0 if the server cannot tell. Ascending
+/// order is fastest.
+std::vector<std::uint64_t> times_of_revisions(Client& client, std::span<const std::int64_t> revisions);
 
 }  // namespace tools::kvctl

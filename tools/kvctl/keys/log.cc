@@ -1,6 +1,7 @@
 // log: prints the history of a key, or the latest changes below a prefix, newest first.
 #include <algorithm>
 #include <deque>
+#include <vector>
 
 #include "libkv/client/pages.h"
 #include "libraft/base/utf8.h"
@@ -30,75 +31,139 @@ constexpr std::array kLogOwnOptions = {
 };
 constexpr auto kLogOptions = concat(kLogOwnOptions, kPastStateOptions, kKeyOptions);
 
-/// Prints versions and deletions in the selected format.
+/// Prints versions and deletions in the selected format. It collects some, to ask for their times together.
 class LogPrinter {
  public:
   explicit LogPrinter(const Context& context) : context_(context), out_(context.io.out) {}
-  ~LogPrinter() {
-    if (context_.settings.format == Format::kJson && count_ > 0) out_ << "]\n";
+
+  /// Takes the newest change first. A deletion has the version 0.
+  void add(mvccpb::KeyValue kv, bool with_time) {
+    ++count_;
+    bytes_ += kv.key().size() + kv.value().size();
+    if (with_time && (revisions_.empty() || revisions_.back() != kv.mod_revision()))
+      revisions_.push_back(kv.mod_revision());
+    waiting_.push_back(std::move(kv));
+    if (revisions_.size() == kRevisionsMax || bytes_ >= kBytesMax) print_waiting();
   }
 
-  /// A deletion has the version 0. `time` is 0 if it is not to be printed.
-  void print(const mvccpb::KeyValue& kv, std::uint64_t time) {
+  /// Prints the rest, and closes the array of the format json unless there is no change.
+  void finish() {
+    print_waiting();
+    if (context_.settings.format == Format::kJson && count_ > 0) out_ << "]\n";
+    out_.flush();
+  }
+
+  [[nodiscard]] std::int64_t count() const { return count_; }
+
+ private:
+  static constexpr std::size_t kRevisionsMax = 1000;
+  static constexpr std::size_t kBytesMax = 256U << 10U;
+
+  void print_waiting() {
+    std::ranges::reverse(revisions_);
+    const std::vector<std::uint64_t> times = times_of_revisions(context_.client, revisions_);
+    std::size_t next = revisions_.size();
+    std::string time;
+    for (const mvccpb::KeyValue& kv : waiting_) {
+      if (next > 0 && revisions_[next - 1] == kv.mod_revision()) {
+        --next;
+        time = times[next] == 0 ? "" : format_timestamp(times[next]);
+      }
+      context_.settings.format == Format::kSimple ? print_text(kv, time) : print_json(kv, time);
+    }
+    waiting_.clear();
+    revisions_.clear();
+    bytes_ = 0;
+  }
+
+  void print_json(const mvccpb::KeyValue& kv, const std::string& time) {
     const Settings& settings = context_.settings;
     const bool is_deletion = kv.version() == 0;
-    const bool is_list = context_.options.is_on("prefix");
-    ++count_;
-    if (settings.format != Format::kSimple) {
-      std::string json = kv_json(
-          kv, {.value = !is_deletion && !is_list, .hex_ids = settings.hex, .decode = settings.decode});
-      if (is_deletion) json.insert(json.size() - 1, R"(,"deleted":true)");
-      if (time != 0) json.insert(json.size() - 1, R"(,"time":")" + format_timestamp(time) + '"');
-      out_ << (settings.format == Format::kJsonl ? json + '\n' : (count_ == 1 ? '[' : ',') + json);
-      return;
-    }
-    out_ << "revision " << kv.mod_revision()
-         << (is_deletion ? ", deleted" : ", version " + std::to_string(kv.version()));
-    if (kv.lease() != 0) out_ << ", lease " << lease_text(kv.lease());
-    out_ << (time == 0 ? "" : ", " + format_timestamp(time));
-    if (is_list) out_ << ": " << (settings.hex ? hex_escape(kv.key()) : utf8_name_for(out_, kv.key()));
-    out_ << '\n';
-    if (is_deletion || is_list) return;
+    JsonWriter json(JsonEscapes::kPlain, settings.hex);
+    write_kv(json.begin_object(), kv,
+             {.value = !is_deletion && !is_list_, .hex_ids = settings.hex, .decode = settings.decode});
+    if (is_deletion) json.key("deleted").boolean(true);
+    if (!time.empty()) json.key("time").string(time);
+    if (settings.format == Format::kJson) out_ << (std::exchange(is_first_, false) ? '[' : ',');
+    out_ << json.end_object().text();
+    if (settings.format == Format::kJsonl) out_ << '\n';
+  }
+
+  void print_text(const mvccpb::KeyValue& kv, const std::string& time) {
+    const Settings& settings = context_.settings;
+    const bool is_deletion = kv.version() == 0;
+    std::string line = "revision " + std::to_string(kv.mod_revision());
+    line += is_deletion ? ", deleted" : ", version " + std::to_string(kv.version());
+    if (kv.lease() != 0) line.append(", lease ").append(lease_text(kv.lease()));
+    if (!time.empty()) line.append(", ").append(time);
+    if (is_list_)
+      line.append(": ").append(settings.hex ? hex_escape(kv.key()) : utf8_name_for(out_, kv.key()));
+    out_ << line << '\n';
+    if (is_deletion || is_list_) return;
     const auto decoded = settings.decode && !settings.hex ? kubernetes_yaml(kv.value()) : std::nullopt;
     const std::string& value = decoded ? *decoded : kv.value();
     out_ << (settings.hex || !raft::is_utf8(value) ? hex_escape(value) : value_for(out_, value)) << '\n';
   }
-  [[nodiscard]] std::int64_t count() const { return count_; }
 
- private:
   const Context& context_;
   std::ostream& out_;
+  const bool is_list_ = context_.options.is_on("prefix");
+  bool is_first_ = true;
   std::int64_t count_ = 0;
+  std::vector<mvccpb::KeyValue> waiting_;
+  std::vector<std::int64_t> revisions_;  // of those that get a time: all from the first of them on
+  std::size_t bytes_ = 0;                // of the keys and values in waiting_
 };
 
-/// Returns the revisions up to `last` at which a key was deleted, oldest first.
-Outcome<std::vector<std::int64_t>> find_deletions(Client& client, const std::string& key, std::int64_t last) {
-  TRY_ASSIGN(const std::int64_t oldest, oldest_revision(client, key, last));
+/// Returns the revisions up to `last` at which a key was deleted, oldest first. If it `is_created_next`, in
+/// the revision after `last`, that event ends the search. Otherwise the server reads on to the present.
+Outcome<std::vector<std::int64_t>> find_deletions(Client& client, const std::string& key, std::int64_t last,
+                                                  bool is_created_next) {
+  WatchOptions watch{.range = {key}};
+  TRY_ASSIGN(watch.revision, oldest_revision(client, key, last));
+  if (!is_created_next) watch.filters.push_back(etcdserverpb::WatchCreateRequest::NOPUT);
   std::vector<std::int64_t> revisions;
-  TRY(replay_history(
-      client, {.range = {key}, .revision = oldest, .filters = {etcdserverpb::WatchCreateRequest::NOPUT}},
-      last, [&](const mvccpb::Event& event) { revisions.push_back(event.kv().mod_revision()); }));
+  TRY(replay_history(client, watch, last, [&](const mvccpb::Event& event) {
+    if (event.type() == mvccpb::Event::DELETE) revisions.push_back(event.kv().mod_revision());
+  }));
   return revisions;
 }
 
+mvccpb::KeyValue without_value(const mvccpb::KeyValue& kv) {
+  mvccpb::KeyValue copy;
+  copy.set_key(kv.key());
+  copy.set_create_revision(kv.create_revision());
+  copy.set_mod_revision(kv.mod_revision());
+  copy.set_version(kv.version());
+  copy.set_lease(kv.lease());
+  return copy;
+}
+
 /// Returns the latest `count` changes in a range up to the revision `last`, newest first and without values.
-/// A watch only goes forward, so this reads ever longer parts of the history, beginning with the newest.
-Outcome<std::vector<mvccpb::KeyValue>> latest_changes(Client& client, const KeyRange& range,
-                                                      std::int64_t last, std::size_t count) {
+///
+/// A watch only goes forward, so this reads the history in parts, beginning with the newest. Each part is as
+/// long as the remaining changes need if they are as dense as in the previous one, with a margin. It is never
+/// shorter than that one, so the parts are few.
+Outcome<std::deque<mvccpb::KeyValue>> latest_changes(Client& client, const KeyRange& range, std::int64_t last,
+                                                     std::size_t count) {
   constexpr std::int64_t kFirstRevisions = 256;
-  constexpr std::int64_t kGrowth = 16;
-  constexpr std::int64_t kRevisionsMax = std::int64_t{1} << 56U;
+  constexpr double kGrowthMax = 16;
+  constexpr double kMargin = 1.25;
   TRY_ASSIGN(const std::int64_t oldest, oldest_revision(client, range.key, last));
-  std::vector<mvccpb::KeyValue> changes;
-  for (std::int64_t length = kFirstRevisions; last >= oldest && changes.size() < count;
-       length = std::min(length * kGrowth, kRevisionsMax)) {
+  std::deque<mvccpb::KeyValue> changes;
+  for (std::int64_t length = kFirstRevisions; last >= oldest && changes.size() < count;) {
     const std::int64_t first = std::max(oldest, last - length + 1);
     std::deque<mvccpb::KeyValue> part;
     TRY(replay_history(client, {.range = range, .revision = first}, last, [&](const mvccpb::Event& event) {
-      std::string().swap(*part.emplace_front(event.kv()).mutable_value());  // clear_value() keeps the memory
+      part.push_front(without_value(event.kv()));
       if (changes.size() + part.size() > count) part.pop_back();
     }));
-    changes.insert(changes.end(), part.begin(), part.end());
+    const auto found = static_cast<double>(part.size());
+    for (; !part.empty(); part.pop_front()) changes.push_back(std::move(part.front()));
+    const auto missing = static_cast<double>(count - changes.size());
+    const double growth = found == 0 ? kGrowthMax : std::clamp(kMargin * missing / found, 1.0, kGrowthMax);
+    length =
+        static_cast<std::int64_t>(std::min(static_cast<double>(length) * growth, static_cast<double>(first)));
     last = first - 1;
   }
   return changes;
@@ -117,16 +182,9 @@ Outcome<ExitCode> log_prefix(const Context& context, const KeyRange& range, std:
       context.notify("no key with this prefix has changed since the history was last compacted");
     return kExitNo;
   }
-  {
-    LogPrinter printer(context);
-    std::uint64_t time = 0;
-    for (std::size_t i = 0; i < std::min(limit, changes.size()); ++i) {
-      if (i == 0 || changes[i].mod_revision() != changes[i - 1].mod_revision())
-        time = time_of_revision(context.client, changes[i].mod_revision());
-      printer.print(changes[i], time);
-    }
-  }
-  context.io.out.flush();
+  LogPrinter printer(context);
+  for (std::size_t i = 0; i < std::min(limit, changes.size()); ++i) printer.add(changes[i], true);
+  printer.finish();
   if (changes.size() <= limit) return kExitOk;
   const std::string next = std::to_string(changes.back().mod_revision());
   const std::string rest = changes.back().mod_revision() == changes.front().mod_revision()
@@ -141,23 +199,16 @@ Outcome<ExitCode> log_prefix(const Context& context, const KeyRange& range, std:
   return kExitOk;
 }
 
-Outcome<ExitCode> run_log(Context& context) {
-  const auto& arguments = context.options.arguments();
-  const bool is_prefix = context.options.is_on("prefix");
-  if (arguments.empty() && !is_prefix)
-    return refuse_usage("KEY is missing; for the latest changes of all keys, add --prefix");
-  TRY_ASSIGN(const std::string key, read_key(context.options, arguments.empty() ? "" : arguments[0]));
-  TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
-  if (is_prefix) return log_prefix(context, prefix_range(key), state.revision);
+/// Passes the versions and deletions of a key up to `revision` to `printer`, and may leave a `notice`.
+Outcome<ExitCode> log_key(const Context& context, const std::string& key, std::int64_t revision,
+                          LogPrinter& printer, std::string& notice) {
   const std::int64_t limit = context.options.number("limit");
   bool all = context.options.is_on("all");
   etcdserverpb::RangeRequest request;
   request.set_key(key);
-  request.set_revision(state.revision);
-  LogPrinter printer(context);
+  request.set_revision(revision);
   std::optional<std::vector<std::int64_t>> deletions;
   ExitCode exit = kExitOk;
-  std::string notice;
   bool has_reached_creation = false;
   while (!has_reached_creation && (limit == 0 || printer.count() < limit)) {
     const auto response = context.client.call(request);
@@ -176,10 +227,11 @@ Outcome<ExitCode> run_log(Context& context) {
       if (!deletions) {
         TRY_ASSIGN(deletions, find_deletions(context.client, key,
                                              request.revision() != 0 ? request.revision()
-                                                                     : response->header().revision()));
+                                                                     : response->header().revision(),
+                                             printer.count() > 0));
       }
       if (deletions->empty()) {
-        if (printer.count() == 0 && !explain_missing_key(context, {key}, state.revision))
+        if (printer.count() == 0 && !explain_missing_key(context, {key}, revision))
           notice = "the key is not in the history, as far as that has not been compacted";
         break;
       }
@@ -187,12 +239,26 @@ Outcome<ExitCode> run_log(Context& context) {
       kv.set_mod_revision(deletions->back());
       deletions->pop_back();
     }
-    printer.print(kv, all ? time_of_revision(context.client, kv.mod_revision()) : 0);
     has_reached_creation = !all && kv.version() == 1;
     request.set_revision(kv.mod_revision() - 1);
+    printer.add(std::move(kv), all);
   }
-  if (context.settings.format == Format::kJson && printer.count() == 0) context.io.out << "[]\n";
-  context.io.out.flush();
+  return exit;
+}
+
+Outcome<ExitCode> run_log(Context& context) {
+  const auto& arguments = context.options.arguments();
+  const bool is_prefix = context.options.is_on("prefix");
+  if (arguments.empty() && !is_prefix)
+    return refuse_usage("KEY is missing; for the latest changes of all keys, add --prefix");
+  TRY_ASSIGN(const std::string key, read_key(context.options, arguments.empty() ? "" : arguments[0]));
+  TRY_ASSIGN(const PastState state, past_state(context.client, context.options));
+  if (is_prefix) return log_prefix(context, prefix_range(key), state.revision);
+  LogPrinter printer(context);
+  std::string notice;
+  auto exit = log_key(context, key, state.revision, printer, notice);
+  if (exit && context.settings.format == Format::kJson && printer.count() == 0) context.io.out << "[]\n";
+  printer.finish();
   if (!notice.empty()) context.notify(notice);
   return exit;
 }

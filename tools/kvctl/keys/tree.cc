@@ -3,7 +3,9 @@
 #include <iomanip>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "libkv/client/pages.h"
 #include "tools/common/keys/key_usage.h"
@@ -14,6 +16,7 @@
 #include "tools/kvctl/keys/glob.h"
 #include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/history.h"
+#include "tools/kvctl/leases/lease_calls.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
@@ -54,40 +57,48 @@ constexpr auto kLsOptions =
                                  .letter = 'l',
                                  .help = "also print the size, remaining TTL and revision of each key"}});
 
-/// Prints the names that ls finds, as they come.
+struct ListedName {
+  std::string name;
+  const mvccpb::KeyValue* kv = nullptr;  ///< null for a directory
+};
+
+/// Prints the names that ls finds, page by page.
 class NamePrinter {
  public:
   explicit NamePrinter(const Context& context) : context_(context), out_(context.io.out) {}
 
-  /// `kv` is null for a directory. In the format json, the first name opens the array.
-  Outcome<void> print(const std::string& name, const mvccpb::KeyValue* kv, bool is_first) {
-    std::optional<std::int64_t> ttl;
-    if (is_long_ && kv != nullptr && kv->lease() != 0) {
-      TRY_ASSIGN(ttl, remaining_ttl(kv->lease()));
+  Outcome<void> print(const std::vector<ListedName>& names) {
+    const auto shown_lease = [this](const ListedName& one) {
+      return is_long_ && one.kv != nullptr ? one.kv->lease() : 0;
+    };
+    std::set<std::int64_t> leases;
+    for (const ListedName& one : names) leases.insert(shown_lease(one));
+    leases.erase(0);
+    TRY_ASSIGN(LeaseTimes times, lease_calls_.look_up(leases));
+    for (const ListedName& one : names) {
+      const std::int64_t lease = shown_lease(one);
+      print_name(one.name, one.kv, lease == 0 ? std::nullopt : std::optional(times[lease].remaining));
     }
-    const Format format = context_.settings.format;
-    if (format == Format::kJson) out_ << (is_first ? '[' : ',') << json_of(name, kv, ttl);
-    if (format == Format::kJsonl) out_ << json_of(name, kv, ttl) << '\n';
-    if (format != Format::kSimple) return {};
-    if (is_long_ && is_first && is_for_people(out_)) print_cells({"SIZE", "TTL", "REVISION"}) << "NAME\n";
-    if (is_long_) print_cells(kv == nullptr ? Cells{"-", "-", "-"} : cells_of(*kv, ttl));
-    out_ << name_for(out_, name) << '\n';
     return {};
   }
 
+  [[nodiscard]] bool has_printed() const { return has_printed_; }
+
  private:
   using Cells = std::array<std::string, 3>;
-  static constexpr std::size_t kLeasesMax = 100'000;
   static constexpr int kCellWidth = 10;
 
-  /// In seconds; 0 if the lease has ended.
-  Outcome<std::int64_t> remaining_ttl(std::int64_t lease) {
-    if (const auto known = ttls_.find(lease); known != ttls_.end()) return known->second;
-    etcdserverpb::LeaseTimeToLiveRequest request;
-    request.set_id(lease);
-    TRY_ASSIGN(const auto response, context_.client.call(request));
-    if (ttls_.size() == kLeasesMax) ttls_.clear();
-    return ttls_[lease] = std::max<std::int64_t>(response.ttl(), 0);
+  /// `ttl` is 0 if the lease has ended. In the format json, the first name opens the array.
+  void print_name(const std::string& name, const mvccpb::KeyValue* kv,
+                  const std::optional<std::int64_t>& ttl) {
+    const bool is_first = !std::exchange(has_printed_, true);
+    const Format format = context_.settings.format;
+    if (format == Format::kJson) out_ << (is_first ? '[' : ',') << json_of(name, kv, ttl);
+    if (format == Format::kJsonl) out_ << json_of(name, kv, ttl) << '\n';
+    if (format != Format::kSimple) return;
+    if (is_long_ && is_first && is_for_people(out_)) print_cells({"SIZE", "TTL", "REVISION"}) << "NAME\n";
+    if (is_long_) print_cells(kv == nullptr ? Cells{"-", "-", "-"} : cells_of(*kv, ttl));
+    out_ << name_for(out_, name) << '\n';
   }
 
   [[nodiscard]] std::string json_of(const std::string& name, const mvccpb::KeyValue* kv,
@@ -120,7 +131,8 @@ class NamePrinter {
   const Context& context_;
   std::ostream& out_;
   const bool is_long_ = context_.options.is_on("long");
-  std::map<std::int64_t, std::int64_t> ttls_;
+  LeaseCalls lease_calls_{context_.client};
+  bool has_printed_ = false;
 };
 
 Outcome<ExitCode> run_ls(Context& context) {
@@ -132,24 +144,25 @@ Outcome<ExitCode> run_ls(Context& context) {
   NamePrinter printer(context);
   Pages pages(context.client, tree.keys);
   std::string directory;  // prefix of the last directory that was printed
-  bool found = false;
   while (pages.more()) {
     TRY_ASSIGN(auto page, pages.next());
     if (glob) glob->filter(page);
+    std::vector<ListedName> names;
     for (const auto& kv : page.kvs()) {
       if (!directory.empty() && kv.key().starts_with(directory)) continue;
       const auto end = kv.key().find(tree.delimiter, tree.prefix.size());
       const bool is_directory = !glob && end != std::string::npos;
       if (is_directory) directory = kv.key().substr(0, end + tree.delimiter.size());
       const std::string& path = is_directory ? directory : kv.key();
-      TRY(printer.print(path.substr(glob ? 0 : tree.hidden), is_directory ? nullptr : &kv, !found));
-      found = true;
+      names.push_back({path.substr(glob ? 0 : tree.hidden), is_directory ? nullptr : &kv});
     }
+    TRY(printer.print(names));
     // The remaining keys of this directory do not have to be read.
     const bool inside = page.kvs_size() > 0 && !directory.empty() &&
                         page.kvs(page.kvs_size() - 1).key().starts_with(directory);
     if (pages.more() && inside) pages.skip_prefix(directory);
   }
+  const bool found = printer.has_printed();
   if (format == Format::kJson) context.io.out << (found ? "]\n" : "[]\n");
   return found ? kExitOk : glob ? kExitNo : report_no_keys(context, tree);
 }

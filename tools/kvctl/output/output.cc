@@ -14,28 +14,6 @@ void write_number(JsonWriter& json, std::string_view name, std::int64_t value) {
   if (value != 0) json.key(name).number(value);
 }
 
-void write_kv(JsonWriter& json, const mvccpb::KeyValue& kv, const KvJsonOptions& json_options) {
-  json.member("key", kv.key());
-  if (json_options.value) json.member("value", kv.value());
-  if (json_options.value && json_options.decode) write_decoded(json, kv.value());
-  if (json_options.metadata) {
-    write_number(json, "create_revision", kv.create_revision());
-    write_number(json, "mod_revision", kv.mod_revision());
-    write_number(json, "version", kv.version());
-    if (json_options.is_export) json.key("format").string("kvctl");  // etcdctl's objects have revisions too
-  }
-  if (kv.lease() == 0) return;
-  // Without a leading 0 or a mark, kvctl import would take these digits for a decimal ID of kvsnap dump.
-  const std::string hex = id_text(static_cast<std::uint64_t>(kv.lease()));
-  const bool looks_decimal = json_options.hex_ids && hex.size() > 1 && parse_integer(hex);
-  if (looks_decimal && json_options.is_export) {
-    json.key("lease").string("0" + hex);
-  } else {
-    json.key("lease").id(kv.lease());
-    if (looks_decimal) json.key("lease_is_hex").boolean(true);
-  }
-}
-
 /// Prints the responses that contain keys, in all formats except json and protobuf. simple and fields are as
 /// in etcdctl; jsonl and raw have only the key-value pairs.
 class KeyPrinter {
@@ -254,6 +232,28 @@ std::string header_fields(const Style& style, const etcdserverpb::ResponseHeader
   return id_field(style, "ClusterID", header.cluster_id()) + id_field(style, "MemberID", header.member_id()) +
          (has_revision ? field_line("Revision", header.revision()) : "") +
          field_line("RaftTerm", header.raft_term());
+}
+
+void write_kv(JsonWriter& json, const mvccpb::KeyValue& kv, const KvJsonOptions& json_options) {
+  json.member("key", kv.key());
+  if (json_options.value) json.member("value", kv.value());
+  if (json_options.value && json_options.decode) write_decoded(json, kv.value());
+  if (json_options.metadata) {
+    write_number(json, "create_revision", kv.create_revision());
+    write_number(json, "mod_revision", kv.mod_revision());
+    write_number(json, "version", kv.version());
+    if (json_options.is_export) json.key("format").string("kvctl");  // etcdctl's objects have revisions too
+  }
+  if (kv.lease() == 0) return;
+  // Without a leading 0 or a mark, kvctl import would take these digits for a decimal ID of kvsnap dump.
+  const std::string hex = id_text(static_cast<std::uint64_t>(kv.lease()));
+  const bool looks_decimal = json_options.hex_ids && hex.size() > 1 && parse_integer(hex);
+  if (looks_decimal && json_options.is_export) {
+    json.key("lease").string("0" + hex);
+  } else {
+    json.key("lease").id(kv.lease());
+    if (looks_decimal) json.key("lease_is_hex").boolean(true);
+  }
 }
 
 std::string kv_json(const mvccpb::KeyValue& kv, const KvJsonOptions& json_options) {

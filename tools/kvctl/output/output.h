@@ -115,6 +115,9 @@ struct KvJsonOptions {
 /// "value_b64" in base64 for data that is not UTF-8.
 std::string kv_json(const mvccpb::KeyValue& kv, const KvJsonOptions& json_options);
 
+/// Writes the members of kv_json() into an open object.
+void write_kv(JsonWriter& json, const mvccpb::KeyValue& kv, const KvJsonOptions& json_options);
+
 /// Returns one JSON object without a newline: {"type":"PUT",…} with the members of kv_json, and with the
 /// previous key-value pair as "prev".
 std::string event_json(const mvccpb::Event& event, bool hex_ids, bool decode = false);

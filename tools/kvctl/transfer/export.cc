@@ -4,6 +4,7 @@
 #include <chrono>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "libkv/client/pages.h"
 #include "tools/common/keys/key_usage.h"
@@ -13,6 +14,7 @@
 #include "tools/kvctl/files/export_files.h"
 #include "tools/kvctl/keys/hints.h"
 #include "tools/kvctl/keys/history.h"
+#include "tools/kvctl/leases/lease_calls.h"
 #include "tools/kvctl/output/output.h"
 
 namespace tools::kvctl {
@@ -27,31 +29,44 @@ constexpr std::array kExportOwnOptions = {
 };
 constexpr auto kExportOptions = concat(kPrefixOption, kExportOwnOptions, kPastStateOptions);
 
-/// The times to live with which leases were granted. 0 for those that have ended.
+/// The times to live with which leases were granted. They are remembered, so that the keys of a lease agree
+/// even if it ends during the export.
 class GrantedTtls {
  public:
-  Outcome<std::int64_t> of(const Context& context, std::int64_t lease) {
-    if (lease == 0 || gave_up_) return 0;
-    if (const auto known = ttls_.find(lease); known != ttls_.end()) return known->second;
-    etcdserverpb::LeaseTimeToLiveRequest request;
-    request.set_id(lease);
-    const auto found = context.client.call(request);
+  explicit GrantedTtls(const Context& context) : context_(context), calls_(context.client) {}
+
+  Outcome<void> look_up(const etcdserverpb::RangeResponse& page) {
+    if (ttls_.size() >= kLeasesMax) ttls_.clear();
+    if (gave_up_) return {};
+    std::set<std::int64_t> leases;
+    for (const auto& kv : page.kvs()) {
+      if (kv.lease() != 0 && !ttls_.contains(kv.lease())) leases.insert(kv.lease());
+    }
+    auto found = calls_.look_up(leases);
     // A member that is cut off still serves --consistency s, but cannot answer this.
-    gave_up_ = !found && found.error().is_temporary() && context.settings.serializable;
-    if (!found && !gave_up_) return refuse(found.error());
-    if (gave_up_)
-      context.io.err << "warning: leases are exported without their times to live: " << found.error().text
-                     << '\n';
-    if (ttls_.size() == kLeasesMax) ttls_.clear();
-    return ttls_[lease] = found ? found->grantedttl() : 0;
+    gave_up_ = !found && found.error().is_temporary() && context_.settings.serializable;
+    if (gave_up_) {
+      context_.io.err << "warning: leases are exported without their times to live: " << found.error().text
+                      << '\n';
+      return {};
+    }
+    if (!found) return refuse(found.error());
+    for (const std::int64_t lease : leases) ttls_[lease] = (*found)[lease].granted;
+    return {};
   }
 
-  /// If so, 0 means that the TTL is not known.
-  [[nodiscard]] bool gave_up() const { return gave_up_; }
+  /// Writes what is known of the lease of a key in the last page.
+  void write(JsonWriter& json, std::int64_t lease) const {
+    const auto known = ttls_.find(lease);
+    if (known == ttls_.end()) return;
+    known->second > 0 ? json.key("ttl").number(known->second) : json.key("lease_ended").boolean(true);
+  }
 
  private:
   static constexpr std::size_t kLeasesMax = 100'000;
-  std::map<std::int64_t, std::int64_t> ttls_;
+  const Context& context_;
+  LeaseCalls calls_;
+  std::map<std::int64_t, std::int64_t> ttls_;  // 0 for leases that have ended
   bool gave_up_ = false;
 };
 
@@ -81,16 +96,15 @@ Outcome<ExitCode> run_export(Context& context) {
   const KvJsonOptions json_options{
       .metadata = context.options.is_on("metadata"), .hex_ids = context.settings.hex, .is_export = true};
   std::uint64_t keys = 0;
-  GrantedTtls ttls;
+  GrantedTtls ttls(context);
   while (pages.more()) {
     TRY_ASSIGN(const auto page, pages.next());
+    TRY(ttls.look_up(page));
     for (const auto& kv : page.kvs()) {
-      std::string line = kv_json(kv, json_options);
-      TRY_ASSIGN(const std::int64_t ttl, ttls.of(context, kv.lease()));
-      if (ttl > 0) line.insert(line.size() - 1, ",\"ttl\":" + std::to_string(ttl));
-      if (ttl <= 0 && kv.lease() != 0 && !ttls.gave_up())
-        line.insert(line.size() - 1, ",\"lease_ended\":true");
-      context.io.out << line << '\n';
+      JsonWriter json(JsonEscapes::kPlain, json_options.hex_ids);
+      write_kv(json.begin_object(), kv, json_options);
+      ttls.write(json, kv.lease());
+      context.io.out << json.end_object().text() << '\n';
     }
     if (!context.io.out) return refuse(kExitIo, "");
     keys += static_cast<std::uint64_t>(page.kvs_size());

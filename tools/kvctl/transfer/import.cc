@@ -27,6 +27,8 @@ constexpr std::array kImportOptions = {
 
 /// So much of the input is checked before the first key is written.
 constexpr std::size_t kHeldBytesMax = 8U << 20U;
+/// The leases of so many lines are looked up together. Lines without one do not wait for that.
+constexpr std::size_t kUnsettledLinesMax = 500;
 
 struct Tally {
   std::uint64_t keys = 0;
@@ -55,23 +57,38 @@ std::optional<ImportFormat> chosen_format(const ParsedOptions& options) {
 Outcome<Tally> read_lines(const Context& context, ImportLeases& leases, std::istream& in, Progress& progress,
                           const ImportVisitor& handle_line) {
   Tally tally;
-  std::vector<std::pair<ImportLine, std::size_t>> held;
-  std::size_t bytes = 0;
+  std::vector<ImportLine> held;
+  std::vector<std::size_t> numbers;  // of the lines in `held`
+  std::size_t held_bytes = 0;
+  bool has_begun = false;  // from then on, the lines before an invalid one are passed on
   const auto release = [&]() -> Outcome<void> {
-    for (auto& [line, number] : std::exchange(held, {})) TRY(handle_line(std::move(line), number));
+    std::vector<ImportLine> lines = std::exchange(held, {});
+    const std::vector<std::size_t> places = std::exchange(numbers, {});
+    held_bytes = 0;
+    Outcome<void> settled = leases.look_up(lines);
+    std::size_t valid = 0;
+    while (settled && valid < lines.size()) {
+      settled = leases.settle(lines[valid]);
+      if (settled) ++valid;
+    }
+    has_begun = has_begun || settled.has_value();
+    for (std::size_t i = 0; has_begun && i < valid; ++i) TRY(handle_line(std::move(lines[i]), places[i]));
+    if (!settled) return refuse(mark_not_applied(settled.error()));
     return {};
   };
   const auto visit = [&](ImportLine line, std::size_t number) -> Outcome<void> {
     tally.with_lease += line.had_lease ? 1 : 0;
     tally.with_flags += line.had_flags ? 1 : 0;
-    if (auto settled = leases.settle(line); !settled) return refuse(mark_not_applied(settled.error()));
     progress.update(++tally.keys, 0);
-    bytes += sizeof(line) + line.key.size() + line.value.size();
-    held.emplace_back(std::move(line), number);
-    return bytes < kHeldBytesMax ? Outcome<void>() : release();
+    held_bytes += sizeof(line) + line.key.size() + line.value.size();
+    held.push_back(std::move(line));
+    numbers.push_back(number);
+    const bool is_due = has_begun && (!held.front().had_lease || held.size() == kUnsettledLinesMax);
+    return is_due || held_bytes >= kHeldBytesMax ? release() : Outcome<void>();
   };
-  TRY_ASSIGN(tally.ignored, read_import(in, visit, chosen_format(context.options)));
-  TRY(release());
+  auto ignored = read_import(in, visit, chosen_format(context.options));
+  if (ignored || has_begun) TRY(release());
+  TRY_ASSIGN(tally.ignored, std::move(ignored));
   return tally;
 }
 
@@ -79,15 +96,6 @@ void warn_of_ignored_members(std::ostream& err, const IgnoredMembers& ignored) {
   if (ignored.empty()) return;
   const auto quoted_name = [](const std::string& name) { return quote(name); };
   err << "warning: these fields are ignored: " << raft::joined(ignored, ", ", quoted_name) << '\n';
-}
-
-Outcome<void> grant_lease(Client& client, const ImportLine& line) {
-  etcdserverpb::LeaseGrantRequest request;
-  request.set_id(line.lease);
-  request.set_ttl(line.ttl);
-  const auto granted = client.call(request, {}, kv::Idempotency::kIdempotent);
-  if (granted || granted.error().text == "etcdserver: lease already exists") return {};
-  return refuse(granted.error());
 }
 
 void print_import_json(const Context& context, const Tally& tally, const ImportCounts& counts) {
@@ -141,10 +149,14 @@ Outcome<ExitCode> import_from(Context& context, std::istream& in) {
   ImportLeases leases(context.client, lease_options);
   const ImportMode overwrite =
       lease_options.permanent ? ImportMode::kOverwrite : ImportMode::kOverwriteSafely;
+  LeaseCalls grants(context.client);
   Importer importer(
       create ? ImportMode::kCreate : overwrite,
       [&context](const TxnRequest& request) { return outcome_of(context.client.call(request)); },
-      [&context](const ImportLine& line) { return grant_lease(context.client, line); });
+      [&grants](const auto& ttls) -> Outcome<void> {
+        TRY(grants.grant(ttls));
+        return {};
+      });
   Outcome<Tally> tally;
   {
     Progress progress(context.progress(), "importing", "keys");

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <utility>
 
 #include "tools/common/cluster/connection.h"
 #include "tools/common/output/text.h"
@@ -19,7 +20,6 @@ constexpr std::int64_t kEndedLeaseSeconds = 60;
 
 Outcome<void> ImportLeases::settle(ImportLine& line) {
   if (!line.had_lease) return {};
-  if (choices_.size() == kRememberedLeasesMax) choices_.clear();
   const auto [known, is_new] = choices_.try_emplace({line.lease, line.ttl, line.lease_ended});
   Choice& choice = known->second;
   if (is_new || line.lease == 0) {
@@ -31,31 +31,42 @@ Outcome<void> ImportLeases::settle(ImportLine& line) {
   return {};
 }
 
-bool ImportLeases::may_exist(std::int64_t lease) {
-  if (lease == 0) return false;
-  if (lookups_++ == kLookupsBeforeList) {
+bool ImportLeases::needs_cluster(const ImportLine& line) const {
+  return line.had_lease && !options_.permanent &&
+         (!options_.is_dry_run || (line.ttl == 0 && !options_.ttl && !line.lease_ended));
+}
+
+Outcome<void> ImportLeases::look_up(std::span<const ImportLine> lines) {
+  if (choices_.size() >= kRememberedLeasesMax) choices_.clear();
+  std::set<std::int64_t> leases;
+  for (const ImportLine& line : lines) {
+    const bool is_chosen = line.lease != 0 && choices_.contains({line.lease, line.ttl, line.lease_ended});
+    if (needs_cluster(line) && !is_chosen) leases.insert({line.lease, line.other_lease});
+  }
+  leases.erase(0);
+  const std::uint64_t earlier = std::exchange(lookups_, lookups_ + leases.size());
+  if (earlier <= kLookupsBeforeList && lookups_ > kLookupsBeforeList) {
     // Not every user may list them.
     if (const auto list = client_.call(etcdserverpb::LeaseLeasesRequest())) {
       listed_.emplace();
       for (const auto& one : list->leases()) listed_->insert(one.id());
     }
   }
-  return !listed_ || listed_->contains(lease);
+  if (listed_) std::erase_if(leases, [this](std::int64_t lease) { return !listed_->contains(lease); });
+  TRY_ASSIGN(existing_, calls_.look_up(leases));
+  return {};
 }
 
 Outcome<ImportLeases::Choice> ImportLeases::choose(const ImportLine& line) {
   if (options_.permanent) return Choice{.fate = Fate::kPermanent};
   std::int64_t id = line.lease;
-  const bool asks = !options_.is_dry_run || (line.ttl == 0 && !options_.ttl && !line.lease_ended);
   for (const std::int64_t candidate : {line.lease, line.other_lease}) {
-    if (!asks || !may_exist(candidate)) continue;
-    etcdserverpb::LeaseTimeToLiveRequest request;
-    request.set_id(candidate);
-    TRY_ASSIGN(const auto found, client_.call(request));
-    if (found.ttl() < 0) continue;
-    if (line.ttl == 0 || line.ttl == found.grantedttl()) {
-      remaining_min_ = std::min<std::int64_t>(remaining_min_.value_or(found.ttl()), found.ttl());
-      return Choice{Fate::kExisting, candidate, found.grantedttl()};
+    const auto found = existing_.find(candidate);
+    if (found == existing_.end() || !needs_cluster(line)) continue;
+    const LeaseTime& time = found->second;
+    if (line.ttl == 0 || line.ttl == time.granted) {
+      remaining_min_ = std::min(remaining_min_.value_or(time.remaining), time.remaining);
+      return Choice{Fate::kExisting, candidate, time.granted};
     }
     if (candidate == id) id = 0;  // another lease has this ID here
   }

@@ -7,11 +7,13 @@
 #include <ostream>
 #include <random>
 #include <set>
+#include <span>
 #include <string>
 #include <tuple>
 
 #include "libkv/client/client.h"
 #include "tools/common/cli/outcome.h"
+#include "tools/kvctl/leases/lease_calls.h"
 #include "tools/kvctl/transfer/import_line.h"
 
 namespace tools::kvctl {
@@ -25,8 +27,11 @@ class ImportLeases {
     std::optional<std::int64_t> ttl;  ///< in seconds, for leases whose TTL is not in the input
   };
 
-  ImportLeases(kv::client::Client& client, Options options) : client_(client), options_(options) {}
+  ImportLeases(kv::client::Client& client, Options options)
+      : client_(client), calls_(client), options_(options) {}
 
+  /// Asks the cluster for the leases of the lines that are settled next.
+  Outcome<void> look_up(std::span<const ImportLine> lines);
   /// Sets the lease with which a key is written, and the TTL with which that is granted if it does not exist.
   /// Fails with kExitData if nothing tells that TTL.
   Outcome<void> settle(ImportLine& line);
@@ -45,15 +50,17 @@ class ImportLeases {
     std::string first;
   };
 
-  bool may_exist(std::int64_t lease);
+  [[nodiscard]] bool needs_cluster(const ImportLine& line) const;
   Outcome<Choice> choose(const ImportLine& line);
   [[nodiscard]] std::string describe(Fate fate) const;
 
   kv::client::Client& client_;
+  LeaseCalls calls_;
   const Options options_;
   std::mt19937_64 random_{std::random_device{}()};
   std::map<std::tuple<std::int64_t, std::int64_t, bool>, Choice>
-      choices_;  // by what the input says of a lease
+      choices_;          // by what the input says of a lease
+  LeaseTimes existing_;  // the result of the last look_up()
   std::uint64_t lookups_ = 0;
   std::optional<std::set<std::int64_t>> listed_;  // the leases of the cluster
   std::map<Fate, Keys> keys_;

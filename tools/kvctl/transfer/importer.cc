@@ -131,10 +131,11 @@ Outcome<void> Importer::send(std::span<const ImportLine> part) {
   auto written = attempt();
   for (int round = 0; round < kGrantRoundsMax && !written && written.error().text.contains("lease not found");
        ++round) {
-    std::unordered_set<std::int64_t> granted = {0};
+    std::map<std::int64_t, std::int64_t> ttls;
     for (const ImportLine& line : part) {
-      if (granted.insert(line.lease).second) TRY(grant_(line));
+      if (line.lease != 0) ttls.emplace(line.lease, line.ttl);
     }
+    TRY(grant_(ttls));
     written = attempt();
   }
   TRY_ASSIGN(const ImportCounts more, std::move(written));

@@ -4,6 +4,7 @@
 #include <condition_variable>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -37,13 +38,14 @@ struct ImportCounts {
 class Importer {
  public:
   using Send = std::function<Outcome<etcdserverpb::TxnResponse>(const etcdserverpb::TxnRequest&)>;
-  using Grant = std::function<Outcome<void>(const ImportLine&)>;
+  /// Gets the TTL for the ID of each lease.
+  using Grant = std::function<Outcome<void>(const std::map<std::int64_t, std::int64_t>&)>;
 
   static constexpr std::size_t kBatchesInFlightMax = 16;
   /// A batch with a single value can exceed kBatchBytesMax.
   static constexpr std::size_t kBytesInFlightMax = kBatchesInFlightMax * kBatchBytesMax;
 
-  /// `grant` creates the lease of a line unless it exists. Lines must have no lease without it.
+  /// `grant` creates the leases that do not exist. Lines must have no lease without it.
   Importer(ImportMode mode, Send send, Grant grant = {});
 
   /// Blocks while too many batches are in progress. After a batch has failed, returns its failure, and

@@ -43,7 +43,7 @@ etcdserverpb::RequestOp KeyRestorer::Change::operation(std::int64_t lease) const
 }
 
 Outcome<bool> KeyRestorer::leaves_out(const KeyState& past) {
-  TRY(look_up_lease(past.lease));
+  TRY(look_up({past.lease}));
   return has_lost_lease(past) && lost_.are_left_out();
 }
 
@@ -115,18 +115,18 @@ Outcome<RangeState> KeyRestorer::flush_atomically(const RangeState& read) {
   return found;
 }
 
-Outcome<void> KeyRestorer::look_up_lease(std::int64_t lease) {
-  if (lease == 0 || leases_.contains(lease)) return {};
-  etcdserverpb::LeaseTimeToLiveRequest request;
-  request.set_id(lease);
-  TRY_ASSIGN(const auto response, client_.call(request));
-  leases_[lease] = response.ttl() >= 0;
+Outcome<void> KeyRestorer::look_up(std::set<std::int64_t> leases) {
+  std::erase_if(leases, [this](std::int64_t lease) { return lease == 0 || leases_.contains(lease); });
+  TRY_ASSIGN(const LeaseTimes existing, lease_calls_.look_up(leases));
+  for (const std::int64_t lease : leases) leases_[lease] = existing.contains(lease);
   return {};
 }
 
 Outcome<void> KeyRestorer::look_up_leases(std::span<const Change> changes) {
+  std::set<std::int64_t> leases;
+  for (const Change& change : changes) leases.insert(change.past.lease);
+  TRY(look_up(std::move(leases)));
   for (const Change& change : changes) {
-    TRY(look_up_lease(change.past.lease));
     if (!has_lost_lease(change.past) || lost_.ttl.count() == 0 || new_lease_ != 0 || dry_run_) continue;
     etcdserverpb::LeaseGrantRequest request;
     request.set_ttl(lost_.ttl.count());

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -11,6 +12,7 @@
 #include "libkv/api/proto/rpc.pb.h"
 #include "libkv/client/client.h"
 #include "tools/common/keys/key_diff.h"
+#include "tools/kvctl/leases/lease_calls.h"
 #include "tools/kvctl/settings.h"
 #include "tools/kvctl/transfer/batch_splitter.h"
 
@@ -88,12 +90,13 @@ class KeyRestorer {
   Outcome<void> write(std::span<const Change> changes);
   [[nodiscard]] etcdserverpb::TxnRequest transaction(std::span<const Change> changes) const;
   [[nodiscard]] bool has_lost_lease(const KeyState& past) const;
-  Outcome<void> look_up_lease(std::int64_t lease);
+  Outcome<void> look_up(std::set<std::int64_t> leases);
   /// Finds out which leases of the keys still exist, and grants the new one if it is needed.
   Outcome<void> look_up_leases(std::span<const Change> changes);
   void count(const Change& change);
 
   Client& client_;
+  LeaseCalls lease_calls_{client_};
   const bool dry_run_;
   const LostLeases lost_;
   std::int64_t new_lease_ = 0;  // for LostLeases::ttl; 0: not granted yet

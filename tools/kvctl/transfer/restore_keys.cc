@@ -282,9 +282,10 @@ Outcome<ExitCode> run_restore_keys(Context& context) {
         ++kept;
         return {};
       }
-      TRY_ASSIGN(const bool is_left_out, restorer.leaves_out(before.value_or(KeyState())));
-      if (dry_run && !is_left_out && context.settings.format == Format::kSimple)
-        print_change(context.io.out, {}, after, before);  // from the present to the past
+      if (dry_run && context.settings.format == Format::kSimple) {
+        TRY_ASSIGN(const bool is_left_out, restorer.leaves_out(before.value_or(KeyState())));
+        if (!is_left_out) print_change(context.io.out, {}, after, before);  // from the present to the past
+      }
       progress.update(restorer.counts().total(), 0);
       return restorer.add(before, after);
     };

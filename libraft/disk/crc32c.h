@@ -11,7 +11,10 @@ namespace raft {
 RAFT_EXPORT std::uint32_t crc32c(std::string_view bytes);
 /// Returns the CRC of some data followed by `bytes`. `crc` is the CRC of that data.
 RAFT_EXPORT std::uint32_t crc32c_extend(std::uint32_t crc, std::string_view bytes);
-/// The same for processors without an instruction for it.
+/// Returns the CRC of two pieces of data, one after the other, from their CRCs and the size of the second.
+RAFT_EXPORT std::uint32_t crc32c_combine(std::uint32_t first, std::uint32_t second,
+                                         std::uint64_t second_bytes);
+/// crc32c_extend() for processors without an instruction for it.
 std::uint32_t crc32c_with_tables(std::uint32_t crc, std::string_view bytes);
 /// `difference` is the XOR of two CRC registers. Returns their difference after one more bit, the same for
 /// both, was processed.

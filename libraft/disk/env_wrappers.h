@@ -15,7 +15,7 @@ namespace raft {
 RAFT_EXPORT std::unique_ptr<leveldb::Env> make_logless_env(leveldb::Env* target);
 
 /// Keeps about `files_max` tables open, however many databases use it. A table is opened when it is read, so
-/// it must not be removed while it is in use.
+/// it must not be removed while it is in use. Also see pooled_rows.h.
 RAFT_EXPORT std::unique_ptr<leveldb::Env> make_pooled_env(leveldb::Env* target, std::size_t files_max);
 
 }  // namespace raft

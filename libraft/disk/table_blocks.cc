@@ -94,6 +94,12 @@ std::optional<std::string_view> block_at(std::string_view file, const BlockHandl
   return file.substr(handle.offset, handle.bytes + kTrailerBytes);
 }
 
+bool is_block_or_footer(std::string_view bytes) {
+  if (bytes.size() >= kTrailerBytes && block_at(bytes, {.bytes = bytes.size() - kTrailerBytes})) return true;
+  return bytes.size() == kTableFooterBytes &&
+         ByteReader(bytes.substr(kTableFooterBytes - sizeof kFooterConstant)).u64() == kFooterConstant;
+}
+
 void for_each_entry(std::string_view block,
                     const std::function<void(std::string_view key, std::string_view value)>& visit) {
   const std::string bytes = table_of_block(block);

@@ -29,6 +29,9 @@ BlockHandle read_handle(ByteReader& reader);
 std::uint32_t stored_crc(std::string_view file, std::size_t end_of_block);
 /// Returns a block with its type and CRC, if it is intact.
 std::optional<std::string_view> block_at(std::string_view file, const BlockHandle& handle);
+/// Whether the bytes are an intact block with its type and CRC, or have the form of a footer, which has no
+/// CRC.
+bool is_block_or_footer(std::string_view bytes);
 /// Calls `visit` for each entry of an intact block, in order. The keys are those that LevelDB uses
 /// internally: a key of the database, followed by 8 bytes. Stops at the first entry that is malformed.
 void for_each_entry(std::string_view block,

@@ -12,6 +12,7 @@
 #include "libraft/disk/database.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/overlay_env.h"
+#include "libraft/disk/pooled_rows.h"
 #include "libraft/disk/tables.h"
 
 namespace kv {
@@ -59,7 +60,8 @@ raft::Result<std::optional<std::string>> Database::get(std::string_view key) con
   const auto generations = generations_->list();
   const Generation& generation = (*generations)[generation_of(*generations, key)];
   std::string value;
-  const leveldb::Status status = generation.rows->Get(raft::scan_options(), slice(key), &value);
+  const leveldb::Status status =
+      raft::PooledRows::get(*generation.rows, generation.rows != root_, key, value);
   if (status.IsNotFound() || generation.usage->is_dead(key)) return std::optional<std::string>();
   RETURN_IF_ERROR(check_status(status, key));
   return std::optional<std::string>(std::move(value));

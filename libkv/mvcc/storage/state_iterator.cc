@@ -6,7 +6,7 @@
 
 #include "libkv/mvcc/storage/generations.h"
 #include "libkv/mvcc/storage/row_batch.h"
-#include "libraft/disk/database.h"
+#include "libraft/disk/pooled_rows.h"
 
 namespace kv {
 namespace {
@@ -22,35 +22,37 @@ class HistoryCursor {
     skip_dead();
   }
   void next() {
-    rows_->Next();
+    rows_->next();
     skip_dead();
   }
   /// Null after the last row.
-  [[nodiscard]] const leveldb::Iterator* row() const { return has_row() ? rows_.get() : nullptr; }
-  [[nodiscard]] leveldb::Status status() const { return status_.ok() && rows_ ? rows_->status() : status_; }
+  [[nodiscard]] const leveldb::Iterator* row() const { return row_; }
+  [[nodiscard]] leveldb::Status status() const {
+    return status_.ok() && rows_ ? rows_->row().status() : status_;
+  }
 
  private:
   static constexpr std::uint64_t kRowsPerCall = 4096;
 
-  [[nodiscard]] bool has_row() const { return rows_->Valid() && view(rows_->key()) <= last_key_; }
-
   void enter(std::size_t position, std::string_view key) {
+    const Generation& generation = generations_[position];
     if (std::exchange(position_, position) != position || !rows_) {
       status_ = status();
-      rows_.reset(generations_[position].rows->NewIterator(raft::scan_options()));
+      rows_.emplace(*generation.rows, generation.number != Generation::kRoot);
     }
-    rows_->Seek(slice(std::max<std::string_view>(key, generations_[position].first)));
+    rows_->seek(std::max<std::string_view>(key, generation.first));
   }
 
   void skip_dead() {
-    for (;;) {
-      for (; has_row(); rows_->Next()) {
-        const std::string_view key = view(rows_->key());
+    for (;; enter(position_ + 1, "")) {
+      for (row_ = &rows_->row(); row_->Valid(); rows_->next()) {
+        const std::string_view key = view(row_->key());
+        if (key > last_key_) break;
         if (!is_journal(key) && !generations_[position_].usage->is_dead(key)) return;
         if (while_skipping_ && ++skipped_ % kRowsPerCall == 0) while_skipping_();
       }
+      row_ = nullptr;
       if (position_ + 1 == generations_.size()) return;
-      enter(position_ + 1, "");
     }
   }
 
@@ -59,7 +61,8 @@ class HistoryCursor {
   const std::function<void()>& while_skipping_;
   std::uint64_t skipped_ = 0;
   std::size_t position_ = 0;
-  std::unique_ptr<leveldb::Iterator> rows_;
+  std::optional<raft::PooledRows> rows_;
+  const leveldb::Iterator* row_ = nullptr;
   leveldb::Status status_;  // of earlier generations
 };
 

@@ -16,9 +16,19 @@ TEST(Crc32c, MatchesRfc3720) {
 
 TEST(Crc32c, IsTheSameWithAndWithoutTheInstruction) {
   std::string text;
-  for (int length = 0; length < 40; ++length) {
+  for (int length = 0; length < 1300; ++length) {
     EXPECT_EQ(crc32c_with_tables(crc32c("before"), text), crc32c("before" + text)) << length;
-    text.push_back(static_cast<char>(length * 37));
+    text.push_back(static_cast<char>(length * 37 % 251));
+  }
+}
+
+TEST(Crc32c, OfAWholeFollowsFromThoseOfItsPieces) {
+  std::string text;
+  for (int i = 0; i < 100'000; ++i) text.push_back(static_cast<char>(i * 37 % 251));
+  for (const std::size_t cut : {0U, 1U, 4097U, 65'536U, 99'999U, 100'000U}) {
+    EXPECT_EQ(crc32c_combine(crc32c(text.substr(0, cut)), crc32c(text.substr(cut)), text.size() - cut),
+              crc32c(text))
+        << cut;
   }
 }
 

@@ -1,5 +1,6 @@
 #include "libraft/base/bytes.h"
 
+#include <algorithm>
 #include <bit>
 #include <cstring>
 
@@ -7,6 +8,8 @@ namespace raft {
 namespace {
 
 static_assert(std::endian::native == std::endian::little, "formats are written with the native byte order");
+
+constexpr std::size_t kVarintBytesMax = 10;
 
 template <class T>
 void append_raw(std::string& out, T value) {
@@ -77,14 +80,16 @@ std::uint64_t ByteReader::u64() {
 
 std::uint64_t ByteReader::varint() {
   std::uint64_t value = 0;
-  for (int shift = 0; shift < 64; shift += 7) {
-    const std::uint8_t byte = u8();
-    if (!ok_) return 0;
-    if (shift == 63 && byte > 1) break;  // more than 64 bits
-    value |= static_cast<std::uint64_t>(byte & 0x7f) << shift;
-    if ((byte & 0x80) == 0) return value;
+  const std::size_t size_max = std::min(rest_.size(), kVarintBytesMax);
+  for (std::size_t at = 0; at < size_max; ++at) {
+    const auto byte = static_cast<std::uint8_t>(rest_[at]);
+    if (at == kVarintBytesMax - 1 && byte > 1) break;  // more than 64 bits
+    value |= static_cast<std::uint64_t>(byte & 0x7f) << (7 * at);
+    if ((byte & 0x80) != 0) continue;
+    rest_.remove_prefix(at + 1);
+    return value;
   }
-  ok_ = false;
+  reject();
   return 0;
 }
 

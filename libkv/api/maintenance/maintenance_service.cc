@@ -1,5 +1,6 @@
 // The service etcdserverpb.Maintenance, except for Snapshot (ETCD_API.md#maintenance and #quota).
 #include <algorithm>
+#include <atomic>
 #include <string_view>
 #include <type_traits>
 
@@ -9,6 +10,7 @@
 #include "libkv/api/call/rerouting.h"
 #include "libkv/api/call/services.h"
 #include "libkv/api/call/unary.h"
+#include "libkv/mvcc/read/history_hasher.h"
 #include "libkv/server/serving/gate.h"
 
 namespace kv::api {
@@ -57,13 +59,26 @@ void defragment(MaintenanceContext context, const rpc::CallPtr& call, bool is_up
   });
 }
 
+/// See RunParts. If the system has no further thread, the calling one does all the work.
+void run_on_two_threads(std::size_t count, const std::function<bool(std::size_t)>& work) {
+  std::atomic<std::size_t> next = 0;
+  const auto take_parts = [&](const std::stop_token& /*stop*/) {
+    for (std::size_t part = next++; part < count; part = next++) {
+      if (!work(part)) next = count;
+    }
+  };
+  raft::Worker second({.name = "long-reads-2", .has_low_priority = true});
+  second.add({.run = take_parts, .is_abandoned = {}});
+  take_parts({});
+}
+
 /// Answers with the hash of this member's local state (ETCD_API.md#hashkv).
 template <class Response>
 void hash(MaintenanceContext context, const rpc::CallPtr& call, std::int64_t revision,
           const std::stop_token& stop) {
   const ReadView view = context.reads().local_view();
-  const auto hashed =
-      view.hash(revision, [&call, &stop] { return stop.stop_requested() || call->cancelled(); });
+  const auto is_cancelled = [&call, &stop] { return stop.stop_requested() || call->cancelled(); };
+  const auto hashed = hash_in_parts(view, revision, is_cancelled, run_on_two_threads);
   if (!hashed) return refuse(call, status_of(hashed.error()));
   if (!*hashed) return refuse(call, status_of(ServerError::kStopped));  // stopped, or the call was cancelled
   auto response = response_at<Response>(context.state().origin_at(view.revision()), view.revision());

@@ -75,6 +75,8 @@ class RecordReader {
   [[nodiscard]] raft::Result<void> read_previous(std::span<const std::pair<std::size_t, Revision>> previous,
                                                  std::span<Change> changes) const;
 
+  [[nodiscard]] const Database& database() const { return database_; }
+
  private:
   // These three set the fields if they find the record.
   [[nodiscard]] bool find_pending(const WantedRecord& wanted) const;

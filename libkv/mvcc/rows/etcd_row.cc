@@ -1,15 +1,20 @@
 #include "libkv/mvcc/rows/etcd_row.h"
 
+#include <array>
+#include <boost/endian/conversion.hpp>
+
 #include "libkv/mvcc/read/wire_sink.h"
 #include "libraft/base/bytes.h"
 
 namespace kv {
 
 void append_etcd_key(std::string& out, const Revision& revision, bool deleted) {
-  raft::append_big_endian(out, static_cast<std::uint64_t>(revision.main));
-  out += '_';
-  raft::append_big_endian(out, static_cast<std::uint64_t>(revision.sub));
-  if (deleted) out += 't';
+  std::array<unsigned char, 8 + 1 + 8 + 1> key{};
+  boost::endian::store_big_s64(key.data(), revision.main);
+  key[8] = '_';
+  boost::endian::store_big_u64(&key[9], revision.sub);
+  key.back() = 't';
+  out.append(reinterpret_cast<const char*>(key.data()), key.size() - (deleted ? 0 : 1));
 }
 
 raft::Result<EtcdKey> decode_etcd_key(std::string_view key) {
@@ -34,11 +39,13 @@ void append_etcd_value(std::string& out, const Revision& revision, const Record&
                                                         .mod_revision = revision.main,
                                                         .version = record.version,
                                                         .lease = record.lease};
-  SizeSink size;
-  describe(kv, size);
-  out.resize(out.size() + size.bytes());
-  WriteSink sink(out.data() + out.size() - size.bytes());
-  describe(kv, sink);
+  const std::size_t before = out.size();
+  out.resize_and_overwrite(before + kKeyValueOverheadMax + kv.key.size() + kv.value.size(),
+                           [&](char* to, std::size_t) {
+                             WriteSink sink(to + before);
+                             describe(kv, sink);
+                             return static_cast<std::size_t>(sink.end() - to);
+                           });
 }
 
 }  // namespace kv

@@ -1,5 +1,6 @@
 #include "libkv/mvcc/rows/record.h"
 
+#include <boost/endian/conversion.hpp>
 #include <cstring>
 
 #include "libkv/mvcc/rows/compressed_value.h"
@@ -22,11 +23,6 @@ constexpr std::uint8_t kDeleted = 1U << 0U;
 constexpr std::uint64_t kMarkSub = ~0ULL;
 constexpr std::size_t kRecordKeyBytes = 2 + 8 + 8;
 constexpr std::size_t kChecksumBytes = 8;
-
-void put_big_endian(char* out, std::uint64_t value) {
-  for (int shift = 56; shift >= 0; shift -= 8)
-    *out++ = static_cast<char>(value >> static_cast<unsigned>(shift));
-}
 
 /// The revision is the seed of the checksum, so a record that is stored under another revision is detected.
 std::uint64_t seed_of(const Revision& revision) {
@@ -76,8 +72,9 @@ std::string location_of(const Revision& revision) {
 RecordKey::RecordKey(const Revision& revision) {
   static_assert(sizeof(bytes_) == kRecordKeyBytes);
   std::memcpy(bytes_.data(), kRecordPrefix.data(), kRecordPrefix.size());
-  put_big_endian(bytes_.data() + 2, static_cast<std::uint64_t>(revision.main));
-  put_big_endian(bytes_.data() + 10, revision.sub);
+  auto* const numbers = reinterpret_cast<unsigned char*>(bytes_.data()) + kRecordPrefix.size();
+  boost::endian::store_big_s64(numbers, revision.main);
+  boost::endian::store_big_u64(numbers + 8, revision.sub);
 }
 
 std::string mark_key(std::int64_t revision, std::uint64_t batch) {
@@ -94,12 +91,13 @@ raft::Result<ParsedKey> parse_key(std::string_view key) {
   if (!sized || !key.starts_with(kRecordPrefix)) {
     return raft::fail(ErrorCode::kCorruption, "r/", "a key that belongs to neither a record nor an end mark");
   }
-  const std::uint64_t main = raft::read_big_endian(key.substr(2));
-  const std::uint64_t sub = raft::read_big_endian(key.substr(10));
+  const auto* const numbers = reinterpret_cast<const unsigned char*>(key.data()) + kRecordPrefix.size();
+  const std::uint64_t main = boost::endian::load_big_u64(numbers);
+  const std::uint64_t sub = boost::endian::load_big_u64(numbers + 8);
   ParsedKey parsed;
   parsed.is_mark = key.size() == kMarkKeyBytes;
   parsed.revision.main = static_cast<std::int64_t>(main);
-  if (parsed.is_mark) parsed.batch = raft::read_big_endian(key.substr(18));
+  if (parsed.is_mark) parsed.batch = boost::endian::load_big_u64(numbers + 16);
   const bool main_in_range = main >= 1 && main <= static_cast<std::uint64_t>(INT64_MAX);
   const bool sub_in_range = parsed.is_mark ? sub == kMarkSub : sub <= UINT32_MAX;
   if (!main_in_range || !sub_in_range) {

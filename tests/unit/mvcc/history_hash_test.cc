@@ -1,9 +1,14 @@
 // HashKV: ETCD_API.md#hashkv, with etcd's own test vectors.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <array>
 #include <string>
 
+#include "libkv/mvcc/read/history_hasher.h"
+#include "libkv/mvcc/rows/etcd_row.h"
+#include "libraft/base/random.h"
+#include "libraft/disk/crc32c.h"
 #include "tests/unit/mvcc/store_fixture.h"
 
 namespace kv {
@@ -95,6 +100,50 @@ TEST_F(HashTest, OfCompactedAndFutureRevisionsIsRejected) {
   EXPECT_EQ(refusal(2), KvError::kCompacted);
   EXPECT_EQ(refusal(4), KvError::kFutureRevision);
   EXPECT_EQ(hash(3).revision, 3);
+}
+
+TEST_F(HashTest, InPartsOfAnyOrderIsThatOfAllRowsInOnePiece) {
+  const RunParts backwards = [](std::size_t count, const auto& work) {
+    while (count > 0) EXPECT_TRUE(work(--count));
+  };
+  raft::Random random(1);
+  for (int round = 0; round < 300; ++round) {
+    const std::string key = std::to_string(random.below(40));
+    request([&](Store& store) {
+      if (random.below(5) == 0) store.delete_range(key + "/3", "");
+      for (std::uint64_t i = 1 + random.below(3); i > 0; --i)
+        store.put(key + "/" + std::to_string(i),
+                  std::string(random.below(round % 20 == 0 ? 40'000 : 300), 'v'), 0);
+    });
+    if (round == 200) compact(120);
+    if (round == 250) compact_all();
+    if (round % 7 != 0) continue;
+    const ReadView view = store_->view();
+    const std::int64_t revision =
+        view.revision() -
+        static_cast<std::int64_t>(random.below(static_cast<std::uint64_t>(std::min(round, 50)) + 1));
+    HistoryHasher whole(view.context().index, view.compacted_revision(), revision);
+    std::string plain = "key";
+    const auto rows = store_->rows(kRecordPrefix);
+    for (const auto& [row_key, value] : *rows) {
+      if (!whole.add_row(row_key, value).value()) break;
+      const ParsedKey parsed = parse_key(row_key).value();
+      if (parsed.is_mark) continue;
+      const Record record = decode_record(parsed.revision, value)->record;
+      append_etcd_key(plain, parsed.revision, record.deleted);
+      append_etcd_value(plain, parsed.revision, record);
+    }
+    if (view.compacted_revision() < 0) {
+      ASSERT_EQ(whole.hash(), raft::crc32c_with_tables(0, plain)) << round;
+    }
+    ASSERT_EQ(hash(revision).hash, whole.hash()) << round;
+    ASSERT_EQ(hash_in_parts(
+                  view, revision, [] { return false; }, backwards)
+                  ->value()
+                  .hash,
+              whole.hash())
+        << round;
+  }
 }
 
 TEST_F(HashTest, CanBeCancelled) {

@@ -216,6 +216,9 @@ DeleteRangeOp to_op(etcdserverpb::DeleteRangeRequest& request) {
 
 TxnOp to_op(etcdserverpb::TxnRequest& request) {
   TxnOp txn;
+  txn.compares.reserve(static_cast<std::size_t>(request.compare_size()));
+  txn.success.reserve(static_cast<std::size_t>(request.success_size()));
+  txn.failure.reserve(static_cast<std::size_t>(request.failure_size()));
   for (auto& compare : *request.mutable_compare()) txn.compares.push_back(to_compare(compare));
   for (auto& op : *request.mutable_success()) txn.success.push_back(to_nested_op(op));
   for (auto& op : *request.mutable_failure()) txn.failure.push_back(to_nested_op(op));

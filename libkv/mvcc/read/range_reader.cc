@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <boost/container/small_vector.hpp>
+#include <compare>
 #include <limits>
 #include <ranges>
 #include <utility>
@@ -53,6 +54,15 @@ std::size_t rows_wanted(const RangeOp& op) {
   if (op.count_only) return 0;
   const bool sorts_all = op.sort_order != SortOrder::kNone && effective_order(op) != SortOrder::kNone;
   return op.limit <= 0 || sorts_all || has_bounds(op) ? kAll : static_cast<std::size_t>(op.limit) + 1;
+}
+
+/// For all targets but the value.
+std::strong_ordering compare_field(SortTarget target, const KeyValueView& a, const KeyValueView& b) {
+  if (target == SortTarget::kKey) return a.key <=> b.key;
+  if (target == SortTarget::kVersion) return a.version <=> b.version;
+  if (target == SortTarget::kCreate) return a.create_revision <=> b.create_revision;
+  if (target == SortTarget::kMod) return a.mod_revision <=> b.mod_revision;
+  return std::strong_ordering::equal;  // a sort target of a newer version does not change the order
 }
 
 Revision first_invisible(const ReadContext& context, const RangeOp& op, std::optional<Revision> before) {
@@ -159,6 +169,7 @@ raft::Result<void> RangeReader::scan_part(std::size_t bytes_max) {
 raft::Result<void> RangeReader::load_part(Fields fields) {
   if (fields == Fields::kOfIndex) return {};
   boost::container::small_vector<WantedRecord, 1> wanted;
+  if (fields == Fields::kAll) wanted.reserve(part_.size());
   for (RangeRow& row : part_) {
     if (row.known && fields == Fields::kWithoutValue) continue;
     wanted.push_back({.revision = row.revision, .key = row.kv.key, .out = &row.kv});
@@ -181,6 +192,10 @@ raft::Result<void> RangeReader::sort_part() {
   // Comparisons of values that are not kept whole may have to read them again.
   RETURN_IF_ERROR(scan_part(sorting_value_bytes_ < kSortedValueBytesMax ? kAll : kPartBytes / 4));
   RETURN_IF_ERROR(load_part(op_.sort_target == SortTarget::kValue ? Fields::kAll : Fields::kWithoutValue));
+  // Adjacent keys were often written together, so the place of the previous row is tried first. Equal values
+  // are not ordered by key, as that would need a second comparison. They stay in key order without it,
+  // because each is inserted after its equals.
+  auto hint = sorting_.end();
   for (RangeRow& row : part_) {
     const std::string_view value = std::exchange(row.kv.value, {});
     const auto kept =
@@ -191,10 +206,12 @@ raft::Result<void> RangeReader::sort_part() {
       const auto last = std::prev(sorting_.end());
       if (!sorting_.key_comp()(added, *last)) continue;
       sorting_value_bytes_ -= last->value.size();
+      if (hint == last) hint = sorting_.end();
       sorting_.erase(last);
     }
     sorting_value_bytes_ += kept.size();
-    sorting_.insert(sorting_.end(), std::move(added));  // after its equals, which keeps them in key order
+    const auto inserted = sorting_.insert(hint, std::move(added));
+    if (op_.sort_target != SortTarget::kValue) hint = inserted;
   }
   part_.clear();
   return comparisons_;
@@ -215,36 +232,28 @@ std::size_t RangeReader::sorted_bytes() const {
 }
 
 bool RangeReader::Order::operator()(const SortedRow& a, const SortedRow& b) const {
+  const bool descends = reader->order_ == SortOrder::kDescend;
+  if (reader->op_.sort_target != SortTarget::kValue) {
+    const std::strong_ordering order = compare_field(reader->op_.sort_target, a.row.kv, b.row.kv);
+    return order == 0 ? a.row.kv.key < b.row.kv.key : descends == (order > 0);
+  }
   if (!reader->comparisons_) return false;
-  const auto less = reader->order_ == SortOrder::kDescend ? reader->is_less(b, a) : reader->is_less(a, b);
+  const auto less = descends ? reader->has_lesser_value(b, a) : reader->has_lesser_value(a, b);
   if (!less) reader->comparisons_ = raft::fail(less.error());
   return less.value_or(false);
 }
 
-raft::Result<bool> RangeReader::is_less(const SortedRow& a, const SortedRow& b) const {
-  switch (op_.sort_target) {
-    case SortTarget::kKey:
-      return a.row.kv.key < b.row.kv.key;
-    case SortTarget::kVersion:
-      return a.row.kv.version < b.row.kv.version;
-    case SortTarget::kCreate:
-      return a.row.kv.create_revision < b.row.kv.create_revision;
-    case SortTarget::kMod:
-      return a.row.kv.mod_revision < b.row.kv.mod_revision;
-    case SortTarget::kValue: {
-      const std::size_t common = std::min(a.value.size(), b.value.size());
-      if ((a.is_whole && b.is_whole) || a.value.compare(0, common, b.value, 0, common) != 0)
-        return a.value < b.value;
-      KeyValueView first;
-      KeyValueView second;
-      const std::array wanted{WantedRecord{.revision = a.row.revision, .key = a.row.kv.key, .out = &first},
-                              WantedRecord{.revision = b.row.revision, .key = b.row.kv.key, .out = &second}};
-      RecordMemory memory;
-      RETURN_IF_ERROR(context_.records.read_once(wanted, memory));
-      return first.value < second.value;
-    }
-  }
-  return false;  // a sort target of a newer version does not change the order
+raft::Result<bool> RangeReader::has_lesser_value(const SortedRow& a, const SortedRow& b) const {
+  const std::size_t common = std::min(a.value.size(), b.value.size());
+  if ((a.is_whole && b.is_whole) || a.value.compare(0, common, b.value, 0, common) != 0)
+    return a.value < b.value;
+  KeyValueView first;
+  KeyValueView second;
+  const std::array wanted{WantedRecord{.revision = a.row.revision, .key = a.row.kv.key, .out = &first},
+                          WantedRecord{.revision = b.row.revision, .key = b.row.kv.key, .out = &second}};
+  RecordMemory memory;
+  RETURN_IF_ERROR(context_.records.read_once(wanted, memory));
+  return first.value < second.value;
 }
 
 /// A sorted range is scanned only once, whatever is returned of it.

@@ -107,7 +107,7 @@ class RangeReader {
   [[nodiscard]] raft::Result<void> load_part(Fields fields);
   [[nodiscard]] raft::Result<void> sort_part();
   void collect_sorted();
-  [[nodiscard]] raft::Result<bool> is_less(const SortedRow& a, const SortedRow& b) const;
+  [[nodiscard]] raft::Result<bool> has_lesser_value(const SortedRow& a, const SortedRow& b) const;
 
   const ReadContext context_;
   const RangeOp& op_;

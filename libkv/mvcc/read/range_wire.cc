@@ -24,7 +24,7 @@ std::size_t padded_content_size(const RangeRow& row) {
 /// Writes all fields, also those with their default values. The numbers take up the padding.
 class PaddingSink {
  public:
-  PaddingSink(std::string* out, std::size_t padding) : out_(out), padding_(padding) {}
+  PaddingSink(char* out, std::size_t padding) : out_(out), padding_(padding) {}
 
   template <std::uint32_t kField>
   void number(std::uint64_t value) {
@@ -35,21 +35,23 @@ class PaddingSink {
   template <std::uint32_t kField>
   void text(std::string_view value) {
     head(tag_of(kField, kLengthDelimited), value.size(), 0);
+    if (out_ != nullptr) value.copy(out_ + bytes_, value.size());
     bytes_ += value.size();
-    if (out_ != nullptr) out_->append(value);
   }
   void head(char tag, std::uint64_t value, std::size_t extra) {
     const std::size_t size = varint_size(value) + extra;
+    if (out_ != nullptr) {
+      char* to = out_ + bytes_;
+      *to++ = tag;
+      for (std::size_t left = size; left > 1; --left, value >>= 7U) *to++ = static_cast<char>(value | 0x80U);
+      *to = static_cast<char>(value);
+    }
     bytes_ += 1 + size;
-    if (out_ == nullptr) return;
-    out_->push_back(tag);
-    for (std::size_t left = size; left > 0; --left, value >>= 7U)
-      out_->push_back(static_cast<char>((value & 0x7fU) | (left > 1 ? 0x80U : 0U)));
   }
   [[nodiscard]] std::size_t bytes() const { return bytes_; }
 
  private:
-  std::string* const out_;  // null: only counts
+  char* const out_;  // null: only counts
   std::size_t padding_;
   std::size_t bytes_ = 0;
 };
@@ -80,16 +82,23 @@ std::size_t encoded_size(const RangeRow& row) {
 }
 
 bool append_padded_rows(std::span<const RangeRow> rows, std::uint32_t field, std::string& out) {
-  for (const RangeRow& row : rows) {
-    const std::size_t size = padded_content_size(row);
-    PaddingSink unpadded(nullptr, 0);
-    describe(row.kv, unpadded);
-    PaddingSink sink(&out, size - std::min(size, unpadded.bytes()));
-    sink.head(tag_of(field, kLengthDelimited), size, 0);
-    describe(row.kv, sink);
-    if (sink.bytes() != padded_size(row)) return false;
-  }
-  return true;
+  std::size_t end = out.size();
+  std::size_t bytes = end;
+  for (const RangeRow& row : rows) bytes += padded_size(row);
+  out.resize_and_overwrite(bytes, [&](char* to, std::size_t) {
+    for (const RangeRow& row : rows) {
+      const std::size_t size = padded_content_size(row);
+      PaddingSink unpadded(nullptr, 0);
+      describe(row.kv, unpadded);
+      if (unpadded.bytes() > size) break;
+      PaddingSink sink(to + end, size - unpadded.bytes());
+      sink.head(tag_of(field, kLengthDelimited), size, 0);
+      describe(row.kv, sink);
+      end += sink.bytes();  // too few if the numbers cannot take up the padding
+    }
+    return end;
+  });
+  return end == bytes;
 }
 
 std::size_t padded_size(const RangeRow& row) {

@@ -68,6 +68,7 @@ raft::Result<std::string_view> RecordMemory::copy(const Revision& revision, cons
 raft::Result<void> RecordReader::read(std::span<const WantedRecord> wanted, RecordMemory& memory) const {
   std::vector<WantedRecord> misses;
   const bool use_cache = wanted.size() < kOrderedScanMin;
+  if (!use_cache) misses.reserve(wanted.size());
   for (const WantedRecord& item : wanted) {
     if (find_pending(item)) continue;
     if (!use_cache || !find_cached(item, memory)) misses.push_back(item);
@@ -163,7 +164,8 @@ raft::Result<void> RecordReader::read_scattered(std::vector<WantedRecord>& wante
 
 raft::Result<void> RecordReader::read_in_order(std::vector<WantedRecord>& wanted,
                                                RecordMemory& memory) const {
-  std::ranges::sort(wanted, {}, &WantedRecord::revision);
+  if (!std::ranges::is_sorted(wanted, {}, &WantedRecord::revision))
+    std::ranges::sort(wanted, {}, &WantedRecord::revision);
   if (wanted.back().revision.main - wanted.front().revision.main >
       kRevisionsPerRecordMax * std::ssize(wanted)) {
     return read_scattered(wanted, memory);
@@ -171,10 +173,13 @@ raft::Result<void> RecordReader::read_in_order(std::vector<WantedRecord>& wanted
   RowCursor rows(database_, kRecordPrefix, RecordKey(wanted.front().revision));
   for (const WantedRecord& item : wanted) {  // the same record may be wanted more than once
     const RecordKey key(item.revision);
-    for (int steps = 0; rows.valid() && rows.key() < key.view(); ++steps)
+    for (int steps = 0;; ++steps) {
+      if (!rows.valid()) RETURN_IF_ERROR(rows.status());
+      const int order = rows.valid() ? rows.key().compare(key.view()) : 1;
+      if (order == 0) break;
+      if (order > 0) return missing(item.revision);
       steps <= kStepsMax ? rows.next() : rows.seek(key);
-    if (!rows.valid()) RETURN_IF_ERROR(rows.status());
-    if (!rows.valid() || rows.key() != key.view()) return missing(item.revision);
+    }
     ASSIGN_OR_RETURN(const Record record, decode(item, rows.value()));
     ASSIGN_OR_RETURN(item.out->value, memory.copy(item.revision, record));
     copy_numbers(record, item);

@@ -1,4 +1,7 @@
 // Range requests (ETCD_API.md#range).
+#include <algorithm>
+
+#include "libraft/base/random.h"
 #include "tests/unit/mvcc/store_fixture.h"
 
 namespace kv {
@@ -170,6 +173,38 @@ TEST_F(Range, KeysOnlyOmitsOnlyTheValues) {
   EXPECT_EQ(range(op).kvs[0], (KeyValue{"a", "", 2, 5, 2, 0}));
   op.revision = 3;
   EXPECT_EQ(range(op).kvs[0], (KeyValue{"a", "", 2, 2, 1, 0}));
+}
+
+TEST_F(Range, SortsRunsOfEqualKeysLikeAStableSort) {
+  raft::Random random(1);
+  for (int batch = 0; batch < 40; ++batch) {
+    request([&](Store& store) {
+      for (std::uint64_t key = random.below(900), end = key + random.below(80); key < end; ++key)
+        store.put(std::to_string(1000 + key), std::to_string(random.below(9)), 0);
+    });
+  }
+  const auto expect_order = [this](SortTarget target, auto field) {
+    for (const SortOrder order : {SortOrder::kAscend, SortOrder::kDescend}) {
+      RangeOp op = everything();
+      RangeResult wanted = range(op);
+      std::ranges::stable_sort(wanted.kvs, [&](const KeyValue& a, const KeyValue& b) {
+        return order == SortOrder::kAscend ? a.*field < b.*field : b.*field < a.*field;
+      });
+      op.sort_target = target;
+      op.sort_order = order;
+      for (const std::size_t limit : {wanted.kvs.size(), std::size_t{300}, std::size_t{1}}) {
+        op.limit = static_cast<std::int64_t>(limit);
+        wanted.kvs.resize(limit);
+        EXPECT_EQ(keys_of(range(op)), keys_of(wanted))
+            << static_cast<int>(target) << " " << static_cast<int>(order);
+      }
+    }
+  };
+  expect_order(SortTarget::kKey, &KeyValue::key);
+  expect_order(SortTarget::kVersion, &KeyValue::version);
+  expect_order(SortTarget::kCreate, &KeyValue::create_revision);
+  expect_order(SortTarget::kMod, &KeyValue::mod_revision);
+  expect_order(SortTarget::kValue, &KeyValue::value);
 }
 
 TEST_F(Range, SortsByEveryTarget) {

@@ -28,9 +28,8 @@ std::string camel_case(std::string_view name) {
 }
 
 /// `at` is the index in a repeated field.
-JsonWriter& write_value(JsonWriter& json, const Message& message, const FieldDescriptor& field, int at,
-                        JsonDialect dialect) {
-  const Reflection& reflection = *message.GetReflection();
+JsonWriter& write_value(JsonWriter& json, const Message& message, const Reflection& reflection,
+                        const FieldDescriptor& field, int at, JsonDialect dialect) {
   const bool is_gateway = dialect == JsonDialect::kGateway;
   const auto get = [&](auto single, auto repeated) {
     return field.is_repeated() ? (reflection.*repeated)(message, &field, at)
@@ -50,7 +49,10 @@ JsonWriter& write_value(JsonWriter& json, const Message& message, const FieldDes
                  dialect);
       return json;
     case FieldDescriptor::CPPTYPE_STRING: {
-      const std::string text = get(&Reflection::GetString, &Reflection::GetRepeatedString);
+      std::string copy;  // only if the message cannot return a reference
+      const std::string& text = field.is_repeated()
+                                    ? reflection.GetRepeatedStringReference(message, &field, at, &copy)
+                                    : reflection.GetStringReference(message, &field, &copy);
       return field.type() == FieldDescriptor::TYPE_BYTES ? json.base64(text) : json.string(text);
     }
     case FieldDescriptor::CPPTYPE_INT64:
@@ -93,7 +95,7 @@ void write_json(JsonWriter& json, const Message& message, JsonDialect dialect) {
       json.key(field.name());
     }
     if (field.is_repeated()) json.begin_array();
-    for (int at = 0; at < count; ++at) write_value(json, message, field, at, dialect);
+    for (int at = 0; at < count; ++at) write_value(json, message, reflection, field, at, dialect);
     if (field.is_repeated()) json.end_array();
     if (oneof != nullptr) json.end_object();
   }

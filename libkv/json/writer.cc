@@ -19,6 +19,11 @@ char32_t terminal_control(std::string_view sequence) {
   return 0;
 }
 
+/// Whether a byte is a character that no kind of JsonEscapes changes.
+bool is_never_escaped(char c) {
+  return c >= ' ' && c <= '~' && c != '"' && c != '\\' && c != '<' && c != '>' && c != '&';
+}
+
 }  // namespace
 
 JsonWriter& JsonWriter::key(std::string_view name) {
@@ -28,7 +33,10 @@ JsonWriter& JsonWriter::key(std::string_view name) {
 }
 
 JsonWriter& JsonWriter::base64(std::string_view bytes) {
-  raw("\"").out_.append(raft::base64_encode(bytes)).push_back('"');
+  constexpr std::size_t kRestBytes = 128;  // so that what follows a large value does not move it
+  const std::string text = raft::base64_encode(bytes);
+  if (text.size() > out_.capacity()) out_.reserve(out_.size() + text.size() + kRestBytes);
+  raw("\"").out_.append(text).push_back('"');
   return *this;
 }
 
@@ -77,7 +85,12 @@ void JsonWriter::append_ascii(char c) {
 
 JsonWriter& JsonWriter::string(std::string_view text) {
   raw("\"");
-  while (!text.empty()) {
+  for (;;) {
+    const auto plain =
+        static_cast<std::size_t>(std::ranges::find_if_not(text, is_never_escaped) - text.begin());
+    out_.append(text.data(), plain);
+    text.remove_prefix(plain);
+    if (text.empty()) break;
     const std::size_t length = raft::utf8_length(text);
     const std::string_view sequence = text.substr(0, std::max<std::size_t>(length, 1));
     const bool separator = sequence == "\xe2\x80\xa8" || sequence == "\xe2\x80\xa9";

@@ -1,6 +1,7 @@
 #include "libraft/base/base64.h"
 
 #include <array>
+#include <cstring>
 #include <utility>
 
 namespace raft {
@@ -26,6 +27,26 @@ constexpr auto kValuesOfBoth = [] {
   for (const char letter : {'-', '_'}) values[letter] = kUrlValues[letter];
   return values;
 }();
+
+/// The two letters for each value of 12 bits.
+using LetterPairs = std::array<std::array<char, 2>, 4096>;
+
+constexpr LetterPairs pairs_of(std::string_view letters) {
+  LetterPairs pairs{};
+  for (std::size_t i = 0; i < pairs.size(); ++i) pairs[i] = {letters[i / 64], letters[i % 64]};
+  return pairs;
+}
+
+constexpr LetterPairs kPairs = pairs_of(kLetters);
+constexpr LetterPairs kUrlPairs = pairs_of(kUrlLetters);
+
+/// Writes the four letters for three bytes.
+void encode_group(const LetterPairs& pairs, const char* from, char* to) {
+  const auto byte = [from](int at) { return std::uint32_t{static_cast<unsigned char>(from[at])}; };
+  const std::uint32_t bits = byte(0) << 16U | byte(1) << 8U | byte(2);
+  std::memcpy(to, pairs[bits >> 12U].data(), 2);
+  std::memcpy(to + 2, pairs[bits & 0xfffU].data(), 2);
+}
 
 /// The error is the position of the first invalid byte.
 std::expected<std::string, std::size_t> decode(std::string_view text,
@@ -66,19 +87,18 @@ std::expected<std::string, std::size_t> decode(std::string_view text,
 }  // namespace
 
 std::string base64_encode(std::string_view bytes, Base64 form) {
-  const std::string_view letters = form == Base64::kUrl ? kUrlLetters : kLetters;
+  const LetterPairs& pairs = form == Base64::kUrl ? kUrlPairs : kPairs;
   std::string out;
-  out.reserve((bytes.size() + 2) / 3 * 4);
-  std::uint32_t bits = 0;
-  unsigned bit_count = 0;
-  for (const char c : bytes) {
-    bits = (bits << 8U) | static_cast<unsigned char>(c);
-    for (bit_count += 8; bit_count >= 6;) {
-      bit_count -= 6;
-      out += letters[(bits >> bit_count) & 63U];
+  out.resize_and_overwrite((bytes.size() + 2) / 3 * 4, [&pairs, bytes](char* to, std::size_t) {
+    std::size_t at = 0;
+    for (; bytes.size() - at >= 3; at += 3, to += 4) encode_group(pairs, bytes.data() + at, to);
+    if (at < bytes.size()) {
+      std::array<char, 3> last{};
+      bytes.copy(last.data(), last.size(), at);
+      encode_group(pairs, last.data(), to);
     }
-  }
-  if (bit_count > 0) out += letters[(bits << (6 - bit_count)) & 63U];
+    return (bytes.size() * 4 + 2) / 3;
+  });
   while (form == Base64::kStandard && out.size() % 4 != 0) out += '=';
   return out;
 }

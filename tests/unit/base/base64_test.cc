@@ -15,6 +15,15 @@ TEST(Base64, DecodesWhatItHasEncodedInEveryForm) {
   }
 }
 
+TEST(Base64, DecodesEveryPairOfLettersInBothHalvesOfAGroup) {
+  for (int bits = 0; bits < 4096; ++bits) {
+    const std::string bytes{static_cast<char>(bits >> 4), static_cast<char>(bits << 4 | bits >> 8),
+                            static_cast<char>(bits)};
+    for (const Base64 form : {Base64::kStandard, Base64::kUrl})
+      ASSERT_EQ(base64_decode(base64_encode(bytes, form), form), bytes) << bits;
+  }
+}
+
 TEST(Base64, UsesTheAlphabetAndPaddingOfItsForm) {
   EXPECT_EQ(base64_encode(""), "");
   EXPECT_EQ(base64_encode("f"), "Zg==");

@@ -143,6 +143,24 @@ TEST(JsonDocument, StopsAtTheFailureOfItsVisitor) {
   EXPECT_EQ(visits, 2);
 }
 
+TEST(RangeParts, HaveTheJsonOfTheWholeResponseWithAnyOfItsFields) {
+  ASSERT_EQ(etcdserverpb::RangeResponse::descriptor()->field_count(), 4);
+  for (unsigned fields = 0; fields < 24; ++fields) {
+    etcdserverpb::RangeResponse whole;
+    if ((fields & 1U) != 0) whole.mutable_header()->set_member_id(255);
+    whole.set_more((fields & 2U) != 0);
+    whole.set_count(fields & 4U);
+    for (unsigned key = 0; key < fields / 8; ++key) whole.add_kvs()->set_lease(key);
+    for (const bool hex : {false, true}) {
+      std::ostringstream wanted;
+      std::ostringstream found;
+      print(wanted, {.format = Format::kJson, .hex = hex}, whole);
+      print_part(found, {.format = Format::kJson, .hex = hex}, {.response = whole});
+      EXPECT_EQ(found.str(), wanted.str());
+    }
+  }
+}
+
 TEST(RangeParts, CanEndWithAPartWithoutKeys) {
   for (const int count : {0, 1}) {
     etcdserverpb::RangeResponse whole;

@@ -165,21 +165,24 @@ std::string response_json(const etcdserverpb::WatchResponse& response, const Sty
   return json.end_object().take();
 }
 
-/// The array of the keys stays open from one part to the next.
+/// Prints one key at a time, so that the text needs no memory. Their array stays open from one part to the
+/// next.
 void print_json_part(std::ostream& out, const Style& style, const RangePart& part) {
-  constexpr std::string_view kOpening = R"({"kvs":[)";
-  constexpr std::string_view kClosing = "]}";
-  const std::string json = response_json(part.response, style);
-  std::string_view text = json;
-  if (!part.is_first && part.response.kvs().empty()) {
-    out << (text == "{}" ? "]" : "],");
-    text.remove_prefix(1);
-  } else if (!part.is_first) {
-    out << ',';
-    text.remove_prefix(kOpening.size());
-  }
-  if (!part.is_last) text.remove_suffix(kClosing.size());
-  out << text << (part.is_last ? "\n" : "");
+  const etcdserverpb::RangeResponse& response = part.response;
+  bool has_members = !part.is_first;
+  bool has_array = !part.is_first;
+  const auto member = [&](std::string_view name) -> std::ostream& {
+    return out << (std::exchange(has_members, true) ? ",\"" : "\"") << name << "\":";
+  };
+  if (part.is_first) out << '{';
+  if (response.has_header()) member("header") << response_json(response.header(), style);
+  for (const mvccpb::KeyValue& kv : response.kvs())
+    (std::exchange(has_array, true) ? out << ',' : member("kvs") << '[') << response_json(kv, style);
+  if (!part.is_last) return;
+  if (has_array) out << ']';
+  if (response.more()) member("more") << "true";
+  if (response.count() != 0) member("count") << std::to_string(response.count());
+  out << "}\n";
 }
 
 }  // namespace

@@ -259,18 +259,16 @@ std::optional<KvError> AuthTable::check_admin(const std::optional<Principal>& pr
 
 bool AuthTable::find_permitted_end(const User& user, PermissionType need, std::string_view key,
                                    KeyEnd& end) const {
-  bool found = false;
+  auto next = roles_.end();  // both lists are sorted, so this one often saves a search
   for (const std::string& name : user.roles) {
-    const auto role = roles_.find(name);
+    const auto role = next != roles_.end() && next->first == name ? next : roles_.find(name);
     if (role == roles_.end()) continue;  // the role root does not have to exist
     const KeyRangeSet& allowed =
         need == PermissionType::kWrite ? role->second->writable : role->second->readable;
-    KeyEnd of_role;
-    if (!allowed.find_end(key, of_role)) continue;
-    if (!std::exchange(found, true) || !of_role || *of_role > *end) end = of_role;
-    if (!end) break;
+    if (allowed.find_end(key, end)) return true;
+    next = std::next(role);
   }
-  return found;
+  return false;
 }
 
 /// Starts at `key` and moves on to the end of the range that one of the user's roles allows, until the end of

@@ -92,6 +92,16 @@ TEST_F(Permissions, OverlappingRangesOfSeveralRolesAreCombined) {
   EXPECT_TRUE(reads("a", "z"));
 }
 
+TEST_F(Permissions, OnlyTheRolesOfTheUserCountWhereverTheyAreAmongTheOthers) {
+  for (const auto* role : {"a", "b", "c", "d", "e", "f", "z"}) {
+    ASSERT_TRUE(table_.add_role(role));
+    grant(role, kRead, role);
+  }
+  for (const auto* role : {"a", "b", "d", "z"}) ASSERT_TRUE(table_.grant_role("alice", role));
+  for (const auto* key : {"a", "b", "d", "z"}) EXPECT_TRUE(reads(key)) << key;
+  for (const auto* key : {"c", "e", "f"}) EXPECT_FALSE(reads(key)) << key;
+}
+
 TEST_F(Permissions, PermissionToReadDoesNotAllowWriting) {
   grant("one", kRead, "r");
   grant("one", kWrite, "w");

@@ -50,7 +50,7 @@ std::optional<std::size_t> json_size(const google::protobuf::Descriptor& type, c
 
 /// Converts a message to JSON while its bytes arrive, for those that are too large to be in memory at once.
 /// Writes the same text as to_json(). The fields of the message must be in ascending order, and only repeated
-/// messages may occur more than once.
+/// ones may occur more than once.
 class JsonStream {
  public:
   /// Nested messages with more than `whole_bytes_max` are converted field by field, unless they contain no

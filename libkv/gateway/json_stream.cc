@@ -154,7 +154,7 @@ std::optional<std::string> JsonStream::convert(std::string_view bytes) {
     rest.remove_prefix(*used);
     close_complete();
   }
-  unused_ = std::string(rest);
+  if (rest.size() < unused_.size()) unused_ = std::string(rest);
   return std::exchange(text_, {});
 }
 
@@ -178,8 +178,11 @@ std::optional<std::size_t> JsonStream::convert_field(std::string_view bytes) {
   message.bytes_left -= size;
   if (nested == nullptr) {
     const auto alone = to_json(*message.type, bytes.substr(0, size));
-    if (!alone || field->is_repeated()) return std::nullopt;
-    if (*alone != "{}" && separate(*field)) text_.append(*alone, 1, alone->size() - 2);
+    if (!alone) return std::nullopt;
+    if (*alone == "{}") return size;
+    // Of {"name":value} or {"name":[value]}, the name is written once, and the array stays open.
+    const std::size_t begin = separate(*field) ? 1 : alone->find('[') + 1;
+    text_.append(*alone, begin, alone->size() - begin - (field->is_repeated() ? 2 : 1));
     return size;
   }
   if (separate(*field)) text_ += '"' + std::string(field->name()) + (field->is_repeated() ? "\":[" : "\":");

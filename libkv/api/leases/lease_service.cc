@@ -36,14 +36,20 @@ void reply_with_keys(LeaseContext context, const CallPtr& call,
                      etcdserverpb::LeaseTimeToLiveResponse response) {
   auto when_current = [context, call, response = std::move(response)](const auto& view) {
     if (!view) return refuse(call, status_of(view.error()));
-    const auto list_keys = [context, call, response = response](const Caller& caller) mutable {
+    const auto list_keys = [context, call, response](const Caller& caller) {
       if (auto status = lease_access_error(context, caller, response.id(), may_list_lease)) {
         return refuse(call, std::move(*status));
       }
-      const auto keys = context.reads().leases().read(
-          [&](const LeaseTable& table) { return table.keys_of(response.id()); });
-      for (const std::string& key : keys) response.add_keys(key);
-      reply(call, response);
+      // The keys are the last field. They are not copied into the message, as they may be very many.
+      std::string encoded = response.SerializeAsString();
+      context.reads().leases().read([&](const LeaseTable& table) {
+        return table.all_keys(response.id(), [&encoded](const std::string& key) {
+          encoded.append(nested_prefix(etcdserverpb::LeaseTimeToLiveResponse::kKeysFieldNumber, key.size()))
+              .append(key);
+          return true;
+        });
+      });
+      call->reply(std::move(encoded));
     };
     const auto answer = [context, call, list_keys, lease = response.id()] {
       with_caller(context, call, list_keys, lease_has_keys(context, lease));

@@ -278,6 +278,27 @@ TEST(JsonSize, LeavesOutZerosAndRefusesMalformedMessages) {
     EXPECT_EQ(size(bytes), std::nullopt);
 }
 
+TEST(JsonStream, WritesRepeatedBytesAndStrings) {
+  const auto expect_same = [](const google::protobuf::Message& message) {
+    const std::string bytes = message.SerializeAsString();
+    JsonStream stream(*message.GetDescriptor(), bytes.size());
+    std::string text;
+    for (const char& byte : bytes) text += stream.convert({&byte, 1}).value();
+    EXPECT_EQ(text, to_json(message));
+  };
+  etcdserverpb::LeaseTimeToLiveResponse lease;
+  lease.set_ttl(5);
+  etcdserverpb::Member member;
+  member.set_islearner(true);
+  for (const char* item : {"a", "", "[\"b\"]"}) {
+    lease.add_keys(item);
+    expect_same(lease);
+    member.add_peerurls(item);
+    member.add_clienturls(item);
+    expect_same(member);
+  }
+}
+
 TEST(JsonStream, RefusesFieldsThatExceedTheirMessage) {
   EXPECT_FALSE(JsonStream(*etcdserverpb::RangeResponse::descriptor(), 4).convert("\x12\x05"));
 }

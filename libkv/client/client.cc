@@ -407,6 +407,11 @@ void Client::send_to(rpc::Channel& channel, CallState& state, std::size_t index)
   // there is a leader, and the outcome would be unknown when the time limit is reached.
   if (state.idempotency != Idempotency::kIdempotent) options.metadata.emplace_back("hasleader", "true");
   accept_redirects(settings_, options.metadata);
+  // There is no other endpoint to move on to, and an embedded member can use the thread of a call that waits.
+  if (settings_.open_socket && settings_.endpoints.size() == 1) {
+    return state.open.add(
+        {index, channel.cancellable_call(state.path, state.request, std::move(options), state.until.stop)});
+  }
   state.open.start(index, channel, state.path, state.request, std::move(options));
 }
 

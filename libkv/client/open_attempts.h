@@ -48,6 +48,13 @@ class OpenAttempts {
     cancellers_[endpoint] = channel.start_call(path, request, std::move(options), done);
   }
 
+  /// Adds an attempt that has ended already.
+  void add(Finished finished) {
+    cancellers_[finished.endpoint] = [] {};
+    const std::lock_guard lock(events_->mutex);
+    events_->finished.push_back(std::move(finished));
+  }
+
   [[nodiscard]] bool has_result() const {
     const std::lock_guard lock(events_->mutex);
     return !events_->finished.empty();

@@ -41,8 +41,8 @@ struct Settings {
   /// If no endpoint can be reached, try again until `timeout` instead of `dial_timeout`, because a server may
   /// be restarting.
   bool waits_for_servers = false;
-  /// Set by member::embed(). Connects to the endpoint that has neither a port nor a path.
-  std::function<raft::Result<int>()> open_socket = nullptr;
+  /// Set by member::embed(). Connects within this process to the endpoint that has neither a port nor a path.
+  decltype(rpc::ChannelOptions::connect_locally) open_socket = nullptr;
 };
 
 /// Returns the options for a connection to `endpoint`, which must be established within `timeout`.

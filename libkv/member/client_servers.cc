@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "libkv/api/auth/http_access.h"
+#include "libkv/api/call/methods.h"
 #include "libkv/gateway/gateway.h"
 #include "libkv/member/node_options.h"
 #include "libkv/rpc/http/request_target.h"
@@ -43,6 +44,7 @@ kv::rpc::ServerOptions rpc_options(const Config& config, kv::api::Pages pages) {
   options.http_body_bytes_max =
       2 * options.receive_message_bytes_max;  // JSON is larger because of base64 and field names
   options.has_streamed_body = kv::gateway::has_streamed_body;
+  options.never_blocks = kv::api::never_blocks;
   options.concurrent_streams_max = config.max_concurrent_streams;
   options.keepalive_min_time = config.grpc_keepalive_min_time;
   options.keepalive_interval = config.keepalive_interval;

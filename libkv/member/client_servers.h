@@ -34,7 +34,9 @@ class ClientServers {
                             std::function<void(api::PortsChecked)> check_cluster);
   /// Starts to serve clients. Connections that were made earlier have been waiting in the listening sockets.
   void serve_clients();
-  raft::Result<int> open_socket() { return clients_->open_socket(); }
+  raft::Result<std::shared_ptr<rpc::LocalConnection>> connect_locally() {
+    return clients_->connect_locally();
+  }
   /// Completes the requests in progress.
   void drain(std::chrono::milliseconds limit);
 

@@ -7,7 +7,7 @@
 namespace kv::member {
 
 /// Starts a member in the background, waits until it is ready, which needs a quorum, and returns a client
-/// that reaches it without a port. The endpoints in `settings` are replaced. Errors are those of
+/// that calls it without a socket. The endpoints in `settings` are replaced. Errors are those of
 /// Member::start(); `stop` only cancels the start.
 ///
 /// The member stops when the client and all copies of its settings() are destroyed. If it has to stop earlier

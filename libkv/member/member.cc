@@ -138,7 +138,9 @@ class RunningNode final : public Member {
     participant_->descriptor_wait()->resume();
     return ran;
   }
-  raft::Result<int> open_socket() { return client_servers_->open_socket(); }
+  raft::Result<std::shared_ptr<rpc::LocalConnection>> connect_locally() {
+    return client_servers_->connect_locally();
+  }
   /// Whether a run has ended because of must_restart(), or a start has to begin again.
   [[nodiscard]] bool awaits_restart() const { return awaits_restart_; }
 
@@ -524,10 +526,10 @@ class BackgroundMember {
     return {};
   }
 
-  raft::Result<int> open_socket() {
+  raft::Result<std::shared_ptr<rpc::LocalConnection>> connect_locally() {
     const std::lock_guard lock(mutex_);
     if (outage_) return raft::fail(raft::ErrorCode::kUnavailable, "embedded", *outage_);
-    return node().open_socket();
+    return node().connect_locally();
   }
 
  private:
@@ -591,7 +593,7 @@ raft::Result<std::unique_ptr<client::Client>> embed(Config config, const raft::L
   const auto running = std::make_shared<BackgroundMember>(std::move(member), std::move(config), log);
   RETURN_IF_ERROR(running->start());
   settings.endpoints = {{.text = "embedded", .host = "embedded", .tls = false}};
-  settings.open_socket = [running] { return running->open_socket(); };
+  settings.open_socket = [running] { return running->connect_locally(); };
   return std::make_unique<client::Client>(std::move(settings));
 }
 

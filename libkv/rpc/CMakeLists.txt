@@ -8,6 +8,7 @@ kvd_module(kv_rpc HEADERS asio
     http/http1_server.cc http/http_exchange.cc http/http_get.cc http/http_text.cc http/request_head.cc http/request_target.cc
     http2/h2_http_stream.cc http2/h2_server.cc
     http2/h2_session.cc http2/send_queue.cc
+    local/local_call.cc local/local_channel.cc local/local_connection.cc
     loop/loop.cc loop/transport.cc
     server/connection_room.cc server/server_connection.cc server/server_worker.cc
     server/slow_tasks.cc server/stall_monitor.cc server/stall_rule.cc

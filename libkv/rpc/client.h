@@ -1,5 +1,5 @@
-// A gRPC client. Each channel is one HTTP/2 connection to one endpoint, and carries any number of concurrent
-// calls.
+// A gRPC client. Each channel is one HTTP/2 connection to one endpoint, or one to a server in this process,
+// and carries any number of concurrent calls.
 #pragma once
 
 #include <chrono>
@@ -19,6 +19,8 @@
 #include "libraft/base/result.h"
 
 namespace kv::rpc {
+
+class LocalConnection;
 
 struct ClientTlsOptions {
   std::string trusted_ca_file;  ///< empty: the system's certificate authorities
@@ -43,8 +45,8 @@ struct ChannelOptions {
   std::chrono::milliseconds keepalive_interval{10000};
   std::chrono::milliseconds keepalive_timeout{6000};
   /// If set, it is called instead of connecting to an address, and TLS is not used. See
-  /// Server::open_socket().
-  std::function<raft::Result<int>()> open_socket = nullptr;
+  /// Server::connect_locally().
+  std::function<raft::Result<std::shared_ptr<LocalConnection>>()> connect_locally = nullptr;
 };
 
 struct CallOptions {
@@ -100,7 +102,8 @@ class Channel {
   /// Starts a unary call. `done` is called exactly once, on the event loop's thread.
   virtual void unary(std::string_view path, std::string request, CallOptions options,
                      std::function<void(UnaryResult)> done) = 0;
-  /// Makes a unary call and waits for the response. Must not be called on the event loop's thread.
+  /// Makes a unary call and waits for the response. Must not be called on the event loop's thread. A server
+  /// in this process may serve the call on the calling thread.
   virtual UnaryResult call(std::string_view path, std::string request, CallOptions options) = 0;
   virtual std::shared_ptr<ClientStream> stream(std::string_view path, CallOptions options,
                                                StreamEvents events) = 0;

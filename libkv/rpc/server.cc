@@ -10,16 +10,15 @@
 #include <thread>
 #include <utility>
 
-#include "libkv/rpc/client/client_socket.h"
 #include "libkv/rpc/http2/h2_session.h"
 #include "libkv/rpc/limits.h"
+#include "libkv/rpc/local/local_connection.h"
 #include "libkv/rpc/loop/transport.h"
 #include "libkv/rpc/server/connection_room.h"
 #include "libkv/rpc/server/prepare.h"
 #include "libkv/rpc/server/server_worker.h"
 #include "libraft/base/check.h"
 #include "libraft/base/source_address.h"
-#include "libraft/base/system_error.h"
 #include "libraft/socket/listener.h"
 #include "libraft/socket/refusal_log.h"
 
@@ -86,7 +85,7 @@ class ServerImpl final : public Server {
   raft::Result<void> listen_unix(const std::string& path, std::optional<TlsOptions> tls) override;
   void start() override;
   void drain(std::chrono::milliseconds limit) override;
-  raft::Result<int> open_socket() override;
+  raft::Result<std::shared_ptr<LocalConnection>> connect_locally() override;
   raft::Result<void> prepare();
 
  private:
@@ -100,6 +99,7 @@ class ServerImpl final : public Server {
   [[nodiscard]] std::string reason_if_full(const std::string& peer) const;
   bool begin_to_make_room(int descriptor, const std::string& peer, const Work& done);
   void admit(std::unique_ptr<raft::Stream> stream, std::string peer, std::shared_ptr<const void> counted);
+  std::vector<std::shared_ptr<LocalConnection>> refuse_local_calls();
   void stop();
   void on_each_worker(const std::function<void(ServerWorker&)>& work);
   void report_progress();
@@ -121,6 +121,10 @@ class ServerImpl final : public Server {
 
   std::mutex mutex_;  // held while drain() checks the workers, so that it misses no progress
   std::condition_variable changed_;
+
+  std::mutex local_mutex_;  // guards the following members
+  std::vector<std::weak_ptr<LocalConnection>> local_connections_;
+  bool accepts_local_ = true;
 };
 
 ServerImpl::ServerImpl(ServerOptions options, ServerObserver observer, raft::LogSink log)
@@ -239,18 +243,26 @@ void ServerImpl::start() {
   }
 }
 
-raft::Result<int> ServerImpl::open_socket() {
+raft::Result<std::shared_ptr<LocalConnection>> ServerImpl::connect_locally() {
   RETURN_IF_ERROR(start_result_);
-  int ends[2];
-  if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0)
-    return raft::fail(raft::socket_error("socketpair", {errno, std::generic_category()}));
-  auto socket = adopt_socket(workers_.back()->loop().context(), ends[0]);
-  if (!socket) {
-    close(ends[1]);
-    return raft::fail(socket.error());
+  const std::lock_guard lock(local_mutex_);
+  if (!started_ || !accepts_local_)
+    return raft::fail(raft::ErrorCode::kUnavailable, "the server", "is not running");
+  std::erase_if(local_connections_, [](const auto& one) { return one.expired(); });
+  auto connection = std::make_shared<LocalConnection>(*workers_[local_connections_.size() % workers_.size()]);
+  local_connections_.push_back(connection);
+  return connection;
+}
+
+/// Returns the connections of this process.
+std::vector<std::shared_ptr<LocalConnection>> ServerImpl::refuse_local_calls() {
+  const std::lock_guard lock(local_mutex_);
+  accepts_local_ = false;
+  std::vector<std::shared_ptr<LocalConnection>> all;
+  for (const auto& one : local_connections_) {
+    if (auto connection = one.lock()) all.emplace_back(std::move(connection))->refuse_calls();
   }
-  admit(std::make_unique<raft::Stream>(std::move(*socket)), "unix:embedded", {});
-  return ends[1];
+  return all;
 }
 
 /// Passes the connection to the worker that was chosen for it.
@@ -300,14 +312,18 @@ void ServerImpl::drain(std::chrono::milliseconds limit) {
     if (&worker != workers_.front().get()) return;
     for (const auto& listener : listeners_) listener->stop();
   });
+  const auto local = refuse_local_calls();
   on_each_worker([](ServerWorker& worker) { worker.drain(); });
+  const auto deadline = Clock::now() + limit;
   wait_until_none(&ServerWorker::open_unary, limit);
+  for (const auto& connection : local) connection->await_calls(deadline);
   on_each_worker([](ServerWorker& worker) { worker.end(); });
   wait_until_none(&ServerWorker::open_connections, kDrainFlushTime);
   stop();
 }
 
 void ServerImpl::stop() {
+  for (const auto& connection : refuse_local_calls()) connection->close();
   for (const auto& worker : workers_) {
     withdraw_room(*worker);
     worker->loop().stop([&worker] { worker->close_all(); });

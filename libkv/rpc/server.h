@@ -24,6 +24,8 @@
 
 namespace kv::rpc {
 
+class LocalConnection;
+
 /// A response message that is made while it is sent. Used by one thread at a time.
 class ResponsePieces {
  public:
@@ -115,6 +117,9 @@ class ServerCall {
   /// Whether tasks of post() wait at present. A handler should then leave a large response to such a task.
   /// Must be called on the connection's thread.
   [[nodiscard]] virtual bool congested() const { return false; }
+  /// False if the connection's thread is that of the client (ServerOptions::never_blocks). What may wait for
+  /// a disk must then be left to a task of post(). Must be called on the connection's thread.
+  [[nodiscard]] virtual bool may_block() const { return true; }
   /// While `paused` is true, the StreamHandler gets no messages, and flow control makes the client wait. Must
   /// be called on the connection's thread.
   virtual void pause_requests(bool /*paused*/) {}
@@ -309,6 +314,9 @@ struct ServerOptions {
   /// Returns true for the targets of HTTP requests that are handled before their body has arrived, if they
   /// do not announce its length. Such a body has no limit of size or time. May be null.
   bool (*has_streamed_body)(std::string_view target) = nullptr;
+  /// Returns true for the unary methods whose handlers and urgent tasks respect ServerCall::may_block(). A
+  /// client in this process runs them on its own thread. May be null.
+  bool (*never_blocks)(std::string_view path) = nullptr;
 };
 
 enum class ConnectionEvent : std::uint8_t {
@@ -358,11 +366,9 @@ class Server {
   /// answered, for at most `limit`, ends the remaining calls with Unavailable "etcdserver: server stopped",
   /// and stops the threads.
   virtual void drain(std::chrono::milliseconds limit) = 0;
-  /// Returns a Unix socket that is connected to this server, and which the caller must close. It needs no
+  /// Returns a connection for a client in this process; see ChannelOptions::connect_locally. It needs no
   /// listener, and the limits of connections do not refuse it. Thread-safe after start().
-  virtual raft::Result<int> open_socket() {
-    return raft::fail(raft::ErrorCode::kUnavailable, "this server", "accepts no clients in its own process");
-  }
+  virtual raft::Result<std::shared_ptr<LocalConnection>> connect_locally() = 0;
 };
 
 }  // namespace kv::rpc

@@ -287,6 +287,12 @@ Access required_access(std::string_view path) {
   return method == nullptr ? Access::kAdmin : method->access;
 }
 
+/// Their reads go through answer_in_turn(), and their writes only wait in queues.
+bool never_blocks(std::string_view path) {
+  return path == etcdserverpb::KV::Range.path || path == etcdserverpb::KV::Put.path ||
+         path == etcdserverpb::KV::DeleteRange.path || path == etcdserverpb::KV::Txn.path;
+}
+
 const google::protobuf::MethodDescriptor& definition_of(std::string_view path) {
   std::string name(path.substr(1));
   name[name.rfind('/')] = '.';

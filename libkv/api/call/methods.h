@@ -63,6 +63,8 @@ std::span<const Method> methods();
 const Method* find_method(std::string_view path);
 /// Returns the access that a method requires; kAdmin if the table does not have it.
 Access required_access(std::string_view path);
+/// For rpc::ServerOptions::never_blocks.
+bool never_blocks(std::string_view path);
 
 /// Returns the definition in the .proto file of a method that has one.
 const google::protobuf::MethodDescriptor& definition_of(std::string_view path);

@@ -112,6 +112,14 @@ void read_slowly(ReadContext context, const rpc::CallPtr& call, const ReadOp& op
   });
 }
 
+/// Calls `read` if it will need no file for `op`, and returns whether it did.
+bool read_from_memory(const ReadView& view, const RangeOp& op, const std::function<void()>& read);
+template <class OtherOp>
+bool read_from_memory(const ReadView& /*view*/, const OtherOp& /*op*/,
+                      const std::function<void()>& /*read*/) {
+  return false;
+}
+
 /// Answers the call, on other threads if the read is slow. Unless it is small, it may have to wait for other
 /// reads. Meanwhile no view is held, as it would keep old data in memory and on disk. Instead, the read gets
 /// the newest view, and the permissions are checked again.
@@ -119,8 +127,11 @@ template <class ReadOp>
 void answer_in_turn(ReadContext context, const rpc::CallPtr& call, const ReadView& view, const ReadOp& op,
                     const auto& answer) {
   ReadBudget small = kSmallRead;
-  if (!call->congested() || fits(view, op, small))
+  if (!call->may_block()) {
+    if (read_from_memory(view, op, [&] { answer.at_once(view, op); })) return;
+  } else if (!call->congested() || fits(view, op, small)) {
     return is_fast(*call, view, op) ? answer.at_once(view, op) : read_slowly(context, call, op, answer);
+  }
   call->post([context, call, op, answer] {
     const auto newest = permitted_view(context, call, op);
     if (!newest) return;

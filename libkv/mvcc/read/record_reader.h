@@ -74,6 +74,8 @@ class RecordReader {
   /// Sets Change::previous for pairs of an index in `changes` and the revision of the previous record.
   [[nodiscard]] raft::Result<void> read_previous(std::span<const std::pair<std::size_t, Revision>> previous,
                                                  std::span<Change> changes) const;
+  /// Returns null if the record is not in the cache.
+  [[nodiscard]] ValueCache::Handle cached(const Revision& revision) const { return cache_.find(revision); }
 
   [[nodiscard]] const Database& database() const { return database_; }
 

@@ -5,6 +5,7 @@
 #include "libkv/rpc/client/client_connection.h"
 #include "libkv/rpc/client/client_socket.h"
 #include "libkv/rpc/client/connect.h"
+#include "libkv/rpc/local/local_connection.h"
 #include "libkv/rpc/loop/transport.h"
 #include "libraft/socket/stream.h"
 
@@ -73,8 +74,7 @@ raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, c
   auto connection = std::make_shared<ClientConnection>(client_loop, options, std::move(transport));
   std::future<Status> ready = connection->ready();
   const auto start = [&client_loop, connection] {
-    client_loop.add(connection);
-    connection->start();
+    client_loop.add(connection) ? connection->start() : connection->disconnect(loop_ended());
   };
   if (!client_loop.loop().inbox()->post(start)) {
     return raft::fail(raft::ErrorCode::kCancelled, where, "the client loop has ended");
@@ -106,12 +106,11 @@ raft::Result<std::shared_ptr<Channel>> connect_channel(ClientLoop& loop, const C
   auto& client_loop = static_cast<ClientLoopImpl&>(loop);
   RETURN_IF_ERROR(client_loop.loop().prepare());
   client_loop.loop().start();
-  auto& context = client_loop.loop().context();
-  if (options.open_socket) {
-    ASSIGN_OR_RETURN(const int descriptor, options.open_socket());
-    ASSIGN_OR_RETURN(auto socket, adopt_socket(context, descriptor));
-    return connect_to(client_loop, options, std::nullopt, std::move(socket), connect_limit, control.stop);
+  if (options.connect_locally) {
+    ASSIGN_OR_RETURN(auto connection, options.connect_locally());
+    return make_local_channel(client_loop, options, std::move(connection));
   }
+  auto& context = client_loop.loop().context();
   ASSIGN_OR_RETURN(const auto tls, client_loop.certificates().load(options, kClientProtocols));
   std::shared_ptr<Channel> channel;
   const auto attempt = [&](const ServerAddress& address,

@@ -196,7 +196,7 @@ void ClientCall::pass_to_loop(InboxItem&& item) {
   if (inbox->on_own_thread()) return deliver(std::move(item));
   if (inbox->push(shared_from_this(), std::move(item))) return;
   // The event loop has ended, and with it all other uses of this call.
-  finish({Code::kCancelled, "the client loop has ended"});
+  finish(loop_ended());
 }
 
 // The following functions run on the event loop's thread.

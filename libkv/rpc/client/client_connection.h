@@ -10,6 +10,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "libkv/rpc/client.h"
@@ -24,6 +25,18 @@ namespace kv::rpc {
 
 class ClientConnection;
 class ClientLoopImpl;
+
+/// What a ClientLoop owns, and ends when it is destroyed.
+class LoopUser {
+ public:
+  virtual ~LoopUser() = default;
+  /// Finishes all calls with `status`, and removes this object from the event loop.
+  virtual void disconnect(Status status) = 0;
+};
+
+inline Status loop_ended() {
+  return {Code::kCancelled, "the client loop has ended"};
+}
 
 /// The parameters of a call and its callbacks.
 struct ClientRequest {
@@ -100,7 +113,7 @@ std::string name_of(const ChannelOptions& options);
 
 /// The event loop owns a connection until it is lost. Used on the event loop's thread, except for inbox(),
 /// connected() and receive_message_bytes_max(), which are thread-safe.
-class ClientConnection final : public Flushable, private TransportEvents, private H2Events {
+class ClientConnection final : public Flushable, public LoopUser, private TransportEvents, private H2Events {
  public:
   ClientConnection(ClientLoopImpl& client_loop, ChannelOptions options, std::shared_ptr<Transport> transport);
 
@@ -118,8 +131,7 @@ class ClientConnection final : public Flushable, private TransportEvents, privat
   void start();
   /// No further calls will be started. The connection is closed when all open calls have finished.
   void release();
-  /// Finishes all calls with `status` and closes the connection.
-  void disconnect(Status status);
+  void disconnect(Status status) override;
   void flush() override;
 
   // Used by calls.
@@ -188,26 +200,28 @@ class ClientLoopImpl final : public ClientLoop {
 
   ~ClientLoopImpl() override {
     loop_.stop([this] {
-      for (const auto& connection : std::vector(connections_)) {
-        connection->disconnect({Code::kCancelled, "the client loop has ended"});
-      }
+      has_ended_ = true;
+      for (const auto& [address, user] : Users(users_)) user->disconnect(loop_ended());
     });
   }
 
   [[nodiscard]] Loop& loop() { return loop_; }
   [[nodiscard]] ClientCertificates& certificates() { return certificates_; }
-  void add(std::shared_ptr<ClientConnection> connection) { connections_.push_back(std::move(connection)); }
-
-  /// Called when the connection was lost.
-  void remove(ClientConnection& connection) {
-    loop_.retire(connection.shared_from_this());
-    std::erase_if(connections_, [&](const auto& held) { return held.get() == &connection; });
+  /// Returns false if the event loop is ending.
+  bool add(const std::shared_ptr<LoopUser>& user) {
+    return !has_ended_ && users_.emplace(user.get(), user).second;
+  }
+  void remove(LoopUser& user) {
+    if (auto held = users_.extract(&user)) loop_.retire(std::move(held.mapped()));
   }
 
  private:
+  using Users = std::unordered_map<LoopUser*, std::shared_ptr<LoopUser>>;  // shared with channels and calls
+
   ClientCertificates certificates_;
   Loop loop_;
-  std::vector<std::shared_ptr<ClientConnection>> connections_;  // shared with channels and calls
+  Users users_;
+  bool has_ended_ = false;
 };
 
 }  // namespace kv::rpc

@@ -81,15 +81,6 @@ raft::Result<raft::StreamSocket> connect_socket(boost::asio::io_context& context
   return moved;
 }
 
-raft::Result<raft::StreamSocket> adopt_socket(boost::asio::io_context& context, int descriptor) {
-  raft::StreamSocket socket(context);
-  error_code error;
-  socket.assign(boost::asio::local::stream_protocol(), descriptor, error);
-  if (!error) return socket;
-  close(descriptor);
-  return raft::fail(raft::socket_error("socket", error));
-}
-
 raft::Result<void> try_addresses(
     const ChannelOptions& options, SteadyClock::time_point limit,
     const std::function<raft::Result<void>(const ServerAddress&, SteadyClock::time_point)>& attempt,

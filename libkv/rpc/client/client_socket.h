@@ -49,9 +49,6 @@ raft::Result<raft::StreamSocket> connect_socket(boost::asio::io_context& context
                                                 SteadyClock::time_point limit,
                                                 const std::stop_token& stop = {});
 
-/// Takes over a connected Unix socket. It is closed if this fails.
-raft::Result<raft::StreamSocket> adopt_socket(boost::asio::io_context& context, int descriptor);
-
 /// Resolves the host name, and calls `attempt` with each of its addresses until it succeeds. `limit` is the
 /// end of connect_timeout; each attempt gets its share of the time.
 raft::Result<void> try_addresses(

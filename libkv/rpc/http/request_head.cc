@@ -122,6 +122,12 @@ void RequestHead::add_binary(std::string_view name, std::string_view value) {
   }
 }
 
+Status RequestHead::fault_of(const Metadata& metadata) {
+  RequestHead head;
+  for (const auto& [name, value] : metadata) head.bytes_ += name.size() + value.size() + kHeaderOverheadBytes;
+  return head.fault();
+}
+
 Status RequestHead::fault() const {
   if (too_large()) {
     return {Code::kResourceExhausted, "grpc: header list larger than max (" + std::to_string(bytes_) +

@@ -29,6 +29,8 @@ class RequestHead {
   [[nodiscard]] bool malformed_as_trailers() const { return malformed_ || pseudo_seen_ != 0; }
   /// The first error in gRPC's headers; OK if there is none.
   [[nodiscard]] Status fault() const;
+  /// The same for a call that has only metadata, and no other headers.
+  [[nodiscard]] static Status fault_of(const Metadata& metadata);
   [[nodiscard]] bool is_grpc() const { return is_grpc_; }
   [[nodiscard]] bool is_post() const { return method() == "POST"; }
   /// Not used for gRPC, whose messages have their own lengths.

@@ -8,7 +8,7 @@
 namespace kv::rpc {
 
 /// Acquires the threads and event loops of a server from Server::create(), so that start() cannot fail.
-/// listen() does so too. A server that is started without them refuses open_socket().
+/// listen() does so too. A server that is started without them refuses connect_locally().
 KV_EXPORT raft::Result<void> prepare(Server& server);
 
 }  // namespace kv::rpc

@@ -3,3 +3,5 @@ kvd_test(member_test
     change_waiter_test.cc settings_test.cc
   LINKS kvd_lib certificate_support test_support
   LABELS unit)
+
+kvd_test(embed_test SOURCES embed_test.cc LINKS kv_member kv_salvage test_support LABELS unit threads)

@@ -4,7 +4,7 @@ target_link_libraries(rpc_test_support PUBLIC kvd_flags kv_rpc GTest::gtest PRIV
 kvd_test(rpc_test
   SOURCES
     hostile_client_test.cc client_keepalive_test.cc drain_test.cc flow_control_test.cc http_test.cc loop_test.cc parts_test.cc raw_socket.cc stream_test.cc
-    early_resets_test.cc fair_queue_test.cc slow_client_test.cc stall_rule_test.cc tls_test.cc unary_test.cc
+    early_resets_test.cc fair_queue_test.cc local_test.cc slow_client_test.cc stall_rule_test.cc tls_test.cc unary_test.cc
   LINKS rpc_test_support certificate_support
   LABELS unit threads)
 

@@ -103,6 +103,7 @@ class FileLog final : public LogStore {
   StateRecord state_;
   std::vector<TermStart> kept_terms_;  // the content of their file
   std::unique_ptr<Segment> segment_;
+  std::unique_ptr<Segment> full_;  // its predecessor, until the first write
   std::optional<SegmentWorker> worker_;
   std::optional<leveldb::WriteBatch> batch_{std::in_place};
   std::string record_;
@@ -251,8 +252,7 @@ Result<void> FileLog::begin_batch() {
   }
   ASSIGN_OR_RETURN(std::unique_ptr<Segment> next, worker_->take());
   if (next == nullptr) return {};
-  worker_->close(std::move(segment_));
-  segment_ = std::move(next);
+  full_ = std::exchange(segment_, std::move(next));
   files_->begin_file(segment_->number(), segment_->content());
   return {};
 }
@@ -315,6 +315,9 @@ Result<void> FileLog::commit(StateRecord state) {
   batch_->Put(state_key(state.sequence), record_);
   places_.clear();
   ASSIGN_OR_RETURN(const std::uint64_t begin, segment_->write(*batch_));
+  // Not earlier: its write buffer would be the top of the heap, which malloc returns to the kernel, and every
+  // page of the next buffer would cost a page fault.
+  if (full_ != nullptr) worker_->close(std::move(full_));
   for (const auto& [from, to] : records_) places_.push_back(record_part(begin, from, to));
   files_->add(state.last.next() - places_.size(), places_);
   state_ = state;

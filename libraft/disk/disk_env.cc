@@ -72,9 +72,15 @@ class PosixEnv final : public leveldb::EnvWrapper {
   Status RenameFile(const std::string& from, const std::string& to) override {
     const FilePlace source = place_of(from);
     const FilePlace place = place_of(to);
-    if (::renameat(source.directory, source.name.c_str(), place.directory, place.name.c_str()) != 0)
-      return errno_status(from, errno);
-    return is_cache(from) ? Status::OK() : sync_parent_directory(place);
+    const int replaced = GradualRelease::hold(place);
+    Status status;
+    if (::renameat(source.directory, source.name.c_str(), place.directory, place.name.c_str()) != 0) {
+      status = errno_status(from, errno);
+    } else if (!is_cache(from)) {
+      status = sync_parent_directory(place);
+    }
+    gradual_release_.release(replaced);
+    return status;
   }
   Status CreateDir(const std::string& path) override {
     const FilePlace place = place_of(path);

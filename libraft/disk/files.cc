@@ -90,7 +90,10 @@ class PosixWritableFile final : public leveldb::WritableFile {
     if (status.ok()) status = write_zeros();
     if (!status.ok()) return status;
     synced_ = writeback_from_ = written_;
-    return sync_data();
+    status = sync_data();
+    // The next part then reuses these pages, instead of taking as much memory again as the state has.
+    if (is_node_state_) (void)::posix_fadvise(fd_, 0, 0, POSIX_FADV_DONTNEED);
+    return status;
   }
 
   Status Close() override {
@@ -214,6 +217,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
   // after it is complete and synced, so its parts are written when the buffer is full.
   const bool is_log_ = path_.ends_with(".log");
   const bool is_table_ = path_.ends_with(".ldb");
+  const bool is_node_state_ = path_.ends_with("/state.new") || path_.ends_with("/state.received");
   const bool is_cached_ = is_cached_log(path_);
   const bool names_logs_ = names_cached_logs(path_);  // its records stay in the buffer until Sync()
   int fd_;

@@ -2,6 +2,7 @@
 
 #include <leveldb/env.h>
 
+#include <array>
 #include <utility>
 #include <vector>
 
@@ -19,7 +20,44 @@ constexpr std::uint32_t kFormatWithMembers = 2;
 /// Likewise after a member was replaced.
 constexpr std::uint32_t kFormatWithSuccessors = 3;
 
-std::string encode_state(const SnapshotInfo& info, const NodeTable& members, std::string_view state) {
+constexpr std::size_t kChecksumBytes = 8;
+/// The file is written and verified in pieces of this size, which stay in the CPU's cache.
+constexpr std::size_t kPieceBytes = 512U << 10U;
+/// The syncs of the log wait for the disk too, so they must never find more than this ahead of them.
+constexpr std::size_t kUnsyncedBytesMax = 4U << 20U;
+
+/// Computes checksum() of bytes that arrive in pieces.
+class RunningChecksum {
+ public:
+  RunningChecksum() { RAFT_CHECK(state_ != nullptr && XXH3_64bits_reset(state_.get()) == XXH_OK); }
+
+  void add(std::string_view bytes) { XXH3_64bits_update(state_.get(), bytes.data(), bytes.size()); }
+  [[nodiscard]] std::uint64_t value() const { return XXH3_64bits_digest(state_.get()); }
+
+ private:
+  std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> state_{XXH3_createState(), XXH3_freeState};
+};
+
+/// Writes and syncs the pieces that `next` returns, up to the first empty one.
+Result<void> write_pieces(leveldb::Env& env, const std::string& path,
+                          const std::function<std::string_view()>& next) {
+  leveldb::WritableFile* opened = nullptr;
+  RETURN_IF_ERROR(to_result(env.NewWritableFile(path, &opened), path));
+  const std::unique_ptr<leveldb::WritableFile> file(opened);
+  std::size_t unsynced = 0;
+  for (std::string_view piece = next(); !piece.empty(); piece = next()) {
+    RETURN_IF_ERROR(to_result(file->Append({piece.data(), piece.size()}), path));
+    unsynced += piece.size();
+    if (unsynced < kUnsyncedBytesMax) continue;
+    RETURN_IF_ERROR(to_result(file->Sync(), path));
+    unsynced = 0;
+  }
+  RETURN_IF_ERROR(to_result(file->Sync(), path));
+  return to_result(file->Close(), path);
+}
+
+/// Returns the part of the file before the bytes of the state.
+std::string encode_head(const SnapshotInfo& info, const NodeTable& members, std::size_t state_bytes) {
   std::string file;
   ByteWriter writer(file);
   const bool has_members = !members.list().empty();
@@ -29,8 +67,7 @@ std::string encode_state(const SnapshotInfo& info, const NodeTable& members, std
   writer.u64(info.configuration.index.value());
   writer.bytes(encode_membership(info.configuration.members));
   if (has_members) writer.bytes(encode_member_table(members));
-  writer.bytes(state);
-  writer.u64(checksum(file));
+  writer.varint(state_bytes);
   return file;
 }
 
@@ -41,7 +78,6 @@ struct DecodedState {
 };
 
 Result<DecodedState> decode_state(std::string_view file, const std::string& path, bool has_tls = false) {
-  constexpr std::size_t kChecksumBytes = 8;
   if (file.size() < kChecksumBytes) return fail(ErrorCode::kCorruption, path, "the state is cut short");
   const std::string_view body = file.substr(0, file.size() - kChecksumBytes);
   if (ByteReader(file.substr(body.size())).u64() != checksum(body)) {
@@ -65,22 +101,37 @@ Result<DecodedState> decode_state(std::string_view file, const std::string& path
   return decoded;
 }
 
+/// Produces the file from the result of MemoryState::save, without copying that again.
 class MemorySnapshotSource final : public SnapshotSource {
  public:
-  MemorySnapshotSource(SnapshotInfo info, std::string text)
-      : info_(std::move(info)), text_(std::move(text)) {}
+  MemorySnapshotSource(SnapshotInfo info, std::string head, std::string state)
+      : info_(std::move(info)), parts_{std::move(head), std::move(state), ""}, rest_(parts_.front()) {}
 
   [[nodiscard]] const SnapshotInfo& info() const override { return info_; }
   [[nodiscard]] Result<std::string> read(std::size_t bytes_max) override {
-    std::string chunk = text_.substr(read_, bytes_max);
-    read_ += chunk.size();
+    std::string chunk;
+    for (auto piece = next(bytes_max); !piece.empty(); piece = next(bytes_max - chunk.size())) chunk += piece;
     return chunk;
+  }
+
+  /// Returns the next bytes, at most `bytes_max`. Empty at the end.
+  std::string_view next(std::size_t bytes_max) {
+    while (rest_.empty() && part_ + 1 < parts_.size()) {
+      if (++part_ + 1 == parts_.size()) ByteWriter(parts_.back()).u64(checksum_.value());
+      rest_ = parts_.at(part_);
+    }
+    const std::string_view piece = rest_.substr(0, bytes_max);
+    rest_.remove_prefix(piece.size());
+    checksum_.add(piece);
+    return piece;
   }
 
  private:
   const SnapshotInfo info_;
-  const std::string text_;
-  std::size_t read_ = 0;
+  std::array<std::string, 3> parts_;  // the head, the state, and the checksum once these have been read
+  std::size_t part_ = 0;
+  std::string_view rest_;  // of this part
+  RunningChecksum checksum_;
 };
 
 class MemorySnapshotSink final : public SnapshotSink {
@@ -98,7 +149,11 @@ class MemorySnapshotSink final : public SnapshotSink {
   [[nodiscard]] Result<SnapshotInfo> finish() override {
     ASSIGN_OR_RETURN(DecodedState decoded, decode_state(text_, path_));
     written_ = true;
-    RETURN_IF_ERROR(write_synced_file(env_, path_, text_));
+    RETURN_IF_ERROR(write_pieces(env_, path_, [rest = std::string_view(text_)]() mutable {
+      const std::string_view piece = rest.substr(0, kPieceBytes);
+      rest.remove_prefix(piece.size());
+      return piece;
+    }));
     return std::move(decoded.info);
   }
   /// The destructor leaves the file, as the log may have accepted it. If not, the next start removes it.
@@ -235,25 +290,41 @@ Result<void> MemoryStateMachine::apply(std::span<const Entry> entries) {
   return {};
 }
 
+/// Commands wait only for open_snapshot(). install() waits until the file is replaced, so that an older state
+/// never takes the place of a received one.
 Result<void> MemoryStateMachine::sync() {
   const std::lock_guard replacing(file_mutex_);
   ASSIGN_OR_RETURN(const auto source, open_snapshot());
-  ASSIGN_OR_RETURN(const std::string file, source->read(std::string::npos));
-  RETURN_IF_ERROR(replace_file(*options_.env, path_, path_ + ".new", file));
+  auto& file = dynamic_cast<MemorySnapshotSource&>(*source);
+  const std::string temporary = path_ + ".new";
+  RETURN_IF_ERROR(write_pieces(*options_.env, temporary, [&file] { return file.next(kPieceBytes); }));
+  RETURN_IF_ERROR(to_result(options_.env->RenameFile(temporary, path_), path_));
   has_file_ = true;
   return {};
 }
 
+/// If sync() replaces the file meanwhile, the old one is read to its end.
 Result<void> MemoryStateMachine::verify_file(leveldb::Env& env) const {
   if (!has_file_ && !env.FileExists(path_)) return {};
-  ASSIGN_OR_RETURN(const std::string file, read_file(env, path_));
-  RETURN_IF_ERROR(decode_state(file, path_, options_.has_tls));
-  return {};
+  ASSIGN_OR_RETURN(const auto file, open_for_reading(env, path_));
+  RunningChecksum found;
+  for (std::uint64_t offset = 0;; offset += kPieceBytes) {
+    ASSIGN_OR_RETURN(const std::string piece, read_at(*file, offset, kPieceBytes + kChecksumBytes, path_));
+    if (piece.size() < kChecksumBytes) return fail(ErrorCode::kCorruption, path_, "the state is cut short");
+    const std::string_view bytes = piece;
+    const std::size_t body = bytes.size() - kChecksumBytes;
+    found.add(bytes.substr(0, body));
+    if (body == kPieceBytes) continue;
+    if (ByteReader(bytes.substr(body)).u64() == found.value()) return {};
+    return fail(ErrorCode::kCorruption, path_, "the checksum of the state does not match");
+  }
 }
 
 Result<std::unique_ptr<SnapshotSource>> MemoryStateMachine::open_snapshot() {
   std::lock_guard lock(mutex_);
-  return std::make_unique<MemorySnapshotSource>(position_, encode_state(position_, members(), state_.save()));
+  std::string state = state_.save();
+  std::string head = encode_head(position_, members(), state.size());
+  return std::make_unique<MemorySnapshotSource>(position_, std::move(head), std::move(state));
 }
 
 Result<std::unique_ptr<SnapshotSink>> MemoryStateMachine::receive_snapshot(

@@ -69,6 +69,7 @@ class MemoryStateMachine final : public StateMachine {
     return table.list().empty() ? std::nullopt : std::optional(table.target());
   }
   [[nodiscard]] Result<void> sync() override;
+  [[nodiscard]] bool syncs_while_applying() const override { return true; }
   [[nodiscard]] Result<std::unique_ptr<SnapshotSource>> open_snapshot() override;
   [[nodiscard]] Result<std::unique_ptr<SnapshotSink>> receive_snapshot(
       const IncomingSnapshot& snapshot) override;

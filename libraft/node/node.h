@@ -32,7 +32,7 @@ class MemoryState {
   /// Applies a committed command. Node::propose returns the result on the member that proposed the command.
   virtual std::string apply(std::string_view command) = 0;
   /// Returns the whole state, to be written to the disk and sent to members that have fallen behind. At most
-  /// kStateBytesMax bytes.
+  /// kStateBytesMax bytes. Commands and reads wait during this call, but not while the result is written.
   [[nodiscard]] virtual std::string save() const = 0;
   /// Replaces the state with one that `save` has returned.
   [[nodiscard]] virtual Result<void> load(std::string_view saved) = 0;

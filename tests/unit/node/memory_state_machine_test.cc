@@ -3,8 +3,11 @@
 #include <gtest/gtest.h>
 #include <leveldb/env.h>
 
+#include <future>
+
 #include "libraft/disk/disk_env.h"
 #include "tests/support/temporary_directory.h"
+#include "tests/support/wait_limit.h"
 
 namespace raft {
 namespace {
@@ -30,6 +33,17 @@ Entry command(std::uint64_t index, std::string_view word) {
           .type = EntryType::kCommand,
           .payload = std::make_shared<const std::string>(encode_command({.run = 7, .number = index}, word))};
 }
+
+/// Calls a function before it creates a file.
+class ObservedEnv final : public leveldb::EnvWrapper {
+ public:
+  using leveldb::EnvWrapper::EnvWrapper;
+  leveldb::Status NewWritableFile(const std::string& path, leveldb::WritableFile** file) override {
+    if (before_creation) std::exchange(before_creation, nullptr)();
+    return target()->NewWritableFile(path, file);
+  }
+  std::function<void()> before_creation;
+};
 
 class MemoryStateMachineTest : public ::testing::Test {
  protected:
@@ -74,7 +88,8 @@ class MemoryStateMachineTest : public ::testing::Test {
 
   const testing::TemporaryDirectory directory_;
   const testing::TemporaryDirectory other_;
-  const std::unique_ptr<leveldb::Env> env_ = make_disk_env({});
+  const std::unique_ptr<leveldb::Env> disk_ = make_disk_env({});
+  const std::unique_ptr<ObservedEnv> env_ = std::make_unique<ObservedEnv>(disk_.get());
   std::map<std::uint64_t, std::string> results_;
 };
 
@@ -98,6 +113,69 @@ TEST_F(MemoryStateMachineTest, ARestartBeginsWithTheSyncedState) {
   EXPECT_EQ(again.text, "ab");
   EXPECT_EQ(machine->applied().index, Index(3));
   EXPECT_EQ(machine->configuration().members.voters, std::vector{NodeId(1)});
+}
+
+TEST_F(MemoryStateMachineTest, CommandsAreAppliedWhileTheFileIsWrittenAndAreNotInIt) {
+  TextState text_state;
+  const auto machine = open(text_state).value();
+  ASSERT_TRUE(machine->syncs_while_applying());
+  ASSERT_TRUE(machine->apply(std::vector{command(2, "a")}));
+  std::future<Result<void>> applied;
+  env_->before_creation = [&] {
+    applied = std::async(std::launch::async, [&] { return machine->apply(std::vector{command(3, "b")}); });
+    EXPECT_EQ(applied.wait_for(testing::kWaitLimit), std::future_status::ready);
+  };
+  ASSERT_TRUE(machine->sync());
+  ASSERT_TRUE(applied.get());
+  TextState again;
+  EXPECT_EQ(open(again).value()->applied().index, Index(2));
+  EXPECT_EQ(again.text, "a");
+}
+
+TEST_F(MemoryStateMachineTest, AnOlderStateThatIsBeingWrittenDoesNotReplaceAReceivedOne) {
+  TextState there;
+  TextState here;
+  const auto to = open(here).value();
+  auto sink = transfer(*advanced(there), *to);
+  std::future<Result<void>> installed;
+  env_->before_creation = [&] {
+    installed = std::async(std::launch::async, [&] { return to->install(std::move(sink)); });
+    installed.wait_for(std::chrono::milliseconds(20));  // gives it a chance to overtake
+  };
+  ASSERT_TRUE(to->sync());
+  ASSERT_TRUE(installed.get());
+  TextState again;
+  ASSERT_TRUE(open(again, 4));
+  EXPECT_EQ(again.text, "abc");
+}
+
+TEST_F(MemoryStateMachineTest, TheCheckFindsDamageWhereverThePiecesOfTheFileEnd) {
+  constexpr std::size_t kPiece = 512U << 10U;
+  const std::string path = directory_.path() + "/state";
+  TextState text_state;
+  const auto machine = open(text_state).value();
+  const auto saved_with = [&](std::size_t state_bytes) {
+    text_state.text.assign(state_bytes, 'x');
+    std::string file;
+    EXPECT_TRUE(machine->sync() && leveldb::ReadFileToString(env_.get(), path, &file).ok());
+    return file;
+  };
+  const auto is_damage = [&](const std::string& file) {
+    EXPECT_TRUE(leveldb::WriteStringToFile(env_.get(), file, path).ok());
+    const auto verified = machine->verify_file(*env_);
+    return !verified && verified.error().code == ErrorCode::kCorruption;
+  };
+  const std::size_t other_bytes = saved_with(kPiece).size() - kPiece;
+  for (const std::size_t size : {kPiece, kPiece + 7, kPiece + 8, kPiece + 9, 9 * kPiece}) {
+    std::string file = saved_with(size - other_bytes);
+    EXPECT_TRUE(machine->verify_file(*env_)) << size;
+    TextState loaded;
+    EXPECT_TRUE(open(loaded) && loaded.text == text_state.text) << size;
+    EXPECT_TRUE(is_damage(file.substr(0, file.size() - 1))) << size;
+    file[size - 9] ^= 1;
+    EXPECT_TRUE(is_damage(file)) << size;
+  }
+  EXPECT_TRUE(is_damage(""));
 }
 
 TEST_F(MemoryStateMachineTest, AReceivedSnapshotReplacesTheState) {

@@ -27,7 +27,6 @@
 #include "libraft/cluster/membership_manager.h"
 #include "libraft/membership/reconfiguration.h"
 #include "libraft/node/driver.h"
-#include "libraft/replica/early_state_machine.h"
 
 namespace kv {
 namespace {
@@ -69,7 +68,7 @@ AuthenticatorOptions auth_options(const ReplicaServerOptions& options) {
 class Member final : public ReplicaServer,
                      public raft::RunningReplica,
                      private MemberContext,
-                     private raft::EarlyStateMachine {
+                     private raft::StateMachine {
  public:
   Member(const ReplicaServerOptions& options, ReplicaServerParts parts, raft::LogSink log,
          ReplicaServerEvents events)

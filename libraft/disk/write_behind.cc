@@ -66,7 +66,9 @@ bool WriteBehind::awaits_log() const {
 bool WriteBehind::await_work() {
   std::unique_lock lock(mutex_);
   has_work_.wait(lock, [this] { return is_closed_ || is_due(); });
-  return is_due();
+  if (is_due()) return true;
+  is_closed_ = false;  // the state machine may get another driver
+  return false;
 }
 
 void WriteBehind::close() {

@@ -3,10 +3,9 @@
 // lacks, and why that is safe.
 //
 // If the effects of such an entry reached the files, a crash could leave a state that is newer than the log.
-// So the state machine asks this class before each write. Usually the answer is "write now". The write waits
-// here instead if the log lacks its entry, if earlier writes still wait, or if the disk is slow. Another
-// thread performs the write once the log has the entry. Until then, the state machine must serve that data
-// from memory.
+// So the state machine passes each write to add() (see StateMachine::write_behind), and another thread
+// performs it once the log has the entry. Until then, the state machine must serve that data from memory. To
+// save that step, it may make a write itself if must_wait() is false, and then call note_stored().
 //
 // Two invariants hold: no write begins before the log has its entry durably, and the writes are made one at a
 // time, in their order. For example, the entries 7 to 9 are applied while the log ends at 6. When it reaches
@@ -46,7 +45,8 @@ class RAFT_EXPORT WriteBehind {
   [[nodiscard]] bool must_wait(Index index) const { return is_deferring() || index > logged_.load(); }
   /// Whether the apply thread should leave the disk alone, because it is slow or writes are waiting.
   [[nodiscard]] bool is_deferring() const { return is_disk_slow_.load() || !is_empty(); }
-  /// `write` keeps `bytes` of memory until it is made.
+  /// `write` stores the effects of the entries up to `index`, which must not decrease from call to call. It
+  /// keeps `bytes` of memory until it is made, and need not sync. Its error stops the member.
   void add(Index index, std::uint64_t bytes, Write write);
   /// The apply thread itself has stored the entries up to `index`. If writes are waiting, stored() reports
   /// this only after they are made.
@@ -54,7 +54,7 @@ class RAFT_EXPORT WriteBehind {
   /// Runs `chore` after the writes that wait now. Its steps take turns with later writes.
   void add_chore(Chore chore);
 
-  // For the driver.
+  // Only for the driver.
 
   /// The log has the entries up to `logged` durably, and they are committed.
   void set_log(Index logged, bool is_disk_slow);

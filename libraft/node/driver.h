@@ -5,7 +5,7 @@
 //   log        makes writes durable, and reads entries that are no longer in memory
 //   apply      runs the state machine (applier.h)
 //   snapshots  reads and stores snapshots (snapshot_worker.h); see also StateMachine::syncs_while_applying()
-// A member of libkv has a fifth one, write-behind (early_state_machine.h).
+// StateMachine::write_behind() adds a fifth one, write-behind.
 // They exchange batches through queues. No lock is held during I/O.
 #pragma once
 

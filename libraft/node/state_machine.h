@@ -13,6 +13,8 @@
 
 namespace raft {
 
+class WriteBehind;
+
 /// What remains after StateMachine::background_work().
 enum class BackgroundWork : std::uint8_t {
   kNone,
@@ -55,6 +57,18 @@ class StateMachine {
   /// If this returns true, sync() is called on another thread while entries are applied, so that no request
   /// waits for it, and try_sync() is never called. Thread: any.
   [[nodiscard]] virtual bool syncs_while_applying() const { return false; }
+
+  /// Return a queue (libraft/disk/write_behind.h) so that a slow disk of this member does not delay its
+  /// clients: committed entries are then applied before its own log has them. apply() and install() must
+  /// change only memory, and pass their writes to WriteBehind::add(), once for each call. The driver makes
+  /// these in order, on another thread, when the log has their entries. sync() is then called as with
+  /// syncs_while_applying(); it and snapshots must include the writes that were made. Called once, at the
+  /// start.
+  [[nodiscard]] virtual WriteBehind* write_behind() { return nullptr; }
+
+  /// With write_behind(), whether an entry may be applied before the log has it. Return false if it has a
+  /// lasting effect besides those writes, or changes membership_target(). Thread: any.
+  [[nodiscard]] virtual bool may_apply_early(const Entry& /*entry*/) const { return true; }
 
   /// Opens a snapshot of the current state. Thread: any.
   [[nodiscard]] virtual Result<std::unique_ptr<SnapshotSource>> open_snapshot() = 0;

@@ -122,7 +122,7 @@ Result<std::unique_ptr<Driver>> Driver::start(const ReplicaOptions& options, Dri
   auto driver = std::make_unique<Driver>(
       std::make_unique<Impl>(options, parts, std::move(events), std::move(log), std::move(replica)));
   Impl& impl = *driver->impl_;
-  if (auto* const early = dynamic_cast<EarlyStateMachine*>(parts.machine)) impl.apply_early_with(*early);
+  if (impl.write_behind != nullptr) impl.allow_early_apply();
   if (!impl.parts.has_threads) {
     impl.begin_steps();
     return driver;
@@ -317,11 +317,11 @@ StandIn Driver::Impl::stand_in() {
               }};
 }
 
-void Driver::Impl::apply_early_with(EarlyStateMachine& machine) {
-  write_behind = machine.write_behind();
-  if (write_behind == nullptr) return;
+void Driver::Impl::allow_early_apply() {
   write_behind->set_log(replica.logged(), false);
-  replica.allow_early_apply([&machine](const Entry& entry) { return machine.may_apply_early(entry); });
+  replica.allow_early_apply([this](const Entry& entry) {
+    return entry.type != EntryType::kConfiguration && parts.machine->may_apply_early(entry);
+  });
 }
 
 Index Driver::Impl::stored() const {
@@ -445,7 +445,7 @@ bool Driver::Impl::dispatch(ReplicaWork& work) {
   for (const LogReadRequest& read : work.log_reads) queued = log_jobs.push(read) && queued;
   if (work.persist) queued = log_jobs.push(std::move(*work.persist)) && queued;
   if (work.sync) {
-    const bool is_beside = parts.machine->syncs_while_applying();
+    const bool is_beside = write_behind != nullptr || parts.machine->syncs_while_applying();
     queued = (is_beside ? snapshot_jobs.push(SyncState{}) : apply_items.push(SyncState{})) && queued;
   }
   for (ReadyReads& reads : work.reads) {

@@ -8,9 +8,9 @@
 #include <variant>
 
 #include "libraft/base/queue.h"
+#include "libraft/disk/write_behind.h"
 #include "libraft/node/driver.h"
 #include "libraft/replica/applier.h"
-#include "libraft/replica/early_state_machine.h"
 #include "libraft/replica/inbox.h"
 
 namespace raft {
@@ -40,7 +40,7 @@ struct Driver::Impl {
 
   [[nodiscard]] bool meets_no_queue(const ReplicaInput& input) const;
   [[nodiscard]] StandIn stand_in();
-  void apply_early_with(EarlyStateMachine& machine);
+  void allow_early_apply();
   void begin_steps();
   void write();
   void store_commit(Index committed_in_log);
@@ -77,8 +77,8 @@ struct Driver::Impl {
   Index stored_commit = parts.log->initial_state().commit;
   Index last_written;
 
-  WriteBehind* write_behind = nullptr;  // of an EarlyStateMachine
-  std::atomic<bool> failed = false;     // after a fatal error, the threads discard their input
+  WriteBehind* const write_behind = parts.machine->write_behind();  // may be null
+  std::atomic<bool> failed = false;  // after a fatal error, the threads discard their input
   SleepingWaiter sleeping_waiter;
   const std::shared_ptr<Inbox> inbox = std::make_shared<Inbox>(
       options.inbox_items_max, parts.waiter != nullptr ? *parts.waiter : sleeping_waiter, stand_in());

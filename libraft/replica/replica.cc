@@ -287,7 +287,7 @@ ReplicaWork Replica::step(ReplicaInput input) {
     applied_ = *input.applied;
     stored_ = std::min(applied_, input.stored.value_or(applied_));
     is_state_full_ = input.is_state_full;
-    receiver_.applied(applied_);
+    receiver_.applied(stored_);  // until then, a waiting write may need the files of the last snapshot
     while (!applying_.empty() && applying_.front().first <= *input.applied) {
       applying_bytes_ -= applying_.front().second;
       applying_.pop_front();

@@ -15,6 +15,7 @@
 #include "libraft/base/bytes.h"
 #include "libraft/base/delayed_wakeups.h"
 #include "libraft/base/waiter.h"
+#include "libraft/disk/write_behind.h"
 #include "tests/support/local_network.h"
 #include "tests/support/memory_log.h"
 #include "tests/support/wait_limit.h"
@@ -39,8 +40,22 @@ class Recorder final : public StateMachine {
         configuration_ = {entry.index, decode_membership(entry.bytes()).value()};
       }
     }
+    write_later();
     moved_.notify_all();
     return {};
+  }
+  [[nodiscard]] WriteBehind* write_behind() override { return writes ? &*writes : nullptr; }
+  [[nodiscard]] bool may_apply_early(const Entry& entry) const override { return entry.bytes() != "late"; }
+  std::optional<WriteBehind> writes;  ///< must be set before the start
+  /// Requires the lock.
+  void write_later() {
+    if (!writes) return;
+    writes->add(applied_.index, 0, [this, commands = commands_] {
+      const std::lock_guard lock(mutex_);
+      written_ = commands;
+      moved_.notify_all();
+      return Result<void>();
+    });
   }
   [[nodiscard]] Result<BackgroundWork> background_work() override {
     std::lock_guard lock(mutex_);
@@ -88,6 +103,7 @@ class Recorder final : public StateMachine {
   Configuration configuration_;
   std::optional<MembershipTarget> target_;
   std::vector<std::string> commands_;
+  std::vector<std::string> written_;  // the commands that have passed `writes`
   std::set<std::uint64_t> reads_;
   bool failed_ = false;
   int installs_ = 0;
@@ -164,6 +180,7 @@ Result<void> Recorder::install(std::unique_ptr<SnapshotSink> received) {
   configuration_ = state.info.configuration;
   commands_ = state.commands;
   ++installs_;
+  write_later();
   moved_.notify_all();
   return {};
 }
@@ -313,6 +330,48 @@ TEST_F(DriverTest, EntriesAreAppliedDuringASyncAndStayInTheLogUntilTheNextOne) {
   EXPECT_TRUE(node.machine.wait([](const Recorder& machine) { return machine.failed_; }));
   node.stop();
   EXPECT_GE(node.log.size(), 100U);
+}
+
+TEST_F(DriverTest, WithAQueueForItsWritesAStateMachineAppliesAheadOfItsLogAndWritesBehindIt) {
+  using Commands = std::vector<std::string>;
+  for (std::uint64_t id = 1; id <= 3; ++id) nodes_.push_back(std::make_unique<Node>(network_, id, 3));
+  Node& slow = *nodes_[2];
+  slow.machine.writes.emplace(Index());
+  nodes_[0]->start();
+  nodes_[1]->start();
+  ASSERT_TRUE(leader().driver->propose(bytes("a")));
+  ASSERT_TRUE(applied_everywhere("a"));
+  slow.start();
+  ASSERT_TRUE(slow.machine.wait([](const Recorder& machine) { return machine.written_ == Commands{"a"}; }));
+  {
+    const auto hanging = slow.log.hang();
+    ASSERT_TRUE(leader().driver->propose(bytes("b")));
+    ASSERT_TRUE(applied_everywhere("b"));
+    ASSERT_TRUE(leader().driver->propose(bytes("late")));
+    ASSERT_TRUE(
+        nodes_[0]->machine.wait([](const Recorder& machine) { return machine.commands_.size() == 3; }));
+    ASSERT_TRUE(slow.wait_until([&] { return slow.driver->backlog() > 0; }));
+    const std::lock_guard lock(slow.machine.mutex_);
+    EXPECT_EQ(slow.machine.commands_, (Commands{"a", "b"}));
+    EXPECT_EQ(slow.machine.written_, Commands{"a"});
+  }
+  EXPECT_TRUE(slow.machine.wait([](const Recorder& machine) { return machine.written_.size() == 3; }));
+}
+
+TEST_F(DriverTest, AQueueOfWritesServesASecondDriverWhichInstallsASnapshot) {
+  for (std::uint64_t id = 1; id <= 3; ++id) nodes_.push_back(std::make_unique<Node>(network_, id, 3));
+  Node& late = *nodes_[2];
+  late.machine.writes.emplace(Index());
+  late.start();
+  late.stop();
+  nodes_[0]->start();
+  nodes_[1]->start();
+  for (int i = 0; i < 100; ++i) ASSERT_TRUE(leader().driver->propose(bytes(std::to_string(i))));
+  ASSERT_TRUE(applied_everywhere("99"));
+  ASSERT_TRUE(late.wait_until([&] { return nodes_[0]->log.size() < 100 && nodes_[1]->log.size() < 100; }));
+  late.start();
+  EXPECT_TRUE(late.machine.wait(
+      [](const Recorder& machine) { return machine.installs_ > 0 && machine.written_.size() == 100; }));
 }
 
 TEST_F(DriverTest, TheCommitIndexOfTheLastWriteIsStoredWithoutFurtherWrites) {

@@ -51,6 +51,9 @@ struct DriverEvents {
   std::function<std::chrono::nanoseconds()> sleep_max = nullptr;
   /// A transfer of a snapshot to `peer` has ended. It has succeeded if the peer has said so. Thread: raft.
   std::function<void(NodeId peer, bool has_succeeded)> snapshot_sent = nullptr;
+  /// While this returns true, `reads_ready` is called only on the apply thread, where it may use the state
+  /// machine. Thread: raft.
+  std::function<bool()> reads_on_apply_thread = nullptr;
 };
 
 /// The parts that a driver uses but does not own. They must outlive it.
@@ -80,8 +83,9 @@ struct DriverParts {
   /// snapshot.
   std::vector<NodeId> state_sources = {};
   /// While the raft thread sleeps, the thread that brings input steps the replica itself, unless the input
-  /// would meet a queue. That is the log thread, or an I/O thread of libkv. Where a callback says "Thread:
-  /// raft", it then means one thread at a time, which may run beside the handlers of the transport.
+  /// would meet a queue. That is the log thread, an I/O thread of libkv, or one that waits for a Node. Where
+  /// a callback says "Thread: raft", it then means one thread at a time, which may run beside the handlers of
+  /// the transport.
   bool shares_steps = false;
   /// Set this if the log may be an old copy. Until the member has caught up with a leader, it then takes part
   /// only in elections in which it has heard from all voters. Called once when that ends. Thread: raft.

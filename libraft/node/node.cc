@@ -125,6 +125,7 @@ void Node::propose(std::string_view command, Done done) {
 }
 
 Result<std::string> Node::propose(std::string_view command) {
+  ASSIGN_OR_RETURN(const auto run, impl_->borrow());  // this thread may step its replica
   return wait_for_result([&](Done done) { propose(command, std::move(done)); });
 }
 
@@ -133,6 +134,12 @@ Result<void> Node::read(const std::function<void()>& reader) {
   RETURN_IF_ERROR(wait_for_result([&](Done done) { run->request_read(std::move(done)); }));
   run->machine().read(reader);
   return {};
+}
+
+void Node::read(std::function<std::string()> reader, Done done) {
+  const auto run = impl_->borrow();
+  if (!run) return done(fail(run.error()));
+  (*run)->read_state(std::move(reader), std::move(done));
 }
 
 Result<void> Node::add_member(const PeerAddress& member) {

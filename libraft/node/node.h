@@ -70,10 +70,10 @@ struct NodeOptions {
 };
 
 /// Thread: all methods may be called from any thread, except from the callbacks, which run on threads of the
-/// node.
+/// node, or on one that is calling it.
 class RAFT_EXPORT Node {
  public:
-  /// Called once, with the result of MemoryState::apply or an error. Must not block.
+  /// Called once, with the result of MemoryState::apply or of a reader, or with an error. Must not block.
   using Done = std::function<void(Result<std::string> result)>;
 
   /// Loads the state and joins the cluster, without waiting for a leader. `state` must outlive the node. Pass
@@ -105,6 +105,9 @@ class RAFT_EXPORT Node {
   /// Performs a linearizable read: waits until this member's state includes all writes that were completed on
   /// any member before this call, and then calls `reader`. The state does not change during the call.
   [[nodiscard]] Result<void> read(const std::function<void()>& reader);
+  /// Like the method above, but does not wait, so one thread can have many reads under way. `reader` runs on
+  /// the thread that applies commands, and `done` gets its result. After an error, only `done` is called.
+  void read(std::function<std::string()> reader, Done done);
 
   /// Adds a member, which must then be started with NodeOptions::joins. It votes once it has caught up, so
   /// the cluster remains available meanwhile. kAlreadyExists if its ID was removed, or is in use with other

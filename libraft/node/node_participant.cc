@@ -415,6 +415,7 @@ Result<RunningReplica*> NodeParticipant::start_replica() {
                           .waiter = &transport(),
                           .has_threads = environment_.has_threads,
                           .state_sources = repairs().state_sources(),
+                          .shares_steps = true,
                           .copy_caught_up = on_copy_caught_up()};
   update_proposals([this](Clock::time_point) { proposals_.enter({}, false); });
   on_state_loaded(machine_->applied().term);
@@ -426,6 +427,7 @@ Result<RunningReplica*> NodeParticipant::start_replica() {
 DriverEvents NodeParticipant::events() {
   return {.reads_ready =
               [this](std::span<const std::uint64_t> tickets) {
+                const Completion::Batch batch;
                 for (const std::uint64_t ticket : tickets) requests_.complete(ticket, std::string());
               },
           .status_changed =
@@ -450,7 +452,8 @@ DriverEvents NodeParticipant::events() {
                 requests_.close(error);
               },
           // A request times out at most 2 % late.
-          .sleep_max = [this] { return options_.request_timeout / 50; }};
+          .sleep_max = [this] { return options_.request_timeout / 50; },
+          .reads_on_apply_thread = [this] { return waiting_readers_ > 0; }};
 }
 
 void NodeParticipant::on_members_changed() {
@@ -595,6 +598,18 @@ void NodeParticipant::propose_change(MemberCommand command, Node::Done done) {
 
 void NodeParticipant::request_read(Node::Done done) {
   request([this](std::uint64_t ticket) { return driver_->read(ticket); }, std::move(done));
+}
+
+/// A reader is counted before its ticket reaches the driver, which therefore returns that on the apply
+/// thread. The raft thread must not wait for the state: MemoryState::save may hold it for longer than a
+/// heartbeat.
+void NodeParticipant::read_state(std::function<std::string()> reader, Node::Done done) {
+  ++waiting_readers_;
+  request_read([this, reader = std::move(reader), done = std::move(done)](Result<std::string> result) {
+    --waiting_readers_;
+    if (result) machine_->read([&] { *result = reader(); });
+    done(std::move(result));
+  });
 }
 
 void NodeParticipant::read(std::function<void(bool)> done) {

@@ -56,6 +56,7 @@ class NodeParticipant : public Participant, public RunningReplica {
   void propose_command(std::string_view command, Node::Done done);
   void propose_change(MemberCommand command, Node::Done done);
   void request_read(Node::Done done);
+  void read_state(std::function<std::string()> reader, Node::Done done);
 
   /// The members, as far as they are known. Before there is a state, those that the start has found.
   [[nodiscard]] std::vector<MemberInfo> known_members() const;
@@ -162,7 +163,8 @@ class NodeParticipant : public Participant, public RunningReplica {
   std::optional<std::uint64_t> check_nonce_;  // see RepairRequest
   std::optional<AwaitedRepair> awaited_repair_;
   CheckRequests check_requests_;
-  bool has_logged_fallback_ = false;  // from O_DIRECT
+  bool has_logged_fallback_ = false;              // from O_DIRECT
+  std::atomic<std::size_t> waiting_readers_ = 0;  // of read_state()
   std::atomic<bool> has_sound_log_ = true;
   std::atomic<bool> is_open_ = false;
   std::atomic<bool> is_holding_ = true;

@@ -3,26 +3,35 @@
 
 #include <chrono>
 #include <cstdint>
-#include <future>
 #include <map>
-#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "libraft/base/delayed_wakeups.h"
+#include "libraft/node/completion.h"
 #include "libraft/node/node.h"
 
 namespace raft {
 
-/// Waits for the result of a request that `begin` starts. The promise is shared, because the thread that
-/// completes it may still use it after the waiting thread has continued.
+/// Waits for the result of a request that `begin` starts. If the replica is idle, this thread steps it first,
+/// which saves waking the raft thread.
 template <class Begin>
 Result<std::string> wait_for_result(Begin begin) {
-  const auto result = std::make_shared<std::promise<Result<std::string>>>();
-  begin([result](Result<std::string> given) { result->set_value(std::move(given)); });
-  return result->get_future().get();
+  Result<std::string> result;
+  Completion completion;
+  {
+    const DelayedWakeups wakeups;
+    begin([&](Result<std::string> given) {
+      result = std::move(given);
+      completion.signal();
+    });
+    DelayedWakeups::lend_thread();
+  }
+  completion.wait();
+  return result;
 }
 
 /// Commands and reads that are not completed yet, by their numbers, which increase.
@@ -37,7 +46,7 @@ class PendingRequests {
   std::optional<std::uint64_t> add(Node::Done done) {
     std::unique_lock lock(mutex_);
     if (!closed_) {
-      requests_.emplace(++last_, Request{Clock::now() + timeout_, std::move(done)});
+      requests_.emplace_hint(requests_.end(), ++last_, Request{Clock::now() + timeout_, std::move(done)});
       return last_;
     }
     const Error why = *closed_;

@@ -449,7 +449,8 @@ bool Driver::Impl::dispatch(ReplicaWork& work) {
     queued = (is_beside ? snapshot_jobs.push(SyncState{}) : apply_items.push(SyncState{})) && queued;
   }
   for (ReadyReads& reads : work.reads) {
-    if (reads.index <= applier.applied()) {
+    if (reads.index <= applier.applied() &&
+        !(events.reads_on_apply_thread && events.reads_on_apply_thread())) {
       events.reads_ready(reads.tickets);
     } else {
       queued = apply_items.push(std::move(reads)) && queued;

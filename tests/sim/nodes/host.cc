@@ -194,7 +194,7 @@ void Host::write() {
 }
 
 void Host::read() {
-  if (process_) process_->request_read(process_->checked(std::nullopt));
+  if (process_) process_->read_state([] { return std::string(); }, process_->checked(std::nullopt));
 }
 
 bool Host::votes() const {

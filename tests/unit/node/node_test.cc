@@ -3,9 +3,12 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <atomic>
+#include <future>
 #include <map>
 #include <thread>
 
+#include "libraft/node/completion.h"
 #include "tests/support/temporary_directory.h"
 #include "tests/support/wait_limit.h"
 
@@ -16,6 +19,7 @@ class Text final : public MemoryState {
  public:
   std::string apply(std::string_view command) override {
     text += command;
+    applied_by = std::this_thread::get_id();
     return text;
   }
   [[nodiscard]] std::string save() const override { return text; }
@@ -24,6 +28,7 @@ class Text final : public MemoryState {
     return {};
   }
   std::string text;
+  std::thread::id applied_by;
 };
 
 /// Member 1 of a cluster whose other members, if any, cannot be reached.
@@ -53,6 +58,84 @@ TEST(NodeTest, CommandsCanBeReadAfterARestart) {
   std::string seen;
   ASSERT_TRUE(node->read([&] { seen = text.text; }));
   EXPECT_EQ(seen, "ab");
+}
+
+TEST(NodeTest, ReadsWithCallbacksSeeEarlierCommandsAndRunOnTheThreadThatApplies) {
+  const testing::TemporaryDirectory directory;
+  Text text;
+  const auto node = raft::Node::start(options(directory.path(), 1), text).value();
+  ASSERT_TRUE(node->propose("a"));
+  std::vector<std::promise<Result<std::string>>> results(100);
+  for (auto& result : results) {
+    node->read(
+        [&] {
+          EXPECT_EQ(std::this_thread::get_id(), text.applied_by);
+          return text.text;
+        },
+        [&result](Result<std::string> seen) { result.set_value(std::move(seen)); });
+  }
+  for (auto& result : results) EXPECT_EQ(result.get_future().get().value_or("failed"), "a");
+  node->stop();
+}
+
+TEST(NodeTest, EveryWaiterOfABatchIsWoken) {
+  for (const std::size_t count : {0U, 1U, 2U, 3U, 8U}) {
+    std::vector<Completion> completions(count);
+    std::atomic<std::size_t> woken = 0;
+    std::vector<std::jthread> threads;
+    threads.reserve(count);
+    for (Completion& one : completions) {
+      threads.emplace_back([&woken, &one] {
+        one.wait();
+        ++woken;
+      });
+    }
+    {
+      const Completion::Batch batch;
+      for (Completion& one : completions) one.signal();
+      EXPECT_EQ(woken, 0U);
+    }
+    threads.clear();
+    EXPECT_EQ(woken, count);
+  }
+}
+
+TEST(NodeTest, AReadThatFailsDoesNotCallItsReader) {
+  const testing::TemporaryDirectory directory;
+  Text text;
+  NodeOptions two = options(directory.path(), 2);
+  two.request_timeout = testing::kWaitLimit;
+  const auto node = raft::Node::start(two, text).value();
+  std::vector<ErrorCode> codes;
+  int readers = 0;
+  const auto reader = [&] { return std::to_string(++readers); };
+  const auto keep = [&](const Result<std::string>& result) { codes.push_back(result.error().code); };
+  node->read(reader, keep);
+  node->stop();
+  node->read(reader, keep);
+  EXPECT_EQ(codes, (std::vector{ErrorCode::kCancelled, ErrorCode::kCancelled}));
+  EXPECT_EQ(readers, 0);
+}
+
+TEST(NodeTest, CommandsOfSeveralThreadsSurviveSnapshotsAndARestart) {
+  const testing::TemporaryDirectory directory;
+  NodeOptions one = options(directory.path(), 1);
+  one.request_timeout = testing::kWaitLimit;
+  one.replica.compaction = {.entries = 10, .keep_entries = 2};
+  Text before;
+  {
+    const auto node = raft::Node::start(one, before).value();
+    std::vector<std::jthread> threads;
+    for (const char* const command : {"a", "b", "c"}) {
+      threads.emplace_back([&node, command] {
+        for (int i = 0; i < 20; ++i) EXPECT_TRUE(node->propose(command) && node->read([] {}));
+      });
+    }
+  }
+  Text after;
+  const auto node = raft::Node::start(one, after).value();
+  EXPECT_TRUE(node->read([&] { EXPECT_EQ(after.text, before.text); }));
+  EXPECT_EQ(before.text.size(), 60U);
 }
 
 TEST(NodeTest, WithoutAMajorityCommandsAndReadsTimeOut) {

@@ -145,7 +145,9 @@ void run(raft::Node& node, const RingState& state, std::string_view commands, co
     } else {
       answers.wait_for(calls + 1 - request.callers);
     }
-    if (request.operation == "read") {
+    if (request.operation == "read" && request.callers > 1) {
+      node.read([&state] { return state.encoded_count(); }, done);
+    } else if (request.operation == "read") {
       std::string count;
       const auto read = node.read([&] { count = state.encoded_count(); });
       done(read ? Answer(count) : raft::fail(read.error()));

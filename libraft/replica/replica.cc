@@ -7,7 +7,6 @@
 
 #include "libraft/base/check.h"
 #include "libraft/core/handlers.h"
-#include "libraft/core/term_starts.h"
 
 namespace raft {
 
@@ -131,7 +130,7 @@ void Replica::process_snapshot_results(std::vector<SnapshotResult> results, std:
   const Term term = core_.status().term;
   for (SnapshotResult& result : results) {
     if (const auto* opened = std::get_if<SourceOpened>(&result)) {
-      senders_.handle(*opened, snapshot_output_);
+      senders_.handle(*opened, core_.shared().term_starts, snapshot_output_);
     } else if (const auto* read = std::get_if<ChunkRead>(&result)) {
       senders_.handle(*read, term, snapshot_output_);
     } else if (const auto* stored = std::get_if<ChunksStored>(&result)) {
@@ -306,21 +305,9 @@ ReplicaWork Replica::step(ReplicaInput input) {
   work.sync = compaction_.is_due(stored_);
   work.transfers = senders_.take_verdicts();
   work.jobs = std::exchange(snapshot_output_.jobs, {});
-  send_snapshot_messages(work);
+  for (auto& [to, messages] : std::exchange(snapshot_output_.outgoing, {}))
+    std::ranges::move(messages, std::back_inserter(work.outgoing[to]));
   return work;
-}
-
-/// The first chunk spares a useless transfer. Only the end reaches a receiver that has restarted meanwhile.
-void Replica::send_snapshot_messages(ReplicaWork& work) {
-  for (auto& [to, messages] : snapshot_output_.outgoing) {
-    for (Message& message : messages) {
-      if (auto* chunk = std::get_if<SnapshotChunk>(&message);
-          chunk != nullptr && (chunk->number == 0 || !chunk->bytes))
-        chunk->term_starts = term_starts_until(core_.shared().term_starts, chunk->last.index);
-      work.outgoing[to].push_back(std::move(message));
-    }
-  }
-  snapshot_output_.outgoing.clear();
 }
 
 /// Processes the core's decision about the snapshot that this step has offered to it.

@@ -136,7 +136,6 @@ class Replica {
   void process_snapshot_messages(ReplicaInput& input);
   void process_snapshots(ReplicaInput& input, std::vector<Event>& events);
   void compact_log(const ReplicaInput& input, std::vector<Event>& events);
-  void send_snapshot_messages(ReplicaWork& work);
   void handle_restore_result(const Effects& effects);
   std::optional<Index> match_of_late_peer(NodeId peer) const;
   void process_entries_read(ReplicaInput& input, std::vector<Event>& events, ReplicaWork& work);

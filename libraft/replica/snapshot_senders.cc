@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "libraft/core/term_starts.h"
+
 namespace raft {
 namespace {
 
@@ -37,13 +39,15 @@ SnapshotSenders::Transfer* SnapshotSenders::find(TransferId id) {
   return found == transfers_.end() ? nullptr : &found->second;
 }
 
-void SnapshotSenders::handle(const SourceOpened& opened, SnapshotOutput& output) {
+void SnapshotSenders::handle(const SourceOpened& opened, std::span<const TermStart> term_starts,
+                             SnapshotOutput& output) {
   Transfer* transfer = find(opened.transfer);
   if (transfer == nullptr) {
     output.jobs.emplace_back(CloseSource{opened.transfer});  // the transfer has ended meanwhile
     return;
   }
   transfer->last = opened.last;
+  transfer->term_starts = term_starts_until(term_starts, opened.last.index);
   read_next_chunk(*transfer, output);
 }
 
@@ -57,6 +61,8 @@ void SnapshotSenders::handle(const ChunkRead& read, Term term, SnapshotOutput& o
                       .last = *transfer->last,
                       .number = transfer->chunk_count++,
                       .bytes = read.bytes};
+  // The first chunk spares a useless transfer. Only the end reaches a receiver that has restarted meanwhile.
+  if (chunk.number == 0 || !chunk.bytes) chunk.term_starts = transfer->term_starts;
   output.outgoing[transfer->peer].emplace_back(chunk);
   if (read.bytes) {
     transfer->bytes += read.bytes->size();
@@ -118,11 +124,16 @@ void SnapshotSenders::remove_acknowledged(Transfer& transfer, std::uint64_t next
   transfer.probe_unanswered = false;
 }
 
-/// If nothing is acknowledged yet, the number of the probe is the highest one, 2^64 - 1.
+/// If nothing is acknowledged yet, the number of the probe is the highest one, 2^64 - 1. Probes must be
+/// small, or they would fill the slow connection that has made them necessary. So they have only the last
+/// term. That is enough for a receiver which has all entries already to notice that they are from another
+/// history.
 void SnapshotSenders::send_probe(Transfer& transfer, SnapshotOutput& output) {
   SnapshotChunk probe = transfer.window.front().chunk;
   --probe.number;
   probe.bytes = nullptr;
+  probe.term_starts.clear();
+  if (!transfer.term_starts.empty()) probe.term_starts.push_back(transfer.term_starts.back());
   output.outgoing[transfer.peer].emplace_back(std::move(probe));
   transfer.waiting_ticks = 0;
   transfer.probe_unanswered = true;

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "libraft/core/event.h"
@@ -33,7 +34,8 @@ class SnapshotSenders {
   void begin(NodeId peer, SnapshotOutput& output, bool is_for_peer = false);
   /// The peer may have been restarted, so its earlier failures no longer delay a transfer.
   void disconnected(NodeId peer) { failures_.erase(peer); }
-  void handle(const SourceOpened& opened, SnapshotOutput& output);
+  /// `term_starts` are those of this member's history.
+  void handle(const SourceOpened& opened, std::span<const TermStart> term_starts, SnapshotOutput& output);
   void handle(const ChunkRead& read, Term term, SnapshotOutput& output);
   void failed(TransferId transfer, SnapshotOutput& output);
   void acknowledged(NodeId from, const SnapshotAck& ack, SnapshotOutput& output);
@@ -60,11 +62,12 @@ class SnapshotSenders {
   struct Transfer {
     TransferId id = 0;
     NodeId peer;
-    std::optional<EntryId> last;    // known as soon as the source is open
-    std::deque<SentChunk> window;   // sent but not acknowledged
-    std::size_t window_max = 1;     // in chunks; adapts to the speed of the connection
-    std::uint64_t chunk_count = 0;  // the number of chunks so far
-    std::uint64_t bytes = 0;        // the size of these chunks
+    std::optional<EntryId> last;              // known as soon as the source is open
+    std::vector<TermStart> term_starts = {};  // up to `last`
+    std::deque<SentChunk> window;             // sent but not acknowledged
+    std::size_t window_max = 1;               // in chunks; adapts to the speed of the connection
+    std::uint64_t chunk_count = 0;            // the number of chunks so far
+    std::uint64_t bytes = 0;                  // the size of these chunks
     bool reading = false;
     bool read_all = false;
     std::size_t credit_bytes = 0;     // how much may be sent now within the maximum rate

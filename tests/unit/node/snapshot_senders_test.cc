@@ -33,7 +33,7 @@ class SnapshotSendersTest : public ::testing::Test {
   }
   void open(NodeId peer, TransferId id) {
     senders_.begin(peer, snapshot_output_);
-    senders_.handle(SourceOpened{id, kLastIncludedEntry}, snapshot_output_);
+    senders_.handle(SourceOpened{id, kLastIncludedEntry}, {}, snapshot_output_);
   }
   void chunk_read() {
     ++chunks_read_;
@@ -100,7 +100,7 @@ TEST_F(SnapshotSendersTest, ByDefaultAFastReceiverDoesNotWaitForTicks) {
   const SnapshotOptions usual;
   SnapshotSenders senders(usual, kFirst);
   senders.begin(kPeer, snapshot_output_);
-  senders.handle(SourceOpened{kFirst, kLastIncludedEntry}, snapshot_output_);
+  senders.handle(SourceOpened{kFirst, kLastIncludedEntry}, {}, snapshot_output_);
   const auto chunk = std::make_shared<const std::string>(usual.chunk_bytes, 'x');
   for (std::uint64_t next = 1; next * chunk->size() <= 64U << 20U; ++next) {
     ASSERT_EQ(jobs<ReadChunk>(), static_cast<long>(next));
@@ -137,6 +137,29 @@ TEST_F(SnapshotSendersTest, ChunksThatArriveLateAreNotSentAgain) {
   acknowledge(1);  // the answer to a probe
   chunk_read();
   EXPECT_EQ(take_sent(), std::vector{1});
+}
+
+TEST_F(SnapshotSendersTest, ProbesDoNotGrowWithTheNumberOfTerms) {
+  const std::vector<TermStart> starts{{Index(2), Term(1), Term(0), 10},
+                                      {Index(20), Term(2), Term(1), 20},
+                                      {Index(30), Term(3), Term(2), 30},
+                                      {Index(50), Term(4), Term(3), 40}};
+  const auto take_terms = [&] {
+    std::vector<std::uint64_t> terms;
+    const auto sent = std::exchange(snapshot_output_.outgoing[kPeer], {});
+    for (const TermStart& start : std::get<SnapshotChunk>(sent.at(0)).term_starts)
+      terms.push_back(start.term.value());
+    return terms;
+  };
+  senders_.begin(kPeer, snapshot_output_);
+  senders_.handle(SourceOpened{kFirst, kLastIncludedEntry}, starts, snapshot_output_);
+  chunk_read();
+  EXPECT_EQ(take_terms(), (std::vector<std::uint64_t>{1, 2, 3})) << "the first chunk";
+  ticks(options().probe_ticks);
+  EXPECT_EQ(take_terms(), std::vector<std::uint64_t>{3}) << "a probe";
+  acknowledge(1);
+  senders_.handle(ChunkRead{kFirst, nullptr}, Term(3), snapshot_output_);
+  EXPECT_EQ(take_terms(), (std::vector<std::uint64_t>{1, 2, 3})) << "the end";
 }
 
 TEST_F(SnapshotSendersTest, ChunksThatAreLostAreSentAgainOnce) {
@@ -242,7 +265,7 @@ TEST_F(SnapshotSendersTest, FailuresAreCountedAndThePauseAfterThemGrowsUntilOneS
 TEST_F(SnapshotSendersTest, ASourceThatOpensAfterTheTransferHasEndedIsClosed) {
   senders_.begin(kPeer, snapshot_output_);
   ticks(options().give_up_ticks);
-  senders_.handle(SourceOpened{kFirst, kLastIncludedEntry}, snapshot_output_);
+  senders_.handle(SourceOpened{kFirst, kLastIncludedEntry}, {}, snapshot_output_);
   EXPECT_EQ(jobs<CloseSource>(), 2);
   EXPECT_EQ(jobs<ReadChunk>(), 0);
 }

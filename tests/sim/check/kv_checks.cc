@@ -146,8 +146,15 @@ void KvChecks::record_command(raft::NodeId node, const raft::Entry& entry, const
   }
   const kv::Command command = *kv::decode_command(entry.bytes());
   const bool has_effect = outcome.result != std::unexpected(kv::KvError::kOtherTerm);
-  if (has_effect && !commands_.emplace(command.sequence, AppliedCommand{entry.index, now, outcome}).second)
-    fail(node, "command " + std::to_string(command.sequence) + " is in the log twice");
+  if (has_effect) {
+    const auto [first, is_new] =
+        commands_.emplace(command.sequence, AppliedCommand{entry.index, now, outcome});
+    if (!is_new && entry.index > forked_until_) {
+      fail(node, "command " + std::to_string(command.sequence) + " is in the entries " +
+                     std::to_string(first->second.index.value()) + " and " +
+                     std::to_string(entry.index.value()));
+    }
+  }
   const auto abandoned = abandoned_.find(command.sequence);
   if (abandoned != abandoned_.end() && command.term > abandoned->second)
     fail(node,
@@ -164,7 +171,8 @@ raft::Index KvChecks::last_shared_with(const Branch& branch) const {
   return shared;
 }
 
-void KvChecks::continue_from(const Branch& branch) {
+void KvChecks::continue_from(const Branch& branch, bool was_forked) {
+  if (was_forked && !branch.empty()) forked_until_ = branch.back()->entry.index;
   model_ = {};
   auth_ = empty_auth();
   sessions_.clear();

@@ -54,8 +54,10 @@ class KvChecks {
   /// The last entry up to which `branch` is the history that was checked so far.
   [[nodiscard]] raft::Index last_shared_with(const Branch& branch) const;
   [[nodiscard]] std::int64_t revision_at(raft::Index index) const { return entries_[index.value()].revision; }
-  /// Builds the models anew from `branch`, and checks all results in it.
-  void continue_from(const Branch& branch);
+  /// Builds the models anew from `branch`, and checks all results in it. After a fork, it may have a command
+  /// twice: a member proposes one again if its own history lacks it, and the two leaders of one term can both
+  /// have contributed to `branch`.
+  void continue_from(const Branch& branch, bool was_forked);
   /// A recovery has made a new cluster of the state, without its sessions. This takes one entry.
   void record_recovery(std::int64_t revision);
 
@@ -103,7 +105,8 @@ class KvChecks {
   AuthModel auth_ = empty_auth();
   LeaseChecks leases_;
   std::uint32_t command_version_ = kv::kBaseVersion;
-  std::vector<AppliedEntry> entries_;                 // by log index
+  raft::Index forked_until_;           // the last entry of the history that was kept after a fork
+  std::vector<AppliedEntry> entries_;  // by log index
   std::map<std::uint64_t, AppliedCommand> commands_;  // by sequence number
   std::map<std::uint64_t, std::uint64_t> sequences_;  // by client operation
   std::map<std::uint64_t, raft::Term> abandoned_;     // by sequence number

@@ -226,7 +226,7 @@ void Cluster::continue_from(const Branch& branch, raft::Index stored) {
   const std::int64_t shared_revision = kv_.revision_at(shared);
   verdict_.end_fork();
   raft_.continue_from(branch);
-  kv_.continue_from(branch);
+  kv_.continue_from(branch, was_forked);
   clients_.drop_lost(shared_revision);
   if (was_forked) watch_clients_.rewind_to(shared_revision);
 }

@@ -298,8 +298,9 @@ bool Servers::may_lose(const Machine& machine) {
     };
     const auto can_be_recovered = [&](Machine& one) {
       const Node* const member = one.server->member();
+      // A disk that was put back to a copy can have its damage again.
       return &one != &machine && member != nullptr && is_on(one) && has_data(one) && stays(*member) &&
-             (member->last_applied() != nullptr || has_initial_state(*member));
+             !awaits_state(*member) && (member->last_applied() != nullptr || has_initial_state(*member));
     };
     // Without any of the servers that its settings name, a server cannot know of the cluster.
     return std::ranges::any_of(machines_, can_be_recovered) &&

@@ -219,9 +219,9 @@ raft::Result<raft::Paths> files_in(const std::string& list) {
 /// Only the first entries of a log can lack a time. Returns whether the run has one with a time.
 bool find_undated(const RunHead& head, std::string_view data, Mark& undated) {
   for (const raft::Entry& entry : decode_run(head, data).value_or(std::vector<raft::Entry>())) {
-    if (entry.time == 0) undated.index = entry.index.value();
+    if (entry.time == 0) undated.index = entry.index;
     if (entry.time == 0) continue;
-    if (undated.index != 0) undated.time = entry.time;
+    if (undated.index != raft::Index()) undated.time = time_of(entry);
     return true;
   }
   return false;
@@ -235,7 +235,7 @@ Mark mark_of(const raft::Entry& entry) {
   for (const std::uint64_t field : {entry.index.value(), entry.term.value(), entry.time}) writer.u64(field);
   writer.u8(static_cast<std::uint8_t>(entry.type));
   const std::uint64_t hash = raft::checksum(entry.bytes(), raft::checksum(head));
-  return {entry.index.value(), entry.time, std::max<std::uint64_t>(hash, 1), entry.term.value()};
+  return {entry.index, time_of(entry), EntryHash(std::max<std::uint64_t>(hash, 1)), entry.term};
 }
 
 raft::Result<ArchiveFiles> list_archive(const std::string& directory) {
@@ -243,7 +243,8 @@ raft::Result<ArchiveFiles> list_archive(const std::string& directory) {
   ASSIGN_OR_RETURN(const auto before, files_in(directory));
   for (const fs::path& path : before) {
     if (const auto note = path.extension() == kClockFaultSuffix ? read_note(path.string(), 3) : std::nullopt)
-      files.clock_faults.push_back({.cluster = (*note)[0], .seen = (*note)[1], .until = (*note)[2]});
+      files.clock_faults.push_back(
+          {.cluster = (*note)[0], .seen = Time((*note)[1]), .until = Time((*note)[2])});
     if (path.extension() != kConfirmationSuffix) continue;
     if (const auto confirmed = read_confirmation(path.string())) files.confirmations.push_back(*confirmed);
   }
@@ -263,9 +264,9 @@ std::string confirmation_path(const std::string& directory, std::uint64_t cluste
 }
 
 raft::Result<void> note_clock_fault(const std::string& directory, const ClockFault& fault) {
-  return write_note(directory + "/" + raft::format_hex(fault.cluster) + "-" + std::to_string(fault.seen) +
-                        std::string(kClockFaultSuffix),
-                    {fault.cluster, fault.seen, fault.until});
+  return write_note(directory + "/" + raft::format_hex(fault.cluster) + "-" +
+                        std::to_string(fault.seen.value()) + std::string(kClockFaultSuffix),
+                    {fault.cluster, fault.seen.value(), fault.until.value()});
 }
 
 std::vector<std::uint64_t> histories_in(const std::string& directory) {
@@ -276,7 +277,7 @@ std::vector<std::uint64_t> histories_in(const std::string& directory) {
   for (const StoredSegment& segment : files->segments) {
     if (!begins.contains(segment.id.cluster)) clusters.push_back(segment.id.cluster);
     std::uint64_t& begin = begins[segment.id.cluster];
-    if (begin == 0) begin = mark_in(segment, segment.id.first).value_or(Mark()).time;
+    if (begin == 0) begin = mark_in(segment, segment.id.first).value_or(Mark()).time.value();
   }
   std::ranges::sort(clusters, {}, [&](std::uint64_t cluster) { return begins.at(cluster); });
   return clusters;
@@ -287,7 +288,7 @@ FileState file_state(const std::string& path) {
   if (::stat(path.c_str(), &found) != 0) return {};
   const std::int64_t written = found.st_mtim.tv_sec * 1000 + found.st_mtim.tv_nsec / 1'000'000;
   return {.bytes = static_cast<std::uint64_t>(found.st_size),
-          .written = static_cast<std::uint64_t>(std::max<std::int64_t>(written, 0))};
+          .written = Time(static_cast<std::uint64_t>(std::max<std::int64_t>(written, 0)))};
 }
 
 raft::Result<ScannedSegment> scan_segment(const StoredSegment& segment) {
@@ -307,15 +308,15 @@ raft::Result<ScannedSegment> scan_segment(const StoredSegment& segment) {
   while (const auto head = reader.next()) {
     auto data = reader.verified_data();
     if (!data) continue;
-    if (pieces.empty() || pieces.back().last.index + 1 != head->first.value()) {
+    if (pieces.empty() || pieces.back().last.index + 1 != head->first) {
       end_piece();
       pieces.push_back({.cluster = segment.id.cluster,
-                        .first = head->first.value(),
+                        .first = head->first,
                         .written = scanned.state.written,
                         .path = segment.path});
     }
     is_dated = is_dated || find_undated(*head, *data, pieces.back().undated);
-    pieces.back().last.index = head->last().value();
+    pieces.back().last.index = head->last();
     last_head = *head;
     last_data = std::move(*data);
   }
@@ -368,8 +369,7 @@ raft::Result<std::vector<Piece>> Archive::pieces(raft::Index after) const {
     if (complete.contains(segment->id.member)) continue;
     ASSIGN_OR_RETURN(const ScannedSegment scanned, scan_segment(*segment));
     found.insert(found.end(), scanned.pieces.begin(), scanned.pieces.end());
-    if (segment->id.first <= after && !scanned.pieces.empty() &&
-        scanned.pieces.back().last.index >= after.value())
+    if (segment->id.first <= after && !scanned.pieces.empty() && scanned.pieces.back().last.index >= after)
       complete.insert(segment->id.member);
   }
   return found;

@@ -55,7 +55,7 @@ KV_EXPORT std::vector<std::uint64_t> histories_in(const std::string& directory);
 
 struct FileState {
   std::uint64_t bytes = 0;
-  std::uint64_t written = 0;  ///< in milliseconds since 1970
+  Time written;  ///< in milliseconds since 1970
 
   bool operator==(const FileState&) const = default;
 };

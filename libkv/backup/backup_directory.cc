@@ -68,8 +68,9 @@ void add_backup_file(Catalog& catalog, const std::filesystem::path& file) {
     auto unknown = parse_segment_name(name) ? std::nullopt : guess_content(name);
     // A copy or a checksum is beside its original.
     if (!unknown || ::access((file.parent_path() / file.stem()).c_str(), F_OK) == 0) return;
-    catalog.unreadable.push_back(
-        {.time = unknown->time != 0 ? unknown->time : file_state(path).written, .path = path});
+    if (const FileState state = file_state(path); !unknown->time && state != FileState())
+      unknown->time = state.written;
+    catalog.unreadable.push_back({.time = unknown->time, .path = path});
     const bool is_uploaded = parse_listing("0 log/" + name).damage.empty();
     catalog.damage.push_back(path + (is_uploaded
                                          ? ": was uploaded, and is only of use with an uploaded backup"
@@ -84,7 +85,7 @@ void add_backup_file(Catalog& catalog, const std::filesystem::path& file) {
     return;
   }
   catalog.backups.push_back({.cluster = header->cluster_id,
-                             .index = header->last.index.value(),
+                             .index = header->last.index,
                              .revision = header->revision,
                              .time = *time,
                              .path = path});
@@ -193,7 +194,7 @@ Catalog BackupDirectory::read_backups() const {
     for (const std::filesystem::path& path : paths_in(one.path)) add_backup_file(catalog, path);
     for (; next < catalog.backups.size(); ++next) catalog.backups[next].branch = one.history.branch;
   }
-  catalog.now = raft::wall_clock_now();
+  catalog.now = Time(raft::wall_clock_now());
   return catalog;
 }
 
@@ -211,7 +212,8 @@ raft::Result<Catalog> BackupDirectory::read() {
     };
     ASSIGN_OR_RETURN(const ArchiveFiles files, list_archive(place.path));
     for (const Confirmation& one : files.confirmations)
-      catalog.confirmations.push_back({one.cluster, branch_of(one.cluster), one.index, one.time});
+      catalog.confirmations.push_back(
+          {one.cluster, branch_of(one.cluster), raft::Index(one.index), Time(one.time)});
     for (const ClockFault& one : files.clock_faults)
       catalog.clock_faults.push_back({one.cluster, branch_of(one.cluster), one.seen, one.until});
     for (const StoredSegment& segment : files.segments) {
@@ -225,7 +227,7 @@ raft::Result<Catalog> BackupDirectory::read() {
       scanned_.insert(before.extract(segment.path));
     }
   }
-  catalog.now = raft::wall_clock_now();
+  catalog.now = Time(raft::wall_clock_now());
   return catalog;
 }
 
@@ -234,16 +236,16 @@ raft::Result<StoredLog> BackupDirectory::read_log(std::uint64_t cluster) const {
   if (!log) return StoredLog();
   ASSIGN_OR_RETURN(const auto pieces, log->pieces(log->segments().back().id.first));
   return StoredLog{.last = last_mark(pieces),
-                   .mark_at = [log](std::uint64_t index) { return log->mark_at(raft::Index(index)); }};
+                   .mark_at = [log](raft::Index index) { return log->mark_at(index); }};
 }
 
-raft::Result<Mark> committed_mark(const std::string& data_dir, std::uint64_t index) {
-  if (index == 0) return Mark();
+raft::Result<Mark> committed_mark(const std::string& data_dir, raft::Index index) {
+  if (index == raft::Index()) return Mark();
   const auto env = raft::make_checking_env();
   std::optional<raft::Entry> found;
   raft::LogFollower log(*env, DataDirectory::find(data_dir).log(), raft::Index());
   RETURN_IF_ERROR(log.poll([&](const raft::Entry& entry) {
-    if (entry.index.value() <= index) found = entry;
+    if (entry.index <= index) found = entry;
   }));
   return found ? mark_of(*found) : Mark();
 }

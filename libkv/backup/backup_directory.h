@@ -52,6 +52,6 @@ class KV_EXPORT BackupDirectory {
 };
 
 /// Returns the last committed entry up to `index` in the log of a member. Its index is 0 if there is none.
-KV_EXPORT raft::Result<Mark> committed_mark(const std::string& data_dir, std::uint64_t index);
+KV_EXPORT raft::Result<Mark> committed_mark(const std::string& data_dir, raft::Index index);
 
 }  // namespace kv::backup

@@ -8,7 +8,6 @@
 #include <span>
 #include <tuple>
 
-#include "libraft/base/timestamp.h"
 #include "libraft/base/units.h"
 
 namespace kv::backup {
@@ -27,10 +26,10 @@ bool has_wrong_times(const Backup& backup) {
 }
 
 /// Returns, for each history, up to when its entries up to an index are known to have all writes.
-std::map<History, std::map<std::uint64_t, std::uint64_t>> complete_times(const Catalog& catalog) {
-  std::map<History, std::map<std::uint64_t, std::uint64_t>> all;
-  const auto add = [&](const History& history, std::uint64_t index, std::uint64_t time) {
-    std::uint64_t& known = all[history][index];
+std::map<History, std::map<raft::Index, Time>> complete_times(const Catalog& catalog) {
+  std::map<History, std::map<raft::Index, Time>> all;
+  const auto add = [&](const History& history, raft::Index index, Time time) {
+    Time& known = all[history][index];
     if (catalog.is_past(time)) known = std::max(known, time);
   };
   std::map<History, std::vector<ClockFault>> faults;
@@ -39,10 +38,10 @@ std::map<History, std::map<std::uint64_t, std::uint64_t>> complete_times(const C
   for (const Confirmed& one : catalog.confirmations) add(history_of(one), one.index, one.time);
   for (const Piece& one : catalog.pieces) {
     const bool is_wrong = one.time == one.last.time && is_misdated(faults[history_of(one)], one.time);
-    add(history_of(one), one.last.index, is_wrong ? 0 : one.time);
+    add(history_of(one), one.last.index, is_wrong ? Time() : one.time);
   }
   for (auto& [history, times] : all) {
-    std::uint64_t latest = 0;
+    Time latest;
     for (auto& [index, time] : times) time = latest = std::max(latest, time);
   }
   return all;
@@ -56,9 +55,9 @@ std::vector<Period> periods_by_backup(const Catalog& catalog) {
   std::vector<Period> periods;
   periods.reserve(catalog.backups.size());
   for (const Backup& backup : catalog.backups) {
-    const std::uint64_t last = archived[history_of(backup)].reach(backup.index);
-    const std::uint64_t until = std::prev(complete[history_of(backup)].upper_bound(last))->second;
-    std::uint64_t from = backup.changed ? time_of_state(catalog, backup) : backup.time + kClockSlack;
+    const raft::Index last = archived[history_of(backup)].reach(backup.index);
+    const Time until = std::prev(complete[history_of(backup)].upper_bound(last))->second;
+    Time from = backup.changed ? time_of_state(catalog, backup) : backup.time + kClockSlack;
     for (const Piece& one : backup.changed ? std::span<const Piece>() : catalog.pieces) {
       if (history_of(one) == history_of(backup) && one.last.index >= backup.index)
         from = std::clamp(one.last.time, backup.time, from);
@@ -79,7 +78,7 @@ std::optional<Period> undated_part(const Catalog& catalog, Period period) {
   if (period.lacks_times) return period;
   const Mark undated = last_undated(part_of(catalog, period.cluster, period.branch).pieces);
   if (std::min(undated.index, period.last) <= period.first) return std::nullopt;
-  if (undated.time != 0) period.until = std::clamp(undated.time, period.from, period.until);
+  if (undated.time != Time()) period.until = std::clamp(undated.time, period.from, period.until);
   period.lacks_times = true;
   return period;
 }
@@ -121,20 +120,20 @@ bool succeeds(const Catalog& catalog, const History& later, const History& earli
 
 /// Whether `other` has run for so long after the last file of `silent` that `silent` cannot just be idle.
 bool has_outlived(const Catalog& catalog, const History& other, const History& silent) {
-  const std::uint64_t last_sign = newest_period(catalog, silent)->until;
+  const Time last_sign = newest_period(catalog, silent)->until;
   const Backup& first = oldest_backup(catalog, other);
   // Retention removes the first backups, but a revision that was set by the clock still shows the beginning.
-  const auto by_clock = static_cast<std::uint64_t>(kRevisionEpochMilliseconds + first.revision / 1000);
+  const Time by_clock(static_cast<std::uint64_t>(kRevisionEpochMilliseconds + first.revision / 1000));
   const bool is_by_clock =
       by_clock >= last_sign || first.revision - newest_backup(catalog, silent)->revision > 2 * kFixedIncrease;
-  const std::uint64_t begin = is_by_clock ? std::min(by_clock, first.time) : first.time;
+  const Time begin = is_by_clock ? std::min(by_clock, first.time) : first.time;
   return newest_period(catalog, other)->until > std::max(last_sign, begin) + kIdleSilenceMax;
 }
 
 /// Whether the cluster of `silent` may only be idle, while `other` comes from a trial restore.
 bool may_be_idle(const Catalog& catalog, const History& silent, const History& other) {
   if (!catalog.is_remote || silent.cluster == other.cluster) return false;
-  const std::uint64_t last_sign = newest_period(catalog, silent)->until;
+  const Time last_sign = newest_period(catalog, silent)->until;
   const auto ends_it = [&](const EndMarker& one) {
     return history_of(one) == silent && last_sign <= one.time;
   };
@@ -151,7 +150,7 @@ std::vector<Backup> backups_for_newest(const Catalog& catalog, const History& hi
   std::erase_if(rivals, [&](const History& other) {
     return succeeds(catalog, history, other) && !may_be_idle(catalog, other, history);
   });
-  const std::uint64_t newest = newest_backup(catalog, history)->index;
+  const raft::Index newest = newest_backup(catalog, history)->index;
   return backups_where(catalog, [&](const Backup& one, const Period& period) {
     return history_of(one) == history ? period.last >= newest : rivals.contains(history_of(one));
   });
@@ -164,7 +163,7 @@ std::vector<Backup> copies_of(const Catalog& catalog, const Backup& backup) {
   });
 }
 
-std::vector<Backup> backups_for_time(const Catalog& catalog, std::uint64_t time) {
+std::vector<Backup> backups_for_time(const Catalog& catalog, Time time) {
   auto found = backups_where(catalog, [time](const Backup&, const Period& period) {
     return period.from <= time && time <= period.until;
   });
@@ -210,7 +209,7 @@ raft::Result<void> check_nothing_newer(const Catalog& catalog, const Period& new
   for (const Unreadable& one : catalog.unreadable) {
     const bool is_own = one.cluster == newest.cluster;
     if (is_earlier_history && !is_own) continue;
-    if (one.time != 0 && one.time <= newest.until && !(is_own && one.index > newest.last)) continue;
+    if (one.time && *one.time <= newest.until && !(is_own && one.index > newest.last)) continue;
     return raft::fail(
         raft::ErrorCode::kMismatch, one.path,
         "may have the newest state, but is damaged or from a later version of kvsnap; use that version, or "
@@ -222,19 +221,19 @@ raft::Result<void> check_nothing_newer(const Catalog& catalog, const Period& new
 
 }  // namespace
 
-std::optional<ClockFault> ClockWatch::compare(std::uint64_t time, std::uint64_t now) {
+std::optional<ClockFault> ClockWatch::compare(Time time, Time now) {
   if (time <= now + kClockSlack || time <= seen_.until) return std::nullopt;
   if (seen_.until < now) seen_.seen = now;
   seen_.until = time;
   return seen_;
 }
 
-std::optional<ClockFault> ClockWatch::add(std::uint64_t term, std::uint64_t time) {
-  const std::uint64_t previous = std::exchange(time_, time);
+std::optional<ClockFault> ClockWatch::add(raft::Term term, Time time) {
+  const Time previous = std::exchange(time_, time);
   const bool is_new_term = std::exchange(term_, term) != term;
   // A pause looks like a jump, and clocks differ a little. So a mistake must not affect a long period.
   if (time > before_jump_ + 2 * jump_) jump_ = 0;
-  if (previous != 0 && time > previous + std::max(kClockSlack, jump_)) {
+  if (previous != Time() && time > previous + std::max(kClockSlack, jump_)) {
     before_jump_ = previous;
     jump_ = time - previous;
   }
@@ -246,13 +245,13 @@ bool is_newer(const Backup& one, const Backup& other) {
   return std::tie(one.index, one.time) > std::tie(other.index, other.time);
 }
 
-std::uint64_t time_of_state(const Catalog& catalog, const Backup& backup) {
-  if (!catalog.is_past(backup.time) && backup.changed > 0U) return *backup.changed;
-  return has_wrong_times(backup) ? backup.time : std::max(backup.time, backup.changed.value_or(0));
+Time time_of_state(const Catalog& catalog, const Backup& backup) {
+  if (!catalog.is_past(backup.time) && backup.changed > Time()) return *backup.changed;
+  return has_wrong_times(backup) ? backup.time : std::max(backup.time, backup.changed.value_or(Time()));
 }
 
 Catalog part_of(const Catalog& catalog, std::uint64_t cluster, std::optional<std::uint64_t> branch,
-                std::optional<std::uint64_t> key) {
+                std::optional<KeyId> key) {
   Catalog part{.is_remote = catalog.is_remote, .now = catalog.now};
   const auto is_in = [&](const auto& one) {
     return one.cluster == cluster && branch.value_or(one.branch) == one.branch;
@@ -263,7 +262,7 @@ Catalog part_of(const Catalog& catalog, std::uint64_t cluster, std::optional<std
   std::ranges::copy_if(catalog.confirmations, std::back_inserter(part.confirmations), is_in);
   std::ranges::copy_if(catalog.clock_faults, std::back_inserter(part.clock_faults), is_in);
   std::ranges::copy_if(catalog.unfinished, std::back_inserter(part.unfinished),
-                       [&](const Unfinished& one) { return one.cluster == cluster || one.cluster == 0; });
+                       [&](const Unfinished& one) { return one.cluster.value_or(cluster) == cluster; });
   return part;
 }
 
@@ -281,9 +280,9 @@ Mark last_undated(const std::vector<Piece>& pieces) {
   Mark found;
   for (const Piece& one : pieces) found.index = std::max(found.index, one.undated.index);
   for (const Piece& one : pieces) {
-    const bool is_exact = one.undated.index == found.index && one.undated.time != 0;
-    const std::uint64_t time = is_exact ? one.undated.time : one.last.time;
-    if (one.last.index > found.index && (found.time == 0 || time < found.time)) found.time = time;
+    const bool is_exact = one.undated.index == found.index && one.undated.time != Time();
+    const Time time = is_exact ? one.undated.time : one.last.time;
+    if (one.last.index > found.index && (found.time == Time() || time < found.time)) found.time = time;
   }
   return found;
 }
@@ -292,7 +291,7 @@ IndexSet::IndexSet(const std::vector<Piece>& pieces) {
   for (const Piece& piece : pieces) add(piece.first, piece.last.index);
 }
 
-void IndexSet::add(std::uint64_t first, std::uint64_t last) {
+void IndexSet::add(raft::Index first, raft::Index last) {
   auto at = ranges_.upper_bound(first);
   if (at != ranges_.begin() && std::prev(at)->second + 1 >= first) --at;
   while (at != ranges_.end() && at->first <= last + 1) {
@@ -303,14 +302,14 @@ void IndexSet::add(std::uint64_t first, std::uint64_t last) {
   ranges_.emplace(first, last);
 }
 
-std::uint64_t IndexSet::reach(std::uint64_t after) const {
+raft::Index IndexSet::reach(raft::Index after) const {
   const auto later = ranges_.upper_bound(after + 1);
   return later == ranges_.begin() ? after : std::max(after, std::prev(later)->second);
 }
 
-std::optional<IndexSet::Range> IndexSet::first_not_in(const IndexSet& other, std::uint64_t after) const {
+std::optional<IndexSet::Range> IndexSet::first_not_in(const IndexSet& other, raft::Index after) const {
   for (const auto& [first, last] : ranges_) {
-    const std::uint64_t known = other.reach(std::max(after, first - 1));
+    const raft::Index known = other.reach(std::max(after, first - 1));
     if (known >= last) continue;
     const auto next = other.ranges_.upper_bound(known);
     return Range{known + 1, next == other.ranges_.end() ? last : std::min(last, next->first - 1)};
@@ -329,7 +328,7 @@ std::vector<Confirmed> confirmations_of(const Catalog& catalog) {
 std::vector<ClockFault> clock_faults_of(const Catalog& catalog) {
   std::vector<ClockFault> all = catalog.clock_faults;
   for (const Piece& piece : catalog.pieces) {
-    const std::uint64_t seen = std::min(piece.time, catalog.now);
+    const Time seen = std::min(piece.time, catalog.now);
     if (piece.last.time > seen + kClockSlack)
       all.push_back(
           {.cluster = piece.cluster, .branch = piece.branch, .seen = seen, .until = piece.last.time});
@@ -344,7 +343,7 @@ std::vector<ClockFault> clock_faults_of(const Catalog& catalog) {
   return joined;
 }
 
-bool is_misdated(const std::vector<ClockFault>& faults, std::uint64_t time) {
+bool is_misdated(const std::vector<ClockFault>& faults, Time time) {
   return std::ranges::any_of(faults,
                              [time](const ClockFault& one) { return one.seen < time && time <= one.until; });
 }
@@ -380,8 +379,8 @@ std::vector<Period> misdated_periods(const Catalog& catalog) {
   std::vector<Period> periods;
   for (const ClockFault& fault : clock_faults_of(catalog)) {
     // The clock was wrong at the earliest after the last entry whose time is right.
-    std::uint64_t begin = fault.until;
-    std::uint64_t from = 0;
+    Time begin = fault.until;
+    Time from;
     for (const Backup& one : catalog.backups) {
       if (history_of(one) == history_of(fault)) begin = std::min(begin, one.time);
     }
@@ -398,7 +397,7 @@ std::vector<Period> misdated_periods(const Catalog& catalog) {
   const std::vector<Period> begun = periods_by_backup(catalog);
   for (std::size_t i = 0; i < begun.size(); ++i) {
     const Backup& one = catalog.backups[i];
-    const std::uint64_t until = has_wrong_times(one) ? *one.changed : time_of_state(catalog, one);
+    const Time until = has_wrong_times(one) ? *one.changed : time_of_state(catalog, one);
     const auto is_named = [&](const Period& period) {
       return history_of(period) == history_of(one) && period.from <= begun[i].from && until <= period.until;
     };
@@ -425,7 +424,7 @@ std::optional<Period> newest_period(const Catalog& catalog, const History& histo
 }
 
 History newest_history(const Catalog& catalog) {
-  std::pair<std::uint64_t, History> newest;
+  std::pair<Time, History> newest;
   for (const auto& [history, times] : complete_times(catalog))
     newest = std::max(newest, std::pair(times.rbegin()->second, history));
   return newest.second;
@@ -450,9 +449,8 @@ std::string describe_periods(const Catalog& catalog) {
   std::string text;
   for (const Period& period : periods_of(catalog)) {
     text += text.empty() ? "these can be restored: " : ", ";
-    text += raft::format_timestamp(period.from) + " to " + raft::format_timestamp(period.until) +
-            " of cluster " + history_name(catalog, history_of(period)) +
-            (period.lacks_times ? " (with --rev)" : "");
+    text += format_time(period.from) + " to " + format_time(period.until) + " of cluster " +
+            history_name(catalog, history_of(period)) + (period.lacks_times ? " (with --rev)" : "");
   }
   return text.empty() ? "nothing can be restored" : text;
 }
@@ -479,7 +477,7 @@ raft::Result<std::vector<Backup>> choose_backups(const Catalog& catalog, const W
       return !one.lacks_times && one.from <= *wanted.time && *wanted.time <= one.until;
     });
     return raft::fail(raft::ErrorCode::kLimit, "",
-                      "the state at " + raft::format_timestamp(*wanted.time) + " is not known" +
+                      "the state at " + format_time(*wanted.time) + " is not known" +
                           (has_wrong_clock ? ", because a clock was wrong, so use --rev" : "") +
                           "; without --at, the newest one is restored" +
                           (catalog.is_remote ? ", which is that state if the cluster was idle; " : "; ") +
@@ -530,8 +528,8 @@ std::vector<EndMarker> succeeded_histories(const Catalog& catalog) {
   return found;
 }
 
-std::vector<Piece> choose_pieces(const std::vector<Piece>& pieces, std::uint64_t after,
-                                 std::optional<std::uint64_t> time) {
+std::vector<Piece> choose_pieces(const std::vector<Piece>& pieces, raft::Index after,
+                                 std::optional<Time> time) {
   std::vector<const Piece*> sorted;
   for (const Piece& piece : pieces) {
     if (piece.last.index > after) sorted.push_back(&piece);
@@ -551,32 +549,32 @@ std::vector<Piece> choose_pieces(const std::vector<Piece>& pieces, std::uint64_t
   return chosen;
 }
 
-std::optional<std::int64_t> increase_by_clock(std::int64_t revision, std::uint64_t now) {
-  const std::int64_t by_clock = (static_cast<std::int64_t>(now) - kRevisionEpochMilliseconds) * 1000;
+std::optional<std::int64_t> increase_by_clock(std::int64_t revision, Time now) {
+  const std::int64_t by_clock = (static_cast<std::int64_t>(now.value()) - kRevisionEpochMilliseconds) * 1000;
   return by_clock > std::max(revision, 2 * kFixedIncrease) ? std::optional(by_clock - revision)
                                                            : std::nullopt;
 }
 
-std::uint64_t time_for_name(std::uint64_t confirmed, std::uint64_t changed, std::uint64_t read) {
+Time time_for_name(Time confirmed, Time changed, Time read) {
   // A state has all writes that were acknowledged before its last one.
   const bool has_stalled =
       changed + kBackupTimeStep > confirmed + kClockSlack && changed <= read + kClockSlack;
   return has_stalled ? std::max(confirmed, std::min(changed, read)) : confirmed;
 }
 
-std::string backup_name(std::uint64_t time) {
-  const auto seconds = static_cast<std::time_t>(time / 1000);
+std::string backup_name(Time time) {
+  const auto seconds = static_cast<std::time_t>(time.value() / 1000);
   std::tm parts{};
   ::gmtime_r(&seconds, &parts);
   std::array<char, 64> name{};
   return {name.data(), std::strftime(name.data(), name.size(), kBackupNameFormat, &parts)};
 }
 
-std::optional<std::uint64_t> parse_backup_name(std::string_view name) {
+std::optional<Time> parse_backup_name(std::string_view name) {
   std::tm parts{};
   if (::strptime(std::string(name).c_str(), kBackupNameFormat, &parts) == nullptr) return std::nullopt;
   const std::time_t seconds = ::timegm(&parts);
-  const std::uint64_t time = static_cast<std::uint64_t>(seconds) * 1000;
+  const Time time(static_cast<std::uint64_t>(seconds) * 1000);
   return seconds > 0 && backup_name(time) == name ? std::optional(time) : std::nullopt;
 }
 

@@ -1,5 +1,4 @@
 // What a set of backups and archived entries can restore, and from which files. Pure functions.
-// Times are in milliseconds since 1970.
 #pragma once
 
 #include <compare>
@@ -14,8 +13,31 @@
 
 #include "libkv/export.h"
 #include "libraft/base/result.h"
+#include "libraft/base/strong.h"
+#include "libraft/base/timestamp.h"
+#include "libraft/core/types.h"
 
 namespace kv::backup {
+
+/// In milliseconds since 1970. Time() is before all others: an entry without a time has it, and a file that
+/// has all writes up to it proves nothing.
+using Time = raft::Strong<std::uint64_t, struct TimeTag>;
+/// Covers all fields of a log entry.
+using EntryHash = raft::Strong<std::uint64_t, struct EntryHashTag>;
+/// Tells apart the keys to which files are encrypted.
+using KeyId = raft::Strong<std::uint64_t, struct KeyIdTag>;
+
+/// For files in a directory, and for those whose names on a remote have the short form.
+inline constexpr KeyId kUnnamedKey{0};
+/// For files that are not encrypted.
+inline constexpr KeyId kNoKey{1};
+
+inline Time time_of(const raft::Entry& entry) {
+  return Time(entry.time);
+}
+inline std::string format_time(Time time) {
+  return raft::format_timestamp(time.value());
+}
 
 /// States that have followed each other. A cluster that is put back to an older copy of its data uses the
 /// same log indexes again, and so begins its next branch.
@@ -36,36 +58,36 @@ History history_of(const File& file) {
 struct Backup {
   std::uint64_t cluster = 0;
   std::uint64_t branch = 1;
-  std::uint64_t index = 0;
+  raft::Index index;
   std::int64_t revision = 0;
-  std::uint64_t time = 0;
-  std::uint64_t key = 0;  ///< tells apart the keys to which files are encrypted; 0: unknown
+  Time time;
+  KeyId key = kUnnamedKey;
   /// Its state has been the same since this time. Not set until the file has been read.
-  std::optional<std::uint64_t> changed;
+  std::optional<Time> changed;
   std::string path;
   bool is_cold = false;  ///< in a storage class from which it must be retrieved before it can be read
 };
 
 /// Identifies a log entry by its content.
 struct Mark {
-  std::uint64_t index = 0;
-  std::uint64_t time = 0;  ///< by the clock of the leader
-  std::uint64_t hash = 0;  ///< 0: unknown; `time` may then be later than that of the entry
-  std::uint64_t term = 0;  ///< 0: unknown
+  raft::Index index;
+  Time time;                      ///< by the clock of the leader
+  std::optional<EntryHash> hash;  ///< if it is not known, `time` may be later than that of the entry
+  std::optional<raft::Term> term;
 };
 
 /// Consecutive intact entries in a file. Together with those before them, they have all writes up to `time`.
 struct Piece {
   std::uint64_t cluster = 0;
   std::uint64_t branch = 1;
-  std::uint64_t first = 0;
-  std::uint64_t before = 0;  ///< the hash of the entry before the first one; 0: unknown
+  raft::Index first;
+  std::optional<EntryHash> before;  ///< of the entry before the first one
   Mark last;
   /// The last entry of the log that has no time, with the time of the next one if that is known.
   Mark undated;
-  std::uint64_t time = 0;
-  std::uint64_t written = 0;  ///< determines its age
-  std::uint64_t key = 0;
+  Time time;
+  Time written;  ///< determines its age
+  KeyId key = kUnnamedKey;
   std::uint64_t bytes = 0;
   std::string path;
   bool is_cold = false;
@@ -75,22 +97,22 @@ struct Piece {
 struct Confirmed {
   std::uint64_t cluster = 0;
   std::uint64_t branch = 1;
-  std::uint64_t index = 0;
-  std::uint64_t time = 0;
+  raft::Index index;
+  Time time;
 };
 
 /// A leader's clock was ahead: when it was `seen`, there were entries with times up to `until`.
 struct ClockFault {
   std::uint64_t cluster = 0;
   std::uint64_t branch = 1;
-  std::uint64_t seen = 0;
-  std::uint64_t until = 0;
+  Time seen;
+  Time until;
 };
 
 /// A file whose writing was interrupted.
 struct Unfinished {
-  std::uint64_t cluster = 0;  ///< 0: unknown
-  std::uint64_t written = 0;
+  std::optional<std::uint64_t> cluster;
+  Time written;
   std::string path;
 };
 
@@ -98,8 +120,8 @@ struct Unfinished {
 /// that its name suggests.
 struct Unreadable {
   std::uint64_t cluster = 0;
-  std::uint64_t index = 0;
-  std::uint64_t time = 0;  ///< 0: unknown
+  raft::Index index;
+  std::optional<Time> time;
   std::string path;
 };
 
@@ -108,8 +130,8 @@ struct KeyMarker {
   std::uint64_t cluster = 0;
   std::uint64_t branch = 1;
   std::uint64_t number = 0;  ///< the highest one counts
-  std::uint64_t key = 0;
-  std::uint64_t index = 0;
+  KeyId key;
+  raft::Index index;
   std::string path;
 };
 
@@ -118,7 +140,7 @@ struct KeyMarker {
 struct EndMarker {
   std::uint64_t cluster = 0;
   std::uint64_t branch = 1;
-  std::uint64_t time = 0;
+  Time time;
 };
 
 /// On a remote: the uploader of one directory of backups has a retention of so many days.
@@ -139,16 +161,16 @@ class KV_EXPORT ClockWatch {
   explicit ClockWatch(std::uint64_t cluster) : seen_{.cluster = cluster} {}
 
   /// Compares the time of the newest entry with the clock.
-  std::optional<ClockFault> compare(std::uint64_t time, std::uint64_t now);
+  std::optional<ClockFault> compare(Time time, Time now);
   /// Takes the entries in order. A leader repeats the last time while its clock is behind it. If a term
   /// begins like that soon after the times have jumped ahead, the jump was wrong.
-  std::optional<ClockFault> add(std::uint64_t term, std::uint64_t time);
+  std::optional<ClockFault> add(raft::Term term, Time time);
 
  private:
   ClockFault seen_;
-  std::uint64_t term_ = 0;  // of the last entry, like the next one
-  std::uint64_t time_ = 0;
-  std::uint64_t before_jump_ = 0;
+  raft::Term term_;  // of the last entry, like the next one
+  Time time_;
+  Time before_jump_;
   std::uint64_t jump_ = 0;  // its length; 0: there was no recent one
 };
 
@@ -166,21 +188,21 @@ struct Catalog {
   std::vector<std::string> damage;
   /// An idle cluster confirms its state in a directory every second, but leaves no trace on a remote.
   bool is_remote = false;
-  std::uint64_t now = std::numeric_limits<std::int64_t>::max();  ///< when it was read
+  Time now{std::numeric_limits<std::int64_t>::max()};  ///< when it was read
 
   /// A time in the future proves nothing.
-  [[nodiscard]] bool is_past(std::uint64_t time) const { return time <= now + kClockSlack; }
+  [[nodiscard]] bool is_past(Time time) const { return time <= now + kClockSlack; }
 };
 
 /// Orders the backups of one history by their last entries, and then by their names.
 bool is_newer(const Backup& one, const Backup& other);
 /// Returns a time at which the cluster had the state of a backup. Earlier ones need the history of its keys,
 /// which may be compacted, so the time in its name is not enough.
-std::uint64_t time_of_state(const Catalog& catalog, const Backup& backup);
+Time time_of_state(const Catalog& catalog, const Backup& backup);
 
 /// Returns the files of a cluster: those of all branches and keys, or only of the given ones.
 KV_EXPORT Catalog part_of(const Catalog& catalog, std::uint64_t cluster,
-                          std::optional<std::uint64_t> branch = {}, std::optional<std::uint64_t> key = {});
+                          std::optional<std::uint64_t> branch = {}, std::optional<KeyId> key = {});
 
 /// Leaves out the files in cold storage, and returns their number.
 KV_EXPORT std::size_t leave_out_cold(Catalog& catalog);
@@ -194,22 +216,24 @@ KV_EXPORT Mark last_undated(const std::vector<Piece>& pieces);
 /// A set of log indexes.
 class KV_EXPORT IndexSet {
  public:
-  using Range = std::pair<std::uint64_t, std::uint64_t>;  ///< the first and the last index
+  using Range = std::pair<raft::Index, raft::Index>;  ///< the first and the last index
 
   IndexSet() = default;
   /// The pieces must be of one history.
   explicit IndexSet(const std::vector<Piece>& pieces);
 
-  void add(std::uint64_t first, std::uint64_t last);
+  void add(raft::Index first, raft::Index last);
   /// Returns the highest index up to which all after `after` are in the set; `after` if the next one is not.
-  [[nodiscard]] std::uint64_t reach(std::uint64_t after) const;
+  [[nodiscard]] raft::Index reach(raft::Index after) const;
   /// Returns the lowest range after `after` that is in this set, but not in `other`.
-  [[nodiscard]] std::optional<Range> first_not_in(const IndexSet& other, std::uint64_t after) const;
+  [[nodiscard]] std::optional<Range> first_not_in(const IndexSet& other, raft::Index after) const;
   /// Returns 0 if the set is empty.
-  [[nodiscard]] std::uint64_t last() const { return ranges_.empty() ? 0 : ranges_.rbegin()->second; }
+  [[nodiscard]] raft::Index last() const {
+    return ranges_.empty() ? raft::Index() : ranges_.rbegin()->second;
+  }
 
  private:
-  std::map<std::uint64_t, std::uint64_t> ranges_;  // they do not touch each other
+  std::map<raft::Index, raft::Index> ranges_;  // they do not touch each other
 };
 
 /// Returns, in order, up to when the entries up to each index are known to have all writes.
@@ -217,16 +241,16 @@ KV_EXPORT std::vector<Confirmed> confirmations_of(const Catalog& catalog);
 /// Returns the faults that are noted in the catalog or that its times show, without overlaps.
 KV_EXPORT std::vector<ClockFault> clock_faults_of(const Catalog& catalog);
 /// Whether an entry with this time may have been written earlier. The faults are those of its history.
-KV_EXPORT bool is_misdated(const std::vector<ClockFault>& faults, std::uint64_t time);
+KV_EXPORT bool is_misdated(const std::vector<ClockFault>& faults, Time time);
 
 /// A period of one history.
 struct Period {
   std::uint64_t cluster = 0;
   std::uint64_t branch = 1;
-  std::uint64_t from = 0;
-  std::uint64_t until = 0;
-  std::uint64_t first = 0;  ///< the last entry of the state at `from`
-  std::uint64_t last = 0;
+  Time from;
+  Time until;
+  raft::Index first;  ///< the last entry of the state at `from`
+  raft::Index last;
   bool lacks_times = false;  ///< the files do not say when its states began
 };
 
@@ -251,7 +275,7 @@ KV_EXPORT std::string describe_periods(const Catalog& catalog);
 struct WantedState {
   std::optional<std::uint64_t> cluster;
   std::optional<std::uint64_t> branch;
-  std::optional<std::uint64_t> time;
+  std::optional<Time> time;
   std::optional<std::int64_t> revision;
 };
 /// Returns the backups from which the state can be restored, the best one first. Errors: kInvalidArgument
@@ -268,23 +292,23 @@ KV_EXPORT raft::Result<void> check_chosen(const Catalog& catalog, const History&
 KV_EXPORT std::vector<EndMarker> succeeded_histories(const Catalog& catalog);
 /// Returns few pieces of one history with the entries after `after`, in order: up to a gap, or to an entry
 /// that is later than `time`.
-KV_EXPORT std::vector<Piece> choose_pieces(const std::vector<Piece>& pieces, std::uint64_t after,
-                                           std::optional<std::uint64_t> time);
+KV_EXPORT std::vector<Piece> choose_pieces(const std::vector<Piece>& pieces, raft::Index after,
+                                           std::optional<Time> time);
 
 /// By how much a restore or a recovery increases the revision if the clock cannot be used.
 inline constexpr std::int64_t kFixedIncrease = 1'000'000'000;
 /// Otherwise they continue with the number of microseconds since 2026-01-01. No cluster writes a million
 /// times a second, so this is beyond the revisions of all earlier ones. It is below 2^53 for centuries.
 /// Returns the increase of `revision`, or nothing if the clock is behind it.
-KV_EXPORT std::optional<std::int64_t> increase_by_clock(std::int64_t revision, std::uint64_t now);
+KV_EXPORT std::optional<std::int64_t> increase_by_clock(std::int64_t revision, Time now);
 
 /// Returns the time for the name of a backup that has all writes up to `confirmed`, whose last write is dated
 /// `changed`, and whose state was read by `read`. If the backup has stalled in between, the first of these
 /// would make the second look like that of a wrong clock.
-KV_EXPORT std::uint64_t time_for_name(std::uint64_t confirmed, std::uint64_t changed, std::uint64_t read);
+KV_EXPORT Time time_for_name(Time confirmed, Time changed, Time read);
 /// Returns the name of a backup, such as 2026-12-17T020000Z.snap.
-KV_EXPORT std::string backup_name(std::uint64_t time);
+KV_EXPORT std::string backup_name(Time time);
 /// Returns the time in such a name, or nothing if it is another one.
-KV_EXPORT std::optional<std::uint64_t> parse_backup_name(std::string_view name);
+KV_EXPORT std::optional<Time> parse_backup_name(std::string_view name);
 
 }  // namespace kv::backup

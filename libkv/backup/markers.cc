@@ -11,15 +11,15 @@ namespace kv::backup {
 namespace {
 
 /// Returns the highest index in the names of the files, for each key.
-std::map<std::uint64_t, std::uint64_t> last_entries(const Catalog& files) {
-  std::map<std::uint64_t, std::uint64_t> last;
+std::map<KeyId, raft::Index> last_entries(const Catalog& files) {
+  std::map<KeyId, raft::Index> last;
   for (const Backup& one : files.backups) last[one.key] = std::max(last[one.key], one.index);
   for (const Piece& one : files.pieces) last[one.key] = std::max(last[one.key], one.last.index);
   return last;
 }
 
-std::uint64_t last_entry(const Catalog& files) {
-  std::uint64_t last = 0;
+raft::Index last_entry(const Catalog& files) {
+  raft::Index last;
   for (const auto& [key, index] : last_entries(files)) last = std::max(last, index);
   return last;
 }
@@ -36,19 +36,19 @@ const KeyMarker* newest_key_marker(const Catalog& remote, const History& history
 
 }  // namespace
 
-std::set<std::uint64_t> current_keys(const Catalog& remote, const History& history) {
+std::set<KeyId> current_keys(const Catalog& remote, const History& history) {
   const Catalog files = part_of(remote, history.cluster, history.branch);
-  std::map<std::uint64_t, std::uint64_t> by_key = last_entries(files);
-  const std::uint64_t last = last_entry(files);
+  std::map<KeyId, raft::Index> by_key = last_entries(files);
+  const raft::Index last = last_entry(files);
   // An uploader may have gone on with another key, without writing a marker.
   const KeyMarker* const marker = newest_key_marker(remote, history);
   if (marker != nullptr && std::max(marker->index, by_key[marker->key]) >= last) return {marker->key};
-  std::set<std::uint64_t> keys;
+  std::set<KeyId> keys;
   for (const auto& [key, index] : by_key) {
     if (index == last) keys.insert(key);
   }
   // A key does not have to prove anything for copies of the same entries that are plain or have short names.
-  for (const std::uint64_t weaker : {kNoKey, std::uint64_t{0}}) {
+  for (const KeyId weaker : {kNoKey, kUnnamedKey}) {
     if (keys.size() > 1) keys.erase(weaker);
   }
   return keys;
@@ -62,14 +62,14 @@ bool lacks_end_marker(const Catalog& remote, const EndMarker& end) {
          });
 }
 
-MarkerPlan plan_markers(const Catalog& remote, const History& history, std::uint64_t key) {
+MarkerPlan plan_markers(const Catalog& remote, const History& history, KeyId key) {
   MarkerPlan plan;
   const KeyMarker* const newest = newest_key_marker(remote, history);
   for (const KeyMarker& one : remote.key_markers) {
     if (history_of(one) == history && &one != newest) plan.obsolete.push_back(one.path);
   }
   const Catalog files = part_of(remote, history.cluster, history.branch);
-  const auto is_own = [key](const auto& one) { return one.first == key || one.first == 0; };
+  const auto is_own = [key](const auto& one) { return one.first == key || one.first == kUnnamedKey; };
   if (newest == nullptr ? std::ranges::all_of(last_entries(files), is_own) : newest->key == key) return plan;
   plan.key = {.cluster = history.cluster,
               .branch = history.branch,

@@ -13,7 +13,7 @@
 namespace kv::backup {
 
 /// Returns the key to which a history is being uploaded, or several if the remote does not show which it is.
-KV_EXPORT std::set<std::uint64_t> current_keys(const Catalog& remote, const History& history);
+KV_EXPORT std::set<KeyId> current_keys(const Catalog& remote, const History& history);
 
 struct MarkerPlan {
   std::optional<KeyMarker> key;
@@ -21,7 +21,7 @@ struct MarkerPlan {
   std::vector<EndMarker> ends;  ///< the caller adds these, because only the directory shows them
 };
 /// Returns what an uploader of this history and key has to add to the remote, and what it can delete.
-KV_EXPORT MarkerPlan plan_markers(const Catalog& remote, const History& history, std::uint64_t key);
+KV_EXPORT MarkerPlan plan_markers(const Catalog& remote, const History& history, KeyId key);
 /// Whether the remote has the history of `end`, but does not know yet that it has ended.
 KV_EXPORT bool lacks_end_marker(const Catalog& remote, const EndMarker& end);
 

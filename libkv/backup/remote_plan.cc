@@ -6,6 +6,7 @@
 #include <ranges>
 #include <set>
 #include <tuple>
+#include <type_traits>
 
 #include "libkv/backup/retention.h"
 #include "libkv/backup/segment.h"
@@ -39,6 +40,29 @@ std::uint64_t take_number(std::string_view& text, char end, int base = 10) {
   return base == 10 && value >= kNumberLimit ? 0 : value;
 }
 
+template <class Number>
+Number take(std::string_view& text, char end = '-') {
+  return Number(take_number(text, end, std::is_same_v<Number, KeyId> ? 16 : 10));
+}
+
+/// A name has zeros for a hash that is not known.
+std::optional<EntryHash> take_hash(std::string_view& text) {
+  const std::uint64_t hash = take_number(text, '-', 16);
+  return hash == 0 ? std::nullopt : std::optional(EntryHash(hash));
+}
+
+/// Return a field of a name, with the dash before it.
+template <class Tag>
+std::string field(raft::Strong<std::uint64_t, Tag> number) {
+  return "-" + std::to_string(number.value());
+}
+std::string field(KeyId key) {
+  return "-" + raft::format_hex(key.value());
+}
+std::string field(std::optional<EntryHash> hash) {
+  return "-" + raft::format_hex(hash.value_or(EntryHash()).value());
+}
+
 /// Returns the size in `name`, or nothing if the name does not belong to `stem`.
 std::optional<std::uint64_t> size_in(std::string_view name, const std::string& stem) {
   if (name.size() <= stem.size()) return std::nullopt;
@@ -69,20 +93,20 @@ bool add_listed_piece(Catalog& catalog, std::string_view name, std::uint64_t byt
   rest = take_field(rest, '.');
   Piece piece{.bytes = bytes, .path = std::string(name)};
   piece.cluster = take_number(rest, '-', 16);
-  piece.first = take_number(rest, '-');
-  piece.last.index = take_number(rest, '-');
-  piece.written = piece.last.time = piece.time = take_number(rest, '-');
+  piece.first = take<raft::Index>(rest);
+  piece.last.index = take<raft::Index>(rest);
+  piece.written = piece.last.time = piece.time = take<Time>(rest);
   if (!rest.empty()) {
     piece.branch = take_number(rest, '-');
-    piece.key = take_number(rest, '-', 16);
-    piece.before = take_number(rest, '-', 16);
-    piece.last.hash = take_number(rest, '-', 16);
-    piece.last.time = take_number(rest, '-');
-    piece.undated.index = take_number(rest, '-');
-    piece.undated.time = take_number(rest, '-');
+    piece.key = take<KeyId>(rest);
+    piece.before = take_hash(rest);
+    piece.last.hash = take_hash(rest);
+    piece.last.time = take<Time>(rest);
+    piece.undated.index = take<raft::Index>(rest);
+    piece.undated.time = take<Time>(rest);
   }
-  if (piece.cluster == kFenceCluster && piece.key == 0) return true;
-  return piece.first > 0 && piece.first <= piece.last.index && piece.branch > 0 &&
+  if (piece.cluster == kFenceCluster && piece.key == kUnnamedKey) return true;
+  return piece.first > raft::Index() && piece.first <= piece.last.index && piece.branch > 0 &&
          add_if_complete(catalog, catalog.pieces, std::move(piece), bytes);
 }
 
@@ -93,21 +117,20 @@ bool add_listed_backup(Catalog& catalog, std::string_view name, std::uint64_t by
   take_field(rest, '-');
   Backup backup{.time = *time, .path = std::string(name)};
   backup.cluster = take_number(rest, '-', 16);
-  backup.index = take_number(rest, '-');
+  backup.index = take<raft::Index>(rest);
   backup.revision = static_cast<std::int64_t>(take_number(rest, '-'));
   if (!rest.empty()) {
     backup.branch = take_number(rest, '-');
-    backup.key = take_number(rest, '-', 16);
-    backup.changed = take_number(rest, '-');
+    backup.key = take<KeyId>(rest);
+    backup.changed = take<Time>(rest);
   }
   return backup.branch > 0 && add_if_complete(catalog, catalog.backups, std::move(backup), bytes);
 }
 
 bool add_listed_end_marker(Catalog& catalog, std::string_view name) {
   std::string_view rest = name.substr(kEndMarkerPrefix.size());
-  const EndMarker marker{.cluster = take_number(rest, '-', 16),
-                         .branch = take_number(rest, '-'),
-                         .time = take_number(rest, '.')};
+  const EndMarker marker{
+      .cluster = take_number(rest, '-', 16), .branch = take_number(rest, '-'), .time = take<Time>(rest, '.')};
   if (!size_in(name, remote_stem(marker))) return false;
   catalog.end_markers.push_back(marker);
   return true;
@@ -131,8 +154,8 @@ bool add_listed_file(Catalog& catalog, std::string_view name, std::uint64_t byte
   KeyMarker marker{.cluster = take_number(rest, '-', 16),
                    .branch = take_number(rest, '-'),
                    .number = take_number(rest, '-'),
-                   .key = take_number(rest, '-', 16),
-                   .index = take_number(rest, '.'),
+                   .key = take<KeyId>(rest),
+                   .index = take<raft::Index>(rest, '.'),
                    .path = std::string(name)};
   if (!size_in(name, remote_stem(marker))) return false;
   catalog.key_markers.push_back(std::move(marker));
@@ -166,13 +189,13 @@ Agreement compare_logs(const Catalog& local, const MarkAt& mark_at, const Catalo
   const IndexSet archived(local.pieces);
   std::optional<Mark> common;
   for (const Piece& piece : remote.pieces) {
-    const std::uint64_t index = piece.last.index;
+    const raft::Index index = piece.last.index;
     if (index > own.index && contradicts(own, piece.last)) return Agreement::kDifferent;
     if ((!common || index > common->index) && archived.reach(index - 1) >= index) common = piece.last;
   }
   const std::optional<Mark> same = common ? mark_at(common->index) : std::nullopt;
   if (same && contradicts(*same, *common)) return Agreement::kDifferent;
-  const std::uint64_t end = last_mark(remote.pieces).index;
+  const raft::Index end = last_mark(remote.pieces).index;
   if (end <= own.index) return same ? Agreement::kSame : Agreement::kUnknown;
   // After a gap, only a backup has the newest state until the next write.
   const bool is_saved =
@@ -186,7 +209,7 @@ bool shows_clock_fault(const Piece& piece) {
 
 /// Whether the name of a piece proves as much as that of a part of it.
 bool replaces(const Piece& whole, const Piece& part) {
-  if (part.last.hash != 0 && contradicts(part.last, whole.last)) return false;  // it is of another branch
+  if (part.last.hash && contradicts(part.last, whole.last)) return false;  // it is of another branch
   return (shows_clock_fault(whole) || !shows_clock_fault(part)) &&
          (whole.last.index > part.last.index || whole.time >= part.time);
 }
@@ -218,38 +241,34 @@ std::vector<const Piece*> largest_pieces(const Catalog& stored, std::vector<std:
 
 std::string remote_stem(const Backup& backup) {
   const std::string name = backup_name(backup.time);
-  std::string stem = name.substr(0, name.find('.')) + "-" + raft::format_hex(backup.cluster) + "-" +
-                     std::to_string(backup.index) + "-" + std::to_string(backup.revision);
-  if (backup.key != 0) {
-    stem += "-" + std::to_string(backup.branch) + "-" + raft::format_hex(backup.key) + "-" +
-            std::to_string(backup.changed.value_or(0));
+  std::string stem = name.substr(0, name.find('.')) + "-" + raft::format_hex(backup.cluster) +
+                     field(backup.index) + "-" + std::to_string(backup.revision);
+  if (backup.key != kUnnamedKey) {
+    stem += "-" + std::to_string(backup.branch) + field(backup.key) + field(backup.changed.value_or(Time()));
   }
   return stem + ".snap";
 }
 
 std::string remote_stem(const Piece& piece) {
-  std::string stem = std::string(kPieceFolder) + raft::format_hex(piece.cluster) + "-" +
-                     std::to_string(piece.first) + "-" + std::to_string(piece.last.index) + "-" +
-                     std::to_string(piece.time);
-  if (piece.key != 0) {
-    stem += "-" + std::to_string(piece.branch) + "-" + raft::format_hex(piece.key) + "-" +
-            raft::format_hex(piece.before) + "-" + raft::format_hex(piece.last.hash) + "-" +
-            std::to_string(piece.last.time);
-    if (piece.undated.index != 0)
-      stem += "-" + std::to_string(piece.undated.index) + "-" + std::to_string(piece.undated.time);
+  std::string stem = std::string(kPieceFolder) + raft::format_hex(piece.cluster) + field(piece.first) +
+                     field(piece.last.index) + field(piece.time);
+  if (piece.key != kUnnamedKey) {
+    stem += "-" + std::to_string(piece.branch) + field(piece.key) + field(piece.before) +
+            field(piece.last.hash) + field(piece.last.time);
+    if (piece.undated.index != raft::Index()) stem += field(piece.undated.index) + field(piece.undated.time);
   }
   return stem + ".kvlog";
 }
 
 std::string remote_stem(const KeyMarker& marker) {
   return std::string(kKeyMarkerPrefix) + raft::format_hex(marker.cluster) + "-" +
-         std::to_string(marker.branch) + "-" + std::to_string(marker.number) + "-" +
-         raft::format_hex(marker.key) + "-" + std::to_string(marker.index);
+         std::to_string(marker.branch) + "-" + std::to_string(marker.number) + field(marker.key) +
+         field(marker.index);
 }
 
 std::string remote_stem(const EndMarker& marker) {
   return std::string(kEndMarkerPrefix) + raft::format_hex(marker.cluster) + "-" +
-         std::to_string(marker.branch) + "-" + std::to_string(marker.time);
+         std::to_string(marker.branch) + field(marker.time);
 }
 
 std::string remote_stem(const KeepMarker& marker) {
@@ -292,8 +311,8 @@ std::optional<Unreadable> guess_content(std::string_view name) {
   // Somebody may have copied a segment here from a directory of backups.
   if (const auto copied = parse_segment_name(name)) {
     guess.cluster = copied->cluster;
-    guess.index = copied->first.value();
-    guess.time = 1;  // only its first entry can show that it is newer
+    guess.index = copied->first;
+    guess.time = Time(1);  // only its first entry can show that it is newer
     return guess;
   }
   std::string_view rest = name;
@@ -301,24 +320,24 @@ std::optional<Unreadable> guess_content(std::string_view name) {
   if (time) take_field(rest, '-');
   if (!time) rest = name;
   guess.cluster = take_number(rest, '-', 16);
-  guess.index = take_number(rest, '-');
-  guess.time = time.value_or(0);
+  guess.index = take<raft::Index>(rest);
+  guess.time = time;
   if (!time && is_in_log) {
-    guess.index = take_number(rest, '-');
-    guess.time = take_number(rest, '-');
+    guess.index = take<raft::Index>(rest);
+    if (const Time named = take<Time>(rest); named != Time()) guess.time = named;
   }
-  return guess.time != 0 || name.contains(".kvlog") ? std::optional(guess) : std::nullopt;
+  return guess.time || name.contains(".kvlog") ? std::optional(guess) : std::nullopt;
 }
 
 bool contradicts(const Mark& entry, const Mark& other) {
-  if (entry.index == other.index && other.hash != 0) return entry.hash != other.hash;
-  return entry.index <= other.index && other.time != 0 && entry.time > other.time;
+  if (entry.index == other.index && other.hash) return entry.hash != other.hash;
+  return entry.index <= other.index && other.time != Time() && entry.time > other.time;
 }
 
-bool has_gone_back(const StoredLog& stored, std::optional<std::uint64_t> committed, const Mark& entry) {
+bool has_gone_back(const StoredLog& stored, std::optional<raft::Index> committed, const Mark& entry) {
   const Mark& last = stored.last;
   if (committed && *committed < stored.index) return true;
-  if (entry.hash == 0) return entry.index == last.index && last.term != 0 && entry.term != last.term;
+  if (!entry.hash) return entry.index == last.index && last.term && entry.term != last.term;
   if (entry.index > last.index) return false;
   return contradicts(entry, stored.mark_at ? stored.mark_at(entry.index).value_or(last) : last);
 }
@@ -354,7 +373,7 @@ bool is_of_later_branch(const Catalog& remote, const Piece& piece, const MarkAt&
          });
 }
 
-Missing missing_files(const Catalog& local, const Catalog& stored, std::uint64_t cutoff) {
+Missing missing_files(const Catalog& local, const Catalog& stored, Time cutoff) {
   // Other members upload too, so their backups can make those in the directory unnecessary.
   Catalog both{.backups = stored.backups,
                .pieces = local.pieces,
@@ -364,20 +383,20 @@ Missing missing_files(const Catalog& local, const Catalog& stored, std::uint64_t
     return std::ranges::none_of(
         stored.backups, [&](const Backup& one) { return one.index == own.index && one.time == own.time; });
   });
-  for (Backup& one : both.backups) one.branch = one.key = 1;
-  for (Piece& one : both.pieces) one.branch = one.key = 1;
+  for (Backup& one : both.backups) std::tie(one.branch, one.key) = std::pair(1U, kNoKey);
+  for (Piece& one : both.pieces) std::tie(one.branch, one.key) = std::pair(1U, kNoKey);
   for (ClockFault& one : both.clock_faults) one.branch = 1;
   const std::vector<std::string> paths = expired_files(both, cutoff);
   const std::set<std::string> expired(paths.begin(), paths.end());
   Missing missing;
-  std::optional<std::uint64_t> oldest;
-  std::uint64_t stored_base = 0;
-  std::uint64_t local_base = 0;
+  std::optional<raft::Index> oldest;
+  raft::Index stored_base;
+  raft::Index local_base;
   for (std::size_t i = 0; i < both.backups.size(); ++i) {
     const Backup& backup = both.backups[i];
     if (expired.contains(backup.path)) continue;
     oldest = std::min(backup.index, oldest.value_or(backup.index));
-    std::uint64_t& base = i < stored.backups.size() ? stored_base : local_base;
+    raft::Index& base = i < stored.backups.size() ? stored_base : local_base;
     base = std::max(base, backup.index);
     if (i >= stored.backups.size()) missing.backups.push_back(backup);
   }
@@ -385,16 +404,16 @@ Missing missing_files(const Catalog& local, const Catalog& stored, std::uint64_t
                     [](const Backup& one) { return std::pair(one.index, one.time); });
   const IndexSet own(local.pieces);
   const IndexSet known(stored.pieces);
-  const std::uint64_t base = stored_base != 0 ? stored_base : local_base;
+  const raft::Index base = stored_base != raft::Index() ? stored_base : local_base;
   missing.newest = own.first_not_in(known, base);
   // The entries before the oldest backup restore nothing, and are only sent as long as none can expire.
   const bool is_young =
       std::ranges::all_of(both.backups, [&](const Backup& one) { return one.time > cutoff; }) &&
       std::ranges::all_of(local.pieces, [&](const Piece& one) { return one.written > cutoff; });
-  missing.older = own.first_not_in(known, is_young ? 0 : oldest.value_or(0));
+  missing.older = own.first_not_in(known, is_young ? raft::Index() : oldest.value_or(raft::Index()));
   // A young segment can begin with old entries. Retention only keeps their piece if it reaches that backup.
-  if (missing.older && missing.older->second < oldest.value_or(0))
-    missing.older = own.first_not_in(known, oldest.value_or(0));
+  if (missing.older && missing.older->second < oldest.value_or(raft::Index()))
+    missing.older = own.first_not_in(known, oldest.value_or(raft::Index()));
   if (missing.older) missing.older->second = std::min(missing.older->second, base);
   if (missing.older && missing.older->first > base) missing.older.reset();
   return missing;
@@ -424,7 +443,7 @@ std::vector<std::string> replaced_files(const Catalog& damaged, const Catalog& i
   std::vector<std::string> names;
   if (damaged.backups.empty() && damaged.pieces.empty()) return names;
   const std::vector<Period> periods = periods_of(intact);
-  const auto has_states = [&](const History& history, std::uint64_t first, std::uint64_t last) {
+  const auto has_states = [&](const History& history, raft::Index first, raft::Index last) {
     return std::ranges::any_of(periods, [&](const Period& one) {
       return history_of(one) == history && one.first <= first && last <= one.last;
     });
@@ -442,10 +461,9 @@ std::vector<std::string> replaced_files(const Catalog& damaged, const Catalog& i
   return names;
 }
 
-std::uint64_t time_of_piece(const Catalog& local, const Catalog& stored, std::uint64_t begin,
-                            const Mark& last) {
-  std::uint64_t time = 0;
-  const auto add = [&](std::uint64_t index, std::uint64_t until) {
+Time time_of_piece(const Catalog& local, const Catalog& stored, Time begin, const Mark& last) {
+  Time time;
+  const auto add = [&](raft::Index index, Time until) {
     if (index <= last.index && local.is_past(until)) time = std::max(time, until);
   };
   for (const Confirmed& one : local.confirmations) add(one.index, one.time);
@@ -458,9 +476,9 @@ std::uint64_t time_of_piece(const Catalog& local, const Catalog& stored, std::ui
   return std::max(time, last.time);
 }
 
-Mark undated_for(const Catalog& local, std::uint64_t first) {
+Mark undated_for(const Catalog& local, raft::Index first) {
   const Mark undated = last_undated(local.pieces);
-  return undated.index != 0 && undated.index + 1 >= first ? undated : Mark();
+  return undated.index != raft::Index() && undated.index + 1 >= first ? undated : Mark();
 }
 
 std::vector<IndexSet::Range> ranges_to_merge(const Catalog& local, const Catalog& stored,
@@ -469,11 +487,11 @@ std::vector<IndexSet::Range> ranges_to_merge(const Catalog& local, const Catalog
   const std::vector<const Piece*> pieces = largest_pieces(stored, ignored);
   const IndexSet own(local.pieces);
   const auto group_of = [span](const Piece* one) {
-    return std::pair(one->time / span, shows_clock_fault(*one));
+    return std::pair(one->time.value() / span, shows_clock_fault(*one));
   };
   std::vector<IndexSet::Range> ranges;
   for (std::size_t begin = 0, end = 0; begin < pieces.size(); begin = end) {
-    const std::uint64_t first = pieces[begin]->first;
+    const raft::Index first = pieces[begin]->first;
     std::uint64_t bytes = pieces[begin]->bytes;
     for (end = begin + 1; end < pieces.size(); ++end) {
       bytes += pieces[end]->bytes;
@@ -481,7 +499,7 @@ std::vector<IndexSet::Range> ranges_to_merge(const Catalog& local, const Catalog
           own.reach(first - 1) < pieces[end]->last.index)
         break;
     }
-    if (end - begin >= kMergedPiecesMin && pieces[begin]->time / span < stored.now / span)
+    if (end - begin >= kMergedPiecesMin && pieces[begin]->time.value() / span < stored.now.value() / span)
       ranges.emplace_back(first, pieces[end - 1]->last.index);
   }
   return ranges;
@@ -507,7 +525,7 @@ std::vector<std::string> replacements_of(const Catalog& stored, const std::vecto
   for (const Piece& one : stored.pieces) {
     const IndexSet::Range whole(one.first, one.last.index);
     if (!gone.contains(one.path) &&
-        IndexSet(std::vector{one}).first_not_in(entries[history_of(one)], 0) != whole)
+        IndexSet(std::vector{one}).first_not_in(entries[history_of(one)], raft::Index()) != whole)
       names.push_back(one.path);
   }
   for (const Backup& one : stored.backups) {

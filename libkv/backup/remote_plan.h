@@ -16,8 +16,6 @@ namespace kv::backup {
 // The names of the files (FORMAT.md#a-remote-copy) say what can be restored, so that this is known without
 // the private key.
 inline constexpr std::string_view kEncryptedSuffix = ".age";
-/// The key of files that are not encrypted.
-inline constexpr std::uint64_t kNoKey = 1;
 
 /// Return the beginning of a name, for stored_name(). Without a key, it has the short form.
 KV_EXPORT std::string remote_stem(const Backup& backup);
@@ -43,17 +41,17 @@ inline constexpr std::uint64_t kPieceBytesMax = 32U << 20U;
 KV_EXPORT bool contradicts(const Mark& entry, const Mark& other);
 
 /// Returns the mark of an entry of `local`, or nothing if it cannot be read.
-using MarkAt = std::function<std::optional<Mark>(std::uint64_t index)>;
+using MarkAt = std::function<std::optional<Mark>(raft::Index index)>;
 
 /// What a directory or a remote has stored of a history.
 struct StoredLog {
-  std::uint64_t index = 0;  ///< an entry that was stored before the cluster was asked for its commit index
-  Mark last;                ///< the last archived entry
-  MarkAt mark_at;           ///< not set if earlier entries cannot be read
+  raft::Index index;  ///< an entry that was stored before the cluster was asked for its commit index
+  Mark last;          ///< the last archived entry
+  MarkAt mark_at;     ///< not set if earlier entries cannot be read
 };
 /// Whether a cluster was put back to an older copy of its data (FORMAT.md#histories). A majority has
 /// confirmed `committed`, if it is set. `entry` is any committed entry; without a hash, only its term counts.
-KV_EXPORT bool has_gone_back(const StoredLog& stored, std::optional<std::uint64_t> committed,
+KV_EXPORT bool has_gone_back(const StoredLog& stored, std::optional<raft::Index> committed,
                              const Mark& entry = {});
 
 struct BranchChoice {
@@ -75,7 +73,7 @@ struct Missing {
   std::optional<IndexSet::Range> older;
 };
 /// Returns what the remote lacks, without what would have expired there at `cutoff`.
-KV_EXPORT Missing missing_files(const Catalog& local, const Catalog& stored, std::uint64_t cutoff);
+KV_EXPORT Missing missing_files(const Catalog& local, const Catalog& stored, Time cutoff);
 
 /// Whether the remote has to be told that the idle cluster of `history` still runs, because a restore would
 /// otherwise take it for ended, or refuse a file that seems newer. `remote` has all histories.
@@ -88,11 +86,10 @@ KV_EXPORT std::vector<std::string> replaced_files(const Catalog& damaged, const 
 
 /// Returns the time for a new piece whose first entry is dated `begin`. Its entries must all be misdated, or
 /// none. In the first case, the result is before their times, so that the name shows the fault.
-KV_EXPORT std::uint64_t time_of_piece(const Catalog& local, const Catalog& stored, std::uint64_t begin,
-                                      const Mark& last);
+KV_EXPORT Time time_of_piece(const Catalog& local, const Catalog& stored, Time begin, const Mark& last);
 
 /// Returns Piece::undated for a new piece that begins with the entry `first`.
-KV_EXPORT Mark undated_for(const Catalog& local, std::uint64_t first);
+KV_EXPORT Mark undated_for(const Catalog& local, raft::Index first);
 
 /// Returns the ranges of entries that are in so many pieces that one should replace them. Each is from an
 /// interval of the length `span` that has ended.

@@ -107,11 +107,11 @@ StatusVerdict decide_status(const StatusFacts& facts, std::uint64_t now) {
   if (report.archive && !is_chosen) report.archive = 0;
 
   if (const auto period = newest_period(catalog, facts.history)) {
-    if (period->until != 0) verdict.loss = age(period->until, facts.began);
+    if (period->until != Time()) verdict.loss = age(period->until.value(), facts.began);
     if (facts.committed && period->last >= *facts.committed) verdict.loss = std::chrono::milliseconds(0);
     // Without an archiver, the time of the upload stands still although nothing is missing.
-    if (const std::uint64_t sent = facts.uploaded_until.value_or(0); sent != 0 && catalog.is_past(sent))
-      verdict.remote_loss = sent >= period->until ? verdict.loss : age(sent, facts.began);
+    if (const std::uint64_t sent = facts.uploaded_until.value_or(0); sent != 0 && catalog.is_past(Time(sent)))
+      verdict.remote_loss = Time(sent) >= period->until ? verdict.loss : age(sent, facts.began);
   }
   // The directory may be gone, and with it the note about the remote.
   if (!verdict.loss && facts.uploaded_until && report.remote > 0U)

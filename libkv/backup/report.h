@@ -69,7 +69,7 @@ struct StatusFacts {
   std::uint64_t began = 0;                      ///< when they began to read it
   Catalog catalog;                              ///< without the damaged files
   History history;                              ///< the one that the cluster is writing
-  std::optional<std::uint64_t> committed;       ///< the last entry that a member has confirmed
+  std::optional<raft::Index> committed;         ///< the last entry that a member has confirmed
   std::optional<std::uint64_t> uploaded_until;  ///< not set if there is no remote copy
   std::optional<std::uint64_t> remote_added;    ///< when REMOTE was set, if its uploader has never run
   std::optional<std::chrono::milliseconds> max_loss;

@@ -51,11 +51,11 @@ std::string describe_problem(const std::string& archive, const ArchiveContent& c
 /// same, and its time is stored in `last_time`.
 raft::Result<ArchiveContent> read_after(const Archive& archive, const std::string& directory,
                                         const raft::EntryId& last, const ArchiveVisitor& visit,
-                                        std::uint64_t* last_time = nullptr) {
+                                        Time* last_time = nullptr) {
   std::optional<raft::Term> term;
   RETURN_IF_ERROR(archive.read(last.index.previous(), [&](const raft::Entry& entry) {
     term = entry.term;
-    if (last_time != nullptr) *last_time = entry.time;
+    if (last_time != nullptr) *last_time = time_of(entry);
     return false;
   }));
   if (term && *term != last.term) {
@@ -67,26 +67,24 @@ raft::Result<ArchiveContent> read_after(const Archive& archive, const std::strin
   return archive.read(last.index, visit);
 }
 
-/// What is known about the time of a state, apart from its history. 0 stands for nothing.
+/// What is known about the time of a state, apart from its history. Time() stands for nothing.
 struct Evidence {
-  std::uint64_t from = 0;    // it has no later writes, except those that its history shows
-  std::uint64_t until = 0;   // it has all writes up to this time
-  std::uint64_t next = 0;    // the time of the entry after it
+  Time from;                 // it has no later writes, except those that its history shows
+  Time until;                // it has all writes up to this time
+  Time next;                 // the time of the entry after it
   bool is_from_log = false;  // `from` is the time of its last entry
   std::vector<ClockFault> clock_faults;
-  std::uint64_t latest = raft::wall_clock_now() + kClockSlack;
+  Time latest{raft::wall_clock_now() + kClockSlack};
 
-  [[nodiscard]] bool is_wrong(std::uint64_t time) const {
-    return time > latest || is_misdated(clock_faults, time);
-  }
-  void add_entry(std::uint64_t time) {
+  [[nodiscard]] bool is_wrong(Time time) const { return time > latest || is_misdated(clock_faults, time); }
+  void add_entry(Time time) {
     if (!is_wrong(time)) until = std::max(until, time);
   }
   void add(const auto& confirmations, const WorkingState& state) {
     for (const auto& one : confirmations) {
-      if (one.cluster == state.cluster && one.index <= state.machine.applied().index.value() &&
-          one.time <= latest)
-        until = std::max(until, one.time);
+      if (one.cluster == state.cluster && raft::Index(one.index) <= state.machine.applied().index &&
+          Time(one.time) <= latest)
+        until = std::max(until, Time(one.time));
     }
   }
 };
@@ -96,35 +94,34 @@ struct Evidence {
 raft::Result<void> check_last_write(const Archive& archive, const std::string& directory,
                                     const WorkingState& state, const Evidence& evidence) {
   const StateEnd end = end_of(state.machine);
-  const std::uint64_t written = end.written;
-  if (written == 0 || evidence.is_wrong(written)) return {};
+  const Time written = end.written;
+  if (written == Time() || evidence.is_wrong(written)) return {};
   const std::uint64_t last = state.last.index.value();
   const raft::Index first(last - std::min(last - 1, kComparedEntries));
-  std::uint64_t previous = 0;
+  Time previous;
   bool is_skipped = false;
   RETURN_IF_ERROR(archive.read(
       std::max(first, archive.segments().front().id.first).previous(), [&](const raft::Entry& entry) {
-        is_skipped = skips_last_write(end, previous, {.index = entry.index.value(), .time = entry.time});
-        previous = entry.time;
+        is_skipped = skips_last_write(end, previous, {.index = entry.index, .time = time_of(entry)});
+        previous = time_of(entry);
         return !is_skipped && entry.index.value() <= last;
       }));
   if (!is_skipped) return {};
   return raft::fail(raft::ErrorCode::kCorruption, directory,
-                    "has no entry for the last write in the snapshot, of " + raft::format_timestamp(written) +
+                    "has no entry for the last write in the snapshot, of " + format_time(written) +
                         ", so they are from different histories of the cluster; restore the snapshot "
                         "alone, or choose another one");
 }
 
 /// A leader whose clock is behind the log repeats the last time. If the term that begins after `last` ends
 /// like that, the clock of its leader was ahead. An archive may lack the note about that.
-std::optional<ClockFault> fault_in_next_term(const Archive& archive, const raft::EntryId& last,
-                                             std::uint64_t time) {
+std::optional<ClockFault> fault_in_next_term(const Archive& archive, const raft::EntryId& last, Time time) {
   std::optional<ClockFault> fault;
   std::optional<raft::Entry> previous;
   static_cast<void>(archive.read(last.index, [&](const raft::Entry& entry) {
     if (!previous && entry.term == last.term) return false;
     const bool goes_on = !previous || entry.term == previous->term;
-    if (!goes_on && entry.time == previous->time) fault = {.seen = time, .until = entry.time};
+    if (!goes_on && time_of(entry) == time_of(*previous)) fault = {.seen = time, .until = time_of(entry)};
     previous = entry;
     return goes_on;
   }));
@@ -151,17 +148,17 @@ raft::Result<void> roll_forward(const WorkingState& state, const Target& target,
   };
   LogApplier applier(state.machine);
   raft::Result<void> applied;
-  std::uint64_t applied_time = 0;  // of the last entry that was applied; 0: unknown
-  bool has_stopped = false;        // at the target, before the end of the archive
+  Time applied_time;         // of the last entry that was applied; 0: unknown
+  bool has_stopped = false;  // at the target, before the end of the archive
   const auto visit = [&](const raft::Entry& entry) {
     observer.progress(entry.index.value() - state.last.index.value());
-    evidence.add_entry(entry.time);
-    if (target.time && entry.time > *target.time) {
-      evidence.next = entry.time;
+    evidence.add_entry(time_of(entry));
+    if (target.time && time_of(entry) > *target.time) {
+      evidence.next = time_of(entry);
       has_stopped = true;
       return false;
     }
-    applied_time = entry.time;
+    applied_time = time_of(entry);
     applier.add(entry);
     // An entry creates at most one revision, so a batch never goes beyond the target.
     const std::uint64_t waiting = entry.index.value() - state.machine.applied().index.value();
@@ -170,20 +167,20 @@ raft::Result<void> roll_forward(const WorkingState& state, const Target& target,
     has_stopped = missing_revisions() <= 0;
     return applied && !has_stopped;
   };
-  std::uint64_t snapshot_time = 0;
+  Time snapshot_time;
   ASSIGN_OR_RETURN(ArchiveContent content,
                    read_after(archive, target.archive, state.last, visit, &snapshot_time));
   RETURN_IF_ERROR(applied ? applier.flush() : applied);
   if (target.archive_end > content.last && !content.after_gap && !has_stopped)
     content.after_gap = target.archive_end.next();
-  if (evidence.next > target.time.value_or(0) + kClockSlack) {
+  if (evidence.next > target.time.value_or(Time()) + kClockSlack) {
     if (const auto fault = fault_in_next_term(archive, state.machine.applied(), *target.time))
       evidence.clock_faults.push_back(*fault);
   }
   const bool has_moved = state.machine.applied() != state.last;
-  const std::uint64_t last_time = has_moved ? applied_time : snapshot_time;
-  evidence.is_from_log = has_moved || (last_time != 0 && last_time <= target.time);
-  if (evidence.is_from_log || evidence.from == 0) evidence.from = last_time;
+  const Time last_time = has_moved ? applied_time : snapshot_time;
+  evidence.is_from_log = has_moved || (last_time != Time() && last_time <= target.time);
+  if (evidence.is_from_log || evidence.from == Time()) evidence.from = last_time;
   evidence.add_entry(snapshot_time);
   evidence.add(archive.confirmations(), state);
   evidence.add(target.confirmations, state);
@@ -200,7 +197,7 @@ raft::Result<void> roll_forward(const WorkingState& state, const Target& target,
   if (!problem.empty()) observer.warning(problem);
   observer.notice(target.archive + ": continued from entry " + number(state.last.index) + " to entry " +
                   number(state.machine.applied().index) +
-                  (applied_time == 0 ? "" : " of " + raft::format_timestamp(applied_time)) +
+                  (applied_time == Time() ? "" : " of " + format_time(applied_time)) +
                   (has_stopped ? "" : ", the last one"));
   return {};
 }
@@ -209,19 +206,19 @@ raft::Result<void> roll_forward(const WorkingState& state, const Target& target,
 /// times prove which one it is.
 raft::Result<std::optional<std::int64_t>> revision_at(const ReadView& view, const Target& target,
                                                       const Evidence& evidence) {
-  const std::uint64_t time = *target.time;
-  const auto around = view.revisions_around(time);
+  const Time time = *target.time;
+  const auto around = view.revisions_around(time.value());
   if (!around) return raft::fail(*around.error().storage_error);
   // The times in the history are later than those in the log if they were wrong before a restore.
-  const bool is_proven = evidence.is_from_log && evidence.from != 0 && time <= evidence.until;
-  const std::uint64_t next = around->after && !is_proven ? around->after->time : evidence.next;
+  const bool is_proven = evidence.is_from_log && evidence.from != Time() && time <= evidence.until;
+  const Time next = around->after && !is_proven ? Time(around->after->time) : evidence.next;
   const bool is_after_backup = around->after && !evidence.is_from_log && target.backup_time &&
                                next > *target.backup_time + kClockSlack;
   if (evidence.is_wrong(next) || is_after_backup) {
     return raft::fail(
         raft::ErrorCode::kLimit, "",
-        "the state at " + raft::format_timestamp(time) + " is not known, because the next change is dated " +
-            raft::format_timestamp(next) + ": the clock of a server was wrong; use --rev" +
+        "the state at " + format_time(time) + " is not known, because the next change is dated " +
+            format_time(next) + ": the clock of a server was wrong; use --rev" +
             (around->before
                  ? "; the last revision before that change is " + std::to_string(around->before->revision)
                  : ""));
@@ -231,17 +228,16 @@ raft::Result<std::optional<std::int64_t>> revision_at(const ReadView& view, cons
   const auto oldest = view.revisions_around(1);
   const auto newest = view.revisions_around(std::numeric_limits<std::uint64_t>::max());
   if (!oldest || !newest) return raft::fail(*(oldest ? newest : oldest).error().storage_error);
-  const std::uint64_t from = oldest->after ? oldest->after->time : evidence.from;
-  const std::uint64_t until = std::max(evidence.until, newest->before ? newest->before->time : 0);
-  const bool has_begun = around->before || (evidence.from != 0 && evidence.from <= time);
+  const Time from = oldest->after ? Time(oldest->after->time) : evidence.from;
+  const Time until = std::max(evidence.until, Time(newest->before ? newest->before->time : 0));
+  const bool has_begun = around->before || (evidence.from != Time() && evidence.from <= time);
   if (!around->after && has_begun && time <= until) return std::optional<std::int64_t>();
-  std::string text = "the state at " + raft::format_timestamp(time) + " is not known; ";
-  if (from == 0 || until == 0)
+  std::string text = "the state at " + format_time(time) + " is not known; ";
+  if (from == Time() || until == Time())
     return raft::fail(
         raft::ErrorCode::kLimit, "",
         text + "the backup records no times; use --rev, or restore the newest state without --at");
-  text +=
-      "the recorded times go from " + raft::format_timestamp(from) + " to " + raft::format_timestamp(until);
+  text += "the recorded times go from " + format_time(from) + " to " + format_time(until);
   if (time <= until) return raft::fail(raft::ErrorCode::kLimit, "", text + "; use an older backup");
   return raft::fail(raft::ErrorCode::kLimit, "",
                     text + (target.archive.empty() ? "; continue with a log: --archive DIR" : "") +
@@ -273,13 +269,13 @@ StateEnd end_of(const KvStateMachine& machine) {
   if (!newest || !newest->before) return end;
   // The oldest revisions may be from before a restore, and pass their time on to later ones.
   if (const auto earlier = view.revisions_around(newest->before->time - 1); earlier && earlier->before)
-    end.written = newest->before->time;
+    end.written = Time(newest->before->time);
   return end;
 }
 
-bool skips_last_write(const StateEnd& state, std::uint64_t previous, const Mark& entry) {
-  return previous != 0 && previous < state.written &&
-         (entry.time > state.written || entry.index > state.last.index.value());
+bool skips_last_write(const StateEnd& state, Time previous, const Mark& entry) {
+  return previous != Time() && previous < state.written &&
+         (entry.time > state.written || entry.index > state.last.index);
 }
 
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_target_state(KvStateMachine& machine,
@@ -288,7 +284,8 @@ raft::Result<std::unique_ptr<raft::SnapshotSource>> open_target_state(KvStateMac
                                                                       const Observer& observer) {
   const WorkingState state{.machine = machine, .cluster = cluster, .last = machine.applied()};
   Evidence evidence{.clock_faults = target.clock_faults};
-  if (target.backup_time <= evidence.latest) evidence.from = evidence.until = target.backup_time.value_or(0);
+  if (target.backup_time <= evidence.latest)
+    evidence.from = evidence.until = target.backup_time.value_or(Time());
   if (!target.archive.empty()) RETURN_IF_ERROR(roll_forward(state, target, evidence, observer));
   evidence.add(target.confirmations, state);
   if (target.archive_end > machine.applied().index && !target.time && !target.revision) {
@@ -305,10 +302,10 @@ raft::Result<std::unique_ptr<raft::SnapshotSource>> open_target_state(KvStateMac
 raft::Result<std::string> check_archive(const std::string& directory, std::uint64_t cluster,
                                         const raft::EntryId& last, const Observer& observer) {
   ASSIGN_OR_RETURN(const Archive archive, Archive::open(directory, cluster));
-  std::uint64_t time = 0;
+  Time time;
   ASSIGN_OR_RETURN(const ArchiveContent content,
                    read_after(archive, directory, last, [&](const raft::Entry& entry) {
-                     time = entry.time;
+                     time = time_of(entry);
                      return true;
                    }));
   const std::string problem = describe_problem(directory, content);
@@ -319,7 +316,7 @@ raft::Result<std::string> check_archive(const std::string& directory, std::uint6
   warn_of_later_history(directory, cluster, observer);
   if (content.last <= last.index) return directory + ": has no later entries than the snapshot";
   return directory + ": OK, continues to entry " + number(content.last) +
-         (time == 0 ? "" : " of " + raft::format_timestamp(time));
+         (time == Time() ? "" : " of " + format_time(time));
 }
 
 }  // namespace kv::backup

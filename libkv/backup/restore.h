@@ -20,10 +20,10 @@ namespace kv::backup {
 
 struct Target {
   std::string archive;  ///< empty: none
-  std::optional<std::uint64_t> time;
+  std::optional<Time> time;
   std::optional<std::int64_t> revision;
-  std::optional<std::uint64_t> backup_time;  ///< when the snapshot was made, if that is known
-  std::vector<Confirmed> confirmations;      ///< in addition to those in the archive, like the next one
+  std::optional<Time> backup_time;       ///< when the snapshot was made, if that is known
+  std::vector<Confirmed> confirmations;  ///< in addition to those in the archive, like the next one
   std::vector<ClockFault> clock_faults;
   raft::Index archive_end;  ///< an entry that is known to exist, although the archive may lack it
 
@@ -36,12 +36,12 @@ struct Target {
 /// What shows to which log a state belongs.
 struct StateEnd {
   raft::EntryId last;
-  std::uint64_t written = 0;  ///< the time of its last write; 0 if no entry of this cluster need have it
+  Time written;  ///< the time of its last write; 0 if no entry of this cluster need have it
 };
 KV_EXPORT StateEnd end_of(const KvStateMachine& machine);
 /// Whether a log has no entry for the last write of a state, because `entry` follows one of the time
 /// `previous`. The two are then from different histories.
-bool skips_last_write(const StateEnd& state, std::uint64_t previous, const Mark& entry);
+bool skips_last_write(const StateEnd& state, Time previous, const Mark& entry);
 
 struct Observer {
   std::function<void(const std::string&)> warning;

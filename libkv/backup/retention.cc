@@ -53,8 +53,8 @@ constexpr std::uint64_t kUnfinishedGrace = kDayMilliseconds;
 /// that write. On a remote, the names of the pieces show such faults, so all members come to the same result.
 /// A write that is dated in the future does not count, because a leader whose clock is years ahead would
 /// otherwise stop all pruning.
-bool may_be_named_too_early(const Catalog& catalog, const Backup& backup, std::uint64_t cutoff) {
-  const std::uint64_t changed = backup.changed.value_or(0);
+bool may_be_named_too_early(const Catalog& catalog, const Backup& backup, Time cutoff) {
+  const Time changed = backup.changed.value_or(Time());
   return changed > cutoff && catalog.is_past(changed) &&
          is_misdated(clock_faults_of(part_of(catalog, backup.cluster, backup.branch)), changed);
 }
@@ -62,12 +62,11 @@ bool may_be_named_too_early(const Catalog& catalog, const Backup& backup, std::u
 /// `backups` are those of one history and key, in the order of their last entries. Returns the position of
 /// the base, which is the number of backups that expire. A backup is no base if its time is in the future, or
 /// earlier than that of a backup before it.
-std::size_t count_expired(const Catalog& catalog, const std::vector<const Backup*>& backups,
-                          std::uint64_t cutoff) {
+std::size_t count_expired(const Catalog& catalog, const std::vector<const Backup*>& backups, Time cutoff) {
   std::size_t base = 0;
-  std::uint64_t latest = 0;
+  Time latest;
   for (std::size_t i = 0; i < backups.size(); ++i) {
-    const std::uint64_t time = std::max(backups[i]->time, time_of_state(catalog, *backups[i]));
+    const Time time = std::max(backups[i]->time, time_of_state(catalog, *backups[i]));
     if (!catalog.is_past(time) || time < latest) continue;
     if (time > cutoff) break;
     if (may_be_named_too_early(catalog, *backups[i], cutoff)) break;
@@ -78,16 +77,16 @@ std::size_t count_expired(const Catalog& catalog, const std::vector<const Backup
 }
 
 /// Returns the backups that stay, by the first two rules at the top of this file.
-std::set<const Backup*> needed_backups(const Catalog& catalog, std::uint64_t cutoff) {
-  using Copy = std::pair<History, std::uint64_t>;  // the files of a history that have one key
+std::set<const Backup*> needed_backups(const Catalog& catalog, Time cutoff) {
+  using Copy = std::pair<History, KeyId>;  // the files of a history that have one key
   std::map<Copy, std::vector<const Backup*>> copies;
-  std::map<Copy, std::uint64_t> ends;  // when the last piece was written
+  std::map<Copy, Time> ends;  // when the last piece was written
   for (const Backup& one : catalog.backups) copies[{history_of(one), one.key}].push_back(&one);
   for (const Piece& one : catalog.pieces) {
-    std::uint64_t& end = ends[{history_of(one), one.key}];
+    Time& end = ends[{history_of(one), one.key}];
     end = std::max(end, one.written);
   }
-  std::map<History, std::uint64_t> newest_base;  // the highest index of a base, with any key
+  std::map<History, raft::Index> newest_base;  // the highest index of a base, with any key
   for (auto& [copy, backups] : copies) {
     std::ranges::sort(backups, [](const Backup* one, const Backup* other) { return is_newer(*other, *one); });
     const auto expired = static_cast<std::ptrdiff_t>(count_expired(catalog, backups, cutoff));
@@ -105,7 +104,7 @@ std::set<const Backup*> needed_backups(const Catalog& catalog, std::uint64_t cut
       continue;
     needed.insert(backups.begin(), backups.end());
   }
-  std::map<History, std::uint64_t> newest_kept;  // the index
+  std::map<History, raft::Index> newest_kept;  // the index
   for (const Backup* one : needed)
     newest_kept[history_of(*one)] = std::max(newest_kept[history_of(*one)], one->index);
   // Retention never removes the newest state that the backups of a history have.
@@ -141,34 +140,34 @@ RetentionPlan plan_retention(const std::vector<KeepMarker>& markers, std::uint64
   return plan;
 }
 
-std::uint64_t expiry_cutoff(const Catalog& catalog, std::uint64_t days) {
-  if (days > catalog.now / kDayMilliseconds) return 0;
+Time expiry_cutoff(const Catalog& catalog, std::uint64_t days) {
+  if (days > catalog.now.value() / kDayMilliseconds) return {};
   const std::uint64_t kept = days * kDayMilliseconds;
-  std::uint64_t trusted = 0;
-  const auto add = [&](std::uint64_t time) {
+  Time trusted;
+  const auto add = [&](Time time) {
     if (time + kClockProbation < catalog.now) trusted = std::max(trusted, time);
   };
   for (const Backup& one : catalog.backups) add(one.time);
   for (const Piece& one : catalog.pieces) add(std::min(one.time, one.written));
   const std::uint64_t pause = catalog.pieces.empty() ? kSuspiciousPause : kSuspiciousPauseOfArchive;
-  const std::uint64_t now = trusted != 0 && catalog.now - trusted > pause ? trusted : catalog.now;
-  return now - std::min(now, kept);
+  const Time now = trusted != Time() && catalog.now - trusted > pause ? trusted : catalog.now;
+  return now - std::min(now.value(), kept);
 }
 
-std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cutoff, std::uint64_t since) {
+std::vector<std::string> expired_files(const Catalog& catalog, Time cutoff, Time since) {
   std::vector<std::string> files;
   const std::set<const Backup*> needed = needed_backups(catalog, cutoff);
-  std::map<History, std::uint64_t> oldest_kept;  // the index
+  std::map<History, raft::Index> oldest_kept;  // the index
   for (const Backup& backup : catalog.backups) {
     if (!needed.contains(&backup)) {
       if (backup.time >= since) files.push_back(backup.path);
       continue;
     }
-    std::uint64_t& oldest = oldest_kept.try_emplace(history_of(backup), backup.index).first->second;
+    raft::Index& oldest = oldest_kept.try_emplace(history_of(backup), backup.index).first->second;
     oldest = std::min(oldest, backup.index);
   }
   // Without any segment, the archiver and kvsnap restore --archive would take the history for an unknown one.
-  std::map<History, std::uint64_t> last;
+  std::map<History, raft::Index> last;
   for (const Piece& one : catalog.pieces)
     last[history_of(one)] = std::max(last[history_of(one)], one.last.index);
   std::map<std::string, bool> is_needed;  // a damaged segment has several pieces
@@ -186,6 +185,22 @@ std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cut
     if (file.written + kUnfinishedGrace < cutoff) files.push_back(file.path);
   }
   return files;
+}
+
+bool keeps_newest_states(const Catalog& catalog, const std::vector<std::string>& deleted) {
+  if (deleted.empty()) return true;
+  const auto last_entries = [](const Catalog& files) {
+    std::map<History, raft::Index> last;
+    for (const Period& one : periods_of(files))
+      last[history_of(one)] = std::max(last[history_of(one)], one.last);
+    return last;
+  };
+  const std::set<std::string> gone(deleted.begin(), deleted.end());
+  const auto is_gone = [&](const auto& one) { return gone.contains(one.path); };
+  Catalog kept = catalog;
+  std::erase_if(kept.backups, is_gone);
+  std::erase_if(kept.pieces, is_gone);
+  return last_entries(kept) == last_entries(catalog);
 }
 
 }  // namespace kv::backup

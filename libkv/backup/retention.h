@@ -27,10 +27,13 @@ KV_EXPORT RetentionPlan plan_retention(const std::vector<KeepMarker>& markers, s
 
 /// Returns the beginning of the last `days` days. If the clock may have jumped ahead in the last hours, they
 /// are counted from the time before that.
-KV_EXPORT std::uint64_t expiry_cutoff(const Catalog& catalog, std::uint64_t days);
+KV_EXPORT Time expiry_cutoff(const Catalog& catalog, std::uint64_t days);
 /// Returns the files that no state after `cutoff` needs, backups first. So each history keeps its newest
 /// backup before that time, and all later files. Backups and pieces from before `since` are left out.
-KV_EXPORT std::vector<std::string> expired_files(const Catalog& catalog, std::uint64_t cutoff,
-                                                 std::uint64_t since = 0);
+KV_EXPORT std::vector<std::string> expired_files(const Catalog& catalog, Time cutoff, Time since = {});
+
+/// Whether each history can be restored up to the same entry without the `deleted` files. This must hold for
+/// every deletion, whatever its reason.
+KV_EXPORT bool keeps_newest_states(const Catalog& catalog, const std::vector<std::string>& deleted);
 
 }  // namespace kv::backup

@@ -102,7 +102,9 @@ void BackupSupport::check_clock(const ReadView& view, Clock::time_point now) {
   const auto newest = view.revisions_around(std::numeric_limits<std::uint64_t>::max());
   next_clock_check_ = now + kClockCheckInterval + kPausePerClockCheckTime * (Clock::now() - began);
   if (!newest || !newest->before) return;
-  if (const auto fault = clock_.compare(newest->before->time, raft::wall_clock_now())) unnoted_fault_ = fault;
+  if (const auto fault =
+          clock_.compare(backup::Time(newest->before->time), backup::Time(raft::wall_clock_now())))
+    unnoted_fault_ = fault;
   if (unnoted_fault_ && check_note(backup::note_clock_fault(directory_.home(), *unnoted_fault_)))
     unnoted_fault_.reset();
 }

@@ -96,7 +96,7 @@ raft::Result<kv::SnapshotHeader> write_new_state(const RecoveryOptions& options,
   ASSIGN_OR_RETURN(const auto source, machine.open_snapshot());
   // Clients may have seen revisions that this member does not have, also from an earlier recovery. As after
   // kvsnap restore, the new cluster must not use them again.
-  const auto by_clock = backup::increase_by_clock(machine.view().revision(), options.now);
+  const auto by_clock = backup::increase_by_clock(machine.view().revision(), backup::Time(options.now));
   const kv::SnapshotRewriter rewriter{
       .first = base,
       .configuration = {.index = base.index,

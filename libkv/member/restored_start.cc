@@ -340,7 +340,7 @@ std::string encode_restore_response(const RestoreRecord& record) {
 }
 
 std::int64_t increase_for_restore(std::int64_t revision, std::uint64_t now) {
-  return backup::increase_by_clock(revision, now)
+  return backup::increase_by_clock(revision, backup::Time(now))
       .value_or(backup::kFixedIncrease + static_cast<std::int64_t>(now));
 }
 
@@ -365,7 +365,7 @@ raft::Result<RestoredStart> start_restored(const Config& config, const raft::Log
     record->nonce = std::max<std::uint64_t>(config.environment.random(), 1);
     const auto now = std::chrono::floor<std::chrono::milliseconds>(config.environment.wall_time());
     const auto increase = backup::increase_by_clock(
-        record->revision, static_cast<std::uint64_t>(now.time_since_epoch().count()));
+        record->revision, backup::Time(static_cast<std::uint64_t>(now.time_since_epoch().count())));
     if (!record->keeps_revision) record->revision += increase.value_or(0);
   }
   Draw draw(config, *record, log, progress);

@@ -122,7 +122,7 @@ raft::Result<void> DamagedDatabase::find_end() {
 }
 
 backup::StateEnd DamagedDatabase::end() const {
-  return {.last = mark_ ? mark_->applied : raft::EntryId(), .written = written_};
+  return {.last = mark_ ? mark_->applied : raft::EntryId(), .written = backup::Time(written_)};
 }
 
 raft::Result<std::optional<EndMark>> DamagedDatabase::first_mark_from(raft::Index index) const {

@@ -36,7 +36,7 @@ namespace kv {
 struct StoredEntries {
   backup::IndexSet indexes;
   backup::MarkAt mark_at;  ///< only called for `indexes`
-  std::uint64_t last = 0;  ///< an entry that the source is known to have had, even if it is lost
+  raft::Index last;        ///< an entry that the source is known to have had, even if it is lost
 };
 
 struct SourceState {
@@ -47,8 +47,8 @@ struct SourceState {
   };
 
   Kind kind = Kind::kBackup;
-  backup::StateEnd end;     ///< of a backup that has not been read, only the index is known
-  std::uint64_t saved = 0;  ///< the time in the name of a backup
+  backup::StateEnd end;  ///< of a backup that has not been read, only the index is known
+  backup::Time saved;    ///< the time in the name of a backup
   bool is_damaged = false;
 };
 
@@ -63,19 +63,19 @@ struct SalvageSources {
 struct Replay {
   struct Span {
     bool is_archived = false;  ///< otherwise it is read from the log
-    std::uint64_t last = 0;
+    raft::Index last;
   };
 
   std::size_t state = 0;  ///< in SalvageSources::states
   std::vector<Span> spans;
-  std::uint64_t last = 0;
+  raft::Index last;
 };
 
 struct SalvagePlan {
   std::optional<Replay> exact;  ///< gets furthest from an intact state
   /// Begins with what is readable of the damaged database. Not set if `exact` is known to have all of that.
   std::optional<Replay> last_resort;
-  std::uint64_t known_last = 0;  ///< the last entry that is known to have existed
+  raft::Index known_last;  ///< the last entry that is known to have existed
   /// A replay that reaches `known_last` has every entry that this member had. Other members may have more.
   bool is_end_known = false;
   bool is_archive_foreign = false;  ///< it has another history

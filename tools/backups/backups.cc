@@ -135,20 +135,19 @@ Outcome<Mark> unpack_piece(const Piece& piece, const std::string& file, PrivateK
 /// entry `end`. Returns its last entry.
 Outcome<Mark> add_piece(Backups& backups, const Piece& piece, const Mark& end, PrivateKey& key,
                         const std::string& work) {
-  const SegmentId id{.cluster = piece.cluster, .first = raft::Index(piece.first), .member = piece.last.index};
+  const SegmentId id{.cluster = piece.cluster, .first = piece.first, .member = piece.last.index.value()};
   const StoredSegment segment{.id = id, .path = work + "/unchecked"};
   ::unlink(segment.path.c_str());
   TRY_ASSIGN(const Mark last, read_noting_damage(backups, piece.path, work, [&]() -> Outcome<Mark> {
                return unpack_piece(piece, work + "/" + piece.path, key, segment);
              }));
-  const auto mark_at = [&](std::uint64_t index) { return mark_in(segment, raft::Index(index)); };
+  const auto mark_at = [&](raft::Index index) { return mark_in(segment, index); };
   if (is_of_later_branch(backups.catalog, piece, mark_at))
     return refuse(kExitData, piece.path + ": belongs to a later history");
-  const std::uint64_t hash =
-      piece.first > end.index ? piece.before : mark_at(end.index).value_or(Mark()).hash;
-  if (hash != 0 && end.hash != 0 && hash != end.hash)
-    return refuse(kExitData,
-                  piece.path + ": belongs to another history than entry " + std::to_string(end.index));
+  const auto hash = piece.first > end.index ? piece.before : mark_at(end.index).value_or(Mark()).hash;
+  if (hash && end.hash && hash != end.hash)
+    return refuse(kExitData, piece.path + ": belongs to another history than entry " +
+                                 std::to_string(end.index.value()));
   TRY(raft::rename_durably(segment.path, work + "/log/" + segment_name(id)));
   return last;
 }
@@ -170,12 +169,12 @@ Outcome<void> fetch_log(Backups& backups, const Backup& backup, Target& target, 
                         const std::string& work, bool is_trial) {
   const auto only_key = is_trial ? std::optional(backup.key) : std::nullopt;
   std::vector<Piece> pieces = part_of(backups.catalog, backup.cluster, backup.branch, only_key).pieces;
-  const std::uint64_t promised = last_mark(pieces).index;
+  const raft::Index promised = last_mark(pieces).index;
   if (promised < backup.index) return {};
   // The last entry of the backup shows whether the pieces continue it.
   Mark end{.index = backup.index - (IndexSet(pieces).reach(backup.index - 1) >= backup.index ? 1 : 0)};
   std::set<std::string> failed;
-  std::set<std::uint64_t> wrong_keys;
+  std::set<KeyId> wrong_keys;
   std::optional<Failure> unreadable;
   bool is_damaged = false;  // then it is not the reason that other copies need another key
   for (int relistings = 0; !target.time || end.time <= *target.time;) {
@@ -183,7 +182,7 @@ Outcome<void> fetch_log(Backups& backups, const Backup& backup, Target& target, 
         pieces, [&](const Piece& one) { return failed.contains(one.path) || wrong_keys.contains(one.key); });
     const std::vector<Piece> chosen = choose_pieces(pieces, end.index, target.time);
     if (chosen.empty() && end.index >= backup.index) break;
-    end.index += chosen.empty() ? 1 : 0;
+    if (chosen.empty()) end.index = end.index.next();
     std::vector<std::string> names;
     for (const Piece& piece : chosen) {
       if (::access((work + "/" + piece.path).c_str(), F_OK) != 0) names.push_back(piece.path);
@@ -210,7 +209,7 @@ Outcome<void> fetch_log(Backups& backups, const Backup& backup, Target& target, 
       failed.insert(piece.path);
       is_damaged = is_damaged || exit == kExitData;
       if (exit != kExitData) unreadable = added.error();
-      if (exit != kExitData && piece.key != 0) wrong_keys.insert(piece.key);
+      if (exit != kExitData && piece.key != kUnnamedKey) wrong_keys.insert(piece.key);
       break;
     }
   }
@@ -225,7 +224,7 @@ Outcome<Backup> backup_for_trial(Backups& backups, const History& history, const
                                  PrivateKey& key, const std::string& work) {
   const std::string& place = backups.remote->place();
   std::optional<Backup> chosen;
-  for (const std::uint64_t id : trial.key ? std::set{*trial.key} : current_keys(backups.catalog, history)) {
+  for (const KeyId id : trial.key ? std::set{*trial.key} : current_keys(backups.catalog, history)) {
     if (id == kNoKey && !key.path().empty())
       return refuse(kExitNoPermission,
                     place + ": the newest uploads are not encrypted, so anybody can read them without " +
@@ -261,7 +260,7 @@ Outcome<std::string> prepare(Backups& backups, Target& target, const std::string
   if (trial && backups.remote) {
     TRY_ASSIGN(candidates[0], backup_for_trial(backups, history_of(candidates[0]), *trial, key, work));
   }
-  std::set<std::uint64_t> wrong_keys;
+  std::set<KeyId> wrong_keys;
   Outcome<std::string> file = std::string();
   for (const Backup& backup : candidates) {
     if (wrong_keys.contains(backup.key)) continue;
@@ -269,7 +268,7 @@ Outcome<std::string> prepare(Backups& backups, Target& target, const std::string
     file = fetch(backups, backup, key, work);
     if (!file && file.error().exit == kExitData) continue;
     if (!file && file.error().exit != kExitNoPermission && file.error().exit != kExitUsage) return file;
-    if (!file && backup.key != 0) wrong_keys.insert(backup.key);
+    if (!file && backup.key != kUnnamedKey) wrong_keys.insert(backup.key);
     if (!file) continue;
     std::fprintf(stderr, "%s: %s this backup of cluster %s\n", backup.path.c_str(), activity,
                  history_name(backups.catalog, history_of(backup)).c_str());
@@ -281,7 +280,7 @@ Outcome<std::string> prepare(Backups& backups, Target& target, const std::string
     } else if (const std::string archive = backups.directory->archive_of(history_of(backup));
                Archive::open(archive, backup.cluster)) {
       target.archive = archive;
-    } else if (const std::uint64_t known = target.confirmations.back().index; known > backup.index) {
+    } else if (const raft::Index known = target.confirmations.back().index; known > backup.index) {
       target.archive_end = raft::Index(known);  // all segments are gone
     }
     break;
@@ -342,10 +341,10 @@ Outcome<std::unique_ptr<Input>> open_chosen(Backups& backups, const ParsedOption
 
 }  // namespace
 
-std::string format_time_and_age(std::uint64_t time) {
-  const std::uint64_t now = raft::wall_clock_now();
-  if (time > now) return format_timestamp(time) + ", which is in the future";
-  return format_timestamp(time) + ", " + format_duration(std::chrono::seconds((now - time) / 1000)) + " ago";
+std::string format_time_and_age(Time time) {
+  const Time now(raft::wall_clock_now());
+  if (time > now) return format_time(time) + ", which is in the future";
+  return format_time(time) + ", " + format_duration(std::chrono::seconds((now - time) / 1000)) + " ago";
 }
 
 Outcome<Target> read_target(const ParsedOptions& parsed) {
@@ -355,7 +354,8 @@ Outcome<Target> read_target(const ParsedOptions& parsed) {
   if (parsed.is_set("at") && parsed.is_set("rev"))
     return refuse_usage("--at and --rev cannot be used together");
   if (parsed.is_set("at")) {
-    TRY_ASSIGN(target.time, parse_timestamp(parsed.text("at")));
+    TRY_ASSIGN(const std::uint64_t time, parse_timestamp(parsed.text("at")));
+    target.time = Time(time);
   }
   if (parsed.is_set("rev") && parsed.number("rev") != 0) target.revision = parsed.number("rev");
   return target;
@@ -365,11 +365,11 @@ Outcome<std::unique_ptr<Input>> open_target(Input& snapshot, Target target, cons
   target.backup_time = parse_backup_name(std::filesystem::path(snapshot.name()).filename().string());
   auto state = std::make_unique<StateInput>(snapshot.name());
   TRY(state->open(snapshot, target, work + "/state"));
-  state->set_state_time(target.time.value_or(0));
+  state->set_state_time(target.time.value_or(Time()).value());
   return state;
 }
 
-std::optional<std::uint64_t> archived_time(const BackupDirectory& directory, const Backup& backup) {
+std::optional<Time> archived_time(const BackupDirectory& directory, const Backup& backup) {
   const auto archive = Archive::open(directory.archive_of(history_of(backup)), backup.cluster);
   const auto entry = archive ? archive->mark_at(raft::Index(backup.index)) : std::nullopt;
   return entry ? std::optional(entry->time) : std::nullopt;
@@ -377,7 +377,7 @@ std::optional<std::uint64_t> archived_time(const BackupDirectory& directory, con
 
 Outcome<void> inspect_backup(const BackupDirectory& directory, Backup& backup) {
   TRY_ASSIGN(const SnapshotSummary found, verify_path(backup.path));
-  backup.changed = found.newest_time;
+  backup.changed = Time(found.newest_time);
   // The times of revisions stay ahead if they were wrong before a restore, but those of the new log do not.
   if (const auto time = archived_time(directory, backup)) backup.changed = std::min(backup.changed, time);
   return {};
@@ -404,9 +404,9 @@ Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, c
   const Catalog& catalog = backups.catalog;
   TRY_ASSIGN(const WantedState wanted, wanted_state(target, parsed.text("history")));
   TRY_ASSIGN(const std::vector<Backup> chosen, choose_backups(catalog, wanted));
-  const std::uint64_t until = newest_period(catalog, history_of(chosen.front())).value_or(Period()).until;
-  state->set_state_time(until);
-  if (until != 0 &&
+  const Time until = newest_period(catalog, history_of(chosen.front())).value_or(Period()).until;
+  state->set_state_time(until.value());
+  if (until != Time() &&
       until + (catalog.pieces.empty() ? kStaleWithoutArchive : kStaleWithArchive) < catalog.now) {
     print_warning(
         location + ": has no writes after " + format_time_and_age(until) +
@@ -428,7 +428,7 @@ Outcome<std::unique_ptr<Input>> read_from_backups(const std::string& location, c
   return input;
 }
 
-Outcome<std::unique_ptr<Input>> read_at_time(Input& snapshot, std::uint64_t time) {
+Outcome<std::unique_ptr<Input>> read_at_time(Input& snapshot, Time time) {
   auto input = std::make_unique<TemporaryInput>(snapshot.name());
   TRY(input->work.create("state", kStateParent));
   TRY_ASSIGN(input->state, open_target(snapshot, {.time = time}, input->work.path()));

@@ -26,7 +26,7 @@ inline constexpr std::array kTargetOptions = {
 };
 
 /// Returns a text like "2026-12-17T14:00:05Z, 5m3s ago".
-std::string format_time_and_age(std::uint64_t time);
+std::string format_time_and_age(kv::backup::Time time);
 
 /// Reads kTargetOptions. Exit code of failures: 64.
 Outcome<kv::backup::Target> read_target(const ParsedOptions& parsed);
@@ -47,7 +47,7 @@ bool names_backups(const std::string& location);
 /// A restore that is a test. It only reads the files with the key of today's uploads, and no other file takes
 /// the place of one that cannot be read.
 struct Trial {
-  std::optional<std::uint64_t> key;  ///< Recipients::id(); by default, the remote tells it
+  std::optional<kv::backup::KeyId> key;  ///< Recipients::id(); by default, the remote tells it
 };
 
 /// Like open_target(), but chooses the files, also by the two options above. Warns if the newest state is
@@ -60,11 +60,11 @@ Outcome<std::unique_ptr<Input>> open_from_backups(const std::string& location, c
 /// directory, which ends with the result. Input::verify_rest() fails if a damaged file had to be passed over.
 Outcome<std::unique_ptr<Input>> read_from_backups(const std::string& location, const ParsedOptions& parsed);
 /// Opens the state that a snapshot had at an earlier time, also in a temporary directory.
-Outcome<std::unique_ptr<Input>> read_at_time(Input& snapshot, std::uint64_t time);
+Outcome<std::unique_ptr<Input>> read_at_time(Input& snapshot, kv::backup::Time time);
 
 /// Returns the time of the last entry of a backup, if the archive has it.
-std::optional<std::uint64_t> archived_time(const kv::backup::BackupDirectory& directory,
-                                           const kv::backup::Backup& backup);
+std::optional<kv::backup::Time> archived_time(const kv::backup::BackupDirectory& directory,
+                                              const kv::backup::Backup& backup);
 /// Reads all of a backup in `directory`, and sets `changed`. Fails with kExitData if it is damaged.
 Outcome<void> inspect_backup(const kv::backup::BackupDirectory& directory, kv::backup::Backup& backup);
 

@@ -111,20 +111,22 @@ bool DamageNotes::has_more_than(const DamageNotes& earlier) const {
 std::uint64_t DamageNotes::newest_time() const {
   std::uint64_t newest = 0;
   for (const std::string& file : names_)
-    newest = std::max(newest, files_->state(directory_ + "/" + file).written);
+    newest = std::max(newest, files_->state(directory_ + "/" + file).written.value());
   return newest;
 }
 
 Outcome<void> note_confirmed(const std::string& work, const Confirmed& confirmed, NoteFiles& files) {
   return files.write(work + kConfirmedNote,
-                     {confirmed.cluster, confirmed.branch, confirmed.index, confirmed.time});
+                     {confirmed.cluster, confirmed.branch, confirmed.index.value(), confirmed.time.value()});
 }
 
 void apply_notes(Catalog& catalog, const std::string& work, NoteFiles& files) {
   if (work.empty()) return;
   if (const auto note = files.read(work + kConfirmedNote, 4)) {
-    const Confirmed confirmed{
-        .cluster = (*note)[0], .branch = (*note)[1], .index = (*note)[2], .time = (*note)[3]};
+    const Confirmed confirmed{.cluster = (*note)[0],
+                              .branch = (*note)[1],
+                              .index = raft::Index((*note)[2]),
+                              .time = Time((*note)[3])};
     if (newest_backup(catalog, history_of(confirmed)) != nullptr) catalog.confirmations.push_back(confirmed);
   }
   // A damaged file without a replacement stays, so that a restore does not take an older state for the

@@ -136,8 +136,8 @@ Outcome<Recipients> Recipients::read(const std::string& list) {
   return recipients;
 }
 
-std::uint64_t Recipients::id() const {
-  return encrypts() ? std::max(raft::checksum(keys_) >> 32U, kNoKey + 1) : kNoKey;
+KeyId Recipients::id() const {
+  return encrypts() ? std::max(KeyId(raft::checksum(keys_) >> 32U), kNoKey.next()) : kNoKey;
 }
 
 Outcome<void> Recipients::encrypt(const std::string& file, const std::string& to) const {
@@ -233,7 +233,7 @@ Outcome<Catalog> Remote::list() const {
   Catalog catalog = parse_listing(files);
   for (Backup& one : catalog.backups) one.is_cold = cold.contains(one.path);
   for (Piece& one : catalog.pieces) one.is_cold = cold.contains(one.path);
-  catalog.now = raft::wall_clock_now();
+  catalog.now = Time(raft::wall_clock_now());
   return catalog;
 }
 

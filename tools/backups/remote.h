@@ -23,7 +23,7 @@ class Recipients {
 
   [[nodiscard]] bool encrypts() const { return !keys_.empty(); }
   /// For the names of the files. It does not depend on the order of the keys.
-  [[nodiscard]] std::uint64_t id() const;
+  [[nodiscard]] kv::backup::KeyId id() const;
   /// Fails with kExitConfig, or with kExitIo if the keys are not the reason.
   [[nodiscard]] Outcome<void> encrypt(const std::string& file, const std::string& to) const;
   /// Fails with kExitConfig if age does not accept the keys.

@@ -121,7 +121,7 @@ std::vector<std::string> describe_origin(const MemberSources& sources, const kv:
   std::string text = "used: " + sources.name_of(used.state);
   for (const kv::Replay::Span& span : used.spans)
     text += std::string(", then the ") + (span.is_archived ? "archive" : "log") + " up to entry " +
-            to_string(span.last);
+            to_string(span.last.value());
   std::vector<std::string> lines = {std::move(text)};
   if (plan.is_archive_foreign)
     lines.push_back("not used, because it has another history: the archive in " + sources.backup_dir());
@@ -156,9 +156,9 @@ void describe_end(const MemberSources& sources, const kv::SalvagePlan& plan,
                    to_string(machine.view().revision()) +
                    (time == 0 ? "" : ", the state of " + format_timestamp(time)));
   if (sources.log() == MemberSources::Log::kForeign) losses.emplace_back("the log is left out");
-  if (plan.known_last > last) {
+  if (plan.known_last > raft::Index(last)) {
     losses.push_back(
-        "the later writes up to entry " + to_string(plan.known_last) + " are lost" +
+        "the later writes up to entry " + to_string(plan.known_last.value()) + " are lost" +
         (evidence.newest_time == 0 ? "" : "; they go on until " + format_timestamp(evidence.newest_time)));
   }
   if (!evidence.left_out.empty()) {
@@ -197,7 +197,8 @@ void judge_auth(const MemberSources& sources, const kv::SalvagePlan& plan, const
       ", authentication may have been enabled, users deleted, passwords changed or permissions revoked");
   // If only the last entries may be lost, and none of the readable ones has changed authentication, the
   // users stay as they are unless --auth is given.
-  const bool is_archived = !plan.is_archive_foreign && sources.facts().archive.indexes.last() >= last;
+  const bool is_archived =
+      !plan.is_archive_foreign && sources.facts().archive.indexes.last() >= raft::Index(last);
   if (evidence.lacks_auth_change || (sources.log() != MemberSources::Log::kOwn && !is_archived))
     report.is_auth_affected = true;
 }
@@ -217,7 +218,7 @@ Outcome<SalvageReport> report_salvage(MemberSources& sources, const kv::SalvageP
                                       const kv::SalvagedState* rebuilt) {
   SalvageReport report{.damage = sources.damage(), .origin = describe_origin(sources, plan, used)};
   EntryEvidence evidence{.applied = machine.applied().index, .is_auth_enabled = machine.auth_enabled()};
-  const bool has_end = plan.is_end_known && evidence.applied.value() == plan.known_last;
+  const bool has_end = plan.is_end_known && evidence.applied == plan.known_last;
   report.has_all_of_member = has_end && rebuilt == nullptr;
   if (rebuilt != nullptr) {
     report.rebuilt = *rebuilt;

@@ -102,17 +102,17 @@ void MemberSources::find_backups() {
   if (!archive) return;
   archive_ = std::move(*archive);
   facts_.archive = {.indexes = kv::backup::IndexSet(own.pieces),
-                    .mark_at = [this](std::uint64_t index) { return archive_->mark_at(raft::Index(index)); },
+                    .mark_at = [this](raft::Index index) { return archive_->mark_at(index); },
                     .last = kv::backup::last_mark(own.pieces).index};
   for (const kv::Confirmation& one : archive_->confirmations())
-    facts_.archive.last = std::max(facts_.archive.last, one.index);
+    facts_.archive.last = std::max(facts_.archive.last, raft::Index(one.index));
 }
 
 /// As in a restore, the time of a wrong clock proves nothing.
 kv::backup::StateEnd MemberSources::comparable(kv::backup::StateEnd end) const {
-  if (end.written > raft::wall_clock_now() + kv::backup::kClockSlack ||
+  if (end.written > kv::backup::Time(raft::wall_clock_now() + kv::backup::kClockSlack) ||
       (archive_ && kv::backup::is_misdated(archive_->clock_faults(), end.written)))
-    end.written = 0;
+    end.written = kv::backup::Time();
   return end;
 }
 
@@ -162,13 +162,13 @@ Outcome<void> MemberSources::find_log() {
   if (log_ == Log::kForeign) return {};
   if (log->damage) damage_.push_back(log->damage->text());
   for (const Mark& one : log_marks_) facts_.log.indexes.add(one.index, one.index);
-  facts_.log.mark_at = [this](std::uint64_t index) {
+  facts_.log.mark_at = [this](raft::Index index) {
     return std::optional(*std::ranges::lower_bound(log_marks_, index, {}, &Mark::index));
   };
-  facts_.log.last = log->log.state.last.value();
+  facts_.log.last = log->log.state.last;
   facts_.is_log_end_known = log->end_is_known;
   is_log_torn_ = log->torn_bytes > 0;
-  if (confirmed_ && confirmed_->index > facts_.log.last) facts_.is_log_end_known = false;
+  if (confirmed_ && raft::Index(confirmed_->index) > facts_.log.last) facts_.is_log_end_known = false;
   return {};
 }
 
@@ -222,7 +222,7 @@ Outcome<kv::KvStateMachine*> MemberSources::open_state(std::size_t number) {
     state.machine = std::move(*machine);
     const kv::backup::StateEnd end = kv::backup::end_of(*state.machine);
     facts.end = comparable(end);
-    if (facts.end.written != end.written) facts.saved = 0;
+    if (facts.end.written != end.written) facts.saved = kv::backup::Time();
   } else {
     facts.is_damaged = true;
     print_warning(state.name + ": is damaged, and is left out");
@@ -245,8 +245,8 @@ Outcome<void> MemberSources::apply(kv::KvStateMachine& machine, const std::vecto
     Outcome<void> read;
     TRY(kv::apply_entries(machine, [&](const raft::EntryVisitor& apply_one) {
       const auto add = [&](const raft::Entry& entry) {
-        if (entry.index.value() <= span.last) apply_one(entry);
-        return entry.index.value() < span.last;
+        if (entry.index <= span.last) apply_one(entry);
+        return entry.index < span.last;
       };
       if (!span.is_archived) {
         read = read_log(add);
@@ -269,7 +269,7 @@ void MemberSources::read_archive(raft::Index after, const raft::EntryVisitor& vi
     visit(entry);
     return true;
   };
-  while (const auto run = facts_.archive.indexes.first_not_in({}, after.value())) {
+  while (const auto run = facts_.archive.indexes.first_not_in({}, after)) {
     static_cast<void>(archive_->read(raft::Index(run->first - 1), take));  // its damage was reported
     after = raft::Index(run->second);
   }

@@ -61,12 +61,12 @@ Outcome<kv::RebuiltState> rebuild(MemberSources& sources, const kv::Replay& repl
   // Changes after the last end mark must not be applied twice.
   const auto until = replay.spans.empty() ? std::nullopt : database.last_mark();
   TRY_ASSIGN(kv::RebuiltState rebuilt, sources.rebuild(until, donors));
-  const auto logged = sources.facts().log.indexes.first_not_in({}, 0);
+  const auto logged = sources.facts().log.indexes.first_not_in({}, raft::Index());
   if (rebuilt.content.missing.empty() || !logged) return rebuilt;
   TRY_ASSIGN(const auto mark, database.first_mark_from(raft::Index(logged->first - 1)));
   if (!mark || mark->revision >= rebuilt.content.missing.back().last) return rebuilt;
   TRY_ASSIGN(const kv::RebuiltState earlier, sources.rebuild(mark, donors));
-  TRY(sources.apply(*earlier.machine, {{.is_archived = false, .last = database.end().last.index.value()}}));
+  TRY(sources.apply(*earlier.machine, {{.is_archived = false, .last = database.end().last.index}}));
   donors.push_back(earlier.machine.get());
   return sources.rebuild(until, donors);
 }
@@ -86,9 +86,8 @@ Outcome<SalvagedMember> salvage_member(const std::string& directory, const std::
     TRY(sources.apply(*input->machine, used->spans));
   }
   // A database whose last end marks are lost has more revisions than its last entry suggests.
-  bool rebuilds =
-      plan.last_resort && (!used || plan.last_resort->last > input->machine->applied().index.value() ||
-                           sources.database()->revision() > input->machine->view().revision());
+  bool rebuilds = plan.last_resort && (!used || plan.last_resort->last > input->machine->applied().index ||
+                                       sources.database()->revision() > input->machine->view().revision());
   if (rebuilds) {
     TRY_ASSIGN(input->rebuilt, rebuild(sources, *plan.last_resort, input->machine));
     TRY(sources.apply(*input->rebuilt.machine, plan.last_resort->spans));
@@ -107,9 +106,10 @@ Outcome<SalvagedMember> salvage_member(const std::string& directory, const std::
     const std::string damage = raft::joined(sources.damage(), "; ");
     if (sources.identities().empty() && sources.log() == MemberSources::Log::kMissing)
       return refuse(kExitNoInput, directory + ": has no data of a member; " + damage);
-    return refuse(kExitData,
-                  directory + ": nothing can be salvaged, so restore a backup; " + damage +
-                      (sources.facts().log.last == 0 ? "" : "; kvwal dump can still read the log"));
+    return refuse(
+        kExitData,
+        directory + ": nothing can be salvaged, so restore a backup; " + damage +
+            (sources.facts().log.last == raft::Index() ? "" : "; kvwal dump can still read the log"));
   }
   SalvagedMember member{
       .machine = input->machine,

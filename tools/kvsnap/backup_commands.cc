@@ -182,7 +182,7 @@ Outcome<std::unique_ptr<Input>> open_state(const std::string& argument, const Pa
     return refuse_usage(
         "--archive and --at cannot be used together; name the directory of the backups instead");
   TRY_ASSIGN(const auto snapshot, open_input(argument, parsed));
-  return read_at_time(*snapshot, target.time.value_or(0));
+  return read_at_time(*snapshot, target.time.value_or(kv::backup::Time()));
 }
 
 Outcome<void> backup(const ParsedOptions& parsed) {

@@ -96,7 +96,7 @@ Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Tria
                            std::ostream& report);
 /// Restores the newest state of a history to a temporary directory as a Trial, and verifies it.
 Outcome<void> test_backups(const std::string& location, const std::string& history,
-                           const std::string& identity, std::optional<std::uint64_t> key = {});
+                           const std::string& identity, std::optional<kv::backup::KeyId> key = {});
 
 /// The body of main() if the program is called etcdutl.
 int run_etcdutl(int argc, char** argv);

@@ -378,7 +378,8 @@ Outcome<void> restore_with(const ParsedOptions& parsed, const std::optional<Tria
   TRY(directory.finish(log));
   if (trial) return {};
   std::cerr << source + (time == 0 ? ": does not record from when its state is\n"
-                                   : ": restored the state of " + format_time_and_age(time) + "\n");
+                                   : ": restored the state of " +
+                                         format_time_and_age(kv::backup::Time(time)) + "\n");
   print_result(report, parsed, cluster, parent, header);
   return {};
 }

@@ -83,11 +83,12 @@ Outcome<History> live_history(const Backups& backups, const kv::Confirmation& me
     TRY_ASSIGN(stored, backups.directory->read_log(history.cluster));
   }
   for (const Backup& one : part.backups) {
-    const std::uint64_t written = backups.remote ? one.time + kClockSlack : file_state(one.path).written;
+    const std::uint64_t written =
+        (backups.remote ? one.time + kClockSlack : file_state(one.path).written).value();
     if (written < member.time) stored.index = std::max(stored.index, one.index);
   }
   TRY_ASSIGN(const Mark entry, committed_mark(data_dir, stored.last.index));
-  if (has_gone_back(stored, member.index, entry)) ++history.branch;
+  if (has_gone_back(stored, raft::Index(member.index), entry)) ++history.branch;
   return history;
 }
 
@@ -142,7 +143,7 @@ Outcome<Examined> examine(const Question& question) {
   for (const std::string& damage : backups.catalog.damage) print_warning(damage);
   facts.history = newest_history(backups.catalog);
   if (member) {
-    facts.committed = member->index;
+    facts.committed = raft::Index(member->index);
     TRY_ASSIGN(facts.history, live_history(backups, *member, question.data_dir));
   }
   facts.catalog = std::move(backups.catalog);
@@ -154,7 +155,7 @@ Outcome<Examined> examine(const Question& question) {
     facts.uploaded_until = uploaded_until(system_host(), root, facts.history, question.settings);
     if (question.settings && !question.has_service &&
         file_state(upload_directory(root, question.settings->remote)) == FileState())
-      facts.remote_added = file_state(settings_path()).written;
+      facts.remote_added = file_state(settings_path()).written.value();
   }
   if (auto valid = question.settings ? check_settings(*question.settings) : Outcome<void>(); !valid)
     found.read = std::move(valid);
@@ -252,8 +253,8 @@ void print_status_json(const Examined& found, bool is_good) {
   const auto begin_period = [&](const Period& period) {
     json.begin_object().key("cluster").string(id_text(period.cluster));
     json.key("history").string(history_name(catalog, history_of(period)));
-    json.key("from").string(format_timestamp(period.from));
-    json.key("until").string(format_timestamp(period.until));
+    json.key("from").string(format_time(period.from));
+    json.key("until").string(format_time(period.until));
   };
   json.end_array().key("misdated").begin_array();
   for (const Period& period : misdated_periods(catalog)) {
@@ -263,7 +264,11 @@ void print_status_json(const Examined& found, bool is_good) {
   json.end_array().key("periods").begin_array();
   for (const Period& period : periods_of(catalog)) {
     begin_period(period);
-    json.key("first").unsigned_number(period.first).key("last").unsigned_number(period.last).end_object();
+    json.key("first")
+        .unsigned_number(period.first.value())
+        .key("last")
+        .unsigned_number(period.last.value())
+        .end_object();
   }
   std::cout << json.end_array().end_object().text() << '\n';
 }
@@ -277,11 +282,11 @@ void print_status_text(const Examined& found) {
     return "cluster " + history_name(catalog, history_of(period)) + ": ";
   };
   const auto span_of = [](const Period& period) {
-    return "from " + format_timestamp(period.from) + " to " + format_timestamp(period.until);
+    return "from " + format_time(period.from) + " to " + format_time(period.until);
   };
   for (const Period& period : periods_of(catalog))
-    print(label_of(period), span_of(period) + ", entries " + std::to_string(period.first) + " to " +
-                                std::to_string(period.last));
+    print(label_of(period), span_of(period) + ", entries " + std::to_string(period.first.value()) + " to " +
+                                std::to_string(period.last.value()));
   for (const Period& period : misdated_periods(catalog)) {
     const std::string reason = period.lacks_times ? "times are not recorded" : "a clock was wrong";
     print(label_of(period), reason + ", so use --rev for states " + span_of(period));

@@ -13,7 +13,7 @@
 namespace tools::kvsnap {
 
 Outcome<void> test_backups(const std::string& location, const std::string& history,
-                           const std::string& identity, std::optional<std::uint64_t> key) {
+                           const std::string& identity, std::optional<kv::backup::KeyId> key) {
   const bool is_local = !is_remote(location);
   if (is_local && !identity.empty())
     return refuse_usage(location +

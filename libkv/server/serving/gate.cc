@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <string>
 
+#include "libraft/base/check.h"
+
 namespace kv {
 namespace {
 
@@ -171,16 +173,21 @@ void ServingGate::release_held(Clock::time_point now, Actions& actions) {
     const CallAttempt& attempt = one.call.attempt;
     const bool begins = current.serves() || is_alone_ || gets_leader_error(attempt, now);
     if (!begins && now < one.call.due) return false;
+    RAFT_CHECK(begins || current.is_final);  // a doubt sends nobody away
     actions.push_back(begins ? one.begin : one.send_elsewhere);
     const bool is_counted = attempt.leaderless_timeouts && attempt.retries == CallAttempt::Retries::kEndless;
     if (!begins && is_counted && moves_.size() < kMovesMax) moves_.push_back(attempt.connection);
     held_bytes_ -= bytes_of(attempt);
     return true;
   });
+  // A call leaves `held_` when it begins or is sent away, so it cannot do both.
+  RAFT_CHECK(held_.empty() == (held_bytes_ == 0) && held_bytes_ <= kHeldBytesMax);
+  RAFT_CHECK(held_.empty() || !current.serves());
 }
 
 /// Open watches sit out an election that takes a little longer, because moving them costs a login each.
 void ServingGate::end_waits(Clock::time_point now, Actions& actions) {
+  RAFT_CHECK(verdict().is_final);
   const Obstacle obstacle = verdict().obstacle;
   const bool moves_watches = now - served_at_ >= timeout_ / 2;
   std::erase_if(waiting_, [&](const Waiting& one) {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "libraft/base/check.h"
+
 namespace kv {
 
 std::string_view name_of(Obstacle obstacle) {
@@ -45,6 +47,9 @@ ServingVerdict ServingJudge::update(const Observation& observation) {
     is_final_ = false;
   }
   if (now_ - served_at_ >= time_of_doubt(obstacle)) is_final_ = true;
+  // A verdict is final only after a time without a moment of serving.
+  RAFT_CHECK(!is_final_ || (obstacle != Obstacle::kNone && served_at_ < now_));
+  RAFT_CHECK(goals_.size() <= kGoalsMax);
   return {.obstacle = obstacle, .is_final = is_final_};
 }
 

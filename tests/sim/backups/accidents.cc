@@ -34,7 +34,7 @@ void Life::damage_one_of(Files& files) {
   const auto one = pick(files);
   if (one == files.end() || one->second.damaged_until != 0) return;
   // A damaged head of a run also hides the entries that are appended later.
-  one->second.damaged_until = world.one_in(2) ? kNever / 2 : one->second.writes.back()->mark.index;
+  one->second.damaged_until = world.one_in(2) ? kNever / 2 : one->second.writes.back()->mark.index.value();
 }
 
 void Life::lose_all(Files& files) {

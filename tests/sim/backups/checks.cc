@@ -29,7 +29,7 @@ std::set<const Write*> states_in(const std::vector<const File*>& files, bool cou
   std::vector<std::pair<History, const Write*>> entries;
   for (const File* file : files) {
     for (const Write* write : file->writes) {
-      if (counts_damage && write->mark.index <= file->damaged_until) continue;
+      if (counts_damage && write->mark.index <= raft::Index(file->damaged_until)) continue;
       if (file->is_backup()) reached.emplace(file->history(), write);
       if (file->is_piece()) entries.emplace_back(file->history(), write);
     }
@@ -86,7 +86,7 @@ StatusProblem status_problem(World& world, Machine& machine) {
       .began = world.clock(machine),
       .catalog = read_folder(world, machine),
       .history = history,
-      .committed = machine.member.cluster->log.size(),
+      .committed = raft::Index(machine.member.cluster->log.size()),
       .uploaded_until = tools::uploaded_until(*host, kBackupDir, history, machine.settings),
       .max_loss = machine.settings.max_loss,
       .service = tools::read_report_input(*host, machine.settings)};
@@ -99,15 +99,15 @@ const Write* restore(const Catalog& catalog, const Files& files, const WantedSta
     return index > file.damaged_until || (witness != nullptr && !file.noticed_by.contains(witness));
   };
   for (const Backup& backup : choose_backups(catalog, wanted).value_or(std::vector<Backup>())) {
-    if (!is_readable(files.at(backup.path), backup.index)) continue;
+    if (!is_readable(files.at(backup.path), backup.index.value())) continue;
     const Write* state = files.at(backup.path).writes.back();
     std::vector<Piece> pieces = part_of(catalog, backup.cluster, backup.branch).pieces;
     // As in a real restore, another piece is tried if one is damaged or does not continue the state.
     for (bool has_skipped = true; std::exchange(has_skipped, false);) {
       for (const Piece& piece : choose_pieces(pieces, state->mark.index, std::nullopt)) {
         const File& file = files.at(piece.path);
-        has_skipped =
-            !is_readable(file, piece.first) || std::ranges::count(file.writes, state, &Write::parent) == 0;
+        has_skipped = !is_readable(file, piece.first.value()) ||
+                      std::ranges::count(file.writes, state, &Write::parent) == 0;
         if (has_skipped) {
           std::erase_if(pieces, [&](const Piece& one) { return one.path == piece.path; });
           break;
@@ -166,7 +166,7 @@ std::uint64_t PromiseCheck::restorable_index(bool is_remote) const {
   const auto index_of = [&](const WantedState& wanted) -> std::uint64_t {
     const Write* const state =
         restore(catalog, is_remote ? world_.remote : machine_.folder.files, wanted, &machine_);
-    return std::ranges::count(cluster.log, state) == 0 ? 0 : state->mark.index;
+    return std::ranges::count(cluster.log, state) == 0 ? 0 : state->mark.index.value();
   };
   if (choose_backups(catalog, {})) return index_of({});
   // The operator names the history when the restore does not choose one.
@@ -210,8 +210,8 @@ void delete_checked(World& world, const Machine& machine, Files& files, const st
   const Time cutoff = today - kept.days * kDay;
   for (const Write& write : world.writes) {
     if (write.superseded <= cutoff || !before.contains(&write) || after.contains(&write)) continue;
-    world.fail(machine.name + " has deleted the state at entry " + std::to_string(write.mark.index) + " of " +
-               raft::format_timestamp(write.acknowledged) +
+    world.fail(machine.name + " has deleted the state at entry " + std::to_string(write.mark.index.value()) +
+               " of " + raft::format_timestamp(write.acknowledged) +
                (is_remote ? " on the remote" : " in the directory") + " with " + paths.front() +
                ", although " + kept.chooser->name + " keeps " + std::to_string(kept.days) + " days");
   }
@@ -253,9 +253,10 @@ void check_branches(World& world, const Cluster& cluster, const Files& files) {
   for (const auto& [path, file] : files) {
     if (file.writes.empty() || !file.is_piece() || file.history().cluster != cluster.id) continue;
     const Write* const last = file.writes.back();
-    const Write* const common = cluster.log[std::min<std::size_t>(last->mark.index, cluster.log.size()) - 1];
+    const Write* const common =
+        cluster.log[std::min<std::size_t>(last->mark.index.value(), cluster.log.size()) - 1];
     const StoredLog stored{.index = last->mark.index, .last = file.listed.pieces.front().last};
-    if (has_gone_back(stored, cluster.log.size(), common->mark) != (common != last))
+    if (has_gone_back(stored, raft::Index(cluster.log.size()), common->mark) != (common != last))
       world.fail("it is misjudged whether the cluster has gone back behind " + path);
   }
 }
@@ -269,7 +270,7 @@ void count_passed_test(World& world, const Machine& machine) {
         machine.folder.notes.find(tools::upload_directory(kBackupDir, machine.settings.remote) + "/sent");
     if (sent == machine.folder.notes.end()) continue;
     const std::vector<std::uint64_t>& newest = sent->second.numbers;
-    const Catalog own = part_of(file.listed, machine.member.cluster->id, newest[1], newest[2]);
+    const Catalog own = part_of(file.listed, machine.member.cluster->id, newest[1], KeyId(newest[2]));
     if (own.backups.size() + own.pieces.size() > 0 && ++file.tests_survived[&machine] > kSurvivedTestsMax)
       world.fail(machine.name + " has not found in its tests that this is damaged: " + name);
   }

@@ -18,7 +18,8 @@ const Write* find_archived(const Folder& folder, const History& history, std::ui
   for (const auto& [path, file] : folder.files) {
     if (!file.is_piece() || file.history() != history || index <= file.damaged_until) continue;
     const Piece& piece = file.listed.pieces.front();
-    if (piece.first <= index && index <= piece.last.index) return file.writes[index - piece.first];
+    if (piece.first <= raft::Index(index) && raft::Index(index) <= piece.last.index)
+      return file.writes[index - piece.first.value()];
   }
   return nullptr;
 }
@@ -63,10 +64,11 @@ class SimNotes final : public NoteFiles, Process {
     return names;
   }
   FileState state(const std::string& path) override {
-    if (path.starts_with(kDataDir)) return {.bytes = 1, .written = machine.member.reported};
+    if (path.starts_with(kDataDir)) return {.bytes = 1, .written = kv::backup::Time(machine.member.reported)};
     if (const auto file = folder_.files.find(path); file != folder_.files.end()) return file->second.state;
-    return folder_.notes.contains(path) ? FileState{.bytes = 1, .written = folder_.notes.at(path).written}
-                                        : FileState();
+    return folder_.notes.contains(path)
+               ? FileState{.bytes = 1, .written = kv::backup::Time(folder_.notes.at(path).written)}
+               : FileState();
   }
 
  private:
@@ -86,7 +88,7 @@ class SimArchive final : public ClusterArchive, Process {
     return {all.begin(), all.end()};
   }
 
-  Outcome<Survey> survey(std::uint64_t) override {
+  Outcome<Survey> survey(raft::Index) override {
     TRY(check_mounted());
     Survey found{.pieces = part_of(read_folder(world, machine), cluster_, history().branch).pieces};
     for (const auto& [path, file] : folder_.files) {
@@ -96,22 +98,23 @@ class SimArchive final : public ClusterArchive, Process {
     std::ranges::sort(found.segments, {}, &StoredSegment::id);
     return found;
   }
-  std::optional<Mark> mark_at(std::uint64_t index) override {
-    const Write* const write = find_archived(folder_, history(), index);
+  std::optional<Mark> mark_at(raft::Index index) override {
+    const Write* const write = find_archived(folder_, history(), index.value());
     return write == nullptr ? std::nullopt : std::optional(write->mark);
   }
   Outcome<PackedPiece> pack(const IndexSet::Range& range, const Continues& continues,
                             const std::string&) override {
     TRY(begin_write());
     const auto writes = std::make_shared<std::vector<const Write*>>();
-    for (std::uint64_t index = range.first; index <= range.second; ++index) {
+    for (std::uint64_t index = range.first.value(); raft::Index(index) <= range.second; ++index) {
       const Write* const next = find_archived(folder_, history(), index);
       if (next == nullptr ||
           (!writes->empty() && !continues(writes->back()->entry, next->entry, writes->size())))
         break;
       writes->push_back(next);
     }
-    if (writes->empty()) return refuse(kExitData, "entry " + std::to_string(range.first) + " cannot be read");
+    if (writes->empty())
+      return refuse(kExitData, "entry " + std::to_string(range.first.value()) + " cannot be read");
     return PackedPiece{.before = mark_at(range.first - 1).value_or(Mark()).hash,
                        .begin = writes->front()->mark.time,
                        .last = writes->back()->mark,
@@ -128,17 +131,17 @@ class SimArchive final : public ClusterArchive, Process {
       segment_ = std::string(kArchiveDir) + "/" + segment_name({cluster_, first, member});
       (folder_.files[segment_] = {})
           .listed.pieces.push_back(
-              {.cluster = cluster_, .branch = history().branch, .first = first.value(), .path = segment_});
+              {.cluster = cluster_, .branch = history().branch, .first = first, .path = segment_});
     }
     File& file = folder_.files.at(segment_);
     for (const raft::Entry& entry : run) file.writes.push_back(&world.writes[std::stoul(*entry.payload)]);
-    file.state = {.bytes = file.writes.size(), .written = clock()};
+    file.state = {.bytes = file.writes.size(), .written = kv::backup::Time(clock())};
     Piece& piece = file.listed.pieces.front();
     piece.last = file.writes.back()->mark;
     piece.time = piece.last.time;
-    piece.written = clock();
+    piece.written = kv::backup::Time(clock());
     ++world.changes;
-    world.event(machine.name, "archives", segment_ + " up to " + std::to_string(piece.last.index));
+    world.event(machine.name, "archives", segment_ + " up to " + std::to_string(piece.last.index.value()));
     return {};
   }
   void end_segment() override { segment_.clear(); }
@@ -146,17 +149,18 @@ class SimArchive final : public ClusterArchive, Process {
   std::optional<kv::Confirmation> confirmation(std::uint64_t number) override {
     const auto found = folder_.confirmations.find({history(), number});
     if (found == folder_.confirmations.end()) return std::nullopt;
-    return kv::Confirmation{cluster_, found->second.index, found->second.time};
+    return kv::Confirmation{cluster_, found->second.index.value(), found->second.time.value()};
   }
   Outcome<void> write_confirmation(std::uint64_t number, const kv::Confirmation& confirmed) override {
     TRY(begin_write());
-    folder_.confirmations[{history(), number}] = {cluster_, history().branch, confirmed.index,
-                                                  confirmed.time};
+    folder_.confirmations[{history(), number}] = {cluster_, history().branch, raft::Index(confirmed.index),
+                                                  kv::backup::Time(confirmed.time)};
     return {};
   }
   Outcome<void> write_clock_fault(const ClockFault& fault) override {
     TRY(begin_write());
-    folder_.clock_faults[{history(), fault.seen}] = {cluster_, history().branch, fault.seen, fault.until};
+    folder_.clock_faults[{history(), fault.seen.value()}] = {cluster_, history().branch, fault.seen,
+                                                             fault.until};
     return {};
   }
 
@@ -180,8 +184,8 @@ class SimFolder final : public BackupFolder, Process {
     backup.changed = found->second.writes.back()->mark.time;
     return {};
   }
-  std::optional<std::uint64_t> archived_time(const Backup& backup) override {
-    const Write* const write = find_archived(folder_, history_of(backup), backup.index);
+  std::optional<kv::backup::Time> archived_time(const Backup& backup) override {
+    const Write* const write = find_archived(folder_, history_of(backup), backup.index.value());
     return write == nullptr ? std::nullopt : std::optional(write->mark.time);
   }
   void note_damage(const std::string& subject) override {
@@ -215,7 +219,7 @@ class SimFolder final : public BackupFolder, Process {
   }
 
   Catalog read_backups() override {
-    Catalog catalog{.now = clock()};
+    Catalog catalog{.now = kv::backup::Time(clock())};
     for (const auto& [path, file] : folder_.files) {
       if (file.is_backup()) catalog.backups.push_back(file.listed.backups.front());
     }

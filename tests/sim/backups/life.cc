@@ -79,7 +79,7 @@ Cluster& Life::add_cluster(std::int64_t revision) {
 }
 
 Cluster& Life::add_restored_cluster() {
-  return add_cluster(*increase_by_clock(0, world.now()));
+  return add_cluster(*increase_by_clock(0, kv::backup::Time(world.now())));
 }
 
 std::uint64_t Life::draw_days() {

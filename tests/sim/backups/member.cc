@@ -15,8 +15,10 @@ class SimLog final : public SourceLog {
  public:
   explicit SimLog(const Member& member) : member_(member), first_base_(member.base), read_(member.base) {}
 
-  [[nodiscard]] Mark first_base() const override { return {.index = first_base_, .term = term_.value()}; }
-  Outcome<std::uint64_t> read_base() override { return member_.base; }
+  [[nodiscard]] Mark first_base() const override {
+    return {.index = raft::Index(first_base_), .term = term_};
+  }
+  Outcome<raft::Index> read_base() override { return raft::Index(member_.base); }
   Outcome<void> poll(const std::function<void(const raft::Entry&)>& visit) override {
     for (read_ = std::max(read_, member_.base); read_ < member_.commit;)
       visit(member_.cluster->log[read_++]->entry);
@@ -48,23 +50,23 @@ class SimMember final : public SourceMember, Process {
     TRY(begin_write());
     if (has_left_history()) TRY(make_folder(*this)->set_aside(machine.folder.current(member_.cluster->id)));
     TRY_ASSIGN(const kv::Confirmation confirmed, answer());
-    const std::string path = directory + "/" + backup_name(confirmed.time);
+    const std::string path = directory + "/" + backup_name(kv::backup::Time(confirmed.time));
     if (machine.folder.files.contains(path)) return refuse(kExitCantCreate, path + ": already exists");
     TRY(check_room(kBackupBytes));
     member_.cluster->saved = member_.commit = confirmed.index;
     const Backup backup{
         .cluster = confirmed.cluster,
         .branch = machine.folder.current(confirmed.cluster).branch,
-        .index = confirmed.index,
+        .index = raft::Index(confirmed.index),
         .revision = member_.cluster->first_revision + static_cast<std::int64_t>(confirmed.index),
-        .time = confirmed.time / kSecond * kSecond,
+        .time = kv::backup::Time(confirmed.time / kSecond * kSecond),
         .path = path};
     File& file = machine.folder.files[path];
     file.listed.backups.push_back(backup);
     file.writes.push_back(member_.cluster->log.back());
-    file.state = {.bytes = 1, .written = clock()};
+    file.state = {.bytes = 1, .written = kv::backup::Time(clock())};
     ++world.changes;
-    world.event(machine.name, "saves", path + " at entry " + std::to_string(backup.index));
+    world.event(machine.name, "saves", path + " at entry " + std::to_string(backup.index.value()));
     return {};
   }
 
@@ -99,11 +101,12 @@ class SimMember final : public SourceMember, Process {
     const Catalog own = part_of(read_folder(world, machine), history.cluster, history.branch);
     const std::vector<Write*>& log = member_.cluster->log;
     const auto archive = make_archive(*this, history.cluster);
-    const StoredLog stored{.index = own.backups.empty() ? 0 : newest_backup(own, history)->index,
+    const StoredLog stored{.index = own.backups.empty() ? raft::Index() : newest_backup(own, history)->index,
                            .last = last_mark(own.pieces),
-                           .mark_at = [&](std::uint64_t index) { return archive->mark_at(index); }};
-    const std::uint64_t common = std::min<std::uint64_t>(stored.last.index, log.size());
-    return has_gone_back(stored, log.size(), common > member_.base ? log[common - 1]->mark : Mark());
+                           .mark_at = [&](raft::Index index) { return archive->mark_at(index); }};
+    const std::uint64_t common = std::min<std::uint64_t>(stored.last.index.value(), log.size());
+    return has_gone_back(stored, raft::Index(log.size()),
+                         common > member_.base ? log[common - 1]->mark : Mark());
   }
 
   Member& member_ = machine.member;

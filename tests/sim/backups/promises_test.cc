@@ -97,7 +97,7 @@ TEST(Backups, ARestoreOfTheNewestStateDoesNotLeaveOutAFileThatItCannotRead) {
   life.stop_writing();
   life.write_and_upload();
   life.apply("stop");
-  world.store(backup_name(world.now() + kMinute) + ".of-a-later-format", 1, {});
+  world.store(backup_name(kv::backup::Time(world.now() + kMinute)) + ".of-a-later-format", 1, {});
   const Catalog listed = list_remote(world, world.now());
   EXPECT_EQ(restore(listed, world.remote, {}, nullptr), nullptr);
   EXPECT_NE(restore(listed, world.remote, {.revision = listed.backups.back().revision}, nullptr), nullptr);
@@ -113,7 +113,7 @@ TEST(Backups, SilentDamageInTheDirectoryIsRepairedOrReportedWithinAMinute) {
       life.stop_writing();
       life.write_and_upload();
       for (auto& [path, file] : machine.folder.files) {
-        if (file.is_backup() == hits_backup) file.damaged_until = file.writes.back()->mark.index;
+        if (file.is_backup() == hits_backup) file.damaged_until = file.writes.back()->mark.index.value();
       }
       if (!can_save) machine.faults.shared_bytes = machine.folder.bytes() + kReserveBytes;
       life.run_for(kMinute);

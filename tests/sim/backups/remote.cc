@@ -26,7 +26,7 @@ class SimRemote final : public RemoteCopy, Process {
     while (world.remote_faults.listing_hangs) pause(kSecond);
     Catalog listing = list_remote(world, 0, world.now() - world.remote_faults.listed_after);
     TRY(travel());
-    listing.now = clock();
+    listing.now = kv::backup::Time(clock());
     world.event(machine.name, "lists");
     return listing;
   }

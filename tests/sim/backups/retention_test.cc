@@ -56,7 +56,8 @@ TEST(Backups, BackupsLeaveTheMemberItsSpaceAndGoOnWithAShorterRetention) {
   ASSERT_FALSE(life.stored().empty());
   life.keep_days(1);
   life.run_for(3 * kMinute);
-  EXPECT_GT(life.stored().back(), backup_name(world.now() - kHour)) << "no new backup has been uploaded";
+  EXPECT_GT(life.stored().back(), backup_name(kv::backup::Time(world.now() - kHour)))
+      << "no new backup has been uploaded";
   EXPECT_EQ(world.failure, "");
 }
 

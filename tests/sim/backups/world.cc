@@ -38,7 +38,7 @@ void World::write(Cluster& cluster) {
       .index = raft::Index(cluster.log.size() + 1),
       .term = raft::Term(cluster.term),
       .payload = std::make_shared<const std::string>(std::to_string(writes.size())),
-      .time = std::max(now() + cluster.leader_ahead, last == nullptr ? 0 : last->mark.time)};
+      .time = std::max(now() + cluster.leader_ahead, last == nullptr ? 0 : last->mark.time.value())};
   if (last != nullptr) last->superseded = std::min(last->superseded, now());
   writes.push_back({.entry = entry, .mark = mark_of(entry), .parent = last, .acknowledged = now()});
   cluster.log.push_back(&writes.back());
@@ -85,7 +85,7 @@ void World::fail(const std::string& reason) {
 
 Catalog read_folder(const World& world, const Machine& machine,
                     const std::function<bool(const std::string&, const File&)>& sees_damage) {
-  Catalog catalog{.now = world.clock(machine)};
+  Catalog catalog{.now = kv::backup::Time(world.clock(machine))};
   for (const auto& [path, file] : machine.folder.files) {
     if (file.is_backup()) {
       catalog.backups.push_back(file.listed.backups.front());
@@ -94,7 +94,7 @@ Catalog read_folder(const World& world, const Machine& machine,
     Piece piece = file.listed.pieces.front();
     if ((!sees_damage || sees_damage(path, file)) && file.damaged_until != 0) {
       catalog.damage.push_back(path);
-      piece.first = file.damaged_until + 1;
+      piece.first = raft::Index(file.damaged_until + 1);
     }
     if (piece.first <= piece.last.index) catalog.pieces.push_back(std::move(piece));
   }
@@ -104,7 +104,7 @@ Catalog read_folder(const World& world, const Machine& machine,
 }
 
 Catalog list_remote(const World& world, Time now, Time created) {
-  Catalog all{.is_remote = true, .now = now};
+  Catalog all{.is_remote = true, .now = kv::backup::Time(now)};
   const auto add = [](auto& to, const auto& from) { std::ranges::copy(from, std::back_inserter(to)); };
   for (const auto& [name, file] : world.remote) {
     if (file.created > created) continue;

@@ -83,7 +83,7 @@ TEST_F(ArchiveTest, ReadsWhatWasWritten) {
   EXPECT_EQ(read_after(150), "151-200");
   EXPECT_EQ(read_after(200), "none");
   EXPECT_EQ(read_after(2), "none, then 5");
-  EXPECT_EQ(IndexSet(*Archive::open(directory(), kCluster)->pieces({})).last(), 200U);
+  EXPECT_EQ(IndexSet(*Archive::open(directory(), kCluster)->pieces({})).last(), raft::Index(200));
 }
 
 TEST_F(ArchiveTest, ReadingCanStopAtAnyEntry) {

@@ -15,43 +15,45 @@
 namespace kv::backup {
 namespace {
 
+using raft::Index;
+
 /// Entry N was written at second N.
 Backup backup_at(std::uint64_t index, std::uint64_t cluster = 1) {
   return {.cluster = cluster,
-          .index = index,
+          .index = Index(index),
           .revision = static_cast<std::int64_t>(index),
-          .time = index * 1000,
-          .changed = index * 1000,
+          .time = Time(index * 1000),
+          .changed = Time(index * 1000),
           .path = "backup " + std::to_string(index)};
 }
 
 Piece piece_of(std::uint64_t first, std::uint64_t last, std::uint64_t cluster = 1) {
   return {.cluster = cluster,
-          .first = first,
-          .last = {.index = last, .time = last * 1000},
-          .time = last * 1000,
-          .written = last * 1000,
+          .first = Index(first),
+          .last = {.index = Index(last), .time = Time(last * 1000)},
+          .time = Time(last * 1000),
+          .written = Time(last * 1000),
           .path = "from " + std::to_string(first)};
 }
 
 Catalog with_a_gap() {
   return {.backups = {backup_at(10), backup_at(20), backup_at(50)},
           .pieces = {piece_of(1, 15), piece_of(16, 30), piece_of(45, 60)},
-          .confirmations = {{.cluster = 1, .index = 60, .time = 70'000}}};
+          .confirmations = {{.cluster = 1, .index = Index(60), .time = Time(70'000)}}};
 }
 
 std::string chosen_for(const Catalog& catalog, const WantedState& wanted) {
   const auto chosen = choose_backups(catalog, wanted);
   if (!chosen) return std::string(raft::name(chosen.error().code));
   std::string text;
-  for (const Backup& backup : *chosen) text += std::to_string(backup.index) + " ";
+  for (const Backup& backup : *chosen) text += std::to_string(backup.index.value()) + " ";
   return text;
 }
 
 TEST(Catalog, TheRemoteIsNotAheadOfABackupThatFollowsAGap) {
   Catalog local{.backups = {backup_at(10)}, .pieces = {piece_of(1, 15)}};
   const Catalog remote{.pieces = {piece_of(1, 20)}};
-  const auto unknown = [](std::uint64_t) { return std::optional<Mark>(); };
+  const auto unknown = [](Index) { return std::optional<Mark>(); };
   EXPECT_TRUE(choose_branch(local, unknown, remote, 1).is_ahead);
   local.backups.push_back(backup_at(20));
   EXPECT_FALSE(choose_branch(local, unknown, remote, 1).is_ahead);
@@ -60,38 +62,38 @@ TEST(Catalog, TheRemoteIsNotAheadOfABackupThatFollowsAGap) {
 TEST(Catalog, AGapEndsAPeriodAndAConfirmationExtendsIt) {
   const std::vector<Period> periods = periods_of(with_a_gap());
   ASSERT_EQ(periods.size(), 2U);
-  EXPECT_EQ(periods[0].from, 10'000U);
-  EXPECT_EQ(periods[0].until, 30'000U);
-  EXPECT_EQ(periods[1].from, 50'000U);
-  EXPECT_EQ(periods[1].until, 70'000U);
+  EXPECT_EQ(periods[0].from, Time(10'000));
+  EXPECT_EQ(periods[0].until, Time(30'000));
+  EXPECT_EQ(periods[1].from, Time(50'000));
+  EXPECT_EQ(periods[1].until, Time(70'000));
 }
 
 TEST(Catalog, ChoosesOnlyBackupsThatLeadToTheState) {
   const Catalog catalog = with_a_gap();
   EXPECT_EQ(chosen_for(catalog, {}), "50 ");
-  EXPECT_EQ(chosen_for(catalog, {.time = 25'000}), "20 10 ");
-  EXPECT_EQ(chosen_for(catalog, {.time = 40'000}), "50 ") << "its history may go back";
-  EXPECT_EQ(chosen_for(catalog, {.time = 70'001}), "limit");
+  EXPECT_EQ(chosen_for(catalog, {.time = Time(25'000)}), "20 10 ");
+  EXPECT_EQ(chosen_for(catalog, {.time = Time(40'000)}), "50 ") << "its history may go back";
+  EXPECT_EQ(chosen_for(catalog, {.time = Time(70'001)}), "limit");
   EXPECT_EQ(chosen_for(catalog, {.revision = 19}), "10 ");
 }
 
 TEST(Catalog, ABackupCountsFromItsLastChangeAndNotFromItsName) {
   Catalog catalog = with_a_gap();
-  catalog.backups[0].changed = 10'700;
-  catalog.backups[1].changed = 20'700;
-  EXPECT_EQ(periods_of(catalog)[0].from, 10'700U);
-  EXPECT_EQ(chosen_for(catalog, {.time = 20'699}), "10 ");
-  EXPECT_EQ(chosen_for(catalog, {.time = 10'699}), "10 ") << "its history may go back";
-  EXPECT_TRUE(expired_files(catalog, 20'699).empty());
+  catalog.backups[0].changed = Time(10'700);
+  catalog.backups[1].changed = Time(20'700);
+  EXPECT_EQ(periods_of(catalog)[0].from, Time(10'700));
+  EXPECT_EQ(chosen_for(catalog, {.time = Time(20'699)}), "10 ");
+  EXPECT_EQ(chosen_for(catalog, {.time = Time(10'699)}), "10 ") << "its history may go back";
+  EXPECT_TRUE(expired_files(catalog, Time(20'699)).empty());
   catalog.backups[0].changed.reset();
-  EXPECT_EQ(periods_of(catalog)[0].from, 15'000U) << "the end of the piece with its last entry";
-  catalog.backups[2].changed = 99'000;
+  EXPECT_EQ(periods_of(catalog)[0].from, Time(15'000)) << "the end of the piece with its last entry";
+  catalog.backups[2].changed = Time(99'000);
   ASSERT_EQ(misdated_periods(catalog).size(), 1U);
-  EXPECT_EQ(misdated_periods(catalog)[0].from, 50'000U);
-  catalog.now = 80'000;
-  catalog.backups[2].time = 500'000;
-  catalog.backups[2].changed = 49'500;
-  EXPECT_EQ(periods_of(catalog)[1].from, 49'500U) << "only the clock that named it was wrong";
+  EXPECT_EQ(misdated_periods(catalog)[0].from, Time(50'000));
+  catalog.now = Time(80'000);
+  catalog.backups[2].time = Time(500'000);
+  catalog.backups[2].changed = Time(49'500);
+  EXPECT_EQ(periods_of(catalog)[1].from, Time(49'500)) << "only the clock that named it was wrong";
   EXPECT_TRUE(misdated_periods(catalog).empty());
 }
 
@@ -102,20 +104,20 @@ TEST(Catalog, NeverGuessesAHistory) {
   catalog.backups.push_back(backup_at(55, 2));
   EXPECT_EQ(chosen_for(catalog, {}), "invalid-argument") << "it was not restored from the first one";
   EXPECT_EQ(chosen_for(catalog, {.cluster = 2}), "55 ");
-  EXPECT_EQ(chosen_for(catalog, {.time = 60'000}), "invalid-argument");
+  EXPECT_EQ(chosen_for(catalog, {.time = Time(60'000)}), "invalid-argument");
   EXPECT_EQ(chosen_for(catalog, {.revision = 60}), "invalid-argument");
-  EXPECT_EQ(chosen_for(catalog, {.cluster = 1, .time = 60'000}), "50 ");
+  EXPECT_EQ(chosen_for(catalog, {.cluster = 1, .time = Time(60'000)}), "50 ");
 }
 
 TEST(Catalog, ARestoredClusterReplacesThoseThatEndedBeforeIt) {
   Catalog catalog = with_a_gap();
   catalog.backups.push_back(backup_at(80, 2));
   EXPECT_EQ(chosen_for(catalog, {}), "invalid-argument");
-  EXPECT_EQ(chosen_for(catalog, {.time = 75'000}), "limit");
+  EXPECT_EQ(chosen_for(catalog, {.time = Time(75'000)}), "limit");
   catalog.backups.back().revision += 1'000'000'000;
   EXPECT_EQ(chosen_for(catalog, {}), "80 ");
-  catalog.confirmations.push_back({.cluster = 2, .index = 80, .time = 99'000});
-  catalog.confirmations.push_back({.cluster = 1, .index = 60, .time = 90'000});
+  catalog.confirmations.push_back({.cluster = 2, .index = Index(80), .time = Time(99'000)});
+  catalog.confirmations.push_back({.cluster = 1, .index = Index(60), .time = Time(90'000)});
   EXPECT_EQ(chosen_for(catalog, {}), "invalid-argument") << "both have been running";
 }
 
@@ -132,10 +134,10 @@ Catalog remote_with_a_rehearsal() {
 TEST(Catalog, SilenceOnARemoteDoesNotEndAHistory) {
   const Catalog catalog = remote_with_a_rehearsal();
   EXPECT_EQ(chosen_for(catalog, {}), "invalid-argument");
-  EXPECT_EQ(chosen_for(catalog, {.time = 85'000}), "invalid-argument");
-  EXPECT_EQ(chosen_for(catalog, {.time = 60'000}), "50 ") << "the other one had not begun";
+  EXPECT_EQ(chosen_for(catalog, {.time = Time(85'000)}), "invalid-argument");
+  EXPECT_EQ(chosen_for(catalog, {.time = Time(60'000)}), "50 ") << "the other one had not begun";
   EXPECT_EQ(chosen_for(catalog, {.cluster = 1}), "50 ");
-  EXPECT_EQ(chosen_for(catalog, {.cluster = 2, .time = 85'000}), "80 ");
+  EXPECT_EQ(chosen_for(catalog, {.cluster = 2, .time = Time(85'000)}), "80 ");
   EXPECT_TRUE(check_chosen(catalog, {1}) && check_chosen(catalog, {2})) << "a question loses nothing";
 }
 
@@ -149,15 +151,15 @@ TEST(Catalog, AHistoryEndsWithAMarkerOrWhenItsSuccessorHasRunForDays) {
   later.pieces.push_back(piece_of(91, 180'000, 2));
   for (Catalog& catalog : std::array{marked, later}) {
     EXPECT_EQ(chosen_for(catalog, {}), "80 ");
-    EXPECT_EQ(chosen_for(catalog, {.time = 85'000}), "80 ");
+    EXPECT_EQ(chosen_for(catalog, {.time = Time(85'000)}), "80 ");
     EXPECT_FALSE(check_chosen(catalog, {1})) << "it must not be called complete";
-    const Confirmed alive{.cluster = 1, .index = 60, .time = 82'000};
-    EXPECT_FALSE(needs_confirmation(catalog, {1}, {.cluster = 1, .index = 60, .time = 75'000}));
+    const Confirmed alive{.cluster = 1, .index = Index(60), .time = Time(82'000)};
+    EXPECT_FALSE(needs_confirmation(catalog, {1}, {.cluster = 1, .index = Index(60), .time = Time(75'000)}));
     EXPECT_TRUE(needs_confirmation(catalog, {1}, alive));
     catalog.confirmations.push_back(alive);
     EXPECT_EQ(chosen_for(catalog, {}), "invalid-argument");
     EXPECT_TRUE(check_chosen(catalog, {1}));
-    EXPECT_FALSE(needs_confirmation(catalog, {1}, {.cluster = 1, .index = 60, .time = 99'000}))
+    EXPECT_FALSE(needs_confirmation(catalog, {1}, {.cluster = 1, .index = Index(60), .time = Time(99'000)}))
         << "once is enough";
   }
 }
@@ -167,9 +169,13 @@ TEST(Catalog, AnEndedHistoryStaysEndedAfterRetentionAndFurtherRestores) {
   constexpr std::uint64_t kStart = 1'800'000'000'000;
   const auto backup = [](std::uint64_t cluster, std::uint64_t day, std::int64_t revision) {
     const std::uint64_t time = kStart + day * kDay;
-    return Backup{.cluster = cluster, .index = day, .revision = revision, .time = time, .changed = time};
+    return Backup{.cluster = cluster,
+                  .index = Index(day),
+                  .revision = revision,
+                  .time = Time(time),
+                  .changed = Time(time)};
   };
-  const auto restored_on = [](std::uint64_t day) { return *increase_by_clock(0, kStart + day * kDay); };
+  const auto restored_on = [](std::uint64_t day) { return *increase_by_clock(0, Time(kStart + day * kDay)); };
   for (const std::int64_t revision : {std::int64_t{5}, restored_on(0)}) {
     const auto with_successor = [&](std::int64_t next) {
       return Catalog{.backups = {backup(1, 5, revision), backup(2, 9, next), backup(2, 10, next)},
@@ -183,7 +189,7 @@ TEST(Catalog, AnEndedHistoryStaysEndedAfterRetentionAndFurtherRestores) {
     EXPECT_EQ(chosen_for(catalog, {}), "10 ");
     catalog.backups.push_back(backup(3, 11, restored_on(11)));
     EXPECT_EQ(chosen_for(catalog, {}), "invalid-argument");
-    catalog.end_markers.push_back({.cluster = 2, .time = kStart + 11 * kDay});
+    catalog.end_markers.push_back({.cluster = 2, .time = Time(kStart + 11 * kDay)});
     EXPECT_EQ(chosen_for(catalog, {}), "11 ");
   }
 }
@@ -193,7 +199,7 @@ TEST(Catalog, AnIdleClusterAnswersARehearsalThatHasLeftNoBackup) {
   catalog.backups.pop_back();
   EXPECT_FALSE(choose_backups(catalog, {}));
   EXPECT_FALSE(check_chosen(catalog, {1}));
-  const Confirmed alive{.cluster = 1, .index = 60, .time = 95'000};
+  const Confirmed alive{.cluster = 1, .index = Index(60), .time = Time(95'000)};
   EXPECT_TRUE(needs_confirmation(catalog, {1}, alive));
   catalog.confirmations.push_back(alive);
   EXPECT_EQ(chosen_for(catalog, {}), "50 ");
@@ -218,21 +224,22 @@ TEST(Catalog, ADamagedFileIsReplacedWhenOthersHaveAllItsStates) {
 
 TEST(Catalog, ATimeInTheFutureEndsNoPeriodAndIsNamed) {
   Catalog catalog = with_a_gap();
-  catalog.now = 100'000;
+  catalog.now = Time(100'000);
   catalog.pieces.push_back(piece_of(61, 500));
-  EXPECT_EQ(periods_of(catalog).back().until, 70'000U);
+  EXPECT_EQ(periods_of(catalog).back().until, Time(70'000));
   const std::vector<Period> misdated = misdated_periods(catalog);
   ASSERT_EQ(misdated.size(), 1U);
-  EXPECT_EQ(std::pair(misdated[0].from, misdated[0].until), std::pair(60'000UL, 500'000UL));
+  EXPECT_EQ(std::pair(misdated[0].from, misdated[0].until), std::pair(Time(60'000), Time(500'000)));
 }
 
 TEST(Catalog, ATimeThatAWrongClockHasTakenAwayIsRefusedWithThatReason) {
-  Catalog catalog{.backups = {backup_at(10)}, .pieces = {piece_of(1, 15), piece_of(16, 30)}, .now = 40'000};
-  EXPECT_EQ(chosen_for(catalog, {.time = 25'000}), "10 ");
-  EXPECT_FALSE(choose_backups(catalog, {.time = 35'000}).error().what.contains("clock"));
+  Catalog catalog{
+      .backups = {backup_at(10)}, .pieces = {piece_of(1, 15), piece_of(16, 30)}, .now = Time(40'000)};
+  EXPECT_EQ(chosen_for(catalog, {.time = Time(25'000)}), "10 ");
+  EXPECT_FALSE(choose_backups(catalog, {.time = Time(35'000)}).error().what.contains("clock"));
   // A leader whose clock is two hours ahead continues the last piece.
   catalog.pieces.back() = piece_of(16, 7240);
-  const auto refused = choose_backups(catalog, {.time = 25'000});
+  const auto refused = choose_backups(catalog, {.time = Time(25'000)});
   ASSERT_FALSE(refused);
   EXPECT_TRUE(refused.error().what.contains("a clock was wrong, so use --rev")) << refused.error().what;
 }
@@ -241,16 +248,16 @@ TEST(Catalog, StatesWithoutTimesAreNamed) {
   const auto named = [](const Catalog& catalog) {
     std::vector<std::pair<std::uint64_t, std::uint64_t>> spans;
     for (const Period& one : misdated_periods(catalog))
-      spans.emplace_back(one.from, one.lacks_times ? one.until : 0);
+      spans.emplace_back(one.from.value(), one.lacks_times ? one.until.value() : 0);
     return spans;
   };
   using Spans = decltype(named({}));
   Catalog catalog = with_a_gap();
-  catalog.pieces[0].undated = {.index = 10, .time = 11'000};
+  catalog.pieces[0].undated = {.index = Index(10), .time = Time(11'000)};
   EXPECT_EQ(named(catalog), Spans()) << "they are all in the first backup";
-  catalog.pieces[0].undated = {.index = 12, .time = 13'000};
+  catalog.pieces[0].undated = {.index = Index(12), .time = Time(13'000)};
   EXPECT_EQ(named(catalog), Spans({{10'000, 13'000}}));
-  catalog.pieces[0].undated = {.index = 15};
+  catalog.pieces[0].undated = {.index = Index(15)};
   EXPECT_EQ(named(catalog), Spans({{10'000, 30'000}})) << "the end of the next piece";
   EXPECT_EQ(named(parse_listing("5 1970-01-01T000010Z-c1-10-10.snap.5")), Spans({{10'000, 10'000}}));
   EXPECT_EQ(named(parse_listing("5 1970-01-01T000010Z-c1-10-10.snap.5\n5 log/c1-9-12-12000.kvlog.5")),
@@ -261,8 +268,9 @@ TEST(ClockWatch, ARepeatedTimeOnlyCountsInANewTermSoonAfterAJump) {
   const auto fault_of = [](const std::vector<std::pair<std::uint64_t, std::uint64_t>>& entries) {
     ClockWatch watch(1);
     ClockFault found;
-    for (const auto& [term, second] : entries) found = watch.add(term, second * 1000).value_or(found);
-    return std::pair(found.seen / 1000, found.until / 1000);
+    for (const auto& [term, second] : entries)
+      found = watch.add(raft::Term(term), Time(second * 1000)).value_or(found);
+    return std::pair(found.seen.value() / 1000, found.until.value() / 1000);
   };
   EXPECT_EQ(fault_of({{1, 5}, {2, 100}, {2, 120}, {3, 120}}), std::pair(5UL, 120UL));
   EXPECT_EQ(fault_of({{1, 5}, {1, 100}, {1, 100}, {2, 101}}).second, 0U) << "a pause";
@@ -275,10 +283,18 @@ TEST(Catalog, TheNewestBackupOfEachHistoryNeverExpires) {
   catalog.backups.push_back(backup_at(5, 2));
   catalog.pieces.push_back(piece_of(3, 4, 3));
   using Files = std::vector<std::string>;
-  EXPECT_EQ(expired_files(catalog, 10'000), Files());
-  EXPECT_EQ(expired_files(catalog, 18'000), Files()) << "only backup 10 leads to the state at the cutoff";
-  EXPECT_EQ(expired_files(catalog, 20'000), Files({"backup 10", "from 1"}));
-  EXPECT_EQ(expired_files(catalog, 999'000), Files({"backup 10", "backup 20", "from 1", "from 16"}));
+  EXPECT_EQ(expired_files(catalog, Time(10'000)), Files());
+  EXPECT_EQ(expired_files(catalog, Time(18'000)), Files())
+      << "only backup 10 leads to the state at the cutoff";
+  EXPECT_EQ(expired_files(catalog, Time(20'000)), Files({"backup 10", "from 1"}));
+  EXPECT_EQ(expired_files(catalog, Time(999'000)), Files({"backup 10", "backup 20", "from 1", "from 16"}));
+}
+
+TEST(Catalog, ADeletionThatLosesTheNewestStateIsNoticed) {
+  const Catalog catalog = with_a_gap();
+  EXPECT_TRUE(keeps_newest_states(catalog, {"backup 10", "backup 20", "from 1", "from 16"}));
+  EXPECT_FALSE(keeps_newest_states(catalog, {"backup 50"}));
+  EXPECT_FALSE(keeps_newest_states(catalog, {"from 45"}));
 }
 
 TEST(Catalog, AnEarlyNameCountsUnlessAClockWasSeenToBeWrong) {
@@ -286,42 +302,42 @@ TEST(Catalog, AnEarlyNameCountsUnlessAClockWasSeenToBeWrong) {
   for (const std::uint64_t key : {0U, 7U}) {
     SCOPED_TRACE(key);
     Catalog catalog{.backups = {backup_at(100), backup_at(500)}};
-    catalog.backups.back().time = 200'000;
-    catalog.backups.back().key = key;
-    catalog.clock_faults.push_back({.cluster = 2, .seen = 200'000, .until = 500'000});
-    EXPECT_EQ(expired_files(catalog, 300'000), Files({"backup 100"})) << "it was renamed";
+    catalog.backups.back().time = Time(200'000);
+    catalog.backups.back().key = KeyId(key);
+    catalog.clock_faults.push_back({.cluster = 2, .seen = Time(200'000), .until = Time(500'000)});
+    EXPECT_EQ(expired_files(catalog, Time(300'000)), Files({"backup 100"})) << "it was renamed";
     catalog.clock_faults.back().cluster = 1;
-    EXPECT_EQ(expired_files(catalog, 499'999), Files());
-    EXPECT_EQ(expired_files(catalog, 500'000), Files({"backup 100"}));
-    catalog.now = 400'000;
-    EXPECT_EQ(expired_files(catalog, 300'000), Files({"backup 100"})) << "the leader is still ahead";
+    EXPECT_EQ(expired_files(catalog, Time(499'999)), Files());
+    EXPECT_EQ(expired_files(catalog, Time(500'000)), Files({"backup 100"}));
+    catalog.now = Time(400'000);
+    EXPECT_EQ(expired_files(catalog, Time(300'000)), Files({"backup 100"})) << "the leader is still ahead";
   }
 }
 
 TEST(Catalog, AllMembersKeepAndSendTheBackupBeforeOneThatWasNamedTooEarly) {
   using Files = std::vector<std::string>;
   Catalog remote{.backups = {backup_at(100), backup_at(500)}, .is_remote = true};
-  remote.backups.back().time = 200'000;
+  remote.backups.back().time = Time(200'000);
   Catalog local{.backups = remote.backups};
   for (Backup& one : local.backups) one.changed.reset();  // an uploader only reads their headers
-  EXPECT_EQ(expired_files(remote, 300'000), Files({"backup 100"})) << "it was renamed";
+  EXPECT_EQ(expired_files(remote, Time(300'000)), Files({"backup 100"})) << "it was renamed";
   remote.pieces = {piece_of(400, 500)};
-  remote.pieces.back().time = 200'000;  // the name shows that a clock was wrong
-  EXPECT_EQ(expired_files(part_of(remote, 1), 499'999), Files());
-  EXPECT_EQ(expired_files(part_of(remote, 1), 500'000), Files({"backup 100"}));
+  remote.pieces.back().time = Time(200'000);  // the name shows that a clock was wrong
+  EXPECT_EQ(expired_files(part_of(remote, 1), Time(499'999)), Files());
+  EXPECT_EQ(expired_files(part_of(remote, 1), Time(500'000)), Files({"backup 100"}));
   remote.backups.erase(remote.backups.begin());
-  EXPECT_EQ(missing_files(local, remote, 499'999).backups.size(), 1U);
-  EXPECT_EQ(missing_files(local, remote, 500'000).backups.size(), 0U);
+  EXPECT_EQ(missing_files(local, remote, Time(499'999)).backups.size(), 1U);
+  EXPECT_EQ(missing_files(local, remote, Time(500'000)).backups.size(), 0U);
 }
 
 TEST(Catalog, OldEntriesOfALongerLogAreNotSentForRetentionToDelete) {
   const Catalog local{.backups = {backup_at(500)}, .pieces = {piece_of(1, 600)}};
   Catalog remote{.backups = local.backups, .pieces = {piece_of(501, 600)}};
-  EXPECT_EQ(missing_files(local, remote, 300'000).older, IndexSet::Range(1, 500));
+  EXPECT_EQ(missing_files(local, remote, Time(300'000)).older, IndexSet::Range(1, 500));
   remote.pieces.push_back(piece_of(201, 500));  // from a member with a shorter log
-  EXPECT_FALSE(missing_files(local, remote, 300'000).older);
+  EXPECT_FALSE(missing_files(local, remote, Time(300'000)).older);
   remote.pieces.push_back(piece_of(1, 200));
-  EXPECT_EQ(expired_files(remote, 300'000), std::vector<std::string>{"from 1"});
+  EXPECT_EQ(expired_files(remote, Time(300'000)), std::vector<std::string>{"from 1"});
 }
 
 TEST(IndexSet, AgreesWithASetOfNumbers) {
@@ -333,7 +349,7 @@ TEST(IndexSet, AgreesWithASetOfNumbers) {
       for (int i = 0; i < 6; ++i) {
         const std::uint64_t first = 1 + random() % 40;
         const std::uint64_t last = first + random() % 6;
-        set.add(first, last);
+        set.add(Index(first), Index(last));
         for (std::uint64_t index = first; index <= last; ++index) numbers.insert(index);
       }
       return numbers;
@@ -345,16 +361,16 @@ TEST(IndexSet, AgreesWithASetOfNumbers) {
     const std::uint64_t after = random() % 40;
     std::uint64_t reach = after;
     while (in_one.contains(reach + 1)) ++reach;
-    EXPECT_EQ(one.reach(after), reach);
+    EXPECT_EQ(one.reach(Index(after)), Index(reach));
     std::optional<IndexSet::Range> expected;
     for (std::uint64_t index = after + 1; index < 50; ++index) {
       if (in_one.contains(index) && !in_other.contains(index)) {
-        expected = IndexSet::Range(expected ? expected->first : index, index);
+        expected = IndexSet::Range(expected ? expected->first : Index(index), Index(index));
       } else if (expected) {
         break;
       }
     }
-    EXPECT_EQ(one.first_not_in(other, after), expected);
+    EXPECT_EQ(one.first_not_in(other, Index(after)), expected);
   }
 }
 
@@ -366,7 +382,7 @@ TEST(RemoteNames, OnlyCompleteFilesWithOwnNamesAreListed) {
   const Catalog whole =
       parse_listing("500 " + backup + "\n80 " + piece + "\n3 notes.txt\n80 " + piece + ".partial\n");
   ASSERT_EQ(periods_of(whole).size(), 1U);
-  EXPECT_EQ(periods_of(whole)[0].until, 12'000U);
+  EXPECT_EQ(periods_of(whole)[0].until, Time(12'000));
   EXPECT_EQ(whole.pieces.size(), 1U);
   EXPECT_TRUE(whole.unfinished.empty());
   const Catalog cut = parse_listing("499 " + backup + "\n0 " + piece);
@@ -402,7 +418,7 @@ TEST(RemoteNames, TheCurrentKeyIsThatOfTheLastUploaderAfterAnyChanges) {
     for (int step = 0; step < 12; ++step) {
       const bool has_written = random() % 2 == 0;
       const bool knows_markers = !has_written || random() % 2 == 0;
-      backup.index += has_written ? 1 : 0;
+      if (has_written) backup.index = backup.index.next();
       backup.key = kNoKey + random() % 3;
       const auto add = [&](const auto& file) {
         listing += "5 " + stored_name(remote_stem(file), 5, backup.key != kNoKey, 7) + "\n";
@@ -452,10 +468,10 @@ TEST(RemoteNames, MergedPiecesDependOnThePieceWithTheirEntries) {
 }
 
 TEST(BackupNames, AStallMovesTheTimeButAWrongClockDoesNot) {
-  EXPECT_EQ(time_for_name(100'000, 101'000, 160'000), 100'000U);
-  EXPECT_EQ(time_for_name(100'000, 150'000, 160'000), 150'000U);
-  EXPECT_EQ(time_for_name(100'000, 162'000, 160'000), 160'000U);
-  EXPECT_EQ(time_for_name(100'000, 150'000, 101'000), 100'000U);
+  EXPECT_EQ(time_for_name(Time(100'000), Time(101'000), Time(160'000)), Time(100'000));
+  EXPECT_EQ(time_for_name(Time(100'000), Time(150'000), Time(160'000)), Time(150'000));
+  EXPECT_EQ(time_for_name(Time(100'000), Time(162'000), Time(160'000)), Time(160'000));
+  EXPECT_EQ(time_for_name(Time(100'000), Time(150'000), Time(101'000)), Time(100'000));
 }
 
 TEST(RemoteNames, TwoWritersOfOnePieceHaveTheirOwnFilesOfWhichOneIsKept) {
@@ -482,8 +498,9 @@ TEST(RemoteNames, ANameHasTheBranchTheKeyAndTheLinks) {
       parse_listing("80 " + name + ".e4.80.age\n9 1970-01-01T000010Z-c1-10-10-2-7f-9500.snap.9.age");
   ASSERT_EQ(listed.pieces.size(), 1U);
   EXPECT_EQ(remote_stem(listed.pieces[0]), name);
-  EXPECT_EQ(std::pair(listed.pieces[0].before, listed.pieces[0].last.hash), std::pair(0xa1UL, 0xb2UL));
-  EXPECT_EQ(describe_periods(part_of(listed, 0xc1, 2, 0x7f)),
+  EXPECT_EQ(listed.pieces[0].before, EntryHash(0xa1));
+  EXPECT_EQ(listed.pieces[0].last.hash, EntryHash(0xb2));
+  EXPECT_EQ(describe_periods(part_of(listed, 0xc1, 2, KeyId(0x7f))),
             "these can be restored: 1970-01-01T00:00:10Z to 1970-01-01T00:00:13Z of cluster c1.2");
 }
 

@@ -13,6 +13,8 @@
 namespace kv::backup {
 namespace {
 
+using raft::Index;
+
 constexpr std::uint64_t kHour = 3'600'000;
 constexpr std::uint64_t kStep = 6 * kHour;
 constexpr std::uint64_t kKeptDays = 5;
@@ -22,7 +24,7 @@ constexpr std::uint64_t kStranger = 0xffff;
 struct TrueEntry {
   std::uint64_t parent = 0;
   Mark mark;
-  std::uint64_t written = 0;  // by a clock that is right
+  Time written;  // by a clock that is right
 };
 
 /// What a snapshot of the machine includes.
@@ -30,7 +32,7 @@ struct Machine {
   std::uint64_t cluster = 1;
   std::int64_t first_revision = 0;
   std::uint64_t tip = 0;
-  std::uint64_t term = 1;
+  raft::Term term{1};
   bool has_times = true;
   ClockWatch clock{cluster};
   Catalog directory;
@@ -41,20 +43,20 @@ class Months {
  public:
   explicit Months(unsigned seed) : random_(seed) {
     found_cluster(0);
-    store(remote_stem(Backup{.cluster = kStranger, .index = 5, .time = 1000}), {});
-    store(remote_stem(Backup{.cluster = kStranger, .index = 9, .time = 2000}), {});
+    store(remote_stem(Backup{.cluster = kStranger, .index = Index(5), .time = Time(1000)}), {});
+    store(remote_stem(Backup{.cluster = kStranger, .index = Index(9), .time = Time(2000)}), {});
   }
 
   void step() {
     for (int i = 0; i < 6; ++i) {
-      now_ += kStep / 6;
+      now_ = now_ + (kStep / 6);
       write();
       upload();
     }
     if (one_in(5) || !is_restorable_here()) back_up();
     upload();
     check_remote_is_complete();
-    prune(one_in(30) ? kHour * 24 * (3 + now_ % 100) : 0);
+    prune(one_in(30) ? kHour * 24 * (3 + now_.value() % 100) : 0);
     have_accident();
     check_promises();
   }
@@ -64,7 +66,7 @@ class Months {
  private:
   bool one_in(unsigned n) { return random_() % n == 0; }
 
-  std::uint64_t ancestor(std::uint64_t entry, std::uint64_t index) const {
+  std::uint64_t ancestor(std::uint64_t entry, Index index) const {
     while (entries_[entry].mark.index > index) entry = entries_[entry].parent;
     return entry;
   }
@@ -85,17 +87,17 @@ class Months {
 
   /// All that is left of a cluster is a backup whose name does not say when it was last changed.
   void leave_backup_of_older_version() {
-    const std::uint64_t time = now_ / 1000 * 1000;
-    now_ += 1 + random_() % 3000;
-    entries_.push_back({.mark = {1, now_, entries_.size()}, .written = now_});
-    store(remote_stem(Backup{.cluster = ++clusters_, .index = 1, .time = time}), entries_.size() - 1);
+    const Time time(now_.value() / 1000 * 1000);
+    now_ = now_ + (1 + random_() % 3000);
+    entries_.push_back({.mark = {Index(1), now_, EntryHash(entries_.size())}, .written = now_});
+    store(remote_stem(Backup{.cluster = ++clusters_, .index = Index(1), .time = time}), entries_.size() - 1);
   }
 
   /// The entries are only archived when their times have passed.
   void lead_with_wrong_clock_unseen() {
     const std::uint64_t ahead = kHour * (1 + random_() % 30);
     for (const std::uint64_t error : {ahead, std::uint64_t{0}}) {
-      ++machine_.term;
+      machine_.term = machine_.term.next();
       write(error, Archived::kLate);
     }
     now_ = entries_[machine_.tip].mark.time + 1000;
@@ -106,17 +108,18 @@ class Months {
 
   /// Appends a few entries.
   void write(std::uint64_t ahead = 0, Archived archived = Archived::kAtOnce) {
-    const std::uint64_t first = entries_[machine_.tip].mark.index + 1;
+    const Index first = entries_[machine_.tip].mark.index + 1;
     Catalog& directory = machine_.directory;
     const auto note = [&](const std::optional<ClockFault>& fault) {
       if (fault) directory.clock_faults.push_back(*fault);
     };
     for (auto count = 1 + random_() % 2; count > 0; --count) {
       const Mark last = entries_[machine_.tip].mark;
-      now_ += 1000;
-      const std::uint64_t time = machine_.has_times ? std::max(last.time, now_ + ahead) : 0;
-      entries_.push_back(
-          {.parent = machine_.tip, .mark = {last.index + 1, time, entries_.size()}, .written = now_});
+      now_ = now_ + 1000;
+      const Time time = machine_.has_times ? std::max(last.time, now_ + ahead) : Time();
+      entries_.push_back({.parent = machine_.tip,
+                          .mark = {last.index + 1, time, EntryHash(entries_.size())},
+                          .written = now_});
       machine_.tip = entries_.size() - 1;
       note(machine_.clock.add(machine_.term, time));
     }
@@ -125,10 +128,10 @@ class Months {
     directory.pieces.push_back({.cluster = machine_.cluster,
                                 .first = first,
                                 .last = last,
-                                .undated = {.index = machine_.has_times ? 0 : last.index},
+                                .undated = {.index = machine_.has_times ? Index() : last.index},
                                 .time = last.time,
                                 .written = now_,
-                                .path = "segment " + std::to_string(last.hash)});
+                                .path = "segment " + std::to_string(last.hash->value())});
     if (archived == Archived::kLate) return;
     note(machine_.clock.compare(last.time, now_));
     directory.confirmations = {{machine_.cluster, 1, last.index, now_}};
@@ -141,17 +144,17 @@ class Months {
 
   /// The name is a whole second, and the cluster may go on before its state is read.
   void back_up() {
-    now_ += 1000 + random_() % 1000;
-    const std::uint64_t time = now_ / 1000 * 1000;
+    now_ = now_ + (1000 + random_() % 1000);
+    const Time time(now_.value() / 1000 * 1000);
     if (machine_.has_times && one_in(2)) write();
     const Mark last = entries_[machine_.tip].mark;
     machine_.directory.backups.push_back(
         {.cluster = machine_.cluster,
          .index = last.index,
-         .revision = machine_.first_revision + static_cast<std::int64_t>(last.index),
+         .revision = machine_.first_revision + static_cast<std::int64_t>(last.index.value()),
          .time = time,
          .changed = last.time,
-         .path = "backup " + std::to_string(now_)});
+         .path = "backup " + std::to_string(now_.value())});
   }
 
   void store(const std::string& stem, std::uint64_t entry) {
@@ -172,33 +175,33 @@ class Months {
   }
 
   Catalog stored() const { return part_of(remote_, machine_.cluster, machine_.branch, key_); }
-  std::uint64_t remote_cutoff() const { return expiry_cutoff(part_of(remote_, machine_.cluster), kKeptDays); }
+  Time remote_cutoff() const { return expiry_cutoff(part_of(remote_, machine_.cluster), kKeptDays); }
 
   void send(IndexSet::Range range) {
     const std::vector<ClockFault> faults = clock_faults_of(machine_.directory);
-    const auto is_wrong = [&](std::uint64_t index) {
+    const auto is_wrong = [&](Index index) {
       return is_misdated(faults, entries_[ancestor(machine_.tip, index)].mark.time);
     };
-    std::uint64_t end = range.first;
-    while (end < range.second && is_wrong(end + 1) == is_wrong(end)) ++end;
+    Index end = range.first;
+    while (end < range.second && is_wrong(end + 1) == is_wrong(end)) end = end.next();
     const Mark last = entries_[ancestor(machine_.tip, end)].mark;
     store(remote_stem(
               Piece{.cluster = machine_.cluster,
                     .branch = *machine_.branch,
                     .first = range.first,
-                    .before = ancestor(machine_.tip, range.first - 1),
+                    .before = entries_[ancestor(machine_.tip, range.first - 1)].mark.hash,
                     .last = last,
                     .undated = undated_for(machine_.directory, range.first),
                     .time = time_of_piece(machine_.directory, stored(),
                                           entries_[ancestor(machine_.tip, range.first)].mark.time, last),
                     .key = key_}),
-          last.hash);
+          last.hash->value());
   }
 
   void upload() {
     const Catalog& local = machine_.directory;
     machine_.directory.now = remote_.now = now_;
-    const auto mark_at = [this](std::uint64_t index) { return entries_[ancestor(machine_.tip, index)].mark; };
+    const auto mark_at = [this](Index index) { return entries_[ancestor(machine_.tip, index)].mark; };
     const std::uint64_t branch =
         choose_branch(local, mark_at, part_of(remote_, machine_.cluster), machine_.branch).branch;
     counts["branches"] += branch != machine_.branch.value_or(1) ? 1 : 0;
@@ -228,9 +231,9 @@ class Months {
   }
 
   /// Returns the parts of the periods that are in the kept days.
-  std::set<std::tuple<History, std::uint64_t, std::uint64_t>> promise(const Catalog& catalog) const {
-    const std::uint64_t cutoff = now_ - kKeptDays * 24 * kHour;
-    std::set<std::tuple<History, std::uint64_t, std::uint64_t>> kept;
+  std::set<std::tuple<History, Time, Time>> promise(const Catalog& catalog) const {
+    const Time cutoff = now_ - kKeptDays * 24 * kHour;
+    std::set<std::tuple<History, Time, Time>> kept;
     for (const Period& one : periods_of(catalog)) {
       if (one.until > cutoff) kept.emplace(history_of(one), std::max(one.from, cutoff), one.until);
     }
@@ -247,7 +250,7 @@ class Months {
       const auto before = promise(*place);
       if (place == &remote_) erase(remote_, merged_files(stored()));
       Catalog own = part_of(*place, machine_.cluster);
-      own.now += ahead;
+      own.now = own.now + ahead;
       const std::vector<std::string> expired = expired_files(own, expiry_cutoff(own, kKeptDays));
       counts["expired"] += static_cast<int>(expired.size());
       erase(*place, expired);
@@ -266,7 +269,7 @@ class Months {
       case 1:
         return write(kHour * (1 + random_() % 30));
       case 2:
-        ++key_;
+        key_ = key_.next();
         return;
       case 3:
         return erase(remote_, {own.backups[random_() % own.backups.size()].path});
@@ -274,7 +277,7 @@ class Months {
       case 5:
         return erase(remote_, {own.pieces[random_() % own.pieces.size()].path});
       case 6:
-        return found_cluster(one_in(2) ? 0 : static_cast<std::int64_t>(now_) * 1000);
+        return found_cluster(one_in(2) ? 0 : static_cast<std::int64_t>(now_.value()) * 1000);
       case 7:
       case 8:
         snapshot_ = machine_;
@@ -294,7 +297,7 @@ class Months {
   }
 
   /// Returns the last entry of the state that a restore gives, and the next one if it is known.
-  std::pair<std::uint64_t, std::uint64_t> restore(const Backup& backup, std::optional<std::uint64_t> time) {
+  std::pair<std::uint64_t, std::uint64_t> restore(const Backup& backup, std::optional<Time> time) {
     std::uint64_t state = last_entries_.at(backup.path);
     const Catalog part = part_of(remote_, backup.cluster, backup.branch);
     for (const Piece& piece : choose_pieces(part.pieces, backup.index, time)) {
@@ -318,7 +321,7 @@ class Months {
     check_promise(period, period.from);
     check_promise(period, std::min(period.from + random_() % 5000, period.until));
     check_promise(period, period.until);
-    const std::uint64_t named = remote_.backups[random_() % remote_.backups.size()].time;
+    const Time named = remote_.backups[random_() % remote_.backups.size()].time;
     if (period.from <= named && named <= period.until) check_promise(period, named);
     const Catalog own = part_of(remote_, period.cluster);
     const bool has_branches =
@@ -327,7 +330,7 @@ class Months {
   }
 
   /// The history of the keys is always compacted, so a restore cannot go back from its backup.
-  void check_promise(const Period& period, std::uint64_t time) {
+  void check_promise(const Period& period, Time time) {
     const auto backups =
         choose_backups(remote_, {.cluster = period.cluster, .branch = period.branch, .time = time});
     ASSERT_TRUE(backups) << backups.error().text();
@@ -335,10 +338,10 @@ class Months {
     const Catalog part = part_of(remote_, period.cluster, period.branch);
     const std::vector<ClockFault> faults = clock_faults_of(part);
     const bool is_undated =
-        entries_[state].mark.time == 0 && entries_[state].mark.index > backups->front().index;
+        entries_[state].mark.time == Time() && entries_[state].mark.index > backups->front().index;
     if (is_undated || entries_[state].mark.time > time ||
         (next != 0 && is_misdated(faults, entries_[next].mark.time))) {
-      ++counts[is_undated ? "undated" : backups->front().key == 0 ? "older names" : "refusals"];
+      ++counts[is_undated ? "undated" : backups->front().key == kUnnamedKey ? "older names" : "refusals"];
       EXPECT_TRUE(std::ranges::any_of(misdated_periods(remote_), [&](const Period& one) {
         return history_of(one) == history_of(period) && one.from <= time && time <= one.until;
       })) << "the time is refused, but its period is not named";
@@ -347,21 +350,22 @@ class Months {
     ++counts["restores"];
     EXPECT_LE(entries_[state].written, time);
     EXPECT_TRUE(next == 0 ? entries_[state].mark.index == period.last : entries_[next].written > time)
-        << "at " << time << ", from " << backups->front().path << " to entry " << entries_[state].mark.index
-        << "; the next one is of " << entries_[next].written << ", and dated " << entries_[next].mark.time;
-    const std::uint64_t reached = entries_[state].mark.index;
+        << "at " << time.value() << ", from " << backups->front().path << " to entry "
+        << entries_[state].mark.index.value() << "; the next one is of " << entries_[next].written.value()
+        << ", and dated " << entries_[next].mark.time.value();
+    const Index reached = entries_[state].mark.index;
     EXPECT_TRUE(next != 0 || std::ranges::any_of(confirmations_of(part),
                                                  [&](const Confirmed& one) {
                                                    return one.index <= reached && one.time >= time;
                                                  }))
-        << "the restore is not told that nothing else was written until " << time;
+        << "the restore is not told that nothing else was written until " << time.value();
   }
 
   std::mt19937_64 random_;
-  std::uint64_t now_ = 1'790'000'000'000;
+  Time now_{1'790'000'000'000};
   std::vector<TrueEntry> entries_{1};
   std::uint64_t clusters_ = 0;
-  std::uint64_t key_ = kNoKey + 1;
+  KeyId key_ = kNoKey + 1;
   Machine machine_;
   std::optional<Machine> snapshot_;
   Catalog remote_{.is_remote = true};
@@ -386,17 +390,17 @@ TEST(Months, WhatIsPromisedIsRestoredAndNeverPruned) {
 }
 
 TEST(Months, ABusyDayLeavesAFewHundredPieces) {
-  Catalog stored{.now = 24 * kHour + 5000};
+  Catalog stored{.now = Time(24 * kHour + 5000)};
   for (std::uint64_t index = 1; index <= 17'280; ++index) {
-    stored.pieces.push_back({.first = index,
-                             .last = {.index = index, .time = (index - 1) * 5000},
-                             .time = (index - 1) * 5000,
+    stored.pieces.push_back({.first = Index(index),
+                             .last = {.index = Index(index), .time = Time((index - 1) * 5000)},
+                             .time = Time((index - 1) * 5000),
                              .path = std::to_string(index)});
   }
   const std::vector<IndexSet::Range> ranges = ranges_to_merge(stored, stored, 300'000);
   EXPECT_EQ(ranges.size(), 288U);
   for (const auto& [first, last] : ranges) {
-    Piece merged = stored.pieces[last - 1];
+    Piece merged = stored.pieces[last.value() - 1];
     merged.first = first;
     merged.path = "merged";
     stored.pieces.push_back(merged);

@@ -7,29 +7,33 @@ namespace kv {
 namespace {
 
 using Kind = SourceState::Kind;
-using Range = backup::IndexSet::Range;
+using backup::Time;
+using raft::Index;
+using Range = std::pair<std::uint64_t, std::uint64_t>;
 
 constexpr std::uint64_t kNever = 1'000'000;
 
 /// Each entry is a write. After the entry `fork`, the history differs from the member's: it has the same
 /// terms, but other times.
-std::uint64_t time_of(std::uint64_t index, std::uint64_t fork) {
-  return (index * 100) + (index > fork ? 50 : 0);
+Time time_of(Index index, std::uint64_t fork) {
+  return Time((index.value() * 100) + (index > Index(fork) ? 50 : 0));
+}
+
+backup::Mark mark_of(Index index, Time time) {
+  return {.index = index, .time = time, .hash = backup::EntryHash(time.value()), .term = raft::Term(2)};
 }
 
 StoredEntries entries(std::initializer_list<Range> runs, std::uint64_t fork = kNever) {
-  StoredEntries stored{.indexes = {}, .mark_at = [fork](std::uint64_t index) {
-                         const std::uint64_t time = time_of(index, fork);
-                         return backup::Mark{.index = index, .time = time, .hash = time, .term = 2};
-                       }};
-  for (const auto& [first, last] : runs) stored.indexes.add(first, last);
+  StoredEntries stored{.indexes = {},
+                       .mark_at = [fork](Index index) { return mark_of(index, time_of(index, fork)); }};
+  for (const auto& [first, last] : runs) stored.indexes.add(Index(first), Index(last));
   stored.last = stored.indexes.last();
   return stored;
 }
 
 SourceState state(Kind kind, std::uint64_t index, std::uint64_t fork = kNever) {
   return {.kind = kind,
-          .end = {.last = {raft::Index(index), raft::Term(2)}, .written = time_of(index, fork)}};
+          .end = {.last = {raft::Index(index), raft::Term(2)}, .written = time_of(Index(index), fork)}};
 }
 
 SourceState damaged(SourceState intact) {
@@ -43,7 +47,7 @@ std::string text_of(const std::optional<Replay>& replay) {
   if (!replay) return "none";
   std::string text = "state " + std::to_string(replay->state);
   for (const Replay::Span& span : replay->spans)
-    text += (span.is_archived ? ", archive " : ", log ") + std::to_string(span.last);
+    text += (span.is_archived ? ", archive " : ", log ") + std::to_string(span.last.value());
   return text;
 }
 
@@ -73,13 +77,11 @@ TEST(SalvagePlan, NoBackupIsUsedIfTheMembersOwnFilesGetAsFar) {
 TEST(SalvagePlan, ACompactedBackupIsLeftOutIfItsLastEntryWasMadeAfterIt) {
   constexpr std::uint64_t kLater = 10 * backup::kClockSlack;
   StoredEntries log = entries({{5, 50}});
-  log.mark_at = [](std::uint64_t index) {
-    return backup::Mark{.index = index, .time = kLater + index, .hash = index, .term = 2};
-  };
+  log.mark_at = [](Index index) { return mark_of(index, Time(kLater + index.value())); };
   for (const std::uint64_t saved : {backup::kClockSlack, kLater + 30}) {
     SourceState compacted = state(Kind::kBackup, 30);
-    compacted.end.written = 0;
-    compacted.saved = saved;
+    compacted.end.written = Time();
+    compacted.saved = Time(saved);
     const SalvagePlan plan = plan_salvage({.states = {compacted}, .log = log});
     EXPECT_EQ(text_of(plan.exact), saved < kLater ? "none" : "state 0, log 50");
   }
@@ -101,7 +103,7 @@ TEST(SalvagePlan, ADamagedDatabaseIsReadIfNoIntactStateReachesTheLog) {
                     .is_log_end_known = true});
   EXPECT_EQ(text_of(plan.exact), "state 1");
   EXPECT_EQ(text_of(plan.last_resort), "state 2, log 50");
-  EXPECT_EQ(plan.known_last, 50U);
+  EXPECT_EQ(plan.known_last, Index(50));
 }
 
 TEST(SalvagePlan, TheEndOfALogIsNotTrustedIfAnotherSourceIsAhead) {
@@ -109,7 +111,7 @@ TEST(SalvagePlan, TheEndOfALogIsNotTrustedIfAnotherSourceIsAhead) {
     const SalvagePlan plan = plan_salvage(
         {.states = {kFirst, damaged(state(kind, 60))}, .log = entries({{2, 50}}), .is_log_end_known = true});
     EXPECT_FALSE(plan.is_end_known);
-    EXPECT_EQ(plan.known_last, 60U);
+    EXPECT_EQ(plan.known_last, Index(60));
   }
   const SalvagePlan plan = plan_salvage({.states = {kFirst},
                                          .log = entries({{2, 50}}),
@@ -140,7 +142,7 @@ TEST(SalvagePlan, WithoutALogTheDatabaseShowsWhoseTheArchiveIs) {
 
 TEST(SalvagePlan, ABackupWhoseLastWriteOrTermIsNotInTheLogIsLeftOut) {
   SourceState earlier_write = state(Kind::kBackup, 30);
-  earlier_write.end.written -= 50;
+  earlier_write.end.written = earlier_write.end.written - 50;
   SourceState other_term = state(Kind::kBackup, 30);
   other_term.end.last.term = raft::Term(3);
   for (const SourceState& backup : {state(Kind::kBackup, 30, 20), earlier_write, other_term}) {

@@ -58,7 +58,7 @@ Outcome<void> write_backup(const SaveJob& job, kv::Confirmation& confirmed, std:
   for (int attempt = 1;; ++attempt) {
     TRY_ASSIGN(confirmed, confirm(data_dir, job.timeout, job.timeout));
     TRY(raft::create_directories_durably(to));
-    path = to + "/" + backup_name(confirmed.time);
+    path = to + "/" + backup_name(Time(confirmed.time));
     Outcome<void> opened = file.emplace(path).open();
     if (opened && ::access(path.c_str(), F_OK) == 0)
       opened = refuse(kExitCantCreate, path + ": already exists");
@@ -74,13 +74,14 @@ Outcome<void> write_backup(const SaveJob& job, kv::Confirmation& confirmed, std:
   // An archive or a log that cannot be read must not prevent a backup.
   StoredLog stored = directory.read_log(confirmed.cluster).value_or(StoredLog());
   if (const Backup* const newest = newest_backup(earlier, history)) stored.index = newest->index;
-  if (has_gone_back(stored, confirmed.index, committed_mark(data_dir, stored.last.index).value_or(Mark())) ||
+  if (has_gone_back(stored, raft::Index(confirmed.index),
+                    committed_mark(data_dir, stored.last.index).value_or(Mark())) ||
       directory.is_half_set_aside(history))
     TRY(directory.set_aside(history, print_warning));
   TRY_ASSIGN(const SnapshotSummary found, HistoryVerifier().verify(*input, &*file));
   // After a stall, it takes the latest name that is true and free.
-  for (auto time = time_for_name(confirmed.time, found.newest_time, read); time > confirmed.time;
-       time -= 1000) {
+  for (auto time = time_for_name(Time(confirmed.time), Time(found.newest_time), Time(read));
+       time > Time(confirmed.time); time = time - 1000) {
     const std::string later = to + "/" + backup_name(time);
     if (::access(later.c_str(), F_OK) == 0 || ::access((later + ".part").c_str(), F_OK) == 0) continue;
     file->set_target(path = later);

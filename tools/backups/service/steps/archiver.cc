@@ -36,7 +36,7 @@ class Archiver {
     TRY(copier_.open());
     const Catalog backups = link_.folder->read_backups();
     const Backup* const newest = newest_backup(backups, link_.history);
-    known_ = std::max(copier_.first_end(), newest == nullptr ? 0 : newest->index);
+    known_ = std::max(copier_.first_end(), newest == nullptr ? raft::Index() : newest->index);
     return {};
   }
 
@@ -50,13 +50,13 @@ class Archiver {
       host_.sleep_for(std::chrono::milliseconds(kArchiveInterval) / 4);
       TRY(copier_.copy());
     }
-    if (confirmed && confirmed->index > copier_.last_seen()) {
+    if (confirmed && raft::Index(confirmed->index) > copier_.last_seen()) {
       host_.warn("the entries up to " + std::to_string(confirmed->index) +
                  " are committed, but the log of this member does not show that yet; its disk may be slow");
     }
     host_.print_result(link_.places.archive + ": " + std::to_string(copier_.count()) +
                        " new entries of cluster " + id_text(link_.identity.cluster) + ", up to entry " +
-                       std::to_string(copier_.last()));
+                       std::to_string(copier_.last().value()));
     const auto& gaps = copier_.gaps();
     if (gaps.empty() && link_.archive->clusters().size() < 2 && link_.history.branch == 1) return {};
     const auto base = ensure_base_backup(host_, link_.places, copier_.last());
@@ -86,12 +86,13 @@ class Archiver {
  private:
   /// `confirmed` must have been asked for after the start, so it includes all that was committed by then.
   Outcome<void> check_not_behind(const kv::Confirmation& confirmed) {
-    return has_gone_back({.index = known_}, confirmed.index) ? link_.begin_next_history() : Outcome<void>();
+    return has_gone_back({.index = known_}, raft::Index(confirmed.index)) ? link_.begin_next_history()
+                                                                          : Outcome<void>();
   }
 
   /// Notes in the archive up to when it is complete. Returns false if it lacks the entries.
   bool record(const kv::Confirmation& confirmed) {
-    if (confirmed.index > copier_.last_seen()) return false;
+    if (raft::Index(confirmed.index) > copier_.last_seen()) return false;
     const std::uint64_t now = host_.wall_time();
     if (confirmed.time > now) return true;  // the clock has been set back
     if (confirmed.time <= confirmed_until_ && confirmed_until_ <= now) return true;
@@ -118,7 +119,7 @@ class Archiver {
   void report() {
     next_report_ = host_.now() + kArchiveInterval;
     warn_once(link_.report({.cluster = link_.identity.cluster,
-                            .archived = copier_.last(),
+                            .archived = copier_.last().value(),
                             .complete_until = has_base_ ? confirmed_until_ : 0,
                             .uploaded_until = uploaded_until(host_, link_.folder->root(), link_.history,
                                                              supervision_.settings())}));
@@ -140,7 +141,7 @@ class Archiver {
   BackupHost& host_ = link_.host;
   const Supervision& supervision_;
   LogCopier copier_;
-  std::uint64_t known_ = 0;        // the last entry in the archive or in a backup, at the start
+  raft::Index known_;              // the last entry in the archive or in a backup, at the start
   std::uint64_t last_answer_ = 0;  // the time of the member's newest confirmation
   std::uint64_t answers_ = 0;
   std::optional<kv::Confirmation> awaited_;  // a confirmation whose entries are not archived yet

@@ -18,7 +18,7 @@ constexpr std::chrono::hours kReadingPauseMax{24};
 /// A backup that keeps failing must not keep the disk busy.
 constexpr int kBasePausePerFailedTime = 3;
 
-bool has_base_backup(BackupHost& host, const ArchivePlaces& places, std::uint64_t last, bool verifies) {
+bool has_base_backup(BackupHost& host, const ArchivePlaces& places, raft::Index last, bool verifies) {
   const auto folder = host.folder(places.archive);
   const Catalog catalog = folder->read_backups();
   const Backup* const found = newest_backup(catalog, folder->current(places.cluster));
@@ -51,11 +51,11 @@ Outcome<void> save_base_backup(BackupHost& host, const ArchivePlaces& places) {
 
 }  // namespace
 
-Outcome<void> ensure_base_backup(BackupHost& host, const ArchivePlaces& places, std::uint64_t last) {
+Outcome<void> ensure_base_backup(BackupHost& host, const ArchivePlaces& places, raft::Index last) {
   return has_base_backup(host, places, last, false) ? Outcome<void>() : save_base_backup(host, places);
 }
 
-bool BaseBackups::poll(ClusterArchive& archive, std::uint64_t last, std::size_t gaps) {
+bool BaseBackups::poll(ClusterArchive& archive, raft::Index last, std::size_t gaps) {
   const auto now = host_.now();
   if (running_.has_ended()) {
     last_attempt_ = running_.take();
@@ -84,7 +84,7 @@ bool BaseBackups::poll(ClusterArchive& archive, std::uint64_t last, std::size_t 
   return has_base_;
 }
 
-bool BaseBackups::has_read_damage(std::uint64_t last) {
+bool BaseBackups::has_read_damage(raft::Index last) {
   if (!reading_.is_started() && has_base_ && host_.now() >= next_reading_) {
     reading_.start([this, last]() -> std::optional<Runner::Duration> {
       const auto began = host_.now();

@@ -20,7 +20,7 @@ struct ArchivePlaces {
 };
 
 /// Saves a backup, unless there is one from which the archive continues to entry `last`.
-Outcome<void> ensure_base_backup(BackupHost& host, const ArchivePlaces& places, std::uint64_t last);
+Outcome<void> ensure_base_backup(BackupHost& host, const ArchivePlaces& places, raft::Index last);
 
 /// Saves such backups in the background, so that the archiver goes on. Thread: one.
 class BaseBackups {
@@ -29,7 +29,7 @@ class BaseBackups {
 
   /// `last` is the newest entry in `archive`, and `gaps` the number of gaps so far. Returns whether the
   /// newest entries are known to be restorable.
-  bool poll(ClusterArchive& archive, std::uint64_t last, std::size_t gaps);
+  bool poll(ClusterArchive& archive, raft::Index last, std::size_t gaps);
   [[nodiscard]] const Outcome<void>& last_attempt() const { return last_attempt_; }
 
  private:
@@ -37,7 +37,7 @@ class BaseBackups {
   bool has_lost_files();
   /// A disk changes neither the size nor the time of a file that it damages. So this keeps reading back what
   /// the entry `last` is restored from. Returns whether that has failed since the last call.
-  bool has_read_damage(std::uint64_t last);
+  bool has_read_damage(raft::Index last);
 
   BackupHost& host_;
   const ArchivePlaces places_;

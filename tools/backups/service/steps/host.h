@@ -35,7 +35,7 @@ class SourceLog {
   /// The index and the term of the entry before the first one, when the log was opened.
   [[nodiscard]] virtual kv::backup::Mark first_base() const = 0;
   /// The entry before the first one at this moment. Reads the whole log.
-  virtual Outcome<std::uint64_t> read_base() = 0;
+  virtual Outcome<raft::Index> read_base() = 0;
   /// Like raft::LogFollower::poll().
   virtual Outcome<void> poll(const std::function<void(const raft::Entry&)>& visit) = 0;
 };
@@ -67,8 +67,8 @@ class SourceMember {
 
 /// Entries of an archive in a temporary file, which is deleted together with this object.
 struct PackedPiece {
-  std::uint64_t before = 0;  ///< the hash of the entry before them; 0: unknown
-  std::uint64_t begin = 0;   ///< the time of the first one
+  std::optional<kv::backup::EntryHash> before;  ///< of the entry before them
+  kv::backup::Time begin;                       ///< the time of the first one
   kv::backup::Mark last;
   std::uint64_t bytes = 0;
   std::string path;
@@ -93,9 +93,9 @@ class ClusterArchive {
   virtual FileId directory_id() = 0;
   virtual std::vector<std::uint64_t> clusters() = 0;
 
-  virtual Outcome<Survey> survey(std::uint64_t after) = 0;
+  virtual Outcome<Survey> survey(raft::Index after) = 0;
   /// Returns nothing if the entry cannot be read.
-  virtual std::optional<kv::backup::Mark> mark_at(std::uint64_t index) = 0;
+  virtual std::optional<kv::backup::Mark> mark_at(raft::Index index) = 0;
   /// Copies the beginning of `range` to the directory `work`. Fails if its first entry cannot be read.
   virtual Outcome<PackedPiece> pack(const kv::backup::IndexSet::Range& range, const Continues& continues,
                                     const std::string& work) = 0;
@@ -118,7 +118,7 @@ class BackupFolder {
 
   /// See inspect_backup(), archived_time() and Backups::note_damage() in tools/backups/backups.h.
   virtual Outcome<void> inspect(kv::backup::Backup& backup) = 0;
-  virtual std::optional<std::uint64_t> archived_time(const kv::backup::Backup& backup) = 0;
+  virtual std::optional<kv::backup::Time> archived_time(const kv::backup::Backup& backup) = 0;
   virtual void note_damage(const std::string& subject) = 0;
 
   virtual std::string root() = 0;

@@ -3,6 +3,7 @@
 #include <iterator>
 
 #include "libkv/backup/remote_plan.h"
+#include "libraft/base/check.h"
 #include "tools/common/output/timestamp.h"
 
 namespace tools {
@@ -12,7 +13,8 @@ using namespace kv::backup;
 std::string describe_gaps(const std::vector<IndexSet::Range>& gaps) {
   std::string text;
   for (const auto& [first, last] : gaps) {
-    text += (text.empty() ? "entries " : ", ") + std::to_string(first) + " to " + std::to_string(last);
+    text += (text.empty() ? "entries " : ", ") + std::to_string(first.value()) + " to " +
+            std::to_string(last.value());
   }
   return text + ": deleted by the server before they could be archived; later states need a new backup";
 }
@@ -20,21 +22,21 @@ std::string describe_gaps(const std::vector<IndexSet::Range>& gaps) {
 /// The member compares the times of its revisions, which stay ahead after a restore. So its notes only count
 /// if an entry has that time.
 void ClockFaultFinder::add(const raft::Entry& entry) {
-  newest_time_ = entry.time;
-  if (const auto fault = clock_.add(entry.term.value(), entry.time)) found_.push_back(*fault);
+  newest_time_ = time_of(entry);
+  if (const auto fault = clock_.add(entry.term, time_of(entry))) found_.push_back(*fault);
   const auto is_shown = [&](const ClockFault& one) {
-    return one.cluster == link_.identity.cluster && one.until == entry.time;
+    return one.cluster == link_.identity.cluster && one.until == time_of(entry);
   };
   std::ranges::copy_if(of_member_, std::back_inserter(found_), is_shown);
   std::erase_if(of_member_, is_shown);
 }
 
 Outcome<void> ClockFaultFinder::write_notes() {
-  if (const auto fault = clock_.compare(newest_time_, link_.host.wall_time())) found_.push_back(*fault);
+  if (const auto fault = clock_.compare(newest_time_, Time(link_.host.wall_time()))) found_.push_back(*fault);
   for (const ClockFault& fault : std::exchange(found_, {})) {
     if (std::exchange(warned_, fault.seen) != fault.seen) {
-      link_.host.warn("a clock is or was wrong, so the states from " + format_timestamp(fault.seen) + " to " +
-                      format_timestamp(fault.until) + " can only be restored by their revisions");
+      link_.host.warn("a clock is or was wrong, so the states from " + format_time(fault.seen) + " to " +
+                      format_time(fault.until) + " can only be restored by their revisions");
     }
     TRY(link_.archive->write_clock_fault(fault));
   }
@@ -61,7 +63,7 @@ Outcome<void> LogCopier::copy() {
 }
 
 Outcome<void> LogCopier::look_for_snapshot() {
-  TRY_ASSIGN(const std::uint64_t base, log_.read_base());
+  TRY_ASSIGN(const raft::Index base, log_.read_base());
   if (base > last_) skip_to(base);
   seen_ = std::max(seen_, base);
   return written_;
@@ -69,22 +71,21 @@ Outcome<void> LogCopier::look_for_snapshot() {
 
 /// If this member's log still has entries that the archive lacks or has in a damaged file, they are copied.
 void LogCopier::find_first_missing(ClusterArchive::Survey survey) {
-  const std::uint64_t begin =
-      std::max(log_.first_base().index, survey.segments.front().id.first.previous().value());
+  const raft::Index begin = std::max(log_.first_base().index, survey.segments.front().id.first.previous());
   const IndexSet intact(survey.pieces);
   end_ = last_mark(survey.pieces);
   for (const StoredSegment& segment : survey.segments) {
     // If the first entry of a segment of this member is lost, the whole segment is written again.
-    const std::uint64_t before = segment.id.first.previous().value();
+    const raft::Index before = segment.id.first.previous();
     if (segment.id.member == link_.identity.member && before >= begin && intact.reach(before) == before)
       std::erase_if(survey.pieces, [&](const Piece& piece) { return piece.path == segment.path; });
   }
   archived_ = IndexSet(survey.pieces);
-  if (archived_.last() > 0) last_ = std::min(archived_.last(), archived_.reach(begin));
+  if (archived_.last() > raft::Index()) last_ = std::min(archived_.last(), archived_.reach(begin));
 }
 
 void LogCopier::add(const raft::Entry& entry) {
-  const std::uint64_t index = entry.index.value();
+  const raft::Index index = entry.index;
   seen_ = index;
   clock_faults_.add(entry);
   if (index <= end_.index) uncompared_ = entry;
@@ -100,12 +101,12 @@ void LogCopier::add(const raft::Entry& entry) {
   run_.push_back(entry);
 }
 
-void LogCopier::skip_to(std::uint64_t index) {
+void LogCopier::skip_to(raft::Index index) {
   flush();
   if (written_) written_ = keep_confirmation_before(index);
-  const std::uint64_t reached = archived_.reach(last_);
+  const raft::Index reached = archived_.reach(last_);
   if (reached < index) ++skips_;
-  if (reached < index && (count_ > 0 || archived_.last() > 0)) {
+  if (reached < index && (count_ > 0 || archived_.last() > raft::Index())) {
     gaps_.emplace_back(reached + 1, index);
     link_.host.warn(describe_gaps({gaps_.back()}));
   }
@@ -122,9 +123,11 @@ Outcome<void> LogCopier::write_run() {
   TRY(link_.check());
   TRY(compare_with_archive());
   TRY(clock_faults_.write_notes());
+  // The member deletes its log up to `last_`, so that moves only over entries that are stored, or known gaps.
+  RAFT_CHECK(run_.front().index == last_.next() && run_.back().index == last_ + run_.size());
   TRY(link_.archive->append(link_.identity.member, run_));
   count_ += run_.size();
-  last_ = run_.back().index.value();
+  last_ = run_.back().index;
   after_run_();
   return {};
 }
@@ -132,15 +135,16 @@ Outcome<void> LogCopier::write_run() {
 /// Logs that have one entry in common also have all before it.
 Outcome<void> LogCopier::compare_with_archive() {
   const std::optional<raft::Entry> entry = std::exchange(uncompared_, std::nullopt);
-  const auto mark_at = [this](std::uint64_t index) { return link_.archive->mark_at(index); };
+  const auto mark_at = [this](raft::Index index) { return link_.archive->mark_at(index); };
   if (!entry || !has_gone_back({.last = end_, .mark_at = mark_at}, std::nullopt, mark_of(*entry))) return {};
   return link_.begin_next_history();
 }
 
 /// Keeps a copy of the last confirmation if a gap follows it, because it then marks the end of a period.
-Outcome<void> LogCopier::keep_confirmation_before(std::uint64_t index) {
+Outcome<void> LogCopier::keep_confirmation_before(raft::Index index) {
   const auto old = link_.archive->confirmation(link_.identity.member);
-  return old && old->index < index ? link_.archive->write_confirmation(old->time, *old) : Outcome<void>();
+  return old && raft::Index(old->index) < index ? link_.archive->write_confirmation(old->time, *old)
+                                                : Outcome<void>();
 }
 
 }  // namespace tools

@@ -26,11 +26,11 @@ class ClockFaultFinder {
  private:
   ArchiveLink& link_;
   kv::backup::ClockWatch clock_{link_.identity.cluster};
-  std::uint64_t newest_time_ = 0;
+  kv::backup::Time newest_time_;
   /// The faults that the member has noted, and that no entry has shown yet.
   std::vector<kv::backup::ClockFault> of_member_ = link_.member->clock_faults();
   std::vector<kv::backup::ClockFault> found_;  // the faults that are not in the archive yet
-  std::uint64_t warned_ = 0;                   // when the fault of the last warning was seen
+  kv::backup::Time warned_;                    // when the fault of the last warning was seen
 };
 
 /// Copies entries to the archive. It must not be used after a failure. Thread: one.
@@ -47,11 +47,11 @@ class LogCopier {
   Outcome<void> look_for_snapshot();
 
   /// The entries up to here are archived or lost.
-  [[nodiscard]] std::uint64_t last() const { return last_; }
+  [[nodiscard]] raft::Index last() const { return last_; }
   /// Like last(), but not beyond the last entry that was read from the member's log.
-  [[nodiscard]] std::uint64_t last_seen() const { return std::min(last_, seen_); }
+  [[nodiscard]] raft::Index last_seen() const { return std::min(last_, seen_); }
   /// The last entry that the archive had at the start.
-  [[nodiscard]] std::uint64_t first_end() const { return end_.index; }
+  [[nodiscard]] raft::Index first_end() const { return end_.index; }
   [[nodiscard]] std::uint64_t count() const { return count_; }
   /// How often the log has lacked entries. Before the first archived one, that leaves no gap.
   [[nodiscard]] std::size_t skips() const { return skips_; }
@@ -61,11 +61,11 @@ class LogCopier {
   void find_first_missing(ClusterArchive::Survey survey);
   void add(const raft::Entry& entry);
   /// The log no longer has the entries up to `index`.
-  void skip_to(std::uint64_t index);
+  void skip_to(raft::Index index);
   void flush();
   Outcome<void> write_run();
   Outcome<void> compare_with_archive();
-  Outcome<void> keep_confirmation_before(std::uint64_t index);
+  Outcome<void> keep_confirmation_before(raft::Index index);
 
   ArchiveLink& link_;
   SourceLog& log_;
@@ -74,8 +74,8 @@ class LogCopier {
   kv::backup::IndexSet archived_;          // the entries of the archive at the start
   kv::backup::Mark end_;                   // the last one of them
   std::optional<raft::Entry> uncompared_;  // the newest entry of the member that the archive may have
-  std::uint64_t seen_ = log_.first_base().index;
-  std::uint64_t last_ = seen_;
+  raft::Index seen_ = log_.first_base().index;
+  raft::Index last_ = seen_;
   std::vector<raft::Entry> run_;  // follows last_
   std::size_t run_bytes_ = 0;
   std::uint64_t count_ = 0;

@@ -12,22 +12,22 @@
 #include <vector>
 
 #include "libkv/backup/retention.h"
+#include "libraft/base/check.h"
 #include "tools/common/output/text.h"
 
 namespace tools {
 
 using namespace kv::backup;
 
-Outcome<void> inspect_needed_backups(Catalog& catalog, BackupFolder& folder,
-                                     std::optional<std::uint64_t> cutoff) {
+Outcome<void> inspect_needed_backups(Catalog& catalog, BackupFolder& folder, std::optional<Time> cutoff) {
   for (Outcome<void> all;;) {
-    const std::vector<std::string> expired = expired_files(catalog, cutoff.value_or(0));
+    const std::vector<std::string> expired = expired_files(catalog, cutoff.value_or(Time()));
     Catalog kept = catalog;
     std::erase_if(kept.backups,
                   [&](const Backup& one) { return std::ranges::count(expired, one.path) != 0; });
     std::set<std::string> needed;
     for (Period period : periods_of(kept)) {
-      if (cutoff) period.first = 0;
+      if (cutoff) period.first = raft::Index();
       needed.insert({first_backup(kept, period)->path, newest_backup(kept, history_of(period))->path});
     }
     const auto next = std::ranges::find_if(catalog.backups, [&](const Backup& one) {
@@ -54,7 +54,7 @@ Retention first_retention(BackupHost& host, const BackupSettings& settings, std:
     const auto interval = static_cast<std::uint64_t>(settings.backup_interval.count());
     since = pruned - std::min(pruned, record.keep_days * kDayMilliseconds + 2 * interval);
   }
-  return {.days = days, .since = since};
+  return {.days = days, .since = Time(since)};
 }
 
 Retention settle_retention(BackupHost& host, const BackupSettings& settings, const Retention& first) {
@@ -64,7 +64,7 @@ Retention settle_retention(BackupHost& host, const BackupSettings& settings, con
   const std::string prefix = ".retention-" + id_text(identity->cluster) + "-";
   const std::string own_path = root + "/" + prefix + id_text(identity->member);
   Retention kept = first;
-  NoteFiles::Numbers own_note = {0, first.since};
+  NoteFiles::Numbers own_note = {0, first.since.value()};
   std::optional<std::uint64_t> noted_since;
   std::string longest;
   for (const std::string& name : host.notes().names_in(root, prefix)) {
@@ -81,9 +81,10 @@ Retention settle_retention(BackupHost& host, const BackupSettings& settings, con
   }
   if (!settings.has_keep_days) kept.days = std::max(kept.days, own_note.front());
   const bool is_decided = first.days < kUndecidedKeepDays;
-  kept.since = is_decided && first.days != BackupSettings().keep_days ? 0 : noted_since.value_or(first.since);
+  kept.since = Time(
+      is_decided && first.days != BackupSettings().keep_days ? 0 : noted_since.value_or(first.since.value()));
   // A full disk must be pruned all the same. The next call writes the note.
-  if (const NoteFiles::Numbers note = {is_decided ? kept.days : own_note.front(), kept.since};
+  if (const NoteFiles::Numbers note = {is_decided ? kept.days : own_note.front(), kept.since.value()};
       note != own_note || !noted_since)
     static_cast<void>(host.notes().write(own_path, note));
   if (kept.days_of_others > kept.days) {
@@ -100,7 +101,7 @@ Outcome<std::size_t> prune_folder(BackupFolder& folder, const Retention& retenti
   TRY_ASSIGN(Catalog catalog, folder.examine());
   folder.remove_leftovers(catalog);
   const auto own_files = [&] { return cluster ? part_of(catalog, *cluster) : catalog; };
-  const std::uint64_t cutoff = expiry_cutoff(own_files(), std::max(retention.days, retention.days_of_others));
+  const Time cutoff = expiry_cutoff(own_files(), std::max(retention.days, retention.days_of_others));
   Outcome<void> intact = inspect_needed_backups(catalog, folder, cutoff);
   const std::vector<std::string> expired = expired_files(own_files(), cutoff, retention.since);
   if (expired.size() < expired_files(own_files(), cutoff).size()) {
@@ -109,6 +110,7 @@ Outcome<std::size_t> prune_folder(BackupFolder& folder, const Retention& retenti
           "--keep-days " +
           std::to_string(retention.days));
   }
+  RAFT_CHECK(keeps_newest_states(catalog, expired));
   for (const std::string& path : expired) {
     TRY(folder.remove(path));
     print(path + ": deleted");

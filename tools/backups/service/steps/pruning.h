@@ -15,12 +15,12 @@ namespace tools {
 /// only the one that replaces the expired backups. Without one, it also reads those that are named earlier
 /// than their last entry. Removes damaged backups from the catalog, and returns the first failure.
 Outcome<void> inspect_needed_backups(kv::backup::Catalog& catalog, BackupFolder& folder,
-                                     std::optional<std::uint64_t> cutoff = {});
+                                     std::optional<kv::backup::Time> cutoff = {});
 
 /// Which files of a cluster may be deleted.
 struct Retention {
   std::uint64_t days = 0;
-  std::uint64_t since = 0;           ///< files from before this time stay
+  kv::backup::Time since;            ///< files from before this time stay
   std::uint64_t days_of_others = 0;  ///< the longest retention that other members have noted in the directory
 };
 

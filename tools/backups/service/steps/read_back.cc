@@ -27,7 +27,7 @@ constexpr int kOlderTimeDivisor = 4;
 constexpr std::size_t kDownloadedFilesMax = 64;
 
 struct RemoteFile {
-  std::uint64_t index = 0;  // of its last entry
+  raft::Index index;  // of its last entry
   bool is_backup = false;
   std::string name;
 };
@@ -63,17 +63,18 @@ class RemoteChecker {
   Outcome<void> check_next_share(std::vector<RemoteFile> files, std::uint64_t cluster) {
     std::ranges::sort(files, {}, &RemoteFile::index);
     if (const auto note = host_.notes().read(work_ + kTestedNote, 2); note && (*note)[0] == cluster)
-      std::ranges::rotate(files, std::ranges::upper_bound(files, (*note)[1], {}, &RemoteFile::index));
+      std::ranges::rotate(files,
+                          std::ranges::upper_bound(files, raft::Index((*note)[1]), {}, &RemoteFile::index));
     const std::uint64_t enough_bytes = bytes_ + kOlderBytesMin;
     std::vector<RemoteFile> batch;
     for (std::size_t done = 1; done <= files.size(); ++done) {
       const RemoteFile& file = batch.emplace_back(files[done - 1]);
       if (done < files.size() && !file.is_backup && batch.size() < kDownloadedFilesMax) continue;
-      const std::uint64_t index = file.index;
+      const raft::Index index = file.index;
       TRY(check(std::exchange(batch, {})));
       // The note could not tell apart files with the same last entry.
       if (done < files.size() && files[done].index == index) continue;
-      static_cast<void>(host_.notes().write(work_ + kTestedNote, {cluster, index}));
+      static_cast<void>(host_.notes().write(work_ + kTestedNote, {cluster, index.value()}));
       if ((2 * done >= files.size() && bytes_ >= enough_bytes) || host_.now() >= deadline_) break;
     }
     return {};
@@ -161,9 +162,10 @@ Outcome<void> check_listing(BackupHost& host, const BackupSettings& settings, st
     return refuse(kExitData, remote->place() + ": has no backup of cluster " +
                                  history_name(listing, history) +
                                  ", only of an earlier history; the service or kvsnap upload sends one");
-  if (period->last >= last_sent) return {};
+  if (period->last >= raft::Index(last_sent)) return {};
   return refuse(kExitData, remote->place() + ": can only be restored up to entry " +
-                               std::to_string(period->last) + ", but entry " + std::to_string(last_sent) +
+                               std::to_string(period->last.value()) + ", but entry " +
+                               std::to_string(last_sent) +
                                " was uploaded; the service or kvsnap upload sends the missing files");
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "libkv/backup/remote_plan.h"
+#include "libraft/base/check.h"
 
 namespace tools {
 
@@ -43,7 +44,7 @@ void RemoteTidier::follow_retention(const RemoteView& view, const std::string& w
   const RetentionPlan earlier =
       std::exchange(retention_, plan_retention(view.stored().keep_markers, owner_, chosen_days()));
   const auto is_of_other = [this](const KeepMarker& one) { return one.owner != owner_; };
-  since_ = std::ranges::any_of(view.stored().keep_markers, is_of_other) ? 0 : job_.since;
+  since_ = std::ranges::any_of(view.stored().keep_markers, is_of_other) ? Time() : job_.since;
   // A marker would tell the other machines that the backups from before `since_` may expire.
   const auto is_spared = [this](const Backup& one) { return one.time < since_; };
   if (!may_record || std::ranges::any_of(view.stored().backups, is_spared)) retention_.missing.reset();
@@ -53,8 +54,7 @@ void RemoteTidier::follow_retention(const RemoteView& view, const std::string& w
                "; to keep fewer, lower KEEP_DAYS on its machine or, if that is gone, delete the file");
 }
 
-void RemoteTidier::start(const Sender& sender, const RemoteView& view, MarkerPlan markers,
-                         std::uint64_t cutoff) {
+void RemoteTidier::start(const Sender& sender, const RemoteView& view, MarkerPlan markers, Time cutoff) {
   std::ranges::copy(retention_.obsolete, std::back_inserter(markers.obsolete));
   // A file only replaces others when a listing has shown it.
   task_.start([this, sender, plan = std::move(markers), keep = retention_.missing,
@@ -98,8 +98,7 @@ void RemoteTidier::start_deleting_damaged(const Sender& sender, const RemoteView
 }
 
 void RemoteTidier::delete_obsolete(const Sender& sender, Catalog listed, const Catalog& damaged,
-                                   std::vector<std::string> markers, std::optional<std::uint64_t> cutoff,
-                                   std::uint64_t since) {
+                                   std::vector<std::string> markers, std::optional<Time> cutoff, Time since) {
   // Damaged files without a replacement expire like incomplete ones.
   for (const Backup& one : damaged.backups) listed.unfinished.push_back({one.cluster, one.time, one.path});
   for (const Piece& one : damaged.pieces) listed.unfinished.push_back({one.cluster, one.written, one.path});
@@ -110,6 +109,7 @@ void RemoteTidier::delete_obsolete(const Sender& sender, Catalog listed, const C
   for (const std::string& name : replaced_files(damaged, listed)) {
     if (std::ranges::count(names, name) == 0) names.push_back(name);
   }
+  RAFT_CHECK(keeps_newest_states(listed, names));
   append_files(listed, damaged);
   delete_replaced(*sender.remote, listed, names);
 }

@@ -29,7 +29,7 @@ class RemoteTidier {
   [[nodiscard]] std::optional<std::uint64_t> kept_days() const { return retention_.days; }
   /// `cutoff` is the beginning of kept_days(). Nothing expires unless this uploader has a retention itself.
   void start(const Sender& sender, const RemoteView& view, kv::backup::MarkerPlan markers,
-             std::uint64_t cutoff);
+             kv::backup::Time cutoff);
   /// Does not wait for a listing: until a damaged piece is gone, other uploaders may delete its replacement
   /// as a duplicate.
   void start_deleting_damaged(const Sender& sender, const RemoteView& view);
@@ -46,8 +46,8 @@ class RemoteTidier {
   void send_markers(const Sender& sender, kv::backup::MarkerPlan plan);
   void record(const Sender& sender, const kv::backup::KeepMarker& marker);
   void delete_obsolete(const Sender& sender, kv::backup::Catalog listed, const kv::backup::Catalog& damaged,
-                       std::vector<std::string> markers, std::optional<std::uint64_t> cutoff,
-                       std::uint64_t since);
+                       std::vector<std::string> markers, std::optional<kv::backup::Time> cutoff,
+                       kv::backup::Time since);
   void delete_replaced(RemoteCopy& remote, const kv::backup::Catalog& listed,
                        const std::vector<std::string>& names);
   Outcome<void> remove_and_log(RemoteCopy& remote, const std::vector<std::string>& names);
@@ -58,11 +58,11 @@ class RemoteTidier {
   std::uint64_t number_ = host_.random_number();  // of the directory, unless a note has an earlier one
   std::uint64_t owner_ = number_;                 // of its KeepMarker; at first, it matches none
   kv::backup::RetentionPlan retention_;
-  std::uint64_t since_ = job_.since;  // earlier files stay
+  kv::backup::Time since_ = job_.since;  // earlier files stay
   std::atomic<bool> has_lost_files_ = false;
   // Only the task uses the next two.
   std::optional<Runner::Instant> deletion_refused_;
-  std::pair<kv::backup::History, std::uint64_t> announced_;  // a history on the remote, and its key
+  std::pair<kv::backup::History, kv::backup::KeyId> announced_;  // a history on the remote, and its key
   Background<bool> task_{host_};
 };
 

@@ -30,7 +30,7 @@ class RemoteView {
     others_ = stored_;
     sent_.clear();
   }
-  void set_time(std::uint64_t now) { stored_.now = now; }
+  void set_time(kv::backup::Time now) { stored_.now = now; }
   /// The next listing shows the unfinished files again.
   void forget_unfinished() { stored_.unfinished.clear(); }
 

@@ -89,13 +89,14 @@ class StepRunner {
     const Catalog catalog = folder()->read_backups();
     for (const std::string& damage : catalog.damage)
       DamageNotes::add(settings_.backup_dir, damage, host_.notes());
-    std::uint64_t newest = 0;
+    Time newest;
     for (const Backup& one : catalog.backups) {
       if (history_of(one) == history && catalog.is_past(one.time)) newest = std::max(newest, one.time);
     }
     // A timer with the same interval goes first, so that there are not two backups each time.
     const auto margin = std::min(settings_.backup_interval / 100, settings_.step_timeout / 4);
-    if (!has_elapsed(newest, settings_.backup_interval + margin)) return std::optional(newest);
+    if (!has_elapsed(newest.value(), settings_.backup_interval + margin))
+      return std::optional(newest.value());
     // The archiver makes the first backup, unless it cannot run.
     if (newest_backup(catalog, history) == nullptr && recorder_.record(Step::kArchive).error.empty())
       return std::nullopt;

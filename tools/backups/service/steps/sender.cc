@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "libkv/backup/remote_plan.h"
+#include "libraft/base/check.h"
 
 namespace tools {
 
@@ -25,15 +26,17 @@ Outcome<Catalog> Sender::send(const IndexSet::Range& range, Form form) const {
   const std::vector<ClockFault> faults = clock_faults_of(local);
   // A piece ends where times become wrong or right, so that the names show that.
   const auto continues = [&](const raft::Entry& previous, const raft::Entry& next, std::uint64_t bytes) {
-    return is_misdated(faults, next.time) == is_misdated(faults, previous.time) &&
+    return is_misdated(faults, time_of(next)) == is_misdated(faults, time_of(previous)) &&
            (form == Form::kWhole || bytes < kPieceBytesMax);
   };
   TRY_ASSIGN(const PackedPiece packed,
              host.archive(folder.archive(), own.cluster)->pack(range, continues, work));
   if (folder.current(own.cluster) != own)
     return refuse(kExitTemporary, folder.root() + ": a new history has begun");
+  // Readers without the key rely on the name, which will claim these entries.
+  RAFT_CHECK(range.first <= packed.last.index && packed.last.index <= range.second);
   if (form == Form::kWhole && packed.last.index != range.second) return Catalog();
-  const std::uint64_t time = time_of_piece(local, stored, packed.begin, packed.last);
+  const Time time = time_of_piece(local, stored, packed.begin, packed.last);
   Piece piece{.cluster = own.cluster,
               .branch = branch,
               .first = range.first,

@@ -15,7 +15,8 @@ std::uint64_t noted_time(BackupHost& host, const std::string& work, const Histor
   if (!note || History{(*note)[0], (*note)[1]} != history) return 0;
   // The uploader has not judged the remote with this damage yet.
   const std::uint64_t damaged = DamageNotes(work, host.notes()).newest_time();
-  if (damaged > host.notes().state(work + kUploadNoteFile).written && damaged <= host.wall_time()) return 0;
+  if (Time(damaged) > host.notes().state(work + kUploadNoteFile).written && damaged <= host.wall_time())
+    return 0;
   return !remote_id || (*note)[3] == *remote_id ? (*note)[2] : 0;
 }
 
@@ -35,7 +36,7 @@ std::optional<std::uint64_t> uploaded_until(BackupHost& host, const std::string&
   std::pair<std::uint64_t, std::uint64_t> last;  // when it was written, and its time
   for (std::string& work : host.notes().names_in(root, kUploadPrefix)) {
     work.insert(0, root + "/");
-    const std::uint64_t written = host.notes().state(work + kUploadNoteFile).written;
+    const std::uint64_t written = host.notes().state(work + kUploadNoteFile).written.value();
     if (written == 0) continue;
     const std::uint64_t until = noted_time(host, work, history);
     if (host.upload_turn(work)->is_taken()) slowest = std::min(slowest.value_or(until), until);

@@ -42,7 +42,7 @@ constexpr const char* kBranchNote = "/branch";
 
 /// Returns the archived entry `index`, or else the last one. It only reads an entry that the catalog lists,
 /// because the search for another one reads all segments.
-Mark entry_to_compare(std::uint64_t index, const Catalog& local, const MarkAt& mark_at) {
+Mark entry_to_compare(raft::Index index, const Catalog& local, const MarkAt& mark_at) {
   const Mark end = last_mark(local.pieces);
   const bool is_inside = index < end.index && IndexSet(local.pieces).reach(index - 1) >= index;
   return is_inside ? mark_at(index).value_or(end) : end;
@@ -70,7 +70,7 @@ class Uploader {
   /// Reads the directory and the keys, and chooses the branches.
   Outcome<void> look();
   [[nodiscard]] Sender sender_for(std::uint64_t cluster) const;
-  [[nodiscard]] std::uint64_t cutoff_for(std::uint64_t cluster) const;
+  [[nodiscard]] Time cutoff_for(std::uint64_t cluster) const;
   void take_listing(Catalog listing);
   void set_damaged_aside();
   /// Sends the last entry again with a later time, if a restore would misjudge the silence of the cluster.
@@ -130,9 +130,9 @@ Uploader::Uploader(BackupHost& host, const UploadJob& job) : host_(host), job_(j
     resumed_until_ = host_.now() + kListingLifetime;
     view_.assume({.cluster = (*note)[0],
                   .branch = (*note)[1],
-                  .first = 1,
-                  .last = {.index = (*note)[3]},
-                  .key = (*note)[2]});
+                  .first = raft::Index(1),
+                  .last = {.index = raft::Index((*note)[3])},
+                  .key = KeyId((*note)[2])});
   }
 }
 
@@ -307,10 +307,10 @@ Outcome<void> Uploader::look() {
       if (history.cluster == cluster && history < own) lowest = std::max(lowest, branch + 1);
     }
     const auto archive = host_.archive(folder_->archive(), cluster);
-    const auto mark_at = [&](std::uint64_t index) { return archive->mark_at(index); };
+    const auto mark_at = [&](raft::Index index) { return archive->mark_at(index); };
     // The directory may have lost the entries that were sent, and have got others in their place.
     const Mark sent = last_mark(part_of(view_.stored(), cluster, current.value_or(0)).pieces);
-    if (listed_ && sent.hash != 0 &&
+    if (listed_ && sent.hash &&
         has_gone_back({.last = sent}, std::nullopt, entry_to_compare(sent.index, local, mark_at)))
       view_.forget_sender();
     const BranchChoice choice = choose_branch(local, mark_at, part_of(view_.others(), cluster), current);
@@ -351,11 +351,11 @@ Sender Uploader::sender_for(std::uint64_t cluster) const {
           .stored = part_of(view_.stored(), cluster, branch, recipients_.id())};
 }
 
-std::uint64_t Uploader::cutoff_for(std::uint64_t cluster) const {
+Time Uploader::cutoff_for(std::uint64_t cluster) const {
   // Until the remote is listed, only what the newest state needs is sent.
   if (!listed_) return local_.now;
   const auto days = tidier_.kept_days();
-  if (!days || sends_expired_) return 0;
+  if (!days || sends_expired_) return Time();
   // A full remote gets no new files. The directory shows that this pause is no jump of the clock.
   Catalog files = part_of(view_.stored(), cluster);
   append_files(files, part_of(local_, cluster));
@@ -378,14 +378,15 @@ void Uploader::add_sent(const Catalog& files) {
 Outcome<void> Uploader::send_newest(const std::function<void()>& after_piece) {
   for (;;) {
     const Sender sender = sender_for(cluster_);
-    const auto range = missing_files(sender.local, sender.stored, 0).newest;
+    const auto range = missing_files(sender.local, sender.stored, Time()).newest;
     if (!range) return {};
     TRY_ASSIGN(const Catalog sent, look_into_failure(sender.send(*range)));
     add_sent(sent);
     const Piece& piece = sent.pieces.front();
     // A piece that replaces a lost one is not the newest.
-    const std::uint64_t last = IndexSet(sender.stored.pieces).reach(piece.last.index);
-    TRY(host_.notes().write(work_ + kSentNote, {piece.cluster, piece.branch, piece.key, last}));
+    const raft::Index last = IndexSet(sender.stored.pieces).reach(piece.last.index);
+    TRY(host_.notes().write(work_ + kSentNote,
+                            {piece.cluster, piece.branch, piece.key.value(), last.value()}));
     after_piece();
   }
 }
@@ -452,7 +453,7 @@ void Uploader::start_tidying() {
     end.branch = branch->second;
     if (lacks_end_marker(view_.stored(), end)) markers.ends.push_back(end);
   }
-  tidier_.start(sender, view_, std::move(markers), listed_ ? cutoff_for(cluster_) : 0);
+  tidier_.start(sender, view_, std::move(markers), listed_ ? cutoff_for(cluster_) : Time());
 }
 
 /// Tells the archiver and kvsnap status up to when the remote is complete, also if nothing had to be sent.
@@ -470,7 +471,9 @@ void Uploader::note_progress() {
     if (job_.remote_id != 0) noted = note_confirmed(work_, *confirmed, host_.notes());
   }
   const std::uint64_t until =
-      check_choice() ? newest_period(sender.stored, {cluster_, sender.branch}).value_or(Period()).until : 0;
+      check_choice()
+          ? newest_period(sender.stored, {cluster_, sender.branch}).value_or(Period()).until.value()
+          : 0;
   if (noted) noted = note_uploaded(host_, work_, sender.own, until, job_.remote_id);
   if (!noted) host_.warn_rarely("note", noted.error().text);
   // The archive lags behind the cluster, and that time is at risk too.

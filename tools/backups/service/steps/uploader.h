@@ -16,7 +16,7 @@ struct UploadJob {
   std::string remote;
   std::string recipients;  ///< as Recipients::read() takes them; empty: nothing may be uploaded
   std::optional<std::uint64_t> keep_days;
-  std::uint64_t since = 0;  ///< earlier files stay, unless another machine has recorded a retention there
+  kv::backup::Time since;  ///< earlier files stay, unless another machine has recorded a retention there
   std::chrono::milliseconds interval{0};
   std::uint64_t remote_id = 0;  ///< of the settings; 0: the remote is not configured
   bool needs_member = false;  ///< while the member is missing, the files do not say which cluster is its own

@@ -35,11 +35,12 @@ Outcome<Mark> write_piece(const Archive& archive, const SegmentId& id, const Ind
     run.push_back(entry);
     run_bytes += size;
     bytes += size;
-    return entry.index.value() < range.second;
+    return entry.index < range.second;
   });
   if (!read) return refuse(read.error());
   if (run.empty())
-    return refuse(kExitData, "entry " + std::to_string(range.first) + " cannot be read from the archive");
+    return refuse(kExitData,
+                  "entry " + std::to_string(range.first.value()) + " cannot be read from the archive");
   file << encode_run(id, run);
   return mark_of(run.back());
 }
@@ -53,14 +54,14 @@ class SystemArchive final : public ClusterArchive {
   FileId directory_id() override { return file_id(path_); }
   std::vector<std::uint64_t> clusters() override { return histories_in(path_); }
 
-  Outcome<Survey> survey(std::uint64_t after) override {
+  Outcome<Survey> survey(raft::Index after) override {
     const auto archive = Archive::open(path_, cluster_);
     if (!archive && archive.error().code == raft::ErrorCode::kNotFound) return Survey();
     if (!archive) return refuse(archive.error());
     TRY_ASSIGN(auto pieces, archive->pieces(raft::Index(after)));
     return Survey{.segments = archive->segments(), .pieces = std::move(pieces)};
   }
-  std::optional<Mark> mark_at(std::uint64_t index) override {
+  std::optional<Mark> mark_at(raft::Index index) override {
     const auto archive = Archive::open(path_, cluster_);
     return archive ? archive->mark_at(raft::Index(index)) : std::nullopt;
   }
@@ -77,7 +78,7 @@ class SystemArchive final : public ClusterArchive {
     std::ofstream file(piece.path, std::ios::binary);
     file << encode_segment_header(id);
     TRY_ASSIGN(piece.last, write_piece(archive, id, range, continues, file));
-    id.member = piece.last.index;
+    id.member = piece.last.index.value();
     file.seekp(0) << encode_segment_header(id);
     file.close();
     if (!file) return refuse_errno(kExitIo, piece.path);
@@ -115,7 +116,7 @@ class SystemFolder final : public BackupFolder {
   explicit SystemFolder(std::string path) : path_(std::move(path)) {}
 
   Outcome<void> inspect(Backup& backup) override { return inspect_backup(directory_, backup); }
-  std::optional<std::uint64_t> archived_time(const Backup& backup) override {
+  std::optional<Time> archived_time(const Backup& backup) override {
     return tools::archived_time(directory_, backup);
   }
   void note_damage(const std::string& subject) override { DamageNotes::add(notes_about(path_), subject); }

@@ -31,10 +31,10 @@ class SystemLog final : public SourceLog {
  public:
   SystemLog(std::string path, raft::EntryId base) : path_(std::move(path)), base_(base) {}
 
-  [[nodiscard]] Mark first_base() const override { return {base_.index.value(), 0, 0, base_.term.value()}; }
-  Outcome<std::uint64_t> read_base() override {
+  [[nodiscard]] Mark first_base() const override { return {.index = base_.index, .term = base_.term}; }
+  Outcome<raft::Index> read_base() override {
     TRY_ASSIGN(const raft::InspectedLog inspected, raft::inspect_log(*env_, path_, {}));
-    return inspected.log.state.base.index.value();
+    return inspected.log.state.base.index;
   }
   Outcome<void> poll(const std::function<void(const raft::Entry&)>& visit) override {
     return outcome_of(follower_.poll(visit));

@@ -41,6 +41,8 @@ void ProposedWrites::propose_due(Time now, bool can_bind, const Propose& propose
 void ProposedWrites::send(Queued& queued, bool can_bind, const Propose& propose) {
   RAFT_CHECK(!queued.payload || (queued.write.has_term && queued.term < term_));
   if (!can_bind) queued.write.has_term = false;
+  // An unbound write may reach the log of a later term, so the earlier ones must not follow it there.
+  if (options_.keeps_order && !queued.payload && !queued.write.has_term) applied_turn_ = turns_ + 1;
   const bool sets_term = queued.write.has_term && options_.set_term != nullptr;
   if (sets_term && queued.payload) queued.write.command = *queued.payload;
   if (sets_term) options_.set_term(queued.write.command, term_);

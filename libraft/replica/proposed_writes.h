@@ -90,7 +90,7 @@ class RAFT_EXPORT ProposedWrites {
   bool is_leader_known_ = true;
   bool may_have_lost_ = false;
   std::uint64_t turns_ = 0;
-  std::uint64_t applied_turn_ = 0;  // the highest; only with Options::keeps_order
+  std::uint64_t applied_turn_ = 0;  // the highest that may be applied; only with Options::keeps_order
   std::uint64_t repeated_ = 0;
 };
 

@@ -226,9 +226,9 @@ void Replica::add_events(ReplicaInput& input, std::vector<Event>& events, Replic
   // A batch whose last entry the log lacks is no delay of the state.
   if (input.ticks > 0 && !lacks_state())
     events.emplace_back(Applied{input.state_awaits_log ? std::max(stored_, to_apply_) : stored_});
+  pass_on_bound_proposals(input, events, work);
   // After a heartbeat, these would shorten the election timeout and the promise for lease reads.
   for (std::uint32_t i = 0; i < input.slept_ticks; ++i) events.emplace_back(Tick{});
-  pass_on_bound_proposals(input, events, work);
   if (input.paused) events.emplace_back(Paused{});
   if (input.persisted) events.emplace_back(Persisted{*input.persisted});
   if (input.round_trip) events.emplace_back(*input.round_trip);

@@ -165,6 +165,16 @@ TEST_F(OrderedWritesTest, ALostWriteGoesToALeaderThatCannotBindItOnlyOnce) {
   EXPECT_EQ(due_after_entry_of(Term(6)), Proposals());
 }
 
+TEST_F(OrderedWritesTest, ALostWriteIsNotRepeatedBehindOneThatCouldNotBeBound) {
+  add(1);
+  EXPECT_EQ(due(), (Proposals{{1, Term(4)}}));
+  can_bind_ = false;
+  add(2);
+  EXPECT_EQ(due(), (Proposals{{2, Term(0)}}));
+  can_bind_ = true;
+  EXPECT_EQ(due_after_entry_of(Term(5)), Proposals());
+}
+
 TEST_F(OrderedWritesTest, RepeatedWritesTakeRoomInTheWindow) {
   for (std::uint64_t number = 1; number <= 5; ++number) add(number, nullptr, 1U << 20U);
   EXPECT_EQ(due().size(), 2U);

@@ -91,6 +91,13 @@ class SessionCache {
     RAFT_CHECK(sessions_.size() == oldest_first_.size());
   }
 
+  void clear() {
+    const std::lock_guard lock(mutex_);
+    sessions_.clear();
+    oldest_first_.clear();
+    bytes_ = 0;
+  }
+
   /// Returns a copy, because a connection changes its session. Null if there is none.
   OwnedSession find(const std::string& id) const {
     const std::lock_guard lock(mutex_);
@@ -234,6 +241,11 @@ void allow_resumption(SSL_CTX* context) {
   SSL_CTX_set_client_hello_cb(context, omit_useless_ticket, nullptr);
   SSL_CTX_sess_set_new_cb(context, store_session);
   SSL_CTX_sess_set_get_cb(context, find_session);
+}
+
+void forget_sessions(SSL_CTX* context) {
+  if (auto* const cache = static_cast<SessionCache*>(SSL_CTX_get_ex_data(context, cache_index())))
+    cache->clear();
 }
 
 const STACK_OF(X509) * verified_chain_of(const SSL* connection) {

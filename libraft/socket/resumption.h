@@ -10,6 +10,9 @@ namespace raft {
 /// have the same result.
 void allow_resumption(SSL_CTX* context);
 
+/// Frees the sessions of a context that has been replaced. Its open connections may keep it for a long time.
+void forget_sessions(SSL_CTX* context);
+
 /// Returns the other side's chain as it was verified, in a resumed session by the full handshake. May be
 /// null. It exists as long as the connection.
 const STACK_OF(X509) * verified_chain_of(const SSL* connection);

@@ -426,6 +426,7 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
     if (!check.loaded) return;
     const Result<void> lists_used = use_lists(std::move(check.lists));
     if (!*check.loaded) return report(check.loaded->error().text(), now);
+    if (contexts_ && contexts_->server) forget_sessions(contexts_->server->native_handle());
     contexts_ = std::make_shared<LoadedContexts>(std::move(**check.loaded));
     // The files are loaded again at each check, because either certificate can become valid or expire.
     if (contexts_->has_older_certificate) return report(contexts_->refusal.reason, now);

@@ -49,11 +49,12 @@ constexpr std::array kKnownErrors = {
     KnownError{"etcdserver: permission is not granted to the role", {kNotFound}},
 };
 
-std::optional<ErrorClass> find_known_error(std::string_view message) {
+std::optional<ErrorClass> find_known_error(const Status& status) {
+  const std::string_view message = status.message;
   if (message.starts_with("etcdserver: not capable")) {
     // In a new cluster, the members are about to enable a feature that all of them support.
-    return message.ends_with("are about to agree on it") ? ErrorClass{kTemporary, Retry::kAnywhere}
-                                                         : ErrorClass{kProtocol};
+    return status.code == Code::kUnavailable ? ErrorClass{kTemporary, Retry::kAnywhere}
+                                             : ErrorClass{kProtocol};
   }
   const auto found = std::ranges::find(kKnownErrors, message, &KnownError::text);
   if (found == kKnownErrors.end()) return std::nullopt;
@@ -131,7 +132,7 @@ ErrorClass classify(const Status& status, bool sent, Idempotency idempotency) {
   // a write for lack of a leader.
   if (is_redirect(status))
     return {idempotency == Idempotency::kIdempotent ? kTimeout : kTemporary, Retry::kAnywhere};
-  if (const auto known = find_known_error(status.message)) return *known;
+  if (const auto known = find_known_error(status)) return *known;
   if (is_outcome_lost(status.message)) return {kOutcomeUnknown};
   if (status.message == "etcdserver: the store cannot be read")
     return classify_uncertain(idempotency,

@@ -47,6 +47,7 @@ enum class ServerError : std::uint8_t {
   kTransferTimeout,   ///< the target did not become the leader in time
   kCorrupt,     ///< the state of this member has diverged from that of a majority, so it serves no requests
   kNotCapable,  ///< not all members support this command; it was not proposed
+  kNotYetCapable,    ///< all do, but the new cluster has yet to agree on that; it was not proposed
   kNoPasswordUser,   ///< a password was given for a user without a password
   kNoSigningKey,     ///< this member has only a public key, so it can verify tokens but not issue them
   kUnknownToken,     ///< the token does not exist or has expired

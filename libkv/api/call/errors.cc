@@ -139,6 +139,8 @@ Status status_of(ServerError error) {
       return status_of(KvError::kCorrupt);
     case ServerError::kNotCapable:
       return status_of(KvError::kUnknownCommand);
+    case ServerError::kNotYetCapable:
+      return {Code::kUnavailable, status_of(KvError::kUnknownCommand).message};
     case ServerError::kNoPasswordUser:
       return {Code::kUnknown, "auth: authentication failed, password was given for no password user"};
     case ServerError::kNoSigningKey:

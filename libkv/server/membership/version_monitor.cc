@@ -88,8 +88,9 @@ std::optional<RaiseVersionOp> VersionMonitor::unconfirmed(Time now) const {
   return cluster == kBaseVersion ? std::nullopt : due(now, context_.members(), cluster);
 }
 
-std::string VersionMonitor::describe_missing_support(Time now, const std::vector<MemberInfo>& members,
-                                                     std::uint32_t version) const {
+VersionMonitor::MissingSupport VersionMonitor::missing_support(Time now,
+                                                               const std::vector<MemberInfo>& members,
+                                                               std::uint32_t version) const {
   std::string text;
   const std::lock_guard lock(mutex_);
   for (const MemberInfo& member : members) {
@@ -100,10 +101,10 @@ std::string VersionMonitor::describe_missing_support(Time now, const std::vector
     text += supported == 0 ? " has not reported what it supports"
                            : " supports version " + std::to_string(supported);
   }
-  if (!text.empty()) return text;
-  // Clients retry if the message ends like this (libkv/api/ETCD_API.md).
-  if (cluster_() == kBaseVersion) return "all members support it, and are about to agree on it";
-  return "all members support it, but the upgrade is not confirmed (see kvctl upgrade status)";
+  if (!text.empty()) return {.text = text};
+  if (cluster_() == kBaseVersion)
+    return {.text = "all members support it, and are about to agree on it", .ends_soon = true};
+  return {.text = "all members support it, but the upgrade is not confirmed (see kvctl upgrade status)"};
 }
 
 }  // namespace kv

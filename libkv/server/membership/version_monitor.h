@@ -57,10 +57,13 @@ class VersionMonitor final : public MemberComponent {
                                                   std::uint32_t cluster) const;
   /// The same for an upgrade that is not confirmed yet. Proposing the command confirms it.
   [[nodiscard]] std::optional<RaiseVersionOp> unconfirmed(Time now) const;
-  /// A message for the user that lists the members that do not support the version or have not reported
-  /// theirs.
-  [[nodiscard]] std::string describe_missing_support(Time now, const std::vector<MemberInfo>& members,
-                                                     std::uint32_t version) const;
+  struct MissingSupport {
+    std::string text;  ///< lists the members that do not support the version or have not reported theirs
+    bool ends_soon = false;
+  };
+  /// Explains why the cluster does not use `version`.
+  [[nodiscard]] MissingSupport missing_support(Time now, const std::vector<MemberInfo>& members,
+                                               std::uint32_t version) const;
 
  private:
   struct Report {

@@ -74,12 +74,12 @@ void Requests::write_in_session(Operation operation, WriteDone done, const Write
 
 void Requests::refuse_for_version(std::uint32_t needed, const WriteDone& done) const {
   const std::uint32_t has = parts_.machine.command_version();
-  done(std::unexpected(
-      RequestFailure{ServerError::kNotCapable, Stage::kQueued,
-                     "the request requires command version " + std::to_string(needed) +
-                         ", the cluster uses " + std::to_string(has) + ": " +
-                         parts_.versions.describe_missing_support(VersionMonitor::Clock::now(),
-                                                                  parts_.machine.members(), needed)}));
+  const auto missing =
+      parts_.versions.missing_support(VersionMonitor::Clock::now(), parts_.machine.members(), needed);
+  done(std::unexpected(RequestFailure{
+      missing.ends_soon ? ServerError::kNotYetCapable : ServerError::kNotCapable, Stage::kQueued,
+      "the request requires command version " + std::to_string(needed) + ", the cluster uses " +
+          std::to_string(has) + ": " + missing.text}));
 }
 
 // Writes: proposed, and from then on waiting.

@@ -92,11 +92,7 @@ const std::vector<Row>& table() {
            {ErrorCode::kTemporary}),
       same(Code::kFailedPrecondition, "etcdserver: not capable", {ErrorCode::kProtocol}),
       same(Code::kFailedPrecondition, "etcdserver: not capable: it needs version 7", {ErrorCode::kProtocol}),
-      same(Code::kFailedPrecondition,
-           "etcdserver: not capable: it needs version 3, the cluster has 1: all members know it, and are "
-           "about "
-           "to agree on it",
-           kTryLater),
+      same(Code::kUnavailable, "etcdserver: not capable: it needs version 3", kTryLater),
       same(Code::kPermissionDenied, "etcdserver: permission denied", {ErrorCode::kNoPermission}),
       same(Code::kUnauthenticated, "etcdserver: invalid auth token", {ErrorCode::kNoPermission}),
       same(Code::kInvalidArgument, "etcdserver: user name is empty", {ErrorCode::kNoPermission}),

@@ -42,10 +42,9 @@ TEST_F(VersionMonitorTest, IgnoresOldReports) {
 }
 
 TEST_F(VersionMonitorTest, ListsTheMembersWithoutSupport) {
-  EXPECT_EQ(monitor_.describe_missing_support(kNow, kTwo, 5),
-            "member 2 (two) has not reported what it supports");
+  EXPECT_EQ(monitor_.missing_support(kNow, kTwo, 5).text, "member 2 (two) has not reported what it supports");
   monitor_.add_report(kNow, raft::NodeId(2), {.supported = 3, .cluster = 1});
-  EXPECT_EQ(monitor_.describe_missing_support(kNow, kTwo, 5), "member 2 (two) supports version 3");
+  EXPECT_EQ(monitor_.missing_support(kNow, kTwo, 5).text, "member 2 (two) supports version 3");
 }
 
 TEST_F(VersionMonitorTest, ReportsAfterALeaderChangeAndThenAtIntervals) {
@@ -129,7 +128,7 @@ TEST_F(UpgradeTest, NeedsAConfirmationWhenAllMembersSupportTheNewCommands) {
   tick(kNow);
   const RaiseVersionOp expected{.version = 5, .members = {raft::NodeId(1), raft::NodeId(2)}};
   EXPECT_EQ(monitor_.unconfirmed(kNow), expected);
-  EXPECT_NE(monitor_.describe_missing_support(kNow, kTwo, 5).find("kvctl upgrade status"), std::string::npos);
+  EXPECT_NE(monitor_.missing_support(kNow, kTwo, 5).text.find("kvctl upgrade status"), std::string::npos);
 }
 
 TEST(VersionMessage, EncodesTheExampleInFormatMdAndRejectsOtherBytes) {

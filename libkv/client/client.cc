@@ -29,6 +29,7 @@
 #include "libkv/client/open_attempts.h"
 #include "libkv/client/probe.h"
 #include "libkv/client/token_cache.h"
+#include "libkv/client/watch_hub.h"
 #include "libkv/client/write_session.h"
 #include "libraft/base/descriptors.h"
 #include "libraft/base/text.h"
@@ -116,6 +117,7 @@ Client::Client(Settings settings, std::ostream* log, ClientHooks hooks)
       token_(std::make_shared<TokenCache>()),
       session_id_(std::make_unique<TokenCache>()),
       session_(std::make_unique<WriteSession>()),
+      watches_(std::make_shared<WatchHub>(*this)),
       channels_(settings_.endpoints.size()) {}
 
 Client::Client(const Client& other, Settings settings) : Client(std::move(settings), nullptr, other.hooks_) {
@@ -123,7 +125,9 @@ Client::Client(const Client& other, Settings settings) : Client(std::move(settin
   if (settings_.endpoints == other.settings_.endpoints) preferred_ = other.preferred_.load();
 }
 
-Client::~Client() = default;
+Client::~Client() {
+  watches_->stop();
+}
 
 Client Client::at(const Endpoint& endpoint) const {
   Settings settings = settings_;

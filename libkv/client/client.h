@@ -21,6 +21,7 @@ namespace kv::client {
 class Dialer;
 class Pages;
 class TokenCache;
+class WatchHub;
 class WriteSession;
 
 struct KeyRange {
@@ -117,6 +118,7 @@ class KV_EXPORT Client {
 
  private:
   friend class Pages;
+  friend class Watcher;
   friend struct PreferredEndpoint;
   struct Attempt;
   struct CallState;
@@ -167,6 +169,7 @@ class KV_EXPORT Client {
   std::shared_ptr<TokenCache> token_;  // shared with clients of the same cluster and user
   const std::unique_ptr<TokenCache> session_id_;
   const std::unique_ptr<WriteSession> session_;
+  const std::shared_ptr<WatchHub> watches_;  // shared with the watchers
   std::atomic<std::size_t> preferred_ = 0;
 
   std::mutex mutex_;  // guards the members below

@@ -1,4 +1,6 @@
 // The short forms of the most common requests.
+#include <algorithm>
+
 #include "libkv/client/pages.h"
 #include "libkv/client/txn.h"
 
@@ -52,7 +54,13 @@ Result<std::optional<mvccpb::KeyValue>> Client::get(std::string key, const Until
 
 Result<std::vector<mvccpb::KeyValue>> Client::list(KeyRange range, const Until& until) {
   std::vector<mvccpb::KeyValue> all;
-  RETURN_IF_ERROR(for_each_key(*this, {std::move(range)}, [&](const auto& kv) { all.push_back(kv); }, until));
+  const auto append = [&all](etcdserverpb::RangeResponse& page) {
+    constexpr std::int64_t kReservedKeysMax = 1 << 20;  // the count is only the server's word
+    if (all.empty())
+      all.reserve(static_cast<std::size_t>(std::clamp<std::int64_t>(page.count(), 0, kReservedKeysMax)));
+    for (auto& kv : *page.mutable_kvs()) all.push_back(std::move(kv));
+  };
+  RETURN_IF_ERROR(for_each_page(*this, {std::move(range)}, append, until));
   return all;
 }
 

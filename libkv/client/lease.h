@@ -52,12 +52,15 @@ class KV_EXPORT Lease {
   [[nodiscard]] std::string loss_reason() const;
 
  private:
+  friend class Lock;
+
   void keep_alive(raft::BootClock::time_point renewed);
 
   Client& client_;
   std::int64_t id_ = 0;
   std::chrono::milliseconds ttl_{0};
   std::atomic<raft::BootClock::time_point> valid_until_;
+  std::atomic<std::uint64_t> locks_ = 0;  // numbers the keys of the locks that share this lease
   std::stop_source lost_;
   mutable std::mutex mutex_;  // guards the next two members
   bool tolerates_outages_ = false;

@@ -17,6 +17,9 @@ using etcdserverpb::RangeResponse;
 using etcdserverpb::WatchCreateRequest;
 
 constexpr std::chrono::milliseconds kLockRetryPause{100};
+/// A holder begins to watch its key after this time, from the revision of its turn. Short turns need no
+/// watch.
+constexpr std::chrono::milliseconds kWatchDelay{20};
 
 RangeRequest oldest_key_request(const std::string& prefix) {
   RangeRequest request = get_op(prefix_range(prefix)).request_range();
@@ -37,6 +40,20 @@ Result<bool> await_deletion(Client& client, const KeyRange& range, std::int64_t 
 
 std::string slots_suffix(std::int64_t slots) {
   return slots > 1 ? "-of-" + std::to_string(slots) : "";
+}
+
+/// Reads the newest `count` keys of the queue.
+RangeRequest newest_keys_request(const std::string& name, std::int64_t count) {
+  RangeRequest request = oldest_key_request(name + "/");
+  request.set_sort_order(RangeRequest::DESCEND);
+  request.set_limit(count);
+  return request;
+}
+
+/// Whether a key holds the lock if these are the newest ones before it.
+bool leaves_room(const RangeResponse& ahead, std::int64_t slots) {
+  const auto agrees = [suffix = slots_suffix(slots)](const auto& kv) { return kv.key().ends_with(suffix); };
+  return ahead.kvs_size() < slots && std::ranges::all_of(ahead.kvs(), agrees);
 }
 
 /// Reports the values of the leader at `revision` (0: now) until its key is deleted. Without a leader, waits
@@ -67,13 +84,28 @@ Result<std::optional<std::int64_t>> follow_leader(Client& client, const std::str
 
 }  // namespace
 
+Lock::Lock(Client& client, LockOptions options)
+    : client_(client), options_(std::move(options)), own_lease_(std::in_place, client), lease_(*own_lease_) {}
+
+Lock::Lock(Client& client, Lease& lease, LockOptions options)
+    : client_(client), options_(std::move(options)), lease_(lease) {}
+
 Lock::~Lock() {
   [[maybe_unused]] const auto released = release();
 }
 
 Result<RangeResponse> Lock::acquire(const Until& until) {
-  if (options_.waits_through_outages && !watch_thread_.joinable()) lease_.tolerate_outages();
-  RETURN_IF_ERROR(lease_.grant(options_.ttl, {.stop = until.stop}));
+  if (own_lease_) {
+    if (options_.waits_through_outages && !watch_thread_.joinable()) lease_.tolerate_outages();
+    RETURN_IF_ERROR(lease_.grant(options_.ttl, {.stop = until.stop}));
+  } else if (options_.waits_through_outages) {
+    return fail(ErrorCode::kInvalidArgument, "waits_through_outages needs a lock with a lease of its own");
+  } else if (lease_.id() == 0) {
+    return fail(ErrorCode::kInvalidArgument,
+                "the lease of the lock has not been granted; call grant() first");
+  } else if (is_released_ || lease_.lost().stop_requested()) {
+    return fail(ErrorCode::kLost, is_released_ ? "the lock was released" : lease_.loss_reason());
+  }
   std::stop_source either;
   const std::stop_callback on_stop(until.stop, [&either] { either.request_stop(); });
   const std::stop_callback on_loss(lease_.lost(), [&either] { either.request_stop(); });
@@ -81,45 +113,76 @@ Result<RangeResponse> Lock::acquire(const Until& until) {
   if (lease_.lost().stop_requested()) return fail(ErrorCode::kLost, lease_.loss_reason());
   if (entry && !watch_thread_.joinable()) {
     auto thread = raft::start_thread(
-        "kv-lock", [this, revision = entry->header().revision()] { watch_entry(revision); });
+        "kv-lock", [this, revision = entry->header().revision()](const std::stop_token& released) {
+          watch_entry(revision, released);
+        });
     if (!thread) return fail(ErrorCode::kTemporary, thread.error().text(), thread.error().cause);
     watch_thread_ = std::move(*thread);
   }
   return entry;
 }
 
-Result<void> Lock::join_queue(const Until& until) {
-  key_ = options_.name + "/" + raft::format_hex(static_cast<std::uint64_t>(lease_.id())) +
-         slots_suffix(options_.slots);
-  Txn txn;
-  txn.when(create_revision_of(key_) == 0).then(put_op(key_, options_.value, lease_.id()));
-  txn.otherwise(get_op({key_}));
-  // The key is written only if it does not exist, so the transaction can be retried.
-  ASSIGN_OR_RETURN(const auto response, client_.call(txn.request, until, Idempotency::kIdempotent));
-  if (response.succeeded()) {
-    revision_ = response.header().revision();
-    return {};
+// A shared lease outlives the lock, so a key that is left behind would hold the lock for ever. Hence
+// release() ends the lease unless the key is certainly gone, and no request can bring it back.
+Result<void> Lock::release(const Until& until) {
+  if (own_lease_) return lease_.revoke(until);
+  if (std::exchange(is_released_, true) || key_.empty()) return {};
+  watch_thread_.request_stop();
+  const auto removed =
+      client_.call(remove_op({key_}).request_delete_range(), until, Idempotency::kIdempotent);
+  if (!removed) {
+    lease_.abandon("the lock " + options_.name + " could not be released: " + removed.error().text);
+    return std::unexpected(removed.error());
   }
-  if (response.responses_size() == 0 || response.responses(0).response_range().kvs_size() == 0) {
-    return fail(ErrorCode::kProtocol, kInvalidResponse);
-  }
-  revision_ = response.responses(0).response_range().kvs(0).create_revision();
+  if (is_in_doubt_) lease_.abandon("a request for the lock " + options_.name + " has an unknown outcome");
   return {};
+}
+
+Result<std::optional<RangeResponse>> Lock::join_queue(const Until& until) {
+  if (until.stop.stop_requested()) return fail(ErrorCode::kCancelled, "cancelled");
+  if (key_.empty()) {
+    key_ = options_.name + "/" + raft::format_hex(static_cast<std::uint64_t>(lease_.id())) +
+           (own_lease_ ? "" : "-" + std::to_string(++lease_.locks_)) + slots_suffix(options_.slots);
+  }
+  const std::int64_t slots = std::max<std::int64_t>(options_.slots, 1);
+  etcdserverpb::RequestOp read_queue;
+  *read_queue.mutable_request_range() = newest_keys_request(options_.name, slots);
+  Txn txn;
+  txn.when(create_revision_of(key_) == 0).otherwise(get_op({key_}));
+  txn.then(std::move(read_queue)).then(put_op(key_, options_.value, lease_.id())).then(get_op({key_}));
+  // The key is written only if it does not exist, so the transaction can be retried, provided that the lease
+  // ends with the lock. With a shared lease, a late copy could follow the release, so it is an ordinary
+  // write. That is not cancelled either, because its outcome would be unknown.
+  auto response = own_lease_ ? client_.call(txn.request, until, Idempotency::kIdempotent)
+                             : client_.call(txn.request, {.stop = lease_.lost()});
+  if (!response) {
+    is_in_doubt_ = is_in_doubt_ || response.error().code == ErrorCode::kOutcomeUnknown;
+    return std::unexpected(std::move(response.error()));
+  }
+  if (response->responses().empty() || response->responses().rbegin()->response_range().kvs().empty())
+    return fail(ErrorCode::kProtocol, kInvalidResponse);
+  RangeResponse entry = std::move(*response->mutable_responses()->rbegin()->mutable_response_range());
+  *entry.mutable_header() = response->header();
+  revision_ = entry.kvs(0).create_revision();
+  if (response->succeeded() && leaves_room(response->responses(0).response_range(), slots) &&
+      lease_.require_renewals())
+    return entry;
+  return std::nullopt;
 }
 
 Result<RangeResponse> Lock::wait_for_turn(const Until& until) {
   const Until stopped{.stop = until.stop};
-  if (revision_ == 0) RETURN_IF_ERROR(join_queue(stopped));
+  if (revision_ == 0) {
+    ASSIGN_OR_RETURN(auto entry, join_queue(stopped));
+    if (entry) return std::move(*entry);
+  }
   // Each client waits only for its predecessor, so that a released lock wakes one client and not all of them.
-  RangeRequest request = oldest_key_request(options_.name + "/");
-  request.set_sort_order(RangeRequest::DESCEND);
-  request.set_max_create_revision(revision_ - 1);
   const std::int64_t slots = std::max<std::int64_t>(options_.slots, 1);
-  request.set_limit(slots);
-  const auto agrees = [suffix = slots_suffix(slots)](const auto& kv) { return kv.key().ends_with(suffix); };
+  RangeRequest request = newest_keys_request(options_.name, slots);
+  request.set_max_create_revision(revision_ - 1);
   for (;;) {
     ASSIGN_OR_RETURN(const RangeResponse ahead, client_.call(request, stopped));
-    if (ahead.kvs_size() < slots && std::ranges::all_of(ahead.kvs(), agrees)) return take_turn(until);
+    if (leaves_room(ahead, slots)) return take_turn(until);
     if (options_.on_wait) {
       ASSIGN_OR_RETURN(const RangeResponse oldest, read_holder(client_, options_.name, stopped));
       if (oldest.kvs().empty() || oldest.kvs(0).key() == key_) continue;
@@ -153,8 +216,12 @@ Result<RangeResponse> Lock::read_entry(const Until& until) {
   return found;
 }
 
-void Lock::watch_entry(std::int64_t revision) {
-  const Until until{.stop = lease_.lost()};
+void Lock::watch_entry(std::int64_t revision, const std::stop_token& released) {
+  std::stop_source either;
+  const std::stop_callback on_release(released, [&either] { either.request_stop(); });
+  const std::stop_callback on_loss(lease_.lost(), [&either] { either.request_stop(); });
+  const Until until{.stop = either.get_token()};
+  pause_for(kWatchDelay, until);
   while (!until.is_over()) {
     const auto gone = await_deletion(client_, {key_}, revision, until);
     if (gone) break;
@@ -168,11 +235,11 @@ void Lock::watch_entry(std::int64_t revision) {
     if (!found) break;
     revision = found->header().revision();
   }
-  lease_.abandon("its key was deleted");
+  if (!released.stop_requested()) lease_.abandon("its key was deleted");
 }
 
 Result<void> Lock::proclaim(std::string value, const Until& until) {
-  if (watch_thread_.joinable() && !lease_.lost().stop_requested()) {
+  if (watch_thread_.joinable() && !is_released_ && !lease_.lost().stop_requested()) {
     Txn txn;
     txn.when(create_revision_of(key_) == revision_).then(put_op(key_, std::move(value), lease_.id()));
     ASSIGN_OR_RETURN(const TxnOutcome result, txn.commit(client_, until));

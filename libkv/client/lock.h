@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <thread>
 
@@ -24,12 +25,19 @@ struct LockOptions {
   bool waits_through_outages = false;
 };
 
-/// A place in the queue of a lock: a key below NAME/ with a lease of its own. The oldest key holds the lock,
+/// A place in the queue of a lock: a key below NAME/ with a lease. The oldest key holds the lock,
 /// or the oldest LockOptions::slots.
 /// Used by one thread. After a release or a loss, the lock is acquired with a new object.
 class KV_EXPORT Lock {
  public:
-  Lock(Client& client, LockOptions options) : client_(client), options_(std::move(options)), lease_(client) {}
+  /// The lock has a lease of its own, which ends with it.
+  Lock(Client& client, LockOptions options);
+  /// The lock uses `lease`, which saves a write in each turn. The lease must be granted before acquire(), and
+  /// outlive the lock. Any number of locks can share it, on any threads; those of the same name wait for each
+  /// other as usual. If one of them is lost, or cannot be released, the lease is abandoned, so all of them
+  /// are lost. LockOptions::ttl has no effect, and waits_through_outages is refused, as it would endanger the
+  /// others.
+  Lock(Client& client, Lease& lease, LockOptions options);
   /// Calls release(), and ignores its result.
   ~Lock();
 
@@ -40,31 +48,38 @@ class KV_EXPORT Lock {
   Result<etcdserverpb::RangeResponse> acquire(const Until& until = {});
   /// Changes the value without giving up the lock. Fails with kLost if it is not held.
   Result<void> proclaim(std::string value, const Until& until = {});
-  /// Releases the lock, or leaves the queue. If that fails, the same happens when the lease expires.
-  Result<void> release(const Until& until = {}) { return lease_.revoke(until); }
+  /// Releases the lock, or leaves the queue. It is retried like a read. If it fails, the lease is no longer
+  /// renewed, and the same happens when it expires. Further calls do nothing.
+  Result<void> release(const Until& until = {});
 
-  /// lease().lost() reports the loss of the lock, also if its key is deleted.
+  /// lease().lost() reports the loss of the lock, also if its key is deleted. It reports a release only if
+  /// the lease is the lock's own.
   [[nodiscard]] Lease& lease() { return lease_; }
-  /// NAME/ followed by the lease ID in hexadecimal, and for a semaphore by -of-SLOTS.
+  /// NAME/ followed by the lease ID in hexadecimal, for a shared lease by -NUMBER, and for a semaphore by
+  /// -of-SLOTS.
   [[nodiscard]] const std::string& key() const { return key_; }
   /// The create revision of key(), which is greater for every later holder. A transaction that compares it
   /// is applied only while the lock is held.
   [[nodiscard]] std::int64_t fencing_token() const { return revision_; }
 
  private:
-  Result<void> join_queue(const Until& until);
+  /// Returns the result of reading the key if it holds the lock at once.
+  Result<std::optional<etcdserverpb::RangeResponse>> join_queue(const Until& until);
   Result<etcdserverpb::RangeResponse> wait_for_turn(const Until& until);
   /// Waits until the lease is certain to last, and reads the key.
   Result<etcdserverpb::RangeResponse> take_turn(const Until& until);
   /// Fails with kLost if the key was deleted.
   Result<etcdserverpb::RangeResponse> read_entry(const Until& until);
-  void watch_entry(std::int64_t revision);
+  void watch_entry(std::int64_t revision, const std::stop_token& released);
 
   Client& client_;
   const LockOptions options_;
-  Lease lease_;
+  std::optional<Lease> own_lease_;
+  Lease& lease_;
   std::string key_;
   std::int64_t revision_ = 0;
+  bool is_in_doubt_ = false;  // a request that writes the key may still be on its way
+  bool is_released_ = false;
   std::jthread watch_thread_;  // runs while the lock is held; last, because it uses the other members
 };
 

@@ -28,6 +28,9 @@
 #include <optional>
 #include <utility>
 
+#include "libkv/client/outline.h"
+#include "libraft/base/thread.h"
+
 namespace kv::client {
 namespace {
 
@@ -53,6 +56,12 @@ std::optional<std::int64_t> refused_bytes(const Error& error) {
   std::int64_t bytes = std::numeric_limits<std::int32_t>::max();
   if (rest.starts_with('(')) std::from_chars(rest.data() + 1, rest.data() + rest.size(), bytes);
   return bytes;
+}
+
+Result<etcdserverpb::RangeResponse> parse_page(const std::string& bytes) {
+  etcdserverpb::RangeResponse page;
+  if (!page.ParseFromString(bytes)) return fail(ErrorCode::kProtocol, kInvalidResponse);
+  return page;
 }
 
 }  // namespace
@@ -95,26 +104,32 @@ Result<std::string> Pages::fetch(const Until& until) {
 }
 
 Result<etcdserverpb::RangeResponse> Pages::next(const Until& until) {
+  ASSIGN_OR_RETURN(const std::string bytes, next_serialized(until));
+  return parse_page(bytes);
+}
+
+Result<std::string> Pages::next_serialized(const Until& until) {
   auto response = fetch(until);
   if (!response && begun_ && response.error().code == ErrorCode::kCompacted) {
     response.error().text += " (the history was compacted while it was read; run it again)";
   }
   if (!response) return std::unexpected(std::move(response.error()));
   etcdserverpb::RangeResponse page;
-  if (!page.ParseFromString(*response)) return fail(ErrorCode::kProtocol, kInvalidResponse);
+  const auto count = parse_outline(*response, etcdserverpb::RangeResponse::kKvsFieldNumber, page);
+  if (!count) return fail(ErrorCode::kProtocol, kInvalidResponse);
   // All pages are read at the revision of the first response.
   if (request_.revision() == 0) request_.set_revision(page.header().revision());
   if (!begun_) total_ = static_cast<std::uint64_t>(page.count());
   begun_ = true;
-  const std::int64_t keys = page.kvs_size();
+  const std::int64_t keys = *count;
   more_ = page.more() && keys > 0;
-  if (!more_) return page;
-  request_.set_key(page.kvs(page.kvs_size() - 1).key() + '\0');
+  if (!more_) return response;
+  request_.set_key(page.kvs(0).key() + '\0');
   if (page.count() > keys) keys_left_max_ = page.count() - keys;
   const std::int64_t bytes = std::ssize(*response);
   ahead_ = {.count = ahead_.count - keys, .bytes = ahead_.bytes - bytes};
   set_limit(std::min(kPageGrowthMax * request_.limit(), keys * kPageBytesUsual / bytes));
-  return page;
+  return response;
 }
 
 void Pages::skip_prefix(const std::string& prefix) {
@@ -129,15 +144,59 @@ void Pages::skip_prefix(const std::string& prefix) {
   }
 }
 
+/// Requests each page as soon as the one before it has arrived, so that the server reads it while the caller
+/// parses and uses that one. If no thread can be started, a page is read when it is needed.
+class PagesAhead {
+ public:
+  PagesAhead(Pages& pages, const Until& until) : pages_(pages), until_(until) {}
+
+  /// Returns nothing after the last page.
+  Result<std::optional<etcdserverpb::RangeResponse>> next() {
+    if (thread_.joinable()) thread_.join();
+    if (!ahead_ && !pages_.more()) return std::nullopt;
+    if (ahead_ && until_.stop.stop_requested()) return fail(ErrorCode::kCancelled, "cancelled");
+    ASSIGN_OR_RETURN(const std::string bytes,
+                     ahead_ ? *std::exchange(ahead_, std::nullopt) : pages_.next_serialized(until_));
+    if (pages_.more()) {
+      auto thread = raft::start_thread("kv-pages", [this](const std::stop_token& stop) { read_ahead(stop); });
+      if (thread) thread_ = std::move(*thread);
+    }
+    ASSIGN_OR_RETURN(auto page, parse_page(bytes));
+    return page;
+  }
+
+ private:
+  void read_ahead(const std::stop_token& destroyed) {
+    std::stop_source either;
+    const std::stop_callback on_destruction(destroyed, [&either] { either.request_stop(); });
+    const std::stop_callback on_stop(until_.stop, [&either] { either.request_stop(); });
+    ahead_ = pages_.next_serialized({until_.deadline, either.get_token()});
+  }
+
+  Pages& pages_;
+  const Until& until_;
+  std::optional<Result<std::string>> ahead_;
+  std::jthread thread_;  // until it is joined, the only user of the members above
+};
+
+Result<std::int64_t> for_each_page(Client& client, PagesOptions options,
+                                   const std::function<void(etcdserverpb::RangeResponse&)>& visit,
+                                   const Until& until) {
+  Pages pages(client, std::move(options));
+  for (PagesAhead ahead(pages, until);;) {
+    ASSIGN_OR_RETURN(auto page, ahead.next());
+    if (!page) return pages.revision();
+    visit(*page);
+  }
+}
+
 Result<std::int64_t> for_each_key(Client& client, PagesOptions options,
                                   const std::function<void(const mvccpb::KeyValue&)>& visit,
                                   const Until& until) {
-  Pages pages(client, std::move(options));
-  while (pages.more()) {
-    ASSIGN_OR_RETURN(const auto page, pages.next(until));
+  const auto visit_page = [&visit](const etcdserverpb::RangeResponse& page) {
     for (const auto& kv : page.kvs()) visit(kv);
-  }
-  return pages.revision();
+  };
+  return for_each_page(client, std::move(options), visit_page, until);
 }
 
 }  // namespace kv::client

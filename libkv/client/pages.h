@@ -36,12 +36,16 @@ class KV_EXPORT Pages {
   [[nodiscard]] std::uint64_t total() const { return total_; }
 
  private:
+  friend class PagesAhead;
+
   /// The keys that follow the last page, as far as a response that was too large has shown their size.
   struct KnownKeys {
     std::int64_t count = 0;
     std::int64_t bytes = 0;
   };
 
+  /// Reads the next page and prepares the request after it, but leaves the page serialized.
+  Result<std::string> next_serialized(const Until& until);
   /// Requests fewer and fewer keys until the response is small enough.
   Result<std::string> fetch(const Until& until);
   /// Requests at most `keys`, and fewer if the next ones are known to be large.
@@ -56,7 +60,13 @@ class KV_EXPORT Pages {
   KnownKeys ahead_;
 };
 
-/// Calls `visit` for each key of the range, in order. Returns the revision that was read.
+/// Calls `visit` on this thread for each page of the range, in order; it may move the keys away. Meanwhile,
+/// an internal thread reads the next page, but no further one. Returns the revision that was read.
+KV_EXPORT Result<std::int64_t> for_each_page(Client& client, PagesOptions options,
+                                             const std::function<void(etcdserverpb::RangeResponse&)>& visit,
+                                             const Until& until = {});
+
+/// The same for each key.
 KV_EXPORT Result<std::int64_t> for_each_key(Client& client, PagesOptions options,
                                             const std::function<void(const mvccpb::KeyValue&)>& visit,
                                             const Until& until = {});

@@ -60,6 +60,7 @@ raft::Result<void> StreamConnection::connect(const std::stop_token& stop) {
   endpoint_ = dialed->endpoint;
   ASSIGN_OR_RETURN(channel_, std::move(dialed->channel));
   has_connected_ = true;
+  probe_ = {};
   // Already now, because the login comes before the call.
   if (endpoint_ != expected) PreferredEndpoint::set(client_, endpoint_);
   return {};
@@ -75,8 +76,6 @@ Result<void> StreamConnection::open(std::string_view path, std::string request, 
   close();
   ASSIGN_OR_RETURN(token_, client_.token(until));
   if (!token_.empty()) options.metadata.emplace_back("token", token_);
-  probe_ = {};
-  options.on_received = probe_.listener();
   const auto on_done = [this](rpc::Status status) {
     const std::lock_guard lock(mutex_);
     status_ = std::move(status);
@@ -88,11 +87,6 @@ Result<void> StreamConnection::open(std::string_view path, std::string request, 
   const std::lock_guard lock(mutex_);
   stream_ = std::move(stream);
   return {};
-}
-
-void StreamConnection::send(std::string message) {
-  const std::lock_guard lock(mutex_);
-  if (stream_) stream_->send(std::move(message));
 }
 
 void StreamConnection::close() {
@@ -132,27 +126,19 @@ StreamConnection::Received StreamConnection::receive(const Until& until) {
   return received;
 }
 
-StreamConnection::Received StreamConnection::receive_or_move(const Until& until,
+std::optional<SteadyTime> StreamConnection::check_or_replace(const std::stop_token& stop,
                                                              const std::function<bool(Client&)>& can_resume) {
-  if (!uses_probes(client_.settings())) return receive(until);
-  for (SteadyTime wake = SteadyTime::clock::now();;) {
-    Received received = receive({std::min(wake, until.deadline), until.stop});
-    if (received.message || received.end || until.stop.stop_requested()) return received;
-    if (const auto next_check = check_server()) {
-      wake = *next_check;
-    } else if (auto other = find_other_endpoint(until); other && !check_server()) {
-      stop_dialing();
-      Client member = client_.at(client_.settings().endpoints[other->endpoint]);
-      if (can_resume(member)) {
-        replacement_ = std::move(other);
-        return {.end = rpc::Status{rpc::Code::kUnavailable, "the server has stopped responding"}};
-      }
-      next_search_ = SteadyTime::clock::now() + kSearchPauseAfterRefusal;
-    } else {
-      wake = std::min(next_search_, SteadyTime::clock::now() + kSearchPause);
+  if (const auto next_check = check_server()) return next_check;
+  if (auto other = find_other_endpoint(stop); other && !check_server()) {
+    stop_dialing();
+    Client member = client_.at(client_.settings().endpoints[other->endpoint]);
+    if (can_resume(member)) {
+      replacement_ = std::move(other);
+      return std::nullopt;
     }
-    if (until.is_over()) return {};
+    next_search_ = SteadyTime::clock::now() + kSearchPauseAfterRefusal;
   }
+  return std::min(next_search_, SteadyTime::clock::now() + kSearchPause);
 }
 
 std::optional<SteadyTime> StreamConnection::check_server() {
@@ -170,27 +156,17 @@ std::optional<SteadyTime> StreamConnection::check_server() {
   return now + kProbeTimeout;
 }
 
-std::optional<Dialer::Dialed> StreamConnection::find_other_endpoint(const Until& until) {
+std::optional<Dialer::Dialed> StreamConnection::find_other_endpoint(const std::stop_token& stop) {
   const SteadyTime now = SteadyTime::clock::now();
   if (now < next_search_) return std::nullopt;
   if (!std::exchange(is_searching_, true) || candidates_.empty()) {
     candidates_ = endpoints_from(client_.settings(), endpoint_ + 1);
     candidates_.pop_back();
   }
-  auto dialed = dialer().next(candidates_, Dialer::IfSilent::kWait,
-                              {std::min(until.deadline, now + kSearchTurn), until.stop});
+  auto dialed = dialer().next(candidates_, Dialer::IfSilent::kWait, {now + kSearchTurn, stop});
   if (dialed && dialed->channel) return dialed;
   if (candidates_.empty()) next_search_ = SteadyTime::clock::now() + kSearchPause;
   return std::nullopt;
-}
-
-void StreamConnection::identify_server() {
-  is_kvd_ = std::make_shared<std::atomic<bool>>(false);
-  rpc::CallOptions options{.timeout = std::chrono::minutes(1)};
-  if (!token_.empty()) options.metadata.emplace_back("token", token_);
-  // Only kvd has sessions, and one that is not used costs nothing.
-  channel_->unary(kvd::Sessions::Open, {}, std::move(options),
-                  [found = is_kvd_](const rpc::UnaryResult& result) { *found = result.status.ok(); });
 }
 
 bool StreamConnection::discard_refused_token(std::string_view message) {

@@ -2,7 +2,7 @@
 //
 // A stream can be quiet for hours, so silence does not show that its server has vanished. Nor does a late
 // response to a probe (probe.h): the link may be slow, or the whole cluster may stall. So, provided that
-// uses_probes(), receive_or_move() probes a server that has been silent for kProbeInterval. If it hears
+// uses_probes(), check_or_replace() probes a server that has been silent for kProbeInterval. If it hears
 // nothing for kProbeTimeout more, it connects to the other endpoints, while the call stays open.
 //
 // The invariant is that a call is only given up for something better: another endpoint has completed a
@@ -15,7 +15,6 @@
 // network returns or gRPC's keepalive closes the connection.
 #pragma once
 
-#include <atomic>
 #include <condition_variable>
 #include <deque>
 #include <functional>
@@ -36,8 +35,9 @@ namespace kv::client {
 inline constexpr std::size_t kStreamQueueMax = 256;
 inline constexpr std::size_t kStreamQueueBytesMax = 64 << 20;
 
-/// Connects to one endpoint at a time, and makes one call at a time. It has an event loop of its own, because
-/// a full queue blocks the loop, which must not delay other calls. Only send() is thread-safe.
+/// Connects to one endpoint at a time, and makes one call at a time; the watches make theirs on channel(). It
+/// has an event loop of its own, because a full queue blocks the loop, which must not delay other calls. Used
+/// by one thread.
 class StreamConnection {
  public:
   /// `client` provides the settings and the token, and must outlive this object.
@@ -61,8 +61,6 @@ class StreamConnection {
   /// Starts a call after connect(), and sends its first message. `until` limits the request for a token.
   Result<void> open(std::string_view path, std::string request, rpc::CallOptions options, const Until& until);
   [[nodiscard]] bool is_open() const { return stream_ != nullptr; }
-  /// Does nothing if no call is open.
-  void send(std::string message);
   void half_close() { stream_->half_close(); }
 
   /// Both are empty if `until` has ended the wait.
@@ -72,13 +70,15 @@ class StreamConnection {
   };
   Received receive(const Until& until);
 
-  /// Like receive(), but ends the call with Unavailable if its server is silent, another endpoint responds,
-  /// and `can_resume` agrees, which gets a client for that endpoint. The next connect() uses it.
-  Received receive_or_move(const Until& until, const std::function<bool(Client&)>& can_resume);
-
-  /// Finds out in the background whether the server of the open call is kvd.
-  void identify_server();
-  [[nodiscard]] bool is_kvd() const { return *is_kvd_; }
+  /// After connect().
+  [[nodiscard]] rpc::Channel& channel() const { return *channel_; }
+  /// For rpc::CallOptions::on_received of the calls on channel().
+  [[nodiscard]] std::function<void()> listener() const { return probe_.listener(); }
+  /// Probes the server, and returns when to call this again. Returns nothing if the server is silent, another
+  /// endpoint responds, and `can_resume` agrees, which gets a client for that endpoint. The caller then calls
+  /// next_endpoint(), and the next connect() uses it.
+  std::optional<SteadyTime> check_or_replace(const std::stop_token& stop,
+                                             const std::function<bool(Client&)>& can_resume);
 
   /// Whether the last call failed because of its token (see is_refused_token). The next one has a new token.
   bool discard_refused_token(std::string_view message);
@@ -90,7 +90,7 @@ class StreamConnection {
   /// Sends a probe if one is due. Returns when to call this again, or nothing if the server is silent.
   std::optional<SteadyTime> check_server();
   /// Goes on connecting to the other endpoints, for a moment. Returns a connection once there is one.
-  std::optional<Dialer::Dialed> find_other_endpoint(const Until& until);
+  std::optional<Dialer::Dialed> find_other_endpoint(const std::stop_token& stop);
   Dialer& dialer();
   void stop_dialing();
 
@@ -104,8 +104,7 @@ class StreamConnection {
   SteadyTime next_search_;  // for another endpoint, while the server is silent
   bool is_searching_ = false;
   std::string token_;
-  std::shared_ptr<std::atomic<bool>> is_kvd_;  // shared with a callback
-  std::mutex mutex_;                           // guards the members down to stream_
+  std::mutex mutex_;  // guards the members down to stream_
   std::condition_variable_any changed_;
   std::deque<std::string> queue_;
   std::size_t queue_bytes_ = 0;

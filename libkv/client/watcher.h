@@ -2,10 +2,8 @@
 // repeating an event.
 #pragma once
 
-#include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <ostream>
@@ -16,7 +14,7 @@
 
 namespace kv::client {
 
-class StreamConnection;
+struct HubWatch;
 
 struct WatchOptions {
   KeyRange range;
@@ -28,29 +26,36 @@ struct WatchOptions {
   /// How often a watch without events asks kvd for its revision, so that it can continue after a compaction.
   /// etcd is not asked, because older versions answer ahead of their events. It reports every 10 minutes.
   std::chrono::milliseconds progress_interval{5000};
+  /// The watch is paused while its unread responses take this much. The last one is kept whole, however large
+  /// it is. While all buffers of the client together exceed 256 MiB, each is full at its equal share of that.
+  std::size_t buffer_bytes = 8U << 20U;
 };
 
-/// One watch, with one stream at a time. If the stream ends, another one is opened at the next endpoint, from
-/// the first revision that was not received completely. This is repeated without a time limit once the watch
-/// has been created. Until then, the time limits of a request apply. Used by one thread. Each watcher has its
-/// own connection and internal thread, so one that is not read delays nothing else.
+/// One watch. Used by one thread. All watches of a client share one connection and two internal threads,
+/// which carry no calls and no renewals of leases.
 ///
-/// While next() waits, it also leaves a server that has been silent for 3.5 seconds, if another one responds.
+/// If the stream ends, the watch continues at the next endpoint, from the first revision that was not
+/// received completely. This is repeated without a time limit once the watch has been created. Until then,
+/// the time limits of a request apply. A server that has been silent for 3.5 seconds is left too, if another
+/// one responds.
+///
+/// A watch that is not read delays nothing else. When its buffer is full, it is paused, and it continues from
+/// the history once next() has made room. If that history has been compacted by then, next() fails with
+/// kCompacted after the buffered events.
 class KV_EXPORT Watcher {
  public:
   Watcher(Client& client, WatchOptions options);
   ~Watcher();
 
   /// Returns the next response with events or, if WatchOptions::progress is set, the next progress
-  /// notification. Returns nothing if `until` ends the wait; the watch goes on. Connecting and authenticating
-  /// can exceed the deadline by their own time limits. Fails with kCompacted if the revision from which to
-  /// continue has been compacted, and like Client::call if the watch cannot be created. An error ends the
-  /// watch.
+  /// notification. Returns nothing if `until` ends the wait; the watch goes on. Fails with kCompacted if the
+  /// revision from which to continue has been compacted, with kNoPermission if the user may no longer read
+  /// the range, and like Client::call if the watch cannot be created. An error ends the watch.
   Result<std::optional<etcdserverpb::WatchResponse>> next(const Until& until = {});
 
   /// All events before this revision have been returned. Before the watch is created, this is
   /// WatchOptions::revision.
-  [[nodiscard]] std::int64_t next_revision() const { return next_revision_; }
+  [[nodiscard]] std::int64_t next_revision() const;
 
   /// The response with which the server has ended the watch, if next() has failed because of one.
   [[nodiscard]] const std::optional<etcdserverpb::WatchResponse>& cancellation() const {
@@ -58,51 +63,16 @@ class KV_EXPORT Watcher {
   }
 
   /// Requests a progress notification from the server, once the watch has been created. next() returns it as
-  /// a response without events, unless the watch has not caught up. Thread-safe.
+  /// a response without events, once the watch has caught up. Thread-safe.
   void request_progress();
 
   /// Creates the watch, so that all changes from now on are received. Returns false if `until` ends the wait.
   Result<bool> open(const Until& until = {});
 
  private:
-  /// The result of waiting for the stream: a response, a stop or timeout, or the end of the stream.
-  enum class Received { kResponse, kStopped, kStreamEnded };
-
-  Result<bool> try_endpoints(const Until& until);
-  /// These two return false if the watch cannot be created at the current endpoint, or not yet.
-  Result<bool> request_creation(const Until& until);
-  Result<bool> await_creation(const Until& until);
-  Result<Received> receive(const Until& until, etcdserverpb::WatchResponse& response);
-  /// Whether `member` still has the revision from which the watch would continue.
-  [[nodiscard]] bool can_resume_at(Client& member, const std::stop_token& stop) const;
-  void send_progress_request();
-  Result<void> handle_stream_end(const rpc::Status& status);
-  /// Whether the token was refused and the next stream will use a new one.
-  bool replace_token(const std::string& refusal);
-  Result<void> check_response(const etcdserverpb::WatchResponse& response);
-  /// Removes events that have already been returned. Returns whether the caller needs the rest of the
-  /// response.
-  bool remove_seen_events(etcdserverpb::WatchResponse& response);
-  [[nodiscard]] Error make_failure() const;
-  void print_notice(const std::string& text);
-
-  const Settings& settings_;
-  const WatchOptions options_;
-  std::atomic<int> progress_requests_ = 0;    // of the caller, without a response so far
-  SteadyTime ask_at_;                         // when to ask for the revision
-  std::optional<SteadyTime> creating_until_;  // set until the server has confirmed the watch
-
-  std::int64_t next_revision_;
+  const std::shared_ptr<WatchHub> hub_;  // shared with the client
+  const std::unique_ptr<HubWatch> watch_;
   std::optional<etcdserverpb::WatchResponse> cancellation_;
-  std::uint64_t cluster_ = 0;
-  bool was_created_ = false;                   // the watch has been created at least once
-  bool reached_ = false;                       // a connection has been established
-  SteadyTime not_before_;                      // earliest time at which to open the next stream
-  std::map<std::string, std::string> errors_;  // the last error of each endpoint
-  raft::Cause cause_ = raft::Cause::kOther;    // what this process has lacked in the last round
-  ErrorCode last_code_ = ErrorCode::kUnreachable;
-  int tokens_refused_ = 0;  // number of refused tokens in a row
-  const std::unique_ptr<StreamConnection> connection_;
 };
 
 }  // namespace kv::client

@@ -3,3 +3,7 @@ kvd_test(client_test
           ../tools/fake_etcd.cc
   LINKS kvctl_lib PkgConfig::NGHTTP2
   LABELS unit threads)
+kvd_test(client_sharing_test
+  SOURCES sharing_test.cc watch_table_test.cc
+  LINKS kv_member test_support
+  LABELS unit)

@@ -3,7 +3,6 @@
 
 #include "libkv/client/lease.h"
 #include "libkv/client/snapshot.h"
-#include "libkv/client/stream_connection.h"
 #include "libkv/client/watcher.h"
 #include "tests/support/wait_limit.h"
 #include "tests/unit/client/fake_watch_server.h"
@@ -92,10 +91,11 @@ TEST(ClientCalls, ALeaseThatCannotBeRenewedCancelsTheWorkThatDependsOnIt) {
 
 TEST(ClientCalls, AWatchThatIsNotReadDelaysNoOtherCall) {
   tools::kvctl::StreamScript script{{tools::kvctl::created_at(1)}, {}};
-  script.responses.resize(4 * kStreamQueueMax, tools::kvctl::puts_at({2}));
+  for (int revision = 2; revision < 1000; ++revision)
+    script.responses.push_back(tools::kvctl::puts_at({revision}));
   const tools::kvctl::FakeWatchServer server({script});
   Client client(patient_settings(server.endpoint()));
-  Watcher watcher(client, {.range = {"k"}});
+  Watcher watcher(client, {.range = {"k"}, .buffer_bytes = 1});
   ASSERT_TRUE(watcher.open().value());
   EXPECT_EQ(client.get("k").error().code,
             ErrorCode::kProtocol);  // the answer of a server that only has watches

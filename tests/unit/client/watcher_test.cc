@@ -8,7 +8,7 @@
 #include <sstream>
 #include <thread>
 
-#include "libkv/client/stream_connection.h"
+#include "libkv/client/probe.h"
 #include "tests/support/wait_limit.h"
 #include "tests/unit/client/fake_watch_server.h"
 #include "tools/kvctl/settings.h"
@@ -41,6 +41,7 @@ class TestWatcher {
     }
     return text.empty() ? "progress " + std::to_string((*response)->header().revision()) : text;
   }
+  Client& client() { return client_; }
   Watcher& operator*() { return watcher_; }
   [[nodiscard]] std::string notices() const { return notices_.str(); }
 
@@ -119,6 +120,26 @@ TEST(Watcher, ReturnsRequestedProgressNotifications) {
   EXPECT_EQ(watch.next(), "progress 9");
   EXPECT_EQ((*watch).next_revision(), 10);
   EXPECT_TRUE(server.received()[0].request.progress_notify());
+}
+
+TEST(Watcher, AllWatchesOfAStreamContinueAtAnotherMember) {
+  const auto for_second = [](etcdserverpb::WatchResponse response) {
+    response.set_watch_id(1);
+    return response;
+  };
+  const FakeWatchServer first({{{created_at(5), puts_at({6})}, {}}, {{for_second(created_at(8))}, kStopped}});
+  FakeWatchServer other(
+      {{{created_at(9), puts_at({7})}, {}}, {{for_second(created_at(9)), for_second(puts_at({9}))}, {}}},
+      kLater);
+  TestWatcher watch({&first, &other});
+  EXPECT_EQ(watch.next(), "6");
+  Watcher second(watch.client(), {.range = {"k", ""}});
+  ASSERT_TRUE(second.open().value());
+  other.start();
+  EXPECT_EQ(second.next().value().value().events(0).kv().mod_revision(), 9);
+  EXPECT_EQ(watch.next(), "7");
+  EXPECT_EQ(other.received().at(0).request.start_revision(), 7);
+  EXPECT_EQ(other.received().at(1).request.start_revision(), 9);
 }
 
 TEST(Watcher, LeavesAnIsolatedMember) {
@@ -266,10 +287,10 @@ TEST(Watcher, LimitsTheQueueOfResponses) {
   // The server sends more responses than the queue can hold. The connection is not read until there is space,
   // and no response is lost.
   StreamScript script{{created_at(1)}, {}};
-  const std::int64_t count = 4 * static_cast<std::int64_t>(kStreamQueueMax);
+  const std::int64_t count = 1024;
   for (std::int64_t i = 2; i < 2 + count; ++i) script.responses.push_back(puts_at({i}));
   const FakeWatchServer server({script});
-  TestWatcher watch({&server});
+  TestWatcher watch({&server}, {.range = {"k", ""}, .buffer_bytes = 1000});
   for (std::int64_t i = 2; i < 2 + count; ++i) ASSERT_EQ(watch.next(), std::to_string(i));
 }
 

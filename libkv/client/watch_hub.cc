@@ -1,0 +1,390 @@
+#include "libkv/client/watch_hub.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "libkv/client/connect_error.h"
+#include "libkv/client/error_class.h"
+#include "libraft/base/descriptors.h"
+#include "libraft/base/thread.h"
+#include "libraft/base/units.h"
+
+namespace kv::client {
+namespace {
+
+using std::chrono::milliseconds;
+using Clock = std::chrono::steady_clock;
+
+constexpr milliseconds kWatchRetryPauseMin{25};
+constexpr milliseconds kWatchRetryPauseMax{1000};
+/// A stream that ends immediately after its creation is not opened again before this time has passed.
+constexpr milliseconds kReopenPause{100};
+/// Time limit for the creation of a watch if settings.timeout is 0.
+constexpr milliseconds kCreateTimeout{10000};
+/// Time limit for asking another member whether it has compacted a revision.
+constexpr milliseconds kCompactionCheckTimeout{1000};
+/// The interval at which unanswered progress requests are repeated.
+constexpr milliseconds kProgressRepeatPause{250};
+/// How long the connection is kept for the next watch.
+constexpr milliseconds kUnusedConnectionTime{3000};
+
+milliseconds create_timeout(const Settings& settings) {
+  return settings.timeout.count() == 0 ? kCreateTimeout : settings.timeout;
+}
+
+/// Runs `work` without the lock.
+template <class Work>
+void unlocked(std::unique_lock<std::mutex>& lock, const Work& work) {
+  lock.unlock();
+  work();
+  lock.lock();
+}
+
+}  // namespace
+
+void WatchHub::stop() {
+  thread_ = {};
+}
+
+Result<bool> WatchHub::open(HubWatch& watch, const Until& until) {
+  Guard lock(mutex_);
+  return open(lock, watch, until);
+}
+
+Result<bool> WatchHub::open(Guard& lock, HubWatch& watch, const Until& until) {
+  if (watch.state == Watch::State::kOutside && !watch.error) {
+    if (until.stop.stop_requested()) return false;
+    if (client_.settings().endpoints.empty())
+      return fail(ErrorCode::kUnreachable, "no endpoint could be reached: there are none");
+    if (!thread_.joinable()) {
+      auto thread = raft::start_thread("kv-watches", [this](const std::stop_token& stop) { run(stop); });
+      if (!thread) return fail(ErrorCode::kTemporary, thread.error().text(), thread.error().cause);
+      thread_ = std::move(*thread);
+    }
+    table_.add(watch);
+    const SteadyTime now = Clock::now();
+    not_before_ = std::min(not_before_, now + kReopenPause);
+    ask_at_ = std::min(ask_at_,
+                       now + std::min<milliseconds>(watch.options.progress_interval, std::chrono::hours(1)));
+    wake_by(ask_at_);
+    flush();
+  }
+  if (watch.was_created) return true;
+  const SteadyTime began = Clock::now();
+  opening_.insert(&watch);
+  for (std::uint64_t seen = rounds_; !watch.was_created && !watch.error; seen = rounds_) {
+    if (!watch.changed.wait_until(lock, until.stop, until.deadline,
+                                  [&] { return watch.was_created || watch.error || rounds_ != seen; }))
+      break;
+    if (!watch.was_created && !watch.error) watch.error = reason_to_give_up(watch, began);
+  }
+  opening_.erase(&watch);
+  if (watch.was_created || !watch.error) return watch.was_created;
+  table_.remove(watch);
+  flush();
+  return std::unexpected(*std::exchange(watch.error, std::nullopt));
+}
+
+std::optional<Error> WatchHub::reason_to_give_up(const Watch& watch, SteadyTime began) const {
+  const Settings& settings = client_.settings();
+  const auto is_hopeless = [](const auto& one) { return is_tls_mismatch(one.second); };
+  const bool waits = watch.was_requested ||
+                     (settings.waits_for_servers && !std::ranges::all_of(last_round_.errors, is_hopeless));
+  const bool has_time = (waits && settings.timeout.count() == 0) ||
+                        not_before_ < began + (waits ? settings.timeout : settings.dial_timeout);
+  if (has_time && !raft::is_final_shortage(last_round_.cause)) return std::nullopt;
+  std::string text;
+  for (const auto& [endpoint, error] : last_round_.errors)
+    text.append(text.empty() ? "" : "; ").append(endpoint).append(": ").append(error);
+  if (!watch.was_requested)
+    return Error{ErrorCode::kUnreachable, "no endpoint could be reached: " + text, last_round_.cause};
+  return Error{last_round_.code, "the watch failed: " + text, last_round_.cause};
+}
+
+Result<std::optional<Watch::Response>> WatchHub::next(HubWatch& watch, const Until& until) {
+  Guard lock(mutex_);
+  ASSIGN_OR_RETURN(const bool created, open(lock, watch, until));
+  if (!created) return std::nullopt;
+  for (;;) {
+    watch.changed.wait_until(lock, until.stop, until.deadline,
+                             [&] { return !watch.buffer.empty() || watch.error || !watch.notices.empty(); });
+    if (watch.notices.empty()) break;
+    unlocked(lock, [&watch, notices = std::exchange(watch.notices, {})] {
+      for (const std::string& text : notices) *watch.options.notices << "watch: " << text << std::endl;
+    });
+  }
+  if (until.stop.stop_requested() && !watch.buffer.empty()) return std::nullopt;
+  auto response = table_.take(watch);
+  flush();
+  if (response || !watch.error || until.stop.stop_requested()) return response;
+  return std::unexpected(*std::exchange(watch.error, std::nullopt));
+}
+
+void WatchHub::request_progress(HubWatch& watch) {
+  const Guard lock(mutex_);
+  table_.request_progress(watch);
+  repeat_at_ = std::min(repeat_at_, Clock::now() + kProgressRepeatPause);
+  wake_by(repeat_at_);
+  flush();
+}
+
+std::int64_t WatchHub::next_revision(const HubWatch& watch) {
+  const Guard lock(mutex_);
+  return watch.next_revision;
+}
+
+void WatchHub::remove(HubWatch& watch) {
+  const Guard lock(mutex_);
+  if (watch.state == Watch::State::kOutside) return;
+  table_.remove(watch);
+  flush();
+}
+
+void WatchHub::flush() {
+  WatchTable::Effects effects = table_.take_effects();
+  if (effects.refused_token) client_.forget_token(*effects.refused_token);
+  for (auto& [id, request] : effects.requests) {
+    if (!table_.is_open(id)) continue;
+    Call& call = calls_.at(id);
+    call.stream->send(std::move(request));
+    if (call.awaited_since || !table_.awaits_confirmation(id)) continue;
+    call.awaited_since = Clock::now();
+    wake_by(*call.awaited_since + create_timeout(client_.settings()));
+  }
+  for (Watch* watch : effects.changed) static_cast<HubWatch*>(watch)->changed.notify_all();
+  if (!table_.is_blocked()) has_room_.notify_all();
+  if (table_.needs_stream()) wake_by(not_before_);
+  if (table_.stream_count() != calls_.size()) wake_by(SteadyTime::min());
+  if (table_.empty()) {
+    used_at_ = Clock::now();
+    wake_by(calls_.empty() ? used_at_ : used_at_ + kUnusedConnectionTime);
+  }
+}
+
+void WatchHub::wake_by(SteadyTime time) {
+  if (time >= wake_at_) return;
+  wake_at_ = time;
+  has_work_.notify_all();
+}
+
+void WatchHub::on_message(StreamId id, std::string bytes) {
+  Guard lock(mutex_);
+  has_room_.wait(lock, [&] { return !table_.is_blocked() || !table_.is_open(id); });
+  if (!table_.is_open(id)) return;
+  table_.receive(id, std::move(bytes));
+  Call& call = calls_.at(id);
+  call.awaited_since = table_.awaits_confirmation(id) ? std::optional(Clock::now()) : std::nullopt;
+  if (call.awaited_since) wake_by(*call.awaited_since + create_timeout(client_.settings()));
+  if (!call.is_settled && table_.has_accepted(id)) wake_by(SteadyTime::min());
+  flush();
+}
+
+void WatchHub::on_done(StreamId id, rpc::Status status) {
+  const Guard lock(mutex_);
+  if (const auto found = calls_.find(id); found != calls_.end()) found->second.end = std::move(status);
+  wake_by(SteadyTime::min());
+}
+
+void WatchHub::run(const std::stop_token& stop) {
+  Guard lock(mutex_);
+  while (!stop.stop_requested()) {
+    wake_at_ = SteadyTime::max();
+    const SteadyTime next = step(lock, stop);
+    wake_at_ = std::min(wake_at_, next);
+    while (!stop.stop_requested() && Clock::now() < wake_at_) {
+      const SteadyTime planned = wake_at_;
+      has_work_.wait_until(lock, stop, planned, [&] { return wake_at_ < planned; });
+    }
+  }
+  disconnect(lock);
+}
+
+SteadyTime WatchHub::step(Guard& lock, const std::stop_token& stop) {
+  close_unused_calls(lock);
+  const SteadyTime now = Clock::now();
+  const milliseconds timeout = create_timeout(client_.settings());
+  SteadyTime next = SteadyTime::max();
+  for (const auto& [id, call] : calls_) {
+    if (!call.is_settled && table_.has_accepted(id)) {
+      settle(lock, id);
+    } else if (call.end) {
+      handle_end(lock, id);
+    } else if (call.awaited_since && now >= *call.awaited_since + timeout && !table_.is_blocked()) {
+      leave(lock, ErrorCode::kTimeout, "the watch was not created within " + raft::format_duration(timeout));
+    } else {
+      if (call.awaited_since && !table_.is_blocked()) next = std::min(next, *call.awaited_since + timeout);
+      continue;
+    }
+    return now;
+  }
+  if (table_.empty()) {
+    if (!calls_.empty() && now < used_at_ + kUnusedConnectionTime) return used_at_ + kUnusedConnectionTime;
+    if (connection_) disconnect(lock);
+    return SteadyTime::max();
+  }
+  if (table_.needs_stream() && now >= not_before_) {
+    open_stream(lock, stop);
+    return now;
+  }
+  if (table_.needs_stream()) next = std::min(next, not_before_);
+  if (now >= ask_at_) ask_at_ = now + std::max(table_.ask_for_revisions(), milliseconds(1));
+  if (now >= repeat_at_)
+    repeat_at_ = table_.repeat_progress_requests() ? now + kProgressRepeatPause : SteadyTime::max();
+  flush();
+  next = std::min({next, ask_at_, repeat_at_});
+  return calls_.empty() || !uses_probes(client_.settings()) ? next : std::min(next, check_server(lock, stop));
+}
+
+void WatchHub::open_stream(Guard& lock, const std::stop_token& stop) {
+  const Settings& settings = client_.settings();
+  raft::Result<void> connected;
+  Result<std::string> token;
+  unlocked(lock, [&] {
+    if (!connection_) connection_.emplace(client_, PreferredEndpoint::of(client_));
+    connected = connection_->connect(stop);
+    if (connected) token = client_.token({.stop = stop});
+  });
+  if (stop.stop_requested()) return;
+  if (!connected) {
+    const raft::Error& error = connected.error();
+    if (error.code != raft::ErrorCode::kUnavailable)
+      table_.fail_waiting({ErrorCode::kNoPermission, error.text()});
+    outage_.cause = std::max(outage_.cause, error.cause);
+    return leave(lock, std::nullopt, describe_connect_error(settings, connection_->endpoint(), error));
+  }
+  if (!token) {
+    table_.fail_waiting(token.error());
+    if (calls_.empty()) return leave(lock, token.error().code, token.error().text);
+    count_failure(token.error().text);  // the watches that have a stream need no token
+    return flush();
+  }
+  const StreamId id{++last_stream_};
+  Call& call = calls_[id];
+  call.token = *token;
+  rpc::CallOptions options{.metadata = {{"hasleader", "true"}}};
+  accept_redirects(settings, options.metadata);
+  if (!token->empty()) options.metadata.emplace_back("token", *token);
+  std::shared_ptr<rpc::ClientStream> stream;
+  unlocked(lock, [&] {
+    options.on_received = connection_->listener();
+    stream =
+        connection_->channel().stream(etcdserverpb::Watch::Watch, std::move(options),
+                                      {[this, id](std::string bytes) { on_message(id, std::move(bytes)); },
+                                       [this, id](rpc::Status status) { on_done(id, std::move(status)); }});
+  });
+  call.stream = std::move(stream);
+  table_.open_stream(id, {connection_->endpoint().text, *token, !settings.user.empty()});
+  flush();
+}
+
+void WatchHub::settle(Guard& lock, StreamId id) {
+  Call& call = calls_.at(id);
+  call.is_settled = true;
+  outage_ = {};
+  settled_at_ = Clock::now();
+  rpc::CallOptions options{.timeout = std::chrono::minutes(1)};
+  if (!call.token.empty()) options.metadata.emplace_back("token", call.token);
+  unlocked(lock, [&] {
+    connection_->settle();
+    // Only kvd has sessions, and one that is not used costs nothing.
+    connection_->channel().unary(kvd::Sessions::Open, {}, std::move(options),
+                                 [this, id](const rpc::UnaryResult& result) {
+                                   const Guard inner(mutex_);
+                                   if (result.status.ok()) table_.trust(id);
+                                 });
+  });
+}
+
+void WatchHub::handle_end(Guard& lock, StreamId id) {
+  const Call call = calls_.at(id);
+  const rpc::Status& status = *call.end;
+  const ErrorClass error_class = classify(status, true, Idempotency::kIdempotent);
+  const bool replaces_token = !client_.settings().user.empty() &&
+                              outage_.tokens_refused < kTokensRefusedMax &&
+                              is_refused_token(status.message, call.token);
+  if (replaces_token) {
+    ++outage_.tokens_refused;
+    client_.forget_token(call.token);
+  }
+  // Some servers report an internal error if they were interrupted while they handled the call.
+  if (error_class.retry != Retry::kNever || status.ok() || status.code == rpc::Code::kInternal ||
+      status.message == "etcdserver: the store cannot be read" || replaces_token) {
+    return leave(lock, status.ok() || is_redirect(status) ? ErrorCode::kTemporary : error_class.code,
+                 status.ok() ? "the server ended the watch" : explain(status));
+  }
+  table_.fail_stream(id, {error_class.code, status.message});
+  flush();
+}
+
+void WatchHub::leave(Guard& lock, std::optional<ErrorCode> code, const std::string& reason) {
+  const bool has_worked = std::ranges::any_of(calls_, [](const auto& one) { return one.second.is_settled; });
+  outage_.code = code.value_or(outage_.code);
+  table_.lose_streams("connection to " + connection_->endpoint().text + " lost: " + reason);
+  if (has_worked) {
+    not_before_ = settled_at_ + kReopenPause;
+  } else {
+    count_failure(reason);
+  }
+  flush();
+  close_unused_calls(lock);
+  unlocked(lock, [this] { connection_->next_endpoint(); });
+}
+
+void WatchHub::count_failure(const std::string& reason) {
+  outage_.errors[connection_->endpoint().text] = reason;
+  if (++outage_.attempts < client_.settings().endpoints.size()) return;
+  outage_.pause = std::clamp(2 * outage_.pause, kWatchRetryPauseMin, kWatchRetryPauseMax);
+  not_before_ = Clock::now() + outage_.pause;
+  last_round_ = outage_;
+  outage_.attempts = 0;
+  outage_.cause = raft::Cause::kOther;
+  ++rounds_;
+  for (HubWatch* watch : opening_) watch->changed.notify_all();
+}
+
+SteadyTime WatchHub::check_server(Guard& lock, const std::stop_token& stop) {
+  if (table_.is_blocked()) return Clock::now() + kProbeInterval;  // its answer would not be read
+  // If a revision is compacted there, leaving would end a watch, whereas the silent server may yet recover.
+  const auto can_resume = [&](Client& member) {
+    etcdserverpb::RangeRequest request;
+    {
+      const Guard inner(mutex_);
+      const Watch* const oldest = table_.oldest();
+      if (oldest == nullptr) return true;
+      const std::string& key = oldest->options.range.key;
+      request.set_key(key.empty() ? std::string(1, '\0') : key);
+      request.set_revision(oldest->resume);
+    }
+    request.set_serializable(true);
+    request.set_count_only(true);
+    const auto response = member.call(request, {Clock::now() + kCompactionCheckTimeout, stop});
+    return response || response.error().code != ErrorCode::kCompacted;
+  };
+  std::optional<SteadyTime> next;
+  unlocked(lock, [&] { next = connection_->check_or_replace(stop, can_resume); });
+  if (!next) leave(lock, ErrorCode::kTemporary, "the server has stopped responding");
+  return next.value_or(SteadyTime::min());
+}
+
+void WatchHub::close_unused_calls(Guard& lock) {
+  while (table_.stream_count() != calls_.size()) {
+    const auto unused =
+        std::ranges::find_if(calls_, [this](const auto& one) { return !table_.is_open(one.first); });
+    const std::shared_ptr<rpc::ClientStream> stream = unused->second.stream;
+    calls_.erase(unused);
+    has_room_.notify_all();
+    unlocked(lock, [&stream] { stream->cancel(); });
+  }
+}
+
+void WatchHub::disconnect(Guard& lock) {
+  table_.lose_streams("the client is being destroyed");
+  flush();
+  outage_ = {};
+  not_before_ = {};
+  close_unused_calls(lock);
+  unlocked(lock, [this] { connection_.reset(); });
+}
+
+}  // namespace kv::client

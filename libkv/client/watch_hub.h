@@ -1,0 +1,113 @@
+// Connects the watches of a client to the cluster. watch_table.h decides what they send and receive.
+//
+// Three kinds of threads meet at one mutex. Callers send their requests and read their buffers. The event
+// loop of the connection fills the buffers. The hub's own thread does all that can take long or depends on
+// time: it connects, logs in, opens and closes streams, and probes the server. It releases the mutex for
+// that, so watches that have a stream go on meanwhile.
+//
+// If a stream ends in a way that another endpoint may not, all watches move there. After each round through
+// the endpoints, the hub pauses, and the callers whose watches were never created decide whether to give up.
+#pragma once
+
+#include <condition_variable>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <thread>
+
+#include "libkv/client/stream_connection.h"
+#include "libkv/client/watch_table.h"
+
+namespace kv::client {
+
+struct HubWatch : Watch {
+  using Watch::Watch;
+  std::condition_variable_any changed;
+};
+
+/// Thread-safe. The functions for a watch are those of Watcher. It has no thread before the first watch, and
+/// closes its connection some seconds after the last.
+class WatchHub {
+ public:
+  explicit WatchHub(Client& client) : client_(client) {}
+  /// Ends all uses of the client. Only remove() may follow.
+  void stop();
+
+  Result<bool> open(HubWatch& watch, const Until& until);
+  Result<std::optional<Watch::Response>> next(HubWatch& watch, const Until& until);
+  void request_progress(HubWatch& watch);
+  [[nodiscard]] std::int64_t next_revision(const HubWatch& watch);
+  void remove(HubWatch& watch);
+
+ private:
+  using Guard = std::unique_lock<std::mutex>;
+
+  struct Call {
+    std::shared_ptr<rpc::ClientStream> stream;  // shared with its channel; null while it is started
+    std::string token;
+    std::optional<SteadyTime> awaited_since;  // the silence of a server that owes a confirmation
+    std::optional<rpc::Status> end;
+    bool is_settled = false;  // the hub's thread knows that the server has accepted a watch
+  };
+  /// The attempts since a server has last accepted a watch.
+  struct Outage {
+    std::map<std::string, std::string> errors;  // the last one of each endpoint
+    ErrorCode code = ErrorCode::kUnreachable;   // of the last server that has responded
+    raft::Cause cause = raft::Cause::kOther;    // what this process has lacked in this round
+    std::size_t attempts = 0;                   // in this round
+    std::chrono::milliseconds pause{0};         // after the last round
+    int tokens_refused = 0;
+  };
+
+  Result<bool> open(Guard& lock, HubWatch& watch, const Until& until);
+  /// Returns the error if a watch that has waited since `began` should not wait for another round.
+  [[nodiscard]] std::optional<Error> reason_to_give_up(const Watch& watch, SteadyTime began) const;
+  /// Carries out the effects of the table, and wakes the threads that have something to do.
+  void flush();
+  void wake_by(SteadyTime time);
+
+  // On the thread of the event loop.
+  void on_message(StreamId id, std::string bytes);
+  void on_done(StreamId id, rpc::Status status);
+
+  // On the hub's thread.
+  void run(const std::stop_token& stop);
+  /// Does one thing that is due. Returns when to call it again.
+  SteadyTime step(Guard& lock, const std::stop_token& stop);
+  void open_stream(Guard& lock, const std::stop_token& stop);
+  void settle(Guard& lock, StreamId id);
+  void handle_end(Guard& lock, StreamId id);
+  /// Gives up the connection, so that the next stream is opened at another endpoint.
+  void leave(Guard& lock, std::optional<ErrorCode> code, const std::string& reason);
+  void count_failure(const std::string& reason);
+  SteadyTime check_server(Guard& lock, const std::stop_token& stop);
+  void close_unused_calls(Guard& lock);
+  void disconnect(Guard& lock);
+
+  Client& client_;
+  std::optional<StreamConnection> connection_;  // used by the hub's thread, which must not hold the mutex:
+                                                // it can wait for the event loop
+  std::mutex mutex_;                            // guards the members below
+  WatchTable table_;
+  std::map<StreamId, Call> calls_;
+  std::uint64_t last_stream_ = 0;
+  Outage outage_;
+  Outage last_round_;
+  std::uint64_t rounds_ = 0;               // that have failed
+  SteadyTime not_before_;                  // earliest time at which to open the next stream
+  SteadyTime settled_at_;                  // when a server last accepted the first watch of a stream
+  SteadyTime used_at_;                     // when the last watch was removed
+  SteadyTime ask_at_ = SteadyTime::max();  // for the revision
+  SteadyTime repeat_at_ = SteadyTime::max();
+  SteadyTime wake_at_ = SteadyTime::max();
+  std::condition_variable_any has_work_;
+  std::condition_variable has_room_;
+  std::set<HubWatch*> opening_;  // their callers wait for the first confirmation
+  std::jthread thread_;
+};
+
+}  // namespace kv::client

@@ -1,0 +1,339 @@
+// What the watches, locks and lists of one client share, with a real member. To try a test with etcd, start
+// an empty one, and set KVD_TEST_ENDPOINT.
+#include <gtest/gtest.h>
+
+#include <cstdlib>
+#include <deque>
+#include <filesystem>
+#include <thread>
+
+#include "libkv/client/lock.h"
+#include "libkv/client/pages.h"
+#include "libkv/client/txn.h"
+#include "libkv/client/watcher.h"
+#include "libkv/member/embed.h"
+#include "tests/support/reserved_port.h"
+#include "tests/support/temporary_directory.h"
+#include "tests/support/wait_limit.h"
+
+namespace kv::client {
+namespace {
+
+using raft::testing::kWaitLimit;
+
+Until in_time() {
+  return {SteadyTime::clock::now() + kWaitLimit};
+}
+
+bool eventually(const std::function<bool()>& holds) {
+  for (const Until limit = in_time(); !holds(); std::this_thread::sleep_for(std::chrono::milliseconds(2))) {
+    if (limit.is_over()) return false;
+  }
+  return true;
+}
+
+std::ptrdiff_t entries_of(const char* directory) {
+  return std::distance(std::filesystem::directory_iterator(directory), {});
+}
+
+/// Returns the revision of the next event, 0 for a progress notification, or -1.
+std::int64_t next_event(Watcher& watcher) {
+  const auto response = watcher.next(in_time());
+  if (!response || !*response) return -1;
+  return (*response)->events().empty() ? 0 : (*response)->events(0).kv().mod_revision();
+}
+
+class Sharing : public testing::Test {
+ protected:
+  std::unique_ptr<Client> start() {
+    const Settings patient{.dial_timeout = kWaitLimit, .timeout = kWaitLimit};
+    if (const char* const endpoint = std::getenv("KVD_TEST_ENDPOINT"))
+      return std::make_unique<Client>(Settings{.endpoints = parse_endpoints(endpoint).value()});
+    return member::embed({.data_dir = directory_.path() + "/data",
+                          .listen_peer_urls =
+                              raft::parse_urls("http://127.0.0.1:" + std::to_string(port_.number())).value(),
+                          .bcrypt_cost = 4},
+                         {}, patient)
+        .value();
+  }
+
+  std::int64_t put(const std::string& key, std::size_t bytes = 1) {
+    return client_->put(key, std::string(bytes, 'v')).value();
+  }
+  std::size_t count(const std::string& prefix) { return client_->list(prefix_range(prefix)).value().size(); }
+
+  void add_user(const std::string& name) {
+    etcdserverpb::AuthUserAddRequest user;
+    user.set_name(name);
+    user.set_password("password");
+    etcdserverpb::AuthRoleAddRequest role;
+    role.set_name(name);
+    etcdserverpb::AuthUserGrantRoleRequest grant;
+    grant.set_user(name);
+    grant.set_role(name);
+    ASSERT_TRUE(client_->call(user) && client_->call(role) && client_->call(grant));
+  }
+  /// The user "reader" may read the keys a and b.
+  void enable_authentication() {
+    add_user("root");
+    add_user("reader");
+    for (const char* key : {"a", "b"}) {
+      etcdserverpb::AuthRoleGrantPermissionRequest grant;
+      grant.set_name("reader");
+      grant.mutable_perm()->set_key(key);
+      ASSERT_TRUE(client_->call(grant));
+    }
+    ASSERT_TRUE(client_->call(etcdserverpb::AuthEnableRequest()));
+    client_ = log_in("root");
+  }
+  std::unique_ptr<Client> log_in(const std::string& user) {
+    Settings settings = client_->settings();
+    settings.user = user;
+    settings.password = "password";
+    return std::make_unique<Client>(settings);
+  }
+
+  raft::testing::ReservedPort port_;
+  raft::testing::TemporaryDirectory directory_;
+  std::unique_ptr<Client> client_ = start();
+};
+
+TEST_F(Sharing, TenThousandWatchesNeedNoMoreThreadsOrConnectionsThanOne) {
+  std::deque<Watcher> watchers;
+  put("k");
+  ASSERT_TRUE(watchers.emplace_back(*client_, WatchOptions{.range = {"k"}}).open().value());
+  const auto threads = entries_of("/proc/self/task");
+  const auto descriptors = entries_of("/proc/self/fd");
+  while (watchers.size() < 10'000)
+    ASSERT_TRUE(
+        watchers.emplace_back(*client_, WatchOptions{.range = {"k"}}).open({SteadyTime::clock::now()}));
+  for (Watcher& watcher : watchers) ASSERT_TRUE(watcher.open().value());
+  constexpr int kOfTheMember = 20;  // it starts threads and opens files as it needs them
+  EXPECT_LE(entries_of("/proc/self/task"), threads + kOfTheMember);
+  EXPECT_LE(entries_of("/proc/self/fd"), descriptors + kOfTheMember);
+  const std::int64_t revision = put("k");
+  for (Watcher& watcher : watchers) ASSERT_EQ(next_event(watcher), revision);
+}
+
+TEST_F(Sharing, AWatchThatIsNotReadHoldsUpNothingAndLosesNothing) {
+  Watcher slow(*client_, {.range = {"k"}, .buffer_bytes = 1000});
+  Lease lease(*client_);
+  ASSERT_TRUE(slow.open().value() && lease.grant(std::chrono::seconds(9)));
+  lease.tolerate_outages();
+  std::vector<std::int64_t> written;
+  while (written.size() < 10) written.push_back(put("k", 600));
+  const auto valid_until = lease.valid_until();
+  EXPECT_TRUE(eventually([&] { return lease.valid_until() > valid_until; }));
+
+  Watcher fast(*client_, {.range = {"k"}});
+  ASSERT_TRUE(fast.open(in_time()).value());
+  while (written.size() < 20) {
+    written.push_back(put("k", 600));
+    ASSERT_EQ(next_event(fast), written.back());
+  }
+  fast.request_progress();
+  EXPECT_EQ(next_event(fast), 0);
+
+  std::vector<std::int64_t> seen;
+  while (seen.size() < written.size()) {
+    const auto response = slow.next(in_time()).value().value();
+    for (const auto& event : response.events()) seen.push_back(event.kv().mod_revision());
+  }
+  EXPECT_EQ(seen, written);
+}
+
+TEST_F(Sharing, ACompactionEndsAPausedWatchAfterItsBuffer) {
+  Watcher slow(*client_, {.range = {"k"}, .buffer_bytes = 1});
+  Watcher fast(*client_, {.range = {"k"}});
+  ASSERT_TRUE(slow.open().value() && fast.open().value());
+  std::vector<std::int64_t> written;
+  while (written.size() < 4) {
+    written.push_back(put("k"));
+    ASSERT_EQ(next_event(fast), written.back());
+  }
+  etcdserverpb::CompactionRequest compaction;
+  compaction.set_revision(written.back());
+  ASSERT_TRUE(client_->call(compaction));
+  EXPECT_EQ(next_event(slow), written.front());
+  EXPECT_EQ(slow.next(in_time()).error().code, ErrorCode::kCompacted);
+  EXPECT_EQ(slow.next_revision(), written.front() + 1);
+  const std::int64_t revision = put("k");
+  EXPECT_EQ(next_event(fast), revision);
+}
+
+TEST_F(Sharing, AWatchFromAFutureRevisionDoesNotHoldUpProgress) {
+  const std::int64_t now = put("k");
+  Watcher future(*client_, {.range = {"k"}, .revision = now + 2});
+  Watcher asking(*client_, {.range = {"k"}, .revision = now});
+  ASSERT_TRUE(future.open().value());
+  EXPECT_EQ(next_event(asking), now);
+  asking.request_progress();
+  EXPECT_EQ(next_event(asking), 0);
+  put("k");
+  put("k");
+  EXPECT_EQ(next_event(future), now + 2);
+}
+
+TEST_F(Sharing, AResponseAboveTheLimitEndsOnlyItsWatch) {
+  Settings settings = client_->settings();
+  settings.response_bytes_max = 1000;
+  Client limited(settings);
+  std::deque<Watcher> watchers;
+  for (const char* key : {"small", "small", "large", "small", "small"})
+    ASSERT_TRUE(watchers.emplace_back(limited, WatchOptions{.range = {key}}).open().value());
+  put("large", 2000);
+  const std::int64_t revision = put("small");
+  EXPECT_EQ(watchers[2].next(in_time()).error().code, ErrorCode::kLimit);
+  for (const std::size_t i : {0U, 1U, 3U, 4U}) EXPECT_EQ(next_event(watchers[i]), revision);
+}
+
+TEST_F(Sharing, ANewWatchGetsANewTokenAndARefusedOneEndsAlone) {
+  enable_authentication();
+  const auto reader = log_in("reader");
+  Watcher first(*reader, {.range = {"a"}});
+  ASSERT_TRUE(first.open().value());
+  const std::string token = reader->token().value();
+  etcdserverpb::AuthUserChangePasswordRequest change;  // invalidates the token
+  change.set_name("reader");
+  change.set_password("password");
+  ASSERT_TRUE(client_->call(change));
+  Watcher second(*reader, {.range = {"a"}});
+  ASSERT_TRUE(second.open().value());
+  EXPECT_NE(reader->token().value(), token);
+  EXPECT_EQ(Watcher(*reader, {.range = {"secret"}}).open().error().code, ErrorCode::kNoPermission);
+  const std::int64_t revision = put("a");
+  EXPECT_EQ(next_event(first), revision);
+  EXPECT_EQ(next_event(second), revision);
+}
+
+TEST_F(Sharing, AWatchThatLosesItsPermissionEndsAlone) {
+  enable_authentication();
+  const auto reader = log_in("reader");
+  Watcher kept(*reader, {.range = {"a"}});
+  Watcher revoked(*reader, {.range = {"b"}});
+  ASSERT_TRUE(kept.open().value() && revoked.open().value());
+  etcdserverpb::AuthRoleRevokePermissionRequest revoke;
+  revoke.set_role("reader");
+  revoke.set_key("b");
+  ASSERT_TRUE(client_->call(revoke));
+  put("b");
+  EXPECT_EQ(revoked.next(in_time()).error().code, ErrorCode::kNoPermission);
+  const std::int64_t revision = put("a");
+  EXPECT_EQ(next_event(kept), revision);
+}
+
+TEST_F(Sharing, AWatcherCanBeDestroyedAtAnyStageAndAfterItsClient) {
+  Watcher kept(*client_, {.range = {"k"}});
+  for (int i = 0; i < 20; ++i)
+    ASSERT_TRUE(Watcher(*client_, {.range = {"k"}}).open({SteadyTime::clock::now()}));
+  auto other = std::make_unique<Client>(client_->settings());
+  Watcher full(*other, {.range = {"k"}, .buffer_bytes = 1});
+  ASSERT_TRUE(kept.open().value() && full.open().value());
+  for (int i = 0; i < 3; ++i) {
+    const std::int64_t revision = put("k");
+    EXPECT_EQ(next_event(kept), revision);
+  }
+  other.reset();
+}
+
+TEST_F(Sharing, LocksOfOneNameOnOneLeaseTakeTurns) {
+  Lease lease(*client_);
+  EXPECT_EQ(Lock(*client_, lease, {.name = "l"}).acquire().error().code, ErrorCode::kInvalidArgument);
+  ASSERT_TRUE(lease.grant(kWaitLimit));
+  EXPECT_EQ(Lock(*client_, lease, {.name = "l", .waits_through_outages = true}).acquire().error().code,
+            ErrorCode::kInvalidArgument);
+  const Until once{SteadyTime::clock::now()};
+  Lock first(*client_, lease, {.name = "l", .value = "first"});
+  Lock second(*client_, lease, {.name = "l"});
+  EXPECT_EQ(first.acquire().value().kvs(0).value(), "first");
+  EXPECT_EQ(second.acquire(once).error().code, ErrorCode::kConflict);
+  EXPECT_EQ(Lock(*client_, lease, {.name = "l"}).acquire(once).error().code, ErrorCode::kConflict);
+  EXPECT_EQ(Lock(*client_, {.name = "l"}).acquire(once).error().code, ErrorCode::kConflict);
+  EXPECT_TRUE(first.proclaim("still held"));
+  ASSERT_TRUE(first.release());
+  EXPECT_EQ(first.acquire().error().code, ErrorCode::kLost);
+  ASSERT_TRUE(second.acquire(in_time()));
+  EXPECT_GT(second.fencing_token(), first.fencing_token());
+  ASSERT_TRUE(second.release());
+  EXPECT_EQ(count("l/"), 0U);
+  EXPECT_FALSE(lease.lost().stop_requested());
+}
+
+TEST_F(Sharing, ThreadsThatShareALeaseExcludeEachOther) {
+  Lease lease(*client_);
+  ASSERT_TRUE(lease.grant(kWaitLimit));
+  const auto increment = [&] {
+    for (int turn = 0; turn < 5; ++turn) {
+      Lock lock(*client_, lease, {.name = "l"});
+      ASSERT_TRUE(lock.acquire(in_time()));
+      put("counter", client_->get("counter").value().value().value().size() + 1);
+    }
+  };
+  put("counter", 0);
+  std::vector<std::jthread> threads(4);
+  for (auto& thread : threads) thread = std::jthread(increment);
+  threads.clear();
+  EXPECT_EQ(client_->get("counter").value().value().value().size(), 20U);
+  EXPECT_FALSE(lease.lost().stop_requested());
+}
+
+TEST_F(Sharing, ALeaseEndsIfItsLockIsLostOrCannotBeReleased) {
+  for (const bool is_deleted : {true, false}) {
+    Lease lease(*client_);
+    ASSERT_TRUE(lease.grant(kWaitLimit));
+    Lock lock(*client_, lease, {.name = "l"});
+    ASSERT_TRUE(lock.acquire(in_time()));
+    if (is_deleted) {
+      ASSERT_TRUE(client_->remove({lock.key()}));
+    } else {
+      EXPECT_FALSE(lock.release({SteadyTime::clock::now()}));
+    }
+    EXPECT_TRUE(eventually([&] { return lease.lost().stop_requested(); }));
+    EXPECT_TRUE(lease.loss_reason().contains(is_deleted ? "deleted" : "could not be released"));
+  }
+  EXPECT_EQ(count("l/"), 0U);
+}
+
+/// Counts the lines that any thread writes.
+class LineCounter final : public std::streambuf {
+ public:
+  std::atomic<int> lines = 0;
+
+ private:
+  int_type overflow(int_type c) override {
+    lines += c == '\n' ? 1 : 0;
+    return c;
+  }
+};
+
+TEST_F(Sharing, AListReadsExactlyOnePageAhead) {
+  for (int first = 1000; first < 1300; first += 100) {
+    Txn txn;
+    for (int key = first; key < first + 100; ++key) txn.then(put_op("p/" + std::to_string(key), "v"));
+    ASSERT_TRUE(txn.commit(*client_));
+  }
+  LineCounter calls;
+  std::ostream log(&calls);
+  Client logging(client_->settings(), &log);
+  int pages = 0;
+  int next = 1000;
+  const auto visit = [&](const etcdserverpb::RangeResponse& page) {
+    const int expected = ++pages + (page.more() ? 1 : 0);
+    EXPECT_TRUE(eventually([&] { return calls.lines >= expected; }));
+    put("p/9");  // too late for the revision of the list
+    EXPECT_EQ(calls.lines, expected);
+    for (const auto& kv : page.kvs()) EXPECT_EQ(kv.key(), "p/" + std::to_string(next++));
+  };
+  ASSERT_TRUE(for_each_page(logging, {.range = prefix_range("p/")}, visit));
+  EXPECT_EQ(next, 1300);
+  EXPECT_GT(pages, 2);
+
+  std::stop_source stop;
+  const auto cancel = [&stop](const auto&) { stop.request_stop(); };
+  EXPECT_EQ(
+      for_each_key(logging, {.range = prefix_range("p/")}, cancel, {.stop = stop.get_token()}).error().code,
+      ErrorCode::kCancelled);
+}
+
+}  // namespace
+}  // namespace kv::client

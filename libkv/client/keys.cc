@@ -1,7 +1,4 @@
 // The short forms of the most common requests.
-#include <algorithm>
-
-#include "libkv/client/pages.h"
 #include "libkv/client/txn.h"
 
 namespace kv::client {
@@ -50,18 +47,6 @@ Result<std::optional<mvccpb::KeyValue>> Client::get(std::string key, const Until
   ASSIGN_OR_RETURN(auto response, call(get_op({std::move(key)}).request_range(), until));
   if (response.kvs().empty()) return std::nullopt;
   return std::move(*response.mutable_kvs(0));
-}
-
-Result<std::vector<mvccpb::KeyValue>> Client::list(KeyRange range, const Until& until) {
-  std::vector<mvccpb::KeyValue> all;
-  const auto append = [&all](etcdserverpb::RangeResponse& page) {
-    constexpr std::int64_t kReservedKeysMax = 1 << 20;  // the count is only the server's word
-    if (all.empty())
-      all.reserve(static_cast<std::size_t>(std::clamp<std::int64_t>(page.count(), 0, kReservedKeysMax)));
-    for (auto& kv : *page.mutable_kvs()) all.push_back(std::move(kv));
-  };
-  RETURN_IF_ERROR(for_each_page(*this, {std::move(range)}, append, until));
-  return all;
 }
 
 Result<std::int64_t> Client::put(std::string key, std::string value, const Until& until) {

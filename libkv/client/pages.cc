@@ -44,6 +44,8 @@ constexpr std::int64_t kPageBytesCautious = kPageBytesMax / 2;
 constexpr std::int64_t kPageGrowthMax = 2;
 /// The size that is assumed for a page that has timed out.
 constexpr std::int64_t kBytesAfterTimeout = 256 << 20;
+/// A list reserves memory for at most this many keys before they have arrived.
+constexpr std::uint64_t kReservedKeysMax = 1U << 20U;
 
 /// Returns the size of the response if it has failed for being too large, at the client or at the server.
 /// gRPC has no code for that, only these texts. Without a number in brackets, it has exceeded gRPC's 2 GiB.
@@ -56,12 +58,6 @@ std::optional<std::int64_t> refused_bytes(const Error& error) {
   std::int64_t bytes = std::numeric_limits<std::int32_t>::max();
   if (rest.starts_with('(')) std::from_chars(rest.data() + 1, rest.data() + rest.size(), bytes);
   return bytes;
-}
-
-Result<etcdserverpb::RangeResponse> parse_page(const std::string& bytes) {
-  etcdserverpb::RangeResponse page;
-  if (!page.ParseFromString(bytes)) return fail(ErrorCode::kProtocol, kInvalidResponse);
-  return page;
 }
 
 }  // namespace
@@ -105,7 +101,9 @@ Result<std::string> Pages::fetch(const Until& until) {
 
 Result<etcdserverpb::RangeResponse> Pages::next(const Until& until) {
   ASSIGN_OR_RETURN(const std::string bytes, next_serialized(until));
-  return parse_page(bytes);
+  etcdserverpb::RangeResponse page;
+  if (!page.ParseFromString(bytes)) return fail(ErrorCode::kProtocol, kInvalidResponse);
+  return page;
 }
 
 Result<std::string> Pages::next_serialized(const Until& until) {
@@ -148,21 +146,30 @@ void Pages::skip_prefix(const std::string& prefix) {
 /// parses and uses that one. If no thread can be started, a page is read when it is needed.
 class PagesAhead {
  public:
-  PagesAhead(Pages& pages, const Until& until) : pages_(pages), until_(until) {}
+  PagesAhead(Client& client, PagesOptions options, const Until& until)
+      : pages_(client, std::move(options)), until_(until) {}
 
-  /// Returns nothing after the last page.
-  Result<std::optional<etcdserverpb::RangeResponse>> next() {
-    if (thread_.joinable()) thread_.join();
-    if (!ahead_ && !pages_.more()) return std::nullopt;
-    if (ahead_ && until_.stop.stop_requested()) return fail(ErrorCode::kCancelled, "cancelled");
-    ASSIGN_OR_RETURN(const std::string bytes,
-                     ahead_ ? *std::exchange(ahead_, std::nullopt) : pages_.next_serialized(until_));
-    if (pages_.more()) {
-      auto thread = raft::start_thread("kv-pages", [this](const std::stop_token& stop) { read_ahead(stop); });
-      if (thread) thread_ = std::move(*thread);
+  /// Calls `parse` with each serialized key, and the number of keys in the range. It returns whether the key
+  /// is valid. Returns the revision that was read.
+  template <class Parse>
+  Result<std::int64_t> read(const Parse& parse) {
+    while (ahead_ || pages_.more()) {
+      if (ahead_ && until_.stop.stop_requested()) return fail(ErrorCode::kCancelled, "cancelled");
+      ASSIGN_OR_RETURN(const std::string page,
+                       ahead_ ? *std::exchange(ahead_, std::nullopt) : pages_.next_serialized(until_));
+      const std::uint64_t total = pages_.total();
+      if (pages_.more()) {
+        auto thread =
+            raft::start_thread("kv-pages", [this](const std::stop_token& stop) { read_ahead(stop); });
+        if (thread) thread_ = std::move(*thread);
+      }
+      const auto parse_key = [&](int number, std::string_view, std::optional<std::string_view> content) {
+        return number != etcdserverpb::RangeResponse::kKvsFieldNumber || !content || parse(*content, total);
+      };
+      if (!for_each_field(page, parse_key)) return fail(ErrorCode::kProtocol, kInvalidResponse);
+      if (thread_.joinable()) thread_.join();
     }
-    ASSIGN_OR_RETURN(auto page, parse_page(bytes));
-    return page;
+    return pages_.revision();
   }
 
  private:
@@ -173,30 +180,31 @@ class PagesAhead {
     ahead_ = pages_.next_serialized({until_.deadline, either.get_token()});
   }
 
-  Pages& pages_;
+  Pages pages_;
   const Until& until_;
   std::optional<Result<std::string>> ahead_;
   std::jthread thread_;  // until it is joined, the only user of the members above
 };
 
-Result<std::int64_t> for_each_page(Client& client, PagesOptions options,
-                                   const std::function<void(etcdserverpb::RangeResponse&)>& visit,
-                                   const Until& until) {
-  Pages pages(client, std::move(options));
-  for (PagesAhead ahead(pages, until);;) {
-    ASSIGN_OR_RETURN(auto page, ahead.next());
-    if (!page) return pages.revision();
-    visit(*page);
-  }
-}
-
 Result<std::int64_t> for_each_key(Client& client, PagesOptions options,
                                   const std::function<void(const mvccpb::KeyValue&)>& visit,
                                   const Until& until) {
-  const auto visit_page = [&visit](const etcdserverpb::RangeResponse& page) {
-    for (const auto& kv : page.kvs()) visit(kv);
+  mvccpb::KeyValue kv;
+  return PagesAhead(client, std::move(options), until).read([&](std::string_view bytes, std::uint64_t) {
+    if (!kv.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return false;
+    visit(kv);
+    return true;
+  });
+}
+
+Result<std::vector<mvccpb::KeyValue>> Client::list(KeyRange range, const Until& until) {
+  std::vector<mvccpb::KeyValue> all;
+  const auto append = [&](std::string_view bytes, std::uint64_t total) {
+    if (all.empty()) all.reserve(std::min(total, kReservedKeysMax));
+    return all.emplace_back().ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
   };
-  return for_each_page(client, std::move(options), visit_page, until);
+  RETURN_IF_ERROR(PagesAhead(*this, {std::move(range)}, until).read(append));
+  return all;
 }
 
 }  // namespace kv::client

@@ -60,13 +60,8 @@ class KV_EXPORT Pages {
   KnownKeys ahead_;
 };
 
-/// Calls `visit` on this thread for each page of the range, in order; it may move the keys away. Meanwhile,
-/// an internal thread reads the next page, but no further one. Returns the revision that was read.
-KV_EXPORT Result<std::int64_t> for_each_page(Client& client, PagesOptions options,
-                                             const std::function<void(etcdserverpb::RangeResponse&)>& visit,
-                                             const Until& until = {});
-
-/// The same for each key.
+/// Calls `visit` on this thread for each key of the range, in order. Meanwhile, an internal thread reads the
+/// next page, but no further one; so does Client::list(). Returns the revision that was read.
 KV_EXPORT Result<std::int64_t> for_each_key(Client& client, PagesOptions options,
                                             const std::function<void(const mvccpb::KeyValue&)>& visit,
                                             const Until& until = {});

@@ -41,13 +41,29 @@ void unlocked(std::unique_lock<std::mutex>& lock, const Work& work) {
   lock.lock();
 }
 
+/// Waits until `holds`, or `until` is over. Returns `holds()`.
+template <class Condition>
+bool await_change(std::unique_lock<std::mutex>& lock, HubWatch& watch, const Until& until,
+                  const Condition& holds) {
+  while (!holds() && !until.is_over()) watch.changed->wait_until(lock, until.deadline);
+  return holds();
+}
+
 }  // namespace
 
 void WatchHub::stop() {
   thread_ = {};
 }
 
+auto WatchHub::interrupter(HubWatch& watch, const Until& until) {
+  return std::stop_callback(until.stop, [this, &watch] {
+    const Guard lock(mutex_);
+    watch.changed->notify_all();
+  });
+}
+
 Result<bool> WatchHub::open(HubWatch& watch, const Until& until) {
+  const auto on_stop = interrupter(watch, until);
   Guard lock(mutex_);
   return open(lock, watch, until);
 }
@@ -74,9 +90,8 @@ Result<bool> WatchHub::open(Guard& lock, HubWatch& watch, const Until& until) {
   const SteadyTime began = Clock::now();
   opening_.insert(&watch);
   for (std::uint64_t seen = rounds_; !watch.was_created && !watch.error; seen = rounds_) {
-    if (!watch.changed.wait_until(lock, until.stop, until.deadline,
-                                  [&] { return watch.was_created || watch.error || rounds_ != seen; }))
-      break;
+    const auto has_news = [&] { return watch.was_created || watch.error || rounds_ != seen; };
+    if (!await_change(lock, watch, until, has_news)) break;
     if (!watch.was_created && !watch.error) watch.error = reason_to_give_up(watch, began);
   }
   opening_.erase(&watch);
@@ -103,12 +118,13 @@ std::optional<Error> WatchHub::reason_to_give_up(const Watch& watch, SteadyTime 
 }
 
 Result<std::optional<Watch::Response>> WatchHub::next(HubWatch& watch, const Until& until) {
+  const auto on_stop = interrupter(watch, until);
   Guard lock(mutex_);
   ASSIGN_OR_RETURN(const bool created, open(lock, watch, until));
   if (!created) return std::nullopt;
   for (;;) {
-    watch.changed.wait_until(lock, until.stop, until.deadline,
-                             [&] { return !watch.buffer.empty() || watch.error || !watch.notices.empty(); });
+    await_change(lock, watch, until,
+                 [&] { return !watch.buffer.empty() || watch.error || !watch.notices.empty(); });
     if (watch.notices.empty()) break;
     unlocked(lock, [&watch, notices = std::exchange(watch.notices, {})] {
       for (const std::string& text : notices) *watch.options.notices << "watch: " << text << std::endl;
@@ -142,6 +158,16 @@ void WatchHub::remove(HubWatch& watch) {
 }
 
 void WatchHub::flush() {
+  for (const auto& changed : carry_out_effects()) changed->notify_all();
+}
+
+void WatchHub::flush_and_unlock(Guard& lock) {
+  const auto woken = carry_out_effects();
+  lock.unlock();
+  for (const auto& changed : woken) changed->notify_all();
+}
+
+std::vector<std::shared_ptr<std::condition_variable>> WatchHub::carry_out_effects() {
   WatchTable::Effects effects = table_.take_effects();
   if (effects.refused_token) client_.forget_token(*effects.refused_token);
   for (auto& [id, request] : effects.requests) {
@@ -152,7 +178,6 @@ void WatchHub::flush() {
     call.awaited_since = Clock::now();
     wake_by(*call.awaited_since + create_timeout(client_.settings()));
   }
-  for (Watch* watch : effects.changed) static_cast<HubWatch*>(watch)->changed.notify_all();
   if (!table_.is_blocked()) has_room_.notify_all();
   if (table_.needs_stream()) wake_by(not_before_);
   if (table_.stream_count() != calls_.size()) wake_by(SteadyTime::min());
@@ -160,6 +185,10 @@ void WatchHub::flush() {
     used_at_ = Clock::now();
     wake_by(calls_.empty() ? used_at_ : used_at_ + kUnusedConnectionTime);
   }
+  std::vector<std::shared_ptr<std::condition_variable>> woken;
+  woken.reserve(effects.changed.size());
+  for (Watch* watch : effects.changed) woken.push_back(static_cast<HubWatch*>(watch)->changed);
+  return woken;
 }
 
 void WatchHub::wake_by(SteadyTime time) {
@@ -177,7 +206,7 @@ void WatchHub::on_message(StreamId id, std::string bytes) {
   call.awaited_since = table_.awaits_confirmation(id) ? std::optional(Clock::now()) : std::nullopt;
   if (call.awaited_since) wake_by(*call.awaited_since + create_timeout(client_.settings()));
   if (!call.is_settled && table_.has_accepted(id)) wake_by(SteadyTime::min());
-  flush();
+  flush_and_unlock(lock);
 }
 
 void WatchHub::on_done(StreamId id, rpc::Status status) {
@@ -340,7 +369,7 @@ void WatchHub::count_failure(const std::string& reason) {
   outage_.attempts = 0;
   outage_.cause = raft::Cause::kOther;
   ++rounds_;
-  for (HubWatch* watch : opening_) watch->changed.notify_all();
+  for (HubWatch* watch : opening_) watch->changed->notify_all();
 }
 
 SteadyTime WatchHub::check_server(Guard& lock, const std::stop_token& stop) {

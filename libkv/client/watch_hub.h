@@ -18,6 +18,7 @@
 #include <set>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "libkv/client/stream_connection.h"
 #include "libkv/client/watch_table.h"
@@ -26,7 +27,8 @@ namespace kv::client {
 
 struct HubWatch : Watch {
   using Watch::Watch;
-  std::condition_variable_any changed;
+  /// Shared with a thread that notifies it after it has released the mutex.
+  const std::shared_ptr<std::condition_variable> changed = std::make_shared<std::condition_variable>();
 };
 
 /// Thread-safe. The functions for a watch are those of Watcher. It has no thread before the first watch, and
@@ -68,6 +70,11 @@ class WatchHub {
   [[nodiscard]] std::optional<Error> reason_to_give_up(const Watch& watch, SteadyTime began) const;
   /// Carries out the effects of the table, and wakes the threads that have something to do.
   void flush();
+  /// The same, but releases the lock before it wakes callers, which would otherwise only wake to wait for it.
+  void flush_and_unlock(Guard& lock);
+  std::vector<std::shared_ptr<std::condition_variable>> carry_out_effects();
+  /// Returns a callback that interrupts the waits for `watch` at a stop. Call it before locking the mutex.
+  auto interrupter(HubWatch& watch, const Until& until);
   void wake_by(SteadyTime time);
 
   // On the thread of the event loop.

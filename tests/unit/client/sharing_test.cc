@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <deque>
 #include <filesystem>
+#include <map>
 #include <thread>
 
 #include "libkv/client/lock.h"
@@ -315,18 +316,17 @@ TEST_F(Sharing, AListReadsExactlyOnePageAhead) {
   LineCounter calls;
   std::ostream log(&calls);
   Client logging(client_->settings(), &log);
-  int pages = 0;
+  const std::map<std::string, int> calls_at = {{"p/1000", 2}, {"p/1031", 2}, {"p/1032", 3}, {"p/1299", 4}};
   int next = 1000;
-  const auto visit = [&](const etcdserverpb::RangeResponse& page) {
-    const int expected = ++pages + (page.more() ? 1 : 0);
-    EXPECT_TRUE(eventually([&] { return calls.lines >= expected; }));
+  const auto visit = [&](const mvccpb::KeyValue& kv) {  // the first pages have 32 and 64 keys
+    EXPECT_EQ(kv.key(), "p/" + std::to_string(next++));
+    if (!calls_at.contains(kv.key())) return;
+    EXPECT_TRUE(eventually([&] { return calls.lines >= calls_at.at(kv.key()); }));
     put("p/9");  // too late for the revision of the list
-    EXPECT_EQ(calls.lines, expected);
-    for (const auto& kv : page.kvs()) EXPECT_EQ(kv.key(), "p/" + std::to_string(next++));
+    EXPECT_EQ(calls.lines, calls_at.at(kv.key()));
   };
-  ASSERT_TRUE(for_each_page(logging, {.range = prefix_range("p/")}, visit));
+  ASSERT_TRUE(for_each_key(logging, {.range = prefix_range("p/")}, visit));
   EXPECT_EQ(next, 1300);
-  EXPECT_GT(pages, 2);
 
   std::stop_source stop;
   const auto cancel = [&stop](const auto&) { stop.request_stop(); };

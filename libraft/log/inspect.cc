@@ -142,7 +142,8 @@ bool is_last_write(leveldb::Env& env, const std::string& path, const StateRecord
 
 }  // namespace
 
-Result<InspectedLog> inspect_log(leveldb::Env& env, const std::string& path, const EntryVisitor& visit) {
+Result<InspectedLog> inspect_log(leveldb::Env& env, const std::string& path, const EntryVisitor& visit,
+                                 const LogEnd& end) {
   InspectedLog found;
   Index next;  // entries before this one have been visited
   const EntryVisitor visit_once = [&](const Entry& entry) {
@@ -150,7 +151,7 @@ Result<InspectedLog> inspect_log(leveldb::Env& env, const std::string& path, con
     next = entry.index.next();
     if (visit) visit(entry);
   };
-  auto verified = verify_log(env, path, visit_once);
+  auto verified = verify_log(env, path, visit_once, end);
   if (verified) {
     if (verified->is_new) return fail(ErrorCode::kNotFound, path, "contains an empty log");
     found.log = std::move(*verified);

@@ -36,8 +36,9 @@ struct InspectedLog {
 
 /// Reads the log in the directory `path`, and calls `visit`, if given, for each valid entry in order, also
 /// for those after a damaged place. Takes no lock: the member may be running. kNotFound if there is no log,
-/// or an empty one; kMismatch if a newer version wrote it.
+/// or an empty one; kMismatch if a newer version wrote it. For `end`, see verify_log(); if that part is
+/// damaged, the whole log is read.
 RAFT_EXPORT Result<InspectedLog> inspect_log(leveldb::Env& env, const std::string& path,
-                                             const EntryVisitor& visit = {});
+                                             const EntryVisitor& visit = {}, const LogEnd& end = {});
 
 }  // namespace raft

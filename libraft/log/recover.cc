@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <span>
 #include <utility>
 
 #include "libraft/disk/database.h"
@@ -106,11 +107,36 @@ Result<void> verify_end(const LogState& log, std::uint64_t hash, const StateReco
                        "is the last one, but the commit index is " + std::to_string(log.commit.value()));
 }
 
-/// Verifies the hash chain from the base to the last entry.
-Result<RecoveredLog> verify_entries(const LogFiles& files, const StateRecord& state,
+/// Returns the entry with which `end` begins, as verify_log() describes it. Returns nothing if older segments
+/// than those in `files` are needed.
+Result<std::optional<Index>> beginning_of(const LogEnd& end, const LogFiles& files,
+                                          const StateRecord& state) {
+  const Index oldest = state.base.index.next();
+  if (state.last < oldest) return oldest;
+  const auto available = files.find(oldest);
+  const Index counted = state.last.next() - std::min<std::uint64_t>(end.count, state.last.next() - oldest);
+  Index first = std::min(std::max(end.from, counted), state.last);
+  if (!available || *available > first) return std::nullopt;
+  ASSIGN_OR_RETURN(const auto wanted, files.read(first, first, 0));
+  for (const std::uint64_t time = wanted.front().entry.time; time != 0 && first > oldest;
+       first = first.previous()) {
+    if (first == *available) return std::nullopt;
+    ASSIGN_OR_RETURN(const auto before, files.read(first.previous(), first.previous(), 0));
+    if (before.front().entry.time != time) break;
+  }
+  return first;
+}
+
+/// Verifies the hash chain from the entry `first` to the last one.
+Result<RecoveredLog> verify_entries(const LogFiles& files, const StateRecord& state, Index first,
                                     const EntryVisitor& visit) {
   RecoveredLog log = log_without_entries(state);
   std::uint64_t hash = state.base_hash;
+  if (first > state.base.index.next()) {
+    ASSIGN_OR_RETURN(const auto records, files.read(first, first, 0));
+    hash = records.front().previous_hash;
+    log.state.last = first.previous();
+  }
   while (const auto next = files.find(log.state.last.next())) {
     ASSIGN_OR_RETURN(const auto records, files.read(*next, Index(kCountMax), kPieceBytes));
     for (const EntryRecord& record : records) {
@@ -131,15 +157,19 @@ class LogLoader {
     log_.files = std::make_unique<LogFiles>();
   }
 
-  Result<LoadedLog> load(const EntryVisitor& visit) {
+  /// Reads only the newest `segments`. Returns nothing if these are not all, and do not have the `end`.
+  Result<std::optional<LoadedLog>> load(const EntryVisitor& visit, const LogEnd& end, std::size_t segments) {
     ASSIGN_OR_RETURN(const auto found, read_segment_list(env_, path_));
     log_.has_segments = found.has_value();
     const SegmentList list = found.value_or(SegmentList{.numbers = {kRootSegment}});
-    RETURN_IF_ERROR(read_root(list.numbers.front() == kRootSegment));
+    const bool reads_all = segments >= list.numbers.size();
+    const auto numbers = std::span(list.numbers).last(std::min(segments, list.numbers.size()));
+    RETURN_IF_ERROR(read_root(numbers.front() == kRootSegment));
     if (log_.recovered.is_new) return std::move(log_);
-    for (const std::uint64_t number : list.numbers) {
+    for (const std::uint64_t number : numbers) {
       if (number != kRootSegment) RETURN_IF_ERROR(read_segment(number));
     }
+    if (!state_ && !reads_all) return std::nullopt;
     const std::uint64_t sequence = state_ ? state_->first : 0;
     if (sequence < list.sequence) {
       return fail(ErrorCode::kCorruption, segment_path(path_, list.numbers.back()),
@@ -150,7 +180,13 @@ class LogLoader {
     if (!state_) return fail(ErrorCode::kCorruption, path_, "has no state record");
     ASSIGN_OR_RETURN(StateRecord state, decode_state(state_->first, state_->second));
     enter_term_of_base(state);
-    ASSIGN_OR_RETURN(log_.recovered, verify_entries(*log_.files, state, visit));
+    std::optional<Index> first;
+    if (end != LogEnd()) {
+      ASSIGN_OR_RETURN(first, beginning_of(end, *log_.files, state));
+    }
+    if (!first && !reads_all) return std::nullopt;
+    ASSIGN_OR_RETURN(log_.recovered,
+                     verify_entries(*log_.files, state, first.value_or(state.base.index.next()), visit));
     log_.recovered.truncated_files = std::move(truncated_);
     return std::move(log_);
   }
@@ -243,6 +279,19 @@ class LogLoader {
   std::string bytes_;
 };
 
+/// Doubles the number of segments until they are enough, so it reads at most four times as many as it needs.
+Result<LoadedLog> load_end(leveldb::Env& env, const std::string& path, const EntryVisitor& visit,
+                           const LogEnd& end) {
+  for (std::size_t segments = end == LogEnd() ? SIZE_MAX : 1;; segments *= 2) {
+    auto log = LogLoader(env, path).load(visit, end, segments);
+    if (log && *log) return std::move(**log);
+    if (log) continue;
+    // Add the path of the log to an error that only names an entry or a record.
+    if (!log.error().where.starts_with(path)) log.error().where.insert(0, path + ": ");
+    return fail(std::move(log.error()));
+  }
+}
+
 }  // namespace
 
 RecoveredLog log_without_entries(const StateRecord& record) {
@@ -272,23 +321,24 @@ Result<void> note_entry(RecoveredLog& log, const Entry& entry) {
 }
 
 Result<LoadedLog> load_log(leveldb::Env& env, const std::string& path, const EntryVisitor& visit) {
-  auto log = LogLoader(env, path).load(visit);
-  // Add the path of the log to an error that only names an entry or a record.
-  if (!log && !log.error().where.starts_with(path)) log.error().where.insert(0, path + ": ");
-  return log;
+  return load_end(env, path, visit, {});
 }
 
-Result<RecoveredLog> verify_log(leveldb::Env& env, const std::string& path, const EntryVisitor& visit) {
+Result<RecoveredLog> verify_log(leveldb::Env& env, const std::string& path, const EntryVisitor& visit,
+                                const LogEnd& end) {
   Index next;  // entries before this one have been visited
   std::string last_error;
   for (int attempt = 1;; ++attempt) {
     OverlayEnv overlay(&env);
     RETURN_IF_ERROR(pin_log(overlay, path));
-    auto log = load_log(overlay, path, [&](const Entry& entry) {
+    const auto visit_once = [&](const Entry& entry) {
       if (entry.index < next || !visit) return;
       next = entry.index.next();
       visit(entry);
-    });
+    };
+    // The log may have grown since the last attempt, and no entry may be skipped.
+    auto log =
+        load_end(overlay, path, visit_once, next == Index() || end == LogEnd() ? end : LogEnd{.from = next});
     if (log) return std::move(log->recovered);
     // A running member may have changed its segments while they were pinned. Damage stays where it is.
     const bool is_same = std::exchange(last_error, log.error().text()) == log.error().text();

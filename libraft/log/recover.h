@@ -34,12 +34,23 @@ Result<void> note_entry(RecoveredLog& log, const Entry& entry);
 
 using EntryVisitor = std::function<void(const Entry&)>;
 
+/// The newest entries of a log: those from `from` on, but no more than `count`.
+struct LogEnd {
+  Index from;
+  std::uint64_t count = UINT64_MAX;
+
+  bool operator==(const LogEnd&) const = default;
+};
+
 /// Verifies the log in the directory `path`: every record, the hash chain, the order of indexes and terms,
 /// and that no entries are missing at the beginning or at the end. Calls `visit`, if given, for each valid
 /// entry in order, up to the first damage. Only reads the files, through `env`, and takes no lock: the member
 /// may be running. kNotFound if there is no log; kCorruption names the damaged file or entry.
+///
+/// With an `end`, only the newest segments are read. `visit` and the result then cover these entries, and
+/// those just before them that have the same time as the first.
 RAFT_EXPORT Result<RecoveredLog> verify_log(leveldb::Env& env, const std::string& path,
-                                            const EntryVisitor& visit = {});
+                                            const EntryVisitor& visit = {}, const LogEnd& end = {});
 /// The same for the log of a running member, which must reach the last entry that it has `applied`.
 RAFT_EXPORT Result<void> verify_log_reaches(leveldb::Env& env, const std::string& path, Index applied);
 

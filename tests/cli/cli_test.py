@@ -506,6 +506,25 @@ class Log(unittest.TestCase):
         self.assertEqual(done.returncode, NO_PERMISSION, done.stderr)
         self.assertIn("permission denied", done.stderr)
 
+    def test_the_end_of_a_log_looks_as_it_does_in_the_whole(self):
+        def ctl(*words) -> str:
+            return subprocess.run([testenv.binary("kvctl"), *words], capture_output=True, text=True, check=True,
+                                  env=testenv.environment(KVCTL_ENDPOINTS=self.server.endpoint)).stdout
+
+        def compare():
+            whole = self.entries()
+            for count in range(1, 8):
+                self.assertEqual(self.entries("--tail", str(count)), whole[-count:])
+                self.assertEqual(self.entries("--from", str(whole[-count]["index"])), whole[-count:])
+
+        for words in (("put", "end/a", "1"), ("put", "end/b", "2"), ("del", "--prefix", "end/"), ("put", "end/a", "3")):
+            ctl(*words)
+        compare()
+        # Now only the earlier entries tell which keys were deleted.
+        ctl("compaction", "--physical", str(json.loads(ctl("get", "end/a", "-w", "json"))["header"]["revision"]))
+        self.server.terminate()
+        compare()
+
     def test_whole_log(self):
         self.server.terminate()
         directory = str(self.server.data_dir)

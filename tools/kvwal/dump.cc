@@ -89,7 +89,7 @@ class RevisionFinder {
     if (!rows_) use_salvaged();
   }
 
-  /// Has to be called for every entry of the log, in order.
+  /// Has to be called for every entry of the log in order, beginning with the first one of a millisecond.
   Effect find(const LogEntry& entry) {
     Effect effect = find_in_rows(entry);
     if (rows_ && (is_damaged_ || !rows_->status())) {
@@ -280,6 +280,19 @@ class DeletionFinder {
   std::set<std::pair<std::int64_t, std::string>> leased_;  // those that have a lease
 };
 
+bool has_deletion(const auto& operation) {
+  const auto* txn = std::get_if<kv::TxnOp>(&operation);
+  if (txn == nullptr) return std::holds_alternative<kv::DeleteRangeOp>(operation);
+  const auto deletes = [](const kv::Op& op) -> bool { return has_deletion(op.value); };
+  return std::ranges::any_of(txn->success, deletes) || std::ranges::any_of(txn->failure, deletes);
+}
+
+/// Whether a DeletionFinder needs the earlier entries for this one.
+bool may_delete_unknown_keys(const LogEntry& entry, const Effect& effect) {
+  if (!entry.command || effect.revision || effect.nothing) return false;
+  return ended_lease(entry.command->operation) || has_deletion(entry.command->operation);
+}
+
 constexpr std::chrono::milliseconds kPollInterval{200};
 
 /// Returns only when the log cannot be read any more, or nobody reads the output. Calls `at_end` whenever
@@ -302,7 +315,7 @@ Outcome<void> follow(const Source& given, raft::Index from, const raft::EntryVis
 std::unique_ptr<RevisionFinder> open_revisions(const Source& given) {
   const auto wal = wal_directory(given);
   if (!wal) return nullptr;
-  const auto log = inspect(*wal);
+  const auto log = inspect(*wal, {}, {.from = {}, .count = 1});
   if (!log || log->log.record.sequence == 0) return nullptr;
   const kv::DataDirectory directory = data_directory(given, *wal);
   if (const auto survey = kv::MemberFiles(directory).survey();
@@ -317,8 +330,8 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const Source&
   const std::int64_t revision = parsed.number("rev");
   if (revision != 0 && parsed.is_on("follow"))
     return refuse_usage("--rev selects one entry, so it excludes --follow");
-  const auto revisions = parsed.is_on("follow") ? nullptr : open_revisions(given);
-  DeletionFinder deletions(selection);
+  auto revisions = parsed.is_on("follow") ? nullptr : open_revisions(given);
+  std::optional<DeletionFinder> deletions(selection);
   const Format format = format_of(parsed);
   // An array would never end, so as in kvctl watch, each entry is a document of its own.
   JsonList objects(std::cout, format == Format::kJson && parsed.is_on("follow") ? Format::kJsonl : format);
@@ -341,21 +354,38 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const Source&
     tail.reset();
   };
   bool has_revision = false;
+  // Usually the database knows what the wanted entries have deleted, and the earlier ones are not read. If
+  // it does not, the log is read again from its beginning, and the output continues with that entry.
+  const auto wanted_tail = selection.is_everything() && revision == 0 ? tail : std::nullopt;
+  bool skips_earlier = revisions && (selection.from() > raft::Index() || wanted_tail) && revision == 0;
+  std::optional<raft::Index> unexplained;
   const auto visit = [&](const raft::Entry& raw) {
+    if ((skips_earlier && unexplained) || (revision == 0 && raw.index > selection.to())) return;
     const LogEntry entry(raw);
     Effect effect = revisions ? revisions->find(entry) : Effect();
-    effect.deleted = deletions.find(entry, effect);
+    if (skips_earlier && raw.index >= selection.from() && may_delete_unknown_keys(entry, effect)) {
+      unexplained = raw.index;
+      return;
+    }
+    effect.deleted = deletions->find(entry, effect);
     if (revision != 0 && effect.revision != revision) return;
     has_revision = true;
-    if (!selection.contains(entry, effect)) return;
+    if (raw.index < unexplained.value_or(raft::Index()) || !selection.contains(entry, effect)) return;
     if (!tail) return print(entry, effect);
     last.emplace_back(raw, std::move(effect));
     if (last.size() > *tail) last.pop_front();
   };
-  const Outcome<void> read = parsed.is_on("follow")
-                                 ? follow(given, selection.from(), visit, print_last)
-                                 : read_entries(given, revisions ? raft::Index() : selection.from(), visit,
-                                                selection.is_everything() ? tail : std::nullopt);
+  const auto read_all = [&] { return read_entries(given, raft::Index(), visit); };
+  Outcome<void> read = parsed.is_on("follow") ? follow(given, selection.from(), visit, print_last)
+                       : revisions && !skips_earlier
+                           ? read_all()
+                           : read_entries(given, selection.from(), visit, wanted_tail);
+  if (unexplained) {
+    skips_earlier = false;
+    revisions = open_revisions(given);
+    deletions.emplace(selection);
+    read = read_all();
+  }
   print_last();
   if (read || count > 0) objects.finish();
   if (!read) return refuse(read.error());

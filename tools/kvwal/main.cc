@@ -56,7 +56,8 @@ constexpr auto kCommands = std::to_array<Command>({
       .summary = "Print the entries of a log",
       .details = "Prints the index, the term, the time and the content of each entry that matches all\n"
                  "options. A write is followed by the revision that it has created, if that is known.\n"
-                 "If the log is damaged, all entries that can still be read are printed.",
+                 "If the log is damaged, all entries that can still be read are printed. With --from or\n"
+                 "--tail, damage in earlier entries may go unnoticed.",
       .options = kDump,
       .examples = "kvwal dump /var/lib/kvd --from 1000 --to 1010\n"
                   "kvwal dump /var/lib/kvd --type delete --since \"1 hour ago\"\n"

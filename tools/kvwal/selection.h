@@ -72,8 +72,9 @@ class Selection {
   [[nodiscard]] bool matches(const kv::KeyRange& range) const;
   [[nodiscard]] bool is_everything() const { return *this == Selection(); }
   bool operator==(const Selection&) const = default;
-  /// The first entry that can be selected.
+  /// The first and the last entry that can be selected.
   [[nodiscard]] raft::Index from() const { return from_; }
+  [[nodiscard]] raft::Index to() const { return to_; }
 
  private:
   raft::Index from_;

@@ -112,9 +112,10 @@ kv::DataDirectory data_directory(const Source& source, const std::string& wal) {
   return {(std::filesystem::path(wal) / "..").lexically_normal().string(), wal};
 }
 
-Outcome<raft::InspectedLog> inspect(const std::string& path, const raft::EntryVisitor& visit) {
+Outcome<raft::InspectedLog> inspect(const std::string& path, const raft::EntryVisitor& visit,
+                                    const raft::LogEnd& end) {
   const auto env = raft::make_posix_env({});
-  return outcome_of(raft::inspect_log(*env, path, visit));
+  return outcome_of(raft::inspect_log(*env, path, visit, end));
 }
 
 Failure damage_failure(const Source& source, const raft::InspectedLog& log) {
@@ -137,9 +138,8 @@ Outcome<void> read_entries(const Source& source, raft::Index from, const raft::E
     return all;
   }
   TRY_ASSIGN(const std::string directory, wal_directory(source));
-  TRY_ASSIGN(const raft::InspectedLog inspected, inspect(directory, [&](const raft::Entry& entry) {
-               if (entry.index >= from) visit(entry);
-             }));
+  TRY_ASSIGN(const raft::InspectedLog inspected,
+             inspect(directory, visit, {.from = from, .count = tail.value_or(UINT64_MAX)}));
   if (inspected.damage) return refuse(damage_failure(source, inspected));
   return {};
 }

@@ -34,13 +34,16 @@ Outcome<std::string> wal_directory(const Source& source);
 kv::DataDirectory data_directory(const Source& source, const std::string& wal);
 
 /// Calls inspect_log, and converts its errors to exit codes: 66 if there is no log.
-Outcome<raft::InspectedLog> inspect(const std::string& path, const raft::EntryVisitor& visit = {});
+Outcome<raft::InspectedLog> inspect(const std::string& path, const raft::EntryVisitor& visit = {},
+                                    const raft::LogEnd& end = {});
 
 /// Returns what is wrong with a damaged log, with exit code 65, and the next command.
 Failure damage_failure(const Source& source, const raft::InspectedLog& log);
 
 /// Passes all entries from `from` on to `visit`, in order. If something is damaged or missing, passes on the
-/// rest, and then fails with 65. With `tail`, entries before the last so many may be left out.
+/// rest, and then fails with 65. With `tail`, entries before the last so many may be left out. Of a member's
+/// log, the earlier entries of the same millisecond are passed on too, and damage before them may go
+/// unnoticed.
 Outcome<void> read_entries(const Source& source, raft::Index from, const raft::EntryVisitor& visit,
                            std::optional<std::uint64_t> tail = std::nullopt);
 

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <numeric>
 #include <set>
 #include <utility>
 
@@ -99,6 +100,28 @@ class InspectLog : public ::testing::Test {
   int damaged_ = 0;
   int known_ends_ = 0;
 };
+
+TEST_F(InspectLog, TheEndOfALogIsReadWithoutItsOlderSegments) {
+  const auto indexes = [this](const LogEnd& end) {
+    std::vector<std::uint64_t> seen;
+    const auto found =
+        inspect_log(disk_, kLogPath, [&](const Entry& each) { seen.push_back(each.index.value()); }, end);
+    if (!found || found->damage) seen.assign(1, 0);
+    return seen;
+  };
+  for (std::uint64_t first = 1; first <= last_; ++first) {
+    std::vector<std::uint64_t> expected(last_ + 1 - first);
+    std::iota(expected.begin(), expected.end(), first);
+    EXPECT_EQ(indexes({.from = Index(first)}), expected);
+    EXPECT_EQ(indexes({.from = {}, .count = expected.size()}), expected);
+  }
+  for (const auto& [path, bytes] : image_) {
+    if (!entries_in(path).contains(1)) continue;
+    ASSERT_TRUE(disk_.RemoveFile(path).ok());
+  }
+  EXPECT_EQ(indexes({.from = Index(11)}), (std::vector<std::uint64_t>{11, 12}));
+  EXPECT_EQ(indexes({.from = Index(2)}), std::vector<std::uint64_t>{0});
+}
 
 TEST_F(InspectLog, AFlippedBitAnywhere) {
   for (const auto& [path, bytes] : image_) {

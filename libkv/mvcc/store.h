@@ -133,7 +133,8 @@ class Store {
   [[nodiscard]] raft::Result<bool> compact_some();
   /// Returns how many such steps keep pace with the writes since the last call.
   [[nodiscard]] std::uint64_t take_owed_steps();
-  /// Saves the index for the next start. Does nothing while compacted records are being deleted.
+  /// Saves the index for the next start. Does nothing while compacted records are being deleted, or if little
+  /// has changed since the index with which the store was opened.
   [[nodiscard]] raft::Result<void> save_index(leveldb::Env& env);
   /// Performs one small step of the same, if it is due: after `interval_bytes` were written, or much more
   /// than the index has if it is larger. Returns true if another step can follow at once.
@@ -189,6 +190,7 @@ class Store {
   [[nodiscard]] raft::Result<bool> verify_some();
   /// Writes the next part of the saved index. Returns true if another one follows.
   [[nodiscard]] raft::Result<bool> continue_index();
+  [[nodiscard]] bool is_loaded_index_recent() const;
 
   const std::shared_ptr<StoreCore> core_;  // shared with all views
   StoreMetadata metadata_;
@@ -217,6 +219,8 @@ class Store {
   std::uint64_t bytes_unsaved_ = 0;    // that a start would read, besides the saved index
   std::int64_t saved_revision_ = 0;    // of that index
   bool is_saved_index_stale_ = false;  // a later tombstone was deleted, so a start cannot bring it up to date
+  std::optional<EndMark> loaded_mark_;  // of the saved index with which the store was opened
+  std::uint64_t loaded_bytes_ = 0;      // of its records
   std::shared_ptr<IndexWriter> index_writer_;
   std::weak_ptr<IndexWriter> deferred_index_writer_;  // until writes_behind_ has made its last step
   raft::WriteBehind* writes_behind_ = nullptr;

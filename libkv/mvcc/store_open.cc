@@ -15,6 +15,8 @@ constexpr std::uint64_t kSavedKeyBytes = 64;
 constexpr std::uint64_t kSavedVersionBytes = 8;
 /// Limits the share of the saved index in all that is written.
 constexpr std::uint64_t kWrittenPerSavedByte = 16;
+/// A start reads this share of the records in less time than a stop needs to save the whole index.
+constexpr std::uint64_t kUnsavedShareMax = 32;
 
 bool has_room_for_index(const std::string& path) {
   return raft::check_room(path, raft::budget::kRoomForCaches).has_value();
@@ -34,13 +36,21 @@ raft::Result<StoreMetadata> create(const StoreOptions& options, Database& databa
   return metadata;
 }
 
+struct Resumed {
+  StoreMetadata metadata;
+  EndMark saved_mark;
+  std::uint64_t saved_bytes = 0;
+};
+
 /// Opens an existing state with the index that was saved, if it fits the database. Otherwise, the index stays
 /// empty.
-std::optional<StoreMetadata> recover_saved(const StoreOptions& options, StoreCore& core) {
+std::optional<Resumed> recover_saved(const StoreOptions& options, StoreCore& core) {
   if (!options.use_saved_index) return std::nullopt;
   if (auto saved = load_index(*options.env, options.path, core.pool, core.index)) {
+    const EndMark mark = saved->mark;
+    const std::uint64_t bytes = saved->bytes_in_use;
     if (auto metadata = recover_from(*core.database, std::move(*saved), core.index))
-      return std::move(*metadata);
+      return Resumed{.metadata = std::move(*metadata), .saved_mark = mark, .saved_bytes = bytes};
   }
   core.index.reset(nullptr);
   remove_saved_index(*options.env, options.path);
@@ -75,11 +85,14 @@ raft::Result<std::unique_ptr<Store>> Store::open_in(std::unique_ptr<Database> da
   ASSIGN_OR_RETURN(const bool fresh, is_new_state(*database));
   auto core = std::make_shared<StoreCore>(std::move(database), options.value_cache_bytes);
   if (!fresh) {
-    if (auto metadata = recover_saved(options, *core)) {
+    if (auto resumed = recover_saved(options, *core)) {
       ASSIGN_OR_RETURN(RowHashes hashes, hash_rows(*core->database));
-      const std::int64_t revision = metadata->mark.revision;
-      return std::make_unique<Store>(std::move(core), std::move(*metadata), std::move(hashes),
-                                     RecordCheck(revision));
+      const std::int64_t revision = resumed->metadata.mark.revision;
+      auto store = std::make_unique<Store>(std::move(core), std::move(resumed->metadata), std::move(hashes),
+                                           RecordCheck(revision));
+      store->loaded_mark_ = resumed->saved_mark;
+      store->loaded_bytes_ = resumed->saved_bytes;
+      return store;
     }
   }
   auto metadata = fresh ? create(options, *core->database) : recover(*core->database, core->index);
@@ -100,9 +113,20 @@ raft::Result<std::unique_ptr<Store>> Store::open_recovered(std::shared_ptr<Store
   return std::make_unique<Store>(std::move(core), std::move(metadata), std::move(hashes), std::nullopt);
 }
 
+/// After a compaction, a start would have to repeat it, and might not be able to.
+bool Store::is_loaded_index_recent() const {
+  const EndMark& mark = metadata_.mark;
+  if (!loaded_mark_ || loaded_mark_->compacted != mark.compacted || counts_.compacted > 0) return false;
+  const auto is_near = [](std::uint64_t saved, std::uint64_t now) {
+    return saved <= now && now - saved <= now / kUnsavedShareMax;
+  };
+  return is_near(loaded_mark_->records, mark.records) && is_near(loaded_bytes_, metadata_.bytes_in_use);
+}
+
 raft::Result<void> Store::save_index(leveldb::Env& env) {
-  if (writes_behind_ != nullptr && !writes_behind_->is_empty()) return {};  // a write has failed
-  if (!compaction_.has_work())
+  if (writes_behind_ != nullptr && !writes_behind_->is_empty()) return {};  // the files lack writes
+  if (is_loaded_index_recent() && !index_writer_ && has_saved_index(env, core_->database->path())) return {};
+  if (!compaction_.is_in_pass())
     index_writer_ = std::make_shared<IndexWriter>(env, metadata_, published_->load());
   while (index_writer_) RETURN_IF_ERROR(continue_index());
   return {};

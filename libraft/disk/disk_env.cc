@@ -15,6 +15,7 @@
 #include "libraft/disk/database_thread.h"
 #include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/file_lock.h"
+#include "libraft/disk/file_names.h"
 #include "libraft/disk/files.h"
 #include "libraft/disk/gradual_release.h"
 #include "libraft/disk/held_directories.h"
@@ -64,7 +65,9 @@ class PosixEnv final : public leveldb::EnvWrapper {
   Status RemoveFile(const std::string& path) override {
     const FilePlace place = place_of(path);
     const int held = GradualRelease::hold(place);
-    Status status = sync_parent_after(::unlinkat(place.directory, place.name.c_str(), 0), place);
+    Status status =
+        ::unlinkat(place.directory, place.name.c_str(), 0) == 0 ? Status::OK() : errno_status(path, errno);
+    if (status.ok() && !is_listed_elsewhere(path)) status = sync_parent_directory(place);
     gradual_release_.release(held);
     return status;
   }
@@ -126,10 +129,6 @@ class PosixEnv final : public leveldb::EnvWrapper {
     struct stat found{};
     if (::fstatat(place.directory, place.name.c_str(), &found, 0) != 0) return std::nullopt;
     return found;
-  }
-  /// `result` is that of the system call that has changed the file.
-  static Status sync_parent_after(int result, const FilePlace& place) {
-    return result == 0 ? sync_parent_directory(place) : errno_status(place.path, errno);
   }
 
   const DiskOptions options_;

@@ -43,6 +43,10 @@ bool names_cached_logs(std::string_view path) {
          is_in_numbered_directory(path, kGenerationPrefix);
 }
 
+bool is_listed_elsewhere(std::string_view path) {
+  return is_in_numbered_directory(path, kSegmentPrefix) || is_in_numbered_directory(path, kGenerationPrefix);
+}
+
 bool is_cache(std::string_view path) {
   return is_cached_log(path) || path.ends_with(kNewIndexName);
 }

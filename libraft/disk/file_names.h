@@ -32,7 +32,13 @@ bool is_cached_log(std::string_view path);
 /// failure, so the directory is synced before a record is written.
 bool names_cached_logs(std::string_view path);
 
-/// The end of the path at which the saved index of a state is written. It is never synced.
+/// Whether the removal of this file need not be durable. A segment or a generation is only removed when no
+/// list names it any more, and a file of one that is in use when its MANIFEST does not. So a file that a
+/// power failure brings back is ignored, and removed again.
+bool is_listed_elsewhere(std::string_view path);
+
+/// The saved index of a state, and the end of the path at which it is written. It is never synced.
+inline constexpr std::string_view kIndexName = "index";
 inline constexpr std::string_view kNewIndexName = "/index.new";
 /// Whether a power failure may take this file. Its directory is not synced when it is created or renamed,
 /// because requests would wait for that.

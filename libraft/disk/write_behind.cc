@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "libraft/base/check.h"
 
@@ -10,6 +11,8 @@ namespace {
 
 /// What a waiting write takes besides its own bytes. This also limits their number.
 constexpr std::uint64_t kOverheadBytes = 512;
+/// How much is still written after close(). Each write buffer takes several syncs of a disk that is slow.
+constexpr std::uint64_t kClosingBytesMax = 8U << 20U;
 
 }  // namespace
 
@@ -71,8 +74,13 @@ bool WriteBehind::await_work() {
   return false;
 }
 
+/// The writes that are given up leave the files as a crash would, and the next start applies their entries
+/// again. The first one stays, as it may be under way.
 void WriteBehind::close() {
+  std::vector<Write> given_up;  // destroyed without the lock
   const std::lock_guard lock(mutex_);
+  for (; writes_.size() > 1 && writes_.back().end > done_ + kClosingBytesMax; writes_.pop_back())
+    given_up.push_back(std::move(writes_.back().write));
   is_closed_ = true;
   has_work_.notify_one();
 }
@@ -89,6 +97,7 @@ Result<void> WriteBehind::write_logged() {
     stored_ = writes_.front().index;
     done_ = writes_.front().end;
     writes_.pop_front();
+    if (writes_.empty()) break;  // close() may have removed some
   }
   return {};
 }

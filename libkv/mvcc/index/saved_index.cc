@@ -2,6 +2,7 @@
 
 #include <leveldb/env.h>
 
+#include <array>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -15,6 +16,8 @@
 
 namespace kv {
 namespace {
+
+static_assert(kSavedIndexName == raft::kIndexName, "readers of a running member pin it by this name");
 
 constexpr std::uint8_t kSavedIndexVersion = 1;
 constexpr std::size_t kBlockBytes = 128U << 10U;  // a block is ended when it is this large
@@ -117,27 +120,35 @@ std::optional<StoreMetadata> decode_metadata(std::string_view bytes) {
   return metadata;
 }
 
+/// Appends varints at once, which is several times faster than byte by byte.
+template <class... Numbers>
+void append_varints(std::string& out, Numbers... numbers) {
+  std::array<char, 10 * sizeof...(numbers)> bytes;
+  char* end = bytes.data();
+  for (std::uint64_t number : {static_cast<std::uint64_t>(numbers)...}) {
+    for (; number >= 0x80; number >>= 7U) *end++ = static_cast<char>(number | 0x80U);
+    *end++ = static_cast<char>(number);
+  }
+  out.append(bytes.data(), static_cast<std::size_t>(end - bytes.data()));
+}
+
+std::uint64_t encode_size(std::uint64_t size, std::uint64_t deleted) {
+  return size << 1U | deleted;
+}
+
 /// A key with its versions, oldest first.
 void encode_key(std::string_view key, const Entry& entry, std::string& out) {
-  raft::ByteWriter writer(out);
-  writer.bytes(key);
-  const auto write_version = [&writer](const OldVersion& version) {
-    writer.varint(static_cast<std::uint64_t>(version.main));
-    writer.varint(version.sub);
-    writer.varint(std::uint64_t{version.size} << 1U | version.deleted);
-  };
+  append_varints(out, key.size());
+  out += key;
   if (entry.history == nullptr) {
-    writer.varint(1);
-    write_version({.main = entry.main, .sub = entry.sub, .size = entry.size, .deleted = entry.deleted});
+    append_varints(out, 1, entry.main, entry.sub, encode_size(entry.size, entry.deleted));
   } else {
     const std::vector<OldVersion> versions = all_versions(entry);
-    writer.varint(versions.size());
-    for (const OldVersion& version : versions) write_version(version);
+    append_varints(out, versions.size());
+    for (const OldVersion& version : versions)
+      append_varints(out, version.main, version.sub, encode_size(version.size, version.deleted));
   }
-  if (entry.deleted != 0) return;
-  writer.varint(static_cast<std::uint64_t>(entry.create));
-  writer.varint(static_cast<std::uint64_t>(entry.version));
-  writer.varint(static_cast<std::uint64_t>(entry.lease));
+  if (entry.deleted == 0) append_varints(out, entry.create, entry.version, entry.lease);
 }
 
 void decode_key(raft::ByteReader& reader, Epoch epoch, IndexBuilder& builder) {
@@ -222,8 +233,12 @@ std::optional<StoreMetadata> load_index(leveldb::Env& env, const std::string& di
   return metadata;
 }
 
+bool has_saved_index(leveldb::Env& env, const std::string& directory) {
+  return env.FileExists(path_of(directory));
+}
+
 void remove_saved_index(leveldb::Env& env, const std::string& directory) {
-  if (env.FileExists(path_of(directory))) env.RemoveFile(path_of(directory));
+  if (has_saved_index(env, directory)) env.RemoveFile(path_of(directory));
 }
 
 }  // namespace kv

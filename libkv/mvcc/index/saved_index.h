@@ -50,6 +50,7 @@ class IndexWriter {
 [[nodiscard]] std::optional<StoreMetadata> load_index(leveldb::Env& env, const std::string& directory,
                                                       NodePool& pool, KeyIndex& index);
 
+[[nodiscard]] bool has_saved_index(leveldb::Env& env, const std::string& directory);
 /// Removes the file. Errors are ignored.
 void remove_saved_index(leveldb::Env& env, const std::string& directory);
 

@@ -82,6 +82,9 @@ raft::Result<void> Database::reclaim(const std::function<bool()>& go_on, double 
   const std::uint64_t first_new = generations_->next_number();
   for (bool more = true; more;) {
     ASSIGN_OR_RETURN(more, generations_->copy_some(go_on, dead_share_max, first_new));
+    // A generation without live rows is removed without a call of `go_on`, but with a checkpoint.
+    if (more && !go_on())
+      return raft::fail(raft::ErrorCode::kCancelled, path_, "was not completely rewritten");
   }
   return rewrite_root(go_on);
 }

@@ -57,6 +57,16 @@ TEST_F(WriteBehindTest, WritesAreMadeInOrderAsFarAsTheLogReaches) {
   EXPECT_TRUE(are_made());
 }
 
+TEST_F(WriteBehindTest, AStopMakesOnlyTheFirstMegabytesOfTheWrites) {
+  for (const std::uint64_t index : {6U, 7U, 8U, 9U}) add(index, 3U << 20U);
+  writes_.set_log(Index(9), true);
+  writes_.close();
+  while (writes_.await_work()) ASSERT_TRUE(writes_.work());
+  EXPECT_EQ(made_, "67");
+  EXPECT_EQ(writes_.stored(), Index(7));
+  EXPECT_FALSE(writes_.is_empty());
+}
+
 TEST_F(WriteBehindTest, ASnapshotCountsAsStoredAfterTheWritesBeforeIt) {
   add(6);
   writes_.note_stored(Index(50));

@@ -84,6 +84,31 @@ TEST_F(SavedIndex, LaterRecordsAreRead) {
   EXPECT_TRUE(leveldb::Env::Default()->FileExists(index_path()));
 }
 
+TEST_F(SavedIndex, IsNotSavedAgainUntilEnoughHasChanged) {
+  const auto saved_bytes = [this] {
+    EXPECT_TRUE(store_->save_index(*leveldb::Env::Default()));
+    std::string bytes;
+    EXPECT_TRUE(leveldb::ReadFileToString(leveldb::Env::Default(), index_path(), &bytes).ok());
+    return bytes;
+  };
+  write_keys(500);
+  const std::string first = saved_bytes();
+  store_.reset();
+  store_ = *Store::open(options(directory_.path(), true));
+  put("one", "more");
+  EXPECT_TRUE(saved_bytes() == first);
+  write_keys(50);
+  EXPECT_FALSE(saved_bytes() == first);
+}
+
+TEST_F(SavedIndex, SavedBeforeACompactionHasBegunIsUsed) {
+  write_keys(1500);
+  compact(store_->revision());
+  ASSERT_TRUE(store_->save_index(*leveldb::Env::Default()));
+  expect_same();
+  EXPECT_TRUE(leveldb::Env::Default()->FileExists(index_path()));
+}
+
 TEST_F(SavedIndex, IsUsedAfterACompaction) {
   write_keys(1500);
   save();

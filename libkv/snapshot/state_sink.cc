@@ -5,6 +5,7 @@
 #include "libkv/mvcc/rows/configuration_row.h"
 #include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/row_batch.h"
+#include "libkv/snapshot/built_history.h"
 #include "libkv/snapshot/copy/copied_history.h"
 #include "libraft/base/check.h"
 #include "libraft/base/units.h"
@@ -45,6 +46,7 @@ StateSink::StateSink(StateSinkOptions options)
 
 StateSink::~StateSink() {
   store_.reset();
+  built_.reset();
   database_.reset();
   // If this fails, the remaining files have no format version. They do not count as a state, and are removed
   // at the next start.
@@ -80,6 +82,7 @@ raft::Result<void> StateSink::add_row(std::string_view key, std::string_view val
     if (std::exchange(wants_generations_, false)) {
       RETURN_IF_ERROR(write_rows());
       RETURN_IF_ERROR(database_->use_generations());
+      builds_tables_ = options_.builds_tables;
     }
     ASSIGN_OR_RETURN(const ParsedKey parsed, parse_key(key));
     marked_ = parsed.is_mark;
@@ -101,7 +104,16 @@ raft::Result<void> StateSink::add_to_history(std::string_view key, std::string_v
     return raft::fail(ErrorCode::kCorruption, "byte " + std::to_string(reader_.bytes()),
                       "an end mark is out of order");
   last_history_key_ = key;
-  return put(key, value);
+  if (!builds_tables_) return put(key, value);
+  // A full batch is only passed on when another row follows, so the end mark is left for the database.
+  if (rows_->bytes() >= kBatchBytes) {
+    if (!built_) built_ = std::make_unique<BuiltHistory>(store_options(), header_);
+    RETURN_IF_ERROR(check_room_for_rows());
+    RETURN_IF_ERROR(built_->add(*rows_));
+    rows_->clear();
+  }
+  rows_->put(key, value);
+  return {};
 }
 
 raft::Result<void> StateSink::put(std::string_view key, std::string_view value) {
@@ -111,12 +123,25 @@ raft::Result<void> StateSink::put(std::string_view key, std::string_view value) 
 
 /// Up to two write buffers have yet to reach the disk, and the member needs a margin to run with the new
 /// state.
-raft::Result<void> StateSink::write_rows() {
+raft::Result<void> StateSink::check_room_for_rows() {
   written_bytes_ += rows_->bytes();
-  RETURN_IF_ERROR(raft::check_room(
+  return raft::check_room(
       options_.path,
-      raft::budget::kMarginBytes + std::min<std::uint64_t>(written_bytes_, 2 * options_.write_buffer_bytes)));
+      raft::budget::kMarginBytes + std::min<std::uint64_t>(written_bytes_, 2 * options_.write_buffer_bytes));
+}
+
+raft::Result<void> StateSink::write_rows() {
+  RETURN_IF_ERROR(check_room_for_rows());
   return database_->write(*rows_);
+}
+
+StoreOptions StateSink::store_options() const {
+  return {.env = options_.env,
+          .path = options_.path,
+          .value_cache_bytes = options_.value_cache_bytes,
+          .write_buffer_bytes = options_.write_buffer_bytes,
+          .initial_rows = {},
+          .first = {}};
 }
 
 raft::Result<SnapshotHeader> StateSink::finish(CopiedHistory* earlier) {
@@ -137,7 +162,9 @@ raft::Result<void> StateSink::close_state(CopiedHistory* earlier) {
     rows_->put(key, value);
   }
   RETURN_IF_ERROR(write_rows());
+  RAFT_CHECK(earlier == nullptr || !options_.builds_tables);
   if (earlier != nullptr) RETURN_IF_ERROR(earlier->move_into(*database_));
+  if (built_) RETURN_IF_ERROR(built_->move_into(*database_));
   // The format version comes last, because a directory without it does not count as a state.
   rows_->put(std::string(kFormatKey), std::string(1, static_cast<char>(database_->format())));
   RETURN_IF_ERROR(write_rows());
@@ -145,12 +172,11 @@ raft::Result<void> StateSink::close_state(CopiedHistory* earlier) {
   if (database_->format() == kStateFormat)
     RETURN_IF_ERROR(raft::flush_database(*env_, options_.path, database_->root()));
   database_.reset();
-  const StoreOptions store{.env = options_.env,
-                           .path = options_.path,
-                           .value_cache_bytes = options_.value_cache_bytes,
-                           .write_buffer_bytes = options_.write_buffer_bytes,
-                           .initial_rows = {},
-                           .first = {}};
+  if (built_) {
+    ASSIGN_OR_RETURN(store_, std::exchange(built_, nullptr)->open_store());
+    return store_->save_index(*options_.env);
+  }
+  const StoreOptions store = store_options();
   ASSIGN_OR_RETURN(store_, earlier != nullptr ? earlier->open_store(store) : Store::open(store));
   return {};
 }

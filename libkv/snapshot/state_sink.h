@@ -13,6 +13,7 @@
 
 namespace kv {
 
+class BuiltHistory;
 class CopiedHistory;
 
 struct StateSinkOptions {
@@ -26,6 +27,9 @@ struct StateSinkOptions {
       FileChecksum::kNone;  ///< kAllowed: the snapshot was received through the etcd API
   /// If set, a snapshot of any cluster becomes the first state of the cluster `cluster_id`.
   std::optional<SnapshotRewriter> rewriter = std::nullopt;
+  /// Writes a large history as tables, verifies them on a second thread (built_history.h), and saves the key
+  /// index for the first start. Not for the rest of a copy.
+  bool builds_tables = false;
 };
 
 /// Writes the state row by row, and reads and verifies it at the end. If the state is not taken, the
@@ -52,7 +56,9 @@ class KV_EXPORT StateSink {
   [[nodiscard]] raft::Result<void> add_row(std::string_view key, std::string_view value);
   [[nodiscard]] raft::Result<void> add_to_history(std::string_view key, std::string_view value);
   [[nodiscard]] raft::Result<void> put(std::string_view key, std::string_view value);
+  [[nodiscard]] raft::Result<void> check_room_for_rows();
   [[nodiscard]] raft::Result<void> write_rows();
+  [[nodiscard]] StoreOptions store_options() const;
   [[nodiscard]] raft::Result<void> close_state(CopiedHistory* earlier);
 
   const StateSinkOptions options_;
@@ -60,9 +66,11 @@ class KV_EXPORT StateSink {
   const std::unique_ptr<leveldb::Env> env_;  // without log files, as an incomplete state is useless
   std::unique_ptr<Database> database_;
   std::unique_ptr<RowBatch> rows_;
+  std::unique_ptr<BuiltHistory> built_;  // null until the first batch is full
   std::string last_history_key_;
   std::uint64_t written_bytes_ = 0;
   bool wants_generations_ = false;
+  bool builds_tables_ = false;
   SnapshotHeader header_;  // of the new state
   EndMark mark_;
   bool marked_ = false;

@@ -8,21 +8,10 @@
 #include "libraft/disk/database.h"
 #include "libraft/disk/file_names.h"
 #include "libraft/disk/log_format.h"
+#include "libraft/disk/table_writer.h"
 
 namespace raft {
 namespace {
-
-/// The tags in LevelDB's version_edit.cc. Tag 8 is no longer used.
-enum Tag : std::uint64_t {
-  kComparator = 1,
-  kLogNumber = 2,
-  kNextFileNumber = 3,
-  kLastSequence = 4,
-  kCompactPointer = 5,
-  kDeletedFile = 6,
-  kNewFile = 7,
-  kPrevLogNumber = 9,
-};
 
 /// Leaves out the sequence number and the type that follow a key in a table.
 std::string read_key(ByteReader& reader) {

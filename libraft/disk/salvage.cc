@@ -1,6 +1,5 @@
 // Opens what is readable of a damaged database.
 
-#include <leveldb/comparator.h>
 #include <leveldb/db.h>
 #include <leveldb/env.h>
 #include <leveldb/options.h>
@@ -21,6 +20,7 @@
 #include "libraft/disk/overlay_env.h"
 #include "libraft/disk/read_only.h"
 #include "libraft/disk/table_blocks.h"
+#include "libraft/disk/table_writer.h"
 #include "libraft/disk/tables.h"
 
 namespace raft {
@@ -84,27 +84,6 @@ std::vector<std::string_view> intact_blocks(std::string_view file) {
   });
   return blocks;
 }
-
-/// The order of the entries in a table: by key, and the newest entry of a key first. The last 8 bytes of an
-/// entry's key are the number of the write, as a little-endian integer.
-class TableOrder final : public leveldb::Comparator {
- public:
-  static constexpr std::size_t kNumberBytes = 8;
-
-  int Compare(const leveldb::Slice& a, const leveldb::Slice& b) const override {
-    const std::string_view left = as_view(a);
-    const std::string_view right = as_view(b);
-    const int order =
-        left.substr(0, left.size() - kNumberBytes).compare(right.substr(0, right.size() - kNumberBytes));
-    if (order != 0) return order;
-    const std::uint64_t left_number = ByteReader(left.substr(left.size() - kNumberBytes)).u64();
-    const std::uint64_t right_number = ByteReader(right.substr(right.size() - kNumberBytes)).u64();
-    return left_number > right_number ? -1 : left_number < right_number ? 1 : 0;
-  }
-  const char* Name() const override { return "raft.TableOrder"; }
-  void FindShortestSeparator(std::string* /*start*/, const leveldb::Slice& /*limit*/) const override {}
-  void FindShortSuccessor(std::string* /*key*/) const override {}
-};
 
 /// Replaces a table by one with the entries of its intact blocks, or removes it if there are none.
 Result<void> rebuild_table(leveldb::Env& env, const std::string& path, BadSectors& bad_sectors) {

@@ -166,7 +166,8 @@ Outcome<kv::SnapshotHeader> write_databases(Input& input, const ParsedOptions& p
                                    .path = kv::state_path(snap, kv::kBootstrapEntry.index),
                                    .cluster_id = cluster.id,
                                    .file_checksum = kv::FileChecksum::kAllowed,
-                                   .rewriter = rewriter_for(parsed, cluster, old.revision)};
+                                   .rewriter = rewriter_for(parsed, cluster, old.revision),
+                                   .builds_tables = true};
   TRY_ASSIGN(kv::SnapshotHeader header, write_state(input, "restoring", state));
   TRY(raft::open_log_store({.env = env.get(), .path = directory.log(), .first_base = kv::kBootstrapEntry}));
   return header;

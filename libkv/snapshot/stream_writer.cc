@@ -13,6 +13,9 @@ namespace {
 
 /// The fastest level. It already compresses rows well, and uses little CPU time of the leader.
 constexpr int kLevel = 1;
+/// What repeats in a row is mostly in the rows just before it. A table of matches that stays in the first
+/// cache of the CPU finds as much of that as the level's own, in less time.
+constexpr int kHashLog = 11;
 /// Compressed and encrypted values do not shrink again. After each block that shrinks by less than an eighth,
 /// twice as many are hardly searched, up to this number.
 constexpr int kSkippedBlocksMax = 15;
@@ -22,9 +25,10 @@ constexpr int kSkippedBlocksMax = 15;
 class StreamWriter::Compressor {
  public:
   std::string_view compress(std::string_view rows) {
+    ZSTD_CCtx_setParameter(context_.get(), ZSTD_c_compressionLevel, to_skip_ > 0 ? ZSTD_minCLevel() : kLevel);
+    ZSTD_CCtx_setParameter(context_.get(), ZSTD_c_hashLog, kHashLog);
     const std::size_t size =
-        ZSTD_compressCCtx(context_.get(), compressed_.data(), compressed_.size(), rows.data(), rows.size(),
-                          to_skip_ > 0 ? ZSTD_minCLevel() : kLevel);
+        ZSTD_compress2(context_.get(), compressed_.data(), compressed_.size(), rows.data(), rows.size());
     RAFT_CHECK(ZSTD_isError(size) == 0);
     if (to_skip_ > 0) {
       --to_skip_;

@@ -39,7 +39,8 @@ class SnapshotVerifier {
   Outcome<kv::EndMark> finish() {
     if (!is_etcd_) {
       TRY(reader_.finish());
-      TRY_ASSIGN(const kv::StoreMetadata found, history_.finish(*reader_.header()));
+      TRY_ASSIGN(auto verdict, history_.finish(*reader_.header()));
+      TRY_ASSIGN(const kv::StoreMetadata found, std::move(verdict));
       return found.mark;
     }
     if (digest_.value() != checksum_)

@@ -45,30 +45,51 @@ Outcome<SnapshotSummary> read_summary(Input& input, const RowVisitor& visit) {
   return found;
 }
 
-kv::StreamVisitor HistoryVerifier::visitor() {
+kv::StreamVisitor HistoryVerifier::visitor(const SnapshotKeys::TakeRow& take_history) {
   const auto begin = [this](const kv::SnapshotHeader& header) -> raft::Result<void> {
-    recovery_.emplace(header.revision, header.compacted, index_);
+    if (index_ != nullptr) {
+      recovery_.emplace(header.revision, header.compacted, *index_);
+      return {};
+    }
+    VersionCheck& versions = versions_.emplace(header.compacted);
+    recovery_.emplace(
+        header.revision, header.compacted,
+        [&versions](const kv::Revision& at, const kv::Record& record) { versions.add(at, record); });
     return {};
   };
-  const auto row = [this](std::string_view key, std::string_view value) {
-    return key.starts_with(kv::kRecordPrefix) ? recovery_->add_row(key, value) : raft::Result<void>();
+  const auto row = [this, take_history](std::string_view key, std::string_view value) -> raft::Result<void> {
+    if (!key.starts_with(kv::kRecordPrefix)) return {};
+    RETURN_IF_ERROR(recovery_->add_row(key, value));
+    return take_history ? take_history(key, value) : raft::Result<void>();
   };
   return {.header = begin, .row = row};
 }
 
-raft::Result<kv::StoreMetadata> HistoryVerifier::finish(const kv::SnapshotHeader& header) {
-  ASSIGN_OR_RETURN(kv::StoreMetadata metadata, recovery_->finish());
-  const kv::EndMark& mark = metadata.mark;
-  if (mark.applied != header.last || mark.revision != header.revision || mark.compacted != header.compacted)
-    return raft::fail(raft::ErrorCode::kCorruption, "the end mark", "does not match the header");
-  return metadata;
+Outcome<raft::Result<kv::StoreMetadata>> HistoryVerifier::finish(const kv::SnapshotHeader& header) {
+  std::optional<VersionCheck::Findings> keys;
+  if (versions_) {
+    TRY_ASSIGN(keys, versions_->finish());
+  }
+  const auto compare = [&]() -> raft::Result<kv::StoreMetadata> {
+    if (keys && keys->first_wrong) return raft::fail(kv::wrong_version(*keys->first_wrong));
+    ASSIGN_OR_RETURN(kv::StoreMetadata metadata, recovery_->finish());
+    const kv::EndMark& mark = metadata.mark;
+    if (keys && keys->live_keys != mark.live_keys)
+      return raft::fail(kv::wrong_live_keys(keys->live_keys, mark));
+    if (mark.applied != header.last || mark.revision != header.revision || mark.compacted != header.compacted)
+      return raft::fail(raft::ErrorCode::kCorruption, "the end mark", "does not match the header");
+    return metadata;
+  };
+  return Outcome<raft::Result<kv::StoreMetadata>>(std::in_place, compare());
 }
 
-Outcome<SnapshotSummary> HistoryVerifier::verify(Input& input, AtomicFile* copy) {
-  const auto [begin, row] = visitor();
+Outcome<SnapshotSummary> HistoryVerifier::verify(Input& input, AtomicFile* copy,
+                                                 const SnapshotKeys::TakeRow& take_history) {
+  const auto [begin, row] = visitor(take_history);
   TRY_ASSIGN(SnapshotSummary found,
              read_summary(input, {.header = begin, .row = row, .activity = "verifying", .copy = copy}));
-  TRY_ASSIGN(const kv::StoreMetadata metadata, outcome_in(input, finish(found.header)));
+  TRY_ASSIGN(auto verdict, finish(found.header));
+  TRY_ASSIGN(const kv::StoreMetadata metadata, outcome_in(input, std::move(verdict)));
   found.newest_time = metadata.newest_time;
   if (copy == nullptr) TRY(input.verify_rest());
   return found;

@@ -18,6 +18,7 @@
 #include "libraft/core/membership.h"
 #include "tools/backups/input.h"
 #include "tools/backups/snapshot_keys.h"
+#include "tools/backups/version_check.h"
 #include "tools/common/cli/options.h"
 #include "tools/common/cli/outcome.h"
 #include "tools/common/files/atomic_file.h"
@@ -51,20 +52,25 @@ Outcome<SnapshotSummary> read_summary(Input& input, const RowVisitor& visit = {}
 /// Verifies the records of a snapshot as a member does when it opens its state.
 class HistoryVerifier {
  public:
+  /// Needs the same memory for any number of keys.
+  HistoryVerifier() = default;
+  /// Also adds the versions of all keys to `index`, which is not owned.
+  explicit HistoryVerifier(kv::KeyIndex& index) : index_(&index) {}
+
   /// Reads all of `input`. Fails with kExitData at the first damage, which the message names. With a
   /// `copy`, writes the snapshot to it, and ignores damage that does not affect it (Input::verify_rest()).
-  Outcome<SnapshotSummary> verify(Input& input, AtomicFile* copy = nullptr);
+  /// `take_history`, if given, receives the records and end marks.
+  Outcome<SnapshotSummary> verify(Input& input, AtomicFile* copy = nullptr,
+                                  const SnapshotKeys::TakeRow& take_history = {});
 
-  /// The steps of verify(), for a caller that reads the snapshot itself. finish() follows the last row.
-  [[nodiscard]] kv::StreamVisitor visitor();
-  raft::Result<kv::StoreMetadata> finish(const kv::SnapshotHeader& header);
-
-  /// The versions of all keys, after verify().
-  [[nodiscard]] kv::IndexView keys() const { return index_.view(); }
+  /// The steps of verify(), for a caller that reads the snapshot itself. finish() follows the last row. Its
+  /// outer failure is that of a temporary file, and the inner one is damage.
+  [[nodiscard]] kv::StreamVisitor visitor(const SnapshotKeys::TakeRow& take_history = {});
+  Outcome<raft::Result<kv::StoreMetadata>> finish(const kv::SnapshotHeader& header);
 
  private:
-  kv::NodePool pool_;
-  kv::KeyIndex index_{pool_};
+  kv::KeyIndex* const index_ = nullptr;
+  std::optional<VersionCheck> versions_;  // without an index
   std::optional<kv::Recovery> recovery_;
 };
 
@@ -74,6 +80,12 @@ Outcome<SnapshotSummary> verify_path(const std::string& path);
 /// Reads all of `input`, and returns the keys at `revision`, or the current ones if that is 0. Fails with
 /// kExitLimit if the history does not contain the revision. If this succeeds, the snapshot is complete.
 Outcome<SnapshotKeys> read_keys_at(Input& input, std::int64_t revision, kv::LiveKeyOptions options);
+
+/// The same for one key in the data directory of a member, without reading the other records if it has a
+/// saved index. `log` is as for open_input(). Returns nothing after any failure; the other functions then
+/// tell why.
+std::optional<SnapshotKeys> look_up_in_directory(const std::string& directory, const std::string& log,
+                                                 const std::string& key, std::int64_t revision);
 
 /// Fails with kLimit if `revision` cannot be read from a snapshot with this header.
 raft::Result<void> check_revision(const kv::SnapshotHeader& header, std::int64_t revision);

@@ -166,19 +166,25 @@ Outcome<void> verify(const ParsedOptions& parsed) {
   return {};
 }
 
+/// Which of the compacted records count depends on later ones, so these need an index and a second pass.
 Outcome<SnapshotHash> hash_snapshot(Input& input, std::int64_t revision) {
-  HistoryVerifier verifier;
-  TRY_ASSIGN(const SnapshotSummary found, verifier.verify(input));
-  if (revision == 0) revision = found.header.revision;
-  TRY(outcome_in(input, check_revision(found.header, revision)));
-  TRY(input.rewind());
-  kv::HistoryHasher hasher(verifier.keys(), found.header.compacted, revision);
+  TRY(input.rewind());  // so that it does not depend on the content whether a pipe is accepted
+  TRY_ASSIGN(const kv::SnapshotHeader header, input.header());
+  if (revision == 0) revision = header.revision;
+  kv::NodePool pool;
+  kv::KeyIndex index(pool);
+  const bool is_compacted = header.compacted > 0;
+  if (is_compacted) TRY(HistoryVerifier(index).verify(input));
+  TRY(outcome_in(input, check_revision(header, revision)));
+  kv::HistoryHasher hasher(index.view(), header.compacted, revision);
   const auto row = [&](std::string_view key, std::string_view value) -> raft::Result<void> {
     if (key.starts_with(kv::kRecordPrefix)) RETURN_IF_ERROR(hasher.add_row(key, value));
     return {};
   };
-  TRY(read_summary(input, {.header = {}, .row = row, .activity = "hashing"}));
-  return SnapshotHash{.hash = hasher.hash(), .revision = revision, .compacted = found.header.compacted};
+  if (is_compacted) TRY(input.rewind());
+  TRY(is_compacted ? read_summary(input, {.header = {}, .row = row, .activity = "hashing"})
+                   : HistoryVerifier().verify(input, nullptr, row));
+  return SnapshotHash{.hash = hasher.hash(), .revision = revision, .compacted = header.compacted};
 }
 
 Outcome<void> hash(const ParsedOptions& parsed) {

@@ -32,14 +32,26 @@ bool add_to_index(KeyIndex& index, const Revision& revision, const Record& recor
   return follows;
 }
 
+raft::Error wrong_version(const Revision& revision) {
+  return corrupt(location_of(revision), "its version does not follow the previous version of the key")
+      .error();
+}
+
+raft::Error wrong_live_keys(std::uint64_t found, const EndMark& last) {
+  return corrupt("r/", differs("live keys", found, last.live_keys)).error();
+}
+
 Recovery::Recovery(std::int64_t revision, std::int64_t compacted, KeyIndex& index)
     : revision_(revision),
       compacted_(compacted),
       index_(&index),
       chain_known_(compacted == kNeverCompacted) {}
 
-Recovery::Recovery(std::int64_t revision, std::int64_t compacted)
-    : revision_(revision), compacted_(compacted), chain_known_(compacted == kNeverCompacted) {}
+Recovery::Recovery(std::int64_t revision, std::int64_t compacted, RecordObserver observer)
+    : revision_(revision),
+      compacted_(compacted),
+      observer_(std::move(observer)),
+      chain_known_(compacted == kNeverCompacted) {}
 
 Recovery::Recovery(const EndMark& last, StoreMetadata earlier, KeyIndex& index)
     : revision_(last.revision),
@@ -76,7 +88,7 @@ raft::Result<StoreMetadata> Recovery::finish() {
   }
   if (records_ != last.records) return corrupt("r/", differs("records", records_, last.records));
   if (reached() != last.revision) return corrupt("r/" + std::to_string(last.revision), "missing");
-  if (live != last.live_keys) return corrupt("r/", differs("live keys", live, last.live_keys));
+  if (live != last.live_keys) return raft::fail(wrong_live_keys(live, last));
   return std::move(metadata_);
 }
 
@@ -100,7 +112,8 @@ raft::Result<void> Recovery::add_record(const Revision& revision, std::string_vi
   const auto size = static_cast<std::uint32_t>(plain_row_bytes(bytes));
   // The previous version of a key above the compacted revision must still exist.
   if (index_ != nullptr && !add_to_index(*index_, revision, record, size) && revision.main > compacted_)
-    return corrupt(location_of(revision), "its version does not follow the previous version of the key");
+    return raft::fail(wrong_version(revision));
+  if (observer_) observer_(revision, record);
   ++records_;
   metadata_.bytes_in_use += size;
   metadata_.newest_time = record.time;

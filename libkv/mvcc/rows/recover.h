@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string_view>
 
 #include "libkv/export.h"
@@ -32,13 +33,20 @@ raft::Result<StoreMetadata> recover_from(const Database& database, StoreMetadata
 /// that follow those of the previous entry of its key.
 bool add_to_index(KeyIndex& index, const Revision& revision, const Record& record, std::uint32_t size);
 
+/// The errors for a record that does not, and for a wrong number of existing keys.
+KV_EXPORT raft::Error wrong_version(const Revision& revision);
+KV_EXPORT raft::Error wrong_live_keys(std::uint64_t found, const EndMark& last);
+
 /// Like recover(), for rows from any source, one row at a time.
 class KV_EXPORT Recovery {
  public:
+  using RecordObserver = std::function<void(const Revision&, const Record&)>;
+
   /// `revision` and `compacted` must be those of the last end mark. The records are added to `index`.
   Recovery(std::int64_t revision, std::int64_t compacted, KeyIndex& index);
-  /// Needs no memory for the keys, and therefore does not check their versions and their number.
-  Recovery(std::int64_t revision, std::int64_t compacted);
+  /// Needs no memory for the keys, and therefore does not check their versions and their number. `observer`,
+  /// if given, can do that: it gets each intact record.
+  Recovery(std::int64_t revision, std::int64_t compacted, RecordObserver observer = {});
   /// Begins with the state after an earlier end mark. The rows from this mark on have to be added.
   Recovery(const EndMark& last, StoreMetadata earlier, KeyIndex& index);
 
@@ -61,6 +69,7 @@ class KV_EXPORT Recovery {
   const std::int64_t revision_;
   const std::int64_t compacted_;
   KeyIndex* index_ = nullptr;
+  RecordObserver observer_;
   StoreMetadata metadata_;  // its end mark is the newest one so far
   Revision before_;
   std::uint64_t records_ = 0;

@@ -12,4 +12,5 @@ kvd_test(kvctl_test
   LABELS unit threads)
 target_link_libraries(kvctl_test PRIVATE util)  # openpty(), before glibc 2.34
 kvd_test(sources_test SOURCES sources_test.cc LINKS tools_common LABELS unit)
+kvd_test(version_check_test SOURCES version_check_test.cc LINKS tools_backups LABELS unit)
 kvd_test(system_member_test SOURCES system_member_test.cc LINKS tools_backup_service raft_log kv_directory test_support LABELS unit)

@@ -25,6 +25,8 @@ namespace fs = std::filesystem;
 
 /// The kernel's limit for symbolic links in a path.
 constexpr int kLinksMax = 40;
+/// The kernel starts to write each part of this size when it is complete, so little is left for the sync.
+constexpr off_t kWritebackBytes = 2 << 20;
 
 /// Follows the symbolic links that start at `path`. Links in /proc are not followed, because they stand for
 /// open files, as in the case of /dev/stdout.
@@ -136,6 +138,12 @@ Outcome<void> AtomicFile::open_partial() {
 
 Outcome<void> AtomicFile::write(std::string_view bytes) {
   if (!raft::write_all(fd_, bytes)) return refuse_errno(kExitIo, name_);
+  if (is_stream()) return {};
+  const off_t end = ::lseek(fd_, 0, SEEK_CUR);
+  const off_t from = (end - static_cast<off_t>(bytes.size())) / kWritebackBytes * kWritebackBytes;
+  const off_t to = end / kWritebackBytes * kWritebackBytes;
+  // Does not wait, so finish() reports the errors.
+  if (to > from) (void)::sync_file_range(fd_, from, to - from, SYNC_FILE_RANGE_WRITE);
   return {};
 }
 

@@ -129,7 +129,7 @@ Status OverlayEnv::read_files(const std::string& directory, Writer writer, Files
       status = is_growing ? read_log(*target(), path, *bytes)
                           : leveldb::ReadFileToString(target(), path, bytes.get());
       if (status.ok()) file = in_memory(std::move(bytes));
-    } else if (log || table_number(name)) {
+    } else if (log || table_number(name) || name == kIndexName) {
       status = open_file(path, file);
     } else {
       continue;

@@ -272,7 +272,9 @@ class Cases(SingleServer):
         self.kvctl("defrag", "--user=root:secret")
         self.server.terminate()
         self.flip_value(b"old/05")
-        self.run_tool("kvsnap", "get", self.data, "old/08", code=DATA)  # a later write of it may be lost
+        self.run_tool("kvsnap", "get", self.data, "old/05", code=DATA)
+        next(self.server.states_dir.glob("*/index")).unlink()
+        self.run_tool("kvsnap", "get", self.data, "old/08", code=DATA)  # without the index, a later write of it may be lost
         self.assertIn("kvsnap salvage", self.said)
         self.run_tool("kvsnap", "get", self.data, "old/05", code=DATA)
         self.run_tool("kvsnap", "ls", self.data, code=DATA)

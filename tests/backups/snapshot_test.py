@@ -292,6 +292,53 @@ class DataDirectory(Snapshots):
         self.assertEqual(len(self.dump(self.directory / "new")), 51)
         self.assertEqual({p: p.read_bytes() for p in self.server.data_dir.rglob("*") if p.is_file()}, before)
 
+    def test_one_key_is_what_the_dump_has_with_any_saved_index(self):
+        def ctl(*words) -> str:
+            return run("kvctl", *words, KVCTL_ENDPOINTS=self.server.endpoint).decode()
+
+        def compare(*more):
+            data = self.server.data_dir
+            lines = {json.loads(line)["key"]: line + b"\n" for line in run("kvsnap", "dump", data, "-w", "jsonl", *more).splitlines()}
+            for key in ("key/0000", "key/0001", "key/0002", "leased"):
+                self.assertEqual(run("kvsnap", "get", data, key, "-w", "jsonl", *more, code=OK if key in lines else NO), lines.get(key, b""))
+
+        fill(self.server, 30)
+        ctl("put", "leased", "x", "--lease", ctl("lease", "grant", "3600").split()[1])
+        self.server.terminate()
+        (index,) = self.server.states_dir.glob("*/index")
+        compare()
+        self.server.start().wait_healthy()
+        ctl("put", "key/0000", "changed")
+        ctl("del", "key/0001")
+        compare()
+        self.server.kill()
+        compare("--rev", "2")
+        run("kvsnap", "get", self.server.data_dir, "leased", "--rev", "1000", code=LIMIT)
+        index.write_bytes(index.read_bytes()[:-20])
+        compare()
+
+    def test_a_large_backup_is_restored_with_its_index(self):
+        with Api(self.server.endpoint) as api:
+            for n in range(24):
+                api.put(b"large/%d" % (n % 20), os.urandom(500_000), timeout=20 * testenv.time_scale())
+        fill(self.server, 100)
+        expected = self.keys_of_large(self.server)
+        self.save()
+        self.server.terminate()
+        shutil.rmtree(self.server.data_dir)
+        run("kvsnap", "restore", self.file, "--data-dir", self.server.data_dir, "--name", self.server.name,
+            "--initial-cluster", self.server.initial_cluster)
+        (index,) = self.server.states_dir.glob("*/index")
+        run("kvsnap", "verify", self.server.data_dir)
+        self.server.start().wait_healthy()
+        self.assertTrue(index.exists(), "a start removes an index that does not fit")
+        self.assertEqual(self.keys_of_large(self.server), expected)
+        run("kvctl", "defrag", KVCTL_ENDPOINTS=self.server.endpoint)  # compares the sizes of the generations with their rows
+        self.assertEqual(self.keys_of_large(self.server), expected)
+
+    def keys_of_large(self, server: Server) -> list:
+        return [run("kvctl", "get", "--prefix", prefix, KVCTL_ENDPOINTS=server.endpoint) for prefix in ("large/", "key/")]
+
     def test_a_flipped_bit_anywhere_is_found_and_nothing_is_missing(self):
         fill(self.server, 100)
         self.server.terminate()

@@ -13,13 +13,16 @@
 #include "libkv/machine/states/complete_state.h"
 #include "libkv/machine/states/state_directory.h"
 #include "libkv/member/cluster_config.h"
+#include "libkv/mvcc/rows/record.h"
 #include "libkv/mvcc/storage/database.h"
+#include "libkv/mvcc/table_row.h"
 #include "libraft/cluster/founding_file.h"
 #include "libraft/disk/disk_env.h"
 #include "libraft/disk/overlay_env.h"
 #include "libraft/disk/read_only.h"
 #include "libraft/node/snapshot.h"
 #include "tools/backups/input.h"
+#include "tools/backups/summary.h"
 #include "tools/common/cli/outcome.h"
 
 namespace tools {
@@ -133,7 +136,7 @@ struct DirectoryInput final : Input {
   std::optional<kv::Refusal> foreign_log;
 };
 
-raft::Result<void> open_machine(DirectoryInput& state) {
+raft::Result<void> open_machine(DirectoryInput& state, bool use_saved_index = false) {
   RETURN_IF_ERROR(kv::pin_member(state.files, state.paths));
   const auto check_parts = [&state](raft::EntryId applied, const raft::LogState& log) {
     return state.check_log_is_own(raft::OpenedParts::of(applied, log));
@@ -143,7 +146,8 @@ raft::Result<void> open_machine(DirectoryInput& state) {
                                          .cluster_id = state.identity.cluster,
                                          .self = raft::NodeId(state.identity.member),
                                          .initial_members = state.initial_members,
-                                         .check_parts = check_parts};
+                                         .check_parts = check_parts,
+                                         .use_saved_index = use_saved_index};
   // The log also chooses among the databases, so a foreign one must not even be opened.
   const auto own = state.check_log_is_own(std::nullopt);
   auto complete = own ? kv::open_complete_state(options) : raft::fail(own.error());
@@ -173,7 +177,46 @@ raft::Result<std::unique_ptr<DirectoryInput>> open_state(const std::string& dire
   }
 }
 
+void warn_of_uncertain_commands(const DirectoryInput& state) {
+  if (state.uncertain != 0) {
+    print_warning(state.name() + ": the log has " + std::to_string(state.uncertain) +
+                  " more commands, up to entry " + std::to_string(state.log_end.value()) +
+                  ", which are not known to be committed and are left out; if all other members are lost, "
+                  "kvd recover includes them");
+  }
+}
+
+/// Passes on the rows of a snapshot that describe `found`: its lease, and the records of its revision.
+raft::Result<void> read_rows_of(const kv::KeyValue& found, kv::DatabaseSnapshot& rows,
+                                const SnapshotKeys::TakeRow& take) {
+  const std::string lease = kv::numbered_key(kv::kLeasePrefix, static_cast<std::uint64_t>(found.lease));
+  ASSIGN_OR_RETURN(const auto granted, rows.get(lease));
+  if (granted) RETURN_IF_ERROR(take(lease, *granted));
+  const std::string end = kv::record_key({.main = found.mod_revision, .sub = UINT32_MAX});
+  for (rows.seek(kv::record_key({.main = found.mod_revision, .sub = 0})); rows.valid() && rows.key() <= end;
+       rows.next())
+    RETURN_IF_ERROR(take(rows.key(), rows.value()));
+  return rows.status();
+}
+
 }  // namespace
+
+std::optional<SnapshotKeys> look_up_in_directory(const std::string& directory, const std::string& log,
+                                                 const std::string& key, std::int64_t revision) {
+  const auto identity = kv::DataDirectory(directory).identity();
+  if (!identity) return std::nullopt;
+  DirectoryInput state(directory, log, *identity);
+  if (!open_machine(state, /*use_saved_index=*/true) || state.log_fault) return std::nullopt;
+  const auto found = state.machine->view().range({.key = key, .range_end = {}, .revision = revision});
+  if (!found) return std::nullopt;
+  auto keys = SnapshotKeys::collect({.prefix = key, .exact = true}, [&](const SnapshotKeys::TakeRow& take) {
+    if (found->kvs.empty()) return Outcome<void>();
+    return outcome_of(read_rows_of(found->kvs.front(), *state.machine->open_rows(), take));
+  });
+  if (!keys || keys->index().size() != found->kvs.size()) return std::nullopt;
+  warn_of_uncertain_commands(state);
+  return std::move(*keys);
+}
 
 bool is_log_locked(const std::string& log) {
   const int fd = ::open((log + "/LOCK").c_str(), O_RDONLY | O_CLOEXEC);
@@ -199,12 +242,7 @@ Outcome<std::unique_ptr<Input>> open_directory(const std::string& directory, con
   if (!log.empty() && (*state)->foreign_log) return refuse(kExitData, (*state)->foreign_log->fault.text());
   if (!log.empty() && (*state)->log_fault) return refuse(failure_of(*(*state)->log_fault));
   TRY((*state)->rewind());
-  if ((*state)->uncertain != 0) {
-    print_warning(directory + ": the log has " + std::to_string((*state)->uncertain) +
-                  " more commands, up to entry " + std::to_string((*state)->log_end.value()) +
-                  ", which are not known to be committed and are left out; if all other members are lost, "
-                  "kvd recover includes them");
-  }
+  warn_of_uncertain_commands(**state);
   return std::move(*state);
 }
 

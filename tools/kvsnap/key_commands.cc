@@ -100,14 +100,18 @@ Outcome<SnapshotKeys> keys_in(const ParsedOptions& parsed, const kv::LiveKeyOpti
   const std::string& path = parsed.arguments()[argument];
   // In a comparison with backups, those are opened at --rev or --at, and the other side is read as it is.
   const std::int64_t revision = is_beside_backups ? 0 : parsed.number("rev");
+  std::error_code ignored;
+  const bool is_member =
+      std::filesystem::is_directory(path, ignored) && !reads_backups(path) && !is_from_etcd(path);
+  if (is_member && options.exact && !parsed.is_set("at") && !parsed.is_set("history")) {
+    if (auto keys = look_up_in_directory(path, parsed.text("wal-dir"), options.prefix, revision))
+      return std::move(*keys);
+  }
   auto input = open_state(path, parsed, is_beside_backups);
   if (const auto whole = input && revision == 0 ? (*input)->check_whole(Use::kLook) : Outcome<void>(); !whole)
     input = refuse(whole.error());
   if (input) return read_keys_at(**input, revision, options);
-  std::error_code ignored;
-  const bool is_damaged_member = input.error().exit == kExitData &&
-                                 std::filesystem::is_directory(path, ignored) && !reads_backups(path) &&
-                                 !is_from_etcd(path);
+  const bool is_damaged_member = is_member && input.error().exit == kExitData;
   if (!is_damaged_member || (parsed.is_set("at") && !is_beside_backups)) return refuse(input.error());
   return salvaged_keys(path, parsed, revision, options, input.error());
 }

@@ -25,6 +25,7 @@ KvStateMachineOptions machine_options(const CompleteStateOptions& options, raft:
           .path = options.paths.states,
           .members = {},
           .value_cache_bytes = kCacheBytes,
+          .use_saved_index = options.use_saved_index,
           .cluster_id = options.cluster_id,
           .log_base = log_base,
           .first = {},
@@ -110,7 +111,8 @@ raft::Result<CompleteState> open_complete_state(const CompleteStateOptions& opti
     if (entry.index > state.committed && entry.type == raft::EntryType::kCommand) ++state.uncertain;
     if (entry.index <= last) applier.add(entry);
   };
-  RETURN_IF_ERROR(raft::verify_log(*options.env, options.paths.log, visit));
+  if (applied.index < state.log.last)
+    RETURN_IF_ERROR(raft::verify_log(*options.env, options.paths.log, visit, {.from = applied.index.next()}));
   RETURN_IF_ERROR(applier.flush());
   return state;
 }

@@ -43,7 +43,8 @@ struct CompleteStateOptions {
   std::function<void(raft::Index, raft::Index)> progress;
   /// Called with the last applied entry before the log is applied, and may refuse that. May be empty.
   std::function<raft::Result<void>(raft::EntryId, const raft::LogState&)> check_parts;
-  SessionLimits sessions;  ///< see KvStateMachineOptions
+  SessionLimits sessions;        ///< see KvStateMachineOptions
+  bool use_saved_index = false;  ///< likewise; most records are then only verified when they are read
 };
 
 struct CompleteState {

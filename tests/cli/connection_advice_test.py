@@ -2,6 +2,7 @@
 """For each way in which a connection or a TLS handshake fails, the error has the advice for that cause, and no other."""
 
 import contextlib
+import re
 import shlex
 import socket
 import socketserver
@@ -45,7 +46,7 @@ ADVICE = {
     "version": "no version of TLS in common",
     "endpoints": "use --endpoints",
 }
-DIAL_TIMEOUT = f"--dial-timeout={round(1000 * testenv.time_scale())}ms"
+SILENCE = "did not respond in time"
 
 
 class ConnectionAdvice(KvctlTestCase):
@@ -105,10 +106,19 @@ class ConnectionAdvice(KvctlTestCase):
         self.enterContext(cluster)
         return f"127.0.0.1:{port}"
 
+    def answered(self, command_with, seconds=1, is_silent=False, **environment):
+        """Runs `command_with(limit)`, and again with a longer time limit if that has ended before the server's answer."""
+        too_early = "Connection timed out|no response within|name server does not" + ("" if is_silent else f"|{SILENCE}")
+        for factor in (1, 4, 10):
+            done = self.run_raw(command_with(f"{round(1000 * factor * seconds * testenv.time_scale())}ms"), **environment)
+            if not re.search(too_early, done.stderr.decode()):
+                break
+        return done
+
     def check(self, rows, command="kvctl get k --endpoints={}"):
         """A row has the address with further options, the reason in the error, and the keys of ADVICE."""
         def run(row):
-            return self.run_raw([*command.format(row[0]).split(), DIAL_TIMEOUT])
+            return self.answered(lambda limit: [*command.format(row[0]).split(), f"--dial-timeout={limit}"], is_silent=row[1] == SILENCE)
         with ThreadPoolExecutor(4) as pool:
             for (target, reason, *advice), done in zip(rows, pool.map(run, rows), strict=True):
                 said = done.stderr.decode()
@@ -125,7 +135,7 @@ class ConnectionAdvice(KvctlTestCase):
             (f"127.0.0.1:{free_port()}", "Connection refused"),
             (f"https://127.0.0.1:{free_port()} {self.trust}", "Connection refused"),
             (f"unix://{self.directory}/absent", "No such file"),
-            (f"127.0.0.1:{silent.getsockname()[1]}", "did not respond in time"),
+            (f"127.0.0.1:{silent.getsockname()[1]}", SILENCE),
             (closes, "closed by the peer", "https", "port"),
             (f"https://{closes}", "closed by the peer", "limit", "http", "port"),
             (web, "not an HTTP/2 server", "port"),
@@ -172,7 +182,8 @@ class ConnectionAdvice(KvctlTestCase):
         server = self.serve(lambda connection: connection.recv(4096) and connection.sendall(unknown_ca))
         for command in ("get k", "watch k", "snapshot save -"):
             began = time.monotonic()
-            done = self.run_raw(f"kvctl {command} --endpoints=https://{server} {self.identity('client')} --timeout=4s".split())
+            line = f"kvctl {command} --endpoints=https://{server} {self.identity('client')}"
+            done = self.answered(lambda limit, line=line: [*line.split(), f"--timeout={limit}"], seconds=4)
             self.assertIn(ADVICE["untrusted"], done.stderr.decode())
             self.assertGreater(time.monotonic() - began, 2.5, command)
 
@@ -199,10 +210,11 @@ class ConnectionAdvice(KvctlTestCase):
         contexts.write_text(f"[second]\nendpoints = {url}\n")
         self.kvctl("put", "k", "v")
         for line, setting in ((f"kvsnap info {url}", "KVCTL_CACERT"), ("kvsnap info context:second", "cacert in the context"),
-                              (f"kvctl diff k --to-context=second {DIAL_TIMEOUT}", "cacert in the context"),
-                              (f"kvctl make-mirror {url} {DIAL_TIMEOUT}", "--dest-cacert")):
+                              ("kvctl diff k --to-context=second --dial-timeout=LIMIT", "cacert in the context"),
+                              (f"kvctl make-mirror {url} --dial-timeout=LIMIT", "--dest-cacert")):
             with self.subTest(line):
-                self.assertIn(f"(use {setting} to specify", self.run_raw(line.split(), KVCTL_CONFIG=str(contexts)).stderr.decode())
+                done = self.answered(lambda limit, line=line: line.replace("LIMIT", limit).split(), KVCTL_CONFIG=str(contexts))
+                self.assertIn(f"(use {setting} to specify", done.stderr.decode())
 
     def test_a_second_cluster_that_wants_a_user_is_not_answered_with_the_option_for_the_first(self):
         with Cluster("kvd", 1, ("--bcrypt-cost=4",)) as second:
@@ -217,10 +229,10 @@ class ConnectionAdvice(KvctlTestCase):
         isolated = [testenv.tool("unshare", "util-linux"), "--user", "--map-root-user", "--net"]
         if self.run_raw([*isolated, "true"]).returncode != 0:
             self.skipTest("needs network namespaces")
-        script = (f"{shlex.join([sys.executable, loopback.__file__])} || exit; kvctl get k {DIAL_TIMEOUT};"
+        script = (f"{shlex.join([sys.executable, loopback.__file__])} || exit; kvctl get k --dial-timeout=$1;"
                   f"kvd --data-dir={self.directory}/default >/dev/null 2>&1 & kvctl wait leader -q --timeout=60s >/dev/null;"
-                  f"kvctl get k {self.trust} {DIAL_TIMEOUT}; kill $!; wait")
-        done = self.run_raw([*isolated, "sh", "-c", script], KVCTL_ENDPOINTS=None)
+                  f"kvctl get k {self.trust} --dial-timeout=$1; kill $!; wait")
+        done = self.answered(lambda limit: [*isolated, "sh", "-c", script, "sh", limit], KVCTL_ENDPOINTS=None)
         absent, present = done.stderr.decode().splitlines()
         self.assertRegex(absent, "Connection refused; use --endpoints")
         self.assertRegex(present, r"use http://\)$")

@@ -42,6 +42,22 @@ class FirstProgram(unittest.TestCase):
         self.assertEqual(done.stdout.splitlines(), re.findall(r"(?m)^print\(.* # (.+)$", program))
 
 
+class SeveralClusters(unittest.TestCase):
+    def test_each_command_reaches_the_cluster_of_its_context(self):
+        """The section is always that of this release's manual."""
+        page = (testenv.ROOT / "man/guides/working-with-keys.md").read_text()
+        contexts, script = re.findall(r"(?ms)^```\w+\n(.*?)^```", page.split("\n## Several clusters\n")[1])[:2]
+        with Cluster("kvd", 1) as staging, Cluster("kvd", 1) as production:
+            settings = staging.directory / ".config/kvd/kvctl.conf"
+            settings.parent.mkdir(parents=True)
+            settings.write_text(contexts.replace("10.0.1.1:2379", staging.endpoints).replace("10.0.0.1:2379", production.endpoints))
+            script += "kvctl put app/color blue; kvctl diff app/ --to-context production || echo $?"
+            environment = testenv.environment(PATH=testenv.shell_path(), HOME=str(staging.directory), XDG_CONFIG_HOME=None,
+                                              KVCTL_TIMEOUT=f"{60 * testenv.time_scale()}s")
+            done = subprocess.run(["bash", "-ec", script], capture_output=True, text=True, env=environment, check=False)
+        self.assertEqual(done.stdout.splitlines(), ["OK", "OK", "OK", "~ color", "1"], done.stderr)
+
+
 class ThreeMembersWithTls(unittest.TestCase):
     """Only the ports differ from the guide, because another server may use 2379 and 2380."""
 

@@ -231,8 +231,8 @@ const auto kOptions = std::to_array<Option>({
               "reject member changes that risk the quorum"),
     supported("force-new-cluster", kSwitch, &Config::force_new_cluster,
               "keep only this member, as kvd recover does"),
-    note("It acts at one start, and again only after a start without it, or if both the name and the peer "
-         "URLs have changed."),
+    note("If you leave it set, later starts with these settings ignore it, so that members added since then "
+         "stay. To recover again, use kvd recover."),
     supported("convert-restored", kSwitch, &Config::convert_restored,
               "convert data that etcdutl has just restored"),
     note("All other data of etcd is still refused, so the option can stay set."),

@@ -245,8 +245,8 @@ extern const CommandList kWaitCommands = {
                         "  voter    wait until it is a voting member, and responds\n"
                         "  gone     wait until it is no longer a member\n"
                         "\n"
-                        "Except with gone, exits with code 1 if there is no such member.\n\n"
-                        "A member that has never started has no name yet, so give its ID.",
+                        "A new member gets its name when it starts, and the command waits for that too.\n"
+                        "If all members have names and none matches, the exit code is 1, or 0 with gone.",
              .options = kTimeoutOption,
              .examples = "kvctl wait member n4 synced --timeout 10m"})};
 

@@ -105,12 +105,12 @@ extern const CommandList kDoctorCommand = {Command(
          "Exits with code 1 if there are errors or warnings. Notes do not matter for the exit code.\n\n"
          "If the login fails, as it does without a quorum, doctor reports what the metrics\n"
          "show, and exits with the code of the login.\n\n"
-         "In JSON, \"advice\" says in words what to do. Read it before you run anything, because\n"
-         "it has the warnings. \"commands\" lists the arguments of each suggested command, and\n"
-         "\"machine\" names the machine to run them on, if it is not this one. \"next\" joins the\n"
-         "commands into one line for a shell. If they are for another machine or are only one\n"
-         "of several choices, or if there are none, \"next\" begins with the advice and cannot\n"
-         "be run.",
+         "In JSON, each finding has these fields. Read the advice before you run anything.\n"
+         "\n"
+         "  advice    what to do, in words and with the warnings\n"
+         "  commands  the suggested commands, each as a list of arguments\n"
+         "  machine   where to run them, if not on this machine\n"
+         "  next      one line for a shell; if it cannot be run as it is, it begins with the advice",
      .examples = "kvctl doctor\n"
                  "kvctl doctor -w json | jq -r '.findings[].text'"})};
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The table `disks` of `tools/dev bench`: three members on models of block devices, of which one may be slow.
 
-tests/README.md describes the load and the cases. As a program, this measures one server, prints the latencies at each member, and fails
+man/guides/performance.md describes the load. As a program, this measures one server, prints the latencies at each member, and fails
 if a target is missed. A run of more than a minute also prints a row for each minute. It builds only its Go client. For example:
 
   /usr/bin/python3 tests/bench/disks.py --bin build/release/bin --cases 'slow follower' --seconds 600 --logs build/disks

@@ -2,6 +2,7 @@
 """The table `neighbours` of `tools/dev bench`: the latency of a modest client beside a greedy one.
 
 Each load gets a new member, with its data in TMPDIR. The clients are two processes (clients/objects/modest.go and greedy.go).
+The modest one follows a fixed schedule. Its latency counts from the time at which a call was due, and a failure as the timeout.
 As a program, this measures one server, and builds nothing but the client.
 """
 

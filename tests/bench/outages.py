@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """The table `outages` of `tools/dev bench`: what clients notice while one member is faulty, or the quorum is lost.
 
-man/guides/performance.md describes the faults, the clients and the columns. As a program, this measures one server, prints what each
+man/guides/performance.md describes the clients and the main faults. As a program, this measures one server, prints what each
 client has noticed, and fails if a target is missed. It builds only its Go client. For example:
 
   tests/bench/outages.py --bin build/release/bin --cases 'follower, cut off, plain' --logs build/outages

@@ -3,7 +3,7 @@
 
 Three members run under load, each on ext4 on the model of a block device. In each round, the disk of one becomes slow. At a random
 moment, that member is killed, stopped, or loses its power, alone or with the others. It then starts with this build or with the last
-release. 16 rounds have each combination once. The test needs root, FUSE and loop devices; tests/README.md lists its checks.
+release. 16 rounds have each combination once. The test needs root, FUSE and loop devices.
 """
 
 import argparse

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Rows of the table of bad input in tests/README.md that need several members, time or many clients.
+"""Bad input whose tests need several members, time or many clients.
 
 The tests check the errors, and that no data is lost, applied twice or different between the members.
 """
@@ -75,7 +75,7 @@ class FaultMatrixTestCase(unittest.TestCase):
 
 class Revisions(FaultMatrixTestCase):
     def test_every_member_refuses_the_same_revisions(self):
-        """Rows 5 and 6: compacted and future revisions are refused by the leader and by followers, and nothing changes."""
+        """Compacted and future revisions are refused by the leader and by followers, and nothing changes."""
         for number in range(6):
             now = self.put(b"history", b"%d" % number)
         self.api.kv.Compact(pb.CompactionRequest(revision=now - 2, physical=True), timeout=PATIENCE)
@@ -91,7 +91,7 @@ class Revisions(FaultMatrixTestCase):
         self.assert_members_agree()
 
     def test_transactions_during_a_compaction_have_the_same_result_on_all_members(self):
-        """Row 12: transactions write a key, and read at a revision that is just being compacted.
+        """Transactions write a key, and read at a revision that is just being compacted.
 
         Each one is applied completely or not at all, and alike on all members.
         """
@@ -129,7 +129,7 @@ class Outages(FaultMatrixTestCase):
     FLAGS = ("--heartbeat-interval=30", "--election-timeout=300")
 
     def test_without_a_quorum_writes_fail_in_time_and_are_never_applied_twice(self):
-        """Row 20: without a quorum, requests fail in time. Writes that had failed are applied at most once."""
+        """Without a quorum, requests fail in time. Writes that had failed are applied at most once."""
         left = self.cluster.leader()
         api = self.apis[self.cluster.servers.index(left)]
         before = self.put(b"before", api=api)
@@ -160,7 +160,7 @@ class Outages(FaultMatrixTestCase):
         self.assert_members_agree()
 
     def test_writes_during_a_change_of_leader_succeed_or_return_an_error(self):
-        """Row 21: the leader changes while clients write. Every acknowledged write is applied, and none of them twice."""
+        """The leader changes while clients write. Every acknowledged write is applied, and none of them twice."""
         told, stopping = {}, threading.Event()
 
         def write(number: int) -> None:
@@ -203,7 +203,7 @@ class Clients(FaultMatrixTestCase):
     SIZE = 1
 
     def test_ten_thousand_watches_and_one_on_a_stream(self):
-        """Row 14: 10,001 watches on one stream work. Beyond the limit, a watch is refused, and the others continue."""
+        """10,001 watches on one stream work. Beyond the limit, a watch is refused, and the others continue."""
         told, refused, created = set(), [], [0]
 
         def handle(_stream: int, data: bytes) -> None:
@@ -231,7 +231,7 @@ class Clients(FaultMatrixTestCase):
         self.assertEqual(told, {(0, b"many/0"), (1, b"many/1"), (watches - 1, b"many/%d" % (watches - 1))})
 
     def test_a_watch_from_a_future_revision_beside_refused_ones(self):
-        """Row 14: a watch from a future revision, on a stream on which others are refused."""
+        """A watch from a future revision, on a stream on which others are refused."""
         now = self.put(b"w")
         with WatchStream(self.api.channel) as stream:
             stream.create(b"w")
@@ -248,7 +248,7 @@ class Clients(FaultMatrixTestCase):
             self.assertEqual(told, [(0, now + 1), (0, now + 2), (0, now + 3), (5, now + 3)])
 
     def test_a_slow_watcher_is_cancelled_if_it_would_miss_events(self):
-        """Row 15: a slow watcher gets its events from the history, without a gap.
+        """A slow watcher gets its events from the history, without a gap.
 
         If they are compacted and too many to keep in memory, the watch is cancelled, with the compacted revision.
         """
@@ -274,7 +274,7 @@ class Clients(FaultMatrixTestCase):
         self.assertLess(len(told), last - first + 1)
 
     def test_clients_that_disconnect_during_a_write(self):
-        """Row 16: the write of a client that disconnects is applied once or not at all. Other clients are not affected."""
+        """The write of a client that disconnects is applied once or not at all. Other clients are not affected."""
         port = self.cluster.servers[0].client_port
         for number in range(300):
             body = wire.bytes_field(1, b"gone/%03d" % number) + wire.bytes_field(2, b"x" * (number * 300))
@@ -295,7 +295,7 @@ class Overload(FaultMatrixTestCase):
     SIZE, PUTS = 1, 12_000
 
     def test_overload_is_refused_and_not_applied(self):
-        """Row 22: writes queue up behind a slow one. Too many are refused at once, with their own error, and never applied."""
+        """Writes queue up behind a slow one. Too many are refused at once, with their own error, and never applied."""
         for keys in (100_000, 300_000, 900_000):  # a faster machine needs a larger deletion
             answers, told = self.flood_during_deletion_of(keys)
             refused = {key for key, answer in told.items() if answer == TOO_MANY}

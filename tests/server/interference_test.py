@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Floods and slow readers do not slow down other clients (rows 15 and 24 of the table of bad input in tests/README.md).
+"""Floods and slow readers do not slow down other clients.
 
 The latency of another client is measured twice: while the load is on its server, and while the same load is on a second server
 of the same machine. The second measurement is the control: it shows what the load costs the machine itself.

@@ -167,7 +167,7 @@ class PasswordGuessing(Tokens):
         self.assertEqual(outcome(self.root.authenticate, "", "x")[0], "INVALID_ARGUMENT")
 
     def test_guessing_is_limited_for_each_user(self):
-        """Row 25: after some failures, passwords of this user are refused for a while without being checked."""
+        """After some failures, passwords of this user are refused for a while without being checked."""
         outcomes = [outcome(self.root.authenticate, "writer", f"guess {number}") for number in range(40)]
         self.assertEqual(outcomes[0], WRONG)
         self.assertLess(outcomes.count(WRONG), 25, "forty guesses at once")

@@ -18,7 +18,7 @@ NOT_APPLICABLE = (
     # They wait for a sentence in etcd's log, some without a time limit.
     "CompactHashCheckDetectCorruptionInterrupt.*", "BootstrapDefragFlag", "EtcdDeprecatedFlags", "SnapshotCatchupEntriesFlag",
     "WarningApplyDuration", "ConnectionRejectMessage",
-    # They wait for an error of Go's TLS library, and need a cluster to bootstrap without one of its initial members. See README.md.
+    # They wait for an error of Go's TLS library, and need a cluster to bootstrap without one of its initial members.
     "EtcdPeer(CN|MultiCN|Name)Auth",
     # It needs the metrics of Go, and its failures make a varying number of its own subtests skip.
     "NoMetricsMissing",

@@ -9,9 +9,6 @@ from tree import ROOT, text
 NAMED = re.compile(r"`((?:[\w.-]+/)+[\w.{},*-]*)`")
 STEP = re.compile(r"^\s*(\d+)\.? ", re.MULTILINE)
 STEPS = 13
-TESTS_README, REQUEST_ROWS = "tests/README.md", 26
-REQUEST_ROW = re.compile(r"^\| (\d+) \|[^|]*\|([^|]*)\|$", re.MULTILINE)
-QUOTED = re.compile(r"`([^`]+)`")
 
 
 def expand(name: str) -> list:
@@ -63,28 +60,5 @@ def check_modules_described(paths: list) -> list:
     return errors
 
 
-def check_invalid_requests(paths: list) -> list:
-    """The table of invalid requests in tests/README.md has all rows, and the tests in it exist in the files that it names."""
-    if TESTS_README not in paths:
-        return [f"{TESTS_README} is not there"]
-    rows = REQUEST_ROW.findall(text(TESTS_README))
-    numbers = [int(number) for number, _ in rows]
-    errors = []
-    if numbers != list(range(1, max([REQUEST_ROWS, *numbers]) + 1)):
-        errors.append(f"{TESTS_README}: the rows of bad input are {numbers}")
-    for number, where in rows:
-        file = None
-        for name in QUOTED.findall(where):
-            if "/" in name:
-                file = name
-            elif file is None or not (ROOT / file).is_file():
-                errors.append(f"{TESTS_README}: row {number} names {name} without a file")
-            elif not re.search(rf"\b(?:def|class) {name}\b|TEST(?:_F|_P)?\(\w+,\s*{name}\)", text(file)):
-                errors.append(f"{TESTS_README}: row {number} names {name}, which is not in {file}")
-        if file is None:
-            errors.append(f"{TESTS_README}: row {number} names no file")
-    return errors
-
-
 def check(paths: list) -> list:
-    return check_named_files(paths) + check_write_path(paths) + check_modules_described(paths) + check_invalid_requests(paths)
+    return check_named_files(paths) + check_write_path(paths) + check_modules_described(paths)

@@ -20,6 +20,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "libkv/api/proto/sessions.pb.h"
@@ -101,7 +102,8 @@ struct Client::CallState {
   int refreshes = 0;     // number of new tokens requested
   std::string token;     // empty: none
   ErrorClass last{ErrorCode::kUnreachable};
-  raft::Cause cause = raft::Cause::kOther;  // what this process has lacked in the last round
+  raft::Cause cause = raft::Cause::kOther;  // in the last round
+  std::set<std::size_t> tls_mismatches;     // the endpoints that are not worth waiting for
   bool redirected = false;                  // in the last round, a member could not serve
   std::optional<Dialer> dialer;             // once a connection is needed
   std::optional<raft::Error> dial_error;    // of the endpoint that choose_endpoint() has returned
@@ -235,8 +237,8 @@ Result<std::string> Client::retry_until_deadline(CallState& state) {
     // A member holds a call before it redirects it, and serves it if it recovers in that time. That hold
     // already spaces the rounds, so a longer pause would only delay the call.
     if (state.redirected) pause = kFirstPause;
-    const auto is_hopeless = [](const auto& one) { return is_tls_mismatch(one.second); };
-    const bool waits = settings_.waits_for_servers && !std::ranges::all_of(state.descriptions, is_hopeless);
+    const bool waits =
+        settings_.waits_for_servers && state.tls_mismatches.size() < settings_.endpoints.size();
     const SteadyTime limit = state.reached || waits
                                  ? state.until.deadline
                                  : std::min(state.until.deadline, state.began + settings_.dial_timeout);
@@ -272,6 +274,7 @@ std::optional<Result<std::string>> Client::try_endpoints(CallState& state, std::
     if (outcome.status.ok()) return std::move(outcome.response);
     state.reached = state.reached || outcome.sent;
     state.redirected = state.redirected || is_redirect(outcome.status);
+    if (outcome.cause == raft::Cause::kTlsMismatch) state.tls_mismatches.insert(index);
     state.cause = i == 0 ? outcome.cause : std::max(state.cause, outcome.cause);
     // An attempt to connect that the deadline has cut short says less than the one before it.
     if (outcome.sent || !is_over(state) || !state.descriptions.contains(index))
@@ -412,7 +415,7 @@ void Client::send_to(rpc::Channel& channel, CallState& state, std::size_t index)
   if (state.idempotency != Idempotency::kIdempotent) options.metadata.emplace_back("hasleader", "true");
   accept_redirects(settings_, options.metadata);
   // There is no other endpoint to move on to, and an embedded member can use the thread of a call that waits.
-  if (settings_.open_socket && settings_.endpoints.size() == 1) {
+  if (settings_.connect_locally && settings_.endpoints.size() == 1) {
     return state.open.add(
         {index, channel.cancellable_call(state.path, state.request, std::move(options), state.until.stop)});
   }

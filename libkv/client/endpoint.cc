@@ -97,7 +97,7 @@ rpc::ChannelOptions channel_options(const Settings& settings, const Endpoint& en
                               .connect_timeout = timeout,
                               .keepalive_interval = settings.keepalive_interval,
                               .keepalive_timeout = settings.keepalive_timeout};
-  if (endpoint.port == 0 && endpoint.unix_path.empty()) options.connect_locally = settings.open_socket;
+  if (endpoint.port == 0 && endpoint.unix_path.empty()) options.connect_locally = settings.connect_locally;
   if (settings.response_bytes_max != 0) options.receive_message_bytes_max = settings.response_bytes_max;
   const rpc::ClientTlsOptions& tls = settings.tls;
   if (endpoint.tls.value_or(!tls.trusted_ca_file.empty() || !tls.cert_file.empty() || tls.skip_verify ||

@@ -32,7 +32,7 @@ enum class ErrorCode {
 struct Error {
   ErrorCode code = ErrorCode::kInternal;
   std::string text;  ///< one line: the message of the server, or what happened at each endpoint
-  raft::Cause cause = raft::Cause::kOther;  ///< what this process has lacked, if anything
+  raft::Cause cause = raft::Cause::kOther;  ///< for example, what this process has lacked
 
   /// Whether the same call may succeed later, and can safely be repeated.
   [[nodiscard]] bool is_temporary() const {

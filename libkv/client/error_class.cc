@@ -171,18 +171,6 @@ bool determines_outcome(const Status& status, const ErrorClass& error_class) {
   }
 }
 
-bool is_tls_mismatch(std::string_view fault) {
-  // Advice is in brackets, and may mention a certificate whatever the reason is.
-  std::string reasons;
-  int depth = 0;
-  for (const char c : fault) {
-    if (c == '(') ++depth;
-    if (depth == 0) reasons += c;
-    if (c == ')' && depth > 0) --depth;
-  }
-  return reasons.contains("certificate") || reasons.contains("wrong version number");
-}
-
 bool is_expired_session(const Status& status) {
   return status.message.starts_with(kSessionExpired);
 }
@@ -193,10 +181,10 @@ bool is_refused_token(std::string_view message, std::string_view token) {
          (token.empty() && message.ends_with("etcdserver: user name is empty"));
 }
 
-bool await_restart(const Settings& settings, SteadyTime began, std::string_view faults, raft::Cause cause,
-                   const Until& until) {
+bool await_restart(const Settings& settings, SteadyTime began, raft::Cause cause, const Until& until) {
   const bool is_late = settings.timeout.count() != 0 && SteadyTime::clock::now() >= began + settings.timeout;
-  if (is_late || !settings.waits_for_servers || is_tls_mismatch(faults) || raft::is_final_shortage(cause))
+  if (is_late || !settings.waits_for_servers || cause == raft::Cause::kTlsMismatch ||
+      raft::is_final_shortage(cause))
     return false;
   pause_for(std::chrono::milliseconds(200), until);
   return true;

@@ -48,9 +48,6 @@ std::string explain(const rpc::Status& status);
 /// error is the result of applying the write, but not if a single member has refused the attempt.
 bool determines_outcome(const rpc::Status& status, const ErrorClass& error_class);
 
-/// Whether an attempt to connect failed in a way that a restart of the server does not explain.
-bool is_tls_mismatch(std::string_view fault);
-
 /// Whether a member refused a write because it does not know the session.
 bool is_expired_session(const rpc::Status& status);
 
@@ -81,10 +78,9 @@ inline void pause_for(SteadyTime::duration time, const Until& until) {
   std::condition_variable_any().wait_until(lock, until.stop, end, [] { return false; });
 }
 
-/// For connections that Client does not make. Call it when no endpoint could be reached since `began`, with
-/// the reasons in `faults` and `cause`. Returns whether to try again (see Settings::waits_for_servers), and
-/// then pauses first.
-KV_EXPORT bool await_restart(const Settings& settings, SteadyTime began, std::string_view faults,
-                             raft::Cause cause, const Until& until = {});
+/// For connections that Client does not make. Call it when no endpoint could be reached since `began`.
+/// Returns whether to try again (see Settings::waits_for_servers), and then pauses first.
+KV_EXPORT bool await_restart(const Settings& settings, SteadyTime began, raft::Cause cause,
+                             const Until& until = {});
 
 }  // namespace kv::client

@@ -42,7 +42,7 @@ struct Settings {
   /// be restarting.
   bool waits_for_servers = false;
   /// Set by member::embed(). Connects within this process to the endpoint that has neither a port nor a path.
-  decltype(rpc::ChannelOptions::connect_locally) open_socket = nullptr;
+  decltype(rpc::ChannelOptions::connect_locally) connect_locally = nullptr;
 };
 
 /// Returns the options for a connection to `endpoint`, which must be established within `timeout`.

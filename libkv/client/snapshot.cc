@@ -20,7 +20,7 @@ Result<void> SnapshotDownload::open(const Until& until) {
   const SteadyTime began = SteadyTime::clock::now();
   for (std::size_t i = 0; !settings_.endpoints.empty() && (i == 0 || !until.is_over()); ++i) {
     if (i > 0 && i % settings_.endpoints.size() == 0) {
-      if (!await_restart(settings_, began, errors, cause, until)) break;
+      if (!await_restart(settings_, began, cause, until)) break;
       errors.clear();
       cause = raft::Cause::kOther;
     }

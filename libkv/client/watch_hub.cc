@@ -103,9 +103,8 @@ Result<bool> WatchHub::open(Guard& lock, HubWatch& watch, const Until& until) {
 
 std::optional<Error> WatchHub::reason_to_give_up(const Watch& watch, SteadyTime began) const {
   const Settings& settings = client_.settings();
-  const auto is_hopeless = [](const auto& one) { return is_tls_mismatch(one.second); };
   const bool waits = watch.was_requested ||
-                     (settings.waits_for_servers && !std::ranges::all_of(last_round_.errors, is_hopeless));
+                     (settings.waits_for_servers && last_round_.tls_mismatches < settings.endpoints.size());
   const bool has_time = (waits && settings.timeout.count() == 0) ||
                         not_before_ < began + (waits ? settings.timeout : settings.dial_timeout);
   if (has_time && !raft::is_final_shortage(last_round_.cause)) return std::nullopt;
@@ -280,6 +279,7 @@ void WatchHub::open_stream(Guard& lock, const std::stop_token& stop) {
     if (error.code != raft::ErrorCode::kUnavailable)
       table_.fail_waiting({ErrorCode::kNoPermission, error.text()});
     outage_.cause = std::max(outage_.cause, error.cause);
+    if (error.cause == raft::Cause::kTlsMismatch) ++outage_.tls_mismatches;
     return leave(lock, std::nullopt, describe_connect_error(settings, connection_->endpoint(), error));
   }
   if (!token) {
@@ -366,7 +366,7 @@ void WatchHub::count_failure(const std::string& reason) {
   outage_.pause = std::clamp(2 * outage_.pause, kWatchRetryPauseMin, kWatchRetryPauseMax);
   not_before_ = Clock::now() + outage_.pause;
   last_round_ = outage_;
-  outage_.attempts = 0;
+  outage_.attempts = outage_.tls_mismatches = 0;
   outage_.cause = raft::Cause::kOther;
   ++rounds_;
   for (HubWatch* watch : opening_) watch->changed->notify_all();

@@ -59,8 +59,9 @@ class WatchHub {
   struct Outage {
     std::map<std::string, std::string> errors;  // the last one of each endpoint
     ErrorCode code = ErrorCode::kUnreachable;   // of the last server that has responded
-    raft::Cause cause = raft::Cause::kOther;    // what this process has lacked in this round
+    raft::Cause cause = raft::Cause::kOther;    // in this round
     std::size_t attempts = 0;                   // in this round
+    std::size_t tls_mismatches = 0;             // among them
     std::chrono::milliseconds pause{0};         // after the last round
     int tokens_refused = 0;
   };

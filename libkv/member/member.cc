@@ -593,7 +593,7 @@ raft::Result<std::unique_ptr<client::Client>> embed(Config config, const raft::L
   const auto running = std::make_shared<BackgroundMember>(std::move(member), std::move(config), log);
   RETURN_IF_ERROR(running->start());
   settings.endpoints = {{.text = "embedded", .host = "embedded", .tls = false}};
-  settings.open_socket = [running] { return running->connect_locally(); };
+  settings.connect_locally = [running] { return running->connect_locally(); };
   return std::make_unique<client::Client>(std::move(settings));
 }
 

@@ -28,10 +28,12 @@ enum class ErrorCode {
 /// Returns the name of the code as it is written to the log, for example "invalid-argument".
 RAFT_EXPORT std::string_view name(ErrorCode code);
 
-/// What was lacking, if that is the reason of a failure. Nothing is damaged then, and no setting is wrong. It
-/// is determined where the failure happens, and an error that reports another one keeps it.
+/// A reason of a failure that callers treat differently from others with the same code. Nothing is damaged
+/// then. It is determined where the failure happens, and an error that reports another one keeps it. An error
+/// that reports several has the greatest of their causes.
 enum class Cause : std::uint8_t {
   kOther,
+  kTlsMismatch,   ///< the two sides of a new connection refuse each other's TLS, and will after a restart
   kNoDescriptor,  ///< this process or the system has no free file descriptor
   kNoThread,      ///< the system has refused a new thread
   kNoRoom,        ///< work that can wait was not begun, because the disk has too little space for it

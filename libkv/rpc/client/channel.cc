@@ -86,7 +86,8 @@ raft::Result<std::shared_ptr<Channel>> connect_to(ClientLoopImpl& client_loop, c
   if (ready.wait_until(limit) != std::future_status::ready && !give_up())
     return raft::fail(raft::ErrorCode::kUnavailable, where, "the client loop has ended");
   const Status status = ready.get();
-  if (!status.ok()) return raft::fail(raft::ErrorCode::kUnavailable, where, status.message);
+  if (!status.ok())
+    return raft::fail(raft::ErrorCode::kUnavailable, where, status.message, connection->cause());
   return std::make_shared<ChannelImpl>(connection);  // not moved, because `cancel` may still use it
 }
 

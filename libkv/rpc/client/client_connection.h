@@ -120,6 +120,8 @@ class ClientConnection final : public Flushable, public LoopUser, private Transp
   /// The result is OK when the server's SETTINGS frame arrives, or says why the connection has failed before
   /// that. Called once, on any thread, before start().
   std::future<Status> ready() { return ready_->get_future(); }
+  /// The cause of a failure that ready() has reported. Any thread may call it after that.
+  [[nodiscard]] raft::Cause cause() const { return cause_; }
   /// Closes the connection unless that frame has arrived.
   void end_handshake() {
     if (ready_) disconnect({Code::kUnavailable, "the server did not respond in time"});
@@ -180,6 +182,7 @@ class ClientConnection final : public Flushable, public LoopUser, private Transp
   std::shared_ptr<Transport>
       transport_;  // shared with pending I/O operations; null after the connection was lost
   std::optional<std::promise<Status>> ready_{std::in_place};  // until it has its value
+  raft::Cause cause_ = raft::Cause::kOther;
   H2Session session_;
   std::vector<Header> headers_;  // of the current request; a member to reuse its memory
   StreamTable<ClientCall> calls_;

@@ -72,7 +72,7 @@ Outcome<void> BenchDriver::dial(std::size_t number, bool waits) {
       channels_[number] = std::move(*opened);
       return {};
     }
-    if (!waits || !await_restart(settings_, began, opened.error().what, opened.error().cause)) {
+    if (!waits || !await_restart(settings_, began, opened.error().cause)) {
       return refuse(kExitUnavailable,
                     endpoint.text + ": " + describe_connect_error(settings_, endpoint, opened.error()),
                     opened.error().cause);

@@ -201,7 +201,7 @@ Outcome<ExitCode> run_lease_keep(Context& context) {
     const SteadyTime began = SteadyTime::clock::now();
     auto renewed = interval ? retries.persist(renew_again) : renewer.renew(id, timeout, {});
     while (!renewed && renewed.error().is_temporary() &&
-           await_restart(context.settings, began, renewed.error().text, renewed.error().cause))
+           await_restart(context.settings, began, renewed.error().cause))
       renewed = renewer.renew(id, timeout, {});
     TRY_ASSIGN(const auto response, std::move(renewed));
     const bool has_ended = response.ttl() <= 0;

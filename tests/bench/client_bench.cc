@@ -75,8 +75,10 @@ class Caller {
   }
   void locks() {
     static std::atomic<int> holders = 0;
+    client::Lease lease(store_);
+    must(lease.grant(std::chrono::seconds(60)));
     while (goes_on()) {
-      client::Lock lock(store_, {.name = "lock"});
+      client::Lock lock(store_, lease, {.name = "lock"});
       must(lock.acquire());
       require(++holders == 1, "a lock has two holders");
       std::this_thread::yield();

@@ -50,8 +50,8 @@ class HeldLock final : public leveldb::FileLock {
 }  // namespace
 
 leveldb::Status lock_file(const FilePlace& place, std::unique_ptr<leveldb::FileLock>& lock) {
-  const auto in_use = [&](const char* how) {
-    return leveldb::Status::IOError(place.path, std::string("in use by another ") + how);
+  const auto in_use = [&](const std::string& how) {
+    return leveldb::Status::IOError(place.path, "in use by another " + how);
   };
   auto& [mutex, ids] = locked_files();
   const std::lock_guard guard(mutex);

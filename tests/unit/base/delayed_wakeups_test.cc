@@ -51,6 +51,25 @@ TEST(DelayedWakeups, OtherThreadsAreNotDelayed) {
   EXPECT_EQ(queue->wakeups, 1);
 }
 
+TEST(DelayedWakeups, WorksInDestructorsThatRunAtTheEndOfAThread) {
+  struct User {
+    void use() const {
+      const DelayedWakeups here;
+      queue->push();
+      DelayedWakeups::lend_thread();
+    }
+    ~User() { use(); }
+
+    Queue* queue = nullptr;
+  };
+  const auto queue = std::make_shared<Queue>();
+  std::thread([&] {
+    thread_local const User destroyed_last{queue.get()};
+    destroyed_last.use();
+  }).join();
+  EXPECT_EQ(queue->wakeups, 2);
+}
+
 TEST(DelayedWakeups, KeepsTheQueueAliveUntilItsConsumerIsWoken) {
   auto queue = std::make_shared<Queue>();
   const std::weak_ptr<Queue> watched = queue;

@@ -151,11 +151,12 @@ class PosixWritableFile final : public leveldb::WritableFile {
     if (!is_log_ || written_ - synced_ > kSmallWriteBytesMax || written_ + kSmallWriteBytesMax <= zeroed_) {
       return Status::OK();
     }
-    static const std::string zeros(kZeroedBytes, '\0');
+    // Never destroyed, as the destructor of another static object may write to a log.
+    static const auto* const zeros = std::make_unique<std::string>(kZeroedBytes, '\0').release();
     const std::uint64_t from = std::max(written_, zeroed_);
-    if (from + zeros.size() > allocated_) return Status::OK();
-    zeroed_ = from + zeros.size();
-    return write_at(from, zeros);
+    if (from + kZeroedBytes > allocated_) return Status::OK();
+    zeroed_ = from + kZeroedBytes;
+    return write_at(from, *zeros);
   }
 
   /// Without this, the kernel collects the data of files that are never synced for many seconds, and then

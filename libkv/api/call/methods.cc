@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <memory>
 #include <string>
 #include <type_traits>
 #include <unordered_map>
@@ -273,13 +274,14 @@ std::span<const Method> methods() {
 }
 
 const Method* find_method(std::string_view path) {
-  static const auto by_path = [] {
-    std::unordered_map<std::string_view, const Method*> all;
-    for (const Method& method : kMethods) all.emplace(method.path, &method);
-    return all;
+  // Never destroyed, as the destructor of another static object may call an embedded member.
+  static const auto* const by_path = [] {
+    auto all = std::make_unique<std::unordered_map<std::string_view, const Method*>>();
+    for (const Method& method : kMethods) all->emplace(method.path, &method);
+    return all.release();
   }();
-  const auto found = by_path.find(path);
-  return found == by_path.end() ? nullptr : found->second;
+  const auto found = by_path->find(path);
+  return found == by_path->end() ? nullptr : found->second;
 }
 
 Access required_access(std::string_view path) {

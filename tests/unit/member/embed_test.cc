@@ -4,7 +4,9 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <cstdlib>
 #include <mutex>
+#include <optional>
 #include <thread>
 
 #include "libkv/client/snapshot.h"
@@ -12,6 +14,7 @@
 #include "libkv/client/watcher.h"
 #include "tests/support/fault_env.h"
 #include "tests/support/reserved_port.h"
+#include "tests/support/temporary_directory.h"
 #include "tests/support/wait_limit.h"
 
 namespace kv::member {
@@ -213,6 +216,33 @@ TEST_F(Embed, KeepsTheDeadlineOfAReadFromAHungDisk) {
   EXPECT_EQ(late.error().code, ErrorCode::kTimeout);
   EXPECT_EQ(outcome(cached), "OK");
   EXPECT_EQ(store_->get("b").value().value().value().front(), 'b');
+}
+
+TEST_F(Embed, ServesTheDestructorOfAStaticObject) {
+  struct Program {
+    ~Program() {
+      bool is_served = store != nullptr;
+      // So much that the log fills further space with zeros.
+      for (int i = 0; is_served && i < 100; ++i)
+        is_served = store->put(std::string(3000, 'k'), "v").has_value();
+      store.reset();
+      directory.reset();
+      std::_Exit(is_served ? 0 : 1);
+    }
+
+    std::optional<raft::testing::TemporaryDirectory> directory;
+    std::unique_ptr<Client> store;
+  };
+  const auto run = [this] {
+    static Program program;
+    config_.data_dir = program.directory.emplace().path() + "/data";
+    config_.environment.disk = nullptr;
+    start();
+    if (store_ != nullptr && store_->put("a", "v").has_value()) program.store = std::move(store_);
+    std::exit(2);
+  };
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EXPECT_EXIT(run(), testing::ExitedWithCode(0), "");
 }
 
 TEST_F(Embed, ServesManyThreadsUntilTheMemberFails) {

@@ -34,6 +34,7 @@ struct EndpointScript {
   std::vector<milliseconds> timeouts;  // of the received calls
   std::vector<kv::rpc::Metadata> metadata;
   int dials = 0;
+  raft::Cause cause = raft::Cause::kOther;   // of a refused connection
   std::function<void(UnaryResult)> respond;  // set while a call is open
   std::function<void()> on_response;
 
@@ -112,7 +113,7 @@ class ScriptedDialer {
     EndpointScript& script = scripts[endpoint.text];
     ++script.dials;
     if (on_dial) on_dial(script.dials);
-    if (script.answers.empty()) return raft::fail(error_code, endpoint.text, error_text);
+    if (script.answers.empty()) return raft::fail(error_code, endpoint.text, error_text, script.cause);
     return std::make_shared<ScriptedChannel>(script, time_);
   }
   std::map<std::string, EndpointScript> scripts;
@@ -196,6 +197,19 @@ TEST_F(ClientTest, FailsAfterTheDialTimeoutIfNoEndpointCanBeReached) {
             "b: could not connect: Connection refused");
   EXPECT_GT(time.now - began, milliseconds(1000));
   EXPECT_LT(time.now - began, milliseconds(2001));
+}
+
+TEST_F(ClientTest, WaitsForServersUnlessAllOfThemRefuseItsTls) {
+  settings.waits_for_servers = true;
+  const auto time_to_fail = [this] {
+    const auto began = time.now;
+    EXPECT_EQ(read().error().exit, kExitUnavailable);
+    return time.now - began;
+  };
+  dialer.scripts["a"].cause = raft::Cause::kTlsMismatch;
+  EXPECT_GT(time_to_fail(), settings.timeout - milliseconds(1000));
+  dialer.scripts["b"].cause = raft::Cause::kTlsMismatch;
+  EXPECT_LE(time_to_fail(), settings.dial_timeout);
 }
 
 TEST_F(ClientTest, ExplainsThatTheServerDoesNotUseTls) {

@@ -157,11 +157,14 @@ void WatchHub::remove(HubWatch& watch) {
 }
 
 void WatchHub::flush() {
-  for (const auto& changed : carry_out_effects()) changed->notify_all();
+  const auto woken = carry_out_effects();
+  send_requests();
+  for (const auto& changed : woken) changed->notify_all();
 }
 
 void WatchHub::flush_and_unlock(Guard& lock) {
   const auto woken = carry_out_effects();
+  if (!unsent_.empty()) wake_by(SteadyTime::min());
   lock.unlock();
   for (const auto& changed : woken) changed->notify_all();
 }
@@ -169,14 +172,7 @@ void WatchHub::flush_and_unlock(Guard& lock) {
 std::vector<std::shared_ptr<std::condition_variable>> WatchHub::carry_out_effects() {
   WatchTable::Effects effects = table_.take_effects();
   if (effects.refused_token) client_.forget_token(*effects.refused_token);
-  for (auto& [id, request] : effects.requests) {
-    if (!table_.is_open(id)) continue;
-    Call& call = calls_.at(id);
-    call.stream->send(std::move(request));
-    if (call.awaited_since || !table_.awaits_confirmation(id)) continue;
-    call.awaited_since = Clock::now();
-    wake_by(*call.awaited_since + create_timeout(client_.settings()));
-  }
+  for (auto& request : effects.requests) unsent_.push_back(std::move(request));
   if (!table_.is_blocked()) has_room_.notify_all();
   if (table_.needs_stream()) wake_by(not_before_);
   if (table_.stream_count() != calls_.size()) wake_by(SteadyTime::min());
@@ -188,6 +184,18 @@ std::vector<std::shared_ptr<std::condition_variable>> WatchHub::carry_out_effect
   woken.reserve(effects.changed.size());
   for (Watch* watch : effects.changed) woken.push_back(static_cast<HubWatch*>(watch)->changed);
   return woken;
+}
+
+void WatchHub::send_requests() {
+  for (auto& [id, request] : unsent_) {
+    if (!table_.is_open(id)) continue;
+    Call& call = calls_.at(id);
+    call.stream->send(std::move(request));
+    if (call.awaited_since || !table_.awaits_confirmation(id)) continue;
+    call.awaited_since = Clock::now();
+    wake_by(*call.awaited_since + create_timeout(client_.settings()));
+  }
+  unsent_.clear();
 }
 
 void WatchHub::wake_by(SteadyTime time) {
@@ -230,6 +238,7 @@ void WatchHub::run(const std::stop_token& stop) {
 
 SteadyTime WatchHub::step(Guard& lock, const std::stop_token& stop) {
   close_unused_calls(lock);
+  send_requests();
   const SteadyTime now = Clock::now();
   const milliseconds timeout = create_timeout(client_.settings());
   SteadyTime next = SteadyTime::max();

@@ -18,6 +18,7 @@
 #include <set>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "libkv/client/stream_connection.h"
@@ -71,9 +72,13 @@ class WatchHub {
   [[nodiscard]] std::optional<Error> reason_to_give_up(const Watch& watch, SteadyTime began) const;
   /// Carries out the effects of the table, and wakes the threads that have something to do.
   void flush();
-  /// The same, but releases the lock before it wakes callers, which would otherwise only wake to wait for it.
+  /// The same for the event loop, but it leaves the requests to the hub's thread. It releases the lock before
+  /// it wakes callers, which would otherwise only wake to wait for it.
   void flush_and_unlock(Guard& lock);
   std::vector<std::shared_ptr<std::condition_variable>> carry_out_effects();
+  /// Not for the event loop: what it sends overtakes what other threads have queued for it, and confirmations
+  /// are matched with their watches by the order of the requests.
+  void send_requests();
   /// Returns a callback that interrupts the waits for `watch` at a stop. Call it before locking the mutex.
   auto interrupter(HubWatch& watch, const Until& until);
   void wake_by(SteadyTime time);
@@ -102,6 +107,7 @@ class WatchHub {
   std::mutex mutex_;                            // guards the members below
   WatchTable table_;
   std::map<StreamId, Call> calls_;
+  std::vector<std::pair<StreamId, std::string>> unsent_;  // requests, until the next flush() or step()
   std::uint64_t last_stream_ = 0;
   Outage outage_;
   Outage last_round_;

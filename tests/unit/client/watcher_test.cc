@@ -142,6 +142,26 @@ TEST(Watcher, AllWatchesOfAStreamContinueAtAnotherMember) {
   EXPECT_EQ(other.received().at(1).request.start_revision(), 9);
 }
 
+// The full buffer of the first watch holds the event loop until the request for the second one is queued. The
+// loop then finds the responses for that watch, and cancels it because its buffer is full too.
+TEST(Watcher, ARequestThatAResponseCausesDoesNotOvertakeEarlierOnes) {
+  std::vector<StreamScript> scripts(4);  // the server takes one for each cancellation too
+  auto& responses = scripts.front().responses;
+  responses = {created_at(5), puts_at({6}), created_at(6), puts_at({7})};
+  responses[2].set_watch_id(1);
+  responses[3].set_watch_id(1);
+  const FakeWatchServer server(scripts);
+  TestWatcher watch({&server}, {.range = {"k", ""}, .buffer_bytes = 1});
+  ASSERT_TRUE((*watch).open().value());
+  Watcher second(watch.client(), {.range = {"k", ""}, .buffer_bytes = 1});
+  ASSERT_TRUE(second.open().value());
+  const Until limit{std::chrono::steady_clock::now() + raft::testing::kWaitLimit};
+  while (server.received().size() < scripts.size() && !limit.is_over())
+    std::this_thread::sleep_for(milliseconds(2));
+  ASSERT_EQ(server.received().size(), scripts.size());
+  EXPECT_EQ(server.received().back().request.key(), "") << "the watch was cancelled before it was requested";
+}
+
 TEST(Watcher, LeavesAnIsolatedMember) {
   const FakeWatchServer isolated({{{created_at(5)}, kNoLeader}, {{}, kNoLeader}, {{}, kNoLeader}});
   FakeWatchServer other({{{created_at(7), puts_at({6, 7})}, {}}}, kLater);

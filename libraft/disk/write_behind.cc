@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <utility>
-#include <vector>
 
 #include "libraft/base/check.h"
 
@@ -74,13 +73,13 @@ bool WriteBehind::await_work() {
   return false;
 }
 
-/// The writes that are given up leave the files as a crash would, and the next start applies their entries
-/// again. The first one stays, as it may be under way.
+/// The later writes wait as if the log lacked their entries, until the set_log() of another driver. Without
+/// one, the files stay as a crash would leave them, and the next start applies these entries again.
 void WriteBehind::close() {
-  std::vector<Write> given_up;  // destroyed without the lock
   const std::lock_guard lock(mutex_);
-  for (; writes_.size() > 1 && writes_.back().end > done_ + kClosingBytesMax; writes_.pop_back())
-    given_up.push_back(std::move(writes_.back().write));
+  auto last = std::ranges::upper_bound(writes_, done_.load() + kClosingBytesMax, {}, &Waiting::end);
+  if (last != writes_.begin()) --last;
+  if (last != writes_.end()) logged_ = std::min(logged_.load(), last->index);
   is_closed_ = true;
   has_work_.notify_one();
 }
@@ -97,7 +96,6 @@ Result<void> WriteBehind::write_logged() {
     stored_ = writes_.front().index;
     done_ = writes_.front().end;
     writes_.pop_front();
-    if (writes_.empty()) break;  // close() may have removed some
   }
   return {};
 }

@@ -67,6 +67,17 @@ TEST_F(WriteBehindTest, AStopMakesOnlyTheFirstMegabytesOfTheWrites) {
   EXPECT_FALSE(writes_.is_empty());
 }
 
+TEST_F(WriteBehindTest, ASecondDriverMakesTheWritesThatAStopHasLeft) {
+  for (const std::uint64_t index : {6U, 7U, 8U, 9U}) add(index, 3U << 20U);
+  writes_.set_log(Index(9), true);
+  writes_.close();
+  while (writes_.await_work()) ASSERT_TRUE(writes_.work());
+  add(10);
+  log_up_to(10);
+  EXPECT_EQ(made_, "678910");
+  EXPECT_TRUE(writes_.is_empty());
+}
+
 TEST_F(WriteBehindTest, ASnapshotCountsAsStoredAfterTheWritesBeforeIt) {
   add(6);
   writes_.note_stored(Index(50));

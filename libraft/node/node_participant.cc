@@ -604,7 +604,12 @@ void NodeParticipant::request_read(Node::Done done) {
 /// thread. The raft thread must not wait for the state: MemoryState::save may hold it for longer than a
 /// heartbeat.
 void NodeParticipant::read_state(std::function<std::string()> reader, Node::Done done) {
-  ++waiting_readers_;
+  if (++waiting_readers_ > options_.replica.held_reads_max) {
+    --waiting_readers_;
+    return done(
+        fail(ErrorCode::kUnavailable, "raft",
+             "too many reads wait; held_reads_max is " + std::to_string(options_.replica.held_reads_max)));
+  }
   request_read([this, reader = std::move(reader), done = std::move(done)](Result<std::string> result) {
     --waiting_readers_;
     if (result) machine_->read([&] { *result = reader(); });

@@ -117,6 +117,33 @@ TEST(NodeTest, AReadThatFailsDoesNotCallItsReader) {
   EXPECT_EQ(readers, 0);
 }
 
+TEST(NodeTest, OnlyALimitedNumberOfReadsWaitForABusyState) {
+  const testing::TemporaryDirectory directory;
+  Text text;
+  NodeOptions one = options(directory.path(), 1);
+  one.request_timeout = testing::kWaitLimit;
+  one.replica.held_reads_max = 2;
+  std::promise<void> has_begun;
+  std::promise<void> may_end;
+  std::atomic<int> refused = 0;
+  const auto count = [&](const Result<std::string>& result) {
+    if (!result && result.error().code == ErrorCode::kUnavailable) ++refused;
+  };
+  const auto node = raft::Node::start(one, text).value();
+  ASSERT_TRUE(node->propose("a"));
+  node->read(
+      [&] {
+        has_begun.set_value();
+        may_end.get_future().wait();
+        return text.text;
+      },
+      count);
+  has_begun.get_future().wait();
+  for (int i = 0; i < 5; ++i) node->read([&] { return text.text; }, count);
+  EXPECT_EQ(refused, 3);
+  may_end.set_value();
+}
+
 TEST(NodeTest, CommandsOfSeveralThreadsSurviveSnapshotsAndARestart) {
   const testing::TemporaryDirectory directory;
   NodeOptions one = options(directory.path(), 1);

@@ -82,7 +82,11 @@ class PosixEnv final : public leveldb::EnvWrapper {
     } else if (!is_cache(from)) {
       status = sync_parent_directory(place);
     }
-    gradual_release_.release(replaced);
+    if (status.ok()) {
+      gradual_release_.release(replaced);
+    } else if (replaced >= 0) {
+      ::close(replaced);  // a power cut may bring it back, so it must stay whole
+    }
     return status;
   }
   Status CreateDir(const std::string& path) override {

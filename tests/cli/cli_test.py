@@ -524,6 +524,11 @@ class Log(unittest.TestCase):
         ctl("compaction", "--physical", str(json.loads(ctl("get", "end/a", "-w", "json"))["header"]["revision"]))
         self.server.terminate()
         compare()
+        with tempfile.TemporaryDirectory() as directory:  # a log without a database
+            log = shutil.copytree(self.server.data_dir / "member/wal", f"{directory}/log")
+            lines = self.kvwal("dump", log, "-w", "jsonl").splitlines()
+            for count in range(1, 8):
+                self.assertEqual(self.kvwal("dump", log, "-w", "jsonl", "--tail", str(count)).splitlines(), lines[-count:])
 
     def test_whole_log(self):
         self.server.terminate()

@@ -357,7 +357,9 @@ Outcome<std::uint64_t> print_selected(const ParsedOptions& parsed, const Source&
   // Usually the database knows what the wanted entries have deleted, and the earlier ones are not read. If
   // it does not, the log is read again from its beginning, and the output continues with that entry.
   const auto wanted_tail = selection.is_everything() && revision == 0 ? tail : std::nullopt;
-  bool skips_earlier = revisions && (selection.from() > raft::Index() || wanted_tail) && revision == 0;
+  bool skips_earlier =
+      (wanted_tail ? !parsed.is_on("follow") : revisions && selection.from() > raft::Index()) &&
+      revision == 0;
   std::optional<raft::Index> unexplained;
   const auto visit = [&](const raft::Entry& raw) {
     if ((skips_earlier && unexplained) || (revision == 0 && raw.index > selection.to())) return;

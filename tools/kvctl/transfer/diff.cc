@@ -20,7 +20,8 @@ Outcome<KeySequence> snapshot_side(const ParsedOptions& options, const std::stri
   target.archive = options.text("archive");
   if (options.number("from-rev") != 0) target.revision = options.number("from-rev");
   if (options.is_set("from-at")) {
-    TRY_ASSIGN(target.time, parse_timestamp(options.text("from-at")));
+    TRY_ASSIGN(const std::uint64_t time, parse_timestamp(options.text("from-at")));
+    target.time = kv::backup::Time(time);
   }
   TRY_ASSIGN(SnapshotKeys keys, backup_keys(options, target, prefix));
   return std::move(keys).sequence(prefix.size());

@@ -193,7 +193,7 @@ Outcome<RestoreSource> backup_source(const ParsedOptions& options, const KeySele
   std::string name = "from " + printable(options.text("snapshot"));
   if (!target.archive.empty()) name += " and " + printable(target.archive);
   if (target.revision) name += " as of revision " + std::to_string(*target.revision);
-  if (target.time) name += " as of " + format_timestamp(*target.time);
+  if (target.time) name += " as of " + format_timestamp(target.time->value());
   TRY_ASSIGN(SnapshotKeys keys, backup_keys(options, target, common_prefix(selection)));
   KeySelection unmatched = selection;
   std::erase_if(unmatched, [&keys](const SelectedRange& one) {

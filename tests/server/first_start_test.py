@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""First starts, restarts and lost disks: every row of the table in libkv/member/README.md."""
+"""First starts, restarts and lost disks: all cases in libkv/member/README.md."""
 
 import contextlib
 import json

@@ -605,10 +605,10 @@ TEST_P(ResumptionTest, ASessionIsDroppedForNewerOnes) {
 }
 
 TEST_F(ReplacedFilesTest, AnIntermediateCaIsSentAlthoughOnlyTheCaFileHasIt) {
-  const std::chrono::days days(2);
-  const NewCertificate root = create_certificate({"root", {}, true}, days).value();
-  const NewCertificate middle = create_certificate({"middle", {}, true}, days, &root).value();
-  const NewCertificate own = create_certificate({"own", {"localhost"}, false}, days, &middle).value();
+  const std::chrono::days life(2);
+  const NewCertificate root = create_certificate({"root", {}, true}, life).value();
+  const NewCertificate middle = create_certificate({"middle", {}, true}, life, &root).value();
+  const NewCertificate own = create_certificate({"own", {"localhost"}, false}, life, &middle).value();
   const std::string only_root = directory_.path() + "/root.pem";
   options_.trusted_ca_file = directory_.path() + "/both.pem";
   options_.client_cert_auth = false;

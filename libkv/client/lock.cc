@@ -125,11 +125,13 @@ Result<RangeResponse> Lock::acquire(const Until& until) {
 // A shared lease outlives the lock, so a key that is left behind would hold the lock for ever. Hence
 // release() ends the lease unless the key is certainly gone, and no request can bring it back.
 Result<void> Lock::release(const Until& until) {
-  if (own_lease_) return lease_.revoke(until);
-  if (std::exchange(is_released_, true) || key_.empty()) return {};
+  const SteadyTime now = SteadyTime::clock::now();
+  const Until limit{until.deadline > now ? until.deadline : now + lease_.margin(), until.stop};
+  if (own_lease_) return lease_.revoke(limit);
+  if (std::exchange(is_released_, true) || (revision_ == 0 && !is_in_doubt_)) return {};
   watch_thread_.request_stop();
   const auto removed =
-      client_.call(remove_op({key_}).request_delete_range(), until, Idempotency::kIdempotent);
+      client_.call(remove_op({key_}).request_delete_range(), limit, Idempotency::kIdempotent);
   if (!removed) {
     lease_.abandon("the lock " + options_.name + " could not be released: " + removed.error().text);
     return std::unexpected(removed.error());
@@ -155,12 +157,16 @@ Result<std::optional<RangeResponse>> Lock::join_queue(const Until& until) {
   // write. That is not cancelled either, because its outcome would be unknown.
   auto response = own_lease_ ? client_.call(txn.request, until, Idempotency::kIdempotent)
                              : client_.call(txn.request, {.stop = lease_.lost()});
+  if (response &&
+      (response->responses().empty() || response->responses().rbegin()->response_range().kvs().empty()))
+    response = fail(ErrorCode::kProtocol, kInvalidResponse);
   if (!response) {
-    is_in_doubt_ = is_in_doubt_ || response.error().code == ErrorCode::kOutcomeUnknown;
+    using enum ErrorCode;
+    const ErrorCode code = response.error().code;
+    is_in_doubt_ = is_in_doubt_ || code == kOutcomeUnknown || code == kProtocol || code == kInternal;
+    if (code == kNotFound && !own_lease_) lease_.abandon("the lease has expired or was revoked");
     return std::unexpected(std::move(response.error()));
   }
-  if (response->responses().empty() || response->responses().rbegin()->response_range().kvs().empty())
-    return fail(ErrorCode::kProtocol, kInvalidResponse);
   RangeResponse entry = std::move(*response->mutable_responses()->rbegin()->mutable_response_range());
   *entry.mutable_header() = response->header();
   revision_ = entry.kvs(0).create_revision();

@@ -48,8 +48,9 @@ class KV_EXPORT Lock {
   Result<etcdserverpb::RangeResponse> acquire(const Until& until = {});
   /// Changes the value without giving up the lock. Fails with kLost if it is not held.
   Result<void> proclaim(std::string value, const Until& until = {});
-  /// Releases the lock, or leaves the queue. It is retried like a read. If it fails, the lease is no longer
-  /// renewed, and the same happens when it expires. Further calls do nothing.
+  /// Releases the lock, or leaves the queue. It is retried like a read, and a deadline in the past allows
+  /// Lease::margin() for it. If it fails, the lease is no longer renewed, and the same happens when it
+  /// expires. Further calls do nothing.
   Result<void> release(const Until& until = {});
 
   /// lease().lost() reports the loss of the lock, also if its key is deleted. It reports a release only if

@@ -287,12 +287,44 @@ TEST_F(Sharing, ALeaseEndsIfItsLockIsLostOrCannotBeReleased) {
     if (is_deleted) {
       ASSERT_TRUE(client_->remove({lock.key()}));
     } else {
-      EXPECT_FALSE(lock.release({SteadyTime::clock::now()}));
+      std::stop_source cancelled;
+      cancelled.request_stop();
+      EXPECT_FALSE(lock.release({.stop = cancelled.get_token()}));
     }
     EXPECT_TRUE(eventually([&] { return lease.lost().stop_requested(); }));
     EXPECT_TRUE(lease.loss_reason().contains(is_deleted ? "deleted" : "could not be released"));
   }
   EXPECT_EQ(count("l/"), 0U);
+}
+
+TEST_F(Sharing, ALockThatWasRefusedOrGaveUpLeavesItsLeaseAlone) {
+  enable_authentication();
+  const auto reader = log_in("reader");
+  Lease of_reader(*reader);
+  ASSERT_TRUE(of_reader.grant(kWaitLimit));
+  EXPECT_EQ(Lock(*reader, of_reader, {.name = "l"}).acquire().error().code, ErrorCode::kNoPermission);
+  EXPECT_EQ(of_reader.loss_reason(), "");
+
+  Lease lease(*client_);
+  ASSERT_TRUE(lease.grant(kWaitLimit));
+  Lock holder(*client_, lease, {.name = "l"});
+  Lock waiter(*client_, lease, {.name = "l"});
+  ASSERT_TRUE(holder.acquire(in_time()));
+  const Until once{SteadyTime::clock::now()};
+  EXPECT_EQ(waiter.acquire(once).error().code, ErrorCode::kConflict);
+  EXPECT_TRUE(waiter.release(once));
+  EXPECT_EQ(count("l/"), 1U);
+  EXPECT_EQ(lease.loss_reason(), "");
+}
+
+TEST_F(Sharing, ALockNoticesThatItsLeaseWasRevoked) {
+  Lease lease(*client_);
+  ASSERT_TRUE(lease.grant(kWaitLimit));
+  etcdserverpb::LeaseRevokeRequest revoke;
+  revoke.set_id(lease.id());
+  ASSERT_TRUE(client_->call(revoke));
+  EXPECT_EQ(Lock(*client_, lease, {.name = "l"}).acquire().error().code, ErrorCode::kLost);
+  EXPECT_TRUE(lease.lost().stop_requested());
 }
 
 /// Counts the lines that any thread writes.

@@ -52,6 +52,11 @@ bool await_change(std::unique_lock<std::mutex>& lock, HubWatch& watch, const Unt
 }  // namespace
 
 void WatchHub::stop() {
+  {
+    const Guard lock(mutex_);
+    is_stopped_ = true;
+  }
+  has_room_.notify_all();  // the hub's thread may be waiting for the event loop
   thread_ = {};
 }
 
@@ -206,8 +211,8 @@ void WatchHub::wake_by(SteadyTime time) {
 
 void WatchHub::on_message(StreamId id, std::string bytes) {
   Guard lock(mutex_);
-  has_room_.wait(lock, [&] { return !table_.is_blocked() || !table_.is_open(id); });
-  if (!table_.is_open(id)) return;
+  has_room_.wait(lock, [&] { return is_stopped_ || !table_.is_blocked() || !table_.is_open(id); });
+  if (is_stopped_ || !table_.is_open(id)) return;
   table_.receive(id, std::move(bytes));
   Call& call = calls_.at(id);
   call.awaited_since = table_.awaits_confirmation(id) ? std::optional(Clock::now()) : std::nullopt;

@@ -118,6 +118,7 @@ class WatchHub {
   SteadyTime ask_at_ = SteadyTime::max();  // for the revision
   SteadyTime repeat_at_ = SteadyTime::max();
   SteadyTime wake_at_ = SteadyTime::max();
+  bool is_stopped_ = false;
   std::condition_variable_any has_work_;
   std::condition_variable has_room_;
   std::set<HubWatch*> opening_;  // their callers wait for the first confirmation

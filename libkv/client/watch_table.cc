@@ -228,6 +228,7 @@ void WatchTable::receive(StreamId id, std::string bytes) {
   const auto found = stream.active.find(response.watch_id());
   if (found == stream.active.end()) return;
   Watch& watch = *found->second;
+  if (response.canceled() && retry_with_new_token(watch, response)) return;
   if (response.canceled() || response.compact_revision() != 0) return fail_canceled(watch, response);
   if (!response.events().empty()) {
     const std::int64_t last = response.events(0).kv().mod_revision();
@@ -252,15 +253,7 @@ void WatchTable::confirm(StreamId id, const WatchResponse& response) {
   }
   Watch& watch = *found->second;
   RAFT_CHECK(watch.state == kRequested && watch.stream == id);
-  if (is_refusal && stream.info.can_replace_token && watch.tokens_refused < kTokensRefusedMax &&
-      is_refused_token(response.cancel_reason(), stream.info.token)) {
-    ++watch.tokens_refused;
-    effects_.refused_token = stream.info.token;
-    if (current_ == id) current_.reset();
-    withdraw(watch);
-    place(watch, watch.resume);
-    return close_unused();
-  }
+  if (is_refusal && retry_with_new_token(watch, response)) return;
   if (!is_refusal) {
     watch.state = kActive;
     watch.id = response.watch_id();
@@ -284,6 +277,20 @@ void WatchTable::confirm(StreamId id, const WatchResponse& response) {
     notify(watch, "continuing at " + stream.info.endpoint + " from revision " + std::to_string(watch.resume));
   if (watch.progress_requests > 0) ask(id);
   pause_if_full(watch);
+}
+
+bool WatchTable::retry_with_new_token(Watch& watch, const WatchResponse& response) {
+  const StreamInfo& info = streams_.at(watch.stream).info;
+  if (!info.can_replace_token || watch.tokens_refused >= kTokensRefusedMax ||
+      !is_refused_token(response.cancel_reason(), info.token))
+    return false;
+  ++watch.tokens_refused;
+  effects_.refused_token = info.token;
+  if (current_ == watch.stream) current_.reset();
+  withdraw(watch);
+  place(watch, watch.resume);
+  close_unused();
+  return true;
 }
 
 void WatchTable::fail_canceled(Watch& watch, const WatchResponse& response) {

@@ -176,6 +176,8 @@ class KV_EXPORT WatchTable {
   std::vector<Watch*> close(StreamId id);
   void close_unused();
   void confirm(StreamId id, const etcdserverpb::WatchResponse& response);
+  /// Moves the watch to another stream if the server has cancelled it for its token. Returns whether it did.
+  bool retry_with_new_token(Watch& watch, const etcdserverpb::WatchResponse& response);
   void fail_canceled(Watch& watch, const etcdserverpb::WatchResponse& response);
   void answer_progress(StreamId id, std::int64_t revision, const std::string& bytes);
   /// All events before `next` are known. Returns `bytes` to the caller, unless they are empty.

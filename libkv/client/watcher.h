@@ -50,7 +50,9 @@ class KV_EXPORT Watcher {
   /// Returns the next response with events or, if WatchOptions::progress is set, the next progress
   /// notification. Returns nothing if `until` ends the wait; the watch goes on. Fails with kCompacted if the
   /// revision from which to continue has been compacted, with kNoPermission if the user may no longer read
-  /// the range, and like Client::call if the watch cannot be created. An error ends the watch.
+  /// the range, with kLimit if a response, which may hold many past events, exceeds
+  /// Settings::response_bytes_max, and like Client::call if the watch cannot be created. An error ends the
+  /// watch.
   Result<std::optional<etcdserverpb::WatchResponse>> next(const Until& until = {});
 
   /// All events before this revision have been returned. Before the watch is created, this is

@@ -207,6 +207,18 @@ TEST_F(Sharing, ANewWatchGetsANewTokenAndARefusedOneEndsAlone) {
   EXPECT_EQ(next_event(second), revision);
 }
 
+TEST_F(Sharing, WatchesLogInWhenAuthenticationIsEnabled) {
+  const auto reader = log_in("reader");
+  Watcher first(*reader, {.range = {"a"}});
+  Watcher second(*reader, {.range = {"b"}});
+  ASSERT_TRUE(first.open().value() && second.open().value());
+  enable_authentication();
+  const std::int64_t revision = put("a");
+  EXPECT_EQ(put("b"), revision + 1);
+  EXPECT_EQ(next_event(first), revision);
+  EXPECT_EQ(next_event(second), revision + 1);
+}
+
 TEST_F(Sharing, AWatchThatLosesItsPermissionEndsAlone) {
   enable_authentication();
   const auto reader = log_in("reader");

@@ -123,7 +123,8 @@ Client::Client(Settings settings, std::ostream* log, ClientHooks hooks)
       channels_(settings_.endpoints.size()) {}
 
 Client::Client(const Client& other, Settings settings) : Client(std::move(settings), nullptr, other.hooks_) {
-  token_ = other.token_;
+  if (settings_.user == other.settings_.user && settings_.password == other.settings_.password)
+    token_ = other.token_;
   if (settings_.endpoints == other.settings_.endpoints) preferred_ = other.preferred_.load();
 }
 

@@ -69,7 +69,8 @@ class KV_EXPORT Client {
  public:
   /// Does not connect yet. `log` receives a line for each attempt, and may be null.
   explicit Client(Settings settings, std::ostream* log = nullptr, ClientHooks hooks = {});
-  /// Creates a client with other settings for the same cluster and user. Both clients share the token.
+  /// Creates a client with other settings for the same cluster. If they have the same user and password, both
+  /// clients share the token.
   Client(const Client& other, Settings settings);
   ~Client();
   /// Returns a client for requests that must be sent to a particular member.
@@ -81,7 +82,7 @@ class KV_EXPORT Client {
   Result<std::vector<mvccpb::KeyValue>> list(KeyRange range, const Until& until = {});
   /// Returns the revision of the write.
   Result<std::int64_t> put(std::string key, std::string value, const Until& until = {});
-  /// The same for a key that is deleted when the lease ends; see Lease::id().
+  /// The same for a key that is deleted when the lease ends; see Lease::id(). The ID 0 is refused.
   Result<std::int64_t> put_with_lease(std::string key, std::string value, std::int64_t lease,
                                       const Until& until = {});
   /// Returns the number of deleted keys.

@@ -50,11 +50,15 @@ Result<std::optional<mvccpb::KeyValue>> Client::get(std::string key, const Until
 }
 
 Result<std::int64_t> Client::put(std::string key, std::string value, const Until& until) {
-  return put_with_lease(std::move(key), std::move(value), 0, until);
+  ASSIGN_OR_RETURN(const auto response, call(put_op(std::move(key), std::move(value)).request_put(), until));
+  return response.header().revision();
 }
 
 Result<std::int64_t> Client::put_with_lease(std::string key, std::string value, std::int64_t lease,
                                             const Until& until) {
+  if (lease == 0)
+    return fail(ErrorCode::kInvalidArgument,
+                "the lease has not been granted; call grant() first, or use put()");
   const auto write = put_op(std::move(key), std::move(value), lease);
   ASSIGN_OR_RETURN(const auto response, call(write.request_put(), until));
   return response.header().revision();

@@ -100,8 +100,9 @@ Result<std::string> Pages::fetch(const Until& until) {
 }
 
 Result<etcdserverpb::RangeResponse> Pages::next(const Until& until) {
-  ASSIGN_OR_RETURN(const std::string bytes, next_serialized(until));
   etcdserverpb::RangeResponse page;
+  if (!more_) return page;
+  ASSIGN_OR_RETURN(const std::string bytes, next_serialized(until));
   if (!page.ParseFromString(bytes)) return fail(ErrorCode::kProtocol, kInvalidResponse);
   return page;
 }

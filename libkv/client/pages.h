@@ -23,8 +23,8 @@ class KV_EXPORT Pages {
 
   /// Whether there may be another page.
   [[nodiscard]] bool more() const { return more_; }
-  /// Reads the next page. Fails like Client::call; kCompacted can mean that the history was compacted in the
-  /// meantime.
+  /// Reads the next page, which is empty after the last. Fails like Client::call; kCompacted can mean that
+  /// the history was compacted in the meantime.
   Result<etcdserverpb::RangeResponse> next(const Until& until = {});
   /// Continues after all keys that start with `prefix`.
   void skip_prefix(const std::string& prefix);

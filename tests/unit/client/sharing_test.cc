@@ -219,6 +219,18 @@ TEST_F(Sharing, WatchesLogInWhenAuthenticationIsEnabled) {
   EXPECT_EQ(next_event(second), revision + 1);
 }
 
+TEST_F(Sharing, OnlyClientsWithTheSameLoginShareAToken) {
+  enable_authentication();
+  Settings settings = client_->settings();
+  const std::string token = client_->token().value();
+  EXPECT_EQ(Client(*client_, settings).token().value(), token);
+  settings.password = "wrong";
+  EXPECT_EQ(Client(*client_, settings).get("a").error().code, ErrorCode::kNoPermission);
+  Client reader(*client_, log_in("reader")->settings());
+  EXPECT_TRUE(reader.get("a"));
+  EXPECT_EQ(reader.put("a", "").error().code, ErrorCode::kNoPermission);
+}
+
 TEST_F(Sharing, AWatchThatLosesItsPermissionEndsAlone) {
   enable_authentication();
   const auto reader = log_in("reader");
@@ -337,6 +349,18 @@ TEST_F(Sharing, ALockNoticesThatItsLeaseWasRevoked) {
   ASSERT_TRUE(client_->call(revoke));
   EXPECT_EQ(Lock(*client_, lease, {.name = "l"}).acquire().error().code, ErrorCode::kLost);
   EXPECT_TRUE(lease.lost().stop_requested());
+}
+
+TEST_F(Sharing, ALeaseThatWasNotGrantedGetsNoKey) {
+  EXPECT_EQ(client_->put_with_lease("k", "", Lease(*client_).id()).error().code, ErrorCode::kInvalidArgument);
+  EXPECT_EQ(count("k"), 0U);
+}
+
+TEST_F(Sharing, ThePageAfterTheLastIsEmpty) {
+  put("k");
+  Pages pages(*client_, {.range = prefix_range("k")});
+  EXPECT_EQ(pages.next().value().kvs_size(), 1);
+  EXPECT_EQ(pages.next().value().kvs_size(), 0);
 }
 
 /// Counts the lines that any thread writes.

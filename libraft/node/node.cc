@@ -115,6 +115,7 @@ Node::~Node() {
 }
 
 void Node::propose(std::string_view command, Done done) {
+  if (!done) done = [](const Result<std::string>&) {};
   if (command.size() > kPayloadBytesMax - sizeof(CommandId)) {
     return done(fail(ErrorCode::kLimit, "raft", "the command is larger than kPayloadBytesMax"));
   }
@@ -137,6 +138,7 @@ Result<void> Node::read(const std::function<void()>& reader) {
 }
 
 void Node::read(std::function<std::string()> reader, Done done) {
+  if (!done) done = [](const Result<std::string>&) {};
   const auto run = impl_->borrow();
   if (!run) return done(fail(run.error()));
   (*run)->read_state(std::move(reader), std::move(done));

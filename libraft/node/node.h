@@ -73,7 +73,8 @@ struct NodeOptions {
 /// node, or on one that is calling it.
 class RAFT_EXPORT Node {
  public:
-  /// Called once, with the result of MemoryState::apply or of a reader, or with an error. Must not block.
+  /// Called once, with the result of MemoryState::apply or of a reader, or with an error. Must not block, and
+  /// may be null.
   using Done = std::function<void(Result<std::string> result)>;
 
   /// Loads the state and joins the cluster, without waiting for a leader. `state` must outlive the node. Pass

@@ -68,7 +68,8 @@ class PendingRequests {
   }
 
   void expire(Clock::time_point now) {
-    fail_until(now, {ErrorCode::kTimeout, "raft", "not completed in time; a command may still be applied"});
+    fail_until(now, {ErrorCode::kTimeout, "raft",
+                     "not completed in time; if it was a command, it may still be applied"});
   }
 
   /// Fails all pending and all later requests with `why`. Only the first call determines the error.

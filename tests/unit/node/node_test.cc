@@ -78,6 +78,24 @@ TEST(NodeTest, ReadsWithCallbacksSeeEarlierCommandsAndRunOnTheThreadThatApplies)
   node->stop();
 }
 
+TEST(NodeTest, ARequestNeedsNoCallback) {
+  const testing::TemporaryDirectory directory;
+  Text text;
+  const auto node = raft::Node::start(options(directory.path(), 1), text).value();
+  ASSERT_TRUE(node->propose("a"));
+  node->propose("b", nullptr);
+  ASSERT_TRUE(node->propose("c"));
+  std::promise<std::string> seen;
+  node->read(
+      [&] {
+        seen.set_value(text.text);
+        return std::string();
+      },
+      nullptr);
+  EXPECT_EQ(seen.get_future().get(), "abc");
+  node->stop();
+}
+
 TEST(NodeTest, EveryWaiterOfABatchIsWoken) {
   for (const std::size_t count : {0U, 1U, 2U, 3U, 8U}) {
     std::vector<Completion> completions(count);

@@ -80,7 +80,7 @@ void add_backup_file(Catalog& catalog, const std::filesystem::path& file) {
   const auto header = read_backup_header(path);
   if (!header) {
     if (file_state(path) == FileState() && !is_broken_link(path)) return;  // it was pruned in the meantime
-    catalog.unreadable.push_back({.time = *time, .path = path});
+    catalog.unreadable.push_back({.time = time, .path = path});
     catalog.damage.push_back(path + ": cannot be read as a snapshot of kvd");
     return;
   }

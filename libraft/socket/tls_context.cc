@@ -37,7 +37,7 @@ namespace raft {
 struct LoadedContexts {
   std::optional<boost::asio::ssl::context> server;
   std::optional<boost::asio::ssl::context> client;
-  PredictedRefusal refusal;            ///< why other members would refuse a certificate in the files
+  PredictedRefusal refusal;            ///< why a certificate in the files is of no use
   bool has_older_certificate = false;  ///< for this reason
 };
 
@@ -254,16 +254,20 @@ Result<LoadedContexts> load_both_directions(const PeerTlsOptions& options,
   return contexts;
 }
 
-/// The certificate that is in use is kept only if the new one is useless to every other member. During a
-/// change of the authority or of the names, they may accept what this member does not. The other files are
-/// new in any case, so the removal of an authority never waits for a certificate.
-Result<LoadedContexts> load_for_peers(const PeerTlsOptions& options,
-                                      const std::shared_ptr<Revocations>& revoked, LoadedContexts* in_use) {
-  auto renewed = load_both_directions(options, revoked, nullptr);
-  if (!renewed || !renewed->refusal.is_certain || in_use == nullptr) return renewed;
-  auto kept = load_both_directions(options, revoked, in_use);
-  if (!kept || kept->refusal.is_certain) return renewed;
-  kept->refusal = std::move(renewed->refusal);
+/// Loads the files. The certificates and their keys are those of `older`, unless that is null.
+using Load =
+    std::function<Result<LoadedContexts>(const std::shared_ptr<Revocations>& revoked, LoadedContexts* older)>;
+
+/// The certificate that is in use is kept only if the new one cannot be loaded, or is useless to every other
+/// member. During a change of the authority or of the names, they may accept what this member does not. The
+/// other files are new in any case, so the removal of an authority never waits for a certificate.
+Result<LoadedContexts> reload(const Load& load, const std::shared_ptr<Revocations>& revoked,
+                              LoadedContexts* in_use) {
+  auto renewed = load(revoked, nullptr);
+  if ((renewed && !renewed->refusal.is_certain) || in_use == nullptr) return renewed;
+  auto kept = load(revoked, in_use);
+  if (!kept || (renewed && kept->refusal.is_certain)) return renewed;
+  kept->refusal = renewed ? std::move(renewed->refusal) : PredictedRefusal{renewed.error().text()};
   kept->has_older_certificate = true;
   return kept;
 }
@@ -290,10 +294,6 @@ void FreeTls::operator()(ssl_st* connection) const {
 /// The files, as they were when they were last loaded.
 class TlsContext::Loaded final : public TlsSessionSource, public std::enable_shared_from_this<Loaded> {
  public:
-  /// `in_use` is null at the first load.
-  using Load = std::function<Result<LoadedContexts>(const std::shared_ptr<Revocations>& revoked,
-                                                    LoadedContexts* in_use)>;
-
   Loaded(Load loader, TlsOptions options, LogSink log)
       : load_(std::move(loader)),
         options_(std::move(options)),
@@ -410,7 +410,7 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
                                       files = files_, known = states_, revoked = revoked_] {
           Check check{.states = current_states(files)};
           if (check.states == known) return check;
-          check.loaded = loader(revoked, in_use.lock().get());
+          check.loaded = reload(loader, revoked, in_use.lock().get());
           check.lists = read_lists(options);
           // The first half of a bundle can be a valid file.
           if (current_states(files) != check.states) check.loaded.reset();
@@ -472,9 +472,10 @@ class TlsContext::Loaded final : public TlsSessionSource, public std::enable_sha
 
 Result<TlsContext> TlsContext::for_server(TlsOptions options, const char* protocols, LogSink log) {
   auto loader = [options, protocols](const std::shared_ptr<Revocations>& revoked,
-                                     LoadedContexts*) -> Result<LoadedContexts> {
+                                     LoadedContexts* older) -> Result<LoadedContexts> {
     LoadedContexts contexts;
-    ASSIGN_OR_RETURN(contexts.server, load_server(options, protocols, revoked));
+    ASSIGN_OR_RETURN(contexts.server,
+                     load_server(options, protocols, revoked, older != nullptr ? &*older->server : nullptr));
     allow_resumption(contexts.server->native_handle());
     return contexts;
   };
@@ -486,9 +487,10 @@ Result<TlsContext> TlsContext::for_server(TlsOptions options, const char* protoc
 Result<TlsContext> TlsContext::for_client(TlsOptions options, const char* protocols, LogSink log,
                                           std::chrono::milliseconds replacement_time) {
   auto loader = [options, protocols](const std::shared_ptr<Revocations>& revoked,
-                                     LoadedContexts*) -> Result<LoadedContexts> {
+                                     LoadedContexts* older) -> Result<LoadedContexts> {
     LoadedContexts contexts;
-    ASSIGN_OR_RETURN(contexts.client, load_client(options, protocols, revoked));
+    ASSIGN_OR_RETURN(contexts.client,
+                     load_client(options, protocols, revoked, older != nullptr ? &*older->client : nullptr));
     return contexts;
   };
   auto loaded = std::make_shared<Loaded>(std::move(loader), std::move(options), std::move(log));
@@ -497,7 +499,7 @@ Result<TlsContext> TlsContext::for_client(TlsOptions options, const char* protoc
 }
 
 Result<TlsContext> TlsContext::for_peers(PeerTlsOptions options, LogSink log) {
-  Loaded::Load loader = std::bind_front(load_for_peers, options);
+  Load loader = std::bind_front(load_both_directions, options);
   auto loaded = std::make_shared<Loaded>(std::move(loader), std::move(options.tls), std::move(log));
   RETURN_IF_ERROR(loaded->load(kReplacementTime));
   return TlsContext(std::move(loaded));

@@ -179,6 +179,22 @@ TEST_F(ReplacedFilesTest, AnAuthorityThatWasReplacedIsNoLongerTrusted) {
             refusal("client", "unable to get local issuer certificate"));
 }
 
+TEST_F(ReplacedFilesTest, AnAuthorityIsReplacedWhileTheKeyIsWrongOrMissing) {
+  options_.trusted_ca_file = directory_.path() + "/ca.pem";
+  copy("ca.pem", options_.trusted_ca_file);
+  const TlsContext server = server_with(options_);
+  const TlsContext client = client_with(options_for("client"));
+  copy("client.pem", options_.cert_file);
+  copy("stranger.pem", options_.trusted_ca_file);
+  pass_time({server});
+  EXPECT_EQ(connect(server, client, Observer::kServer),
+            refusal("client", "unable to get local issuer certificate"));
+  std::filesystem::remove(options_.key_file);
+  copy("ca.pem", options_.trusted_ca_file);
+  pass_time({server});
+  EXPECT_EQ(connect(server, client, Observer::kClient), "server");
+}
+
 TEST_F(ReplacedFilesTest, ACertificateCanBeRevoked) {
   options_.crl_file = directory_.path() + "/ca.crl";
   const auto made = TlsContext::for_server(options_);

@@ -271,7 +271,9 @@ raft::Result<EtcdPosition> read_etcd_position(const bbolt::Database& database) {
 }
 
 raft::Result<void> verify_etcd_checksum(const bbolt::RandomAccessBytes& file) {
-  if (file.size() % kFileChecksumAlignment != kDigestBytes) return {};
+  if (file.size() % kFileChecksumAlignment == 0) return {};
+  if (file.size() % kFileChecksumAlignment != kDigestBytes)
+    return corrupt(file.name(), "is truncated or has bytes appended, so its checksum cannot be verified");
   const std::uint64_t end = file.size() - kDigestBytes;
   Digest digest;
   for (std::uint64_t at = 0; at < end;) {

@@ -28,8 +28,8 @@ struct EtcdPosition {
 };
 raft::Result<EtcdPosition> read_etcd_position(const bbolt::Database& database);
 
-/// Verifies the checksum at the end of an etcd snapshot. A file without one is accepted, because the database
-/// of a member has none.
+/// Verifies the checksum at the end of an etcd snapshot. A file of whole pages is accepted without one,
+/// because the database of a member has none.
 KV_EXPORT raft::Result<void> verify_etcd_checksum(const bbolt::RandomAccessBytes& file);
 
 /// What `etcdutl snapshot status` prints about an etcd snapshot.

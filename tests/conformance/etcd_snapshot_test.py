@@ -298,6 +298,11 @@ class Moves(unittest.TestCase):
         run("kvctl", "snapshot", "status", damaged, code=DATA)
         run("kvsnap", "restore", damaged, "--data-dir", restored, "--skip-hash-check")
         self.assertEqual(run("kvsnap", "get", restored, "key", "--print-value-only"), "To-be-damaged\n")
+        for content in (intact[:-1], intact[:-31], intact + b"\n", intact[:-33], intact[:len(intact) // 2]):
+            damaged.write_bytes(content)
+            self.assertIn("is truncated", run("kvsnap", "verify", damaged, code=DATA))
+            self.assertIn("is truncated", run("kvsnap", "restore", damaged, "--data-dir", self.directory / "other", code=DATA))
+            run("kvctl", "snapshot", "status", damaged, code=DATA)
         bare.write_bytes(intact[:-32])
         run("kvctl", "snapshot", "status", bare)
         bare.write_bytes(intact[:2 * 4096 + 512])

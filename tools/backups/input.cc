@@ -187,8 +187,9 @@ Outcome<std::unique_ptr<raft::SnapshotSource>> open_etcd_source(const std::strin
         path + ": etcd is running; stop it, or use the file that this creates: etcdctl snapshot save FILE");
   }
   if (!file) return refuse(file.error());
-  const bool has_checksum = (*file)->size() % kv::kFileChecksumAlignment == kv::kDigestBytes;
-  const auto verified = kv::verify_etcd_checksum(**file);
+  TRY_ASSIGN(auto database, kv::bbolt::Database::open(std::move(*file)));
+  const bool has_checksum = database.file().size() % kv::kFileChecksumAlignment == kv::kDigestBytes;
+  const auto verified = kv::verify_etcd_checksum(database.file());
   if (!verified && verified.error().code != raft::ErrorCode::kCorruption) return refuse(verified.error());
   if (!verified && wrong_checksum == WrongChecksum::kRefuse) {
     return refuse(
@@ -197,7 +198,6 @@ Outcome<std::unique_ptr<raft::SnapshotSource>> open_etcd_source(const std::strin
             "; if there is no other backup, restore it with --skip-hash-check, and check its values");
   }
   if (!verified) print_warning(verified.error().text() + "; keys and values may be wrong or missing");
-  TRY_ASSIGN(auto database, kv::bbolt::Database::open(std::move(*file)));
   if (const std::string directory = etcd_directory_of(path); !directory.empty())
     TRY(check_etcd_log(directory, database));
   if (!has_checksum || !verified) TRY(kv::bbolt::check_pages(database));
@@ -354,7 +354,7 @@ bool is_from_etcd(const std::string& path) {
   if (fs::is_directory(path, ignored)) return kv::DataDirectory(path).has_etcd_database();
   auto file = kv::bbolt::open_file(path);
   if (!file) return file.error().code == raft::ErrorCode::kUnavailable;
-  return kv::bbolt::Database::open(std::move(*file)).has_value();
+  return kv::bbolt::has_meta_page(**file);
 }
 
 bool is_copied_etcd_database(const std::string& path) {

@@ -159,6 +159,10 @@ raft::Result<std::unique_ptr<RandomAccessBytes>> open_file(const std::string& pa
   return std::unique_ptr<RandomAccessBytes>(std::move(file));
 }
 
+bool has_meta_page(const RandomAccessBytes& file) {
+  return newest_meta(file).has_value();
+}
+
 raft::Result<Database> open_database(const std::string& path, Access access) {
   ASSIGN_OR_RETURN(auto file, open_file(path, access));
   return Database::open(std::move(file));

@@ -86,6 +86,9 @@ class KV_EXPORT Database {
   Meta meta_;
 };
 
+/// Whether the file begins like a database, although it may be truncated or damaged.
+KV_EXPORT bool has_meta_page(const RandomAccessBytes& file);
+
 /// Fails like open_file() and Database::open().
 raft::Result<Database> open_database(const std::string& path, Access access = Access::kLocked);
 

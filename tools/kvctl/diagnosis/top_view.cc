@@ -301,11 +301,12 @@ std::vector<std::string> client_lines(const std::vector<kvd::RecentLoadResponse>
                          {"MEAN", "mean_seconds"}}};
   for (const auto& [source, rates] : sorted) {
     const auto& [client, user, method, prefix] = source;
-    Row row = method.empty() ? Row{{"(others)"}, {""}, {""}, {""}}
-                             : Row{name_cell(client),
-                                   user.empty() ? Cell() : name_cell(user),
-                                   name_cell(method),
-                                   {quote(prefix), prefix}};
+    Row row{{"(others)"}, {""}, {""}, {""}};
+    if (!method.empty())
+      row = {name_cell(client),
+             user.empty() ? Cell() : name_cell(user),
+             name_cell(method),
+             {quote(prefix), prefix}};
     row.insert(row.end(), {rate_cell(rates.requests), bytes_cell(rates.bytes),
                            duration_cell(rates.busy / rates.requests)});
     rows.push_back(std::move(row));

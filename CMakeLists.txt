@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(kvd LANGUAGES CXX)
 
 option(KVD_PROGRAMS "Build kvd, kvctl, kvsnap and kvwal, and not only the libraries" ${PROJECT_IS_TOP_LEVEL})

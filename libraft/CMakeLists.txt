@@ -1,6 +1,6 @@
 # libraft can be built without the rest of kvd, and then needs none of its dependencies.
 if(NOT TARGET kvd_flags)
-  cmake_minimum_required(VERSION 3.25)
+  cmake_minimum_required(VERSION 4.4)
   project(kvd-raft LANGUAGES CXX)
   include(cmake/settings.cmake)
 endif()

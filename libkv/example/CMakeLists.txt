@@ -1,6 +1,6 @@
 # Examples of programs that use the installed libkv. They are not part of kvd's build:
 #   cmake -B build libkv/example && cmake --build build
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(kv_examples LANGUAGES CXX)
 
 find_package(kvd-kv 0.1 REQUIRED)

@@ -12,7 +12,12 @@ option(KVD_INSTALL "Install kvd's files with cmake --install" ${PROJECT_IS_TOP_L
 option(KVD_WERROR "Treat warnings as errors" OFF)
 set(KVD_SANITIZE "" CACHE STRING "Sanitizers for the whole build: address,undefined or thread")
 
+# Debian has no cross compiler of this version.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16 AND NOT CMAKE_CROSSCOMPILING)
+  message(FATAL_ERROR "kvd needs GCC 16, but ${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_VERSION}; name another compiler in CXX")
+endif()
 set(CMAKE_CXX_STANDARD 23)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # there are none, and sources that are scanned cannot be compiled as one
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_VISIBILITY_PRESET hidden)

@@ -1,6 +1,6 @@
 # An example of a project that uses the installed libraft. It is not part of kvd's build:
 #   cmake -B build libraft/example && cmake --build build && build/counter /tmp/counter
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(counter LANGUAGES CXX)
 
 find_package(kvd-raft 0.1 REQUIRED)

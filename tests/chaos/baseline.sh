@@ -45,7 +45,7 @@ for program in "${missing[@]}"; do
     echo "kvd_tool($program STATIC_MODULES SOURCES \"${TEST_PROGRAMS[$program]}\" LINKS raft_node)" >>"$WORK/source/CMakeLists.txt"
 done
 common_headers >"$WORK/headers.h"
-clang++-19 -std=c++23 -fPIC -w -isystem "$SOURCE/build/deps/usr/include" -fvisibility=hidden -fvisibility-inlines-hidden \
+clang++-22 -std=c++23 -fPIC -w -isystem "$SOURCE/build/deps/usr/include" -fvisibility=hidden -fvisibility-inlines-hidden \
   -Xclang -fno-pch-timestamp -fpch-instantiate-templates -x c++-header "$WORK/headers.h" -o "$WORK/headers.pch"
 # raft_core and the programs are compiled with other options, so they cannot use the precompiled headers.
 cat >"$WORK/options.cmake" <<'END'
@@ -53,7 +53,7 @@ set(library $<STREQUAL:$<TARGET_PROPERTY:TYPE>,STATIC_LIBRARY>)
 set(core $<STREQUAL:$<TARGET_PROPERTY:NAME>,raft_core>)
 add_compile_options(-w "$<$<AND:${library},$<NOT:${core}>>:SHELL:-include-pch ${CMAKE_CURRENT_LIST_DIR}/headers.pch>")
 END
-cmake -S "$WORK/source" -B "$WORK/build" -G Ninja -DCMAKE_CXX_COMPILER=clang++-19 -DCMAKE_BUILD_TYPE=None \
+cmake -S "$WORK/source" -B "$WORK/build" -G Ninja -DCMAKE_CXX_COMPILER=clang++-22 -DCMAKE_BUILD_TYPE=None \
   -DCMAKE_PROJECT_INCLUDE="$WORK/options.cmake" -DCMAKE_UNITY_BUILD=ON -DCMAKE_UNITY_BUILD_BATCH_SIZE=0 -DKVD_TESTS=OFF \
   -DBUILD_SHARED_LIBS=OFF -DCMAKE_DISABLE_PRECOMPILE_HEADERS=ON -DCMAKE_PREFIX_PATH="$SOURCE/build/deps/usr"
 CCACHE_DISABLE=1 "$SOURCE/tools/devkit/fast_malloc.sh" cmake --build "$WORK/build" --target "${missing[@]}"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs a command next to machines with a clean system of this machine's release, on which only those packages are installed that kvd's documents ask
-# for.
+# for. They also get this machine's compiler and CMake, except with --bare.
 # usage: debian.sh [--bare] [COMMAND...]
 # Runs COMMAND as root while seven machines run: home, a, b, c, d, e and f. Each is a container with its own systemd, whose
 # process ID is in $MACHINES/NAME.pid; its root directory is $MACHINES/NAME. They share the source tree, which belongs to the
@@ -107,6 +107,7 @@ start_machines() {
   mount -t cgroup2 cgroup2 "$MACHINES/cgroup"
   for name in "${NAMES[@]}"; do
     overlay "$1" "$MACHINES/$name"
+    [[ $KIND == bare ]] || "$ROOT/tests/support/lend_toolchain.sh" "$MACHINES/$name"
     mkdir -p "$MACHINES/$name$ROOT"
     mount --bind "$source" "$MACHINES/$name$ROOT"
     run_machine "$name" >"$MACHINES/$name.log" 2>&1 &

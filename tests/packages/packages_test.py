@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Tests the Debian packages on a server: they are installed, started, upgraded, removed, purged and installed again.
 
-usage: debian.sh --bare /usr/bin/python3 -B packages_test.py DIRECTORY
+usage: debian.sh --bare build/deps/python/bin/python3 -B packages_test.py DIRECTORY
 
 DIRECTORY contains the packages. The tests run on the same machine, and each one depends on those before it.
 """

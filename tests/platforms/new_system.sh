@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a shell command on a new, minimal system, as an ordinary user with sudo, in a copy of the sources without .git.
 # usage: new_system.sh [--again] bookworm|trixie|noble|minimal COMMAND
-# minimal is Debian 12 without apt, sudo, Python and a compiler, but with this machine's micromamba.
+# minimal is Debian 12 without apt, sudo, Python and a compiler, but with this machine's micromamba. The others get its compiler and CMake.
 # The system is in build/platforms, and shares this machine's network. --again: use that of the last call, with today's sources.
 # Packages come from the mirror that apt uses here, or from mmdebstrap's default for a release of another distribution.
 set -euo pipefail
@@ -43,6 +43,7 @@ tar --create --format=posix --directory "$ROOT" --exclude=./build --exclude=./.g
 
 # Not chroot, in which the tests could create no namespaces.
 mount --bind "$SYSTEM" "$SYSTEM"
+[[ $SUITE == minimal ]] || "$ROOT/tests/support/lend_toolchain.sh" "$SYSTEM"
 cd "$SYSTEM"
 mount -t proc proc proc
 mount --rbind /sys sys

@@ -15,7 +15,8 @@ readonly OF_GLIBC='^(ld-linux.*|lib(c|m|dl|rt|pthread|resolv|util))\.so\.[0-9]+$
 for component in libraft libkv kvd kvctl kv-tools; do
   DESTDIR=$UNPACKED cmake --install "$BUILD" --prefix /usr --strip --component $component >/dev/null
 done
-VERSION=$(sed -n 's/^set(CPACK_PACKAGE_VERSION "\(.*\)")$/\1/p' "$BUILD/CPackConfig.cmake")
+setting() { sed -n "s/^set(CPACK_$1 \"\(.*\)\")\$/\1/p" "$BUILD/CPackConfig.cmake"; }
+VERSION=$(setting PACKAGE_VERSION) RUNTIME=$(setting KVD_RUNTIME)
 ARCHITECTURE=amd64
 [[ $(patchelf --print-interpreter "$UNPACKED/usr/bin/kvd") != *aarch64* ]] || ARCHITECTURE=arm64
 LIBRARIES=$(cd "$UNPACKED" && find usr -name "libkv.so.$VERSION" -printf %h)
@@ -49,6 +50,13 @@ describe_conda() {
     purl: "pkg:conda/\(.name)@\(.version)?build=\(.build)&channel=conda-forge&subdir=\(.subdir)"}' "$record"
 }
 
+# add_runtime: adds the libstdc++ of a compiler that is not Debian's, and prints its component. The licence is that of Debian's.
+add_runtime() {
+  strip --strip-unneeded -o "$UNPACKED/$LIBRARIES/libstdc++.so.6" "$RUNTIME"
+  describe_debian "/$LIBRARIES/libstdc++.so.6" |
+    jq --arg version "$(setting KVD_RUNTIME_VERSION)" '. + {$version, purl: "pkg:generic/gcc@\($version)"}'
+}
+
 # forget_environment FILE: conda has written the path of the environment into some libraries. OpenSSL would read its settings and CAs
 # from there, on machines where anybody may own that path. Replaces it with a directory of root. Like conda, pads the string with NUL
 # bytes, so the result does not depend on the length of the path.
@@ -65,6 +73,7 @@ END
 add_libraries() {
   local library directory=$SYSROOT/$LIBRARIES
   [[ -z $CONDA_ENVIRONMENT ]] || directory=$CONDA_ENVIRONMENT/lib
+  [[ -n $CONDA_ENVIRONMENT || -z $RUNTIME ]] || add_runtime
   libraries "$directory" "$OF_GLIBC" | while read -r library; do
     install -m 644 "$library" "$TOP/lib/kvd"
     patchelf --remove-rpath "$TOP/lib/kvd/${library##*/}"

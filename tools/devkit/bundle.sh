@@ -12,6 +12,7 @@ umask 022
 mkdir -p "$OUTPUT"
 
 LIBRARIES= # the directory of the libraries below UNPACKED and SYSROOT, which the script sets
+VERSION=   # the same for the version of kvd
 
 write_checksums() (
   cd "$OUTPUT" && shopt -s nullglob && sha256sum -- *.tar *.tar.gz *deb *.rpm *.json >SHA256SUMS
@@ -29,6 +30,7 @@ libraries() {
     for name in $(patchelf --print-needed "${files[next]}"); do
       [[ ! $name =~ ${2:-^$} ]] || continue
       path=$UNPACKED/$LIBRARIES/$name
+      [[ -e $path ]] || path=$UNPACKED/$LIBRARIES/kvd/${VERSION%.*}/$name # the compiler's libstdc++
       [[ -e $path ]] || path=$1/$name
       [[ -e $path ]] || { echo "${files[next]##*/} needs $name, which is not in ${path%/*}" >&2 && return 1; }
       [[ " ${files[*]} " == *" $path "* ]] || { files+=("$path") && echo "$path"; }

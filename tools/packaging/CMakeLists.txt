@@ -100,6 +100,16 @@ set(CPACK_DEBIAN_KVD_PACKAGE_CONTROL_EXTRA
 set(CPACK_DEBIAN_KV-TOOLS_PACKAGE_CONTROL_EXTRA
   ${debian}/kv_tools/preinst ${debian}/kv_tools/postinst ${debian}/kv_tools/prerm ${debian}/kv_tools/postrm)
 
+# A compiler that is not the system's has a newer libstdc++ than the machines on which the packages are installed. So the packages
+# and the archive bring it along, and the libraries of the system use it too.
+execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.so OUTPUT_VARIABLE runtime OUTPUT_STRIP_TRAILING_WHITESPACE)
+get_filename_component(runtime "${runtime}" REALPATH)
+if(NOT runtime MATCHES "^(/usr)?/lib" AND NOT CMAKE_CROSSCOMPILING)
+  set(CPACK_KVD_RUNTIME ${runtime})
+  set(CPACK_KVD_RUNTIME_VERSION ${CMAKE_CXX_COMPILER_VERSION})
+  set(CPACK_KVD_RUNTIME_DIRECTORY /usr/${CMAKE_INSTALL_LIBDIR}/kvd/${KVD_SOVERSION})
+endif()
+
 set(CPACK_GENERATOR DEB)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_COMPONENTS_GROUPING IGNORE)

@@ -10,6 +10,19 @@ foreach(library raft raft-base kv kv-client)
     string(APPEND shlibs "lib${library} ${CMAKE_MATCH_1} ${${name}} (>= ${CPACK_PACKAGE_VERSION})\n")
   endif()
 endforeach()
+# The package of libraft, on which all others depend, has the compiler's libstdc++ in a directory of its own.
+set(search_path --remove-rpath)
+if(CPACK_KVD_RUNTIME)
+  if(NOT shlibs)
+    message(FATAL_ERROR "the packages need BUILD_SHARED_LIBS, because the system lacks ${CPACK_KVD_RUNTIME}")
+  endif()
+  set(runtime ${CPACK_TEMPORARY_DIRECTORY}/libraft${CPACK_KVD_RUNTIME_DIRECTORY}/libstdc++.so.6)
+  configure_file(${CPACK_KVD_RUNTIME} ${runtime} COPYONLY NO_SOURCE_PERMISSIONS)
+  execute_process(COMMAND strip --strip-unneeded --remove-section=.comment ${runtime} COMMAND_ERROR_IS_FATAL ANY)
+  execute_process(COMMAND patchelf --remove-rpath ${runtime} COMMAND_ERROR_IS_FATAL ANY)
+  string(APPEND shlibs "libstdc++ 6 ${CPACK_DEBIAN_LIBRAFT_PACKAGE_NAME} (>= ${CPACK_PACKAGE_VERSION})\n")
+  set(search_path --set-rpath ${CPACK_KVD_RUNTIME_DIRECTORY})
+endif()
 
 foreach(component ${CPACK_COMPONENTS_ALL})
   string(TOUPPER ${component} upper)
@@ -27,10 +40,10 @@ foreach(component ${CPACK_COMPONENTS_ALL})
   elseif(component STREQUAL "kvctl" AND shlibs)
     configure_file(${CMAKE_CURRENT_LIST_DIR}/debian/kvctl.lintian-overrides ${root}/lintian/overrides/${name} COPYONLY)
   endif()
-  # The libraries are in a standard directory.
+  # The other libraries are in a standard directory.
   file(GLOB binaries ${root}/../bin/* ${root}/../lib/*/*.so.${CPACK_PACKAGE_VERSION})
   foreach(binary ${binaries})
-    execute_process(COMMAND patchelf --remove-rpath ${binary} COMMAND_ERROR_IS_FATAL ANY)
+    execute_process(COMMAND patchelf ${search_path} ${binary} COMMAND_ERROR_IS_FATAL ANY)
   endforeach()
   # postinst copies the settings from /usr/share/kvd. If they were conffiles, dpkg would stop an upgrade with a question whenever
   # both the administrator and the package have changed one.

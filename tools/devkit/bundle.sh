@@ -44,5 +44,5 @@ ask_dpkg() { dpkg-query --admindir "$SYSROOT/var/lib/dpkg" "$@"; }
 package_of() {
   local path
   path=/$LIBRARIES/$(basename "$(readlink -f "$1")")
-  { ask_dpkg --search "$path" "${path#/usr}" 2>/dev/null || true; } | sed -n '1s/:.*//p'
+  { ask_dpkg --search "$path" "${path#/usr}" "/$LIBRARIES/${1##*/}" 2>/dev/null || true; } | sed -n '1s/:.*//p'
 }

@@ -122,6 +122,7 @@ target_compile_options(kvd_warnings INTERFACE $<$<CXX_COMPILER_ID:Clang>:-Wno-de
 
 # Let programs and libraries depend only on libraries that they really use.
 add_link_options(-Wl,--as-needed -Wl,--hash-style=gnu -Wl,-O1)
+add_link_options(-Wl,--build-id)  # the packages of debug symbols need it, and not every compiler adds it
 
 include(${KVD_ROOT}/libraft/cmake/targets.cmake)
 include(${KVD_ROOT}/libraft/install/library.cmake)

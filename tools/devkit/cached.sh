@@ -16,7 +16,7 @@ set -- "${@/#"$PWD"\//}" "-ffile-prefix-map=$root=."
 # Precompiled headers are not kept: those of clang contain the path of the clone, and ccache overlooks a changed macro in them. As
 # they differ each time, the keys of their users contain FILE.sum in their place: a checksum of their text and their macros.
 if [[ -n $header ]]; then
-  "${@/#-emit-pch/-E}" -E -dD -P
+  "${@/#-emit-pch/-E}" -E -dD -P -Wno-unused-command-line-argument
   sha256sum <"$header" >"$header.sum"
   exec "$@"
 fi

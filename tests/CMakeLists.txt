@@ -68,8 +68,8 @@ function(kvd_test name)
   endif()
 endfunction()
 
-# The system's Python, which can import Debian's packages grpcio and etcd3. With conda-forge's toolchain, tools/dev names another.
-find_program(KVD_TEST_PYTHON python3 PATHS /usr/bin NO_DEFAULT_PATH REQUIRED)
+# `tools/dev python` makes this virtual environment. Only running the tests needs it, so it may not be there yet.
+set(KVD_TEST_PYTHON ${KVD_ROOT}/build/deps/python/bin/python3 CACHE FILEPATH "Python 3.15 with the packages of tools/devkit/requirements")
 # Tests of real processes multiply their timeouts by this number, as builds with sanitizers are slower.
 set(KVD_TIME_SCALE 1)
 if(KVD_SANITIZE)

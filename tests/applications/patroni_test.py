@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Patroni keeps its primary when it has to ask a member that still has the previous owner of the leader lock.
 
-Needs Debian's postgresql, and in KVD_TEST_PATRONI a directory in which pip has installed Patroni 4.1 or newer (tests/README.md).
+Needs Debian's postgresql, and the Patroni that `tools/dev python` installs. As root, it runs both as the user nobody.
 KVD_TEST_SERVER=etcd runs the test against etcd.
 """
 
@@ -44,7 +44,7 @@ class Patroni:
             shutil.chown(self.directory, user)
         with open(self.directory / "log", "wb") as log:
             self.process = subprocess.Popen([sys.executable, "-m", "patroni", "patroni.yml"], cwd=self.directory, user=user, stdout=log,
-                                            stderr=log, env=testenv.environment(PYTHONPATH=os.environ["KVD_TEST_PATRONI"]))
+                                            stderr=log, env=testenv.environment())
 
     def __enter__(self):
         return self

@@ -4,7 +4,7 @@
 man/guides/performance.md describes the load. As a program, this measures one server, prints the latencies at each member, and fails
 if a target is missed. A run of more than a minute also prints a row for each minute. It builds only its Go client. For example:
 
-  /usr/bin/python3 tests/bench/disks.py --bin build/release/bin --cases 'slow follower' --seconds 600 --logs build/disks
+  python3 tests/bench/disks.py --bin build/release/bin --cases 'slow follower' --seconds 600 --logs build/disks
 
 It needs Go, root, FUSE and loop devices.
 """

@@ -5,14 +5,14 @@ Each client writes one key after the other. Its pause is the longest time betwee
 the same time. The clients `api` and `python` are connected to one of the other members each, and the rest know all three:
 
   api      writes with gRPC, without a client library, and tries again after 0.2 s
-  python   Debian's python3-etcd3
+  python   the Python package etcd3
   etcdctl  is started again for each write
   go       the Go client of etcd (tests/bench/clients/writer.go); needs Go 1.24 or newer and, once, a module proxy
   java     jetcd (tests/bench/clients/Writer.java); needs a JDK, Maven and, once, a Maven repository
 
 To cut the leader off from the network, run this as root in a network namespace of its own:
 
-  unshare --net /usr/bin/python3 tests/bench/failover.py --faults cut
+  unshare --net python3 tests/bench/failover.py --faults cut
 """
 
 import argparse
@@ -136,7 +136,7 @@ def installed(program: str) -> str:
 
 def find_python() -> list:
     if find_spec("etcd3") is None:
-        raise testenv.MissingTool("the Python package etcd3 is not installed (Debian package python3-etcd3)")
+        raise testenv.MissingTool("the Python package etcd3 is not installed (tools/dev python installs it)")
     return []
 
 

@@ -1,4 +1,4 @@
-# Objects for compression.py. Like those of deployments.yaml, they must never be used to train a dictionary.
+# Objects for compression_ratios.py. Like those of deployments.yaml, they must never be used to train a dictionary.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: pipelines.builds.example}

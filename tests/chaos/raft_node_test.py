@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """An application on raft::Node runs as real processes under kills, cut links, lost disks and changes of members.
 
 Its history must be linearizable, and all members must serve and vote again after each fault. A seed decides the order of the

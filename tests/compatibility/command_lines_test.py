@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The comparison notices each kind of difference, and only ignores what is random. Each exception has its row in the manual."""
 
 import sys

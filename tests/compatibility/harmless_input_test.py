@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What is harmless is accepted with a warning, and only what could lose data or let somebody in is refused."""
 
 import json

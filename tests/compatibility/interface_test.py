@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The options, settings, exit codes, JSON keys, metrics and headers that the manual of the last release documents still exist.
 
 Each is a fact, in one line. Some are observed with the programs of the release, which are in KVD_RELEASE_DIR, and with those of this

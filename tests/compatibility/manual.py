@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Follows the manual of the last release with this build.
 
 The tests of today's manual read their commands from the directory in KVD_MANUAL. This program puts the pages of the release there, with

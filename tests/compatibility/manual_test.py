@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """manual.py notices a changed command, and accepts a departure only with its upgrade step and while it is needed."""
 
 import contextlib

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Records samples of all that the released build in KVD_BIN_DIR stores. Usage: unshare --net record.py COMMIT"""
 
 import json

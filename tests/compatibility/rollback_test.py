@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The data of a release before 0.3.0, which today's kvd has converted, still works with the release in KVD_RELEASE_DIR."""
 
 import json

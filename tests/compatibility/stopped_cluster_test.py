@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A cluster of three that a release has left stopped is upgraded as a whole, whatever protocol its members spoke.
 
 The members have recorded their peer URLs, so this runs in a network namespace of its own: unshare --net stopped_cluster_test.py

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Calls every method with every kind of outdated login, at a leader and at a follower. kvd permits nothing that etcd 3.7 refuses."""
 
 import os

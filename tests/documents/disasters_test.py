@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Every disaster in man/guides/recovery.md happens to a cluster of three machines, and the commands of the page end it.
 
-usage: debian.sh /usr/bin/python3 -B disasters_test.py
+usage: debian.sh python3 -B disasters_test.py
 
 The page is the script. A line `a# COMMAND` is a command on machine a. The lines after it must be in its output, in this order;
 `...` stands for any text, and a time for any time. The actual time then takes its place in later commands.

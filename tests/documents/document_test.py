@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs the commands of a document as a reader would, and fails if one of them does not do what the document says.
 
-usage: debian.sh /usr/bin/python3 -B document_test.py README.md|man/PAGE
+usage: debian.sh python3 -B document_test.py README.md|man/PAGE
 
 The commands are those in the indented blocks of README.md and its guides, in the console blocks of some guides, and in the EXAMPLES
 of a man page. A command fails if its exit code is not 0, unless the comment after it says otherwise, or if it does not print what

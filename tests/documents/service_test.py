@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Tests tools/systemd/kvd.service, and kvctl in a service, with a real systemd, on machines with a clean Debian.
 
-usage: debian.sh /usr/bin/python3 -B service_test.py
+usage: debian.sh python3 -B service_test.py
 """
 
 import os

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Builds the example of the client against the installed libraries, and runs it while the leader is killed."""
 
 import subprocess

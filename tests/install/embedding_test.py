@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A program can embed a member with the installed libraries. KVD_BIN_DIR selects the build."""
 
 import re

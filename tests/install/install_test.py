@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Tests what `cmake --install` installs: programs can use libraft, and the binaries have the right dependencies and exports.
 
 KVD_BIN_DIR selects the build."""

@@ -1,4 +1,4 @@
-#!/usr/bin/python3 -B
+#!/usr/bin/env -S python3 -B
 """Checks the models of bootstrap, replacement and repair with Spin (tests/model/README.md)."""
 
 import argparse

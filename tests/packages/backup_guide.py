@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs every command of man/guides/backups.md under systemd, with encryption and an S3 server.
 
-usage: BARE_MACHINES='a b c' debian.sh --bare /usr/bin/python3 -B backup_guide.py PACKAGES RCLONE
+usage: BARE_MACHINES='a b c' debian.sh --bare python3 -B backup_guide.py PACKAGES RCLONE
 
 PACKAGES has the Debian packages, or else the archive. RCLONE is version 1.65 or later, and only serves S3. The machines get their
 own age and rclone from apt. a is the member, c has the private key and replaces a for a while, and b then joins c.

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Tests that backups go on through an upgrade from the last release and a rollback, and tests `kvsnap setup` under systemd.
 
-usage: debian.sh --bare /usr/bin/python3 -B backup_units_test.py PACKAGES OLD
+usage: debian.sh --bare python3 -B backup_units_test.py PACKAGES OLD
 
 OLD has the packages of that release. Or it has its sources, whose units and scripts are then packaged with today's programs.
 The tests run on the same machine, and each one depends on those before it.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The C++ examples of the last release compile against the unpacked Debian packages, and run.
 
 usage: examples_test.py DIRECTORY

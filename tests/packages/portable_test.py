@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Tests the archive and the RPM on a server: their contents, and that they are installed, upgraded and removed.
 
-usage: debian.sh --bare /usr/bin/python3 -B portable_test.py DIRECTORY
+usage: debian.sh --bare python3 -B portable_test.py DIRECTORY
 """
 
 import json

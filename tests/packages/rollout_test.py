@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Three members of the last release with backups are upgraded from the packages, rolled back, upgraded again and confirmed.
 
-usage: BARE_MACHINES='a b c client' tests/documents/debian.sh --bare /usr/bin/python3 tests/packages/rollout_test.py OLD NEW
+usage: BARE_MACHINES='a b c client' tests/documents/debian.sh --bare python3 tests/packages/rollout_test.py OLD NEW
 
 OLD and NEW are directories with Debian packages. The steps are those of man/guides/upgrading.md. A client writes all the time, and no write
 may fail. After each stage, every member, the local backups and their encrypted remote copy must have all acknowledged writes.

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Clones at different paths share objects through tools/devkit/cached.sh, and no change is missed because of that."""
 
 import os
@@ -58,7 +58,7 @@ class WithGcc(unittest.TestCase):
 
 
 class WithClang(WithGcc):
-    compiler = "clang++-19"
+    compiler = "clang++-22"
 
 
 if __name__ == "__main__":

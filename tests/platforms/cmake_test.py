@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """kvd without tools/dev: plain CMake, and as a part of other projects. Configure takes seconds, Build minutes."""
 
 import json
@@ -105,7 +105,7 @@ class Configure(Project):
 
 class Build(Project):
     def test_installed_programs_run_below_any_prefix(self):
-        self.configure(ROOT, "-DCMAKE_CXX_COMPILER=clang++-19")
+        self.configure(ROOT, "-DCMAKE_CXX_COMPILER=clang++-22")
         self.run_program("cmake", "--build", self.build)
         self.run_program("cmake", "--install", self.build, "--prefix", self.work / "prefix")
         shutil.rmtree(self.build)
@@ -119,7 +119,7 @@ class Build(Project):
 
     def test_libkv_from_a_git_url(self):
         (self.work / "app.cc").write_text(CLIENT)
-        self.parent(self.fetch() + "add_executable(app app.cc)\ntarget_link_libraries(app kvd::kv)", "-DCMAKE_CXX_COMPILER=clang++-19")
+        self.parent(self.fetch() + "add_executable(app app.cc)\ntarget_link_libraries(app kvd::kv)", "-DCMAKE_CXX_COMPILER=clang++-22")
         self.run_program("cmake", "--build", self.build)
         self.run_program(self.build / "app")
 

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Runs the arm64 programs of the archive and of the image under qemu-user, in one cluster with a native member.
 
 Under load, each member is stopped, catches up by a snapshot, and in the end runs on the data of the other processor.

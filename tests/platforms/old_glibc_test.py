@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """No compiled source calls a function that the oldest supported glibc lacks, so it also compiles with conda-forge's toolchain.
 
 usage: old_glibc_test.py BUILD...

@@ -21,8 +21,8 @@ platform_minimal() {
   install_packages package rpm
   step "Debian packages" "$ROOT/tools/dev" package
   step "archive and RPM as services" "$ROOT/tests/support/needs.sh" machines "$ROOT/tests/documents/debian.sh" --bare \
-    /usr/bin/python3 -B "$ROOT/tests/packages/portable_test.py" "$built/dist"
-  step "archive in a mixed cluster" /usr/bin/python3 -B "$PLATFORMS/release_cluster.py" "$built"/dist/*.tar.gz "$ROOT/build/packages" \
+    "$PYTHON" -B "$ROOT/tests/packages/portable_test.py" "$built/dist"
+  step "archive in a mixed cluster" "$PYTHON" -B "$PLATFORMS/release_cluster.py" "$built"/dist/*.tar.gz "$ROOT/build/packages" \
     "$built"/conda/env/*-conda-linux-gnu/sysroot
 }
 
@@ -39,13 +39,13 @@ platform_clang() (
 )
 
 platform_cmake() {
-  step "plain CMake and subprojects" /usr/bin/python3 -B "$PLATFORMS/cmake_test.py" Build
+  step "plain CMake and subprojects" "$PYTHON" -B "$PLATFORMS/cmake_test.py" Build
 }
 
 platform_arm64() {
   step "native programs" "$ROOT/tools/dev" build
   step "arm64 archive and image" "$ROOT/tools/dev" image arm64
-  step "arm64 in a mixed cluster" /usr/bin/python3 -B "$PLATFORMS/mixed_cluster.py"
+  step "arm64 in a mixed cluster" "$PYTHON" -B "$PLATFORMS/mixed_cluster.py"
   configure_cross arm64
   step "arm64 build" compile arm64 fuzz_test unit_tests threaded_tests
   step "arm64 unit tests" check arm64 -j "$(nproc)" -L 'unit|fuzz'
@@ -66,12 +66,6 @@ platform_debian13() {
   step "Debian 13" "$PLATFORMS/new_system.sh" trixie 'tests/platforms/unchanged.sh "tools/dev run; tools/dev test; tools/dev test full"'
 }
 
-# The versions between and above those of the other parts.
-platform_compilers() {
-  step "g++ 13 and Boost 1.88" "$PLATFORMS/new_system.sh" trixie 'sudo apt-get update -qq
-    sudo apt-get install -qq g++-13 libboost1.88-dev; CXX=g++-13 tools/dev run'
-}
-
 # Fetches the newest age and rclone into build/conda/remotes. They are looked up again each day.
 fetch_newest_age_and_rclone() {
   find "$CONDA/remotes/fetched" -mtime +0 -delete 2>/dev/null || true
@@ -83,7 +77,7 @@ test_remotes_with() {
   local script with=(env KVD_TEST_TOOLS="$2" PATH="$2:$(printenv PATH)")
   say "$1: age $("${with[@]}" age --version), $("${with[@]}" rclone version | sed -n 1p)"
   for script in remote_backup reading service; do
-    step "$1 $script" "$ROOT/tests/support/needs.sh" mounts "${with[@]}" /usr/bin/python3 -B "$ROOT/tests/backups/${script}_test.py"
+    step "$1 $script" "$ROOT/tests/support/needs.sh" mounts "${with[@]}" "$PYTHON" -B "$ROOT/tests/backups/${script}_test.py"
   done
 }
 
@@ -108,7 +102,7 @@ test_guide_on() {
   step "downloads for $suite" "$PLATFORMS/new_system.sh" --again "$suite" \
     'shopt -s nullglob; sudo apt-get install -qq --download-only age rclone /srv/*.deb'
   step "guide to backups on $suite" "$ROOT/tests/support/needs.sh" machines env BARE_SYSTEM="$top" BARE_MACHINES='a b c' \
-    "$ROOT/tests/documents/debian.sh" --bare /usr/bin/python3 -B "$ROOT/tests/packages/backup_guide.py" "$top/srv" "$CONDA/remotes/bin/rclone"
+    "$ROOT/tests/documents/debian.sh" --bare "$PYTHON" -B "$ROOT/tests/packages/backup_guide.py" "$top/srv" "$CONDA/remotes/bin/rclone"
 }
 
 # The guide to backups, with the packages of Debian 12 there, and with their archive on Debian 13. KVD_PACKAGES can name their directory.
@@ -137,7 +131,7 @@ platform_reproducible() {
 # test_platforms [PART...]
 test_platforms() {
   local part
-  [[ $# -gt 0 ]] || set -- sources cmake minimal clang arm64 debian12 debian13 compilers remotes reproducible backups
+  [[ $# -gt 0 ]] || set -- sources cmake minimal clang arm64 debian12 debian13 remotes reproducible backups
   for part; do
     declare -F "platform_$part" >/dev/null || usage_error "test platforms: unknown part '$part'"
   done

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """`tools/dev qualify` reports each check truthfully, and resumes after an interruption. The checks themselves are imitated."""
 
 import os

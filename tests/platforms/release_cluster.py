@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Runs members of the release archive and of the Debian packages in one cluster, and lets them read each other's backups.
 
 usage: release_cluster.py ARCHIVE DEBS SYSROOT

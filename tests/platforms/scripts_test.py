@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The scripts for developers on machines that lack something, and the linters on files with faults."""
 
 import os
@@ -32,6 +32,11 @@ class Scripts(unittest.TestCase):
         (self.work / name).write_text(f"#!/bin/sh\n{script}\n")
         (self.work / name).chmod(0o755)
 
+    def imitate_toolchain(self, gcc=16, cmake="4.4.0"):
+        """The compiler's real preprocessor judges its version."""
+        self.imitate("c++", f'PATH="{os.environ["PATH"]}" exec c++ -undef -D__GNUC__={gcc} "$@"')
+        self.imitate("cmake", f'[ "$1" != --version ] || echo "cmake version {cmake}"')
+
     def run_script(self, script, *words, **environment):
         """Runs it with only those programs that the test has provided."""
         done = subprocess.run([ROOT / script, *words], env={"PATH": str(self.work), **environment}, text=True, check=False,
@@ -39,7 +44,7 @@ class Scripts(unittest.TestCase):
         return done.returncode, done.stdout
 
     def test_without_apt_only_what_is_missing_is_named(self):
-        self.imitate("cmake", "")
+        self.imitate_toolchain()
         self.imitate("c++", "! grep -q leveldb")
         code, said = self.run_script("tools/dev", "build", KVD_TOOLCHAIN="system")
         self.assertEqual(code, 1)
@@ -72,6 +77,35 @@ class Scripts(unittest.TestCase):
         self.assertEqual(code, 1)
         self.assertRegex(said, r"\Atools/dev: install micromamba .*\n\Z")
 
+    def test_one_line_names_a_compiler_or_a_cmake_that_is_too_old(self):
+        dev = self.bare_tree()
+        for gcc, cmake, needed in ((15, "4.10.0", "GCC 16 or clang 22 as c++"), (17, "4.3.9", "CMake 4.4"),
+                                   (12, "3.25.1", "GCC 16 or clang 22 as c++, and CMake 4.4")):
+            self.imitate_toolchain(gcc, cmake)
+            for words, environment in ((["build"], {"KVD_TOOLCHAIN": "system"}), (["test", "asan"], {})):
+                self.assertEqual(self.run_script(dev, *words, **environment),
+                                 (1, f"tools/dev: this command needs at least {needed} on the PATH\n"))
+
+    def test_conda_replaces_a_compiler_that_is_too_old(self):
+        dev = self.bare_tree()
+        self.imitate("id", "echo 0")
+        self.imitate("dpkg-query", 'echo "ii "')
+        for name in ("dpkg", "apt-get", "apt-cache"):
+            self.imitate(name, "")
+        self.imitate("mamba", 'mkdir "$4"')
+        for gcc in (16, 15):
+            self.imitate_toolchain(gcc)
+            code, said = self.run_script(dev, "build", HOME=str(self.work))
+            self.assertEqual((code, "fetching from conda-forge" in said), (0, gcc == 15), said)
+        self.assertFalse((self.work / "tree/build/deps/python").exists())
+
+    def test_one_line_names_a_python_that_is_missing_or_too_old(self):
+        dev = self.bare_tree()
+        expected = (1, "tools/dev: this command needs Python 3.15 or newer, as python3 or python3.15 on the PATH\n")
+        self.assertEqual(self.run_script(dev, "python"), expected)
+        self.imitate("python3", f'exec {sys.executable} -c "import sys; sys.version_info = (3, 14, 9); $3"')
+        self.assertEqual(self.run_script(dev, "python"), expected)
+
     def test_without_root_the_toolchain_is_fetched_once_into_the_build_directory(self):
         dev, conda = self.bare_tree(), self.work / "tree/build/conda"
         self.imitate("id", "echo 1000")
@@ -91,7 +125,8 @@ class Scripts(unittest.TestCase):
 
     def test_apt_takes_the_headers_that_match_an_installed_library(self):
         self.imitate("id", "echo 0")
-        for name in ("find", "comm", "chmod", "rm", "cmake"):
+        self.imitate_toolchain()
+        for name in ("find", "comm", "chmod", "rm"):
             self.imitate(name, "")
         self.imitate("tee", "sed d")
         self.imitate("env", 'echo "$*" >&2')
@@ -109,11 +144,12 @@ class Scripts(unittest.TestCase):
         (self.work / "b.cc").write_text("std::size_t size;\n")
         unit.write_text(f'#include "{self.work}/a.cc"\n#include "{self.work}/b.cc"\n')
         (self.work / "build/compile_commands.json").write_text(f'[{{"file": "{unit}", "command": "c++ -o all.o -c {unit}"}}]')
-        code, said = self.run_script("tests/platforms/single_sources.py", self.work / "build", PATH=os.defpath)
+        code, said = self.run_script("tests/platforms/single_sources.py", self.work / "build", PATH=os.environ["PATH"])
         self.assertEqual(code, 1)
         self.assertRegex(said, "(?s)b.cc:1.*1 of 2 sources")
 
     def test_nothing_is_installed_if_apt_would_remove_a_package(self):
+        self.imitate_toolchain()
         self.imitate("id", "echo 0")
         self.imitate("dpkg", "exit 1")
         self.imitate("dpkg-query", 'case $4 in libssl-dev) ;; *) echo "ii " ;; esac')
@@ -155,13 +191,17 @@ class Scripts(unittest.TestCase):
         (tree / "libraft/source.cc").touch()
         (tree / "tests/tidy/tidy.py").touch()
         (tree / "tools/devkit/lint.py").write_text(f"print('lint', file=open('{tree}/calls', 'a'))")
-        ruff = re.search(r"RUFF=(\S+)", (ROOT / "tools/devkit/install.sh").read_text())[1]
+        python = shutil.copytree(ROOT / "tools/devkit/requirements", tree / "build/deps/python")
+        (python / "made").touch()
+        (python / "bin").mkdir()
+        (python / "bin/python3").symlink_to(Path(sys.executable).resolve())
         unpacked = re.findall(r"(?m)^\w+ (\S+) .* unpack$", (ROOT / "tools/devkit/packages").read_text())
-        for name in (*(f"unpacked/{package}" for package in unpacked), f"ruff/ruff-{ruff}.dist-info"):
-            (tree / "build/deps" / name).mkdir(parents=True)
+        for package in unpacked:
+            (tree / "build/deps/unpacked" / package).mkdir(parents=True)
         fails = f'! echo "${{0##*/}} ${{2##*/}} $*" | grep -qsf {self.work}/FAILS'
         note = f'echo "${{0##*/}} ${{2##*/}}" >>{tree}/calls'
-        for name in ("apt-get", "apt-cache", "cmake", "node", "go"):
+        self.imitate_toolchain()
+        for name in ("apt-get", "apt-cache", "node", "go"):
             self.imitate(name, "")
         self.imitate("dpkg-query", 'echo "ii "')
         self.imitate("npm", f"echo npm >>{tree}/calls; mkdir node_modules")

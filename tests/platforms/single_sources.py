@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Compiles sources one by one, without generating code. A unity build hides a missing include if another source has it."""
 
 import argparse

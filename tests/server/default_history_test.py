@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Without a retention in the settings, a store keeps its history if it was created under the name etcd, whoever serves it later."""
 
 import shutil

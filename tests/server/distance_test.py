@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Members that are far apart, whose new connections are slow, or whose peer URLs lead to an HTTP server."""
 
 import http.server

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A member that a program embeds (tests/support/embedded_member.cc) behaves like the kvd beside it."""
 
 import shutil

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A client that waits until its watch has reached a revision, as Kubernetes' API server does, needs to request progress only once."""
 
 import queue

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Each checker accepts a good record, and reports each kind of fault that is put into it."""
 
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Shows that each seed of CI notices a lost write: runs them against a broken copy of kvd, which it builds in build/soak-mutant.
 
 The copy acknowledges one put in 30 without storing it. All members drop the same ones, so only the clients' record can show the loss.

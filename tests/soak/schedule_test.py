@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A seed always means the same schedule, and the seeds of continuous integration cover all operations."""
 
 import sys

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Runs clients, operators and faults against real members, all at once, and checks every success. A seed chooses what happens."""
 
 import argparse

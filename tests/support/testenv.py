@@ -11,7 +11,6 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 MANUAL = Path(os.environ.get("KVD_MANUAL") or ROOT)  # where tests read the commands that they follow
 UNPACKED = ROOT / "build" / "deps" / "usr"  # packages that tools/dev does not install
-sys.path.append(str(UNPACKED / "lib" / "python3" / "dist-packages"))
 SANITIZER_ENVIRONMENT = {
     "ASAN_OPTIONS": "abort_on_error=0:exitcode=99:detect_leaks=1:handle_sigill=1",
     "TSAN_OPTIONS": "exitcode=99:halt_on_error=0:second_deadlock_stack=1"
@@ -41,7 +40,9 @@ def bin_dir() -> Path:
 
 def shell_path() -> str:
     """Returns a PATH with the programs under test and the usual tools. Those from conda-forge are next to its Python."""
-    return f"{bin_dir()}:{Path(sys.executable).parent}:/usr/bin:/bin"
+    base = Path(sys.base_prefix).resolve()
+    conda = f":{base}/bin" if base.is_relative_to((ROOT / "build" / "conda").resolve()) else ""
+    return f"{bin_dir()}:{Path(sys.executable).parent}{conda}:/usr/bin:/bin"
 
 
 def binary(name: str) -> str:

@@ -8,7 +8,7 @@ from tree import ROOT, is_cpp, text, without_comments
 
 TOP = {
     "CMakeLists.txt", "CMakePresets.json", "LICENSE", "README.md", "libraft", "libkv", "tools", "tests", "man",
-    ".ci", ".github", ".clang-format", ".clang-tidy", ".gitignore", ".ruff.toml",
+    ".ci", ".github", ".clang-format", ".clang-tidy", ".gitignore", ".python-version", ".ruff.toml",
 }
 SNAKE = re.compile(r"^[a-z][a-z0-9_]*$")
 LEFTOVER = re.compile(r"\b(?:TO" r"DO|FIX" r"ME|XX" r"X|HA" r"CK)\b|^#if 0|^<{7} |^>{7} ", re.MULTILINE)

@@ -41,29 +41,19 @@ enter_conda() {
   local prefix=$CONDA/env packages
   [[ -e $prefix/fetched ]] || find_conda >/dev/null ||
     fail "install micromamba (one file, no root: see \"Micromamba Installation\" in the Mamba manual), mamba or conda," \
-      "so that the compiler and the libraries can come from conda-forge"
+      "so that GCC $OLDEST_GCC, CMake $OLDEST_CMAKE and the libraries can come from conda-forge"
   mapfile -t packages < <(conda_packages)
   CONDA_SECONDS=7200 conda_create "$prefix" "$CONDA/cache" "${packages[@]}" || fail "could not create $prefix"
   [[ $PATH == "$prefix/bin:"* ]] || PATH=$prefix/bin:$PATH
   export KVD_TOOLCHAIN=conda CXX=$prefix/bin/g++ CMAKE_PREFIX_PATH=$prefix PKG_CONFIG_LIBDIR=$prefix/lib/pkgconfig
-  export PYTHON=$prefix/bin/python3 PYTHONNOUSERSITE=1 KVD_TEST_TOOLS=${KVD_TEST_TOOLS:-$prefix/bin} CCACHE_DIR=$CONDA/ccache
+  export PYTHONNOUSERSITE=1 KVD_TEST_TOOLS=${KVD_TEST_TOOLS:-$prefix/bin} CCACHE_DIR=$CONDA/ccache
   unset PKG_CONFIG_PATH PYTHONHOME PYTHONPATH
-}
-
-# install_python_clients: conda-forge has no Python client of etcd.
-install_python_clients() {
-  local list=$ROOT/tests/support/requirements.txt
-  [[ $(cat "$CONDA/env/requirements.txt" 2>/dev/null) != "$(cat "$list")" ]] || return 0
-  say "installing the Python packages of ${list#"$ROOT"/} in build/conda"
-  "$PYTHON" -m pip install --quiet --no-cache-dir --disable-pip-version-check --root-user-action ignore --requirement "$list" ||
-    fail "pip could not install what $list lists"
-  cp "$list" "$CONDA/env"
 }
 
 is_conda_build() { grep -qs '^CMAKE_CXX_COMPILER:.*/build/conda/env/' "$ROOT/build/$1/CMakeCache.txt"; }
 
 # wants_conda GROUP...: whether these groups of packages come from conda-forge. They do if something is missing that apt cannot
-# provide, and from then on. The environment has only the groups build, run and quick.
+# provide, like a compiler that is new enough, and from then on. The environment has only the groups build, run and quick.
 wants_conda() {
   local missing
   [[ "$* " =~ ^((build|run|quick)\ )+$ ]] || return 1
@@ -72,7 +62,7 @@ wants_conda() {
     system) return 1 ;;
     ?*) usage_error "KVD_TOOLCHAIN may be conda or system" ;;
   esac
-  if is_conda_build release || is_conda_build dev; then return 0; fi
+  if is_conda_build release || is_conda_build dev || [[ -n $(missing_toolchain) ]]; then return 0; fi
   missing=$(missing_of "$@")
   [[ -n $missing ]] || return 1
   ! has_apt || { grep -qv ' unpack$' <<<"$missing" && ! can_be_root; }
@@ -82,7 +72,7 @@ wants_conda() {
 provide_toolchain() {
   if wants_conda build "$@"; then
     enter_conda
-    [[ $* != *quick* ]] || install_python_clients
+    install_python "$@"
   else
     install_packages build "$@"
   fi

@@ -1,4 +1,4 @@
-# The compiler, libraries and tools that tools/dev takes from conda-forge where it cannot use apt, and for releases.
+# The compiler, libraries and tools that tools/dev takes from conda-forge where the system cannot provide them, and for releases.
 # Packages whose new versions tend to break a build are pinned to the newest version that was tested.
 channels:
   - conda-forge
@@ -33,8 +33,7 @@ dependencies:
   - gtest
   - jq
   - patchelf
-  - pip
   - procps-ng
-  - python=3.11
+  - python=3.15
   - xz
   - zsh

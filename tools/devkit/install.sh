@@ -1,6 +1,6 @@
 # Sourced by tools/dev. Provides what the list in devkit/packages names. No package is ever removed, and no service enabled.
 
-readonly DEPS=$ROOT/build/deps OLDEST_BOOST=1.81 RUFF=0.17.8
+readonly DEPS=$ROOT/build/deps OLDEST_BOOST=1.81 OLDEST_GCC=16 OLDEST_CLANG=22 OLDEST_CMAKE=4.4
 
 has_apt() { command -v apt-get >/dev/null && command -v dpkg-query >/dev/null; }
 is_installed() { [[ $(dpkg-query -W -f '${db:Status-Abbrev}' "$1" 2>/dev/null) == *[ih]i* ]]; }
@@ -20,11 +20,10 @@ boost_version() {
 
 # needs_of GROUP...: prints `package sign [unpack]` for all that the groups need.
 needs_of() {
-  local boost=$OLDEST_BOOST tidy=19
+  local boost=$OLDEST_BOOST
   ! has_apt || boost=$(boost_version)
-  [[ -z $(command -v clang-tidy-22 || apt-cache pkgnames clang-tidy-22 2>/dev/null) ]] || tidy=22
-  awk -v groups=" ${*/#test/test quick} " -v boost="$boost" -v tidy="$tidy" \
-    'index(groups, " " $1 " ") { sub(/BOOST/, boost); gsub(/TIDY/, tidy); print $2, $3, $4 }' \
+  awk -v groups=" ${*/#test/test quick} " -v boost="$boost" \
+    'index(groups, " " $1 " ") { sub(/BOOST/, boost); print $2, $3, $4 }' \
     "$ROOT/tools/devkit/packages" | sort -u
 }
 
@@ -33,9 +32,18 @@ shows() {
   case $1 in
     -) ;;
     \<*) "${CXX:-c++}" -E -x c++ - <<<"#if !__has_include($1)"$'\n#error\n#endif' ;;
-    python:*) /usr/bin/python3 -c "import ${1#python:}" ;;
     *) PATH=$PATH:/usr/sbin:/sbin command -v "$1" ;;
   esac >/dev/null 2>&1
+}
+
+# missing_toolchain: prints which of the compiler and CMake are missing or too old. apt cannot provide them.
+missing_toolchain() {
+  local missing='' version
+  "${CXX:-c++}" -E -x c++ - <<<"#if __GNUC__ < $OLDEST_GCC && __clang_major__ < $OLDEST_CLANG"$'\n#error\n#endif' >/dev/null 2>&1 ||
+    missing="GCC $OLDEST_GCC or clang $OLDEST_CLANG as ${CXX:-c++}"
+  version=$(cmake --version 2>/dev/null | sed -n 's/^cmake version //p') || true
+  printf '%s\n' $OLDEST_CMAKE "$version" | sort -C -V || missing+="${missing:+, and }CMake $OLDEST_CMAKE"
+  echo "$missing"
 }
 
 # missing_of GROUP...: prints the lines of needs_of for all that is missing. Node.js often comes from other sources than apt.
@@ -116,8 +124,11 @@ apt_unpack() (
 
 # install_packages GROUP...: provides what the groups need. Changes nothing if all is there.
 install_packages() {
-  local missing install unpack boost steps
+  local missing='' install unpack boost steps
   [[ ${KVD_TOOLCHAIN:-} != conda || $1 != build ]] || fail "this command needs the system's compiler; unset KVD_TOOLCHAIN"
+  [[ $1 != build ]] || missing=$(missing_toolchain)
+  [[ -z $missing ]] || fail "this command needs at least $missing on the PATH"
+  install_python "$@"
   missing=$(missing_of "$@")
   [[ -n $missing ]] || return 0
   has_apt || fail "this system has no apt; please install what is missing:" \
@@ -137,14 +148,6 @@ install_packages() {
   fi
   [[ -z $install ]] || apt_install $install
   [[ -z $unpack ]] || apt_unpack $unpack
-}
-
-# install_ruff: Debian has no package of this linter.
-install_ruff() {
-  [[ ! -d $DEPS/ruff/ruff-$RUFF.dist-info ]] || return 0
-  say "installing ruff $RUFF in build/deps"
-  PIP_ROOT_USER_ACTION=ignore /usr/bin/python3 -m pip install --quiet --no-cache-dir --only-binary :all: --upgrade \
-    --target "$DEPS/ruff" "ruff==$RUFF" || fail "pip could not install ruff"
 }
 
 # install_npm: installs the npm packages that the tests use in build/npm, exactly as in the lock file. Does not run their

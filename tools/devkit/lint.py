@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Runs clang-tidy, ruff, shellcheck and go vet on all files that tests/tidy/unlinted does not list, and mypy on those that are no tests.
 
 usage: lint.py BUILD [FILE...]
@@ -19,8 +19,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 UNLINTED = "tests/tidy/unlinted"
 FOLDERS = (".ci", "libraft", "libkv", "tools", "tests")
-# Version 22 does not examine system headers, and takes a fifth of the time.
-CLANG_TIDY = shutil.which("clang-tidy-22") or "clang-tidy-19"
+CLANG_TIDY = "clang-tidy-22"
 GO_MODULE = Path("tests/twin/clients/go")
 GO_OF_SUITES = Path("tests/suites/go")  # these files only compile within others' packages, where suites.sh vets them
 GO_OF_PEERS = Path("tests/bench/peers")  # their modules are fetched on demand, by tests/bench/libraries.py, which also vets them
@@ -101,7 +100,7 @@ def checks_of(files: list[Path], build: Path, scratch: Path) -> list[Check]:
     sources, headers, python, shell = ([str(f) for f in files if language(f) == kind] for kind in (".cc", ".h", ".py", ".sh"))
     typed = [name for name in python if not name.startswith("tests/")]
     linters = (
-        (["ruff", "check", "--no-cache", "--config=.ruff.toml"], python),
+        ([sys.executable, "-m", "ruff", "check", "--no-cache", "--config=.ruff.toml"], python),
         (["shellcheck", "--external-sources"], shell),
         ([sys.executable, "-m", "mypy", "--strict", "--follow-imports=silent", "--cache-dir=/dev/null"], typed),
     )
@@ -111,7 +110,6 @@ def checks_of(files: list[Path], build: Path, scratch: Path) -> list[Check]:
 
 def main(build: Path, *named: Path) -> int:
     os.chdir(ROOT)
-    os.environ["PATH"] = f"{ROOT}/build/deps/ruff/bin:{os.environ['PATH']}"
     files = [Path(os.path.relpath(path)) for path in named]
     if not files:
         found = {path for folder in FOLDERS for path in Path(folder).rglob("*") if path.is_file()}

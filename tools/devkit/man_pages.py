@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Rewrites the generated parts of the man pages of kvd, kvctl, kvsnap and kvwal.
 
 usage: man_pages.py BIN_DIRECTORY

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Runs the demo of `tools/dev run`, and saves its output as the animated image of the README, man/guides/demo.svg.
 
 usage: record_demo.py BIN_DIRECTORY

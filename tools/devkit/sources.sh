@@ -15,18 +15,17 @@ verify_sources() {
   install_packages format
   (cd "$ROOT" && sources | xargs -0 -r clang-format-19 --dry-run --Werror) ||
     fail "the files above are not formatted; tools/dev format does it"
-  /usr/bin/python3 -B "$ROOT/tests/tidy/tidy.py"
+  "$PYTHON" -B "$ROOT/tests/tidy/tidy.py"
 }
 
 # lint_sources [FILE...]: verifies the sources, lists the longest files and functions, and runs the linters.
 lint_sources() {
   [[ ${1:-} != --tidy ]] || shift  # accepted, but clang-tidy always runs
   verify_sources
-  /usr/bin/python3 -B "$ROOT/tests/tidy/tidy.py" --longest
+  "$PYTHON" -B "$ROOT/tests/tidy/tidy.py" --longest
   install_packages build test lint
-  install_ruff
   configure dev >/dev/null
   # The generated headers of the API must exist before clang-tidy reads the sources that include them.
   compile dev kvd_proto_sources >/dev/null
-  "$FAST_MALLOC" /usr/bin/python3 -B "$ROOT/tools/devkit/lint.py" "$ROOT/build/dev" "$@"
+  "$FAST_MALLOC" "$PYTHON" -B "$ROOT/tools/devkit/lint.py" "$ROOT/build/dev" "$@"
 }

@@ -85,7 +85,7 @@ provide_suite() (
 
 # suites [OPTION...] [SUITE...]
 suites() {
-  local program=(/usr/bin/python3 -B "$ROOT/tests/suites/suites.py" "$@") names name
+  local program=("$PYTHON" -B "$ROOT/tests/suites/suites.py" "$@") names name
   install_packages test suites
   [[ ! " $* " =~ \ (-h|--help|--list)\  ]] || exec "${program[@]}"
   names=$("${program[@]}" --list)

@@ -61,14 +61,14 @@ step() {
 # configure PRESET [CMAKE ARGUMENT...]: warnings are errors only on the systems whose compilers are known to print none.
 # A build directory of the other toolchain is configured from scratch.
 configure() {
-  local strict=OFF options=()
+  local strict=OFF options=(-Wno-unused-cli -DKVD_TEST_PYTHON="$PYTHON")
   if [[ ${KVD_TOOLCHAIN:-} == conda ]]; then
-    options=(-Wno-unused-cli -DKVD_TEST_PYTHON="$PYTHON" '-DCMAKE_IGNORE_PREFIX_PATH=/;/usr;/usr/local')
+    options+=('-DCMAKE_IGNORE_PREFIX_PATH=/;/usr;/usr/local')
     is_conda_build "$1" || options+=(--fresh)
   else
     ! grep -qsE '^VERSION_CODENAME=(bookworm|trixie)$' /etc/os-release || strict=ON
     local -x CMAKE_PREFIX_PATH=$DEPS/usr${CMAKE_PREFIX_PATH:+:$CMAKE_PREFIX_PATH}
-    ! is_conda_build "$1" || options=(--fresh)
+    ! is_conda_build "$1" || options+=(--fresh)
     # Otherwise CMake reserves room for the installed RUNPATH with empty entries, and each start searches the current directory
     # for every library. Libraries in build/deps need CMake's own path.
     local final_path=ON
@@ -248,7 +248,6 @@ undeclared_skips() {
 provide_programs() {
   install_packages package image clients lint baseline rpm
   install_npm
-  install_ruff
   [[ ! $* =~ release|kubernetes ]] || fetch_kubernetes
   [[ $* != *kubernetes* ]] || { fetch_promtool && fetch_helm; }
   if [[ $* == *kubernetes* || (($* =~ release|twin || $EVERY == yes) && -n $(command -v go)) ]]; then build_etcd >/dev/null; fi
@@ -369,8 +368,8 @@ test_all() {
 
 # test_manual [OPTION...] [TEST...]: follows the manual of the last release with this build.
 test_manual() {
-  local program=(/usr/bin/python3 -B "$ROOT/tests/compatibility/manual.py" "$@")
-  [[ ! " $* " =~ \ --(help|diff)\  ]] || exec "${program[@]}"
+  local program=("$PYTHON" -B "$ROOT/tests/compatibility/manual.py" "$@")
+  [[ ! " $* " =~ \ --(help|diff)\  ]] || exec_script "${program[@]}"
   build_tools test clients package
   keep_sudo
   use_memory
@@ -379,8 +378,8 @@ test_manual() {
 
 # test_machine [OPTION...] [STEP...]: the test in a virtual machine.
 test_machine() {
-  local program=(/usr/bin/python3 -B "$ROOT/tests/machine/run.py" "$@")
-  [[ " $* " != *" --help "* ]] || exec "${program[@]}"
+  local program=("$PYTHON" -B "$ROOT/tests/machine/run.py" "$@")
+  [[ " $* " != *" --help "* ]] || exec_script "${program[@]}"
   install_packages machine
   keep_sudo
   fetch_kubernetes
@@ -392,8 +391,8 @@ test_machine() {
 
 # test_disks [OPTION...]
 test_disks() {
-  local program=(/usr/bin/python3 -B "$ROOT/tests/disks/slow_member_test.py" "$@") needs=$ROOT/tests/support/needs.sh release
-  [[ " $* " != *" --help "* ]] || exec "${program[@]}"
+  local program=("$PYTHON" -B "$ROOT/tests/disks/slow_member_test.py" "$@") needs=$ROOT/tests/support/needs.sh release
+  [[ " $* " != *" --help "* ]] || exec_script "${program[@]}"
   if [[ " $* " =~ \ --bin[\ =] ]]; then install_packages test; else build_tools test >&2; fi
   if [[ ! " $* " =~ \ --release[\ =] ]]; then
     install_packages baseline
@@ -402,14 +401,14 @@ test_disks() {
     BASELINE_PROGRAMS=$TOOLS "$ROOT/tests/chaos/baseline.sh" "$release" "$KVD_RELEASE_DIR" >&2
   fi
   keep_sudo
-  "$needs" root /usr/bin/python3 -B "$ROOT/tests/disks/block_devices_test.py"
+  "$needs" root "$PYTHON" -B "$ROOT/tests/disks/block_devices_test.py"
   exec "$needs" root "${program[@]}"
 }
 
 # test_life [OPTION...]
 test_life() {
-  local program=(/usr/bin/python3 -B "$ROOT/tests/life/run.py" "$@")
-  [[ " $* " != *" --help "* ]] || exec "${program[@]}"
+  local program=("$PYTHON" -B "$ROOT/tests/life/run.py" "$@")
+  [[ " $* " != *" --help "* ]] || exec_script "${program[@]}"
   install_packages test package
   [[ " $* " == *" --packages"* ]] || make_packages
   keep_sudo

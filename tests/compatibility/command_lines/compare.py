@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Runs generated invocations of etcdctl and etcdutl with this build and with etcd 3.7, on equal stores, and reports where they differ.
 
 Both must have the same exit code and output, and leave the same keys, leases and files. Where etcdctl warns, or refuses a change, this

@@ -97,7 +97,7 @@ class GoApplication:
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
-    def __enter__(self) -> "GoApplication":
+    def __enter__(self) -> GoApplication:
         return self
 
     def __exit__(self, *_: object) -> None:

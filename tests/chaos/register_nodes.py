@@ -30,7 +30,7 @@ class Node(Server):
         others = [word for node in self.known if node is not self for word in (node.name, str(node.peer_port))]
         return [self.program, str(self.data_dir), "joins" if self.joins else "new", self.name, str(self.listen_port), *others]
 
-    def start(self) -> "Node":
+    def start(self) -> Node:
         super().start()
         self._waiting = {}
         threading.Thread(target=self._read, args=(self.process, self._waiting), daemon=True).start()

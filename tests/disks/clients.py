@@ -38,7 +38,7 @@ class Clients:
         self._calls = [(server, call) for server in servers for call in (*[self._put] * WRITERS, self._get, self._get_locally)]
         self._threads = ThreadPoolExecutor(len(self._calls))
 
-    def __enter__(self) -> "Clients":
+    def __enter__(self) -> Clients:
         self._running = [self._threads.submit(self._repeat, server, call) for server, call in self._calls]
         return self
 

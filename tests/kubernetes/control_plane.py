@@ -32,7 +32,7 @@ GUIDE_VERSION = "v1.34.3"
 class Node(Machine):
     """A machine with the programs of Kubernetes and of kvd. One that is not `whole` runs no other static pod than etcd."""
 
-    def __init__(self, plane: "ControlPlane", name: str, whole: bool):
+    def __init__(self, plane: ControlPlane, name: str, whole: bool):
         programs = {name: machines.program(name) for name in KUBERNETES}
         programs |= {name: Path(testenv.binary(name)).resolve() for name in ("kvd", "kvctl", "kvsnap")} | plane.extra_programs
         shared = {testenv.ROOT, programs["kvd"].parents[1], *(path.parent for path in programs.values())}
@@ -70,7 +70,7 @@ class Writer:
 
     PATH = "/api/v1/namespaces/default/configmaps"
 
-    def __init__(self, plane: "ControlPlane"):
+    def __init__(self, plane: ControlPlane):
         self._plane, self._number = plane, 0
         self.acknowledged: dict[str, tuple] = {}
         self._last, self._longest_pause = time.monotonic(), 0.0

@@ -53,7 +53,7 @@ class Host(Machine):
     def remember(self, name: str) -> None:
         self.settings[name] = self.path(name).read_text()
 
-    def scp(self, command: str, target: "Host") -> None:
+    def scp(self, command: str, target: Host) -> None:
         """The machines have no SSH. Like scp, cp gives a new file the mode of the original, and keeps the owner of an existing one."""
         print(f"{self.root.name}$ {command}", flush=True)
         _, *patterns, destination = shlex.split(command)

@@ -75,7 +75,7 @@ class Machine(Server):
         words = [word.replace("-peer-urls=http:", f"-peer-urls={self.scheme}:") for word in super().command()]
         return [*words, f"--initial-cluster-state={'existing' if self.joins else 'new'}"]
 
-    def start(self) -> "Machine":
+    def start(self) -> Machine:
         with self.lock:
             self._attach_disk()
             self._clean_up()

@@ -68,7 +68,7 @@ class PeerNetwork:
         self.outgoing = {server: Direction() for server in self._servers}
         self.incoming = {server: Direction() for server in self._servers}
 
-    def __enter__(self) -> "PeerNetwork":
+    def __enter__(self) -> PeerNetwork:
         self._thread.start()
         for server in self._servers:
             listening = asyncio.start_server(lambda *ends, to=server: self._forward(to, *ends), "127.0.0.1", server.peer_port)

@@ -22,7 +22,7 @@ class SteadyWriter:
         self._ends = threading.Event()
         self._pool = ThreadPoolExecutor(1)
 
-    def __enter__(self) -> "SteadyWriter":
+    def __enter__(self) -> SteadyWriter:
         self._running = self._pool.submit(self._run)
         return self
 

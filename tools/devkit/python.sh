@@ -13,11 +13,11 @@ sys.exit(1) if sys.version_info < (${OLDEST_PYTHON/./, }) else print(os.path.rea
 
 # make_venv: keeps an environment that works, unless the toolchain is conda-forge's and the interpreter is not.
 make_venv() {
-  local base conda=$CONDA/env/bin/python3
+  local base of_conda=$CONDA/env/bin/python3
   if [[ -e $VENV/made ]] && base=$(real_python "$PYTHON"); then
-    [[ ${KVD_TOOLCHAIN:-} == conda && -x $conda && ! $base -ef $conda ]] || return 0
+    [[ ${KVD_TOOLCHAIN:-} == conda && -x $of_conda && ! $base -ef $of_conda ]] || return 0
   fi
-  base=$(real_python python3 || real_python python$OLDEST_PYTHON || real_python "$conda") ||
+  base=$(real_python python3 || real_python python$OLDEST_PYTHON || real_python "$of_conda") ||
     fail "this command needs Python $OLDEST_PYTHON or newer, as python3 or python$OLDEST_PYTHON on the PATH"
   say "creating a virtual environment of $base in ${VENV#"$ROOT"/}"
   "$base" -I -m venv --clear "$VENV" >&2 || fail "$base could not create a virtual environment"

@@ -21,7 +21,7 @@ class Finding:
     aspect: str  # exit, output, store, files or warns
     expected: dict
     actual: dict
-    comparison: "Comparison"
+    comparison: Comparison
 
     @property
     def codes(self):
@@ -86,7 +86,7 @@ def has_all(actual, expected):
     if isinstance(expected, dict):
         return isinstance(actual, dict) and all(key in actual and has_all(actual[key], value) for key, value in expected.items())
     if isinstance(expected, list):
-        return isinstance(actual, list) and len(actual) == len(expected) and all(map(has_all, actual, expected))
+        return isinstance(actual, list) and len(actual) == len(expected) and all(map(has_all, actual, expected, strict=True))
     return type(actual) is type(expected) and actual == expected
 
 

@@ -50,7 +50,7 @@ class Client:
     def pace(self, size: int) -> None:
         """Is called for each part of a body or a stream, and blocks for as long as the application is busy with it."""
 
-    def using(self, **attributes) -> "Client":
+    def using(self, **attributes) -> Client:
         """Returns a client with another `deadline` or `pace` that shares the connection and the login of this one."""
         other = copy.copy(self)
         vars(other).update(attributes)

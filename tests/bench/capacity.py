@@ -37,7 +37,7 @@ PATIENCE = 60  # seconds
 
 def delay_syncs(cluster: Cluster, seconds: float) -> None:
     """Must be called before the cluster starts."""
-    words = [sys.executable, str(Path(__file__).with_name("slow_syncs.py")), str(seconds), cluster.servers[0].command()[0]]
+    words = [sys.executable, "-B", str(Path(__file__).with_name("slow_syncs.py")), str(seconds), cluster.servers[0].command()[0]]
     script = cluster.directory / "slow-server"
     script.write_text(f'#!/bin/sh\nexec {shlex.join(words)} "$@"\n')
     script.chmod(0o700)

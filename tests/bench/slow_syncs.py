@@ -16,6 +16,11 @@ import sys
 import time
 from collections import deque
 from contextlib import suppress
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+from pidfd import pidfd_open
 
 SYSTEM_CALLS = {"x86_64": (317, 74, 75), "aarch64": (277, 82, 83)}  # seccomp, fsync, fdatasync
 PR_SET_NO_NEW_PRIVS = 38
@@ -58,7 +63,7 @@ def release_syncs(listener: int, process: int, seconds: float) -> None:
 def main() -> None:
     if len(sys.argv) < 3:
         sys.exit(__doc__)
-    seconds, listener, process = float(sys.argv[1]), hold_syncs(), os.pidfd_open(os.getpid())
+    seconds, listener, process = float(sys.argv[1]), hold_syncs(), pidfd_open(os.getpid())
     if os.fork():
         os.execvp(sys.argv[2], sys.argv[2:])
     release_syncs(listener, process, seconds)

@@ -6,15 +6,12 @@ Services use it for groups with members, locks and heartbeats.
 import logging
 import warnings
 
-import etcd3gw
 from tooz import coordination
 
 from steps import Steps
 from waiting import wait_until
 
 MEMBERSHIP_SECONDS = 2
-# Debian's tooz passes an argument to client() that only the class accepts in Debian's etcd3gw.
-etcd3gw.client = etcd3gw.Etcd3Client
 
 
 def as_text(value) -> str:

@@ -11,6 +11,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 MANUAL = Path(os.environ.get("KVD_MANUAL") or ROOT)  # where tests read the commands that they follow
 UNPACKED = ROOT / "build" / "deps" / "usr"  # packages that tools/dev does not install
+# No child uses grpc. Its handlers for fork() would try to stop its threads each time, and log that they cannot.
+os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")
 SANITIZER_ENVIRONMENT = {
     "ASAN_OPTIONS": "abort_on_error=0:exitcode=99:detect_leaks=1:handle_sigill=1",
     "TSAN_OPTIONS": "exitcode=99:halt_on_error=0:second_deadlock_stack=1"

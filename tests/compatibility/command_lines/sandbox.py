@@ -22,6 +22,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "support"))
 import fixture
 import testenv
 from member import Member
+from pidfd import pidfd_open
 
 ETCD = testenv.ROOT / "build/deps/etcd/bin"
 OWN_NAMES = {"etcdctl": "kvctl", "etcdutl": "kvsnap"}
@@ -132,7 +133,7 @@ class Inside:
     def execute(self, invocation, seconds):
         """Returns the exit code and the output. A command that goes on is interrupted, and its code is a text."""
         process, output = self.start(invocation)
-        ended, printed, state, deadline = os.pidfd_open(process.pid), b"", None, time.monotonic() + seconds
+        ended, printed, state, deadline = pidfd_open(process.pid), b"", None, time.monotonic() + seconds
         watched = [output, ended]
         while True:
             ready = select.select(watched, [], [], max(0.0, min(0.2, deadline - time.monotonic())))[0]

@@ -3,9 +3,11 @@
 import functools
 import os
 import shutil
+import ssl
 import subprocess
 import sys
 import unittest
+from contextlib import suppress
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -29,6 +31,20 @@ class ReportsSkips(unittest.TextTestResult):
 
 
 unittest.TextTestRunner.resultclass = ReportsSkips
+
+
+def send_and_leave_no_error(*arguments, send=ssl.SSLSocket.send) -> int:
+    """With OpenSSL 3.6, Python 3.15.1 leaves the error of a failed send in the thread's queue of errors. The next read that has to
+    wait then raises it again, even on another connection."""
+    try:
+        return send(*arguments)
+    except OSError:
+        with suppress(ssl.SSLError):
+            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).set_ciphers("none")  # this failure empties the queue
+        raise
+
+
+ssl.SSLSocket.send = send_and_leave_no_error
 
 
 class MissingTool(Exception):

@@ -5,7 +5,6 @@ import sys
 from importlib.util import find_spec
 
 import compare_with_etcd
-import testenv
 from allowed import GATEWAY_CLIENTS
 from gateway_client_steps import gateway_client_steps
 from patroni_steps import patroni_steps
@@ -20,8 +19,7 @@ def script(transcript, server, _cluster) -> None:
     tooz_steps(transcript, server, "etcd3+http", "api_version=v3")
     if find_spec("tooz.drivers.etcd3"):  # newer versions of tooz have no driver for gRPC
         tooz_steps(transcript, server, "etcd3", "")
-    if not testenv.etcd_is("3.7"):  # the Patroni of Debian 12 never finishes connecting to it
-        patroni_steps(transcript, server)  # last, because it enables authentication
+    patroni_steps(transcript, server)  # last, because it enables authentication
 
 
 if __name__ == "__main__":

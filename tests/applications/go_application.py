@@ -42,7 +42,7 @@ def build() -> Path:
         source = source.replace("etcd/client/v3", "etcd/clientv3")
     module.mkdir(exist_ok=True)
     (module / "main.go").write_text(source, encoding="utf-8")
-    (module / "go.mod").write_text(f"module application\n\ngo 1.26.0\n\nrequire {required}\n", encoding="utf-8")
+    (module / "go.mod").write_text(f"module application\n\ngo 1.27.0\n\nrequire {required}\n", encoding="utf-8")
     subprocess.run([go, "build", "-mod=mod", "-buildvcs=false", "-o", path], cwd=module, check=True)
     return path
 

@@ -1,5 +1,5 @@
 // Prints how well and how fast values are compressed, with and without the dictionary.
-// Usage: compression_bench DIRECTORY...   Each file is a value. compression.py makes such directories.
+// Usage: compression_bench DIRECTORY...   Each file is a value. compression_ratios.py makes such directories.
 #include <algorithm>
 #include <chrono>
 #include <cstdio>

@@ -7,7 +7,7 @@ the same time. The clients `api` and `python` are connected to one of the other 
   api      writes with gRPC, without a client library, and tries again after 0.2 s
   python   the Python package etcd3
   etcdctl  is started again for each write
-  go       the Go client of etcd (tests/bench/clients/writer.go); needs Go 1.24 or newer and, once, a module proxy
+  go       the Go client of etcd (tests/bench/clients/writer.go); needs Go and, once, a module proxy
   java     jetcd (tests/bench/clients/Writer.java); needs a JDK, Maven and, once, a Maven repository
 
 To cut the leader off from the network, run this as root in a network namespace of its own:

@@ -42,7 +42,7 @@ class Project(unittest.TestCase):
     def parent(self, text, *options):
         (self.work / "mine.cc").write_text("")
         (self.work / "CMakeLists.txt").write_text(
-            f"cmake_minimum_required(VERSION 3.25)\nproject(app CXX)\n{text}\nadd_library(mine mine.cc)\n")
+            f"cmake_minimum_required(VERSION 4.4)\nproject(app CXX)\n{text}\nadd_library(mine mine.cc)\n")
         self.configure(self.work, *options)
 
     def command_for(self, name):

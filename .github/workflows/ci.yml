@@ -31,14 +31,7 @@ jobs:
         with:
           fetch-depth: 0 # the tests build the last release, and read its manual
           persist-credentials: false
-      - uses: actions/setup-go@v5
-        with:
-          go-version: stable
-          cache: false
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
+      - uses: ./.github/actions/toolchain
       - run: git config --system --add safe.directory "$PWD"
       - run: ${{ matrix.command }}
       - if: matrix.command == 'tools/dev release'

@@ -34,16 +34,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - if: matrix.test == 'twin' || matrix.test == 'compare' || matrix.test == 'remotes' || matrix.test == 'asan'
-        uses: actions/setup-go@v5
-        with:
-          go-version: stable
-          cache: false
-      - if: matrix.test == 'remotes'
-        uses: mamba-org/setup-micromamba@v2
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
+      - uses: ./.github/actions/toolchain
       - run: git config --system --add safe.directory "$PWD"
       - name: Search
         run: |
@@ -101,14 +92,7 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v5
-        with:
-          go-version: stable
-          cache: false
-      - uses: mamba-org/setup-micromamba@v2
-        with:
-          micromamba-binary-path: /usr/local/bin/micromamba
-          init-shell: none
+      - uses: ./.github/actions/toolchain
       - run: git config --system --add safe.directory "$PWD"
       - run: tools/dev test machine
       - if: failure()

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <array>
 #include <boost/asio/error.hpp>
 #include <boost/asio/ssl/error.hpp>
 #include <cerrno>
@@ -169,6 +170,16 @@ class OpensslSession final : public TlsSession {
 
   [[nodiscard]] bool is_tls_error(const error_code& error) const override {
     return error.category() == asio::error::get_ssl_category();
+  }
+
+  [[nodiscard]] bool is_mismatch(const error_code& error) const override {
+    constexpr std::array kReasons{
+        SSL_R_CERTIFICATE_VERIFY_FAILED,       SSL_R_WRONG_VERSION_NUMBER,
+        SSL_R_SSLV3_ALERT_BAD_CERTIFICATE,     SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE,
+        SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED, SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED,
+        SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN, SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED};
+    return std::ranges::find(kReasons, ERR_GET_REASON(static_cast<unsigned>(error.value()))) !=
+           kReasons.end();
   }
 
   [[nodiscard]] std::string_view protocol() const override {

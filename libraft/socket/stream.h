@@ -54,6 +54,11 @@ class RAFT_EXPORT Stream {
   void async_handshake(std::function<void(const error_code&)> done);
   /// Whether an error of this stream comes from TLS, and not from the network.
   [[nodiscard]] bool is_tls_error(const error_code& error) const { return tls_ && tls_->is_tls_error(error); }
+  /// Whether it says that a certificate is unfit or missing, or that the other side speaks no TLS. A server
+  /// that only does not know the client's CA may be about to get it, so that is no mismatch.
+  [[nodiscard]] bool is_tls_mismatch(const error_code& error) const {
+    return is_tls_error(error) && tls_->is_mismatch(error);
+  }
   /// Returns why the handshake has failed, with the subject of the certificate if that was refused.
   [[nodiscard]] std::string describe_handshake_error(const error_code& error) const;
 

@@ -38,6 +38,7 @@ class TlsSession {
 
   /// See Stream.
   [[nodiscard]] virtual bool is_tls_error(const boost::system::error_code& error) const = 0;
+  [[nodiscard]] virtual bool is_mismatch(const boost::system::error_code& error) const = 0;
   [[nodiscard]] virtual std::string_view protocol() const = 0;
   [[nodiscard]] virtual std::string certificate_name() const = 0;
   [[nodiscard]] virtual std::string certificate_subject() const = 0;

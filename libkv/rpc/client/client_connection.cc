@@ -137,7 +137,7 @@ void ClientConnection::on_bytes(std::string_view bytes) {
 }
 
 void ClientConnection::on_closed(std::string_view reason) {
-  if (transport_->has_failed_in_tls()) cause_ = raft::Cause::kTlsMismatch;
+  if (transport_->has_tls_mismatch()) cause_ = raft::Cause::kTlsMismatch;
   disconnect(unavailable("connection lost: " + std::string(reason)));
 }
 

@@ -29,7 +29,7 @@ void Transport::on_handshake(const error_code& error) {
   Loop::Turn turn(loop_);
   if (stream_->is_tls_error(error)) {
     const std::string reason = stream_->describe_handshake_error(error);
-    has_failed_in_tls_ = true;
+    has_tls_mismatch_ = stream_->is_tls_mismatch(error);
     events_->on_refused(reason);
     return fail(reason);
   }
@@ -111,7 +111,7 @@ void Transport::close() {
 }
 
 void Transport::fail(const error_code& error) {
-  has_failed_in_tls_ = stream_->is_tls_error(error);
+  has_tls_mismatch_ = stream_->is_tls_mismatch(error);
   fail(raft::closed_by_peer(error) ? "closed by the peer" : error.message());
 }
 

@@ -59,8 +59,8 @@ class Transport final : public std::enable_shared_from_this<Transport> {
   void close();
   /// The protocol that ALPN has chosen and the peer's certificate are known from on_ready() until close().
   [[nodiscard]] raft::Stream& stream() const { return *stream_; }
-  /// Whether TLS has ended the connection. With TLS 1.3, a client learns after on_ready() that it is refused.
-  [[nodiscard]] bool has_failed_in_tls() const { return has_failed_in_tls_; }
+  /// See Stream::is_tls_mismatch(). With TLS 1.3, a client learns after on_ready() that it is refused.
+  [[nodiscard]] bool has_tls_mismatch() const { return has_tls_mismatch_; }
 
  private:
   using error_code = boost::system::error_code;
@@ -79,7 +79,7 @@ class Transport final : public std::enable_shared_from_this<Transport> {
   std::string rest_;  // output that was not written yet
   bool ready_ = false;
   bool paused_ = false;
-  bool has_failed_in_tls_ = false;
+  bool has_tls_mismatch_ = false;
   bool waiting_ = false;  // until the socket is readable
 };
 

@@ -5,6 +5,7 @@
 
 #include "libkv/rpc/client/connect.h"
 #include "libraft/base/thread.h"
+#include "libraft/base/waiting.h"
 
 namespace kv::client {
 
@@ -40,7 +41,8 @@ std::optional<Dialer::Dialed> Dialer::next(std::vector<std::size_t>& candidates,
     }
     if (until.is_over() || (!head_start_end && if_silent == IfSilent::kReturn)) break;
     std::unique_lock lock(mutex_);
-    changed_.wait_until(lock, until.stop, std::min(until.deadline, head_start_end.value_or(until.deadline)),
+    changed_.wait_until(lock, until.stop,
+                        raft::waitable(std::min(until.deadline, head_start_end.value_or(until.deadline))),
                         [this] { return has_changed_; });
   }
   return std::nullopt;

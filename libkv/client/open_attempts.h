@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "libkv/client/settings.h"
+#include "libraft/base/waiting.h"
 
 namespace kv::client {
 
@@ -64,7 +65,7 @@ class OpenAttempts {
   void wait(SteadyTime::duration silence, const Until& until) const {
     std::unique_lock lock(events_->mutex);
     for (SteadyTime since = SteadyTime::clock::now();; since = events_->progress) {
-      const SteadyTime end = since + std::min(silence, until.deadline - since);
+      const SteadyTime end = raft::waitable(since + std::min(silence, until.deadline - since));
       if (events_->changed.wait_until(lock, until.stop, end, [this] { return !events_->finished.empty(); }))
         return;
       if (until.is_over() || events_->progress <= since) return;

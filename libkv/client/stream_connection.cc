@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "libkv/client/error_class.h"
+#include "libraft/base/waiting.h"
 
 namespace kv::client {
 namespace {
@@ -116,7 +117,8 @@ void StreamConnection::on_message(std::string bytes) {
 
 StreamConnection::Received StreamConnection::receive(const Until& until) {
   std::unique_lock lock(mutex_);
-  changed_.wait_until(lock, until.stop, until.deadline, [this] { return !queue_.empty() || status_; });
+  changed_.wait_until(lock, until.stop, raft::waitable(until.deadline),
+                      [this] { return !queue_.empty() || status_; });
   if (until.stop.stop_requested()) return {};
   if (queue_.empty()) return {.end = status_};
   Received received{.message = std::move(queue_.front())};

@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "libkv/client/settings.h"
+#include "libraft/base/waiting.h"
 
 namespace kv::client {
 
@@ -22,7 +23,7 @@ class TokenCache {
   Result<std::string> get(const Until& until, const std::function<Result<std::string>()>& request_token,
                           const void* requester = nullptr) {
     std::unique_lock lock(mutex_);
-    if (!changed_.wait_until(lock, until.stop, until.deadline,
+    if (!changed_.wait_until(lock, until.stop, raft::waitable(until.deadline),
                              [&] { return token_ || !requesting_.contains(requester); })) {
       if (until.stop.stop_requested()) return fail(ErrorCode::kCancelled, "cancelled");
       return fail(ErrorCode::kTimeout, "authentication, or opening a session, did not complete in time");

@@ -9,6 +9,7 @@
 #include "libraft/base/descriptors.h"
 #include "libraft/base/thread.h"
 #include "libraft/base/units.h"
+#include "libraft/base/waiting.h"
 
 namespace kv::client {
 namespace {
@@ -45,7 +46,7 @@ void unlocked(std::unique_lock<std::mutex>& lock, const Work& work) {
 template <class Condition>
 bool await_change(std::unique_lock<std::mutex>& lock, HubWatch& watch, const Until& until,
                   const Condition& holds) {
-  while (!holds() && !until.is_over()) watch.changed->wait_until(lock, until.deadline);
+  while (!holds() && !until.is_over()) watch.changed->wait_until(lock, raft::waitable(until.deadline));
   return holds();
 }
 
@@ -235,7 +236,7 @@ void WatchHub::run(const std::stop_token& stop) {
     wake_at_ = std::min(wake_at_, next);
     while (!stop.stop_requested() && Clock::now() < wake_at_) {
       const SteadyTime planned = wake_at_;
-      has_work_.wait_until(lock, stop, planned, [&] { return wake_at_ < planned; });
+      has_work_.wait_until(lock, stop, raft::waitable(planned), [&] { return wake_at_ < planned; });
     }
   }
   disconnect(lock);

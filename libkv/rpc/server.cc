@@ -4,7 +4,6 @@
 #include <atomic>
 #include <boost/asio/io_context.hpp>
 #include <condition_variable>
-#include <latch>
 #include <map>
 #include <mutex>
 #include <thread>
@@ -19,6 +18,7 @@
 #include "libkv/rpc/server/server_worker.h"
 #include "libraft/base/check.h"
 #include "libraft/base/source_address.h"
+#include "libraft/base/waiting.h"
 #include "libraft/socket/listener.h"
 #include "libraft/socket/refusal_log.h"
 
@@ -288,7 +288,7 @@ void ServerImpl::report_progress() {
 
 /// Runs `work` for each worker on the worker's thread, and waits until all have finished.
 void ServerImpl::on_each_worker(const std::function<void(ServerWorker&)>& work) {
-  std::latch done(static_cast<std::ptrdiff_t>(workers_.size()));
+  raft::Latch done(static_cast<std::ptrdiff_t>(workers_.size()));
   for (const auto& worker : workers_) {
     const bool pushed = worker->loop().inbox()->post([&done, &work, target = worker.get()] {
       work(*target);

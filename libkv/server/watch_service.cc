@@ -6,6 +6,7 @@
 #include "libraft/base/check.h"
 #include "libraft/base/delayed_wakeups.h"
 #include "libraft/base/thread.h"
+#include "libraft/base/waiting.h"
 
 namespace kv {
 namespace {
@@ -243,7 +244,7 @@ std::deque<WatchService::Message> WatchService::take(Clock::time_point until) {
   counts_ = hub_.counts();
   taken_events_ = 0;
   if (until != Clock::time_point())
-    changed_.wait_until(lock, until, [this] { return stopped_ || !inbox_.empty(); });
+    changed_.wait_until(lock, raft::waitable(until), [this] { return stopped_ || !inbox_.empty(); });
   inbox_bytes_ = 0;
   taken_events_ = std::exchange(inbox_events_, 0);
   return std::exchange(inbox_, {});

@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "libraft/base/waiting.h"
+
 namespace raft {
 
 /// A queue with any number of producers and one consumer. push() never blocks: it returns false if the queue
@@ -38,7 +40,7 @@ class BatchQueue {
     batch.clear();
     std::unique_lock lock(mutex_);
     while (!closed_ && items_.empty() && std::chrono::steady_clock::now() < deadline) {
-      ready_.wait_until(lock, deadline);
+      ready_.wait_until(lock, waitable(deadline));
     }
     batch.swap(items_);
     return !(closed_ && batch.empty());

@@ -80,6 +80,11 @@ target_include_directories(kvd_flags INTERFACE ${KVD_ROOT})
 target_link_libraries(kvd_flags INTERFACE Threads::Threads)
 # Libraries and programs are compiled with the same options, so that they can share precompiled headers.
 target_compile_options(kvd_flags INTERFACE -fPIC "$<$<CONFIG:Release>:-fno-semantic-interposition;-fno-plt>")
+# A libstdc++ that was built for an older glibc times the waits of condition variables by the system clock. If that were set
+# back, heartbeats and timeouts would wait for it.
+include(CheckCXXSymbolExists)
+check_cxx_symbol_exists(pthread_cond_clockwait pthread.h KVD_HAS_CLOCKWAIT)
+target_compile_definitions(kvd_flags INTERFACE $<$<BOOL:${KVD_HAS_CLOCKWAIT}>:_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1>)
 # g++ spends about a tenth of its time on collecting garbage, unless it may use 2 GB.
 cmake_host_system_information(RESULT machine QUERY TOTAL_PHYSICAL_MEMORY NUMBER_OF_LOGICAL_CORES)
 list(JOIN machine " / " megabytes_per_core)

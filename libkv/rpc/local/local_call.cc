@@ -8,6 +8,7 @@
 #include "libkv/rpc/limits.h"
 #include "libraft/base/check.h"
 #include "libraft/base/delayed_wakeups.h"
+#include "libraft/base/waiting.h"
 
 namespace kv::rpc {
 namespace {
@@ -93,7 +94,7 @@ UnaryResult LocalCall::wait(const std::stop_token& stop) {
       lock.lock();
     } else if (!request_.deadline) {
       changed_.wait(lock);
-    } else if (changed_.wait_until(lock, *request_.deadline) == std::cv_status::timeout) {
+    } else if (changed_.wait_until(lock, raft::waitable(*request_.deadline)) == std::cv_status::timeout) {
       lock.unlock();
       cancel();
       lock.lock();

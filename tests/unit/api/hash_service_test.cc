@@ -1,8 +1,8 @@
 // Tests the methods Hash and HashKV of the Maintenance service (ETCD_API.md#hashkv).
 #include <atomic>
-#include <latch>
 
 #include "libkv/api/call/services.h"
+#include "libraft/base/waiting.h"
 #include "tests/unit/api/services_fixture.h"
 
 namespace kv::api {
@@ -55,7 +55,7 @@ TEST_F(Hash, MethodHashReturnsTheHashOfTheHistory) {
 TEST_F(Hash, ManyRequestsWaitForTheirTurn) {
   constexpr int kCalls = 200;
   put("foo", std::string(100000, 'v'));
-  std::latch answered(kCalls);
+  raft::Latch answered(kCalls);
   for (int i = 0; i < kCalls; ++i) {
     channel_->unary(kHashKv, "", {.timeout = raft::testing::kWaitLimit}, [&](const rpc::UnaryResult& result) {
       EXPECT_EQ(result.status, rpc::Status{});
@@ -66,7 +66,7 @@ TEST_F(Hash, ManyRequestsWaitForTheirTurn) {
 }
 
 TEST(LongReads, StopInTheDestructor) {
-  std::latch running(1);
+  raft::Latch running(1);
   std::atomic<int> ran = 0;
   {
     SharedState state;

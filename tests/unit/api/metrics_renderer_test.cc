@@ -2,8 +2,9 @@
 
 #include <gtest/gtest.h>
 
-#include <latch>
 #include <vector>
+
+#include "libraft/base/waiting.h"
 
 namespace kv::api {
 namespace {
@@ -11,8 +12,8 @@ namespace {
 using Page = std::shared_ptr<const std::string>;
 
 TEST(MetricsRenderer, RequestsThatWaitTogetherShareTheNextPage) {
-  std::latch first_started(1);
-  std::latch others_wait(1);
+  raft::Latch first_started(1);
+  raft::Latch others_wait(1);
   int rendered = 0;  // used on the thread, and after it has ended
   std::vector<Page> pages;
   {

@@ -4,7 +4,8 @@
 
 #include <atomic>
 #include <future>
-#include <latch>
+
+#include "libraft/base/waiting.h"
 
 namespace raft {
 namespace {
@@ -20,7 +21,7 @@ TEST(Worker, RunsTasksInOrder) {
 }
 
 TEST(Worker, StartsFurtherThreadsUpToItsLimit) {
-  std::latch running(3);
+  raft::Latch running(3);
   std::atomic<int> ended = 0;
   Worker worker({.threads_max = 3});
   const auto run_until_stopped = [&](const std::stop_token& stop) {

@@ -4,7 +4,6 @@
 #include <leveldb/env.h>
 
 #include <condition_variable>
-#include <latch>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -12,6 +11,7 @@
 #include <vector>
 
 #include "libkv/machine/state_machine.h"
+#include "libraft/base/waiting.h"
 #include "tests/support/memory_env.h"
 #include "tests/support/wait_limit.h"
 
@@ -92,8 +92,8 @@ class HeldCounter final : public Counter {
     Counter::events(events);
   }
 
-  std::latch called{1};
-  std::latch released{1};
+  raft::Latch called{1};
+  raft::Latch released{1};
 };
 
 class WatchServiceTest : public ::testing::Test {
@@ -183,7 +183,7 @@ TEST_F(WatchServiceTest, OnePassChecksThePermissionsForAllChangesThatWait) {
   sink->called.wait();
   const int before = sink->permission_checks;
   for (int i = 0; i < 20; ++i) apply(RoleAddOp{.name = "role" + std::to_string(i)});
-  std::latch is_processed(1);
+  raft::Latch is_processed(1);
   stream->await_requests([&] { is_processed.count_down(); });
   sink->released.count_down();
   is_processed.wait();

@@ -20,5 +20,7 @@ for name in c++ g++ cmake cpack ctest; do
     *) cp "$program" "$SYSTEM/usr/local/bin/$name" ;; # a script that calls it
   esac
 done
-dirname "$(realpath "$(c++ -print-file-name=libstdc++.so)")" >"$SYSTEM/etc/ld.so.conf.d/00-toolchain.conf"
-ldconfig -r "$SYSTEM" -X
+# Its libstdc++ replaces the system's, as it would if a package had installed it.
+runtime=$(realpath "$(c++ -print-file-name=libstdc++.so)") libraries=$SYSTEM/usr/lib/$(dpkg-architecture --query DEB_HOST_MULTIARCH)
+[[ -e $libraries/${runtime##*/} ]] || cp "$runtime" "$libraries"
+ln -sf "${runtime##*/}" "$libraries/libstdc++.so.6"

@@ -29,6 +29,8 @@ PAIRS = (
     Pair("failures", "no writes after the leader was killed", "The pause when the leader's process is killed", "median", "ms"),
     Pair("failures", "no writes after the leader was frozen", "The pause when the leader falls silent",
          "median, as in a power failure", "ms"),
+    Pair("distance", "2 ms apart, syncs of 2 ms: renewal at the leader", "Renewing a lease at the leader",
+         "only kvd asks a quorum; its worst row", "ms"),
 )
 
 

@@ -88,8 +88,10 @@ class WriteSink {
 
   void byte(std::uint64_t value) { *to_++ = static_cast<char>(value); }
   void varint(std::uint64_t value) {
-    for (; value >= 0x80; value >>= 7U) byte(value | 0x80U);
-    byte(value);
+    char* to = to_;  // a byte might overwrite the member, so the compiler would load it again for each
+    for (; value >= 0x80; value >>= 7U) *to++ = static_cast<char>(value | 0x80U);
+    *to++ = static_cast<char>(value);
+    to_ = to;
   }
 
   char* to_;

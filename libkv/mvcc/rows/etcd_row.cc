@@ -31,7 +31,7 @@ raft::Result<EtcdKey> decode_etcd_key(std::string_view key) {
   return EtcdKey{.revision = revision, .deleted = deleted};
 }
 
-void append_etcd_value(std::string& out, const Revision& revision, const Record& record) {
+[[gnu::flatten]] void append_etcd_value(std::string& out, const Revision& revision, const Record& record) {
   const KeyValueView kv = record.deleted ? KeyValueView{.key = record.key}
                                          : KeyValueView{.key = record.key,
                                                         .value = record.value,

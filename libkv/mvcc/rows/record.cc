@@ -43,8 +43,9 @@ bool has_compressed_value(std::uint8_t version) {
   return version == kRecordVersionCompressed || version == kRecordVersionWithDictionary;
 }
 
-/// Reads what follows the version.
-Record read_record(std::uint8_t version, raft::ByteReader& reader) {
+/// Reads what follows the version. Every scan does this for each row, so the reader stays in registers.
+[[gnu::flatten]] Record read_record(std::uint8_t version, raft::ByteReader& input) {
+  raft::ByteReader reader = input;
   Record record;
   record.deleted = (reader.u8() & kDeleted) != 0;
   record.create = static_cast<std::int64_t>(reader.varint());
@@ -53,6 +54,7 @@ Record read_record(std::uint8_t version, raft::ByteReader& reader) {
   if (version >= kRecordVersionWithTime) record.time = reader.varint();
   record.key = reader.bytes();
   (has_compressed_value(version) ? record.compressed : record.value) = reader.bytes();
+  input = reader;
   return record;
 }
 

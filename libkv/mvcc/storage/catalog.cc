@@ -54,10 +54,18 @@ void GenerationUsage::mark_dead(std::string_view key, std::uint64_t bytes) {
 }
 
 bool GenerationUsage::is_dead(std::string_view key) const {
+  Word none;
+  return is_dead(key, none);
+}
+
+bool GenerationUsage::is_dead(std::string_view key, Word& last) const {
   const RowBit bit = bit_of(key);
-  const std::lock_guard lock(mutex_);
-  const auto found = words_.find(bit.word);
-  return found != words_.end() && (found->second & bit.mask) != 0;
+  if (last.place != bit.word) {
+    const std::lock_guard lock(mutex_);
+    const auto found = words_.find(bit.word);
+    last = {.place = bit.word, .bits = found == words_.end() ? 0 : found->second};
+  }
+  return (last.bits & bit.mask) != 0;
 }
 
 GenerationSize GenerationUsage::size() const {

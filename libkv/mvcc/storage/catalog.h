@@ -8,8 +8,10 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "libkv/mvcc/storage/copy_plan.h"
@@ -21,12 +23,21 @@ namespace kv {
 /// The size of a generation, and a sparse bitmap of its dead rows. Thread-safe.
 class GenerationUsage {
  public:
+  /// A part of the bitmap, as it was at one moment.
+  struct Word {
+    std::optional<std::pair<std::uint64_t, std::uint64_t>> place;
+    std::uint64_t bits = 0;
+  };
+
   void add(const GenerationSize& rows);
   /// So that the rows can be counted again. Dead ones stay dead.
   void clear_size();
   /// Does nothing if the row is dead already.
   void mark_dead(std::string_view key, std::uint64_t bytes);
   [[nodiscard]] bool is_dead(std::string_view key) const;
+  /// For scans, which would otherwise contend for the mutex at every row. Keeps the word of the row in
+  /// `last`, and answers from it if it can. So it may miss the deletions since `last` was empty.
+  [[nodiscard]] bool is_dead(std::string_view key, Word& last) const;
   [[nodiscard]] GenerationSize size() const;
   [[nodiscard]] std::shared_ptr<GenerationUsage> copy() const;
 

@@ -211,10 +211,10 @@ void RowCursor::seek(std::string_view target) {
 }
 
 void RowCursor::read_key() {
-  if (!is_in_held_) key_ = rows_->Valid() ? std::optional(view(rows_->key())) : std::nullopt;
-  is_in_held_ = is_in_held_ || (held_ && (!key_ || held_->covers(*key_)));
-  if (is_in_held_) key_ = held_->row() != nullptr ? std::optional(held_->row()->key) : std::nullopt;
-  if (key_ && !key_->starts_with(prefix_)) key_.reset();
+  std::string_view key = !is_in_held_ && rows_->Valid() ? view(rows_->key()) : std::string_view();
+  is_in_held_ = is_in_held_ || (held_ && (key.empty() || held_->covers(key)));
+  if (is_in_held_) key = held_->row() != nullptr ? held_->row()->key : std::string_view();
+  key_ = key.starts_with(prefix_) ? key : std::string_view();
 }
 
 raft::Result<void> RowCursor::status() const {

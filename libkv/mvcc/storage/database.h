@@ -148,9 +148,9 @@ class KV_EXPORT RowCursor {
   RowCursor(const Database& database, std::string_view prefix, std::string_view from = {});
   ~RowCursor();
 
-  [[nodiscard]] bool valid() const { return key_.has_value(); }
+  [[nodiscard]] bool valid() const { return !key_.empty(); }
   /// Valid until the position changes.
-  [[nodiscard]] std::string_view key() const { return *key_; }
+  [[nodiscard]] std::string_view key() const { return key_; }
   [[nodiscard]] std::string_view value() const;
   void next();
   void seek(std::string_view target);
@@ -167,7 +167,7 @@ class KV_EXPORT RowCursor {
   const std::unique_ptr<HeldBatches::Cursor> held_;  // may be null; created before rows_
   const std::unique_ptr<leveldb::Iterator> rows_;
   bool is_in_held_ = false;
-  std::optional<std::string_view> key_;
+  std::string_view key_;  // empty at the end; no row has that key
 };
 
 /// Returns the directory of a generation of the state in `path`.

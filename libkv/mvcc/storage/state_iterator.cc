@@ -27,6 +27,8 @@ class HistoryCursor {
   }
   /// Null after the last row.
   [[nodiscard]] const leveldb::Iterator* row() const { return row_; }
+  /// That of row(), without the calls through LevelDB's nested iterators.
+  [[nodiscard]] std::string_view key() const { return key_; }
   [[nodiscard]] leveldb::Status status() const {
     return status_.ok() && rows_ ? rows_->row().status() : status_;
   }
@@ -40,15 +42,16 @@ class HistoryCursor {
       status_ = status();
       rows_.emplace(*generation.rows, generation.number != Generation::kRoot);
     }
+    dead_ = {};
     rows_->seek(std::max<std::string_view>(key, generation.first));
   }
 
   void skip_dead() {
     for (;; enter(position_ + 1, "")) {
       for (row_ = &rows_->row(); row_->Valid(); rows_->next()) {
-        const std::string_view key = view(row_->key());
-        if (key > last_key_) break;
-        if (!is_journal(key) && !generations_[position_].usage->is_dead(key)) return;
+        key_ = view(row_->key());
+        if (key_ > last_key_) break;
+        if (!is_journal(key_) && !generations_[position_].usage->is_dead(key_, dead_)) return;
         if (while_skipping_ && ++skipped_ % kRowsPerCall == 0) while_skipping_();
       }
       row_ = nullptr;
@@ -63,6 +66,8 @@ class HistoryCursor {
   std::size_t position_ = 0;
   std::optional<raft::PooledRows> rows_;
   const leveldb::Iterator* row_ = nullptr;
+  std::string_view key_;
+  GenerationUsage::Word dead_;
   leveldb::Status status_;  // of earlier generations
 };
 
@@ -75,7 +80,10 @@ class StateIterator final : public leveldb::Iterator {
   }
 
   bool Valid() const override { return row_ != nullptr || change_ != changes_.end(); }
-  leveldb::Slice key() const override { return row_ != nullptr ? row_->key() : slice(change_->first); }
+  leveldb::Slice key() const override {
+    if (row_ == nullptr) return slice(change_->first);
+    return row_ == history_.row() ? slice(history_.key()) : row_->key();
+  }
   leveldb::Slice value() const override { return row_ != nullptr ? row_->value() : slice(*change_->second); }
   leveldb::Status status() const override {
     leveldb::Status status = parts_.root->status().ok() ? history_.status() : parts_.root->status();

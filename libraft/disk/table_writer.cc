@@ -89,7 +89,7 @@ std::string manifest_of_tables(std::span<const TableFile> tables) {
   };
   writer.varint(kComparator);
   writer.bytes(leveldb::BytewiseComparator()->Name());
-  std::uint64_t number = 2;  // after that of the MANIFEST
+  std::uint64_t number = kFirstTableNumber;
   for (const TableFile& table : tables) {
     field(kNewFile, table.level);
     writer.varint(number++);

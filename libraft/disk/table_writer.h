@@ -63,6 +63,8 @@ class RAFT_EXPORT TableWriter final : private leveldb::WriteBatch::Handler {
 
   /// The keys of all rows must ascend, and the batch must not delete any.
   [[nodiscard]] Result<void> add(const leveldb::WriteBatch& rows);
+  /// The size of the file so far.
+  [[nodiscard]] std::uint64_t bytes() const { return builder_.FileSize(); }
   /// Makes the table durable. It must have a row.
   [[nodiscard]] Result<TableFile> finish();
 
@@ -79,8 +81,13 @@ class RAFT_EXPORT TableWriter final : private leveldb::WriteBatch::Handler {
   bool is_finished_ = false;
 };
 
-/// Returns MANIFEST-000001 of a database that consists of these tables and an empty log file. There must be
-/// only a few, in the order of their keys.
+/// The tables of manifest_of_tables() have consecutive numbers, after that of the MANIFEST.
+inline constexpr std::uint64_t kFirstTableNumber = 2;
+/// So many tables with short keys fit into its one record.
+inline constexpr std::size_t kManifestTablesMax = 256;
+
+/// Returns MANIFEST-000001 of a database that consists of these tables and an empty log file. They must be in
+/// the order of their keys.
 RAFT_EXPORT std::string manifest_of_tables(std::span<const TableFile> tables);
 
 }  // namespace raft

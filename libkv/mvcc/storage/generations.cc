@@ -138,7 +138,7 @@ raft::Result<void> Generations::roll_over(std::uint64_t fullness) {
 }
 
 raft::Result<void> Generations::begin_next() {
-  ASSIGN_OR_RETURN(Generation next, create(*env_));
+  ASSIGN_OR_RETURN(Generation next, create());
   RETURN_IF_ERROR(checkpoint([&](GenerationList& generations) {
     if (last_key_ == kRecordPrefix) generations.clear();
     next.first = key_after(last_key_);

@@ -116,7 +116,7 @@ class Generations {
   /// Returns an error if the files violate an invariant that writes and copies assert.
   [[nodiscard]] raft::Result<void> check_opened() const;
   [[nodiscard]] raft::Result<void> open_rows(Generation& generation, Database::Access access) const;
-  [[nodiscard]] raft::Result<Generation> create(leveldb::Env& env);
+  [[nodiscard]] raft::Result<Generation> create();
   [[nodiscard]] std::string directory(const Generation& generation) const;
 
   /// Requires write_mutex_ and mutex_.
@@ -139,6 +139,8 @@ class Generations {
   /// Copies rows until they have `bytes_max`. Returns nothing if there are none.
   [[nodiscard]] raft::Result<std::optional<Generation>> copy(leveldb::Iterator& rows, std::uint64_t bytes_max,
                                                              const GoOn& go_on);
+  [[nodiscard]] raft::Result<void> write_tables(const Generation& copied, leveldb::Iterator& rows,
+                                                std::uint64_t bytes_max, const GoOn& go_on);
   /// Calls roll_over() during long work, so that the writer does not have to.
   [[nodiscard]] raft::Result<void> stay_ahead_of_writer();
   [[nodiscard]] raft::Result<void> delete_copied_from_root();

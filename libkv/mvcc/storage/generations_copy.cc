@@ -10,8 +10,8 @@
 #include "libraft/disk/budget.h"
 #include "libraft/disk/database.h"
 #include "libraft/disk/disk_env.h"
-#include "libraft/disk/env_wrappers.h"
 #include "libraft/disk/space.h"
+#include "libraft/disk/table_writer.h"
 #include "libraft/disk/tables.h"
 
 namespace kv {
@@ -211,34 +211,43 @@ raft::Result<void> Generations::replace(const CopyPlan& plan, const GoOn& go_on)
 raft::Result<std::optional<Generation>> Generations::copy(leveldb::Iterator& rows, std::uint64_t bytes_max,
                                                           const GoOn& go_on) {
   if (!rows.Valid()) return std::nullopt;
-  const auto logless = raft::make_logless_env(env_.get());
-  ASSIGN_OR_RETURN(Generation copied, create(*logless));
-  const auto fill = [&]() -> raft::Result<void> {
-    RowBatch batch;
-    for (std::uint64_t left = bytes_max; rows.Valid() && left > 0; batch.clear()) {
-      if (!go_on()) return raft::fail(raft::ErrorCode::kCancelled, path_, "was not completely rewritten");
-      RETURN_IF_ERROR(stay_ahead_of_writer());
-      for (; rows.Valid() && batch.bytes() < std::min(left, kCopyBatchBytes); rows.Next())
-        batch.put(view(rows.key()), view(rows.value()));
-      // Others may have taken space since the plan was made.
-      const std::uint64_t unwritten = bytes_in_write_buffers(*copied.rows) + batch.bytes();
-      RETURN_IF_ERROR(check_room(unwritten));
-      copied_bytes_ = bytes_in_tables(*copied.rows) + unwritten;
-      RETURN_IF_ERROR(raft::to_result(copied.rows->Write({}, &batch.history), directory(copied)));
-      copied.usage->add({.bytes = batch.bytes()});
-      left -= std::min(left, batch.bytes());
-      // Only a table shows how well rows compress, so the last space is filled in small steps.
-      if (unwritten >= raft::budget::kSmallBytes && !check_room(4 * write_buffer_bytes_))
-        RETURN_IF_ERROR(raft::flush_database(*env_, directory(copied), *copied.rows));
-    }
-    RETURN_IF_ERROR(raft::flush_database(*env_, directory(copied), *copied.rows));
-    return open_rows(copied, Database::Access::kRead);
-  };
-  const auto filled = fill();
+  Generation copied{.number = next_number_++, .first = {}};
+  auto filled = write_tables(copied, rows, bytes_max, go_on);
+  if (filled) filled = open_rows(copied, Database::Access::kRead);
   if (filled) return copied;
-  copied.rows.reset();
   static_cast<void>(remove_database(*env_, directory(copied)));  // otherwise the next start does
   return raft::fail(filled.error());
+}
+
+/// The rows are sorted, and nobody reads them meanwhile, so they need neither a write buffer nor a log file.
+raft::Result<void> Generations::write_tables(const Generation& copied, leveldb::Iterator& rows,
+                                             std::uint64_t bytes_max, const GoOn& go_on) {
+  const std::string path = directory(copied);
+  RETURN_IF_ERROR(raft::to_result(env_->CreateDir(path), path));
+  const std::uint64_t table_bytes = std::max(write_buffer_bytes_, bytes_max / raft::kManifestTablesMax + 1);
+  std::vector<raft::TableFile> tables;
+  std::uint64_t finished_bytes = 0;
+  RowBatch batch;
+  for (std::uint64_t left = bytes_max; rows.Valid() && left > 0;) {
+    const std::string file = raft::table_path(path, raft::kFirstTableNumber + tables.size());
+    ASSIGN_OR_RETURN(const auto table, raft::TableWriter::create(*env_, file));
+    for (const std::uint64_t end = left - std::min(left, table_bytes); rows.Valid() && left > end;) {
+      if (!go_on()) return raft::fail(raft::ErrorCode::kCancelled, path_, "was not completely rewritten");
+      RETURN_IF_ERROR(stay_ahead_of_writer());
+      for (batch.clear(); rows.Valid() && batch.bytes() < std::min(left, kCopyBatchBytes); rows.Next())
+        batch.put(view(rows.key()), view(rows.value()));
+      // Others may have taken space since the plan was made. The buffer of the file may hold another batch.
+      RETURN_IF_ERROR(check_room(batch.bytes() + std::min(table->bytes(), kCopyBatchBytes)));
+      RETURN_IF_ERROR(table->add(batch.history));
+      copied_bytes_ = finished_bytes + table->bytes();
+      copied.usage->add({.bytes = batch.bytes()});
+      left -= std::min(left, batch.bytes());
+    }
+    ASSIGN_OR_RETURN(tables.emplace_back(), table->finish());
+    finished_bytes += tables.back().bytes;
+  }
+  ASSIGN_OR_RETURN(const SealedFiles files, SealedFiles::of(raft::manifest_of_tables(tables), path));
+  return files.create(*env_, path);
 }
 
 raft::Result<void> Generations::stay_ahead_of_writer() {

@@ -77,10 +77,10 @@ raft::Result<void> Generations::open_rows(Generation& generation, Access access)
   return {};
 }
 
-raft::Result<Generation> Generations::create(leveldb::Env& env) {
+raft::Result<Generation> Generations::create() {
   Generation created{.number = next_number_++, .first = {}};
-  RETURN_IF_ERROR(remove_database(env, directory(created)));  // left by a crash in begin()
-  ASSIGN_OR_RETURN(created.rows, open_leveldb(env, directory(created), Access::kWrite, write_buffer_bytes_));
+  RETURN_IF_ERROR(remove_database(*env_, directory(created)));  // left by a crash in begin()
+  RETURN_IF_ERROR(open_rows(created, Access::kWrite));
   return created;
 }
 

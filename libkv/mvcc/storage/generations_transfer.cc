@@ -93,9 +93,10 @@ raft::Result<void> Generations::prepend(
         {.number = next_number_++, .first = one.generation.first, .usage = one.generation.usage->copy()});
     const std::string path = directory(earlier.back());
     RETURN_IF_ERROR(check_room(0));
-    RETURN_IF_ERROR(one.files.create(*env_, path));
+    RETURN_IF_ERROR(raft::to_result(env_->CreateDir(path), path));
     for (const SealedTable& table : one.files.tables)
       RETURN_IF_ERROR(move_table(raft::table_path(path, table.number)));
+    RETURN_IF_ERROR(one.files.create(*env_, path));
     RETURN_IF_ERROR(open_rows(earlier.back(), Database::Access::kRead));
   }
   const std::lock_guard lock(checkpoint_mutex_);

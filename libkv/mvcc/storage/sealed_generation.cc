@@ -26,10 +26,9 @@ raft::Result<SealedFiles> SealedFiles::of(std::string manifest, const std::strin
 
 raft::Result<void> SealedFiles::create(leveldb::Env& env, const std::string& directory) const {
   const std::string name = "MANIFEST-000001";
-  RETURN_IF_ERROR(raft::to_result(env.CreateDir(directory), directory));
   RETURN_IF_ERROR(raft::write_synced_file(env, directory + "/" + name, manifest));
   RETURN_IF_ERROR(raft::write_synced_file(env, directory + "/" + raft::numbered_name("", log, ".log"), ""));
-  return raft::write_synced_file(env, directory + "/CURRENT", name + "\n");
+  return raft::replace_file(env, directory + "/CURRENT", directory + "/000001.dbtmp", name + "\n");
 }
 
 raft::Result<void> read_table_file(leveldb::Env& env, const std::string& path, std::uint64_t bytes,

@@ -30,7 +30,8 @@ struct SealedFiles {
   /// Fails with kCorruption unless the MANIFEST is intact, and names tables of limited size that do not
   /// overlap.
   static raft::Result<SealedFiles> of(std::string manifest, const std::string& where);
-  /// Durably creates `directory` with all files except the tables.
+  /// Durably adds the other files to the tables in `directory`. Only the last one, CURRENT, makes it a
+  /// database, so a tool that reads the files of a running member never finds an incomplete one.
   [[nodiscard]] raft::Result<void> create(leveldb::Env& env, const std::string& directory) const;
 };
 

@@ -210,6 +210,38 @@ TEST_F(GenerationsTest, AreCopiedUntilLessThanAThirdIsDead) {
   EXPECT_GT(records, 120U);
 }
 
+TEST_F(GenerationsTest, ACopyOfSeveralTablesIsNoDatabaseUntilItIsComplete) {
+  write_buffer_bytes_ = 256U << 10U;
+  reopen();
+  begin();
+  append(1500, value_of(1000));
+  remove_records(10);
+  int partial = 0;
+  const auto look = [&] {
+    EXPECT_EQ(rows_in(disk_, Database::Access::kRead), model_);
+    const std::string last = generation_path("/state", generation_numbers(disk_, "/state").value().back());
+    const bool has_second_table = disk_.FileExists(last + "/000003.ldb");
+    partial += has_second_table && !disk_.FileExists(last + "/CURRENT") ? 1 : 0;
+    return true;
+  };
+  ASSERT_TRUE(database_->reclaim(look));
+  EXPECT_GE(partial, 2);
+  EXPECT_EQ(database_->size().dead, 0U);
+  reopen();
+  expect_model();
+}
+
+TEST_F(GenerationsTest, ACursorFindsARowDeadThatWasDeletedBeforeItsLastSeek) {
+  begin();
+  append(5);
+  RowCursor rows(*database_, kRecordPrefix);
+  ASSERT_EQ(rows.key(), record_key({2, 0}));
+  remove(record_key({3, 0}));
+  commit();
+  rows.seek(record_key({3, 0}));
+  EXPECT_EQ(rows.key(), record_key({4, 0}));
+}
+
 TEST_F(GenerationsTest, AreCompressedButCountTheirPlainBytes) {
   begin();
   append(10, value_of(100'000));

@@ -14,23 +14,17 @@ namespace {
 
 constexpr std::size_t kVarintBytesMax = 10;
 
-/// Reads a size and as many bytes. Returns nothing if they are not complete.
-raft::Result<std::optional<std::string_view>> read_sized(raft::ByteReader& rows, std::string_view what,
-                                                         std::size_t bytes_min, std::size_t bytes_max) {
-  const std::size_t left = rows.rest().size();
-  const std::uint64_t bytes = rows.varint();
-  if (!rows.ok()) {
-    if (left >= kVarintBytesMax) return raft::fail(ErrorCode::kCorruption, "", "invalid row size");
-    return std::nullopt;
-  }
-  if (bytes < bytes_min || bytes > bytes_max) {
-    return raft::fail(ErrorCode::kCorruption, "",
-                      "invalid " + std::string(what) + " size: " + std::to_string(bytes) + " bytes");
-  }
-  const std::string_view rest = rows.rest();
-  if (rest.size() < bytes) return std::nullopt;
-  rows = raft::ByteReader(rest.substr(bytes));
-  return rest.substr(0, bytes);
+/// Explains why `rows` does not begin with a size within these limits and as many bytes. That is no error if
+/// they are only incomplete.
+raft::Result<void> check_size(std::string_view rows, std::string_view what, std::size_t bytes_min,
+                              std::size_t bytes_max) {
+  raft::ByteReader reader(rows);
+  const std::uint64_t bytes = reader.varint();
+  if (!reader.ok() && rows.size() >= kVarintBytesMax)
+    return raft::fail(ErrorCode::kCorruption, "", "invalid row size");
+  if (!reader.ok() || (bytes >= bytes_min && bytes <= bytes_max)) return {};
+  return raft::fail(ErrorCode::kCorruption, "",
+                    "invalid " + std::string(what) + " size: " + std::to_string(bytes) + " bytes");
 }
 
 }  // namespace
@@ -124,11 +118,18 @@ std::uint64_t block_checksum(std::uint64_t block, std::string_view compressed) {
 
 raft::Result<std::optional<SnapshotRow>> decode_row(std::string_view rows) {
   raft::ByteReader reader(rows);
-  ASSIGN_OR_RETURN(const auto key, read_sized(reader, "key", 1, kRowKeyBytesMax));
-  if (!key) return std::nullopt;
-  ASSIGN_OR_RETURN(const auto value, read_sized(reader, "value", 0, kRowValueBytesMax));
-  if (!value) return std::nullopt;
-  return SnapshotRow{.key = *key, .value = *value, .bytes = rows.size() - reader.rest().size()};
+  const std::string_view key = reader.bytes();
+  if (key.empty() || key.size() > kRowKeyBytesMax) {
+    RETURN_IF_ERROR(check_size(rows, "key", 1, kRowKeyBytesMax));
+    return std::nullopt;
+  }
+  const std::string_view after_key = reader.rest();
+  const std::string_view value = reader.bytes();
+  if (!reader.ok() || value.size() > kRowValueBytesMax) {
+    RETURN_IF_ERROR(check_size(after_key, "value", 0, kRowValueBytesMax));
+    return std::nullopt;
+  }
+  return SnapshotRow{.key = key, .value = value, .bytes = rows.size() - reader.rest().size()};
 }
 
 }  // namespace kv

@@ -22,20 +22,21 @@ constexpr std::uint64_t kOnlyBatch = 1;
 /// Smaller remainders of a block wait for the next one, as each chunk takes a place in the window.
 constexpr std::size_t kChunkBytesMin = 4U << 10U;
 
-class StateSource final : public raft::SnapshotSource {
+class StateSource final : public StateStream {
  public:
   StateSource(std::unique_ptr<DatabaseSnapshot> rows, const SnapshotHeader& header, const EndMark& mark,
-              bool is_whole = true)
+              bool is_whole, raft::Worker* helper = nullptr)
       : rows_(std::move(rows)),
         is_whole_(is_whole),
         info_{.last = header.last, .configuration = header.configuration},
         mark_(mark),
         check_(mark.revision, mark.compacted),
-        writer_(header) {
+        writer_(header, helper) {
     rows_->seek("");
   }
 
   [[nodiscard]] const raft::SnapshotInfo& info() const override { return info_; }
+  [[nodiscard]] Digest& digest() override { return writer_.digest(); }
 
   [[nodiscard]] raft::Result<std::string> read(std::size_t bytes_max) override {
     RAFT_CHECK(bytes_max > 0);
@@ -118,11 +119,11 @@ raft::Result<SnapshotHeader> read_snapshot_header(const DatabaseSnapshot& rows, 
   return header;
 }
 
-raft::Result<std::unique_ptr<raft::SnapshotSource>> open_state_source(std::unique_ptr<DatabaseSnapshot> rows,
-                                                                      std::uint64_t cluster_id) {
+raft::Result<std::unique_ptr<StateStream>> open_state_source(std::unique_ptr<DatabaseSnapshot> rows,
+                                                             std::uint64_t cluster_id, raft::Worker* helper) {
   ASSIGN_OR_RETURN(const SnapshotHeader header, read_snapshot_header(*rows, cluster_id));
   ASSIGN_OR_RETURN(const EndMark mark, mark_of_state(*rows));
-  return std::unique_ptr<raft::SnapshotSource>(std::make_unique<StateSource>(std::move(rows), header, mark));
+  return std::make_unique<StateSource>(std::move(rows), header, mark, /*is_whole=*/true, helper);
 }
 
 raft::Result<std::unique_ptr<raft::SnapshotSource>> open_rest_of_copy(std::unique_ptr<DatabaseSnapshot> rows,

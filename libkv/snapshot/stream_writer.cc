@@ -50,11 +50,14 @@ class StreamWriter::Compressor {
   int next_skip_ = 0;
 };
 
-StreamWriter::StreamWriter(const SnapshotHeader& header) : compressor_(std::make_unique<Compressor>()) {
+StreamWriter::StreamWriter(const SnapshotHeader& header, raft::Worker* helper)
+    : compressor_(std::make_unique<Compressor>()), helper_(helper) {
   emit(encode_header(header));
 }
 
-StreamWriter::~StreamWriter() = default;
+StreamWriter::~StreamWriter() {
+  if (helped_block_.valid()) helped_block_.wait();
+}
 
 void StreamWriter::add(std::string_view key, std::string_view value) {
   RAFT_CHECK(!key.empty() && key.size() <= kRowKeyBytesMax && value.size() <= kRowValueBytesMax);
@@ -68,12 +71,13 @@ void StreamWriter::add(std::string_view key, std::string_view value) {
   for (; block_.size() - written >= kBlockBytesMax; written += kBlockBytesMax) {
     write_block(std::string_view(block_).substr(written, kBlockBytesMax));
   }
-  block_.erase(0, written);
+  if (written > 0) block_.erase(0, written);
 }
 
 void StreamWriter::finish() {
   if (!block_.empty()) write_block(block_);
   block_.clear();
+  await_block();
   std::string trailer;
   raft::ByteWriter writer(trailer);
   writer.u8(static_cast<std::uint8_t>(Tag::kTrailer));
@@ -81,15 +85,28 @@ void StreamWriter::finish() {
   writer.u64(totals_.rows);
   writer.u64(totals_.row_bytes);
   emit(trailer);
-  out_ += digest_.value();
+  emit(digest_.value());
 }
 
 void StreamWriter::write_block(std::string_view rows) {
-  const std::string_view compressed = compressor_->compress(rows);
+  if (helper_ == nullptr) return emit_block(rows.size(), compressor_->compress(rows));
+  await_block();
+  helped_rows_ = rows;
+  const auto task = std::make_shared<std::packaged_task<std::string_view()>>(
+      [this] { return compressor_->compress(helped_rows_); });
+  helped_block_ = task->get_future();
+  helper_->add({.run = [task](const std::stop_token& /*stop*/) { (*task)(); }, .is_abandoned = {}});
+}
+
+void StreamWriter::await_block() {
+  if (helped_block_.valid()) emit_block(helped_rows_.size(), helped_block_.get());
+}
+
+void StreamWriter::emit_block(std::size_t row_bytes, std::string_view compressed) {
   std::string head;
   raft::ByteWriter writer(head);
   writer.u8(static_cast<std::uint8_t>(Tag::kBlock));
-  writer.u32(static_cast<std::uint32_t>(rows.size()));
+  writer.u32(static_cast<std::uint32_t>(row_bytes));
   writer.u32(static_cast<std::uint32_t>(compressed.size()));
   writer.u64(block_checksum(totals_.blocks, compressed));
   ++totals_.blocks;

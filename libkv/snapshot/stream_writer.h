@@ -1,6 +1,7 @@
 // Writes a snapshot: takes rows, and returns the bytes.
 #pragma once
 
+#include <future>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -8,14 +9,17 @@
 #include "libkv/export.h"
 #include "libkv/snapshot/digest.h"
 #include "libkv/snapshot/format.h"
+#include "libraft/base/worker.h"
 
 namespace kv {
 
-/// The same rows always give the same bytes. Holds one block, and the bytes that have not been taken yet.
-/// Thread: one.
+/// The same rows always give the same bytes. Holds up to two blocks, and the bytes that have not been taken
+/// yet. Thread: one.
 class KV_EXPORT StreamWriter {
  public:
-  explicit StreamWriter(const SnapshotHeader& header);
+  /// With `helper`, which must have been started and must outlive this object, a block is compressed there
+  /// while the next one is filled.
+  explicit StreamWriter(const SnapshotHeader& header, raft::Worker* helper = nullptr);
   ~StreamWriter();
   StreamWriter(const StreamWriter&) = delete;
   StreamWriter& operator=(const StreamWriter&) = delete;
@@ -29,14 +33,21 @@ class KV_EXPORT StreamWriter {
   [[nodiscard]] std::size_t ready() const { return out_.size() - taken_; }
   /// Returns the next bytes, at most `bytes_max`.
   std::string take(std::size_t bytes_max);
+  /// Has all bytes so far, also those that were not taken. After finish(), the caller may add more.
+  [[nodiscard]] Digest& digest() { return digest_; }
 
  private:
   class Compressor;
 
   void write_block(std::string_view rows);
+  void await_block();
+  void emit_block(std::size_t row_bytes, std::string_view compressed);
   void emit(std::string_view bytes);
 
   const std::unique_ptr<Compressor> compressor_;
+  raft::Worker* const helper_;
+  std::string helped_rows_;                     // the helper has them and compressor_, while it is busy
+  std::future<std::string_view> helped_block_;  // valid until it is emitted
   Digest digest_;
   SnapshotTotals totals_;
   std::string block_;  // rows that do not fill a block yet

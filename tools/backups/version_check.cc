@@ -2,6 +2,7 @@
 
 #include <xxhash.h>
 
+#include <algorithm>
 #include <array>
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <cstring>
@@ -63,6 +64,7 @@ class VersionCheck::Pass {
     for (const Partition& partition : partitions_) {
       if (partition.chunks.empty() && partition.rest.empty()) continue;
       Pass below(compacted_, keys_max_, shift_ + kPartitionBits);
+      below.keys_.reserve(std::min(keys_max_, (partition.chunks.size() + 1) * kChunkRecords));
       for (const std::uint64_t offset : partition.chunks) {
         TRY_ASSIGN(const std::string chunk, spool_.read(offset, kChunkBytes));
         below.add_all(chunk);

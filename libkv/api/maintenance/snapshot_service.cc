@@ -36,12 +36,12 @@ constexpr std::string_view kFormatMetadata = "snapshot-format";
 /// The snapshot for one client. Used on the sending thread only.
 class SnapshotSender : private SnapshotCall {
  public:
-  explicit SnapshotSender(SnapshotCall of) : SnapshotCall(std::move(of)) {
+  SnapshotSender(SnapshotCall of, raft::Worker& compressor) : SnapshotCall(std::move(of)) {
     if (context.state().has_diverged()) {
       finish(status_of(ServerError::kCorrupt));
       return;
     }
-    const auto opened = open();
+    const auto opened = open(compressor);
     auto status = opened ? rpc::Status{} : status_of_failed_read(opened.error());
     // The state may be newer than the one with which the token was checked.
     if (context.access().auth_enabled()) {
@@ -64,14 +64,15 @@ class SnapshotSender : private SnapshotCall {
     auto bytes = etcd_ ? etcd_->read(kBlobBytes) : read_padded();
     if (!bytes) return finish(status_of_failed_read(bytes.error()));
     const std::optional<std::uint64_t> left = etcd_ ? etcd_->bytes_left() : own_bytes_left_;
+    if (etcd_) etcd_digest_.update(*bytes);
     if (!bytes->empty()) send(std::move(*bytes), left.value_or(0));
     if (left != 0) return;
-    send(digest_.value(), 0);
+    send((etcd_ ? etcd_digest_ : own_->digest()).value(), 0);
     finish({});
   }
 
  private:
-  raft::Result<void> open() {
+  raft::Result<void> open(raft::Worker& compressor) {
     const ServerMaintenance& server = context.maintenance();
     auto rows = server.open_rows();
     if (auto readable = rows->status(); !readable && readable.error().code == raft::ErrorCode::kIo) {
@@ -81,7 +82,9 @@ class SnapshotSender : private SnapshotCall {
     if (has_etcd_format) {
       ASSIGN_OR_RETURN(etcd_, EtcdSnapshotStream::open(std::move(rows)));
     } else {
-      ASSIGN_OR_RETURN(own_, open_state_source(std::move(rows), context.state().origin().cluster_id));
+      // If the system has no further thread, this one does all the work.
+      ASSIGN_OR_RETURN(own_, open_state_source(std::move(rows), context.state().origin().cluster_id,
+                                               compressor.start() ? &compressor : nullptr));
       own_bytes_left_ = std::max<std::uint64_t>(server.bytes_in_use(), 1);
     }
     return {};
@@ -92,13 +95,14 @@ class SnapshotSender : private SnapshotCall {
     ASSIGN_OR_RETURN(std::string bytes, own_->read(kBlobBytes));
     own_bytes_left_ -=
         bytes.empty() ? own_bytes_left_ : std::min<std::uint64_t>(bytes.size(), own_bytes_left_ - 1);
-    if (bytes.empty()) bytes.resize(file_checksum_padding(sent_bytes_));
+    if (!bytes.empty()) return bytes;
+    bytes.resize(file_checksum_padding(sent_bytes_));
+    own_->digest().update(bytes);
     return bytes;
   }
 
   void send(std::string blob, std::uint64_t remaining) {
     sent_bytes_ += blob.size();
-    digest_.update(blob);
     etcdserverpb::SnapshotResponse response;
     response.set_remaining_bytes(remaining);
     response.set_blob(std::move(blob));
@@ -120,10 +124,10 @@ class SnapshotSender : private SnapshotCall {
   }
 
   std::unique_ptr<EtcdSnapshotStream> etcd_;  // only one of the two is set
-  std::unique_ptr<raft::SnapshotSource> own_;
+  std::unique_ptr<StateStream> own_;
   std::uint64_t own_bytes_left_ = 0;  // an estimate, which is 0 only at the end
   std::uint64_t sent_bytes_ = 0;
-  Digest digest_;
+  Digest etcd_digest_;
   bool finished_ = false;
 };
 
@@ -139,6 +143,7 @@ void SnapshotStreams::add(SnapshotCall call) {
 }
 
 void SnapshotStreams::run(const std::stop_token& stop) {
+  raft::Worker compressor({.name = "snapshot-zstd", .has_low_priority = true});
   std::list<SnapshotSender> senders;
   while (!stop.stop_requested()) {
     senders.remove_if([](const SnapshotSender& sender) { return sender.is_over(); });
@@ -151,7 +156,7 @@ void SnapshotStreams::run(const std::stop_token& stop) {
         SnapshotCall next = std::move(waiting_.front());
         waiting_.pop_front();
         lock.unlock();
-        senders.emplace_back(std::move(next));
+        senders.emplace_back(std::move(next), compressor);
       }
     }
     bool progressed = false;

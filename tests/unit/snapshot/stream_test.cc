@@ -18,8 +18,8 @@ const SnapshotHeader kHeader{.cluster_id = 7,
                              .compacted = -1,
                              .configuration = {raft::Index(4), {.voters = {raft::NodeId(1)}}}};
 
-std::string stream_of(const Rows& rows) {
-  StreamWriter writer(kHeader);
+std::string stream_of(const Rows& rows, raft::Worker* helper = nullptr) {
+  StreamWriter writer(kHeader, helper);
   std::string bytes;
   for (const auto& [key, value] : rows) {
     writer.add(key, value);
@@ -53,6 +53,22 @@ Read read(std::string_view bytes, std::size_t piece) {
   }
   found.end = reader.finish();
   return found;
+}
+
+TEST(StreamCompression, GivesTheSameBytesOnAnotherThread) {
+  raft::Worker helper({.name = "helper"});
+  ASSERT_TRUE(helper.start());
+  raft::Random random(1);
+  Rows rows;
+  for (const std::size_t bytes : {0UZ, 100UZ, kBlockBytesMax, 3 * kBlockBytesMax + 7, 9UZ, kBlockBytesMax}) {
+    EXPECT_TRUE(stream_of(rows, &helper) == stream_of(rows)) << rows.size() << " rows";
+    std::string value;
+    while (value.size() < bytes) value += static_cast<char>(random.below(rows.size() % 2 == 0 ? 256 : 4));
+    rows.emplace_back(std::to_string(100 + rows.size()), value);
+  }
+  EXPECT_TRUE(read(stream_of(rows, &helper), 4096).rows == rows);
+  // A client may leave while a block is being compressed.
+  StreamWriter(kHeader, &helper).add("key", rows.back().second);
 }
 
 TEST(StreamCompression, ResumesAfterBlocksThatDoNotShrink) {

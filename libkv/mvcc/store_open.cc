@@ -128,6 +128,7 @@ raft::Result<void> Store::save_index(leveldb::Env& env) {
   if (is_loaded_index_recent() && !index_writer_ && has_saved_index(env, core_->database->path())) return {};
   if (!compaction_.is_in_pass())
     index_writer_ = std::make_shared<IndexWriter>(env, metadata_, published_->load());
+  if (index_writer_) index_writer_->hurry();
   while (index_writer_) RETURN_IF_ERROR(continue_index());
   return {};
 }

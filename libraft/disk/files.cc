@@ -14,6 +14,7 @@
 #include "libraft/disk/descriptor_wait.h"
 #include "libraft/disk/direct_reads.h"
 #include "libraft/disk/file_names.h"
+#include "libraft/disk/gradual_release.h"
 #include "libraft/disk/log_format.h"
 #include "libraft/disk/read_ahead.h"
 #include "libraft/disk/space.h"
@@ -27,6 +28,8 @@ using leveldb::Status;
 constexpr std::size_t kBufferBytes = 256U << 10U;
 /// The kernel starts to write a file to the disk each time that this much was appended.
 constexpr std::uint64_t kWritebackBytes = 512U << 10U;
+/// The same for the Raft log, whose writer will wait for the data: nearly every full buffer.
+constexpr std::uint64_t kSegmentWritebackBytes = kBufferBytes - kLogBlockBytes;
 /// When a small write is synced, this much space after it is filled with zeros, for the next writes. A larger
 /// amount would delay this sync.
 constexpr std::uint64_t kZeroedBytes = 256U << 10U;
@@ -55,8 +58,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
     if (is_cached_)
       preallocate(1);  // so that an idle member can apply entries when others have filled the disk
     // If the file system refuses this, the segment notices it, and does not rely on the zeros.
-    keeps_end_zeros_ =
-        is_segment_log(path_) && options_.log_preallocation_bytes > 0 && grow_to(kEndZerosBytes).ok();
+    keeps_end_zeros_ = is_segment_ && options_.log_preallocation_bytes > 0 && grow_to(kEndZerosBytes).ok();
   }
   ~PosixWritableFile() override {
     if (fd_ >= 0) ::close(fd_);
@@ -78,10 +80,13 @@ class PosixWritableFile final : public leveldb::WritableFile {
   }
 
   /// LevelDB calls this after each block of a table. In a log, it does so after appending the header and the
-  /// payload of each fragment, but nobody can use a record before its last one.
+  /// payload of each fragment, but nobody can use a record before its last one. The writeback of a
+  /// saved index only begins here, so that its writer can leave it to the kernel.
   Status Flush() override {
     const bool record_continues = is_log_ && (fragment_type_ == kFirst || fragment_type_ == kMiddle);
-    return is_table_ || record_continues || names_logs_ ? Status::OK() : write_buffer();
+    if (is_table_ || record_continues || names_logs_) return Status::OK();
+    const Status status = write_buffer();
+    return status.ok() && is_index_ ? start_writeback() : status;
   }
 
   Status Sync() override {
@@ -112,7 +117,9 @@ class PosixWritableFile final : public leveldb::WritableFile {
  private:
   /// Must not be retried: after a failed sync, the kernel may mark pages as clean that were never written.
   Status sync_data() {
+    if (is_segment_) GradualRelease::note_log_sync();
     if (::fdatasync(fd_) != 0) return errno_status(path_, errno);
+    if (is_segment_) GradualRelease::note_log_sync();
     durable_size_ = allocated_;
     return Status::OK();
   }
@@ -131,7 +138,7 @@ class PosixWritableFile final : public leveldb::WritableFile {
     status = write_at(written_, data);
     if (!status.ok()) return status;
     written_ += data.size();
-    return written_ - writeback_from_ >= kWritebackBytes && !is_cached_ ? start_writeback() : status;
+    return is_cached_ || is_index_ ? status : start_writeback();
   }
 
   Status write_at(std::uint64_t offset, Slice data) {
@@ -163,6 +170,8 @@ class PosixWritableFile final : public leveldb::WritableFile {
   /// writes all of it at once. Syncs of other files, such as the log, have to wait meanwhile. For the same
   /// reason, a table waits until its previous part was written.
   Status start_writeback() {
+    if (written_ - writeback_from_ < (is_segment_ ? kSegmentWritebackBytes : kWritebackBytes))
+      return Status::OK();
     const auto from = static_cast<off_t>(writeback_from_);
     // The kernel reports an error of the disk only once for each open file. So if this call reports one,
     // Sync() would succeed although data is lost. A sandbox may forbid the call, which does no harm.
@@ -217,8 +226,10 @@ class PosixWritableFile final : public leveldb::WritableFile {
   // A log file grows for a long time and is synced often, so its space is preallocated. A table is read only
   // after it is complete and synced, so its parts are written when the buffer is full.
   const bool is_log_ = path_.ends_with(".log");
+  const bool is_segment_ = is_segment_log(path_);
   const bool is_table_ = path_.ends_with(".ldb");
   const bool is_node_state_ = path_.ends_with("/state.new") || path_.ends_with("/state.received");
+  const bool is_index_ = path_.ends_with(kNewIndexName);
   const bool is_cached_ = is_cached_log(path_);
   const bool names_logs_ = names_cached_logs(path_);  // its records stay in the buffer until Sync()
   int fd_;

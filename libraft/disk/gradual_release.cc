@@ -19,11 +19,14 @@ namespace {
 constexpr off_t kStepBytes = 1 << 20;
 /// Syncs that have waited for a step can continue before the next one.
 constexpr std::chrono::milliseconds kPause{2};
+/// A member whose log was not synced for so long gains nothing from the pauses.
+constexpr std::chrono::milliseconds kIdleTime{100};
 /// Further files are released at once. After a large compaction, the space should soon be available.
 constexpr std::size_t kFilesMax = 16;
 
 std::atomic<std::uint64_t> files_taken = 0;  // by all instances
 std::atomic<std::uint64_t> files_released = 0;
+std::atomic<std::chrono::steady_clock::time_point> busy_until;
 
 off_t size_of(int file) {
   struct stat status{};
@@ -57,7 +60,7 @@ struct TakenFile {
 
 void shorten(int file, const std::stop_token& stop) {
   while (!stop.stop_requested()) {
-    std::this_thread::sleep_for(kPause);
+    if (std::chrono::steady_clock::now() < busy_until.load()) std::this_thread::sleep_for(kPause);
     const off_t size = size_of(file);
     if (size <= kStepBytes || ftruncate(file, size - kStepBytes) != 0) return;
   }
@@ -83,6 +86,10 @@ void GradualRelease::release(int held) {
   }
   worker_.add(
       {[taken = std::make_shared<TakenFile>(held)](const auto& stop) { shorten(taken->file, stop); }});
+}
+
+void GradualRelease::note_log_sync() {
+  busy_until.store(std::chrono::steady_clock::now() + kIdleTime, std::memory_order_relaxed);
 }
 
 void await_released_space() {

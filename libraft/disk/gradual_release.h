@@ -18,6 +18,10 @@ class GradualRelease {
   /// The file was removed, or has to remain. Does not wait. `held` may be -1.
   void release(int held);
 
+  /// A Raft log of this process is being synced, or just was. The steps pause only while requests are about
+  /// that could wait for them.
+  static void note_log_sync();
+
  private:
   Worker worker_{{.name = "free-space"}};
 };

@@ -2,7 +2,7 @@
 
 #include <leveldb/env.h>
 
-#include <array>
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -120,35 +120,35 @@ std::optional<StoreMetadata> decode_metadata(std::string_view bytes) {
   return metadata;
 }
 
-/// Appends varints at once, which is several times faster than byte by byte.
+constexpr std::size_t kNumberBytesMax = 10;
+
+/// Writes varints to `to`, and returns their end.
 template <class... Numbers>
-void append_varints(std::string& out, Numbers... numbers) {
-  std::array<char, 10 * sizeof...(numbers)> bytes;
-  char* end = bytes.data();
-  for (std::uint64_t number : {static_cast<std::uint64_t>(numbers)...}) {
-    for (; number >= 0x80; number >>= 7U) *end++ = static_cast<char>(number | 0x80U);
-    *end++ = static_cast<char>(number);
-  }
-  out.append(bytes.data(), static_cast<std::size_t>(end - bytes.data()));
+char* write_varints(char* to, Numbers... numbers) {
+  const auto write = [&to](std::uint64_t number) {
+    for (; number >= 0x80; number >>= 7U) *to++ = static_cast<char>(number | 0x80U);
+    *to++ = static_cast<char>(number);
+  };
+  (write(static_cast<std::uint64_t>(numbers)), ...);
+  return to;
 }
 
-std::uint64_t encode_size(std::uint64_t size, std::uint64_t deleted) {
-  return size << 1U | deleted;
-}
-
-/// A key with its versions, oldest first.
-void encode_key(std::string_view key, const Entry& entry, std::string& out) {
-  append_varints(out, key.size());
-  out += key;
-  if (entry.history == nullptr) {
-    append_varints(out, 1, entry.main, entry.sub, encode_size(entry.size, entry.deleted));
-  } else {
-    const std::vector<OldVersion> versions = all_versions(entry);
-    append_varints(out, versions.size());
-    for (const OldVersion& version : versions)
-      append_varints(out, version.main, version.sub, encode_size(version.size, version.deleted));
-  }
-  if (entry.deleted == 0) append_varints(out, entry.create, entry.version, entry.lease);
+/// A key with its versions, oldest first. A stop waits for this, so the string grows only once.
+[[gnu::flatten]] void encode_key(std::string_view key, const Entry& entry, std::string& out) {
+  const std::vector<OldVersion> all = entry.history != nullptr ? all_versions(entry) : decltype(all)();
+  const std::size_t versions = std::max<std::size_t>(all.size(), 1);
+  const auto write_version = [](char* to, const auto& version) {
+    return write_varints(to, version.main, version.sub, std::uint64_t{version.size} << 1U | version.deleted);
+  };
+  const std::size_t before = out.size();
+  const std::size_t numbers = 2 + 3 * versions + 3;
+  out.resize_and_overwrite(before + key.size() + numbers * kNumberBytesMax, [&](char* begin, std::size_t) {
+    char* to = write_varints(std::ranges::copy(key, write_varints(begin + before, key.size())).out, versions);
+    if (all.empty()) to = write_version(to, entry);
+    for (const OldVersion& version : all) to = write_version(to, version);
+    if (entry.deleted == 0) to = write_varints(to, entry.create, entry.version, entry.lease);
+    return static_cast<std::size_t>(to - begin);
+  });
 }
 
 void decode_key(raft::ByteReader& reader, Epoch epoch, IndexBuilder& builder) {
@@ -186,6 +186,12 @@ IndexWriter::IndexWriter(leveldb::Env& env, const StoreMetadata& metadata,
 
 IndexWriter::~IndexWriter() = default;
 
+/// ext4 writes a file to the disk at once if it replaces another, so the previous one is removed first.
+void IndexWriter::hurry() {
+  is_hurried_ = true;
+  remove_saved_index(env_, view_->core()->database->path());
+}
+
 void IndexWriter::discard() {
   file_.reset();
   if (env_.FileExists(temporary_)) env_.RemoveFile(temporary_);  // the Env remembers an error
@@ -194,7 +200,7 @@ void IndexWriter::discard() {
 raft::Result<void> IndexWriter::end_block() {
   ASSIGN_OR_RETURN(chain_, append_block(*file_, temporary_, content_, chain_));
   content_.clear();
-  return {};
+  return is_hurried_ ? raft::Result<void>() : raft::to_result(file_->Flush(), temporary_);
 }
 
 raft::Result<bool> IndexWriter::step() {

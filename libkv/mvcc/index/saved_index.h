@@ -29,6 +29,9 @@ class IndexWriter {
 
   /// Returns false after the last step.
   [[nodiscard]] raft::Result<bool> step();
+  /// For a member that stops, whose last syncs would otherwise wait until the disk has the whole index. The
+  /// further steps leave it in the page cache.
+  void hurry();
   /// Removes what was written. No step may follow.
   void discard();
 
@@ -43,6 +46,7 @@ class IndexWriter {
   std::unique_ptr<leveldb::WritableFile> file_;
   std::string content_;      // of the current block
   std::uint64_t chain_ = 0;  // the checksum of the previous one
+  bool is_hurried_ = false;
 };
 
 /// Fills `index`, which must be empty, and returns the metadata. Returns nothing, and leaves the index empty,

@@ -5,5 +5,5 @@ kvd_module(raft_socket_plain HEADERS asio
 
 kvd_module(raft_socket HEADERS asio
   SOURCES certificate_files.cc certificate_rules.cc new_certificate.cc openssl_session.cc pem_text.cc
-    resumption.cc system_cas.cc tls_context.cc
+    resumption.cc signed_chains.cc system_cas.cc tls_context.cc
   LINKS raft_base raft_socket_plain Boost::headers OpenSSL::SSL OpenSSL::Crypto)

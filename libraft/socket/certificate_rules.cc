@@ -19,6 +19,7 @@
 
 #include "libraft/base/text.h"
 #include "libraft/socket/revocations.h"
+#include "libraft/socket/signed_chains.h"
 #include "libraft/socket/uri_pattern.h"
 
 namespace raft {
@@ -118,6 +119,7 @@ struct CertificateRules {
   std::vector<std::string> hosts;
   std::vector<std::string> uris;
   CertificateName client_name = CertificateName::kCommonName;
+  std::shared_ptr<SignedChains> signed_chains = std::make_shared<SignedChains>();  // shared with copies
 
   /// Whether a server is accepted or refused for its URIs, so that its host does not matter.
   [[nodiscard]] bool is_decided_by_uri(const X509* certificate) const {
@@ -203,7 +205,7 @@ int verify_chain(X509_STORE_CTX* verification, const CertificateRules& rules, Tl
   X509_VERIFY_PARAM_set_hostflags(parameters, X509_CHECK_FLAG_NEVER_CHECK_SUBJECT);  // for name constraints
   X509_VERIFY_PARAM_set_flags(parameters, X509_V_FLAG_PARTIAL_CHAIN);
   X509_VERIFY_PARAM_set_purpose(parameters, X509_PURPOSE_ANY);
-  int outcome = X509_verify_cert(verification);
+  int outcome = rules.signed_chains->verify(verification);
   if (outcome > 0) {
     const STACK_OF(X509)* const chain = X509_STORE_CTX_get0_chain(verification);
     int error = check_purposes(chain, role == TlsRole::kClient ? XKU_SSL_CLIENT : XKU_SSL_SERVER);

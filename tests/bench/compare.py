@@ -149,6 +149,8 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, default=1, help="measure several times in turns, and print medians and ranges")
     parser.add_argument("--plot", type=Path, metavar="DIR", help="also draw the tables with curves as SVG files")
     options = parser.parse_args()
+    # Go ignores the system's configuration of OpenSSL, which can demand a costlier key exchange, so kvd must too.
+    os.environ["OPENSSL_CONF"] = os.devnull
     if options.rate < 1:
         parser.error("--rate must be at least 1")
     if options.chart:

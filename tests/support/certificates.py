@@ -68,7 +68,9 @@ class Authority:
 
     @staticmethod
     def openssl(*arguments: str) -> str:
-        done = subprocess.run([testenv.tool("openssl", "openssl"), *arguments], check=True, capture_output=True, text=True, timeout=60)
+        """The system's configuration supplies the extensions of a CA."""
+        done = subprocess.run([testenv.tool("openssl", "openssl"), *arguments], check=True, capture_output=True, text=True, timeout=60,
+                              env=testenv.environment(OPENSSL_CONF=None))
         return done.stdout
 
     def issue(self, name: str, hosts: str = LOOPBACK, *options: str) -> Certificates:

@@ -19,6 +19,8 @@ constexpr int kHashLog = 11;
 /// Compressed and encrypted values do not shrink again. After each block that shrinks by less than an eighth,
 /// twice as many are hardly searched, up to this number.
 constexpr int kSkippedBlocksMax = 15;
+/// With fewer, the two threads often wait for each other.
+constexpr std::size_t kHelpedBlocksMax = 4;
 
 }  // namespace
 
@@ -56,7 +58,7 @@ StreamWriter::StreamWriter(const SnapshotHeader& header, raft::Worker* helper)
 }
 
 StreamWriter::~StreamWriter() {
-  if (helped_block_.valid()) helped_block_.wait();
+  for (const auto& block : helped_) block.wait();
 }
 
 void StreamWriter::add(std::string_view key, std::string_view value) {
@@ -77,7 +79,7 @@ void StreamWriter::add(std::string_view key, std::string_view value) {
 void StreamWriter::finish() {
   if (!block_.empty()) write_block(block_);
   block_.clear();
-  await_block();
+  await_blocks(0);
   std::string trailer;
   raft::ByteWriter writer(trailer);
   writer.u8(static_cast<std::uint8_t>(Tag::kTrailer));
@@ -90,16 +92,20 @@ void StreamWriter::finish() {
 
 void StreamWriter::write_block(std::string_view rows) {
   if (helper_ == nullptr) return emit_block(rows.size(), compressor_->compress(rows));
-  await_block();
-  helped_rows_ = rows;
-  const auto task = std::make_shared<std::packaged_task<std::string_view()>>(
-      [this] { return compressor_->compress(helped_rows_); });
-  helped_block_ = task->get_future();
+  await_blocks(kHelpedBlocksMax - 1);
+  const auto task = std::make_shared<std::packaged_task<Block()>>([this, kept = std::string(rows)] {
+    return Block{.row_bytes = kept.size(), .compressed = std::string(compressor_->compress(kept))};
+  });
+  helped_.push_back(task->get_future());
   helper_->add({.run = [task](const std::stop_token& /*stop*/) { (*task)(); }, .is_abandoned = {}});
 }
 
-void StreamWriter::await_block() {
-  if (helped_block_.valid()) emit_block(helped_rows_.size(), helped_block_.get());
+/// Emits the oldest blocks of the helper, until it has only `left`.
+void StreamWriter::await_blocks(std::size_t left) {
+  for (; helped_.size() > left; helped_.pop_front()) {
+    const Block block = helped_.front().get();
+    emit_block(block.row_bytes, block.compressed);
+  }
 }
 
 void StreamWriter::emit_block(std::size_t row_bytes, std::string_view compressed) {

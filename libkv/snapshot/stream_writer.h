@@ -1,6 +1,7 @@
 // Writes a snapshot: takes rows, and returns the bytes.
 #pragma once
 
+#include <deque>
 #include <future>
 #include <memory>
 #include <string>
@@ -13,12 +14,12 @@
 
 namespace kv {
 
-/// The same rows always give the same bytes. Holds up to two blocks, and the bytes that have not been taken
+/// The same rows always give the same bytes. Holds a few blocks, and the bytes that have not been taken
 /// yet. Thread: one.
 class KV_EXPORT StreamWriter {
  public:
-  /// With `helper`, which must have been started and must outlive this object, a block is compressed there
-  /// while the next one is filled.
+  /// With `helper`, blocks are compressed there while the next ones are filled. It must have one thread,
+  /// which was started, and must outlive this object.
   explicit StreamWriter(const SnapshotHeader& header, raft::Worker* helper = nullptr);
   ~StreamWriter();
   StreamWriter(const StreamWriter&) = delete;
@@ -38,16 +39,19 @@ class KV_EXPORT StreamWriter {
 
  private:
   class Compressor;
+  struct Block {
+    std::size_t row_bytes = 0;
+    std::string compressed;
+  };
 
   void write_block(std::string_view rows);
-  void await_block();
+  void await_blocks(std::size_t left);
   void emit_block(std::size_t row_bytes, std::string_view compressed);
   void emit(std::string_view bytes);
 
   const std::unique_ptr<Compressor> compressor_;
   raft::Worker* const helper_;
-  std::string helped_rows_;                     // the helper has them and compressor_, while it is busy
-  std::future<std::string_view> helped_block_;  // valid until it is emitted
+  std::deque<std::future<Block>> helped_;  // oldest first; only the helper uses compressor_
   Digest digest_;
   SnapshotTotals totals_;
   std::string block_;  // rows that do not fill a block yet

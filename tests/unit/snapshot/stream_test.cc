@@ -60,7 +60,7 @@ TEST(StreamCompression, GivesTheSameBytesOnAnotherThread) {
   ASSERT_TRUE(helper.start());
   raft::Random random(1);
   Rows rows;
-  for (const std::size_t bytes : {0UZ, 100UZ, kBlockBytesMax, 3 * kBlockBytesMax + 7, 9UZ, kBlockBytesMax}) {
+  for (const std::size_t bytes : {0UZ, 100UZ, kBlockBytesMax, 6 * kBlockBytesMax + 7, 9UZ, kBlockBytesMax}) {
     EXPECT_TRUE(stream_of(rows, &helper) == stream_of(rows)) << rows.size() << " rows";
     std::string value;
     while (value.size() < bytes) value += static_cast<char>(random.below(rows.size() % 2 == 0 ? 256 : 4));

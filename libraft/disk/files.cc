@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "libraft/base/system_error.h"
@@ -117,9 +118,9 @@ class PosixWritableFile final : public leveldb::WritableFile {
  private:
   /// Must not be retried: after a failed sync, the kernel may mark pages as clean that were never written.
   Status sync_data() {
-    if (is_segment_) GradualRelease::note_log_sync();
+    std::optional<GradualRelease::LogSync> running;
+    if (is_segment_) running.emplace();
     if (::fdatasync(fd_) != 0) return errno_status(path_, errno);
-    if (is_segment_) GradualRelease::note_log_sync();
     durable_size_ = allocated_;
     return Status::OK();
   }

@@ -27,6 +27,7 @@ constexpr std::size_t kFilesMax = 16;
 std::atomic<std::uint64_t> files_taken = 0;  // by all instances
 std::atomic<std::uint64_t> files_released = 0;
 std::atomic<std::chrono::steady_clock::time_point> busy_until;
+std::atomic<int> running_syncs = 0;
 
 off_t size_of(int file) {
   struct stat status{};
@@ -60,7 +61,8 @@ struct TakenFile {
 
 void shorten(int file, const std::stop_token& stop) {
   while (!stop.stop_requested()) {
-    if (std::chrono::steady_clock::now() < busy_until.load()) std::this_thread::sleep_for(kPause);
+    if (running_syncs > 0 || std::chrono::steady_clock::now() < busy_until.load())
+      std::this_thread::sleep_for(kPause);
     const off_t size = size_of(file);
     if (size <= kStepBytes || ftruncate(file, size - kStepBytes) != 0) return;
   }
@@ -88,8 +90,13 @@ void GradualRelease::release(int held) {
       {[taken = std::make_shared<TakenFile>(held)](const auto& stop) { shorten(taken->file, stop); }});
 }
 
-void GradualRelease::note_log_sync() {
-  busy_until.store(std::chrono::steady_clock::now() + kIdleTime, std::memory_order_relaxed);
+GradualRelease::LogSync::LogSync() {
+  ++running_syncs;
+}
+
+GradualRelease::LogSync::~LogSync() {
+  busy_until = std::chrono::steady_clock::now() + kIdleTime;
+  --running_syncs;
 }
 
 void await_released_space() {

@@ -18,9 +18,14 @@ class GradualRelease {
   /// The file was removed, or has to remain. Does not wait. `held` may be -1.
   void release(int held);
 
-  /// A Raft log of this process is being synced, or just was. The steps pause only while requests are about
-  /// that could wait for them.
-  static void note_log_sync();
+  /// Exists while a Raft log of this process is synced. Without such syncs, no request can be waiting, so the
+  /// steps follow each other without a pause.
+  struct LogSync {
+    LogSync();
+    LogSync(const LogSync&) = delete;
+    LogSync& operator=(const LogSync&) = delete;
+    ~LogSync();
+  };
 
  private:
   Worker worker_{{.name = "free-space"}};

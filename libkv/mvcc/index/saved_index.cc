@@ -186,12 +186,6 @@ IndexWriter::IndexWriter(leveldb::Env& env, const StoreMetadata& metadata,
 
 IndexWriter::~IndexWriter() = default;
 
-/// ext4 writes a file to the disk at once if it replaces another, so the previous one is removed first.
-void IndexWriter::hurry() {
-  is_hurried_ = true;
-  remove_saved_index(env_, view_->core()->database->path());
-}
-
 void IndexWriter::discard() {
   file_.reset();
   if (env_.FileExists(temporary_)) env_.RemoveFile(temporary_);  // the Env remembers an error
@@ -216,6 +210,8 @@ raft::Result<bool> IndexWriter::step() {
   RETURN_IF_ERROR(end_block());
   if (!is_last) return true;
   RETURN_IF_ERROR(raft::to_result(file_->Close(), temporary_));
+  // ext4 writes a file to the disk at once if it replaces another.
+  if (is_hurried_) remove_saved_index(env_, view_->core()->database->path());
   RETURN_IF_ERROR(raft::to_result(env_.RenameFile(temporary_, path_), path_));
   return false;
 }

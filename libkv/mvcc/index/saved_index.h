@@ -29,9 +29,9 @@ class IndexWriter {
 
   /// Returns false after the last step.
   [[nodiscard]] raft::Result<bool> step();
-  /// For a member that stops, whose last syncs would otherwise wait until the disk has the whole index. The
-  /// further steps leave it in the page cache.
-  void hurry();
+  /// The further steps leave the file in the page cache. Otherwise the last syncs of a stop or a restore
+  /// would wait until the disk has all of it.
+  void hurry() { is_hurried_ = true; }
   /// Removes what was written. No step may follow.
   void discard();
 

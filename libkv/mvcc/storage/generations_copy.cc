@@ -223,6 +223,7 @@ raft::Result<std::optional<Generation>> Generations::copy(leveldb::Iterator& row
 raft::Result<void> Generations::write_tables(const Generation& copied, leveldb::Iterator& rows,
                                              std::uint64_t bytes_max, const GoOn& go_on) {
   const std::string path = directory(copied);
+  RETURN_IF_ERROR(remove_database(*env_, path));  // see create()
   RETURN_IF_ERROR(raft::to_result(env_->CreateDir(path), path));
   const std::uint64_t table_bytes = std::max(write_buffer_bytes_, bytes_max / raft::kManifestTablesMax + 1);
   std::vector<raft::TableFile> tables;

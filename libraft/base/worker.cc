@@ -22,7 +22,7 @@ Result<void> Worker::add_thread() {
 }
 
 void Worker::add(Task task) {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   if (stop_.stop_requested()) return;
   if (waiting_.size() >= next_sweep_) {
     std::erase_if(waiting_, [](const Task& one) { return one.is_abandoned && one.is_abandoned(); });
@@ -31,6 +31,7 @@ void Worker::add(Task task) {
   waiting_.push_back(std::move(task));
   if (threads_.size() < std::min(running_ + waiting_.size(), options_.threads_max))
     std::ignore = add_thread();
+  lock.unlock();  // the woken thread may run at once, on this CPU
   changed_.notify_one();
 }
 

@@ -15,11 +15,12 @@ Handshakes::Handshakes(std::size_t threads, std::size_t unanswered_max,
 
 /// The worker gets a task for each step, but which step a task runs is decided when it starts.
 void Handshakes::add(const std::string& source, Step step, bool first) {
-  const std::lock_guard lock(mutex_);
+  std::unique_lock lock(mutex_);
   if (stopping_) return;
   std::deque<Step>& steps = sources_[source].steps;
   if (steps.empty()) turns_.push_back(source);
   first ? steps.push_front(std::move(step)) : steps.push_back(std::move(step));
+  lock.unlock();  // the task needs it at once
   worker_.add({.run = [this](const std::stop_token&) { take_next()(); }});
 }
 

@@ -18,7 +18,8 @@ namespace raft {
 /// A TLS handshake takes as much CPU time as a hundred requests, and anybody can begin one. So the handshakes
 /// of incoming connections run on threads of their own, with a low priority, and the addresses from which
 /// they come take turns. A client that connects in a loop, or never finishes a handshake, thus delays neither
-/// the connections that are being served nor the handshakes of others. Thread-safe.
+/// the connections that are being served nor the handshakes of others. The last step of a resumed handshake
+/// costs less than the change of threads, so a Stream does it by itself. Thread-safe.
 class RAFT_EXPORT Handshakes {
  public:
   using Step = std::function<void()>;

@@ -121,6 +121,13 @@ class OpensslSession final : public TlsSession {
     return result == 1;
   }
 
+  /// In a resumed handshake, the key exchange precedes the server's message Finished, and no certificate
+  /// follows it.
+  [[nodiscard]] bool has_done_costly_steps() const override {
+    char byte = 0;
+    return SSL_session_reused(tls_.get()) == 1 && SSL_get_finished(tls_.get(), &byte, 0) > 0;
+  }
+
   std::size_t read(std::span<char> into, error_code& error, Wait& waits_for) override {
     if (is_revoked(error)) return 0;
     std::size_t count = 0;

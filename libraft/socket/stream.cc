@@ -61,7 +61,8 @@ void Stream::continue_handshake(HandshakeHandler done) {
     if (received == 1 && first != kTlsHandshakeRecord) tls_context_.reset();
   }
   if (!tls_context_ && !tls_) return done({});
-  if (handshakes_) return run_on_handshake_thread(std::move(done));
+  if (handshakes_ && !(tls_ && tls_->has_done_costly_steps()))
+    return run_on_handshake_thread(std::move(done));
   after_handshake_step(handshake_step(), std::move(done));
 }
 

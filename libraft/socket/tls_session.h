@@ -26,6 +26,8 @@ class TlsSession {
 
   /// Returns true when the handshake is complete.
   virtual bool handshake(boost::system::error_code& error, Wait& waits_for) = 0;
+  /// Whether the rest of the handshake needs no operation with a public or private key.
+  [[nodiscard]] virtual bool has_done_costly_steps() const = 0;
   /// Reads from one record, and returns the number of bytes.
   virtual std::size_t read(std::span<char> into, boost::system::error_code& error, Wait& waits_for) = 0;
   /// Returns the number of bytes written.

@@ -406,6 +406,7 @@ class Visit {
     TlsSession::Wait ignored{};
     for (int flights = 0; flights < 10 && !is_complete_ && !error; ++flights) {
       SSL_do_handshake(client_.get());
+      steps_ += server_->has_done_costly_steps() ? " cheap" : " costly";
       is_complete_ = server_->handshake(error, ignored);
     }
     char byte = 0;
@@ -432,6 +433,7 @@ class Visit {
   [[nodiscard]] Ticket ticket() const {
     return {SSL_SESSION_dup(SSL_get0_session(client_.get())), SSL_SESSION_free};
   }
+  [[nodiscard]] const std::string& steps_of_server() const { return steps_; }
   [[nodiscard]] const TlsSession& at_server() const { return *server_; }
   [[nodiscard]] int certificates_of_server() const {
     return sk_X509_num(SSL_get_peer_cert_chain(client_.get()));
@@ -440,6 +442,7 @@ class Visit {
  private:
   std::array<int, 2> ends_{};
   std::string refusal_;
+  std::string steps_;
   TlsConnection client_;
   std::unique_ptr<TlsSession> server_;
   bool is_complete_ = false;
@@ -517,6 +520,19 @@ TEST_P(ResumptionTest, AResumedSessionHasTheIdentityOfItsFullHandshake) {
     EXPECT_EQ(resumed.at_server().certificate_is_valid_for("elsewhere.example"),
               who == std::string("elsewhere"));
   }
+}
+
+TEST_P(ResumptionTest, OnlyTheLastStepOfAResumedHandshakeIsCheap) {
+  const TlsContext server = server_with(options_);
+  const Visit full(server, client_);
+  EXPECT_EQ(full.steps_of_server(), " costly costly");
+  EXPECT_EQ(Visit(server, client_, full.ticket()).steps_of_server(), " costly cheap");
+  if (GetParam() != TlsVersion::kTls13) return;
+  // The server refuses the client's first key share, so the key exchange happens in its second step.
+  ASSERT_EQ(SSL_CTX_set1_groups_list(SSL_get_SSL_CTX(server.begin("").get()), "P-521"), 1);
+  const Visit retried(server, client_, full.ticket());
+  EXPECT_EQ(retried.outcome(), "resumed as client");
+  EXPECT_EQ(retried.steps_of_server(), " costly costly cheap");
 }
 
 TEST_P(ResumptionTest, AClientWithoutACertificateStaysAnonymous) {

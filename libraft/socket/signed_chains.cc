@@ -20,10 +20,17 @@ struct RunningCheck {
   X509_STORE_CTX_verify_fn of_openssl;
 };
 
-/// Returns the digests of the certificates. Nothing unless all of them are certain to be valid now: in their
-/// first and last second, OpenSSL decides.
-std::optional<std::string> digests_if_valid(const STACK_OF(X509) * chain) {
-  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+/// The time at which the certificates must be valid.
+std::chrono::sys_seconds time_of(const X509_STORE_CTX* verification) {
+  const X509_VERIFY_PARAM* const parameters = X509_STORE_CTX_get0_param(verification);
+  if ((X509_VERIFY_PARAM_get_flags(parameters) & X509_V_FLAG_USE_CHECK_TIME) != 0)
+    return std::chrono::sys_seconds(std::chrono::seconds(X509_VERIFY_PARAM_get_time(parameters)));
+  return std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+}
+
+/// Returns the digests of the certificates. Nothing unless all of them are certain to be valid `now`: in
+/// their first and last second, OpenSSL decides.
+std::optional<std::string> digests_if_valid(const STACK_OF(X509) * chain, std::chrono::sys_seconds now) {
   std::string digests;
   for (int i = 0; i < sk_X509_num(chain); ++i) {
     const X509* const certificate = sk_X509_value(chain, i);
@@ -53,7 +60,7 @@ int SignedChains::verify(X509_STORE_CTX* verification) {
 /// OpenSSL calls this step when it has built the chain, and has found its last certificate trusted.
 int SignedChains::check_signatures_and_times(X509_STORE_CTX* verification) {
   const RunningCheck& check = *static_cast<const RunningCheck*>(X509_STORE_CTX_get_app_data(verification));
-  auto chain = digests_if_valid(X509_STORE_CTX_get0_chain(verification));
+  auto chain = digests_if_valid(X509_STORE_CTX_get0_chain(verification), time_of(verification));
   if (chain && check.chains->contains(*chain)) return 1;
   const int outcome = check.of_openssl(verification);
   if (chain && outcome > 0) check.chains->add(std::move(*chain));

@@ -4,11 +4,9 @@
 #include <openssl/evp.h>
 #include <openssl/x509.h>
 
-#include <chrono>
 #include <ctime>
 #include <memory>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "libraft/socket/certificate_files.h"
@@ -35,10 +33,11 @@ class SignedChainsTest : public ::testing::Test {
   }
 
   /// Returns OpenSSL's error code, and counts how often OpenSSL's own check has accepted a certificate.
-  int verify(const OwnedCertificate& certificate) {
+  int verify(const OwnedCertificate& certificate, std::time_t later = 0) {
     const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> verification(X509_STORE_CTX_new(),
                                                                                        X509_STORE_CTX_free);
     EXPECT_EQ(X509_STORE_CTX_init(verification.get(), trusted_.get(), certificate.get(), nullptr), 1);
+    X509_STORE_CTX_set_time(verification.get(), 0, soon_ + later);
     checked_ = 0;
     X509_STORE_CTX_set_verify_cb(verification.get(), [](int is_accepted, X509_STORE_CTX* /*verification*/) {
       checked_ += is_accepted;
@@ -51,7 +50,8 @@ class SignedChainsTest : public ::testing::Test {
   }
 
   static inline int checked_ = 0;
-  const std::time_t tomorrow_ = std::time(nullptr) + 86400;
+  const std::time_t soon_ = std::time(nullptr) + 600;  // after the certificates were made
+  const std::time_t tomorrow_ = soon_ + 86400;
   std::unique_ptr<X509_STORE, decltype(&X509_STORE_free)> trusted_{X509_STORE_new(), X509_STORE_free};
   SignedChains chains_;
 };
@@ -78,18 +78,13 @@ TEST_F(SignedChainsTest, AKnownChainStillNeedsATrustedCa) {
   EXPECT_EQ(verify(load("client")), X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY);
 }
 
-TEST_F(SignedChainsTest, AKnownChainExpires) {
-  OwnedCertificate brief = load("client");
-  std::time_t end = 0;
-  // On a slow machine, the certificate may expire before it is known.
-  for (std::time_t lifetime = 2; verify(brief) != X509_V_OK || checked_ != 0 || end == 0; lifetime *= 2) {
-    ASSERT_LT(lifetime, 100);
-    end = std::time(nullptr) + lifetime;
-    brief = signed_by("ca", end);
-    verify(brief);
-  }
-  while (std::time(nullptr) <= end) std::this_thread::sleep_for(std::chrono::milliseconds(20));
-  EXPECT_EQ(verify(brief), X509_V_ERR_CERT_HAS_EXPIRED);
+TEST_F(SignedChainsTest, AKnownChainIsOnlyAcceptedWhileItIsValid) {
+  const OwnedCertificate brief = signed_by("ca", soon_ + 10);
+  EXPECT_EQ(verify(brief), X509_V_OK);
+  EXPECT_EQ(verify(brief, 9), X509_V_OK);
+  EXPECT_EQ(checked_, 0);
+  EXPECT_EQ(verify(brief, 11), X509_V_ERR_CERT_HAS_EXPIRED);
+  EXPECT_EQ(verify(brief, -soon_), X509_V_ERR_CERT_NOT_YET_VALID);
 }
 
 TEST_F(SignedChainsTest, TheirNumberIsLimited) {

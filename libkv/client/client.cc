@@ -82,7 +82,8 @@ struct Client::Attempt {
   rpc::Status status;
   std::string response;
   bool sent = false;
-  bool uncertain = false;  // the request may have been applied
+  bool uncertain = false;    // the request may have been applied
+  bool interrupted = false;  // the server may have begun its work, as with a defragmentation
   ErrorClass error_class{};
   std::string description;                  // what happened, as text for the user
   raft::Cause cause = raft::Cause::kOther;  // of a failure to connect
@@ -110,6 +111,7 @@ struct Client::CallState {
   OpenAttempts open;
   std::map<std::size_t, milliseconds> timeouts;  // of the last attempt at each endpoint
   std::optional<std::size_t> response_bytes_max;
+  std::string interruption;  // the description of the last attempt that was interrupted
 };
 
 Client::Client(Settings settings, std::ostream* log, ClientHooks hooks)
@@ -283,6 +285,7 @@ std::optional<Result<std::string>> Client::try_endpoints(CallState& state, std::
     state.expired = state.write_id && !state.uncertain && is_expired_session(outcome.status);
     if (retry == Retry::kNever) return std::unexpected(describe_refusal(state, outcome));
     state.uncertain = state.uncertain || outcome.uncertain;
+    if (outcome.interrupted) state.interruption = outcome.description;
     if (outcome.sent || !state.reached) state.last = outcome.error_class;
     if (retry == Retry::kLater) return std::nullopt;
     if (retry == Retry::kElsewhere) ++final_refusals;
@@ -452,6 +455,8 @@ Client::Attempt Client::await_attempt(CallState& state, std::size_t index, std::
   outcome.error_class = classify(outcome.status, outcome.sent, state.idempotency);
   outcome.uncertain =
       state.idempotency != Idempotency::kIdempotent && outcome.error_class.code == ErrorCode::kOutcomeUnknown;
+  outcome.interrupted =
+      classify(outcome.status, outcome.sent, Idempotency::kDeduplicated).code == ErrorCode::kOutcomeUnknown;
   if (outcome.status.ok()) {
     outcome.description = "OK";
   } else if (outcome.status.code == Code::kDeadlineExceeded && !is_silent && state.timeouts.contains(from)) {
@@ -485,6 +490,11 @@ Error Client::describe(const CallState& state) const {
   if (state.uncertain) return {ErrorCode::kOutcomeUnknown, std::string(kUnknownText) + descriptions};
   if (state.until.stop.stop_requested()) return {ErrorCode::kCancelled, "cancelled"};
   if (limit.count() <= 0) return {ErrorCode::kTimeout, "the deadline has passed"};
+  std::string effect = "the request was not applied";
+  if (!state.interruption.empty()) {
+    effect = "the request was interrupted";
+    if (!descriptions.contains(state.interruption)) effect += ": " + state.interruption;
+  }
   switch (state.last.code) {
     case ErrorCode::kUnreachable:
       return {ErrorCode::kUnreachable, "no endpoint could be reached: " + descriptions, state.cause};
@@ -492,8 +502,8 @@ Error Client::describe(const CallState& state) const {
       return {ErrorCode::kTimeout, "timed out after " + waited + ": " + descriptions, state.cause};
     default:
       return {state.last.code,
-              (state.last.retry == Retry::kElsewhere ? "gave up" : "gave up after " + waited) +
-                  " (the request was not applied): " + descriptions + advice(settings_, state.descriptions),
+              (state.last.retry == Retry::kElsewhere ? "gave up" : "gave up after " + waited) + " (" +
+                  effect + "): " + descriptions + advice(settings_, state.descriptions),
               state.cause};
   }
 }

@@ -331,6 +331,18 @@ TEST_F(ClientTest, AWriteWithoutALeaderFailsTemporarily) {
       (Failure{kExitTemporary, "gave up after 5s (the request was not applied): a: etcdserver: no leader"}));
 }
 
+TEST_F(ClientTest, ARepeatableRequestThatWasInterruptedIsNotSaidToBeWithoutEffect) {
+  settings.endpoints = {{.text = "a"}};
+  const auto defragment = [this] { return call_method(client(), etcdserverpb::Maintenance::Defragment); };
+  const UnaryResult lost = failure(Code::kUnavailable, "connection lost");
+  dialer.scripts["a"].answers = {lost};
+  EXPECT_EQ(defragment().error(),
+            (Failure{kExitTemporary, "gave up after 5s (the request was interrupted): a: connection lost"}));
+  dialer.scripts["a"].answers = {lost, failure(Code::kUnavailable, "refused", false)};
+  EXPECT_EQ(defragment().error().text,
+            "gave up after 5s (the request was interrupted: a: connection lost): a: refused");
+}
+
 // Another member would respond in the same way. If it were just leaving the cluster, the outcome would be
 // unknown.
 TEST_F(ClientTest, MembershipChangesAreRetriedWhileTheClusterIsUnhealthy) {

@@ -377,7 +377,11 @@ TEST_F(NodeWithOldCopy, ASnapshotDoesNotReplaceCommandsThatTheOthersHaveLost) {
   continue_with_reverted_disk();
   const auto has_compacted = [&](int id) { return node(id).driver().status().base > Index(50); };
   while (!(has_compacted(2) && has_compacted(3)) && !HasFailure()) write(2, "e");
+  // A node that fails applies nothing more, so it has to replay its log before it meets the others.
+  running_.clear();
   start(1);
+  ASSERT_TRUE(eventually([&] { return node(1).driver().applied() == node(1).driver().status().last.index; }));
+  for (const int id : {2, 3}) start(id);
   ASSERT_TRUE(logs(1, "FAILED"));
   EXPECT_TRUE(has_logged(1, "has lost committed entries"));
   EXPECT_TRUE(running_.at(1).letters.text == "abcd");

@@ -69,9 +69,10 @@ ErrorClass classify_uncertain(Idempotency idempotency, ErrorClass for_read) {
 }
 
 constexpr std::string_view kSessionExpired = "kvd: session expired";
+constexpr std::string_view kSequenceForgotten = "kvd: session sequence forgotten";
 /// Messages of a session that no longer knows the result of the write. The write may have succeeded or
 /// failed.
-constexpr std::array kOutcomeLost = {kSessionExpired, std::string_view("kvd: session sequence forgotten"),
+constexpr std::array kOutcomeLost = {kSessionExpired, kSequenceForgotten,
                                      std::string_view("kvd: applied before")};
 
 bool is_outcome_lost(std::string_view message) {
@@ -172,7 +173,7 @@ bool determines_outcome(const Status& status, const ErrorClass& error_class) {
 }
 
 bool is_expired_session(const Status& status) {
-  return status.message.starts_with(kSessionExpired);
+  return status.message.starts_with(kSessionExpired) || status.message.starts_with(kSequenceForgotten);
 }
 
 bool is_refused_token(std::string_view message, std::string_view token) {

@@ -48,7 +48,8 @@ std::string explain(const rpc::Status& status);
 /// error is the result of applying the write, but not if a single member has refused the attempt.
 bool determines_outcome(const rpc::Status& status, const ErrorClass& error_class);
 
-/// Whether a member refused a write because it does not know the session.
+/// Whether a member refused an attempt because it does not know the session, or no longer this part of it.
+/// That also happens to a first attempt that 128 later writes overtake, as when its thread waits for a CPU.
 bool is_expired_session(const rpc::Status& status);
 
 /// Whether a call failed because of its `token`, so that it may succeed with a new one. `message` is the

@@ -628,6 +628,7 @@ TEST_F(ClientInSession, ARefusalByOneMemberLeavesTheOutcomeUnknown) {
                               failure(Code::kInvalidArgument, "etcdserver: request is too large"),
                               failure(Code::kDataLoss, "etcdserver: corrupt cluster"),
                               failure(Code::kFailedPrecondition, "kvd: session expired: nothing is known"),
+                              failure(Code::kFailedPrecondition, "kvd: session sequence forgotten: an"),
                               failure(Code::kFailedPrecondition, "kvd: applied before, but")}) {
     a.sessions = {"s", "another"};
     a.answers = {connection_lost()};
@@ -650,6 +651,13 @@ TEST_F(ClientInSession, FailsTemporarilyIfEverySessionExpires) {
   a.answers = {failure(Code::kFailedPrecondition, "kvd: session expired: nothing is known")};
   EXPECT_EQ(write().error().exit, kExitTemporary);
   EXPECT_EQ(a.metadata.size(), 3U);
+}
+
+TEST_F(ClientInSession, RepeatsAWriteWhoseOnlyAttemptWasOvertakenByTooManyOthers) {
+  a.sessions = {"old", "new"};
+  a.answers = {failure(Code::kFailedPrecondition, "kvd: session sequence forgotten: an"), answer("done")};
+  EXPECT_EQ(write().value(), "done");
+  EXPECT_EQ(a.metadata.back(), session_metadata("new", 1, 0));
 }
 
 TEST_F(ClientInSession, ReplacesAnExpiredSession) {

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Runs a shell command on a new, minimal system, as an ordinary user with sudo, in a copy of the sources without .git.
 # usage: new_system.sh [--again] bookworm|trixie|noble|minimal COMMAND
-# minimal is Debian 12 without apt, sudo, Python and a compiler, but with this machine's micromamba. The others get its compiler and CMake.
+# minimal is Debian 12 without apt, sudo, Python and a compiler, but with this machine's micromamba. The others get its compiler,
+# its CMake and the Python of the tests.
 # The system is in build/platforms, and shares this machine's network. --again: use that of the last call, with today's sources.
 # Packages come from the mirror that apt uses here, or from mmdebstrap's default for a release of another distribution.
 set -euo pipefail
@@ -35,6 +36,16 @@ make_system() {
   cp "$AUTHORITIES" "$SYSTEM/etc/authorities.crt"
 }
 
+lend_python() {
+  local program prefix
+  program=$(realpath -e "$ROOT/build/deps/python/bin/python3")
+  prefix=${program%/bin/*}
+  [[ $prefix != /usr ]] || return 0 # the system has the same package
+  mkdir -p "$SYSTEM$prefix"
+  mount --bind -o ro "$prefix" "$SYSTEM$prefix"
+  ln -sf "$program" "$SYSTEM/usr/local/bin"
+}
+
 [[ $AGAIN == yes ]] || make_system
 mkdir -p "$SYSTEM/home/user/kvd" "$SYSTEM/old"
 find "$SYSTEM/home/user/kvd" -mindepth 1 -maxdepth 1 ! -name build -exec rm -r {} +
@@ -43,7 +54,10 @@ tar --create --format=posix --directory "$ROOT" --exclude=./build --exclude=./.g
 
 # Not chroot, in which the tests could create no namespaces.
 mount --bind "$SYSTEM" "$SYSTEM"
-[[ $SUITE == minimal ]] || "$ROOT/tests/support/lend_toolchain.sh" "$SYSTEM"
+if [[ $SUITE != minimal ]]; then
+  "$ROOT/tests/support/lend_toolchain.sh" "$SYSTEM"
+  lend_python
+fi
 cd "$SYSTEM"
 mount -t proc proc proc
 mount --rbind /sys sys

@@ -7,11 +7,13 @@ import unittest
 
 from certificates import Authority
 from cluster_services import Dns, provide_volumes
+from disk import LAST_RELEASE
 from guide import Guide
 from kube_api import Refused
 from node import Node, is_ready
 
 PODS = "/api/v1/namespaces/default/pods"
+BACKUP_SERVICE = f"{PODS}?labelSelector=app.kubernetes.io/component=backup-service&fieldSelector=status.phase=Running"
 UPGRADE = "helm upgrade store tools/packaging/chart --values store.yaml"
 # helm's time limit runs on the host's clock. The control plane leaves little of the one CPU to request.
 HELM = """helm() {
@@ -40,7 +42,7 @@ class ChartSteps(unittest.TestCase):
     def stages(self):
         with Dns(self.node):
             yield from (self.install, self.refuse, self.evict, self.back_up, self.restart_the_first_member, self.lose_a_volume,
-                        self.resize, self.scale_by_hand, self.restore, self.without_tls)
+                        self.resize, self.scale_by_hand, self.restore, self.without_tls, self.upgrade)
         self.assertEqual(self.guide.unused(), set())
         events = [event.get("message", "") for event in self.node.api.items("/api/v1/namespaces/default/events")]
         self.assertEqual([event for event in events if event.startswith("Liveness probe failed: HTTP")], [])
@@ -93,7 +95,7 @@ class ChartSteps(unittest.TestCase):
         self.assertEqual((rendered.count('"runAsNonRoot":true'), rendered.count("65534")), (3, 0), "as OpenShift needs it")
         self.node.machine.run("ctr --namespace k8s.io images import kvd.tar\n"
                               f"ctr --namespace k8s.io images tag docker.io/library/{self.image.partition('/')[2]} {self.image}")
-        provide_volumes(self.node, 16)
+        provide_volumes(self.node, 20)
         self.type("kubectl label namespace default pod-security.kubernetes.io/enforce=restricted")
         self.type(commands)
         self.members = self.await_members(3)
@@ -141,8 +143,7 @@ class ChartSteps(unittest.TestCase):
 
     def restart_the_first_member(self) -> None:
         """The service must release the volume, as the member may come back on another node."""
-        running = "labelSelector=app.kubernetes.io/component=backup-service&fieldSelector=status.phase=Running"
-        (service,) = self.node.api.items(f"{PODS}?{running}")
+        (service,) = self.node.api.items(BACKUP_SERVICE)
         self.type("kubectl cordon a; kubectl delete pod store-0")
         self.eventually(lambda: self.pod(service["metadata"]["name"]) is None, "the pod of the backup service is gone")
         self.type("kubectl uncordon a")
@@ -195,3 +196,30 @@ class ChartSteps(unittest.TestCase):
         self.type("kubectl exec plain-0 -- kvctl put greeting hello")
         self.await_members(3, "plain")
         self.type("helm uninstall plain")
+
+    def upgrade(self) -> None:
+        """The chart and the image of the last release are replaced by today's. The members, their data and the backups stay."""
+        old = re.search(r"(?m)^appVersion: (.*)", (LAST_RELEASE / "chart/Chart.yaml").read_text(encoding="utf-8"))[1]
+        new = self.image.rpartition(":")[2]
+        self.node.machine.run("ctr --namespace k8s.io images import last-release.tar")
+        self.type("kubectl delete pvc --selector app.kubernetes.io/instance=store; kubectl delete pvc store-backups")
+        self.type(self.guide.blocks("Install")[0].partition("\n")[2].replace(self.image, f"docker.io/library/kvd:{old}")
+                  .replace("tools/packaging/chart", str(LAST_RELEASE / "chart")))
+        members = self.await_members(3)
+        self.assert_version(old)
+        self.await_archive()
+
+        self.type(f"{UPGRADE} --set image={self.image} --wait")
+        self.assertEqual(self.await_members(3), members)
+        self.assert_version(new)
+        self.type("kubectl exec store-0 -- kvctl --timeout 60s put later 'after the upgrade'")
+        self.await_archive()
+        (service,) = self.node.api.items(BACKUP_SERVICE)
+        self.assertEqual(service["spec"]["containers"][0]["image"], self.image)
+        for key, value in (("greeting", "hello"), ("later", "after the upgrade")):
+            self.assertEqual(self.type(f"kubectl exec {service['metadata']['name']} -- kvsnap get /backup {key}"), f"{key}\n{value}\n")
+        self.type("helm uninstall store")
+
+    def assert_version(self, version: str) -> None:
+        for number in range(3):
+            self.assertRegex(self.metrics(f"store-{number}"), rf'kvd_build_info\{{.*version="{version}"')

@@ -14,6 +14,7 @@ import machines
 import testenv
 
 RELEASE = "trixie"
+LAST_RELEASE = testenv.ROOT / "build/last-release"  # tests/packages/last_release.sh makes it
 PACKAGES = ("systemd", "systemd-sysv", "dbus", "kmod", "iproute2", "containerd", "runc", "containernetworking-plugins", "dnsmasq-base")
 CONTROL_PLANE = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 PAUSE_IMAGE, ETCD_IMAGE = "registry.k8s.io/pause:3.10.1", "registry.example/etcd:3.7.4-0"
@@ -112,6 +113,7 @@ def make(disk: Path, kernel: Path, packages: Path, images: Path) -> None:
     add_programs(root)
     configure(root)
     shutil.copy(images / "kvd.tar", root / "root")
+    shutil.copy(LAST_RELEASE / "image/kvd.tar", root / "root/last-release.tar")
     decompress_kernel(next(root.glob("boot/vmlinuz-*")), kernel)
     machines.run("mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", "-d", root, disk, "16G")
     machines.run("rm", "-rf", "--one-file-system", root)

@@ -10,7 +10,6 @@ The tests depend on those before them. Only the guide's placeholders, and its ex
 
 import os
 import re
-import shutil
 import subprocess
 import sys
 import unittest
@@ -41,11 +40,7 @@ def member_configuration(name: str, number: int, clients: str) -> str:
 
 def install(machine: Machine) -> None:
     machine.let_apt_assume_yes()
-    if any(PACKAGES.glob("*.deb")):
-        machine.install(PACKAGES)
-    else:
-        shutil.copy(*PACKAGES.glob("*.tar.gz"), machine.root / "root")
-        machine.run("tar -xf kvd-v*.tar.gz; kvd-v*/install.sh")
+    machine.install(PACKAGES if any(PACKAGES.glob("*.deb")) else next(PACKAGES.glob("*.tar.gz")))
 
 
 class BackupGuide(unittest.TestCase):

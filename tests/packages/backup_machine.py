@@ -50,6 +50,11 @@ class Machine:
         return self.run("journalctl --lines 15 --unit 'kvd-*'")
 
     def install(self, packages: Path) -> None:
+        """Takes a directory with Debian packages, or the archive."""
+        if packages.is_file():
+            shutil.copy(packages, self.root / "root")
+            self.run("tar -xf kvd-v*.tar.gz; kvd-v*/install.sh; rm -r kvd-v*")
+            return
         self.copy_packages(packages, "root/packages")
         self.run("apt-get --yes --allow-downgrades -o Dpkg::Use-Pty=0 install ./packages/*.deb; rm -r packages")
 

@@ -1,15 +1,16 @@
 #!/usr/bin/env python3
-"""Three members of the last release with backups are upgraded from the packages, rolled back, upgraded again and confirmed.
+"""Three members of the last release with backups are upgraded, rolled back, upgraded again and confirmed.
 
 usage: BARE_MACHINES='a b c client' tests/documents/debian.sh --bare python3 tests/packages/rollout_test.py OLD NEW
 
-OLD and NEW are directories with Debian packages. The steps are those of man/guides/upgrading.md. A client writes all the time, and no write
-may fail. After each stage, every member, the local backups and their encrypted remote copy must have all acknowledged writes.
+OLD and NEW are directories with Debian packages, or archives. The steps are those of man/guides/upgrading.md. A client writes all the time,
+and no write may fail. After each stage, every member, the local backups and their encrypted remote copy must have all acknowledged writes.
 """
 
 import base64
 import json
 import os
+import re
 import sys
 import unittest
 from pathlib import Path
@@ -64,8 +65,9 @@ class Rollout(unittest.TestCase):
         self.acknowledged[key] = value
 
     def roll_out(self, packages):
-        """The packages restart the member."""
-        version = next(packages.glob("kvd_*.deb")).name.split("_")[1]
+        """The installation restarts the member."""
+        file = packages if packages.is_file() else next(packages.glob("kvd_*.deb"))
+        version = re.search(r"\d+\.\d+\.\d+", file.name)[0]
         for name, machine in self.members.items():
             machine.install(packages)
             machine.wait_for(from_guide("kvctl endpoint health", f"{ADDRESSES[name]}:2379"))

@@ -17,7 +17,10 @@ tsan test --all tsan
 manual test manual
 compare compare --seeds 2000
 life test life
+rollout test rollout
+kubernetes test kubernetes
 machine test machine
+soak soak --minutes 10
 mutants sim --mutants
 END
   sed -nE 's/^\| \x60(\w+)\x60 .*/fuzz-\1 fuzz \1 60/p' "$ROOT/tests/fuzz/README.md"

@@ -347,7 +347,7 @@ test_all() {
     case $part in
       full) parts+=(twin asan tsan release) ;;
       quick | twin | asan | tsan | release | upgrade | kubernetes) parts+=("$part") ;;
-      *) usage_error "test: unknown part '$part'; it may be quick, full, twin, asan, tsan, release, upgrade, manual, kubernetes, machine, disks, life or platforms" ;;
+      *) usage_error "test: unknown part '$part'; it may be quick, full, twin, asan, tsan, release, upgrade, manual, kubernetes, machine, disks, life, rollout or platforms" ;;
     esac
   done
   if [[ ${parts[*]} == quick ]]; then
@@ -376,6 +376,27 @@ test_manual() {
   exec "${program[@]}"
 }
 
+# make_last_release: its packages, archive, image and chart.
+make_last_release() {
+  install_packages test package image baseline
+  "$ROOT/tests/packages/last_release.sh" "$ROOT/build/last-release" >&2
+}
+
+# test_rollout: upgrades three machines from the last release, once with the packages and once with the archive.
+test_rollout() {
+  local old=$ROOT/build/last-release new=$ROOT/build/packages
+  local program=("$ROOT/tests/support/needs.sh" machines env BARE_MACHINES='a b c client' "$ROOT/tests/documents/debian.sh" --bare
+    "$PYTHON" -B "$ROOT/tests/packages/rollout_test.py")
+  [[ $# -eq 0 ]] || usage_error "test rollout takes no arguments"
+  install_packages clients
+  make_last_release
+  rm -f "$new"/*.tar.gz
+  make_packages
+  keep_sudo
+  "${program[@]}" "$old/packages" "$new"
+  "${program[@]}" "$old"/archive/*.tar.gz "$new"/*.tar.gz
+}
+
 # test_machine [OPTION...] [STEP...]: the test in a virtual machine.
 test_machine() {
   local program=("$PYTHON" -B "$ROOT/tests/machine/run.py" "$@")
@@ -385,6 +406,7 @@ test_machine() {
   fetch_kubernetes
   fetch_helm
   build_etcd >/dev/null
+  make_last_release
   [[ " $* " =~ \ --(images|reuse)[\ =] ]] || make_image
   exec "$ROOT/tests/support/needs.sh" kubernetes "${program[@]}"
 }

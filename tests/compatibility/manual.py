@@ -51,7 +51,8 @@ TESTS = {
     "life": Test("tools/dev test life", "building getting-started tls membership backups", is_slow=True),
     "backups": Test("tools/dev test platforms backups", "backups", is_slow=True),
     "kubernetes": Test("tools/dev test kubernetes", "kubernetes", is_slow=True),
-    "machine": Test("tools/dev test machine", "kubernetes helm-chart", is_slow=True),
+    "machine": Test("tools/dev test machine pod continuous power_cut restore move", "kubernetes", is_slow=True),
+    "chart": Test("tools/dev test machine chart", "helm-chart", is_slow=True),
 }
 
 

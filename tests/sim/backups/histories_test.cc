@@ -22,11 +22,15 @@ TEST(Backups, EntriesThatAnEmptyArchiveHasMissedNeedANewBackup) {
 TEST(Backups, ANewDiskDoesNotLeadBackToAnAbandonedBranch) {
   for (unsigned seed = 1; seed <= 10; ++seed) {
     ScriptedLife life(seed);
+    life.settle();
     life.stop_writing();  // merged pieces would reveal the branch
-    for (const char* accident : {"put back", "new disk"}) life.suffer(accident);
+    life.write_and_upload();
+    life.replace_last_entry();
+    life.settle();
+    life.suffer("new disk");
     const Catalog remote = list_remote(life.world, life.world.now());
     const Backup& newest = *std::ranges::max_element(remote.backups, {}, &Backup::time);
-    EXPECT_EQ(newest.branch, life.world.counts["sets aside"] > 0 ? 2U : 1U) << "seed " << seed;
+    EXPECT_EQ(newest.branch, 2U) << "seed " << seed;
     EXPECT_EQ(life.world.failure, "") << "seed " << seed;
   }
 }

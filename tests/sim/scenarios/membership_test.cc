@@ -100,14 +100,18 @@ TEST(Membership, ANewMemberHasNoStateBeforeItsFirstSnapshot) {
 }
 
 TEST(Membership, ALearnerDoesNotReportALeaderThatIsGone) {
-  for_seeds(3, [](Scenario& s) {
-    s.put_to_leader();
-    Node& learner = *s.cluster().node(s.add_member(false));
-    s.put(learner);
-    s.cluster().isolate(learner.self());
-    s.wait_election_timeouts(3);
-    EXPECT_FALSE(learner.status().leader);
-  });
+  // Without lease reads, the leader's silence is a hint, on which the learner acts before its timeout.
+  for (const bool lease_reads : {false, true}) {
+    const auto adapt = [=](SimOptions& options) { options.replica.core.lease_reads = lease_reads; };
+    for_seeds_with(adapt, [](Scenario& s) {
+      s.put_to_leader();
+      Node& learner = *s.cluster().node(s.add_member(false));
+      s.put(learner);
+      s.cluster().isolate(learner.self());
+      s.wait_election_timeouts(3);
+      EXPECT_FALSE(learner.status().leader);
+    });
+  }
 }
 
 /// Servers checks that the ID is not used again.

@@ -88,24 +88,27 @@ TEST(Slow, AHandoverGoesToAMemberThatIsAlive) {
   });
 }
 
-TEST(Slow, ResetsOfTheConnectionsOfHealthyLeadersCauseFewElections) {
-  for_seeds(3, [](Scenario& s) {
-    s.put_to_leader();
-    const raft::Term first = s.leader().status().term;
-    for (int i = 0; i < 15; ++i) {
-      Node& leader = s.leader();
-      for (Node* other : s.cluster().running()) {
-        if (other == &leader) continue;
-        s.cluster().network().cut_both(leader.self(), other->self());
-        other->disconnected(leader.self());
-        leader.disconnected(other->self());
-      }
-      s.cluster().run_for(s.cluster().options().election_timeout() / 5);
-      s.cluster().network().heal_all();
-      s.wait_election_timeouts(2);
+void reset_connections_of_leaders(Scenario& s, bool leader_notices) {
+  s.put_to_leader();
+  const raft::Term first = s.leader().status().term;
+  for (int i = 0; i < 15; ++i) {
+    Node& leader = s.leader();
+    for (Node* other : s.cluster().running()) {
+      if (other == &leader) continue;
+      s.cluster().network().cut_both(leader.self(), other->self());
+      other->disconnected(leader.self());
+      if (leader_notices) leader.disconnected(other->self());
     }
-    EXPECT_LE(s.leader().status().term.value(), first.value() + 4);
-  });
+    s.cluster().run_for(s.cluster().options().election_timeout() / 5);
+    s.cluster().network().heal_all();
+    s.wait_election_timeouts(2);
+  }
+  EXPECT_LE(s.leader().status().term.value(), first.value() + 4);
+}
+
+TEST(Slow, ResetsOfTheConnectionsOfHealthyLeadersCauseFewElections) {
+  for (const bool leader_notices : {true, false})
+    for_seeds(3, [=](Scenario& s) { reset_connections_of_leaders(s, leader_notices); });
 }
 
 }  // namespace

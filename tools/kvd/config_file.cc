@@ -328,6 +328,9 @@ class FileReader {
                                   " sets it again");
       remarks_.replaced.emplace_back(setting, earlier->second);
     }
+    // etcd's sample, which is YAML, lists these options without values.
+    if (value.empty() && line_ != 0 && is_file_of_protection(setting))
+      return refuse(key, name + " is empty; give it a value, or leave it out");
     const bool is_quoted = node.Tag() == "!";
     if (!is_quoted && (value.contains(" ;") || value.contains("\t;") || value.contains(" //")))
       return refuse(

@@ -512,6 +512,10 @@ bool is_protection(std::string_view name) {
          name == "host-whitelist";
 }
 
+bool is_file_of_protection(std::string_view name) {
+  return is_protection(name) && name.ends_with("-file");
+}
+
 std::string_view note_on(std::string_view name) {
   const auto row = std::ranges::adjacent_find(kOptions, [name](const Option& option, const Option& next) {
     return (option.name == name || option.group == name) && !next.note.empty();
@@ -553,6 +557,7 @@ std::string effective_settings(const Settings& given, const Config& config) {
       source.append(is_derived ? "from other settings" : "default");
     }
     std::string line = std::string(option.name).append(" = ").append(setting_text(value));
+    if (value.empty() && is_file_of_protection(option.name)) line.insert(0, "# ");
     line.resize(std::max(line.size(), kSourceColumn), ' ');
     text.append(line).append("  # ").append(raft::printable(source)).append("\n");
   }

@@ -14,6 +14,8 @@ const OptionTables& option_tables();
 /// Returns whether an option restricts or records access, so that a member would run less protected if its
 /// value were lost. Without its own certificate, a member that needs one does not start at all.
 bool is_protection(std::string_view name);
+/// Returns whether it also names a file. If such an option is empty, a variable was probably not set.
+bool is_file_of_protection(std::string_view name);
 
 /// Returns what the long help adds to the line of an option, or to the heading of a group. Empty if nothing.
 std::string_view note_on(std::string_view name);

@@ -88,7 +88,7 @@ void report_hidden_data(const std::vector<std::pair<std::string, Setting>>& repl
 void report_contradictions(const Settings& settings, const Settings& of_file, CheckedConfig& checked) {
   for (const auto& [name, setting] : settings) {
     // The command lines of etcd's installers have such options, but those for kvd have an unset variable.
-    const bool matters = name == "config-file" || (is_protection(name) && name.ends_with("-file"));
+    const bool matters = name == "config-file" || is_file_of_protection(name);
     if (matters && setting.value.empty() && !of_file.contains(name) && !checked.config.follows_etcd)
       checked.errors.push_back(setting.origin + " is empty; give it a value, or leave it out");
   }

@@ -343,6 +343,20 @@ TEST(Variables, AnUnsetOneInTheNameOfAFileIsRefusedUnlessItOverridesASetting) {
   accepted({"--client-crl-file="}, {}, "client-crl-file: revoked.crl");
 }
 
+TEST(Variables, AnUnsetOneInATemplateOfTheFileDropsNoProtection) {
+  for (const std::string option : {"trusted-ca-file", "peer-trusted-ca-file", "client-crl-file"}) {
+    for (const char* rest : {" =", " = \"\"", " =  # of the clients"}) {
+      Settings settings;
+      const auto added = add_file(settings, "name = a\n" + option + rest, "kvd.conf");
+      ASSERT_FALSE(added) << option << rest;
+      EXPECT_EQ(added.error().text(),
+                "kvd.conf line 2: " + option + " is empty; give it a value, or leave it out");
+    }
+  }
+  accepted({}, {}, "wal-dir =\ncert-file =");
+  accepted({}, {}, "client-transport-security:\n  trusted-ca-file:");  // as in etcd's sample
+}
+
 TEST(Variables, ThoseThatKubernetesInjectsCauseNoWarning) {
   Variables variables;
   for (const std::string service :

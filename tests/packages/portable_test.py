@@ -5,6 +5,7 @@ usage: debian.sh --bare python3 -B portable_test.py DIRECTORY
 """
 
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -123,6 +124,12 @@ class Portable(unittest.TestCase):
             self.assertTrue(list((HOME / "old/share/licenses/kvd" / one["name"]).iterdir()), one)
         runtime = [file.read_bytes() for file in HOME.glob("old/share/licenses/kvd/libstdc*/*") if file.is_file()]
         self.assertIn(b"Version 3, 29 June 2007", b"".join(runtime), "the text of the GPL")
+
+    def test_the_links_of_the_guides_to_the_reference_lead_to_files(self):
+        guides = HOME / "old/man/guides"
+        links = {link for page in guides.glob("*.md") for link in re.findall(r"\]\((\.\./\.\./lib[^)#]+)", page.read_text())}
+        self.assertIn("../../libkv/api/ETCD_API.md", links)
+        self.assertEqual([link for link in links if not (guides / link).is_file()], [])
 
     def test_the_symbol_check_names_a_file_that_needs_a_newer_glibc(self):
         check = [SOURCE / "tools/devkit/needed_glibc.sh", HOME / "old/bin"]

@@ -96,7 +96,7 @@ mv "$TOP"/share/zsh/{vendor-completions,site-functions} # the first is Debian's 
 cp "$SOURCE"/{LICENSE,README.md,tools/packaging/install.sh} "$TOP"
 sed -i -e "\|^\. \./check_members.sh\$|{r $SOURCE/tools/packaging/check_members.sh" -e 'd}' "$TOP/install.sh"
 cp "$SOURCE/LICENSE" "$LICENSES"
-cp -r "$SOURCE/man" "$TOP" # for the links in README.md
+cp -r "$SOURCE/man" "$TOP"/share/doc/kvd/reference/lib{kv,raft} "$TOP" # for the links in README.md and in the guides
 for program in "${PROGRAMS[@]}"; do
   # Unlike a RUNPATH, an RPATH also applies to what the libraries need.
   patchelf --force-rpath --set-rpath "\$ORIGIN/../lib/kvd" "$TOP/bin/$program"

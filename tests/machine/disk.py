@@ -38,7 +38,9 @@ def sources() -> str:
 
 def install_debian(root: Path, packages: Path) -> None:
     ours = [file for file in sorted(packages.glob("*.deb")) if "-dev_" not in file.name]
-    machines.run("mmdebstrap", "--variant=apt", "--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/locale/*",
+    # If it fails, its hook leaves the packages mounted.
+    machines.run("unshare", "--mount", "mmdebstrap", "--variant=apt", "--dpkgopt=force-unsafe-io",
+                 "--dpkgopt=path-exclude=/usr/share/locale/*",
                  "--hook-dir=/usr/share/mmdebstrap/hooks/file-mirror-automount", f"--customize-hook={UNPACK_KERNEL}",
                  *(f"--include={package}" for package in (*PACKAGES, *ours)), RELEASE, root, "-", input=sources())
     (modules,) = (root / "usr/lib/modules").iterdir()

@@ -1,6 +1,7 @@
 """Runs the scenarios of etcd's robustness tests (go/robustness_test.go). The histories of failed ones stay beside the log."""
 
 import json
+import re
 from pathlib import Path
 
 from expectations import FAILED, Results
@@ -10,10 +11,18 @@ TEST = "TestKvd"
 REPEATS_MAX = 3
 
 
+def is_late_write(complaint: str) -> bool:
+    """The members' hashes are compared only if the revision stands still. But a write whose client has timed out may have waited for
+    a connection to the leader, and then arrives just when the test sees that its member has caught up."""
+    found = re.search(r"latest revision at the end of the test .* Want (\d+), get (\d+)", complaint)
+    return found is not None and int(found[1]) < int(found[2])
+
+
 def is_inconclusive(scenario: str, output: str) -> bool:
-    """Whether the only complaint is that the clients made too few requests before the fault, as happens on a busy machine."""
+    """Whether the only complaints are a late write, or too few requests before the fault, as happens on a busy machine."""
     text = "".join(one.get("Output", "") for one in map(json.loads, output.splitlines()) if one.get("Test") == scenario)
-    return "Requiring minimal" in text and not any(sign in text for sign in ("main_test.go:", "Error Trace:", "panic: "))
+    complaints = re.findall(r"(?:main_test\.go:|Error Trace:|panic: ).*", text)
+    return ("Requiring minimal" in text or bool(complaints)) and all(map(is_late_write, complaints))
 
 
 def run(programs: Path, logs: Path) -> Results:
@@ -26,7 +35,7 @@ def run(programs: Path, logs: Path) -> Results:
         output = first_output
         for _ in range(REPEATS_MAX):
             if is_inconclusive(scenario, output):
-                print(f"  {scenario}: too few requests, repeating", flush=True)
+                print(f"  {scenario}: inconclusive, repeating", flush=True)
                 output = tests.output_of(scenario)
                 results[scenario] = all_results(scenario, output)[scenario]
     return results

@@ -20,7 +20,7 @@ life test life
 rollout test rollout
 kubernetes test kubernetes
 machine test machine
-soak soak --minutes 10
+soak soak --minutes 30
 mutants sim --mutants
 END
   sed -nE 's/^\| \x60(\w+)\x60 .*/fuzz-\1 fuzz \1 60/p' "$ROOT/tests/fuzz/README.md"

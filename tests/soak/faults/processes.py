@@ -62,9 +62,8 @@ def pause(world, numbers):
 
 @operation(every=40)
 def no_descriptors(world, numbers):
-    """A member can open no file and no connection, for less time than its databases wait."""
-    with world.claim(numbers) as (machine,):
-        world.sleep(max(0.0, machine.started + 2 - time.monotonic()))  # a start refuses so few descriptors
+    """A member can open no file and no connection, for less time than its databases wait. A start would fail at once."""
+    with world.claim(numbers, where=lambda one: "event=serving" in one.log().rpartition("---- start")[2]) as (machine,):
         process = machine.process.pid
         usual = resource.prlimit(process, resource.RLIMIT_NOFILE)
         resource.prlimit(process, resource.RLIMIT_NOFILE, (3, usual[1]))

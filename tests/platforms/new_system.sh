@@ -57,6 +57,8 @@ mount --bind "$SYSTEM" "$SYSTEM"
 if [[ $SUITE != minimal ]]; then
   "$ROOT/tests/support/lend_toolchain.sh" "$SYSTEM"
   lend_python
+  # Some unit tests need this compiler's version.
+  cp --remove-destination "$(c++ -print-file-name=libgcc_s.so.1)" "$SYSTEM/lib/$(dpkg-architecture --query DEB_HOST_MULTIARCH)"
 fi
 cd "$SYSTEM"
 mount -t proc proc proc

@@ -130,7 +130,8 @@ class Slips(SlipTestCase):
         for line, cause in (("kvctl del web/a app/a", "its own del"), ("kvctl del --range web/a app/a", "range is empty"),
                             ("kvctl del --range $UNSET app/a", "two arguments"), ("kvctl put app/a \u2013ttl=5", "--ttl"),
                             ("kvctl restore-keys app/ dry-run --rev 2", "--dry-run"), ("kvctl restore-keys --glob '*' --rev 2", "--all"),
-                            ('kvctl --cacert "$UNSET" get app/a', "http://"), ('kvctl --context "$UNSET" del app/a', "which cluster")):
+                            ('kvctl --cacert "$UNSET" get app/a', "http://"), ('kvctl --context "$UNSET" del app/a', "which cluster"),
+                            ('kvctl --key "$UNSET" get app/a', "http://")):
             self.assertIn(cause, self.refusal(line), line)
         for words in ("'bob :secret'", "' bob' --new-user-password secret"):
             self.assertNotIn("secret", self.refusal(f"kvctl user add {words}"))
@@ -197,6 +198,10 @@ class Slips(SlipTestCase):
                      'kvctl --cacert "" --endpoints http://$KVCTL_ENDPOINTS put k v',
                      r"""printf 'mod("a ") = "0"\n\nput -- "app/a " prev-kv\nput mode lease\ndel prefix\nget "a "\n\n\n' | kvctl txn"""):
             self.assertEqual(self.in_script(line)[1], "", line)
+
+    def test_etcdctl_does_not_go_on_without_a_certificate_whose_variable_is_unset(self):
+        for option in ("--cacert", "--cert", "--key"):
+            self.assertIn(f"{option} is empty", self.refusal(f'(exec -a etcdctl kvctl {option} "$UNSET" put k v)', 128))
 
     def test_etcdctl_keeps_its_forms_but_drops_no_words_from_a_write(self):
         self.kvctl("role", "add", "etcd")

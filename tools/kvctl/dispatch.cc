@@ -436,14 +436,17 @@ Outcome<ExitCode> print_command_help(const CommandSpec& command, const std::vect
 }
 
 /// A certificate implies TLS. If its variable is empty by mistake, passwords and data would be sent in plain
-/// text, unless the endpoints have a scheme.
-Outcome<void> check_tls_is_not_dropped(const ParsedOptions& parsed, const Settings& settings) {
-  if (!settings.tls.trusted_ca_file.empty() || !settings.tls.cert_file.empty() || settings.tls.skip_verify ||
+/// text, unless the endpoints have a scheme. etcdctl refuses an empty name in any case.
+Outcome<void> check_tls_is_not_dropped(const ParsedOptions& parsed, const Settings& settings,
+                                       bool as_etcdctl) {
+  const bool is_decided =
+      !settings.tls.trusted_ca_file.empty() || !settings.tls.cert_file.empty() || settings.tls.skip_verify ||
       !settings.tls.allowed_uris.empty() ||
-      std::ranges::all_of(settings.endpoints, [](const Endpoint& one) { return one.tls.has_value(); }))
-    return {};
-  for (const std::string name : {"cacert", "cert"}) {
-    if (parsed.origin(name) == "--" + name)
+      std::ranges::all_of(settings.endpoints, [](const Endpoint& one) { return one.tls.has_value(); });
+  for (const std::string name : {"cacert", "cert", "key"}) {
+    if (parsed.origin(name) != "--" + name || !parsed.text(name).empty()) continue;
+    if (as_etcdctl) return refuse_usage("--" + name + " is empty; give it a value, or leave it out");
+    if (!is_decided)
       return refuse_usage(
           "--" + name +
           " is empty, so TLS would not be used; if you mean that, write the endpoints with http://");
@@ -483,7 +486,7 @@ Outcome<ExitCode> run_command(const Command& command, const std::vector<std::str
     set_layout_columns(io.out, 0);
   const bool discovers = uses_discovery(command.spec, parsed, as_etcdctl);
   if (discovers) TRY(discover_endpoints(parsed, io.err, settings));
-  if (!command.spec.offline && !as_etcdctl) TRY(check_tls_is_not_dropped(parsed, settings));
+  if (!command.spec.offline) TRY(check_tls_is_not_dropped(parsed, settings, as_etcdctl));
   if (!command.spec.offline) TRY(read_login_of(command.spec, parsed, io, settings));
   settings.login_endpoints = parsed.login_endpoints;
   settings.user_origin = parsed.user_origin;

@@ -104,8 +104,8 @@ KNOWN = [
     Known("`etcdctl downgrade validate`", "downgrade", "needs no preparation", holds=is_refused),
     Known("`etcdutl defrag`", "etcdutl .*(defrag|migrate)", "kvd (releases space|migrates)", holds=is_refused),
     Known("a command line that etcd's tools refuse", holds=only_kvctl_accepts),
-    # Neither needs a warning: kvctl(1) says that a number means seconds, and a key without a certificate would not have been used.
-    Known("a command line that etcd's tools refuse", r"-time(out)?[= ]\d+ |--key(=| '') ", aspects=("warns",), holds=only_kvctl_accepts),
+    # This needs no warning: kvctl(1) says that a number means seconds.
+    Known("a command line that etcd's tools refuse", r"-time(out)?[= ]\d+ ", aspects=("warns",), holds=only_kvctl_accepts),
     Known("an invalid command line", aspects=("exit", "output"), holds=both_refuse_the_command_line),
     Known("an output format that a command lacks", says="supports the output formats", aspects=("exit", "store"), holds=is_refused),
     Known("a misspelt command", says="unknown command|needs a subcommand|too many arguments; usage: \\w+ (help|watch|version)",

@@ -77,18 +77,18 @@ bool ServerConnection::has_time() const {
   return Loop::Clock::now() - worker_.loop().now() < kInputTimeSlice;
 }
 
-/// Writes the next part of the output. Returns false if there is none.
-bool ServerConnection::write_output() {
+/// Writes the next part of the output. The protocol then works on, and may have more even if this part was
+/// empty.
+void ServerConnection::write_output() {
   std::string& out = worker_.loop().output();
   out.clear();
   const std::size_t size = write_size_.at(worker_.loop().now());
   protocol_->produce(out, size);
-  if (out.empty()) return false;
+  if (out.empty()) return;
   write_size_.add(out.size());
   if (std::exchange(unsent_bytes_max_, size) != size) transport_->limit_unsent_bytes(static_cast<int>(size));
   progress_.add(out.size(), worker_.loop().now());
   transport_->write(out);
-  return true;
 }
 
 bool ServerConnection::wants_input() const {
@@ -99,8 +99,7 @@ void ServerConnection::flush() {
   if (closed_ || lingering_ || !protocol_) return;
   if (!input_.empty() && wants_input() && has_time()) receive(std::exchange(input_, {}));
   if (closed_) return;
-  if (!transport_->writable()) protocol_->work();
-  const bool may_write_more = transport_->writable() && write_output() && transport_->writable();
+  transport_->writable() ? write_output() : protocol_->work();
   if (transport_->writable() && protocol_->finished()) return linger();
   const bool reads = wants_input();
   if (reads && input_.empty()) {
@@ -108,7 +107,7 @@ void ServerConnection::flush() {
   } else {
     transport_->pause();
   }
-  if ((may_write_more && protocol_->wants_write()) || (reads && !input_.empty()))
+  if ((transport_->writable() && protocol_->wants_write()) || (reads && !input_.empty()))
     worker_.loop().flush_next_turn(*this);
 }
 

@@ -121,7 +121,7 @@ class ServerConnection final : public Flushable, private TransportEvents {
   void receive(std::string_view bytes);
   [[nodiscard]] bool has_time() const;
   [[nodiscard]] bool wants_input() const;
-  bool write_output();
+  void write_output();
   void linger();
   void limit_lingering();
 

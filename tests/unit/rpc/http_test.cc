@@ -3,9 +3,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <chrono>
+
 #include "libkv/rpc/http/http_get.h"
 #include "libkv/rpc/http/http_text.h"
 #include "libkv/rpc/http/request_target.h"
+#include "libkv/rpc/limits.h"
 #include "tests/unit/rpc/raw_socket.h"
 #include "tests/unit/rpc/support.h"
 
@@ -102,6 +105,23 @@ TEST(Http, SendsContinueIfTheClientExpectsIt) {
   RawSocket socket(server.port);
   socket.send("POST /echo HTTP/1.1\r\nHost: x\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n");
   ASSERT_TRUE(socket.read_until("HTTP/1.1 100 Continue\r\n\r\n"));
+  socket.send("ok");
+  EXPECT_TRUE(socket.read_until("POST ok"));
+}
+
+TEST(Http, SendsContinueForARequestThatHadToWaitForTheNextTurn) {
+  auto server = Server::create({.io_threads = 1}, {}, {});
+  server->set_http([](const HttpRequest& request, const auto& answer) {
+    const auto end_of_turn = std::chrono::steady_clock::now() + kTimeSlice;
+    while (std::chrono::steady_clock::now() < end_of_turn) continue;
+    answer({.body = request.method + " " + request.body});
+  });
+  const auto port = server->listen("127.0.0.1", 0, std::nullopt);
+  ASSERT_TRUE(port);
+  server->start();
+  RawSocket socket(*port);
+  socket.send("GET / HTTP/1.1\r\n\r\nPOST / HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n");
+  ASSERT_TRUE(socket.read_until("HTTP/1.1 100 Continue\r\n\r\n")) << socket.received;
   socket.send("ok");
   EXPECT_TRUE(socket.read_until("POST ok"));
 }

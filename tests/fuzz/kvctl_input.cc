@@ -47,7 +47,8 @@ void check_document(std::string_view input) {
     return true;
   };
   if (list != nullptr && list->is_array()) RAFT_CHECK(document.for_each_element(add).has_value());
-  RAFT_CHECK(whole == wanted);
+  // Boost.JSON reads 0E777 as NaN, which does not equal itself.
+  RAFT_CHECK(whole == wanted || boost::json::serialize(whole) == boost::json::serialize(wanted));
 }
 
 void parse_kvctl_input(std::string_view input) {
@@ -87,6 +88,7 @@ const Target kKvctlInput{
                  {"create_revision":2,"key":"a.b","value":"true","version":1})",
               R"([{"key":"a","flags":1,"value":"MQ=="},
                   {"key":"b/","flags":0,"value":null}])",
+              R"([0E777])",
               "context = b\n# text\nuser = 'u'\n[b]\r\ntimeout=3s\ncert = c.crt\n",
               "value(\"a\") = \"1\"\n\nput 'a b' \"\\x00\" --lease 1f\n\ndel \"\" --prefix --all\n\n\n"};
         },

@@ -73,17 +73,19 @@ SITUATIONS = {
 }
 
 
-def observe(kind: str, situation: Situation) -> list[tuple[promtool.Scrape, promtool.Scrape]]:
+def observe(kind: str, situation: Situation) -> list[promtool.History]:
     """There is no series `up`, because etcdMembersDown would then ignore what the members report about their peers."""
-    with Cluster(kind, situation.members, FLAGS) as cluster, situation.trouble(cluster):
-        servers = cluster.running()
-        first = [promtool.scrape(server) for server in servers]
-        with Api(servers[0].endpoint) as api:
-            while time.monotonic() < first[-1].time + SECONDS:
-                with suppress(grpc.RpcError):
-                    api.put(b"key", b"value", timeout=30)
-                time.sleep(0.05)
-        return list(zip(first, map(promtool.scrape, servers), strict=True))
+    with Cluster(kind, situation.members, FLAGS) as cluster:
+        healthy = {server: promtool.scrape(server) for server in cluster.servers}
+        with situation.trouble(cluster):
+            first = {server: promtool.scrape(server) for server in cluster.running()}
+            end = time.monotonic() + SECONDS
+            with Api(cluster.running()[0].endpoint) as api:
+                while time.monotonic() < end:
+                    with suppress(grpc.RpcError):
+                        api.put(b"key", b"value", timeout=30)
+                    time.sleep(0.05)
+            return [promtool.History(healthy[server], first[server], promtool.scrape(server)) for server in first]
 
 
 def run(programs: Path, logs: Path) -> Results:

@@ -10,7 +10,7 @@ from member import Member
 CONTENT = """
 put a 1; put app/x x; put a 2; put gone 1; del gone; put a 3; put counter 10; put app/deep/y <y>
 put binary --value-file binary; compaction 3
-lease grant 86400 --id 1234; lease grant 86400 --id 694d5765fc71500b; put app/leased me --lease 1234
+lease grant 86400 --id 1234; lease grant 86000 --id 694d5765fc71500b; put app/leased me --lease 1234
 user add root:secret; user grant-role root root; user add alice:secret; role add reader; user grant-role alice reader
 role grant-permission reader read app/ --prefix; role grant-permission reader readwrite a
 member add learner --learner --peer-urls http://127.0.0.1:2580

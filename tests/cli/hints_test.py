@@ -2,6 +2,7 @@
 """A hint is given only if it can help: to a person at a terminal, and for the mistake that was made."""
 
 import json
+import socket
 import unittest
 
 from cli_test import NO, OK, USAGE
@@ -9,6 +10,7 @@ from conventions_test import REPORTS
 from screen_test import AtTerminal
 
 from cluster import Cluster
+from lossy_proxy import LossyProxy
 from ports import free_port
 
 # Commands that succeed, what their hint says, and the notice that they print in any case.
@@ -137,6 +139,21 @@ class Hints(AtTerminal):
         screen = self.screen(f"kvctl doctor --endpoints={self.server.endpoint},127.0.0.1:{free_port()}", (OK, NO))
         self.assertIn("note: the endpoint", screen)
         self.assertRegex(screen, f"errors?, {screen.count('warning: ')} warning")
+
+    def test_doctor_is_not_clean_if_no_address_of_a_member_gives_its_metrics(self):
+        class OnlyGrpc(LossyProxy):
+            def _forward(self, connection, source, to, lossy):
+                if not lossy and source.recv(3, socket.MSG_PEEK | socket.MSG_WAITALL) == b"GET":
+                    self._close(connection)
+                super()._forward(connection, source, to, lossy)
+
+        port = free_port()
+        with Cluster("kvd", 1, (f"--advertise-client-urls=http://127.0.0.1:{port}",)) as cluster, \
+                OnlyGrpc(cluster.servers[0].client_port, 0, 0, port) as proxy:
+            self.assertIn("were not checked", self.shell(f"kvctl doctor --endpoints={proxy.endpoint}", NO))
+            both = self.screen(f"kvctl doctor -w json --endpoints={proxy.endpoint},{cluster.endpoints}", (OK, NO))
+            self.assertIn('"members":1', both)
+            self.assertNotIn("were not checked", both)
 
     def test_endpoints_of_two_clusters_get_a_warning(self):
         with Cluster("kvd", 1) as other:

@@ -322,7 +322,7 @@ class OnlyKvd(TlsTest):
         options = (f"--endpoints=https://127.0.0.1:{server.tls_port}", f"--cacert={self.path('ca.pem')}",
                    f"--cert={self.path('client.pem')}", f"--key={self.path('client.key')}")
         done = subprocess.run([testenv.binary("kvctl"), "doctor", *options], capture_output=True, text=True, check=False,
-                              env=testenv.environment())
+                              env=testenv.environment(KVCTL_TIMEOUT="60s", KVCTL_DIAL_TIMEOUT="60s"))
         self.assertEqual(done.returncode, 1, done.stderr)
         self.assertIn(f"warning: n1: {text}", done.stdout)
 

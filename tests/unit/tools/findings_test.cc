@@ -98,6 +98,12 @@ const std::vector<Case> kCases = {
        set_metric(cluster, 0, R"(etcd_network_active_peers{Local="1",Remote="3"})", "1");
      },
      kWarning, "c", "it runs, but sends its clients to other members", "condition-began"},
+    {"metrics that do not arrive",
+     [](auto& cluster) {
+       cluster.members[1].metrics = {};
+       cluster.members[1].metrics_error = "timed out";
+     },
+     kWarning, "b", "not checked, because its metrics cannot be read: timed out", "--timeout"},
     {"a remote copy that is behind",
      [](auto& cluster) {
        const std::string name = "\nkvd_backup_complete_timestamp_seconds";

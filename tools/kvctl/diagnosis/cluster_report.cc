@@ -157,7 +157,10 @@ MemberReport read_metrics(const Client& client, const Endpoint& endpoint) {
   const auto sent = now();
   const auto page = kv::rpc::http_get(channel_options(client.settings(), endpoint, timeout), "/metrics");
   const auto received = now();
-  if (!page) return report;
+  if (!page) {
+    report.metrics_error = page.error().text();
+    return report;
+  }
   if (page->status == 200) report.metrics = MetricValues(page->body);
   if (page->date) {
     const std::chrono::duration<double> date = page->date->time_since_epoch();
@@ -259,10 +262,12 @@ Outcome<ClusterReport> read_cluster(Client& client) {
   const auto reports = query_all<MemberReport>(without_waiting(client), endpoints, read_endpoint);
   ClusterReport cluster{.time = std::chrono::steady_clock::now(), .id = members.header().cluster_id()};
   for (const Member& member : members.members()) {
-    const auto own = std::ranges::find_if(reports, [&](const MemberReport& report) {
-      return report.status && report.status->header().member_id() == member.id();
-    });
-    MemberReport& one = cluster.members.emplace_back(own == reports.end() ? MemberReport() : *own);
+    MemberReport& one = cluster.members.emplace_back();
+    for (const MemberReport& report : reports) {
+      const bool is_own = report.status && report.status->header().member_id() == member.id();
+      // An endpoint may be a proxy that passes on only gRPC.
+      if (is_own && (!one.status || !one.metrics_error.empty())) one = report;
+    }
     one.member = member;
     if (one.status) continue;
     if (member.clienturls_size() > 0) one.endpoint = member.clienturls(0);

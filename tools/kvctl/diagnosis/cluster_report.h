@@ -34,6 +34,7 @@ struct MemberReport {
   std::optional<ClockOffset> clock;
   bool is_repairing = false;  ///< it gives no status because a repair has set its data aside
   std::string outage = {};    ///< if it gives no status because it cannot serve: the reason in its metrics
+  std::string metrics_error = {};  ///< why the request for them got no response
 
   /// The name; the ID if the member has not started yet, so that its name is not known.
   [[nodiscard]] std::string name() const;

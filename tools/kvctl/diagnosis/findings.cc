@@ -156,6 +156,12 @@ class Examination {
 
   void check_member(const MemberReport& member) {
     check_state(member);
+    if (!member.metrics_error.empty()) {
+      add(Severity::kWarning, member.name(),
+          "its disk, certificates and backups were not checked, because its metrics cannot be read: " +
+              member.metrics_error,
+          {"try again with a longer --timeout, or let HTTP/1.1 reach its client URL"});
+    }
     for (const MetricSeries& one : member.metrics.series("kvd_condition_seconds"))
       check_condition(member, one);
     check_space(member);

@@ -8,6 +8,7 @@ KVD_CHAOS_KILLS the default of --kills. KVD_TIME_SCALE multiplies all time limit
 """
 
 import argparse
+import contextlib
 import os
 import sys
 import time
@@ -33,6 +34,7 @@ RECOVERY_SECONDS = 3.0
 # Clients pause between operations, so that the history stays short enough to be read back version by version.
 PAUSE_SECONDS = 0.004
 PAIR_PAUSE_SECONDS = 0.05
+PROBE_PAUSE_SECONDS = 0.005
 
 
 class ChaosRun:
@@ -74,18 +76,23 @@ class ChaosRun:
         time.sleep(seconds)
 
     def seconds_to_write(self, limit: float, among: list | None = None) -> float:
-        """Returns the time until a running member acknowledges a write, or at least `limit` if none does."""
-        began = time.monotonic()
-        while (now := time.monotonic() - began) < limit:
+        """Returns the time until a running member acknowledges a write, or at least `limit` if none does.
+
+        A call counts for no more than its timeout. If it takes longer, this process has stalled, and not the cluster.
+        """
+        timeout, took = 0.3 * self.scale, 0.0
+        while took < limit:
             for server in among or self.cluster.running():
                 self.probes += 1
-                try:
-                    self.apis[server.name].put(b"probe", b"%d" % self.probes, timeout=0.3 * self.scale)
-                    return time.monotonic() - began
-                except grpc.RpcError:
-                    continue
-            time.sleep(0.005)
-        return now
+                began, response = time.monotonic(), None
+                with contextlib.suppress(grpc.RpcError):
+                    response = self.apis[server.name].put(b"probe", b"%d" % self.probes, timeout=timeout)
+                took += min(time.monotonic() - began, timeout)
+                if response is not None:
+                    return took
+            time.sleep(PROBE_PAUSE_SECONDS)
+            took += PROBE_PAUSE_SECONDS
+        return took
 
     def expect_writes(self, what: str, limit: float = RECOVERY_SECONDS, among: list | None = None) -> None:
         limit *= self.scale
@@ -176,6 +183,12 @@ def check_results(chaos_run: ChaosRun, operations: list) -> list:
     return chaos_run.faults
 
 
+def exit_on(faults: list) -> None:
+    """The faults are printed last, after the logs of the servers, because CI shows only the end of the output."""
+    if faults:
+        raise SystemExit("\n".join([*faults[:20], f"{len(faults)} faults"]))
+
+
 def check_watches(chaos_run: ChaosRun, history: dict) -> list:
     """Checks that every watch delivered exactly the changes in the history."""
     faults, changes = [], watch_checks.changes_of(history)
@@ -212,11 +225,7 @@ def run(kind: str, kills: int) -> int:
             chaos_run.run_for(0.5)
         finally:
             operations = chaos_run.end()
-        faults = check_results(chaos_run, operations)
-        for fault in faults[:20]:
-            print(fault, flush=True)
-        if faults:
-            raise SystemExit(f"{len(faults)} faults")
+        exit_on(check_results(chaos_run, operations))
     return 0
 
 

@@ -21,7 +21,7 @@ import grpc  # noqa: E402
 import testenv  # noqa: E402
 from api import Api  # noqa: E402
 from cluster import Cluster  # noqa: E402
-from three_nodes_test import ChaosRun, check_results  # noqa: E402
+from three_nodes_test import ChaosRun, check_results, exit_on  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
 # The log is compacted so often that a member needs a snapshot after it has missed that many writes. It also gets one from
@@ -114,10 +114,7 @@ def run(old: str) -> None:
             replace_all(chaos_run, old, version, "second rollback")
         finally:
             operations = chaos_run.end()
-        for fault in check_results(chaos_run, operations)[:20]:
-            print(fault, flush=True)
-        if chaos_run.faults:
-            raise SystemExit(f"{len(chaos_run.faults)} faults")
+        exit_on(check_results(chaos_run, operations))
 
 
 def main() -> int:

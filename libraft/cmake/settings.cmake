@@ -3,7 +3,7 @@
 
 # Not in project(), which would also make it the version of a parent that has none.
 set(PROJECT_VERSION_MAJOR 0)
-set(PROJECT_VERSION_MINOR 7)
+set(PROJECT_VERSION_MINOR 8)
 set(PROJECT_VERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR}.0)
 set(KVD_SOVERSION ${PROJECT_VERSION_MAJOR}.${PROJECT_VERSION_MINOR})
 get_filename_component(KVD_ROOT ${CMAKE_CURRENT_LIST_DIR}/../.. ABSOLUTE)

@@ -37,8 +37,8 @@ def end(process: subprocess.Popen) -> None:
     process.wait()
 
 
-class Machine(Server):
-    """Only the operation that has claimed a machine (World.claim) starts, stops or pauses its server, or changes its data."""
+class MemberHost(Server):
+    """The machine of one member. Only the operation that has claimed it (World.claim) starts, stops or pauses it, or changes its data."""
 
     retries = False  # its `api` does not, unlike a RetryingClient
 
@@ -75,7 +75,7 @@ class Machine(Server):
         words = [word.replace("-peer-urls=http:", f"-peer-urls={self.scheme}:") for word in super().command()]
         return [*words, f"--initial-cluster-state={'existing' if self.joins else 'new'}"]
 
-    def start(self) -> Machine:
+    def start(self) -> MemberHost:
         with self.lock:
             self._attach_disk()
             self._clean_up()

@@ -23,7 +23,7 @@ from clients.watches import record_response
 from findings import Wrong
 from google.protobuf import json_format
 from history import Call, Row, fingerprint, row_of
-from machine import Machine
+from machine import MemberHost
 from raw_grpc import PROGRESS_REQUEST, WATCH, Client, create_watch
 from raw_websocket import WebSocket
 from watch_stream import WatchResponse, parse_response
@@ -117,7 +117,7 @@ def json_list(world, numbers, machine):
         for kv in listed.get("kvs", ())])
 
 
-def begin_replay(world: World, numbers: Random, machine: Machine) -> tuple[Stream, int]:
+def begin_replay(world: World, numbers: Random, machine: MemberHost) -> tuple[Stream, int]:
     """Returns the record of a watch, and the revision up to which it is read."""
     first, last = numbers.randrange(world.settings.keys), world.acknowledged
     span = bulk_key(first), bulk_key(first + world.settings.keys // 50)
@@ -145,7 +145,7 @@ def replay(world, numbers, machine):
             yield bool(record.answers)
 
 
-def websocket_replay(world: World, numbers: Random, machine: Machine) -> Iterator[bool]:
+def websocket_replay(world: World, numbers: Random, machine: MemberHost) -> Iterator[bool]:
     """The same as JSON over a WebSocket."""
     record, last = begin_replay(world, numbers, machine)
     key, range_end = (base64.b64encode(one).decode() for one in record.span)

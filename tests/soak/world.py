@@ -18,7 +18,7 @@ import wire
 from api import grpc
 from findings import Wrong
 from history import Record
-from machine import PASSWORD, ROOT, Machine, end, launch
+from machine import PASSWORD, ROOT, MemberHost, end, launch
 from network import LossyNetwork
 from schedule import REVISIONS_KEPT, Settings
 
@@ -48,7 +48,7 @@ class Listed(NamedTuple):
 
 
 class Trouble(NamedTuple):
-    machine: Machine
+    machine: MemberHost
     what: str
     since: float
 
@@ -67,7 +67,7 @@ def period(periods: list):
 class World:
     def __init__(self, settings: Settings, directory: Path, patience: float, has_loop_disks: bool, old_program: str):
         self.settings, self.directory, self.patience = settings, directory, patience
-        self.servers = [Machine(directory / f"m{n + 1}", settings.flags, has_loop_disks) for n in range(MACHINES)]
+        self.servers = [MemberHost(directory / f"m{n + 1}", settings.flags, has_loop_disks) for n in range(MACHINES)]
         self.network = LossyNetwork(self)
         self.members = []  # replaced, never changed in place
         self.spares = collections.deque(self.servers)
@@ -193,14 +193,14 @@ class World:
     def voters(self) -> int:
         return sum(machine.votes for machine in self.members)
 
-    def spare(self, like: Machine | None = None) -> Machine:
+    def spare(self, like: MemberHost | None = None) -> MemberHost:
         """Returns an unused machine, set up for a new member, or for the same member as `like`."""
         machine = self.turn(lambda: self.spares and self.spares.popleft())
         machine.name = like.name if like else f"n{next(self._names)}"
         machine.program, machine.joins = (like.program, like.joins) if like else (self.program, True)
         return machine
 
-    def admit(self, machine: Machine) -> None:
+    def admit(self, machine: MemberHost) -> None:
         """Starts the server of a machine that has become a member."""
         with self.lock:
             self.members = [*self.members, machine]
@@ -209,27 +209,27 @@ class World:
         with self.lock:
             self._claimed.discard(machine)
 
-    def retire(self, machine: Machine) -> None:
+    def retire(self, machine: MemberHost) -> None:
         machine.replace_data()
         with self.lock:
             machine.votes = machine.is_settled = False
             self.members = [member for member in self.members if member is not machine]
             self.spares.append(machine)
 
-    def start(self, machine: Machine) -> None:
+    def start(self, machine: MemberHost) -> None:
         """Starts a server with a configuration that lists the present members."""
         urls = {member.name: member.peer_url for member in (*self.members, machine)}
         machine.initial_cluster = ",".join(f"{name}={url}" for name, url in urls.items())
         machine.start()
         self.note(f"has started {machine}")
 
-    def some_member(self, numbers=random) -> Machine:
+    def some_member(self, numbers=random) -> MemberHost:
         """Seldom chooses one that is in trouble, or clients would spend their time waiting."""
         members, troubled = self.members, {trouble.machine for trouble in set(self.troubles)}
         weights = [0.03 if one in troubled or not one.is_on else 1 if one.is_settled else 0.2 for one in members]
         return numbers.choices(members, weights)[0]
 
-    def leader(self) -> Machine | None:
+    def leader(self) -> MemberHost | None:
         for machine in self.members:
             with suppress(grpc.RpcError):
                 status = machine.api.status(timeout=0.3)
@@ -243,10 +243,10 @@ class World:
         members = [dict(wire.decode(value)) for field, value in wire.decode(response) if field == 2]
         return [Listed(f"{one[1]:x}", one.get(2, b"").decode(), one.get(3, b"").decode(), bool(one.get(5))) for one in members]
 
-    def entries_of(self, machine: Machine) -> list:
+    def entries_of(self, machine: MemberHost) -> list:
         return [entry for entry in self.listed() if entry.peer_url == machine.peer_url]
 
-    def revision_at(self, machine: Machine) -> int:
+    def revision_at(self, machine: MemberHost) -> int:
         """Makes a linearizable read."""
         return machine.api.range(b"none", timeout=CALL_SECONDS).header.revision
 
@@ -280,23 +280,23 @@ class World:
             raise
         shutil.rmtree(directory)  # after a finding, it stays
 
-    def kvctl_command(self, *words, at: Machine | None = None) -> list:
+    def kvctl_command(self, *words, at: MemberHost | None = None) -> list:
         members = [at] if at else random.sample(members := self.members, len(members))
         login = [f"--user={ROOT}:{PASSWORD}"] if self.settings.has_logins else []
         return [testenv.binary("kvctl"), f"--endpoints={','.join(one.endpoint for one in members)}",
                 f"--timeout={3 * CALL_SECONDS:.0f}s", *login, *words]
 
-    def kvctl(self, *words, at: Machine | None = None) -> str:
+    def kvctl(self, *words, at: MemberHost | None = None) -> str:
         """Returns the output of a command that has succeeded. Raises Skipped for one that has not."""
         done = self.run(self.kvctl_command(*words, at=at))
         if done.returncode != 0:
             raise Skipped(done.stderr.strip())
         return done.stdout
 
-    def tool(self, program: str, *words, on: Machine | None = None) -> subprocess.CompletedProcess:
+    def tool(self, program: str, *words, on: MemberHost | None = None) -> subprocess.CompletedProcess:
         return self.run([testenv.binary(program), *words], on)
 
-    def run(self, command: list, on: Machine | None = None, **options) -> subprocess.CompletedProcess:
+    def run(self, command: list, on: MemberHost | None = None, **options) -> subprocess.CompletedProcess:
         process = (on.launch if on else launch)(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, errors="replace", **options)
         line = " ".join([Path(command[0]).name, *(str(word) for word in command[1:] if not str(word).startswith(("--user", "--timeout")))])
 

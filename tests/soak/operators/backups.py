@@ -12,7 +12,7 @@ from calls import rows_of
 from checkers.record import difference, revisions_at
 from findings import Wrong
 from history import EVERYTHING
-from machine import Machine, end, launch
+from machine import MemberHost, end, launch
 from schedule import operation
 from world import Skipped
 
@@ -27,7 +27,7 @@ def milliseconds(text: str) -> int:
 def restore(world, source, *options) -> int:
     """Restores a state and starts a server on it, which must have the keys of the history. Returns its revision."""
     with world.scratch() as directory:
-        machine = Machine(directory / "restored")
+        machine = MemberHost(directory / "restored")
         machine.data_dir.parent.mkdir(parents=True)
         done = world.tool("kvsnap", "restore", source, *options, "--bump-revision=0", "--data-dir", machine.data_dir,
                           "--name", machine.name, "--initial-cluster", f"{machine.name}={machine.peer_url}")

@@ -4,7 +4,7 @@ import signal
 from contextlib import suppress
 
 from findings import Wrong
-from machine import Machine
+from machine import MemberHost
 from operators.members import changing
 from schedule import operation
 from world import Skipped
@@ -65,7 +65,7 @@ def install(world, numbers, program: str, version: int) -> None:
 
 def version_of_new_cluster(world) -> int:
     with world.scratch() as directory:
-        machine = Machine(directory / "new")
+        machine = MemberHost(directory / "new")
         try:
             machine.start()
             return raised_version(world, machine)

@@ -306,12 +306,6 @@ std::uint64_t AsioTransport::partial_reads() const {
   return impl_->context.partial_reads;
 }
 
-bool AsioTransport::takes_bound_proposals(NodeId peer) const {
-  const std::lock_guard lock(impl_->mutex);
-  const auto found = impl_->peers.find(peer);
-  return found == impl_->peers.end() || found->second.for_messages->version() >= kBoundProposalsVersion;
-}
-
 std::vector<std::uint16_t> AsioTransport::bound_ports() const {
   return impl_->listener.bound_ports();
 }

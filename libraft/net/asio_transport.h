@@ -25,9 +25,6 @@ class RAFT_EXPORT PeerTransport : public Transport, public Waiter {
   [[nodiscard]] virtual TransportCounters counters() const = 0;
   /// The default is for transports that have no TLS of their own: it calls set_peer().
   virtual Result<void> set_peer_urls(NodeId peer, const std::vector<Url>& urls);
-  /// Whether `peer` understands ForwardProposals::is_bound, as far as is known. If it turns out not to, such
-  /// proposals are dropped.
-  [[nodiscard]] virtual bool takes_bound_proposals(NodeId /*peer*/) const { return false; }
 };
 
 /// Two members are connected in both directions: each connects to the other, and sends only on connections
@@ -75,7 +72,6 @@ class RAFT_EXPORT AsioTransport final : public PeerTransport {
   [[nodiscard]] std::chrono::milliseconds round_trip(NodeId peer) const override;
   [[nodiscard]] std::chrono::milliseconds stalled_for(NodeId peer) const override;
   [[nodiscard]] std::uint64_t partial_reads() const override;
-  [[nodiscard]] bool takes_bound_proposals(NodeId peer) const override;
 
   /// Adds a peer, or changes its address. kInvalidArgument if the peer is this member itself, has the ID 0,
   /// or has no endpoint.

@@ -79,7 +79,7 @@ std::optional<Refusal> check_hello(const Hello& hello, const ExpectedHello& expe
                          versions(hello.oldest, hello.newest) + ", member " + describe(expected.self) +
                          " supports " + versions(kPeerProtocolOldest, kPeerProtocolNewest);
     if (hello.newest < kPeerProtocolOldest)
-      reason += "; stop all members and upgrade them together, or upgrade to 0.6.0 first";
+      reason += "; stop all members and upgrade them together, or upgrade one release at a time";
     return Refusal{RefusalCode::kVersion, std::move(reason)};
   }
   if (expected.cluster_id == 0) {

@@ -14,12 +14,8 @@ namespace raft {
 
 /// The versions of the peer protocol that this program supports. Every change of the format needs a new
 /// version. That of the last release has to be supported, so that members can be upgraded one at a time.
-inline constexpr std::uint32_t kPeerProtocolOldest = 4;
+inline constexpr std::uint32_t kPeerProtocolOldest = 5;
 inline constexpr std::uint32_t kPeerProtocolNewest = 5;
-/// The version that introduced SnapshotChunk::term_starts.
-inline constexpr std::uint32_t kTermStartsVersion = 5;
-/// The version that introduced ForwardProposals::is_bound.
-inline constexpr std::uint32_t kBoundProposalsVersion = 5;
 
 /// What a connection is used for. A member has at most one connection of each kind to a peer. These numbers
 /// are sent to other members and must never change.

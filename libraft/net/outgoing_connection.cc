@@ -228,7 +228,6 @@ void OutgoingConnection::on_hello(std::string_view body) {
   if (target_.kind == ConnectionKind::kMessages) stats_->process = hello->process;
   if (stats_->is_other_process(hello->process))
     return close_with_error("a second process responds as this member");
-  version_ = std::min(hello->newest, kPeerProtocolNewest);
   hello_received_ = true;
   if (!is_writing()) establish();
 }

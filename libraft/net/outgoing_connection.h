@@ -115,8 +115,6 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   }
   /// Whether the connection was closed because the peer did not respond to a ping.
   [[nodiscard]] bool fell_silent() const { return fell_silent_; }
-  /// The protocol version that both sides support. Valid if the connection is established.
-  [[nodiscard]] std::uint32_t version() const { return version_; }
   /// Closes the connection. Afterwards, no events are reported.
   void close();
 
@@ -167,7 +165,6 @@ class OutgoingConnection : public std::enable_shared_from_this<OutgoingConnectio
   std::string output_;  // empty unless it is being written
   std::size_t output_written_ = 0;
   bool hello_received_ = false;  // a valid hello of the peer was received
-  std::uint32_t version_ = kPeerProtocolOldest;
   bool established_ = false;
   std::chrono::milliseconds stalled_{};  // time in which a write was in progress, and nothing moved
   std::optional<Liveness> liveness_;     // once the connection is established

@@ -114,7 +114,6 @@ void Peer::open(Sender& sender, ConnectionKind kind, Addresses addresses, std::f
 }
 
 void Peer::on_main_established() {
-  version_ = main_->connection()->version();
   const bool has_entries = kind_ == ConnectionKind::kMessages;
   if (has_entries) entries_->accept_messages();
   main_->accept_messages();

@@ -89,8 +89,6 @@ class Peer : public std::enable_shared_from_this<Peer> {
   [[nodiscard]] std::chrono::microseconds delay() const {
     return std::chrono::microseconds(static_cast<std::uint64_t>(stats_->delay_us));
   }
-  /// The protocol version of the last connection; the newest if there has been none.
-  [[nodiscard]] std::uint32_t version() const { return version_; }
   /// See Transport.
   [[nodiscard]] std::chrono::milliseconds stalled_for() const {
     return std::chrono::milliseconds(std::max<std::uint64_t>(stalls_->messages, stalls_->entries));
@@ -136,7 +134,6 @@ class Peer : public std::enable_shared_from_this<Peer> {
   const std::shared_ptr<Sender> main_;  // both are shared with their pending operations
   const std::shared_ptr<Sender> entries_;
   ProposalBypass bypass_;
-  std::atomic<std::uint32_t> version_ = kPeerProtocolNewest;
   const std::shared_ptr<OutgoingConnection::Stalls> stalls_ = std::make_shared<OutgoingConnection::Stalls>();
 
   // Used only by the I/O thread.

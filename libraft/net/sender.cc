@@ -154,15 +154,8 @@ void Sender::fill_frame() {
   const std::size_t first = batch_next_;
   frame_bytes_ = 0;  // as the queue has counted them
   while (batch_next_ < batch_.size() && frame_.size() < kFrameHeaderBytes + kFrameTargetBytes) {
-    Message& next = batch_[batch_next_++];
+    const Message& next = batch_[batch_next_++];
     frame_bytes_ += encoded_size(next);
-    if (auto* chunk = std::get_if<SnapshotChunk>(&next);
-        chunk != nullptr && connection_->version() < kTermStartsVersion)
-      chunk->term_starts.clear();
-    // The peer was rolled back since these were proposed. It could append them in any term, so they are lost.
-    if (auto* forward = std::get_if<ForwardProposals>(&next);
-        forward != nullptr && forward->is_bound && connection_->version() < kBoundProposalsVersion)
-      *forward = {.term = forward->term, .payloads = {}};
     encode(next, frame_);
   }
   frame_messages_ = batch_next_ - first;

@@ -127,10 +127,8 @@ void NodeParticipant::update_proposals(Change change) {
   const std::lock_guard lock(proposals_mutex_);
   const auto now = Clock::now();
   change(now);
-  const bool can_bind = !other_leader_ || transport().takes_bound_proposals(*other_leader_);
-  proposals_.propose_due(now, can_bind, [this](SharedBytes payload, std::optional<Term> term) {
-    static_cast<void>(term ? driver_->propose_in_term(std::move(payload), *term)
-                           : driver_->propose(std::move(payload)));
+  proposals_.propose_due(now, [this](SharedBytes payload, Term term) {
+    static_cast<void>(driver_->propose_in_term(std::move(payload), term));
   });
 }
 
@@ -432,10 +430,8 @@ DriverEvents NodeParticipant::events() {
               },
           .status_changed =
               [this](const CoreStatus& status) {
-                update_proposals([&](Clock::time_point) {
-                  proposals_.enter(status.term, status.leader.has_value());
-                  other_leader_ = status.role == RoleName::kLeader ? std::nullopt : status.leader;
-                });
+                update_proposals(
+                    [&](Clock::time_point) { proposals_.enter(status.term, status.leader.has_value()); });
               },
           .membership_changed = [this](const Membership& now) { membership_->peers().configured(now); },
           .ticked =

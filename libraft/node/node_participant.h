@@ -155,9 +155,8 @@ class NodeParticipant : public Participant, public RunningReplica {
   const std::shared_ptr<const NodeDirectory> directory_;  // shared with the ClusterConfig
   const std::uint64_t run_;                               // different for each start of each member
   PendingRequests requests_{options_.request_timeout};
-  std::mutex proposals_mutex_;  // guards the following two members
+  std::mutex proposals_mutex_;  // guards proposals_
   ProposedWrites proposals_{{.timeout = options_.request_timeout, .keeps_order = true}};
-  std::optional<NodeId> other_leader_;  // nothing while this member leads
 
   MemberDirectory::Inodes inodes_;            // when the storage was opened
   std::optional<std::uint64_t> check_nonce_;  // see RepairRequest

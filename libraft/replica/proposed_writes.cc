@@ -14,7 +14,7 @@ bool ProposedWrites::add(std::uint64_t number, Write write, Time now) {
   return queue_.add(number, {.write = std::move(write)}, bytes, lane, now);
 }
 
-void ProposedWrites::propose_due(Time now, bool can_bind, const Propose& propose) {
+void ProposedWrites::propose_due(Time now, const Propose& propose) {
   const auto is_abandoned = [](const Queued& one) {
     return one.write.is_abandoned && one.write.is_abandoned();
   };
@@ -25,7 +25,7 @@ void ProposedWrites::propose_due(Time now, bool can_bind, const Propose& propose
       if (one.term >= applied_term_) return true;
       if (!one.write.has_term || one.turn < applied_turn_ || is_abandoned(one)) return false;
       ++repeated_;
-      send(one, can_bind, propose);
+      send(one, propose);
       return true;
     });
     // The new writes follow at once, and must fit into the transport's queue together with these.
@@ -33,16 +33,13 @@ void ProposedWrites::propose_due(Time now, bool can_bind, const Propose& propose
   }
   queue_.release(now, [&](Queued& one, bool has_waited) {
     if (has_waited && is_abandoned(one)) return false;
-    send(one, can_bind, propose);
+    send(one, propose);
     return true;
   });
 }
 
-void ProposedWrites::send(Queued& queued, bool can_bind, const Propose& propose) {
+void ProposedWrites::send(Queued& queued, const Propose& propose) {
   RAFT_CHECK(!queued.payload || (queued.write.has_term && queued.term < term_));
-  if (!can_bind) queued.write.has_term = false;
-  // An unbound write may reach the log of a later term, so the earlier ones must not follow it there.
-  if (options_.keeps_order && !queued.payload && !queued.write.has_term) applied_turn_ = turns_ + 1;
   const bool sets_term = queued.write.has_term && options_.set_term != nullptr;
   if (sets_term && queued.payload) queued.write.command = *queued.payload;
   if (sets_term) options_.set_term(queued.write.command, term_);
@@ -50,7 +47,7 @@ void ProposedWrites::send(Queued& queued, bool can_bind, const Propose& propose)
     queued.payload = std::make_shared<const std::string>(std::move(queued.write.command));
   queued.term = term_;
   queued.turn = ++turns_;
-  propose(queued.payload, queued.write.has_term ? std::optional(term_) : std::nullopt);
+  propose(queued.payload, term_);
 }
 
 void ProposedWrites::enter(Term term, bool is_leader_known) {

@@ -6,7 +6,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -33,8 +32,8 @@ namespace raft {
 class RAFT_EXPORT ProposedWrites {
  public:
   using Time = std::chrono::steady_clock::time_point;
-  /// `term`: the one to which the write must be bound. A write without one is never proposed again.
-  using Propose = std::function<void(SharedBytes payload, std::optional<Term> term)>;
+  /// `term`: the one to which the write must be bound.
+  using Propose = std::function<void(SharedBytes payload, Term term)>;
 
   struct Options {
     Time::duration timeout;  ///< after which a write is forgotten
@@ -48,7 +47,7 @@ class RAFT_EXPORT ProposedWrites {
   struct Write {
     std::string command;
     std::size_t saved_bytes = 0;  ///< by compression; applying costs as much as before
-    bool has_term = true;         ///< it can be bound to a term
+    bool has_term = true;         ///< it can be bound to a term; if not, it is never proposed again
     ProposalLane lane = ProposalLane::kLarge;
     std::function<bool()> is_abandoned = nullptr;
   };
@@ -58,8 +57,7 @@ class RAFT_EXPORT ProposedWrites {
   /// See ProposalQueue::add().
   [[nodiscard]] bool add(std::uint64_t number, Write write, Time now);
   /// Calls `propose` for the writes that are due, in order. Must be called after the other methods.
-  /// `can_bind`: whether writes to the present leader can be bound to its term.
-  void propose_due(Time now, bool can_bind, const Propose& propose);
+  void propose_due(Time now, const Propose& propose);
 
   /// This member has entered `term`.
   void enter(Term term, bool is_leader_known);
@@ -81,7 +79,7 @@ class RAFT_EXPORT ProposedWrites {
     std::uint64_t turn = 0;         // counts proposals; threads may add writes out of the order of numbers
   };
 
-  void send(Queued& queued, bool can_bind, const Propose& propose);
+  void send(Queued& queued, const Propose& propose);
 
   const Options options_;
   ProposalQueue<Queued> queue_;
@@ -90,7 +88,7 @@ class RAFT_EXPORT ProposedWrites {
   bool is_leader_known_ = true;
   bool may_have_lost_ = false;
   std::uint64_t turns_ = 0;
-  std::uint64_t applied_turn_ = 0;  // the highest that may be applied; only with Options::keeps_order
+  std::uint64_t applied_turn_ = 0;  // the highest; only with Options::keeps_order
   std::uint64_t repeated_ = 0;
 };
 

@@ -116,9 +116,8 @@ void Requests::update_proposed(Change change) {
   const auto now = Clock::now();
   change(now);
   std::vector<raft::SharedBytes> due;
-  proposed_.propose_due(now, true, [&](raft::SharedBytes payload, std::optional<raft::Term>) {
-    due.push_back(std::move(payload));
-  });
+  proposed_.propose_due(now,
+                        [&](raft::SharedBytes payload, raft::Term) { due.push_back(std::move(payload)); });
   lock.unlock();
   for (raft::SharedBytes& payload : due) static_cast<void>(driver_->propose(std::move(payload)));
 }

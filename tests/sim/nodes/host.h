@@ -60,8 +60,6 @@ class Host {
   std::optional<raft::Error> error;  ///< with which the last process has ended, unless the power failed
   std::uint64_t successes = 0;       ///< of the last process
   std::uint64_t failures = 0;        ///< likewise
-  /// If not, the others treat it as a node of the last release. May only change while there is no process.
-  bool takes_bound_proposals = true;
 
  private:
   class Process;

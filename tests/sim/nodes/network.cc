@@ -23,11 +23,6 @@ bool is_port_of(const Port* port, std::uint64_t cluster, raft::NodeId member) {
   return port != nullptr && port->options().cluster_id == cluster && port->options().self == member;
 }
 
-bool is_bound(const raft::Message& message) {
-  const auto* const forward = std::get_if<raft::ForwardProposals>(&message);
-  return forward != nullptr && forward->is_bound;
-}
-
 void transmit(World& world, EventQueue::Event arrive) {
   constexpr Micros kDelay = 5 * kMillisecond;
   world.queue.after(world.is_network_ordered ? kDelay : world.random.long_tailed(kDelay), std::move(arrive));
@@ -58,17 +53,12 @@ bool Port::connected(raft::NodeId peer) const {
   return hosts_.contains(peer) && is_port_of(reach(host_, hosts_.at(peer)), options_.cluster_id, peer);
 }
 
-bool Port::takes_bound_proposals(raft::NodeId peer) const {
-  return !hosts_.contains(peer) || host_.world().hosts.at(hosts_.at(peer)).takes_bound_proposals;
-}
-
 void Port::send(raft::NodeId to, std::vector<raft::Message> messages) {
   if (!connected(to) || (!host_.world().is_network_ordered && host_.world().random.percent(1))) return;
   transmit(host_.world(), [&host = host_, name = hosts_.at(to), cluster = options_.cluster_id,
                            from = options_.self, to, messages = std::move(messages)]() mutable {
     const Port* const other = reach(host, name);
     if (!is_port_of(other, cluster, to)) return;
-    if (!other->host_.takes_bound_proposals) std::erase_if(messages, is_bound);
     other->receive_(from, messages);
   });
 }

@@ -32,7 +32,6 @@ class Port final : public raft::PeerTransport {
   [[nodiscard]] raft::TransportCounters counters() const override { return {}; }
   void send(raft::NodeId to, std::vector<raft::Message> messages) override;
   [[nodiscard]] bool connected(raft::NodeId peer) const override;
-  [[nodiscard]] bool takes_bound_proposals(raft::NodeId peer) const override;
   void wait(std::chrono::nanoseconds /*limit*/) override {}
   void wake() override {}
 

@@ -125,7 +125,7 @@ void write_everywhere_for(World& world, Micros time) {
 }
 
 /// Leaders hand over, crash and are cut off, while all nodes have commands in flight.
-void change_leaders_under_load(World& world, bool has_rollbacks) {
+void change_leaders_under_load(World& world) {
   for (int round = 0; round < 40 && !::testing::Test::HasFailure(); ++round) {
     Host* const leader = leader_of(world);
     Host& any = world.host(static_cast<int>(world.random.between(1, world.hosts.size())));
@@ -138,10 +138,7 @@ void change_leaders_under_load(World& world, bool has_rollbacks) {
     }
     write_everywhere_for(world, world.random.long_tailed(150 * kMillisecond));
     if (world.random.percent(60)) world.cuts.clear();
-    for (auto& [name, host] : world.hosts) {
-      if (has_rollbacks && host.node() == nullptr) host.takes_bound_proposals = world.random.percent(50);
-      host.start();
-    }
+    for (auto& [name, host] : world.hosts) host.start();
   }
   world.cuts.clear();
   for (auto& [name, host] : world.hosts) ASSERT_TRUE(writes(host)) << name;
@@ -167,10 +164,10 @@ TEST(SimulatedNodes, NoCommandFailsWhenLeadersCrashOrHandOver) {
   });
 }
 
-TEST(SimulatedNodes, CommandsAreAppliedOnceAmidFaultsAndRollbacks) {
+TEST(SimulatedNodes, CommandsAreAppliedOnceAmidFaults) {
   for_seeds(3, [](World& world) {
     ASSERT_TRUE(bootstrap(world, 3));
-    change_leaders_under_load(world, true);
+    change_leaders_under_load(world);
   });
 }
 
@@ -178,7 +175,7 @@ TEST(SimulatedNodes, RepeatedCommandsKeepTheirOrder) {
   for_seeds(3, [](World& world) {
     world.is_network_ordered = true;
     ASSERT_TRUE(bootstrap(world, 3));
-    change_leaders_under_load(world, false);
+    change_leaders_under_load(world);
   });
 }
 

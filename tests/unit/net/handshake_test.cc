@@ -94,18 +94,18 @@ TEST(Handshake, OwnIdAndZeroIdAreRefused) {
 TEST(Handshake, VersionsMustOverlap) {
   Hello hello = kHello;
   hello.newest = 7;
-  EXPECT_EQ(check_hello(hello, expected()), std::nullopt) << "it speaks 4 to 7";
+  EXPECT_EQ(check_hello(hello, expected()), std::nullopt) << "it speaks 5 to 7";
   hello.oldest = 6;
   const auto refusal = check_hello(hello, expected());
   ASSERT_TRUE(refusal);
   EXPECT_EQ(refusal->code, RefusalCode::kVersion);
-  EXPECT_EQ(refusal->reason, "member a supports peer protocol versions 6 to 7, member b supports 4 to 5");
+  EXPECT_EQ(refusal->reason, "member a supports peer protocol versions 6 to 7, member b supports 5 to 5");
 }
 
 TEST(Handshake, APeerWithAnOlderProtocolIsRefusedWithBothWaysToUpgrade) {
   const Hello hello{
-      .newest = 3, .oldest = 1, .cluster_id = kTestCluster, .sender = NodeId(2), .receiver = NodeId(1)};
-  const std::string advice = "stop all members and upgrade them together, or upgrade to 0.6.0 first";
+      .newest = 4, .oldest = 1, .cluster_id = kTestCluster, .sender = NodeId(2), .receiver = NodeId(1)};
+  const std::string advice = "stop all members and upgrade them together, or upgrade one release at a time";
   Member a(1);
   RawListener listener;
   a.add_peer(2, listener.port());
@@ -126,45 +126,44 @@ TEST(Handshake, APeerWithAnOlderProtocolIsRefusedWithBothWaysToUpgrade) {
 
 TEST(Handshake, ThePreviousReleaseIsAccepted) {
   Hello hello = kHello;
-  hello.newest = 4;
-  hello.oldest = 1;
+  hello.newest = 5;
+  hello.oldest = 4;
   EXPECT_EQ(check_hello(hello, expected()), std::nullopt);
 }
 
-TEST(Handshake, BoundProposalsAndTheTermsOfASnapshotAreOnlySentToPeersThatKnowThem) {
-  for (const std::uint32_t version : {4U, 5U}) {
-    Member a(1);
-    RawListener listener;
-    a.add_peer(2, listener.port());
-    a.start();
-    std::vector<RawSocket> sockets;
-    const auto accept = [&] {
-      RawSocket& socket = sockets.emplace_back(listener.accept());
-      const ConnectionKind kind = decode_hello(socket.receive().value().body).value().kind;
-      socket.send(hello_frame({.newest = version,
-                               .cluster_id = kTestCluster,
-                               .sender = NodeId(2),
-                               .receiver = NodeId(1),
-                               .kind = kind}));
-      return kind;
-    };
-    while (accept() != ConnectionKind::kEntries) continue;
-    ASSERT_TRUE(a.wait_connected(NodeId(2)));
-    const auto next_message = [&] {
-      auto frame = sockets.back().receive();
-      while (frame.value().type != FrameType::kMessages) frame = sockets.back().receive();
-      std::vector<Message> heard;
-      EXPECT_TRUE(decode_messages(frame->body, heard));
-      return heard.at(0);
-    };
-    a.send(NodeId(2), ForwardProposals{Term(2), {std::make_shared<const std::string>("bound")}, true});
-    const auto forward = std::get<ForwardProposals>(next_message());
-    EXPECT_EQ(forward.is_bound, version == 5);
-    EXPECT_EQ(forward.payloads.size(), version - 4) << "it must not arrive unbound";
-    a.send(NodeId(2), SnapshotChunk{.term = Term(2), .term_starts = {{Index(2), Term(2), Term(1)}}});
-    ASSERT_EQ(accept(), ConnectionKind::kSnapshots);
-    EXPECT_EQ(std::get<SnapshotChunk>(next_message()).term_starts.size(), version - 4);
-  }
+TEST(Handshake, ThePreviousReleaseIsSentBoundProposalsAndTheTermsOfASnapshot) {
+  Member a(1);
+  RawListener listener;
+  a.add_peer(2, listener.port());
+  a.start();
+  std::vector<RawSocket> sockets;
+  const auto accept = [&] {
+    RawSocket& socket = sockets.emplace_back(listener.accept());
+    const ConnectionKind kind = decode_hello(socket.receive().value().body).value().kind;
+    socket.send(hello_frame({.newest = 5,
+                             .oldest = 4,
+                             .cluster_id = kTestCluster,
+                             .sender = NodeId(2),
+                             .receiver = NodeId(1),
+                             .kind = kind}));
+    return kind;
+  };
+  while (accept() != ConnectionKind::kEntries) continue;
+  ASSERT_TRUE(a.wait_connected(NodeId(2)));
+  const auto next_message = [&] {
+    auto frame = sockets.back().receive();
+    while (frame.value().type != FrameType::kMessages) frame = sockets.back().receive();
+    std::vector<Message> heard;
+    EXPECT_TRUE(decode_messages(frame->body, heard));
+    return heard.at(0);
+  };
+  a.send(NodeId(2), ForwardProposals{Term(2), {std::make_shared<const std::string>("bound")}, true});
+  const auto forward = std::get<ForwardProposals>(next_message());
+  EXPECT_TRUE(forward.is_bound);
+  EXPECT_EQ(forward.payloads.size(), 1U);
+  a.send(NodeId(2), SnapshotChunk{.term = Term(2), .term_starts = {{Index(2), Term(2), Term(1)}}});
+  ASSERT_EQ(accept(), ConnectionKind::kSnapshots);
+  EXPECT_EQ(std::get<SnapshotChunk>(next_message()).term_starts.size(), 1U);
 }
 
 TEST(Handshake, TheVersionIsCheckedFirst) {

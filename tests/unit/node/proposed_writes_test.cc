@@ -31,8 +31,8 @@ class ProposedWritesTest : public ::testing::Test {
   /// The numbers of the writes that are due, and the terms for which they are proposed.
   Proposals due() {
     Proposals all;
-    writes_.propose_due(now_, can_bind_, [&](const SharedBytes& payload, std::optional<Term> term) {
-      all.emplace_back(payload->at(0), term.value_or(Term(0)));
+    writes_.propose_due(now_, [&](const SharedBytes& payload, Term term) {
+      all.emplace_back(payload->at(0), term);
       last_ = payload;
     });
     return all;
@@ -43,7 +43,6 @@ class ProposedWritesTest : public ::testing::Test {
   }
 
   ProposedWrites writes_;
-  bool can_bind_ = true;
   SharedBytes last_;
   ProposedWrites::Time now_{1h};
 };
@@ -154,25 +153,6 @@ TEST_F(OrderedWritesTest, OnlyWritesProposedAfterTheLastAppliedOneAreRepeated) {
   EXPECT_EQ(due().size(), 3U);
   writes_.applied(3, now_);
   EXPECT_EQ(due_after_entry_of(Term(5)), (Proposals{{2, Term(5)}}));
-}
-
-TEST_F(OrderedWritesTest, ALostWriteGoesToALeaderThatCannotBindItOnlyOnce) {
-  add(1);
-  EXPECT_EQ(due().size(), 1U);
-  can_bind_ = false;
-  EXPECT_EQ(due_after_entry_of(Term(5)), (Proposals{{1, Term(0)}}));
-  can_bind_ = true;
-  EXPECT_EQ(due_after_entry_of(Term(6)), Proposals());
-}
-
-TEST_F(OrderedWritesTest, ALostWriteIsNotRepeatedBehindOneThatCouldNotBeBound) {
-  add(1);
-  EXPECT_EQ(due(), (Proposals{{1, Term(4)}}));
-  can_bind_ = false;
-  add(2);
-  EXPECT_EQ(due(), (Proposals{{2, Term(0)}}));
-  can_bind_ = true;
-  EXPECT_EQ(due_after_entry_of(Term(5)), Proposals());
 }
 
 TEST_F(OrderedWritesTest, RepeatedWritesTakeRoomInTheWindow) {

@@ -181,7 +181,7 @@ class SeedRun:
         request = self.requests.compaction()
         request.revision = min(request.revision, *(streams.lowest_pending_start() for streams in self.streams))
         # These versions of etcd would lose the key, and crash when it is read.
-        if testenv.etcd_is("3.5.16", "3.7.4") and self.log.recreates_a_key(request.revision):
+        if testenv.etcd_is("3.5.16", "3.7.4", "3.7.5") and self.log.recreates_a_key(request.revision):
             return
         if self._send_to_both(request) is not None:
             self.earlier_compactions.add(self.requests.compacted)

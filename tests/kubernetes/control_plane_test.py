@@ -167,7 +167,7 @@ class Long(Stages):
 
         def change(commands: str) -> str:
             commands = commands.replace(GUIDE_VERSION, self.plane.version.rpartition(".")[0] + ".0")  # so that there is an upgrade
-            return commands.replace("example/kvd", "example").replace("3.7.0-kvd.0.7.0-etcd", "3.7.4-0") if on_etcd else commands
+            return commands.replace("example/kvd", "example").replace("3.7.0-kvd.0.7.0-etcd", "3.7.5-0") if on_etcd else commands
 
         self.plane.create(change)
         for name in "bc":

@@ -17,7 +17,7 @@ RELEASE = "trixie"
 LAST_RELEASE = testenv.ROOT / "build/last-release"  # tests/packages/last_release.sh makes it
 PACKAGES = ("systemd", "systemd-sysv", "dbus", "kmod", "iproute2", "containerd", "runc", "containernetworking-plugins", "dnsmasq-base")
 CONTROL_PLANE = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
-PAUSE_IMAGE, ETCD_IMAGE = "registry.k8s.io/pause:3.10.1", "registry.example/etcd:3.7.4-0"
+PAUSE_IMAGE, ETCD_IMAGE = "registry.k8s.io/pause:3.10.1", "registry.example/etcd:3.7.5-0"
 LIBC = ("lib64/ld-linux-x86-64.so.2", *(f"lib/x86_64-linux-gnu/lib{name}" for name in ("c.so.6", "dl.so.2", "pthread.so.0", "resolv.so.2")))
 # Installing the kernel would also build an initramfs. It needs none, because it has NVMe and ext4 built in.
 UNPACK_KERNEL = """cd "$1/tmp" && export APT_CONFIG="$MMDEBSTRAP_APT_CONFIG" &&

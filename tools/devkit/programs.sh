@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Sourced by tools/dev. Provides programs for tests that Debian lacks, in build/deps. Nothing is installed elsewhere.
 
-readonly KUBERNETES=1.34.3 HELM=4.2.0 ETCD=3.7.4
+readonly KUBERNETES=1.34.3 HELM=4.2.0 ETCD=3.7.5
 
 # fetch_from_conda DIRECTORY PACKAGE...: installs packages of conda-forge in build/deps/DIRECTORY. If that is not possible, the tests look
 # for the programs elsewhere, and are skipped without them (tests/support/needs.sh).

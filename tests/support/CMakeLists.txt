@@ -27,3 +27,4 @@ kvd_tool(peer_frame STATIC_MODULES SOURCES peer_frame.cc LINKS raft_net)
 kvd_tool(embedded_member SOURCES embedded_member.cc LINKS kvd_lib)
 
 kvd_python_test(free_ports SCRIPT ports_test.py LABELS release)
+kvd_python_test(stopwatch SCRIPT stopwatch_test.py LABELS release quick)

@@ -9,6 +9,7 @@ os.environ.setdefault("GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS", "20")
 import grpc  # noqa: E402
 from etcd3.etcdrpc import kv_pb2, rpc_pb2, rpc_pb2_grpc  # noqa: E402
 
+import stopwatch  # noqa: E402
 import testenv  # noqa: E402
 
 SECONDS = 5 * testenv.time_scale()
@@ -65,7 +66,15 @@ class Api:
         return self.kv.Txn(rpc_pb2.TxnRequest(compare=[compare], success=[put]), timeout=timeout)
 
     def status(self, timeout: float = 2 * testenv.time_scale()):
-        return self.maintenance.Status(rpc_pb2.StatusRequest(), timeout=timeout)
+        """A stall of this process uses up the deadline of gRPC. The request is then repeated with the time that is left."""
+        deadline = stopwatch.now() + timeout
+        while True:
+            try:
+                return self.maintenance.Status(rpc_pb2.StatusRequest(), timeout=timeout)
+            except grpc.RpcError as error:
+                timeout = deadline - stopwatch.now()
+                if error.code() != grpc.StatusCode.DEADLINE_EXCEEDED or timeout < stopwatch.TICK_SECONDS:
+                    raise
 
     def is_leader(self) -> bool:
         try:

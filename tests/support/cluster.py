@@ -2,9 +2,9 @@
 
 import shutil
 import tempfile
-import time
 from pathlib import Path
 
+import stopwatch
 import testenv
 from certificates import Authority
 from ports import free_port
@@ -81,13 +81,11 @@ class Cluster:
         """Returns the server that reports to be the leader. `connect(endpoint)` creates the Api, e.g. with authentication."""
         from api import Api  # only tests that need the leader require grpc
 
-        deadline = time.monotonic() + seconds * testenv.time_scale()
-        while time.monotonic() < deadline:
+        for _ in stopwatch.attempts(seconds * testenv.time_scale()):
             for server in self.running():
                 with (connect or Api)(server.endpoint) as api:
                     if api.is_leader():
                         return server
-            time.sleep(0.02)
         raise ServerFailed(f"no leader after {seconds} s")
 
     def follower(self) -> Server:

@@ -3,8 +3,8 @@
 import selectors
 import socket
 import struct
-import time
 
+import stopwatch
 import wire
 from raw_http2 import (
     ACK, DATA, END_HEADERS, END_STREAM, HEADERS, PING, PREFACE, RST_STREAM, SETTINGS, WINDOW_UPDATE, frame, request_head, take_frames,
@@ -155,9 +155,9 @@ class ConnectionGroup:
         return client
 
     def read_until(self, condition, seconds: float, what: str) -> None:
-        deadline = time.monotonic() + seconds
+        deadline = stopwatch.now() + seconds
         while not condition():
-            if time.monotonic() > deadline:
+            if stopwatch.now() > deadline:
                 raise AssertionError(f"after {seconds:.0f} s: not {what}")
             self.read_once(0.2)
 

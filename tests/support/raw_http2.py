@@ -2,7 +2,8 @@
 
 import socket
 import struct
-import time
+
+import stopwatch
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PUSH_PROMISE, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = range(10)
@@ -92,9 +93,9 @@ class Connection:
 
     def closed_within(self, seconds: float) -> bool:
         """Reads until the server closes the connection. Returns false if it does not."""
-        deadline = time.monotonic() + seconds
+        deadline = stopwatch.now() + seconds
         self.socket.settimeout(0.2)
-        while time.monotonic() < deadline:
+        while stopwatch.now() < deadline:
             try:
                 if not self.socket.recv(65536):
                     return True
@@ -106,9 +107,9 @@ class Connection:
 
     def frames_within(self, seconds: float) -> list:
         """Returns the frames that came until the server closed the connection or the time was over (see take_frames)."""
-        deadline, data = time.monotonic() + seconds, bytearray()
+        deadline, data = stopwatch.now() + seconds, bytearray()
         self.socket.settimeout(0.2)
-        while time.monotonic() < deadline:
+        while stopwatch.now() < deadline:
             try:
                 more = self.socket.recv(65536)
             except TimeoutError:

@@ -5,10 +5,10 @@ import os
 import re
 import signal
 import subprocess
-import time
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import stopwatch
 import testenv
 from certificates import Certificates
 from waiting import wait_until
@@ -159,14 +159,12 @@ class Server:
             return False
 
     def wait_healthy(self, seconds: float = 20.0) -> "Server":
-        deadline = time.monotonic() + seconds * testenv.time_scale()
-        while not self.is_healthy():
+        for _ in stopwatch.attempts(seconds * testenv.time_scale()):
+            if self.is_healthy():
+                return self
             if not self.is_running():
                 raise ServerFailed(f"{self.name} ended with {self.exit_status()}\n{self.log_tail()}")
-            if time.monotonic() > deadline:
-                raise ServerFailed(f"{self.name} is not healthy after {seconds} s\n{self.log_tail()}")
-            time.sleep(0.02)
-        return self
+        raise ServerFailed(f"{self.name} is not healthy after {seconds} s\n{self.log_tail()}")
 
     def exit_status(self) -> int | None:
         return None if self.process is None else self.process.poll()

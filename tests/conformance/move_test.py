@@ -371,7 +371,7 @@ class ThreeMembers(unittest.TestCase):
                     manifest.write_text(text)
                     command = start_from_guide("kvd move --manifest", server, {"/etc/kubernetes/manifests/etcd.yaml": manifest})
                     self.addCleanup(command.kill)
-                    moved = text.replace("etcd:3", "registry.example/kvd/etcd:3.7.0-kvd.0.7.0-etcd")
+                    moved = text.replace("etcd:3", "registry.example/kvd/etcd:3.7.0-kvd.0.8.0-etcd")
                     wait_until(lambda m=manifest, t=moved, c=command: m.read_text() == t or c.poll() is not None)
                     become("kvd", server)
                     self.assertIn("both have the hash", output_of(command))

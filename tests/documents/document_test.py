@@ -77,7 +77,7 @@ STOPPED_MEMBER = (
     "f$ kvctl put cfg/x v2; kvctl snapshot save tuesday.snap; cp tuesday.snap backup.snap",
     "f$ kill %1; wait",
 )
-INSTALL = "apt install ./build/packages/{kvd,kvctl,kv-tools,libkvd-*0.7}_*.deb"
+INSTALL = "apt install ./build/packages/{kvd,kvctl,kv-tools,libkvd-*0.8}_*.deb"
 SERVER = (
     "kvd --data-dir /var/lib/kvd --listen-client-urls http://{0}:2379 --advertise-client-urls http://{0}:2379"
     " --listen-peer-urls http://{0}:2380 --initial-advertise-peer-urls http://{0}:2380 --initial-cluster-state new &"

@@ -117,19 +117,19 @@ int main() {
         self.assertEqual(set(re.findall(r"`(\S+\.h)`", tables)), {name for name, documented in listed if documented})
 
     def libraries(self) -> dict:
-        return {name: self.lib / f"lib{name}.so.0.7" for name in ("raft", "raft-base", "kv", "kv-client", "kvctl-commands")}
+        return {name: self.lib / f"lib{name}.so.0.8" for name in ("raft", "raft-base", "kv", "kv-client", "kvctl-commands")}
 
     def programs(self) -> list:
         return [bin_dir() / name for name in PROGRAMS]
 
     def test_sonames_and_dependencies(self):
         for name, path in self.libraries().items():
-            self.assertIn(f"Library soname: [lib{name}.so.0.7]", run("readelf", "-d", path))
+            self.assertIn(f"Library soname: [lib{name}.so.0.8]", run("readelf", "-d", path))
         for path in [self.libraries()["kvctl-commands"], *(path for path in self.programs() if path.name != "kvctl")]:
-            self.assertIn("Shared library: [libraft.so.0.7]", run("readelf", "-d", path), path)
-            self.assertIn("Shared library: [libkv.so.0.7]", run("readelf", "-d", path), path)
-        self.assertIn("Shared library: [libraft.so.0.7]", run("readelf", "-d", self.libraries()["kv"]))
-        self.assertIn("Shared library: [libkv-client.so.0.7]", run("readelf", "-d", bin_dir() / "kvctl"))
+            self.assertIn("Shared library: [libraft.so.0.8]", run("readelf", "-d", path), path)
+            self.assertIn("Shared library: [libkv.so.0.8]", run("readelf", "-d", path), path)
+        self.assertIn("Shared library: [libraft.so.0.8]", run("readelf", "-d", self.libraries()["kv"]))
+        self.assertIn("Shared library: [libkv-client.so.0.8]", run("readelf", "-d", bin_dir() / "kvctl"))
         self.assertRegex(re.search("Shared library: .*", run("readelf", "-d", bin_dir() / "kvctl"))[0], "libprotobuf", "it is searched first")
         # Only libkv uses nghttp2, so kvctl does not depend on it directly.
         self.assertNotIn("libnghttp2", run("readelf", "-d", bin_dir() / "kvctl"))
@@ -156,7 +156,7 @@ int main() {
         shutil.copytree(self.prefix, prefix, symlinks=True, copy_function=os.link, ignore=shutil.ignore_patterns("libraft.so.*"))
         for words, code in (("help", 71), (f"get a --endpoints https://127.0.0.1:{free_port()}", 69)):
             done = self.kvctl(prefix, words)
-            self.assertIn("cannot load a library of kvd: libraft.so.0.7", done.stderr)
+            self.assertIn("cannot load a library of kvd: libraft.so.0.8", done.stderr)
             self.assertEqual(done.returncode, code)
 
     def test_a_plain_lkv_finds_both_parts_of_the_library(self):

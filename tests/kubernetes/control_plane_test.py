@@ -167,7 +167,7 @@ class Long(Stages):
 
         def change(commands: str) -> str:
             commands = commands.replace(GUIDE_VERSION, self.plane.version.rpartition(".")[0] + ".0")  # so that there is an upgrade
-            return commands.replace("example/kvd", "example").replace("3.7.0-kvd.0.7.0-etcd", "3.7.5-0") if on_etcd else commands
+            return commands.replace("example/kvd", "example").replace("3.7.0-kvd.0.8.0-etcd", "3.7.5-0") if on_etcd else commands
 
         self.plane.create(change)
         for name in "bc":
@@ -241,7 +241,7 @@ class Long(Stages):
                 node.type(first if node.name == "a" else others)
             self.plane.first.type("kubectl -n kube-system rollout status daemonset/kube-proxy deployment/coredns")
         for node in self.plane.nodes.values():
-            self.assertEqual(node.kubelet.pods["etcd"].image, KVD_IMAGE + "3.7.0-kvd.0.7.0-etcd")
+            self.assertEqual(node.kubelet.pods["etcd"].image, KVD_IMAGE + "3.7.0-kvd.0.8.0-etcd")
             self.assertRegex(node.kubelet.pods["kube-apiserver"].image, f":{self.plane.version}$")
         self.assert_runs("kvd")
 

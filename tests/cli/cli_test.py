@@ -453,11 +453,7 @@ class Log(unittest.TestCase):
         directory = str(self.server.data_dir)
         self.kvwal("verify", directory, code=DATA)
         self.assertRegex(self.stderr, r"entry \d+: is missing at the end of the log; .* kvsnap salvage")
-
-        before = log.read_bytes()
-        self.kvwal("repair", directory, "--yes", code=USAGE)
         self.assertIn(f"kvsnap salvage {directory} ", self.stderr)
-        self.assertEqual(log.read_bytes(), before)
         self.assertNotIn("Nothing was lost", salvage_and_restore(self.server.data_dir))
         self.server.start().wait_healthy()
         with Api(self.server.endpoint) as api:

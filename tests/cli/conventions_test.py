@@ -22,7 +22,7 @@ COLUMNS = 80
 # The commands that report data, with arguments. One that is neither here nor in ACTIONS fails the test.
 REPORTS = {
     "kvctl": "get cfg/a; ls; du; log cfg/a; diff cfg/ other/; watch cfg/a --rev=1 --once; lease list; lease timetolive {lease}; status;"
-             "cluster status; endpoint status; endpoint health; endpoint hashkv; doctor; member list; upgrade status; alarm list;"
+             "endpoint status; endpoint health; endpoint hashkv; doctor; member list; upgrade status; alarm list;"
              "snapshot status {snap}; auth status; user get alice; user list; role get staff; role list; rollout status r",
     "kvsnap": "info {snap}; verify {snap}; ls {snap}; get {snap} cfg/a; dump {snap}; du {snap}; diff {empty} {snap}; hash {snap};"
               "status {backups}",
@@ -236,13 +236,13 @@ class Status(Base):
 
             # A busy machine may cause warnings.
             well = r"Health .* 3 of 3 .*\nLeader   n\d .*\nStorage .* of 1.0 MB .*\nBackups  none .*\nUpgrade  none pending\n\nMEMBER"
-            for command in ("status", "status -w table", "cluster status"):
+            for command in ("status", "status -w table"):
                 wait_until(functools.partial(shows, command, well), command)
             with_stranger = f"status --endpoints {cluster.servers[0].endpoint},127.0.0.1:{free_port()}"
             wait_until(lambda: shows(with_stranger, "(?s)needs attention.*gives no status"), "a wrong endpoint is named")
             cluster.servers[2].kill()
             wait_until(lambda: shows("status", r"(?s)UNHEALTHY.* 2 of 3 .*n3 +does not respond.*kvctl doctor"), "a member is missed")
-            for command, code in (("endpoint status", OK), ("status", NO), ("cluster status", NO), ("upgrade confirm", NO)):
+            for command, code in (("endpoint status", OK), ("status", NO), ("upgrade confirm", NO)):
                 self.at_terminal(f"kvctl --endpoints {cluster.servers[0].endpoint} {command}", (code,))
             put = ["kvctl", "--endpoints", cluster.servers[0].endpoint, "put", "large"]
             wait_until(lambda: self.run_raw(put, os.urandom(900_000)).returncode == LIMIT and shows("status", "NOSPACE"), "an alarm")

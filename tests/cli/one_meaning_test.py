@@ -49,7 +49,7 @@ class TerminalAndPipe(WithKeys):
         places = {"snap": "snap", "empty": "empty", "data": self.server.data_dir, "lease": 7}
         lines = [f"{tool} {line}" for tool, text in REPORTS.items() for line in text.split(";")]
         for line in lines:
-            if "{backups}" not in line and line.split()[1:] not in (["doctor"], ["status"], ["cluster", "status"]):  # vary with the load
+            if "{backups}" not in line and line.split()[1:] not in (["doctor"], ["status"]):  # vary with the load
                 with self.subTest(line):
                     outputs = self.both(line.format(**places) + " -w json")
                     self.assertEqual(*({*re.findall(r'"[a-zA-Z_]+":|exit \d+', text)} for text in outputs))

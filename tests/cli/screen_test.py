@@ -8,7 +8,7 @@ import re
 import shutil
 import unittest
 
-from cli_test import CONFLICT, NO, NO_PERMISSION, OK, USAGE
+from cli_test import CONFLICT, DATA, NO, NO_PERMISSION, OK, USAGE
 from conventions_test import REPORTS, Base
 
 import testenv
@@ -235,7 +235,7 @@ class Suggestions(AtTerminal):
             copy = shutil.copytree(cluster.servers[0].data_dir, self.directory / "a copy")
         for log in (copy / "member/wal").rglob("*.log"):
             log.unlink()
-        command = self.suggestion(f"kvwal repair --yes '{copy}'", (USAGE,), "kvsnap salvage '")
+        command = self.suggestion(f"kvwal verify '{copy}'", (DATA,), "kvsnap salvage '")
         self.assertIn("saved and verified", self.screen(command))
 
 

@@ -296,7 +296,7 @@ class ThreeMembers(unittest.TestCase):
             limit = f"{5 * testenv.time_scale()}s"
             health = kvctl("endpoint", "health", "--user=root:r", "--timeout", limit, "--dial-timeout=2s")
             self.assertEqual((health.returncode, health.stdout.count("is healthy")), (NO, 2), health.stderr)
-            status = kvctl("cluster", "status", "--user=root:r")
+            status = kvctl("status", "--user=root:r")
             roles = re.findall(r"(?m)^n\d +(leader|follower|does not respond) ", status.stdout)
             self.assertEqual((status.returncode, sorted(roles)), (NO, ["does not respond", "follower", "leader"]), status.stdout)
             with ThreadPoolExecutor() as pool:

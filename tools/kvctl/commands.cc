@@ -36,7 +36,7 @@ const CommandList kAboutCommands = {
 // Defined in the source files of the commands.
 extern const CommandList kGetCommand, kWriteCommands, kEditCommand, kTxnCommand, kTreeCommands, kLogCommand,
     kDiffCommand, kRestoreKeysCommand, kCompactionCommand, kExportCommand, kImportCommand, kMakeMirrorCommand,
-    kWatchCommand, kWaitKeyCommand, kLockCommands, kLeaseCommands, kLeaseRunCommand, kStatusCommands,
+    kWatchCommand, kWaitKeyCommand, kLockCommands, kLeaseCommands, kLeaseRunCommand, kStatusCommand,
     kEndpointCommands, kDoctorCommand, kTopCommand, kMemberCommands, kWaitCommands, kCertCreateCommand,
     kSnapshotCommands, kSpaceCommands, kBenchCommand, kCheckPerfCommand, kAuthCommands, kCompletionCommand,
     kUpgradeCommands, kConsumeCommand, kRegisterCommand, kRolloutCommands, kApplyCommand;
@@ -55,7 +55,7 @@ std::span<const Command> commands() {
     add_group("Watching and waiting", {kWatchCommand, kWaitKeyCommand});
     add_group("Locks and elections", {kLockCommands, kRolloutCommands});
     add_group("Leases", {kLeaseCommands, kLeaseRunCommand, kRegisterCommand});
-    add_group("Cluster", {kStatusCommands, kEndpointCommands, kDoctorCommand, kTopCommand, kMemberCommands,
+    add_group("Cluster", {kStatusCommand, kEndpointCommands, kDoctorCommand, kTopCommand, kMemberCommands,
                           kUpgradeCommands, kWaitCommands, kCertCreateCommand});
     add_group("Backup and maintenance",
               {kSnapshotCommands, kSpaceCommands, kBenchCommand, kCheckPerfCommand});

@@ -93,6 +93,7 @@ constexpr auto kOtherNames = std::to_array<std::array<std::string_view, 2>>({
     {"health", "endpoint health"},
     {"info", "status"},
     {"leader", "status"},
+    {"cluster", "status"},
     {"members", "member list"},
     {"leases", "lease list"},
     {"alarms", "alarm list"},
@@ -408,7 +409,7 @@ std::vector<std::string> cluster_options_in(const CommandSpec& command,
 bool is_reader(const CommandSpec& command) {
   constexpr std::string_view kReaders =
       "get|ls|tree|du|log|diff|export|watch|wait key|wait quorum|wait leader|wait member|rollout status|"
-      "lease timetolive|lease list|status|endpoint status|endpoint health|endpoint hashkv|cluster status|"
+      "lease timetolive|lease list|status|endpoint status|endpoint health|endpoint hashkv|"
       "doctor|top|member list|upgrade status|snapshot save|snapshot status|alarm list|auth status|user get|"
       "user list|role get|role list";
   return command.offline || std::ranges::count(raft::split_list(kReaders, '|'), command.name) > 0;

@@ -1,6 +1,5 @@
 // kvwal: inspects and archives the log of a member.
 #include <array>
-#include <string>
 #include <string_view>
 
 #include "libraft/disk/open_files.h"
@@ -123,22 +122,6 @@ constexpr std::string_view kUsage =
     "DIR is the data directory of a server, its wal directory, an archive, or the\n"
     "directory of the backups. kvwal never changes it, so the server can be running.\n";
 
-Outcome<void> point_to_salvage(const ParsedOptions& parsed) {
-  const std::string directory = parsed.arguments().empty() ? "DATA_DIR" : parsed.arguments().front();
-  return refuse_usage(
-      "kvsnap salvage has replaced this command. A member of a larger cluster usually repairs itself; see "
-      "DAMAGED DATA in kvd-recovery(7). For a single server, run:\n  " +
-      salvage_command(directory, parsed.text("wal-dir")));
-}
-
-/// Help and completion do not list this command.
-constexpr std::array kRepairOptions = {OptionSpec{.name = "yes", .help = "has no effect"}, kWalDir[0]};
-constexpr std::array kRepair = {Command{{.name = "repair",
-                                         .arguments = "[DATA_DIR]",
-                                         .summary = "Use kvsnap salvage instead",
-                                         .options = kRepairOptions},
-                                        point_to_salvage}};
-
 }  // namespace
 
 constexpr Program kProgram{
@@ -148,7 +131,5 @@ constexpr Program kProgram{
 
 int main(int argc, char** argv) {
   raft::raise_open_files_limit();  // all tables of a member are opened at once
-  tools::Program program = tools::kvwal::kProgram;
-  if (argc > 1 && std::string_view(argv[1]) == "repair") program.commands = tools::kvwal::kRepair;
-  return tools::run_program(program, argc, argv);
+  return tools::run_program(tools::kvwal::kProgram, argc, argv);
 }

@@ -117,7 +117,7 @@ Outcome<ClusterStatus> read_status(Client& client) {
   return status;
 }
 
-extern const CommandList kStatusCommands = {
+extern const CommandList kStatusCommand = {
     Command(
         run_status, kTableFormats,
         {.name = "status",
@@ -128,8 +128,6 @@ extern const CommandList kStatusCommands = {
                     "\"backups\" is current, failing, unknown or none.",
          .options = kStatusOptions,
          .examples = "kvctl status --watch 5s\n"
-                     "kvctl status -w json | jq -r .health"}),
-    Command(run_status, kTableFormats,
-            {.name = "cluster status", .summary = "The same as status", .options = kStatusOptions})};
+                     "kvctl status -w json | jq -r .health"})};
 
 }  // namespace tools::kvctl

@@ -182,7 +182,6 @@ Outcome<ExitCode> run_elect(Context& context) {
 
 constexpr std::array kLeaseRunOptions = {
     text_option("ttl", "TIME", "expire the lease this long after kvctl dies (seconds, or 1m30s)", "10"),
-    OptionSpec{.name = "exclusive", .help = "has no effect: COMMAND always ends with the lease"},
 };
 
 Outcome<ExitCode> run_lease_run(Context& context) {

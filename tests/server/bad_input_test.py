@@ -433,7 +433,7 @@ class HostilePeer(BadInputTestCase):
     def connect_as(self, sender: int, number: int, messages: bytes) -> socket.socket:
         """Connects to a member, and sends messages at once: when the real sender connects again, this connection is closed."""
         server, state = self.cluster.servers[number], self.states[number]
-        hello = struct.pack("<IIQQQ", 4, 4, state.header.cluster_id, sender, state.header.member_id)
+        hello = struct.pack("<IIQQQ", 5, 5, state.header.cluster_id, sender, state.header.member_id)
         peer = socket.create_connection(("127.0.0.1", server.peer_port), timeout=self.patience)
         peer.sendall(self.frame(1, hello) + self.frame(3, messages))
         return peer

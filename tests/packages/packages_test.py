@@ -119,9 +119,6 @@ class Packages(unittest.TestCase):
 
     def test_5_a_refused_upgrade_leaves_the_members_running(self):
         before = main_process()
-        run("echo KVD_LISTEN_PEER_URLS=http://0.0.0.0:3380 KVD_TRUSTED_CA_FILE=/none | xargs -n 1 >/etc/default/kvd-second")
-        self.assertIn("KVD_TRUSTED_NETWORK=true >>/etc/default/kvd-second", run("! dpkg -i new/kvd_*.deb"))
-        self.assertEqual(run("dpkg-query --show --showformat '${Status}' kvd"), "install ok installed")
         run("echo KVD_ELECTION_TIMEOUT=never >/etc/default/kvd-second")
         self.assertIn("KVD_ELECTION_TIMEOUT is 'never'", run("! dpkg -i new/kvd_*.deb"))
         self.assertEqual(main_process(), before)

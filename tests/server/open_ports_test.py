@@ -196,7 +196,7 @@ class Ports(WithMembers):
 
 
 class Packages(WithMembers):
-    """The functions of the maintainer scripts. tests/packages runs them with dpkg and systemd."""
+    """The check in the maintainer scripts. tests/packages runs it with dpkg and systemd."""
 
     def setUp(self):
         super().setUp()
@@ -210,22 +210,22 @@ class Packages(WithMembers):
             (self.directory / name).write_text(text)
         (self.directory / "systemctl").chmod(0o755)
 
-    def script(self, function: str, *flags: str) -> subprocess.CompletedProcess:
+    def check_members(self, *flags: str) -> subprocess.CompletedProcess:
         """A shell that runs the script `join` stands for the member, so that it can have any options."""
         words = ["kvd", "join", *self.server.command()[1:], *flags]
         with subprocess.Popen(words, executable=testenv.tool("bash", "bash"), cwd=self.directory, stdin=subprocess.PIPE) as process:
             (self.directory / "MainPID").write_text(f"{process.pid}\n")
-            return run("sh", "-ec", f'. "$0"; {function} "$1"', testenv.ROOT / "tools/packaging/check_members.sh", testenv.binary("kvd"),
+            return run("sh", "-ec", '. "$0"; check_members "$1"', testenv.ROOT / "tools/packaging/check_members.sh", testenv.binary("kvd"),
                        PATH=f"{self.directory}:{testenv.shell_path()}")
 
-    def test_the_check_before_an_upgrade_refuses_what_kvd_refuses(self):
+    def test_the_check_before_a_restart_refuses_what_kvd_refuses(self):
         for has_login in (False, True):
             if has_login:
                 self.require_login(self.server)
                 wait_until(lambda: self.check(self.server).returncode == CONFIG, "the database has the change")
             for flags, *verdicts in self.settings(self.server):
                 with self.subTest(flags=flags, has_login=has_login):
-                    of_kvd, of_script = self.check(self.server, *flags), self.script("check_ports", *flags)
+                    of_kvd, of_script = self.check(self.server, *flags), self.check_members(*flags)
                     self.assertEqual((of_kvd.returncode, of_script.returncode), (CONFIG, 1) if verdicts[has_login] else (0, 0),
                                      of_kvd.stderr + of_script.stderr)
                     self.assertEqual([ADVICE in done.stderr for done in (of_kvd, of_script)], [verdicts[has_login]] * 2)
@@ -237,12 +237,12 @@ class Packages(WithMembers):
                            "KVD_TRUSTED_NETWORK=true": 0, 'A=b c\n KVD_TRUSTED_NETWORK = "true" \r\n': 0,
                            "KVD_TRUSTED_NETWORK=\\\n'1'\n": 0}.items():
             self.defaults.write_text(text)
-            self.assertEqual([self.script(function).returncode for function in ("check_ports", "check_members")], [code] * 2, text)
+            self.assertEqual(self.check_members().returncode, code, text)
 
     def test_no_member_is_restarted_with_any_other_invalid_setting(self):
-        self.assertEqual(self.script("check_members").returncode, 0)
+        self.assertEqual(self.check_members().returncode, 0)
         self.defaults.write_text("KVD_ELECTION_TIMEOUT=never\n")
-        refused = self.script("check_members")
+        refused = self.check_members()
         self.assertEqual((refused.returncode, "KVD_ELECTION_TIMEOUT is 'never'" in refused.stderr), (1, True), refused.stderr)
 
 

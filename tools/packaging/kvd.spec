@@ -17,8 +17,8 @@ License: Apache-2.0
 # The bundled libraries must not satisfy the dependencies of other packages.
 AutoReqProv: no
 Requires: glibc >= %{kvd_glibc}
-Requires(pre): bash, coreutils, findutils, grep, sed
 Requires(post): coreutils, systemd
+Requires(posttrans): coreutils, findutils, grep, sed
 
 %description
 kvd is a key-value store for configuration and coordination. It replicates
@@ -36,8 +36,6 @@ if [ -e /usr/local/share/kvd/installed-files ]; then
   echo "kvd: the installation from the archive would hide this package; first run its install.sh --remove, which keeps settings and data" >&2
   exit 1
 fi
-%include %{kvd_checks}
-[ "$1" = 1 ] || [ ! -d /run/systemd/system ] || check_ports /usr/bin/kvd
 
 %post
 # The settings are not files of the package: rpm would reset their permissions, and rename them at a removal.

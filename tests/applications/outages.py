@@ -1,11 +1,11 @@
 """What the tests of a faulty member share. With KVD_TEST_OUTAGES, they also run their long forms."""
 
 import os
-import time
 import unittest
 from collections.abc import Callable
 from contextlib import ExitStack
 
+import stopwatch
 from api import Api, rpc_pb2
 from cluster import Cluster
 from member_faults import Links
@@ -67,7 +67,7 @@ class OutageTest(unittest.TestCase):
     @staticmethod
     def let_notice(member: Server, meanwhile: Callable[[], object] = lambda: None) -> None:
         """Gives a member the time to notice its fault. If it does not, the test goes on, to show what this does to clients."""
-        deadline = time.monotonic() + 20
-        while not cannot_serve(member) and time.monotonic() < deadline:
+        for _ in stopwatch.attempts(20, pause=0.1):
+            if cannot_serve(member):
+                return
             meanwhile()
-            time.sleep(0.1)

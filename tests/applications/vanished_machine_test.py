@@ -14,6 +14,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import stopwatch
 import testenv
 from waiting import wait_until
 
@@ -90,13 +91,13 @@ class VanishedMachine(unittest.TestCase):
         subprocess.run([*etcdctl, "put", "k", "v"], capture_output=True, check=True)  # the worst case: an event restarts the interval
         time.sleep(0.3)
         subprocess.run([*there, "ip", "address", "flush", "dev", "far"], check=True)
-        began = time.monotonic()
+        began = stopwatch.now()
         make_go_clients_send()
         took = {}
-        while len(took) < len(clients) and time.monotonic() - began < 60:
+        while len(took) < len(clients) and stopwatch.now() - began < 60:
             for key, client in clients.items():
                 if key not in took and not has_connection(client):
-                    took[key] = time.monotonic() - began
+                    took[key] = stopwatch.now() - began
             time.sleep(0.1)
         for key in clients:
             library, interval, timeout, sends = key

@@ -19,6 +19,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import grpc  # noqa: E402
+import stopwatch  # noqa: E402
 import testenv  # noqa: E402
 from api import Api, rpc_pb2  # noqa: E402
 from cluster import Cluster  # noqa: E402
@@ -721,10 +722,10 @@ class LaggingMember(Snapshots):
 
     def wait_equal(self) -> None:
         expected = self.keys_of(self.leader.endpoint)
-        deadline = time.monotonic() + 20 * testenv.time_scale()
-        while (found := self.keys_of(self.late.endpoint, serializable=True)) != expected:
-            self.assertLess(time.monotonic(), deadline, f"{len(found)} of {len(expected)} keys are there")
-            time.sleep(0.02)
+        for _ in stopwatch.attempts(20 * testenv.time_scale()):
+            if (found := self.keys_of(self.late.endpoint, serializable=True)) == expected:
+                return
+        self.fail(f"{len(found)} of {len(expected)} keys are there")
 
     def states(self) -> list:
         return [int(path.name) for path in self.late.states_dir.glob("[!.]*")]
@@ -761,12 +762,10 @@ class LaggingMember(Snapshots):
         self.write(150)
         self.late.start().wait_healthy()
         self.wait_equal()
-        deadline = time.monotonic() + 20 * testenv.time_scale()
-        while True:  # until all have applied the same entry
-            files = {run("kvctl", "snapshot", "save", "-", KVCTL_ENDPOINTS=s.endpoint) for s in self.cluster.servers}
-            if len(files) == 1:
-                break
-            self.assertLess(time.monotonic(), deadline, "the members' states differ")
+        for _ in stopwatch.attempts(20 * testenv.time_scale()):  # until all have applied the same entry
+            if len({run("kvctl", "snapshot", "save", "-", KVCTL_ENDPOINTS=s.endpoint) for s in self.cluster.servers}) == 1:
+                return
+        self.fail("the members' states differ")
 
     def test_it_survives_kills_during_the_installation(self):
         chance = random.Random(1)

@@ -15,6 +15,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import stopwatch  # noqa: E402
 import testenv  # noqa: E402
 from api import Api  # noqa: E402
 from cluster import Cluster  # noqa: E402
@@ -213,9 +214,8 @@ class ExitCodes(KvctlTestCase):
             self.assertNotEqual(self.stderr, "")
 
     def test_no_server(self):
-        began = time.monotonic()
-        self.kvctl("get", "a", "--endpoints", f"127.0.0.1:{free_port()}", code=UNAVAILABLE)
-        self.assertLess(time.monotonic() - began, 10 * testenv.time_scale())
+        with stopwatch.within(10 * testenv.time_scale(), "kvctl"):
+            self.kvctl("get", "a", "--endpoints", f"127.0.0.1:{free_port()}", code=UNAVAILABLE)
         self.assertIn("127.0.0.1", self.stderr)
 
     def test_tries_every_endpoint(self):

@@ -20,6 +20,7 @@ from typing import NamedTuple
 from shell_recipes_test import RECIPES
 from shell_test import is_running
 
+import stopwatch
 import testenv
 from cluster import Cluster
 
@@ -47,9 +48,9 @@ class Call(NamedTuple):
 
 
 def eventually(read, wanted):
-    deadline = time.monotonic() + PATIENCE
-    while (found := read()) != wanted and time.monotonic() < deadline:
-        time.sleep(0.25)
+    for _ in stopwatch.attempts(PATIENCE, pause=0.25):
+        if (found := read()) == wanted:
+            return
     expect.assertEqual(found, wanted)
 
 

@@ -11,7 +11,6 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 import unittest
 import urllib.request
 from pathlib import Path
@@ -28,6 +27,7 @@ from ports import free_port  # noqa: E402
 from random_clients import METHODS  # noqa: E402
 from random_requests import LEASES, RequestGenerator  # noqa: E402
 from server import Server, flags_for_users  # noqa: E402
+from waiting import wait_until  # noqa: E402
 
 OK, DATA, UNAVAILABLE = 0, 65, 69
 EVERYTHING = {"key": b"\0", "range_end": b"\0"}
@@ -154,10 +154,8 @@ class Client:
     def wait_for_writes(self, count: int) -> None:
         """Waits until so many more numbers were written and watched."""
         until = len(self.written) + count
-        deadline = time.monotonic() + 60 * testenv.time_scale()
-        while len(self.written) < until or not self.watched or self.watched[-1][1] < max(self.written) - 1:
-            assert time.monotonic() < deadline, f"{len(self.written)} written, {len(self.watched)} watched"
-            time.sleep(0.01)
+        wait_until(lambda: len(self.written) >= until and self.watched and self.watched[-1][1] >= max(self.written) - 1,
+                   lambda: f"{len(self.written)} written, {len(self.watched)} watched", 60)
 
 
 class Moves(unittest.TestCase):

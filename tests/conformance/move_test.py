@@ -13,6 +13,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 sys.path.append(str(Path(__file__).resolve().parents[1] / "server"))
 
+import stopwatch
 import testenv
 from api import Api, rpc_pb2
 from cluster import Cluster
@@ -399,10 +400,10 @@ class ThreeMembers(unittest.TestCase):
             for name in ("converted-from-etcd", "founding", "../member.of-etcd-1", "first-start",
                          "identity", "wal/CURRENT", "snap/db/snap", "moved-from-etcd"):
                 become("kvd", newest)
-                deadline = time.monotonic() + 30 * testenv.time_scale()
-                while not any((place / name).exists() for place in (newest.data_dir / "member", newest.home)):
-                    self.assertLess(time.monotonic(), deadline, name)
-                    time.sleep(0.001)
+                for is_last in stopwatch.attempts(30 * testenv.time_scale(), pause=0.001):
+                    if any((place / name).exists() for place in (newest.data_dir / "member", newest.home)):
+                        break
+                    self.assertFalse(is_last, name)
             become("kvd", newest, lagging)
             wait_healthy(newest, lagging)
             self.assertEqual(state(lagging), before)

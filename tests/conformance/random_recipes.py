@@ -3,6 +3,7 @@
 import time
 
 import grpc
+import stopwatch
 import testenv
 import wire
 from random_requests import prefix_end
@@ -87,7 +88,7 @@ class RandomRecipes:
         request = wire.bytes_field(1, name) + wire.int_field(2, lease) + more
         title = f"{method} {name!r} of lease {lease}"
         call = WaitingRequest(title, name, lease, self._begin(method, request))
-        deadline = time.monotonic() + PATIENCE
+        deadline = stopwatch.now() + PATIENCE
         for kind, side in self.sides.items():
             while not call.futures[kind].done():
                 queue = self._queue(side, name)
@@ -95,7 +96,7 @@ class RandomRecipes:
                     call.since = queue[call.key]
                     if call.since > min(queue.values()):
                         break
-                if time.monotonic() > deadline:
+                if stopwatch.now() > deadline:
                     raise Difference(f"{kind}: {title} is neither answered nor in the queue {queue}")
                 time.sleep(0.001)
         if self._is_due(call):
@@ -127,11 +128,11 @@ class RandomRecipes:
             return "nobody gives up"
         call = self.random.choice(alone)
         self.waiting.remove(call)
-        deadline = time.monotonic() + PATIENCE
+        deadline = stopwatch.now() + PATIENCE
         for kind, side in self.sides.items():
             call.futures[kind].cancel()
             while call.key in self._queue(side, call.name):
-                if time.monotonic() > deadline:
+                if stopwatch.now() > deadline:
                     raise Difference(f"{kind}: the key of {call.title} stays when its client has left")
                 time.sleep(0.001)
         return f"gives up {call.title}"

@@ -6,7 +6,6 @@ Further tests are about kvd only: it clears the alarm by itself when there is sp
 
 import os
 import sys
-import time
 import unittest
 from pathlib import Path
 
@@ -17,6 +16,7 @@ from allowed import NO_HEADER, VERSION, VERSIONS  # noqa: E402
 from etcdctl_test import Etcdctl  # noqa: E402
 from transcript import Allowed  # noqa: E402
 
+import stopwatch  # noqa: E402
 import testenv  # noqa: E402
 from api import Api, grpc, rpc_pb2  # noqa: E402
 from cluster import Cluster  # noqa: E402
@@ -127,10 +127,7 @@ class KvdOnly(unittest.TestCase):
             self.assertLess(api.status().dbSize, 100_000, "of an empty store")
             self.assertEqual(fill(api), "RESOURCE_EXHAUSTED etcdserver: mvcc: database space exceeded")
             free_space(api)
-            deadline = time.monotonic() + 30 * testenv.time_scale()
-            while api.maintenance.Alarm(rpc_pb2.AlarmRequest(), timeout=20).alarms:
-                self.assertLess(time.monotonic(), deadline, "the alarm stays on")
-                time.sleep(0.1)
+            wait_until(lambda: not api.maintenance.Alarm(rpc_pb2.AlarmRequest(), timeout=20).alarms, "the alarm is cleared")
             api.put(b"again", b"x")
             api.maintenance.Defragment(rpc_pb2.DefragmentRequest(), timeout=20 * testenv.time_scale())
             self.assertLess(api.status().dbSize, QUOTA // 2)
@@ -156,9 +153,7 @@ class KvdOnly(unittest.TestCase):
         flags = ("--auto-compaction-mode=periodic", "--auto-compaction-retention=2s")
         with Cluster("kvd", 1, flags) as cluster, Api(cluster.servers[0].endpoint) as api:
             old = api.put(b"key", b"1").header.revision
-            deadline = time.monotonic() + 30 * testenv.time_scale()
-            while True:
-                time.sleep(0.2)
+            for _ in stopwatch.attempts(30 * testenv.time_scale(), pause=0.2):
                 young = api.put(b"key", b"2").header.revision
                 api.range(b"key", revision=young)
                 try:
@@ -166,7 +161,7 @@ class KvdOnly(unittest.TestCase):
                 except grpc.RpcError as error:
                     self.assertIn("has been compacted", error.details())
                     return
-                self.assertLess(time.monotonic(), deadline, "nothing is compacted")
+            self.fail("nothing is compacted")
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@ import random
 import threading
 import time
 
+import stopwatch
 import testenv
 import wire
 from api import Api, grpc, identity, rpc_pb2
@@ -67,16 +68,14 @@ class Store:
 
     def read(self, request, seconds: float = 60.0):
         """Reads a range. After a temporary error it retries at the next endpoint."""
-        deadline = time.monotonic() + seconds * testenv.time_scale()
-        while True:
+        for is_last in stopwatch.attempts(seconds * testenv.time_scale(), pause=0.05):
             try:
                 return self.api().kv.Range(request, timeout=5 * testenv.time_scale())
             except grpc.RpcError as error:
                 if "has been compacted" in (error.details() or ""):
                     raise Compacted from error
-                if error.code() not in TEMPORARY_ERRORS or time.monotonic() > deadline:
+                if error.code() not in TEMPORARY_ERRORS or is_last:
                     raise
-                time.sleep(0.05)
 
     def txn(self, compare, success, failure=()):
         request = rpc_pb2.TxnRequest(compare=[compare], success=success, failure=failure)
@@ -185,8 +184,7 @@ class Controller(threading.Thread):
 
         This corresponds to GuaranteedUpdate in the API server.
         """
-        deadline = time.monotonic() + 60 * testenv.time_scale()
-        while time.monotonic() < deadline:
+        for _ in stopwatch.attempts(60 * testenv.time_scale(), pause=0):
             current = self.store.get(name)
             if (current.value if current else None) == value:
                 break

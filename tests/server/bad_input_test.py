@@ -9,7 +9,6 @@ import socket
 import struct
 import subprocess
 import sys
-import time
 import unittest
 from pathlib import Path
 
@@ -395,10 +394,7 @@ class InvalidPeerMessages(BadInputTestCase):
         before = descriptors()
         for _ in range(300):
             self.send(b"KV", expect_close=False)
-        deadline = time.monotonic() + 3 * self.patience
-        while descriptors() > before + 20 and time.monotonic() < deadline:
-            time.sleep(0.1)
-        self.assertLessEqual(descriptors(), before + 20)
+        wait_until(lambda: descriptors() <= before + 20, lambda: f"{descriptors()} descriptors go back to {before}", 3 * CLOSE_SECONDS)
 
 
 class HostilePeer(BadInputTestCase):

@@ -6,13 +6,13 @@ The tests check the errors, and that no data is lost, applied twice or different
 
 import sys
 import threading
-import time
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 sys.path.append(str(Path(__file__).resolve().parents[1] / "conformance"))
 
+import stopwatch  # noqa: E402
 import testenv  # noqa: E402
 import wire  # noqa: E402
 from api import Api, grpc, rpc_pb2 as pb  # noqa: E402
@@ -136,7 +136,7 @@ class Outages(FaultMatrixTestCase):
         for server in self.cluster.servers:
             if server is not left:
                 server.kill()
-        began = time.monotonic()
+        began = stopwatch.now()
         futures = {b"unknown/%d" % n: api.kv.Put.future(pb.PutRequest(key=b"unknown/%d" % n), timeout=PATIENCE) for n in range(20)}
         read = api.kv.Range.future(pb.RangeRequest(key=b"before"), timeout=PATIENCE)
         for future in (*futures.values(), read):
@@ -144,7 +144,7 @@ class Outages(FaultMatrixTestCase):
             self.assertEqual(error.code().name, "UNAVAILABLE")
             self.assertIn(error.details(), LEADER_ERRORS)
         # ETCD_API.md#timeouts-and-overload: five seconds and two election timeouts.
-        self.assertLess(time.monotonic() - began, REQUEST_SECONDS * testenv.time_scale())
+        self.assertLess(stopwatch.now() - began, REQUEST_SECONDS * testenv.time_scale())
         stale = api.range(b"before", serializable=True, timeout=PATIENCE)
         self.assertEqual((stale.kvs[0].mod_revision, stale.header.revision), (before, before))
         for server in self.cluster.servers:
@@ -318,13 +318,13 @@ class Overload(FaultMatrixTestCase):
         """A fast machine deletes too quickly for any write to be refused. So the transaction first compares all values again and
         again, for about the request timeout."""
         scan = pb.Compare(key=b"old/", range_end=b"old0", target="VALUE", result="NOT_EQUAL", value=b"none")
-        began = time.monotonic()
+        began = stopwatch.now()
         try:
             self.assertTrue(self.api.kv.Txn(txn([scan], [put(b"timed")]), timeout=PATIENCE).succeeded)
         except grpc.RpcError as error:  # on a slow machine, one comparison takes that long, and the deletion needs none
             self.assertEqual(error.details(), "etcdserver: request timed out")
             self.wait_until_applied()
-        count = min(128, int(REQUEST_SECONDS / (time.monotonic() - began)))
+        count = min(128, int(REQUEST_SECONDS / (stopwatch.now() - began)))
         return txn([scan] * count, [delete(b"old/", range_end=b"old0")])
 
     def flood_during_deletion_of(self, keys: int) -> tuple:
@@ -340,12 +340,12 @@ class Overload(FaultMatrixTestCase):
             client = crowd.add(Client(self.cluster.servers[0].client_port, lambda *_: answers.__setitem__(0, answers[0] + 1)))
             deletion = self.api.kv.Txn.future(slow_deletion, timeout=PATIENCE)
             client.call_many("/etcdserverpb.KV/Put", [wire.bytes_field(1, b"flood/%05d" % number) for number in range(self.PUTS)])
-            began = time.monotonic()
+            began = stopwatch.now()
             while not deletion.done() or len(client.ended_streams) < self.PUTS:
                 key = b"asked/%d/%d" % (keys, len(asked))
                 asked[key] = self.api.kv.Put.future(pb.PutRequest(key=key), timeout=PATIENCE)
                 crowd.read_once(0.002)
-                self.assertLess(time.monotonic() - began, PATIENCE)
+                self.assertLess(stopwatch.now() - began, PATIENCE)
         self.wait_until_applied()
         return answers[0], {key: outcome(lambda _, future=future, **__: future.result(), None) for key, future in asked.items()}
 

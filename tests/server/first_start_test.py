@@ -8,12 +8,12 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import stopwatch  # noqa: E402
 import testenv  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from live_files import files_now  # noqa: E402
@@ -71,9 +71,8 @@ class FirstStart(unittest.TestCase):
             start(first)
             first.wait_for_log(f"waiting for n2 at http://127.0.0.1:{second.peer_port} (")
             first.wait_for_log(f"n3 at http://127.0.0.1:{third.peer_port} (")
-            began = time.monotonic()
-            self.assertEqual(first.terminate(), -signal.SIGTERM)
-            self.assertLess(time.monotonic() - began, 1 * testenv.time_scale())
+            with stopwatch.within(1 * testenv.time_scale(), "shutdown"):
+                self.assertEqual(first.terminate(), -signal.SIGTERM)
             start(first, second)
             second.wait_for_log(f'msg="waiting for n3 at http://127.0.0.1:{third.peer_port} (')
             self.assertEqual((identity(first), identity(second)), ({}, {}))

@@ -17,6 +17,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import raw_http2 as h2  # noqa: E402
+import stopwatch  # noqa: E402
 
 RESET_PER_WRITE = 200
 GIVE_UP_SECONDS = 15
@@ -54,15 +55,15 @@ def is_over() -> bool:
 def flood(kind: str, port: int) -> dict:
     lives, codes = [], set()
     while not is_over():
-        began, stream = time.monotonic(), 1
+        began, stream = stopwatch.now(), 1
         with h2.Connection(port) as connection:
             connection.socket.settimeout(GIVE_UP_SECONDS)
             if not lives:
                 print(flush=True)
-            while connection.send(FLOODS[kind](stream)) and time.monotonic() - began < GIVE_UP_SECONDS:
+            while connection.send(FLOODS[kind](stream)) and stopwatch.now() - began < GIVE_UP_SECONDS:
                 stream += 2 * RESET_PER_WRITE
                 codes |= connection.goaway_codes()
-            lives.append(time.monotonic() - began)
+            lives.append(stopwatch.now() - began)
             codes |= connection.goaway_codes()
     return {"connections": len(lives), "longest": max(lives, default=0), "codes": sorted(codes)}
 
@@ -80,13 +81,13 @@ def slowly(port: int) -> dict:
             if len(open_ones) % 3 == 2:
                 connection.send(b"GET /version HTTP/1.1\r\nHost: x\r\n\r\n")
                 connection.socket.recv(4096)
-            open_ones.append([connection, iter(text + b"y" * 1000), time.monotonic()])
+            open_ones.append([connection, iter(text + b"y" * 1000), stopwatch.now()])
         for one in list(open_ones):
             connection, text, began = one
             byte = next(text, None)
             sent = connection.send(bytes([byte])) if byte is not None else True
             if not sent or connection.closed_within(0):
-                lives.append(time.monotonic() - began)
+                lives.append(stopwatch.now() - began)
                 connection.socket.close()
                 open_ones.remove(one)
         print(flush=True)

@@ -24,6 +24,7 @@ from pathlib import Path
 from first_start_test import identity, kill, prepared_cluster, serve, start, testenv, wait_until
 from lost_data_test import DATA, grow, tool, wait_for_voters
 
+import stopwatch
 from api import Api, grpc
 from live_files import files_now
 from ports import free_port
@@ -592,15 +593,15 @@ class Sweep(unittest.TestCase):
             kill(*late)
             damage(victim, kind, way)
             if moment == "running":  # until the periodic check has run; what it leaves is for the next start
-                deadline = time.monotonic() + 12 * testenv.time_scale()
-                wait_until(lambda: "event=repair-" in victim.log() or time.monotonic() > deadline or not victim.is_running(),
+                deadline = stopwatch.now() + 12 * testenv.time_scale()
+                wait_until(lambda: "event=repair-" in victim.log() or stopwatch.now() > deadline or not victim.is_running(),
                            seconds=SECONDS)
                 self.assertTrue(victim.is_running(), victim.log_tail())
                 victim.terminate()
             start(victim)
             if late:  # until its first attempt to find the others has failed
-                deadline = time.monotonic() + 12 * testenv.time_scale()
-                wait_until(lambda: "waiting for other members, to repair" in victim.log() or time.monotonic() > deadline, seconds=SECONDS)
+                deadline = stopwatch.now() + 12 * testenv.time_scale()
+                wait_until(lambda: "waiting for other members, to repair" in victim.log() or stopwatch.now() > deadline, seconds=SECONDS)
                 start(*late)
 
             def is_sound():

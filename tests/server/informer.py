@@ -2,8 +2,8 @@
 
 import itertools
 import threading
-import time
 
+import stopwatch
 import testenv
 from api import grpc, rpc_pb2
 from apiserver import PREFIX, PREFIX_END, Compacted, Store
@@ -154,14 +154,14 @@ class Informer(threading.Thread):
 
     def wait_for_revision(self, revision: int, seconds: float = 60.0) -> None:
         """Waits until the cache has this revision, as for a consistent read. Requests progress every 100 ms."""
-        deadline = time.monotonic() + seconds * testenv.time_scale()
+        deadline = stopwatch.now() + seconds * testenv.time_scale()
         while True:
             with self.progressed:
                 if self.cache.revision >= revision:
                     return
                 if self.failure:
                     raise self.failure
-                if time.monotonic() > deadline:
+                if stopwatch.now() > deadline:
                     raise InconsistentWatch(f"{self.name} is at {self.cache.revision}, not at {revision}: {self.counts}")
                 self.progressed.wait(0.1)
             if self.stream:

@@ -14,12 +14,12 @@ import sys
 import tempfile
 import textwrap
 import threading
-import time
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import stopwatch  # noqa: E402
 import testenv  # noqa: E402
 from api import Api, rpc_pb2  # noqa: E402
 from cluster import Cluster  # noqa: E402
@@ -45,10 +45,8 @@ class Process(unittest.TestCase):
         return server
 
     def assert_ends_soon(self, server: Server):
-        began = time.monotonic()
-        os.kill(server.process.pid, signal.SIGTERM)
-        self.assertEqual(server.wait_exit(), -signal.SIGTERM)
-        self.assertLess(time.monotonic() - began, 1 * testenv.time_scale())
+        with stopwatch.within(1 * testenv.time_scale(), "shutdown"):
+            self.assertEqual(server.terminate(), -signal.SIGTERM)
 
 
 def accepts(port: int) -> bool:
@@ -271,10 +269,7 @@ class Signals(Process):
             try:
                 os.kill(leader.process.pid, signal.SIGTERM)
                 wait_until(lambda: "event=stopping" in leader.log(), "it has not heard the first")
-                began = time.monotonic()
-                os.kill(leader.process.pid, signal.SIGTERM)
-                self.assertEqual(leader.wait_exit(), -signal.SIGTERM)
-                self.assertLess(time.monotonic() - began, 1 * testenv.time_scale())
+                self.assert_ends_soon(leader)
                 self.assertNotIn("event=stopped", leader.log())
             finally:
                 for other in cluster.servers:

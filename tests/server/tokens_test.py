@@ -15,6 +15,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 sys.path.append(str(Path(__file__).resolve().parents[1] / "conformance"))
 
+import stopwatch  # noqa: E402
 import testenv  # noqa: E402
 from api import grpc, rpc_pb2 as pb  # noqa: E402
 from policy_test import BAD_TOKEN, NO_TOKEN, PERMISSION_DENIED, AuthApi, AuthTestCase, Caller, metadata_of  # noqa: E402
@@ -231,11 +232,21 @@ class TokenExpiry(Tokens):
     flags = ("--bcrypt-cost=4", "--auth-token-ttl=2")
 
     def test_each_use_extends_the_validity(self):
-        token = self.log_in("reader")
-        until = time.monotonic() + 5  # more than twice the TTL
-        while time.monotonic() < until:
-            self.assertEqual(self.read(token)[0], "OK")
-            time.sleep(0.2)
+        def stays_valid() -> bool:
+            """False if the token has expired because this process stalled and left it unused for its TTL."""
+            used_at = time.monotonic()
+            token = self.log_in("reader")
+            until = time.monotonic() + 5  # more than twice the TTL
+            while (asked_at := time.monotonic()) < until:
+                answer = self.read(token)
+                if answer == BAD_TOKEN and time.monotonic() - used_at >= 2:
+                    return False
+                self.assertEqual(answer[0], "OK")
+                used_at = asked_at
+                time.sleep(0.2)
+            return True
+
+        wait_until(stays_valid, "five seconds without a stall")
 
     def test_unused_tokens_expire(self):
         token = self.log_in("reader")
@@ -268,10 +279,10 @@ class TokensOnAllMembers(Tokens):
         for server in self.cluster.servers:
             with AuthApi(server.endpoint) as api:
                 for kind, method, request in calls:
-                    began = time.monotonic()
+                    began = stopwatch.now()
                     code, answer = outcome(getattr(Caller(api.channel, token), kind), f"/etcdserverpb.{method}", request.SerializeToString())
                     self.assertEqual(answer if code == "OK" else (code, answer), BAD_TOKEN, method)
-                    self.assertLess(time.monotonic() - began, 5, method)
+                    self.assertLess(stopwatch.now() - began, 5, method)
 
     def test_a_token_is_valid_on_a_member_that_lags(self):
         leader = self.cluster.leader(connect=as_root)

@@ -13,13 +13,13 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
 import traceback
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "support"))
 
 import fixture
+import stopwatch
 import testenv
 from member import Member
 from pidfd import pidfd_open
@@ -133,10 +133,10 @@ class Inside:
     def execute(self, invocation, seconds):
         """Returns the exit code and the output. A command that goes on is interrupted, and its code is a text."""
         process, output = self.start(invocation)
-        ended, printed, state, deadline = pidfd_open(process.pid), b"", None, time.monotonic() + seconds
+        ended, printed, state, deadline = pidfd_open(process.pid), b"", None, stopwatch.now() + seconds
         watched = [output, ended]
         while True:
-            ready = select.select(watched, [], [], max(0.0, min(0.2, deadline - time.monotonic())))[0]
+            ready = select.select(watched, [], [], max(0.0, min(0.2, deadline - stopwatch.now())))[0]
             if output in ready:
                 try:
                     part = os.read(output, 1 << 16)
@@ -149,9 +149,9 @@ class Inside:
                 break
             elif not ready and invocation.terminal and output in watched:
                 os.write(output, END_OF_INPUT)
-            if time.monotonic() >= deadline:
+            if stopwatch.now() >= deadline:
                 os.killpg(process.pid, signal.SIGKILL if state else signal.SIGINT)
-                state, deadline = "goes on", time.monotonic() + seconds
+                state, deadline = "goes on", stopwatch.now() + seconds
         try:
             os.killpg(process.pid, signal.SIGKILL)
         except ProcessLookupError:

@@ -13,17 +13,18 @@ import re
 import shutil
 import sys
 import tempfile
-import time
 import unittest
 from dataclasses import dataclass, field
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import stopwatch  # noqa: E402
 import testenv  # noqa: E402
 from certificates import Authority  # noqa: E402
+from container import PATIENCE  # noqa: E402
 from manual_page import Guide  # noqa: E402
-from service_test import MACHINES, SECONDS, Machine  # noqa: E402
+from service_test import ServiceMachine  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
 PAGE = testenv.MANUAL / "man/guides/recovery.md"
@@ -96,11 +97,11 @@ class FollowsPage:
             command = re.sub(TIME, lambda time: self.times.get(time[0], time[0]), step.command)
             command = re.sub(PREVIOUS_REVISION, lambda _: str(int(self.times[REVISION]) - 1), command)
             print(f"{step.machine}# {command}", flush=True)
-            until = time.monotonic() + SECONDS
-            while not self.shows(output := self.on(step.machine, command, None if step.output else 0), step.output):
-                self.assertTrue(command.startswith(OBSERVATIONS) and time.monotonic() < until,
+            for is_last in stopwatch.attempts(PATIENCE, pause=0.2):
+                if self.shows(output := self.on(step.machine, command, None if step.output else 0), step.output):
+                    break
+                self.assertTrue(command.startswith(OBSERVATIONS) and not is_last,
                                 f"{title}: {command}\nprints:\n{output}\ninstead of:\n" + "\n".join(step.output))
-                time.sleep(0.2)
 
     def shows(self, output: str, lines: list) -> bool:
         """Whether the output contains the lines of the page. Remembers the times and revisions in them."""
@@ -119,21 +120,21 @@ class Disasters(FollowsPage, unittest.TestCase):
         cls.seen = set()
         cls.times = {}  # in the page, and the actual ones
         cls.keys = set()  # that must exist
-        cls.machines = {name: Machine(name) for name in "abc"}
-        created = cls.machines["a"].run(f"cd /root && kvctl cert create --initial-cluster {MEMBERS}")
+        cls.machines = {name: ServiceMachine(name) for name in "abc"}
+        created = cls.machines["a"].console(f"kvctl cert create --initial-cluster {MEMBERS}")
         cls.client = " && ".join(re.findall(r"^  (export .*)$", created, re.MULTILINE))
         for name, machine in cls.machines.items():
             cls.copy(f"certs/{name}/*", f"10.0.0.{'abc'.index(name) + 1}")
-            machine.run(f"printf '{SETTINGS}' >>/etc/kvd/kvd.conf; chown kvd: /etc/kvd/*")
-            machine.run(LAYOUTS[name])
+            machine.console(f"printf '{SETTINGS}' >>/etc/kvd/kvd.conf; chown kvd: /etc/kvd/*")
+            machine.console(LAYOUTS[name])
         for start in [machine.start("systemctl start kvd") for machine in cls.machines.values()]:
-            start.communicate(timeout=SECONDS)
+            start.communicate(timeout=PATIENCE)
 
     @classmethod
     def copy(cls, files: str, address: str) -> None:
         """Does what `scp FILES root@ADDRESS:/etc/kvd/` on machine a would do, as the machines have no SSH."""
         target = cls.machines["abc"[int(address[-1]) - 1]].root / "etc/kvd"
-        for path in (MACHINES / "a/root").glob(files):
+        for path in cls.machines["a"].path("/root").glob(files):
             (target / path.name).write_bytes(path.read_bytes())
 
     def on(self, machine: str, command: str, exits: int | None = 0) -> str:
@@ -143,11 +144,7 @@ class Disasters(FollowsPage, unittest.TestCase):
                 self.copy(one, files[2])
             return ""
         command = EMPTY.sub(lambda found: f"{found[0]} && {EMPTIED[machine]}", command)
-        process = self.machines[machine].start(f"cd /root && {self.client} && {command}")
-        output = process.communicate(timeout=SECONDS)[0]
-        if exits is not None:
-            self.assertEqual(process.returncode, exits, f"{machine}# {command}\n{output}")
-        return output
+        return self.machines[machine].console(f"{self.client} && {command}", exits)
 
     def write(self, *keys: str) -> None:
         for key in keys:
@@ -235,7 +232,7 @@ class Disasters(FollowsPage, unittest.TestCase):
     def test_6_certificates_expired(self):
         work = Path(tempfile.mkdtemp(prefix="expired-"))
         self.addCleanup(shutil.rmtree, work)
-        certs = MACHINES / "a/root/certs"
+        certs = self.machines["a"].path("/root/certs")
         shutil.copy(certs / "ca.crt", work / "ca.pem")
         shutil.copy(certs / "ca.key", work / "ca.key")
         authority = Authority(work)

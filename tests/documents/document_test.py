@@ -23,8 +23,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import service_test
 import transcript
+from container import Container
+from service_test import ServiceMachine
 from testenv import MANUAL
 from testenv import ROOT as SOURCE
 
@@ -140,11 +141,11 @@ STEPS = {
 }  # fmt: skip
 
 
-class Machine:
+class LoginShell:
     """The terminal of one user on one of debian.sh's machines."""
 
-    def __init__(self, name: str, user: str):
-        self.name = name
+    def __init__(self, machine: Container, user: str):
+        self.name = machine.name
         self.seen = ""  # the output since the last command was typed
         self.busy = False
         self._terminal, terminal = pty.openpty()
@@ -156,8 +157,7 @@ class Machine:
         commands, self._keyboard = os.pipe()
         shell = f"""cd {SOURCE}; set -m; trap : TERM
             while IFS= read -r -d '' -u {commands} typed; do eval "$typed" {commands}<&-; printf '\\0%d\\0' $?; done"""
-        first_process = Path(os.environ["MACHINES"], f"{name}.pid").read_text().strip()
-        enter = ["nsenter", "--target", first_process, "--all", "setsid", "--ctty"]
+        enter = [*machine.enter(), "setsid", "--ctty"]
         log_in = ["setpriv", f"--reuid={user}", f"--regid={user}", "--init-groups", "bash", "-c", shell]
         environment = {
             "HOME": "/root" if user == "root" else f"/home/{user}",
@@ -212,14 +212,14 @@ class Reader:
 
     def __init__(self, document: str):
         self.steps = STEPS[document]
-        self.machines = {name: Machine(name, "reader" if name == "home" else "root") for name in ("home", *"abcdef")}
+        self.machines = {name: LoginShell(Container(name), "reader" if name == "home" else "root") for name in ("home", *"abcdef")}
         self.errors = []
         # Entries of the tables that have not occurred in the document yet.
         self.expected = {*self.steps, *(PROMISES if document == "README.md" else ())}
         if IS_OF_RELEASE:
             self.expected = set()
             for name in self.machines:
-                service_test.Machine(name, (SOURCE / "tools/packaging/kvd.conf").read_text())
+                ServiceMachine(name, (SOURCE / "tools/packaging/kvd.conf").read_text())
         if document != "README.md":  # the programs are installed together with their man pages
             for name in self.machines:
                 self.do(name, "export PATH=$PWD/build/release/bin:$PATH")
@@ -227,8 +227,7 @@ class Reader:
     def follow_block(self, block: str) -> None:
         if block.startswith("name = a\n"):
             for name in "abc":
-                file = Path(os.environ["MACHINES"]) / name / "etc/kvd/kvd.conf"
-                file.write_text(own(block, name))
+                Container(name).path("/etc/kvd/kvd.conf").write_text(own(block, name))
         elif block.startswith("$ "):
             for line, output in transcript.steps(block):
                 self.follow(line, output)

@@ -1,20 +1,19 @@
 """A machine of debian.sh on which an operator works, and which can reboot or be lost."""
 
-import contextlib
 import os
 import re
 import shlex
 import signal
 import subprocess
 
-import document_test
-from backup_machine import PATIENCE, Machine
+from container import PATIENCE, Container
+from document_test import LoginShell
 from waiting import wait_until
 
 REBOOT = signal.SIGRTMIN + 5  # see SIGNALS in systemd(1)
 
 
-class Host(Machine):
+class Host(Container):
     """The operator's commands go through `type`, and the test's own through `run`."""
 
     def __init__(self, name: str, address: str = ""):
@@ -26,11 +25,11 @@ class Host(Machine):
     def type(self, command: str, exits: int | None = 0) -> str:
         """Runs a command in root's terminal, which answers prompts for a password. Returns what it shows."""
         if self._terminal is None:
-            self._terminal = document_test.Machine(self.root.name, "root")
+            self._terminal = LoginShell(self, "root")
             self.type("cd; umask 022; stty cols 300; export NO_COLOR=1 PAGER=cat DEBIAN_FRONTEND=noninteractive; . .profile")
         self._terminal.type(command)
         code = self._terminal.exit_code()
-        assert exits in (code, None), f"{self.root.name}# {command}\nexit code {code}, not {exits}\n{self._terminal.seen}"
+        assert exits in (code, None), f"{self.name}# {command}\nexit code {code}, not {exits}\n{self._terminal.seen}"
         return self._terminal.seen
 
     def log_out(self) -> None:
@@ -43,9 +42,6 @@ class Host(Machine):
         self.type(command)
         self.append("/root/.profile", command)
 
-    def path(self, name: str):
-        return self.root / name.lstrip("/")
-
     def append(self, name: str, line: str) -> None:
         with self.path(name).open("a") as file:
             print(line, file=file)
@@ -55,7 +51,7 @@ class Host(Machine):
 
     def scp(self, command: str, target: Host) -> None:
         """The machines have no SSH. Like scp, cp gives a new file the mode of the original, and keeps the owner of an existing one."""
-        print(f"{self.root.name}$ {command}", flush=True)
+        print(f"{self.name}$ {command}", flush=True)
         _, *patterns, destination = shlex.split(command)
         files = [file for pattern in patterns for file in self.root.glob(pattern.lstrip("/"))]
         subprocess.run(["cp", *files, target.path(destination.partition(":")[2])], check=True)
@@ -63,26 +59,17 @@ class Host(Machine):
     def unit_state(self, *properties: str) -> dict:
         return dict(re.findall(r"(\w+)=(.*)", self.run(f"systemctl show --property {','.join(properties)} kvd")))
 
-    def journal(self) -> str:
-        return self.attempt("journalctl --lines 30 --unit 'kvd*'").stdout
-
-    def systemd(self) -> int | None:
-        """Returns its process ID, or None while the machine is off."""
-        with contextlib.suppress(FileNotFoundError, ValueError):
-            return int(self.root.with_suffix(".pid").read_text())
-        return None
-
     def begin_reboot(self) -> None:
-        print(f"{self.root.name} reboots", flush=True)
+        print(f"{self.name} reboots", flush=True)
         self.log_out()  # systemd would stop the shell, and then wait for ever for nsenter, which stops with it
         os.kill(self.systemd(), REBOOT)
 
     def lose(self) -> None:
         """Ends all processes at once, and for good."""
-        print(f"{self.root.name} is lost", flush=True)
+        print(f"{self.name} is lost", flush=True)
         self.log_out()
         os.kill(self.systemd(), signal.SIGKILL)
-        wait_until(lambda: self.systemd() is None, f"{self.root.name} is off", PATIENCE)
+        wait_until(lambda: self.systemd() is None, f"{self.name} is off", PATIENCE)
 
 
 def reboot(hosts: list) -> None:

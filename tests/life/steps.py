@@ -16,7 +16,8 @@ from pathlib import Path
 
 sys.path.extend(str(Path(__file__).resolve().parents[1] / folder) for folder in ("support", "documents", "packages"))
 
-from backup_machine import DISK, PATIENCE, SETTINGS, STORAGE, STORAGE_REMOTE, STORAGE_UNIT
+from backup_machine import DISK, SETTINGS, STORAGE, STORAGE_REMOTE, STORAGE_UNIT
+from container import PATIENCE
 from disasters_test import BACKUPS, PAGE, FollowsPage, read_page
 from document_test import PASSWORD
 from host import Host, reboot

@@ -21,7 +21,8 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
 from accidents import ACCIDENTS, Accident
-from backup_machine import PATIENCE, BackupMachine
+from backup_machine import BackupMachine
+from container import PATIENCE
 
 MAX_LOSS = 60
 PROMETHEUS = "127.0.0.1:9090"  # in the machine's own network

@@ -17,7 +17,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-from backup_machine import PATIENCE, Machine
+from container import PATIENCE, Container
 from manual_page import Guide
 
 RCLONE, PACKAGES = sys.argv.pop(), Path(sys.argv.pop())
@@ -38,7 +38,7 @@ def member_configuration(name: str, number: int, clients: str) -> str:
             f"listen-peer-urls = {peer}\ninitial-advertise-peer-urls = {peer}\ninitial-cluster = {cluster}\npeer-auto-tls = true\n")
 
 
-def install(machine: Machine) -> None:
+def install(machine: Container) -> None:
     machine.let_apt_assume_yes()
     machine.install(PACKAGES if any(PACKAGES.glob("*.deb")) else next(PACKAGES.glob("*.tar.gz")))
 
@@ -47,7 +47,7 @@ class BackupGuide(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.typed = set()
-        cls.a, cls.b, cls.c = map(Machine, "abc")
+        cls.a, cls.b, cls.c = map(Container, "abc")
         for machine, member in ((cls.a, ("a", 1, "http://127.0.0.1:2379")), (cls.b, ("b", 2, "http://10.0.0.2:2379")),
                                 (cls.c, ("a", 1, "http://127.0.0.1:2379"))):
             install(machine)
@@ -69,7 +69,7 @@ class BackupGuide(unittest.TestCase):
         self.typed.add(found)
         return found
 
-    def enter(self, machine: Machine, *beginnings: str) -> str:
+    def enter(self, machine: Container, *beginnings: str) -> str:
         return machine.run("\n".join(map(self.command, beginnings)))
 
     def write(self, value: str) -> None:
@@ -77,10 +77,10 @@ class BackupGuide(unittest.TestCase):
         self.a.run(f"{KVCTL} put cfg/x {value}")
         self.c.wait_for(f"kvsnap get s3:bucket/kvd cfg/x --identity key.txt | grep -x {value}")
 
-    def assert_value(self, machine: Machine, value: str, options: str = "") -> None:
+    def assert_value(self, machine: Container, value: str, options: str = "") -> None:
         self.assertEqual(machine.run(f"{KVCTL} {options} get cfg/x"), f"cfg/x\n{value}\n")
 
-    def lose_data(self, machine: Machine) -> None:
+    def lose_data(self, machine: Container) -> None:
         machine.run("systemctl stop kvd; mv /var/lib/kvd/* $(mktemp -d)")
 
     def test_1_one_backup_by_hand(self):

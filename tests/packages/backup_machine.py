@@ -2,20 +2,17 @@
 
 import json
 import os
-import shutil
-import subprocess
 import sys
 import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
-import testenv
+from container import PATIENCE, Container
 from live_files import files_now
 
 SETTINGS = "/etc/default/kvd-backup"
 DISK, STORAGE = "/mnt/backup", "/srv/storage"
-PATIENCE = 300  # seconds, for all that has no promised time
 STORAGE_UNIT = f"""[Service]
 ExecStart=/usr/bin/rclone serve webdav {STORAGE} --addr 127.0.0.1:8080 --dir-cache-time 0 --config "" --quiet
 KillSignal=SIGKILL
@@ -23,54 +20,7 @@ KillSignal=SIGKILL
 STORAGE_REMOTE = "type = webdav\nurl = http://127.0.0.1:8080\n"
 
 
-class Machine:
-    """Runs commands as root, and installs packages."""
-
-    def __init__(self, name: str):
-        self.root = Path(os.environ["MACHINES"]) / name
-
-    def attempt(self, command: str) -> subprocess.CompletedProcess:
-        enter = ["nsenter", "--target", self.root.with_suffix(".pid").read_text().strip(), "--all"]
-        environment = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
-        return subprocess.run([*enter, "bash", "-ec", f"cd /root; umask 022; {command}"], env=environment, text=True, check=False,
-                              timeout=2 * PATIENCE, stdin=subprocess.DEVNULL, capture_output=True)
-
-    def run(self, command: str, code: int = 0) -> str:
-        done = self.attempt(command)
-        assert done.returncode == code, f"{command}: exit code {done.returncode}, not {code}\n{done.stdout}{done.stderr}"
-        return done.stderr if code else done.stdout
-
-    def wait_for(self, command: str) -> None:
-        deadline = time.monotonic() + PATIENCE
-        while (done := self.attempt(command)).returncode != 0:
-            assert time.monotonic() < deadline, f"{command}: still fails\n{done.stdout}{done.stderr}{self.journal()}"
-            time.sleep(1)
-
-    def journal(self) -> str:
-        return self.run("journalctl --lines 15 --unit 'kvd-*'")
-
-    def install(self, packages: Path) -> None:
-        """Takes a directory with Debian packages, or the archive."""
-        if packages.is_file():
-            shutil.copy(packages, self.root / "root")
-            self.run("tar -xf kvd-v*.tar.gz; kvd-v*/install.sh; rm -r kvd-v*")
-            return
-        self.copy_packages(packages, "root/packages")
-        self.run("apt-get --yes --allow-downgrades -o Dpkg::Use-Pty=0 install ./packages/*.deb; rm -r packages")
-
-    def copy_packages(self, packages: Path, directory: str) -> None:
-        shutil.copytree(packages, self.root / directory, ignore=shutil.ignore_patterns("*-dev_*", "*dbgsym*", "*.tar.gz", "*.rpm"))
-
-    def let_apt_assume_yes(self) -> None:
-        (self.root / "etc/apt/apt.conf.d/yes").write_text('APT::Get::Assume-Yes "true";\n')
-
-    def copy_rclone_and_age(self) -> None:
-        """The machine's apt does not have them."""
-        for program, package in (("rclone", "rclone"), ("age", "age"), ("age-keygen", "age")):
-            shutil.copy(testenv.tool(program, package), self.root / "usr/bin")
-
-
-class BackupMachine(Machine):
+class BackupMachine(Container):
     """`directory`, `remote` and `key` are what the operator has configured. They are never taken from the service's report."""
 
     def __init__(self, packages: Path, configuration: str = ""):

@@ -14,29 +14,26 @@ import sys
 import unittest
 from pathlib import Path
 
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+
+from container import Container  # noqa: E402
+
 SOURCE = Path(__file__).resolve().parents[2]
 PACKAGES = Path(sys.argv.pop())
-MACHINES = Path(os.environ["MACHINES"])
-ROOT = MACHINES / "a"
+MACHINE = Container("a")
+ROOT = MACHINE.root
 NEXT_VERSION = "99.0"
 OLD_VERSION = "0.1"  # stands for the releases up to 0.2.0, whose settings were conffiles
 SETTINGS = {"usr/share/kvd/kvd.conf": "etc/kvd/kvd.conf", "usr/share/kvd/kvd-backup": "etc/default/kvd-backup"}
 UNAVAILABLE = 69  # exit code of kvctl: no server could be reached
-APT = "DEBIAN_FRONTEND=noninteractive apt-get --yes -o Dpkg::Use-Pty=0"
+APT = "apt-get --yes -o Dpkg::Use-Pty=0"
 
 
 def run(command: str, code: int = 0) -> str:
     """Runs a command as root on the machine, and returns its output. The exit code must be `code`."""
-    enter = ["nsenter", "--target", (MACHINES / "a.pid").read_text().strip(), "--all"]
-    environment = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LANG": "C.UTF-8"}
-    done = subprocess.run(
-        [*enter, "bash", "-c", f"cd /root; {command}"], env=environment, text=True, timeout=600,
-        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-    )
-    print(f"a# {command}\n{done.stdout}", flush=True)
-    if done.returncode != code:
-        raise AssertionError(f"{command}: exit code {done.returncode}\n{done.stdout}")
-    return done.stdout
+    output = MACHINE.console(command, code)
+    print(f"a# {command}\n{output}", flush=True)
+    return output
 
 
 def copy_packages(name: str, version: str | None = None) -> None:
@@ -47,7 +44,7 @@ def copy_packages(name: str, version: str | None = None) -> None:
         if version is None:
             shutil.copy(package, directory)
             continue
-        content = MACHINES / "content"
+        content = ROOT.parent / "content"
         subprocess.run(["dpkg-deb", "--raw-extract", package, content], check=True)
         control = content / "DEBIAN" / "control"
         old = re.search(r"^Version: (.*)$", control.read_text(), re.MULTILINE)[1]
@@ -65,7 +62,7 @@ def copy_packages(name: str, version: str | None = None) -> None:
 
 
 def exists(path: str) -> bool:
-    return os.path.lexists(ROOT / path.lstrip("/"))
+    return os.path.lexists(MACHINE.path(path))
 
 
 def main_process() -> str:

@@ -18,7 +18,8 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
-from backup_machine import PATIENCE, SETTINGS, BackupMachine, Machine
+from backup_machine import SETTINGS, BackupMachine
+from container import PATIENCE, Container
 from steady_writer import SteadyWriter
 
 NEW, OLD = Path(sys.argv.pop()), Path(sys.argv.pop())
@@ -43,9 +44,9 @@ def from_guide(command, endpoints=ENDPOINTS):
 
 class Rollout(unittest.TestCase):
     def setUp(self):
-        self.client = Machine("client")  # keeps the old kvctl
+        self.client = Container("client")  # keeps the old kvctl
         self.client.install(OLD)
-        self.members = {name: Machine(name) for name in "bc"}
+        self.members = {name: Container(name) for name in "bc"}
         for name, machine in self.members.items():
             machine.install(OLD)
             (machine.root / "etc/kvd/kvd.conf").write_text(configuration(name))

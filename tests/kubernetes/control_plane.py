@@ -7,11 +7,12 @@ import unittest
 from pathlib import Path
 
 import machines
+import stopwatch
 import testenv
 from guide import Guide
 from kube_api import UNAVAILABLE, Api, credentials
 from kubelet import Kubelet, Loop
-from machines import Machine
+from machines import ChrootMachine
 from waiting import wait_until
 
 NAMES = "abcd"
@@ -29,7 +30,7 @@ exec {program} "$@"
 GUIDE_VERSION = "v1.34.3"
 
 
-class Node(Machine):
+class Node(ChrootMachine):
     """A machine with the programs of Kubernetes and of kvd. One that is not `whole` runs no other static pod than etcd."""
 
     def __init__(self, plane: ControlPlane, name: str, whole: bool):
@@ -163,16 +164,14 @@ class ControlPlane:
 
 def eventually(function, what, seconds: float = 90):
     """Returns the first result of the function that is true. It is called twice a second, as most calls are requests."""
-    deadline, problem = time.monotonic() + seconds * testenv.time_scale(), ""
-    while True:
+    problem = ""
+    for _ in stopwatch.attempts(seconds * testenv.time_scale(), pause=0.5):
         try:
             if result := function():
                 return result
         except UNAVAILABLE as error:
             problem = f" ({error})"
-        if time.monotonic() > deadline:
-            raise AssertionError(f"not within {seconds:g} s: {what}{problem}")
-        time.sleep(0.5)
+    raise AssertionError(f"not within {seconds:g} s: {what}{problem}")
 
 
 def matches(patterns: tuple, name: str) -> bool:

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 
 import yaml
 from kube_api import UNAVAILABLE, Api
-from machines import Machine
+from machines import ChrootMachine
 
 MIRRORS = "/api/v1/namespaces/kube-system/pods"
 HASH = "kubernetes.io/config.hash"
@@ -76,7 +76,7 @@ class Kubelet:
     With `only`, the other static pods are not started.
     """
 
-    def __init__(self, machine: Machine, program: Callable[[str, str], list], api: Callable[[], Api | None], only: str | None = None):
+    def __init__(self, machine: ChrootMachine, program: Callable[[str, str], list], api: Callable[[], Api | None], only: str | None = None):
         self.machine, self._program, self._api, self._only = machine, program, api, only
         self.pods: dict[str, StaticPod] = {}
         self.exits: list[tuple[str, int]] = []  # of the static pods that have ended by themselves

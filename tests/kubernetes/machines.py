@@ -75,8 +75,8 @@ def connect(number: int) -> Path:
     return namespace
 
 
-class Machine:
-    """`shared` are directories of the real machine that this one sees at the same paths."""
+class ChrootMachine:
+    """A root directory with a host name and an address, but no init. It sees the directories in `shared` at the same paths."""
 
     def __init__(self, name: str, number: int, shared: set):
         self.name, self.address, self.root = name, f"10.0.0.{number}", work() / name

@@ -9,7 +9,7 @@ from pathlib import Path
 import testenv
 from certificates import LOOPBACK, Authority
 from outcomes import COMPLETE, observe
-from runbooks.machines import DOMAIN, PATIENCE_SECONDS, Machine, Shell, eventually, flags, require
+from runbooks.machines import DOMAIN, PATIENCE_SECONDS, LabMachine, Shell, eventually, flags, require
 
 PROGRAMS = {"etcd": "kvd", "etcdctl": "kvctl", "etcdutl": "kvsnap"}
 ADDRESS = "10.0.0.254"
@@ -48,9 +48,9 @@ class Lab(Shell):
         self.steps[step] = observe(action, *arguments)
         return self.steps[step].kind == COMPLETE
 
-    def machine(self) -> Machine:
+    def machine(self) -> LabMachine:
         self.machine_count += 1
-        return Machine(self.machine_count, self)
+        return LabMachine(self.machine_count, self)
 
     def machines(self, count: int = 3) -> list:
         return [self.machine() for _ in range(count)]
@@ -98,7 +98,7 @@ class Lab(Shell):
         rows = sorted(f"started, {one.options['name']}, {one.peer_url}, {one.client_url}, false" for one in machines)
         self.until("etcdctl member list | cut -d ' ' -f 2- | sort", "^" + re.escape("\n".join(rows)) + "$")
 
-    def status(self, machine: Machine) -> dict:
+    def status(self, machine: LabMachine) -> dict:
         return json.loads(self.run(machine.ctl("endpoint status -w json")))[0]["Status"]
 
     def revision(self) -> int:
@@ -108,29 +108,29 @@ class Lab(Shell):
         leader = self.status(machines[0])["leader"]
         return sorted(machines, key=lambda one: self.status(one)["header"]["member_id"] != leader)
 
-    def id_of(self, machine: Machine) -> str:
+    def id_of(self, machine: LabMachine) -> str:
         return self.run(f"etcdctl member list | grep -F {machine.peer_url} | cut -d , -f 1")
 
     def reconfigure(self, words: str, expected: str = "") -> str:
         """etcd refuses to change the members until they have been connected for some seconds."""
         return eventually(self.run, f"etcdctl member {words}", expected, despite="unhealthy cluster|in sync with leader")
 
-    def remove(self, machine: Machine) -> None:
+    def remove(self, machine: LabMachine) -> None:
         self.reconfigure(f"remove {self.id_of(machine)}", r"Member +\w+ removed from cluster")
 
-    def announce(self, machine: Machine, more: str = "") -> None:
+    def announce(self, machine: LabMachine, more: str = "") -> None:
         """Adds a member, and gives its machine the settings that etcdctl prints."""
         printed = self.reconfigure(f"add {machine.options['name']} --peer-urls={machine.peer_url} {more}", r"Member +\w+ added")
         settings = {name.lower(): shlex.split(value)[0] for name, value in re.findall(r"^ETCD_(\w+)=(.*)", printed, re.MULTILINE)}
         require(settings.keys() >= {"name", "initial_cluster", "initial_cluster_state"}, f"member add prints {printed!r}")
         machine.options |= settings
 
-    def add(self, machine: Machine) -> None:
+    def add(self, machine: LabMachine) -> None:
         self.announce(machine)
         machine.start()
         machine.serves()
 
-    def backup(self, machine: Machine) -> None:
+    def backup(self, machine: LabMachine) -> None:
         self.run(machine.ctl("snapshot save backup.db"), "Snapshot saved at backup.db")
         self.backed_up = set(self.written)
 

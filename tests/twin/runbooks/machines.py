@@ -82,7 +82,7 @@ class Shell:
         return eventually(self.run, command, expected)
 
 
-class Machine(Shell):
+class LabMachine(Shell):
     """Has the name mN and the address 10.0.0.N, and runs one member. `options` are those of etcd, with underscores."""
 
     def __init__(self, number: int, host: Shell):

@@ -105,20 +105,15 @@ class ThreeMembersWithTls(unittest.TestCase):
 
     def test_the_name_of_a_load_balancer_is_added_without_a_restart(self):
         self.assertFalse(any(self.is_valid_for("kvd.example.org", address) for address in ADDRESSES.values()))
-        recipe = example(TLS, "A load balancer")
-        by_hand = recipe.startswith("openssl")  # as in the manual of the last release: for one member, and until it is renewed
-        if not by_hand:
-            self.type(re.sub(r"a=https\S+", self.steps[0][0].split()[-1], recipe))
+        members = self.steps[0][0].split()[-1]
+        self.type(re.sub(r"a=https\S+", members, example(TLS, "A load balancer")))
         for name, address in ADDRESSES.items():
-            if by_hand:
-                self.type(re.sub(r"(?<=[/=])a\b", name, recipe).replace("10.0.0.1", address))
             wait_until(lambda at=address: self.is_valid_for("kvd.example.org", at), f"{name} has its new certificate")
-        if not by_hand:
-            self.type(f"rm -r certs/a; {self.steps[0][0]}; for m in a b c; do cp old-certs/$m/kvd.conf certs/$m; done")
+        self.type(f"rm -r certs/a; {self.steps[0][0]}; for m in a b c; do cp old-certs/$m/kvd.conf certs/$m; done")
         self.restart()  # the members must accept the new certificates from each other too
         self.type("kvctl put greeting again")
         self.type(f"kvctl put greeting renewed --endpoints https://{ADDRESSES['a']}:{self.port}")
-        self.assertTrue(self.is_valid_for("kvd.example.org", ADDRESSES["a"]), "the name stays")
+        self.assertTrue(self.is_valid_for("kvd.example.org", ADDRESSES["a"]), "a renewal keeps the name")
 
 
 if __name__ == "__main__":

@@ -31,8 +31,6 @@ def old_packages() -> Path:
         shutil.copy(unit, content / "usr/lib/systemd/system")
     for script in (OLD / "tools/packaging/debian/kv_tools").iterdir():
         Path(shutil.copy(script, content / "DEBIAN")).chmod(0o755)
-    (content / "usr/lib/kvd").mkdir(exist_ok=True)
-    Path(shutil.copy(OLD / "tools/packaging/check_drop_ins.sh", content / "usr/lib/kvd/check-drop-ins")).chmod(0o755)
     shutil.copy(OLD / "tools/packaging/backup.default", content / "usr/share/kvd/kvd-backup")
     control = content / "DEBIAN/control"
     control.write_text(re.sub(r"(?m)^Version: .*", "Version: 0.1", control.read_text()))

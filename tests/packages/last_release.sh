@@ -14,13 +14,11 @@ rm -rf "$DIRECTORY"
 "$ROOT/tests/support/sources_of.sh" "$COMMIT" "$SOURCE"
 mkdir "$SOURCE/build"
 ln -s "$ROOT/build/deps" "$SOURCE/build"
-# Without its configuration, clang uses Debian's own libstdc++, which is all that these packages can depend on.
-cmake -S "$SOURCE" --preset release -DCMAKE_CXX_COMPILER=clang++-22 '-DCMAKE_CXX_FLAGS_RELEASE=--no-default-config -O1 -w' \
+cmake -S "$SOURCE" --preset release -DCMAKE_CXX_COMPILER=clang++-22 '-DCMAKE_CXX_FLAGS_RELEASE=-O1 -w' \
   -DKVD_TESTS=OFF -DKVD_WERROR=OFF -DCMAKE_PREFIX_PATH="$ROOT/build/deps/usr"
 "$ROOT/tools/devkit/fast_malloc.sh" cmake --build "$BUILD"
 cpack --config "$BUILD/CPackConfig.cmake" -D "CPACK_OUTPUT_FILE_PREFIX=$DIRECTORY/packages" -D CPACK_DEBIAN_COMPRESSION_TYPE=gzip \
   -D CPACK_DEBIAN_DEBUGINFO_PACKAGE=OFF -D CPACK_STRIP_FILES=ON
-cp "$ROOT/tools/devkit/bundle.sh" "$SOURCE/tools/devkit" # it also copes with a machine on which libstdc++ has been replaced
 "$SOURCE/tools/devkit/archive.sh" "$BUILD" "$DIRECTORY/archive"
 "$SOURCE/tools/devkit/image.sh" "$DIRECTORY/packages" "$DIRECTORY/image"
 mv "$SOURCE/tools/packaging/chart" "$DIRECTORY"

@@ -54,8 +54,6 @@ def outdated_log(world, numbers):
 def damage(world, numbers):
     """A file of a stopped member goes bad. It is started as often as it finds no majority, and may be killed during its repair."""
     with world.risk(), changing(world):
-        if world.old_program:
-            raise Skipped("older builds do not help")
         with world.claim(numbers, where=lambda one: one.is_settled and not (one.home / "repairs").exists()) as (machine,):
             world.crashes.append(time.monotonic())
             machine.switch_off()

@@ -128,8 +128,8 @@ def change_address(world, numbers):
 def swap_addresses(world, numbers):
     """The disks of two or three members come back in each other's machines."""
     with changing(world), world.claim(numbers, numbers.randint(2, 3), is_settled) as machines, world.scratch() as directory:
-        if len(machines) < 2 or world.old_program:
-            raise Skipped("there are too few members of this build")
+        if len(machines) < 2:
+            raise Skipped("there are too few members")
         for machine in machines:
             machine.is_settled = False
             machine.switch_off()

@@ -117,17 +117,16 @@ Outcome<ClusterStatus> read_status(Client& client) {
   return status;
 }
 
-extern const CommandList kStatusCommand = {
-    Command(
-        run_status, kTableFormats,
-        {.name = "status",
-         .summary = "Show health, leader, storage, backups and upgrades",
-         .details = "Checks the whole cluster, also without --cluster. Exits with code 1 if it is unhealthy\n"
-                    "or has no quorum, or if a member or an endpoint does not respond.\n\n"
-                    "In JSON, \"health\" is healthy, unknown, warning, unhealthy or unavailable, and\n"
-                    "\"backups\" is current, failing, unknown or none.",
-         .options = kStatusOptions,
-         .examples = "kvctl status --watch 5s\n"
-                     "kvctl status -w json | jq -r .health"})};
+extern const CommandList kStatusCommand = {Command(
+    run_status, kTableFormats,
+    {.name = "status",
+     .summary = "Show health, leader, storage, backups and upgrades",
+     .details = "Checks the whole cluster, also without --cluster. Exits with code 1 if it is unhealthy\n"
+                "or has no quorum, or if a member or an endpoint does not respond.\n\n"
+                "In JSON, \"health\" is healthy, unknown, warning, unhealthy or unavailable, and\n"
+                "\"backups\" is current, failing, unknown or none.",
+     .options = kStatusOptions,
+     .examples = "kvctl status --watch 5s\n"
+                 "kvctl status -w json | jq -r .health"})};
 
 }  // namespace tools::kvctl

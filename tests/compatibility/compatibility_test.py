@@ -135,5 +135,9 @@ class Of215d890(OfC385ed5):
     commit = "215d890"
 
 
+class OfBaa06ca(Of215d890):
+    commit = "baa06ca"
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -16,12 +16,8 @@ class Departure:
 
 
 DEPARTURES: list[Departure] = [
-    Departure("No metrics `kvd_state_odd`", facts=r"^metric kvd_state_(odd|agreed_index) "),
-    Departure("An error for `kvctl du --history`", facts=r"^option kvctl du --history$"),
-    Departure("Exit code 64 of `kvwal repair`", facts=r"^exit code kvwal 69$"),
-    Departure("No file `kvd-etcd.tar`", "man/guides/kubernetes.md", old="kvd-etcd.tar", new="kvd.tar"),
-    Departure("a value that begins with `@`", "man/guides/working-with-keys.md", old="blob @/bin/true", new="blob --value-file /bin/true"),
-    Departure("a value that begins with `@`", facts=r"^exit kvctl put a @missing"),
+    Departure("`kvctl lease run --exclusive`", facts=r"^option kvctl lease run --exclusive$"),
+    Departure("`kvctl cluster status`", facts=r"^(exit|option) kvctl cluster status -"),
 ]
 
 

@@ -1,7 +1,8 @@
-// One raft::Node for node_directories_test.py.
+// One raft::Node for nodes.py.
 //   node_program DIRECTORY ID PORT...
-// The ports are those of the members 1, 2 and so on; the first three are the initial ones. Each line of input
-// is `put WORD`, `get -`, `add ID:PORT`, `remove ID` or `voters -`, and gets one line of output.
+// The ports are those of the members 1, 2 and so on. Those after the third join an existing cluster. Each
+// line of input is `put WORD`, `get -`, `add ID:PORT`, `remove ID` or `voters -`, and gets one line of
+// output.
 #include <cstdint>
 #include <iostream>
 #include <string>

@@ -5,6 +5,7 @@ import json
 import shutil
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
@@ -13,6 +14,8 @@ import loopback
 from api import Api, rpc_pb2
 from cluster import Cluster
 from content import COMPACTED, content, members, run
+from nodes import Nodes
+from ports import free_port
 
 RELEASES = Path(__file__).resolve().parent / "releases"
 
@@ -79,7 +82,29 @@ def record_cluster(commit):
         pack(f"{commit}-cluster", cluster.directory, "content.json", "n1/data", "n2/data", "n3/data")
 
 
+def record_nodes(commit):
+    """Node 4 replaces node 3 of a program on raft::Node, and then all are killed."""
+    with tempfile.TemporaryDirectory() as directory, Nodes(Path(directory), 3) as nodes:
+        nodes.start(1, 2, 3)
+        for text in ("a", "ab", "abc"):
+            nodes.expect(1, f"put {text[-1]}", text)
+        nodes.ports.append(str(free_port()))
+        nodes.expect(1, f"add 4:{nodes.ports[3]}")
+        nodes.start(4)
+        nodes.expect(1, "voters -", "4")
+        nodes.expect(1, "remove 3")
+        nodes.expect(1, "voters -", "3")
+        nodes.stop(3)
+        for text in ("abcd", "abcde", "abcdef"):
+            nodes.expect(4, f"put {text[-1]}", text)
+        for node in (1, 2, 4):
+            nodes.expect(node, "get -", "abcdef")
+        nodes.stop(1, 2, 4)
+        pack(f"{commit}-nodes", directory, "1", "2", "4")
+
+
 if __name__ == "__main__":
     loopback.bring_up()
     record_member(sys.argv[1])
     record_cluster(sys.argv[1])
+    record_nodes(sys.argv[1])

@@ -55,6 +55,10 @@ class Of215d890(Of4c9a7d4):
     command_version = 8
 
 
+class OfBaa06ca(Of215d890):
+    commit = "baa06ca"
+
+
 if __name__ == "__main__":
     loopback.bring_up()
     unittest.main()

@@ -18,6 +18,3 @@ set_tests_properties(baseline PROPERTIES FIXTURES_SETUP baseline COST 950 ENVIRO
 kvd_release_test(upgrade ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/upgrade_test.py --from ${KVD_RELEASE_DIR}/kvd)
 set_tests_properties(upgrade PROPERTIES RUN_SERIAL ON)
 kvd_release_test(node_upgrade ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/raft_node_test.py --from ${KVD_RELEASE_DIR}/register_node)
-
-kvd_python_test(chaos_checks SCRIPT checks_test.py LABELS chaos)
-kvd_python_test(chaos_watch_checks SCRIPT watch_checks_test.py LABELS chaos)

@@ -16,10 +16,11 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("support", "soak")]
 
-import checks
 import testenv
+from checkers.record import check_calls, check_end, check_order
+from history import Record
 from peer_network import PeerNetwork
 from ports import free_port, release_ports
 from register_nodes import Client, Node, history_of
@@ -205,9 +206,8 @@ class Run:
         """Writes that have timed out may still arrive, so one history may be longer than another."""
         *others, longest = sorted((self.insist(node, "history") for node in self.members), key=len)
         findings = ["DIVERGED: members have different histories" for one in others if one != longest[: len(one)]]
-        for check in (checks.check_writes, checks.check_reads, checks.check_order):
-            findings += check(history_of(longest), self.operations())
-        return findings
+        record = Record(history_of(longest), calls=self.operations())
+        return findings + [f"{kind}: {text}" for check in (check_calls, check_end) for kind, text in check(record)]
 
     def findings(self) -> list:
         stopping = threading.Event()
@@ -220,8 +220,8 @@ class Run:
                     one.result()
                 found = self.check_history()
             except AssertionError as error:  # there is no final history, but the responses may contradict each other
-                answered = [(one, one.store_revision) for one in self.operations() if one.done]
-                found = [str(error), *checks.check_real_time_order(answered, lambda one: one.kind != "get", "the store")]
+                answered = {call: call.revision for call in self.operations() if call.done}
+                found = [str(error), *(text for _, text in check_order(answered))]
             finally:
                 stopping.set()
                 for node in self.servers:

@@ -1,4 +1,4 @@
-"""Processes of register_node.cc, and clients that record their operations for checks.py."""
+"""Processes of register_node.cc, and clients that record their operations for the checkers of tests/soak."""
 
 import itertools
 import queue
@@ -8,9 +8,8 @@ import time
 from contextlib import suppress
 
 import testenv
-from checks import Version
+from history import Call, History, Row, only
 from server import Server
-from workload import Operation
 
 KEYS = (b"a", b"b", b"c")
 RESPONSE_SECONDS = 10  # the node's own timeout is much shorter
@@ -65,12 +64,16 @@ class Node(Server):
         return leader, set(voters)
 
 
-def history_of(words: list) -> dict:
+def row_of(revision: int, value: bytes) -> Row:
+    """The node counts its writes from 1, whereas the first one of a History has revision 2. It keeps no versions."""
+    return Row(value, 0, revision + 1, 0)
+
+
+def history_of(words: list) -> History:
     """Converts the response to the request `history`."""
-    history = {key: [] for key in KEYS}
+    history = History()
     for revision, (key, value) in enumerate(zip(words[::2], words[1::2], strict=True), 1):
-        chain = history[key]
-        chain.append(Version(revision, len(chain) + 1, chain[0].revision if chain else revision, value))
+        history.append({key: row_of(revision, value)}, 0)
     return history
 
 
@@ -90,19 +93,20 @@ class Client:
             self._make_operation(self.random.choice(("put", "put-if", "get")), self.random.choice(KEYS))
 
     def _make_operation(self, kind: str, key: bytes) -> None:
-        value = str(next(self._values))
-        operation = Operation(kind, key, value.encode(), time.monotonic())
-        condition = self._revisions[key] if kind == "put-if" else ""
-        code, words = self.node.ask(f"get {key.decode()}" if kind == "get" else f"put {key.decode()} {value} {condition}")
+        value, seen = str(next(self._values)), self._revisions[key]
+        call = Call(time.monotonic(), {} if kind == "get" else {key: value.encode()}, member=self.node.name)
+        if kind == "put-if":
+            call.condition = (key, seen and seen + 1)
+        code, words = self.node.ask(f"put {key.decode()} {value} {seen if call.condition else ''}" if call.puts else f"get {key.decode()}")
         if code != "ok":
-            operation.applied = code not in ("unavailable", "limit")  # Node::propose() promises this
-            if kind != "get" and code != "down":
-                self.operations.append(operation)
+            call.is_refused = code in ("unavailable", "limit")  # Node::propose() promises this
+            if call.puts and code != "down":
+                self.operations.append(call)
             return
-        operation.done, operation.store_revision = time.monotonic(), int(words[0])
-        operation.revision = self._revisions[key] = int(words[1])
-        if kind == "put" or words[2] == operation.value:
-            self.writes += 1
-        else:  # a put whose condition does not hold is a read, and its value must never appear
-            operation.kind, operation.value = "get", words[2]
-        self.operations.append(operation)
+        call.done, call.revision = time.monotonic(), int(words[0]) + 1
+        revision = self._revisions[key] = int(words[1])
+        call.succeeded = not call.condition or words[2] == call.puts[key]
+        # Every response has the key's value after the call, so each is also a read at its revision.
+        call.reads, call.at, call.rows = only(key), call.revision, {key: row_of(revision, words[2])} if revision else {}
+        self.writes += bool(call.puts) and call.succeeded
+        self.operations.append(call)

@@ -10,17 +10,17 @@ No acknowledged write may be lost or applied twice, and no watch may miss an eve
 """
 
 import argparse
-import contextlib
+import random
 import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
+sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("support", "soak")]
 
-import grpc  # noqa: E402
 import testenv  # noqa: E402
-from api import Api  # noqa: E402
+from calls import read, write  # noqa: E402
 from cluster import Cluster  # noqa: E402
+from history import below  # noqa: E402
 from three_nodes_test import ChaosRun, check_results, exit_on  # noqa: E402
 from waiting import wait_until  # noqa: E402
 
@@ -32,38 +32,22 @@ VERSION = "kvd_command_version"  # the metric with the version that the cluster 
 
 
 def revision(chaos_run: ChaosRun, server) -> int:
-    return chaos_run.apis[server.name].status(timeout=5 * chaos_run.scale).header.revision
+    return chaos_run.workload.until(lambda: chaos_run.workload.revision_at(chaos_run.workload.at(server)), f"{server.name} serves")
 
 
-def pod(key: bytes) -> bytes:
+def pod(value: bytes) -> bytes:
     """Returns a value that is compressed with the dictionary for the objects of Kubernetes."""
-    return b"k8s\0" + (b"/dev/termination-log" + key) * 60
+    return b"k8s\0" + value + b"/dev/termination-log/pods/" * 80
 
 
 def exchange_pods(chaos_run: ChaosRun, what: str) -> None:
-    """Each member proposes such a value, and reads all that were written so far."""
-    keys = set()
-    for server in chaos_run.cluster.servers:
-        key = f"/pods/{what}/{server.name}".encode()
-        keys.add(key)
-        repeat(server, lambda api, key=key: api.put(key, pod(key)))
-    for server in chaos_run.cluster.servers:
-        found = repeat(server, lambda api: api.range(b"/pods/", range_end=b"/pods0")).kvs
-        if keys - {kv.key for kv in found} or any(kv.value != pod(kv.key) for kv in found):
-            chaos_run.faults.append(f"{what}: {server.name} does not have the pods that were written")
-
-
-def repeat(server, call):
-    """Returns the first response. A call can fail while the leader changes."""
-    responses = []
-
-    def succeeds() -> bool:
-        with Api(server.endpoint) as api, contextlib.suppress(grpc.RpcError):
-            responses.append(call(api))
-        return bool(responses)
-
-    wait_until(succeeds, f"{server.name} responds")
-    return responses[0]
+    """Each member proposes such a value, and reads all that were written so far. The responses are checked at the end."""
+    load = chaos_run.workload
+    for member in load.members:
+        key = f"/pods/{what}/{member}".encode()
+        load.until(lambda one=member, key=key: write(load, one, {key: pod(load.value(random))}), f"{member} writes a pod")
+    for member in load.members:
+        load.until(lambda one=member: read(load, one, below(b"/pods/")), f"{member} reads the pods")
 
 
 def replace(chaos_run: ChaosRun, server, program: str, what: str) -> None:
@@ -113,8 +97,8 @@ def run(old: str) -> None:
             replace_all(chaos_run, new, version, "second upgrade")
             replace_all(chaos_run, old, version, "second rollback")
         finally:
-            operations = chaos_run.end()
-        exit_on(check_results(chaos_run, operations))
+            chaos_run.end()
+        exit_on(check_results(chaos_run))
 
 
 def main() -> int:

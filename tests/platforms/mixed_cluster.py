@@ -48,8 +48,8 @@ def main(work):
             for server, program in zip(cluster.servers, (native, native, archive), strict=True):
                 replace(run, server, program, "another processor")
         finally:
-            operations = run.end()
-        return "\n".join(check_results(run, operations)[:20]) or None
+            run.end()
+        return "\n".join(check_results(run)[:20]) or None
 
 
 if __name__ == "__main__":

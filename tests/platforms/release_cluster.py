@@ -61,8 +61,8 @@ def main(work, tarball, debs, sysroot):
             for server, build in zip(cluster.servers, builds[::-1], strict=True):
                 replace(run, server, str(build / "kvd"), "another toolchain")
         finally:
-            operations = run.end()
-        faults = check_results(run, operations)
+            run.end()
+        faults = check_results(run)
         exchange_backups(work, cluster.servers, builds[::-1])
         return "\n".join(faults[:20]) or None
 

@@ -24,5 +24,7 @@ kvd_python_test(soak_tls SCRIPT soak.py LABELS soak ARGUMENTS --peer-tls --seed 
 
 kvd_python_test(soak_overload SCRIPT soak.py LABELS soak ARGUMENTS --seed 19 --seconds 5 --only overload compact --require overload=1)
 
-kvd_python_test(soak_checkers SCRIPT checkers_test.py LABELS soak)
+# tests/chaos relies on these checkers too.
+kvd_python_test(soak_checkers SCRIPT checkers_test.py LABELS soak chaos)
+kvd_python_test(soak_watch_checks SCRIPT watch_checks_test.py LABELS soak chaos)
 kvd_python_test(soak_schedule SCRIPT schedule_test.py LABELS soak)

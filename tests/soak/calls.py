@@ -7,13 +7,14 @@ from findings import Wrong
 from history import Call, fingerprint, row_of
 from retrying import NO_CONNECTION
 from user_api import TOKEN_REFUSED
-from world import CALL_SECONDS, MAX_LAG
+from world import CALL_SECONDS
 
 DENIED = "etcdserver: permission denied"
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 # After these errors, a write has certainly not been applied.
 REFUSED = (DENIED, "etcdserver: requested lease not found", "etcdserver: mvcc: database space exceeded",
            "etcdserver: too many requests", NO_CONNECTION, *TOKEN_REFUSED)
+REFUSED_CODES = (grpc.StatusCode.INVALID_ARGUMENT, grpc.StatusCode.FAILED_PRECONDITION)
 
 
 def check_refusal(machine, error: grpc.RpcError) -> None:
@@ -23,7 +24,7 @@ def check_refusal(machine, error: grpc.RpcError) -> None:
 
 def write(world, machine, puts=None, deletes=None, condition=None, reads=None, lease=0, api=None, seconds: float = CALL_SECONDS) -> Call:
     """Makes a put, a deletion, or a transaction if it takes one. Raises grpc.RpcError."""
-    world.catch_up(world.acknowledged - MAX_LAG)
+    world.catch_up(world.acknowledged - world.max_lag)
     puts, kv = puts or {}, (api or machine.api).kv
     call = Call(time.monotonic(), {key: fingerprint(value) for key, value in puts.items()}, lease, deletes, condition, reads,
                 member=machine.name)
@@ -54,7 +55,7 @@ def write(world, machine, puts=None, deletes=None, condition=None, reads=None, l
         else:
             response = kv.Put(requests[0].request_put, timeout=seconds)
     except grpc.RpcError as error:
-        call.is_refused = error.details() in REFUSED
+        call.is_refused = error.details() in REFUSED or error.code() in REFUSED_CODES
         world.written_bytes -= size * call.is_refused
         world.completed["write-given-up"] += error.details() == NO_CONNECTION
         check_refusal(machine, error)

@@ -5,13 +5,13 @@ import sys
 import unittest
 from pathlib import Path
 
-sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("support", "chaos")]
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 
 from api import kv_pb2
 from checkers.lists import check_sorted
 from checkers.losses import before_fork, check_losses, lost_writes
 from checkers.permissions import Account, check_attempt
-from checkers.record import check_calls, check_leases, check_lock, check_lock_calls, check_revision, difference, revisions_at
+from checkers.record import check_calls, check_end, check_leases, check_lock, check_lock_calls, check_revision, difference, revisions_at
 from checkers.reports import check_doctor, check_hashes
 from checkers.watches import Stream, check_watches
 from findings import Finding, classify, unexplained
@@ -61,6 +61,19 @@ class Calls(RecordTest):
     def test_a_lost_write(self):
         self.assertIn("lost", self.faults(Call(3, {b"c": b"c1"}, done=4, revision=3)))
 
+    def test_a_write_beyond_the_end_of_the_history(self):
+        self.assertEqual(kinds(check_end(self.record)), set())
+        self.record.calls.append(Call(7, {b"c": b"c1"}, done=8, revision=5))
+        self.assertEqual(kinds(check_end(self.record)), {"lost"})
+
+    def test_a_write_at_another_revision_than_acknowledged(self):
+        self.put.revision = 3
+        self.assertIn("lost", self.faults())
+
+    def test_two_writes_with_the_same_revision(self):
+        self.append({b"c": Row(b"c1", 5, 5, 1), b"d": Row(b"d1", 5, 5, 1)})
+        self.assertEqual(self.faults(Call(7, {b"c": b"c1"}), Call(7, {b"d": b"d1"})), {"not-atomic"})
+
     def test_a_transaction_that_was_applied_in_part(self):
         self.swap.puts[b"c"] = b"c1"
         self.assertEqual(self.faults(), {"lost"})
@@ -95,6 +108,18 @@ class Calls(RecordTest):
     def test_a_deletion_that_misses_a_key(self):
         self.assertEqual(self.faults(Call(7, deletes=only(b"a"), done=8, revision=4)), {"misread"})
 
+    def test_a_read_of_a_value_that_was_not_there(self):
+        self.assertEqual(self.faults(read({b"a": A_NEW._replace(value=b"other")}, 4)), {"misread"})
+
+    def test_an_old_value_under_the_newest_revision(self):
+        self.assertEqual(self.faults(read({b"a": A_OLD}, 4)), {"misread"})
+
+    def test_a_key_that_is_missing_after_its_write(self):
+        self.assertEqual(self.faults(read({}, 4)), {"misread"})
+
+    def test_a_write_with_the_revision_of_an_earlier_read(self):
+        self.assertEqual(self.faults(Call(0, reads=EVERYTHING, done=0.5, revision=2, rows={b"a": A_OLD})), {"stale"})
+
     def test_a_stale_read(self):
         self.assertEqual(self.faults(read({b"a": A_OLD}, 2)), {"stale"})
 
@@ -110,7 +135,8 @@ class Calls(RecordTest):
         history = self.record.history
         self.assertEqual(kinds(check_revision(history, 5, {b"a": None, b"b": Row(b"b2", 5, 5, 1)})), set())
         self.assertEqual(kinds(check_revision(history, 6, {b"a": None})), {"watch"})
-        for changes in ({b"b": None}, {b"a": Row(b"a3", 2, 5, 2)}, {b"b": Row(b"b2", 3, 5, 2)}):
+        for changes in ({b"b": None}, {b"a": Row(b"a3", 2, 5, 2)}, {b"a": Row(b"a3", 2, 5, 4)}, {b"a": Row(b"a3", 5, 5, 1)},
+                        {b"b": Row(b"b2", 3, 5, 2)}):
             self.assertEqual(kinds(check_revision(history, 5, changes)), {"forked"})
 
     def test_a_restored_state_is_compared_in_every_byte(self):
@@ -258,6 +284,14 @@ class Watches(RecordTest):
         self.assertFalse(self.is_accepted(self.FIRST, self.PROGRESS))
         self.assertFalse(self.is_accepted(self.FIRST, self.FIRST, self.SECOND))
         self.assertFalse(self.is_accepted(self.FIRST, response(3, b"other", b"a1")))
+
+    def test_an_event_from_before_the_start(self):
+        self.record.streams = [Stream("n1", 3, [self.FIRST], only(b"a"))]
+        self.assertEqual(kinds(check_watches(self.record)), {"watch"})
+
+    def test_an_event_beyond_the_end_of_the_history(self):
+        self.record.streams = [Stream("n1", 5, [response(5, b"a3", b"a2")], only(b"a"))]
+        self.assertEqual(kinds(check_end(self.record)), {"watch"})
 
     def test_only_a_compaction_excuses_a_missing_previous_value(self):
         self.assertFalse(self.is_accepted(self.FIRST, response(3, b"a2"), compacted=2))

@@ -5,7 +5,7 @@ import sys
 import unittest
 from pathlib import Path
 
-sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("support", "chaos")]
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 
 from known_faults import KNOWN_FAULTS
 from mutant import BUG, broken_source, seeds_of_ci

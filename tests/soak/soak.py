@@ -16,7 +16,7 @@ import time
 from pathlib import Path
 
 os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "0")  # no child uses grpc
-sys.path += [str(Path(__file__).resolve().parents[1] / folder) for folder in ("support", "chaos")]
+sys.path.append(str(Path(__file__).resolve().parents[1] / "support"))
 
 import testenv
 from disk import has_loop_devices

@@ -64,34 +64,83 @@ def period(periods: list):
         times[1] = time.monotonic()
 
 
-class World:
-    def __init__(self, settings: Settings, directory: Path, patience: float, has_loop_disks: bool, old_program: str):
-        self.settings, self.directory, self.patience = settings, directory, patience
-        self.servers = [MemberHost(directory / f"m{n + 1}", settings.flags, has_loop_disks) for n in range(MACHINES)]
-        self.network = LossyNetwork(self)
+class ClientWorld:
+    """What writers, readers and watches share: the members, the record, and ways to wait. tests/chaos uses it with its own cluster."""
+
+    max_lag = MAX_LAG
+
+    def __init__(self, settings: Settings, patience: float):
+        self.settings, self.patience = settings, patience
         self.members = []  # replaced, never changed in place
-        self.spares = collections.deque(self.servers)
-        self.old_program = self.program = old_program  # `program` is for new members; empty for the build under test
-        self.first_command_version = 0
         self.record = Record()
         self.history = self.record.history
         self.acknowledged = self.compacted = 0  # the highest revision that a client was told, or that anyone tried to compact
         self.written_bytes = 0  # of the writes that were sent, and not refused
-        self.has_offline_tools = (testenv.bin_dir() / "kvsnap").exists()  # the build with ThreadSanitizer has none
         self.completed = collections.Counter()  # operations, and events of clients
+        self.ends_at = 0.0
+        self.is_over, self.is_aborted = threading.Event(), threading.Event()  # the schedule; the whole run
+        self._serials = itertools.count(1)
+
+    def sleep(self, seconds: float) -> None:
+        if self.is_aborted.wait(seconds):
+            raise Aborted
+
+    def until(self, condition, what: str, kind: str = "stuck", pause: float = 0.1):
+        """Returns the first true result of `condition()`. Faults may delay it for any time, so patience only counts after the last."""
+        began, error = time.monotonic(), ""
+        while True:
+            try:
+                if result := condition():
+                    return result
+            except (grpc.RpcError, Skipped) as failure:
+                error = f"; last error: {failure.details() if isinstance(failure, grpc.RpcError) else failure}"
+            waited = time.monotonic() - max(began, self.ends_at)
+            if waited > (self.patience / 2 if self.is_aborted.is_set() else self.patience):
+                raise Wrong(kind, f"not within {time.monotonic() - began:.0f} s: {what}{error}")
+            self.sleep(pause)
+
+    def revision_at(self, machine: MemberHost) -> int:
+        """Makes a linearizable read."""
+        return machine.api.range(b"none", timeout=CALL_SECONDS).header.revision
+
+    def value(self, numbers: random.Random) -> bytes:
+        """Returns a value that has not been used, of a size that the seed has chosen."""
+        least, most = self.settings.value_bytes
+        size = least + int(numbers.random() * (most - least))
+        random_bytes = size // numbers.choice((1, 1, 2, 10))  # so that some commands are compressed, and some of these padded
+        prefix = b"k8s\0" if size >= 1024 and size % 2 else b""  # as in Kubernetes, so that the dictionary is used
+        return b"%s%d|%s" % (prefix, next(self._serials), numbers.randbytes(random_bytes).ljust(size, b"."))
+
+    def catch_up(self, revision: int) -> None:
+        self.until(lambda: self.history.revision >= revision, f"a watch of all keys reaches revision {revision}", pause=0.02)
+
+    def maybe_compacted(self) -> int:
+        """Returns the highest revision up to which the cluster can have been compacted."""
+        return max(self.compacted, self.history.revision + 2 * MAX_LAG - REVISIONS_KEPT if self.settings.compacts_itself else 0)
+
+
+class World(ClientWorld):
+    def __init__(self, settings: Settings, directory: Path, patience: float, has_loop_disks: bool, old_program: str):
+        super().__init__(settings, patience)
+        self.directory = directory
+        self.servers = [MemberHost(directory / f"m{n + 1}", settings.flags, has_loop_disks) for n in range(MACHINES)]
+        self.network = LossyNetwork(self)
+        self.spares = collections.deque(self.servers)
+        self.old_program = self.program = old_program  # `program` is for new members; empty for the build under test
+        self.first_command_version = 0
+        self.has_offline_tools = (testenv.bin_dir() / "kvsnap").exists()  # the build with ThreadSanitizer has none
         self.accounts = {}
         self.go_token, self.first_turns = "", itertools.count()  # of the clients in retrying.py
         self.authorities = []  # of the certificates for peers; the last is the current one
         self.troubles = set()
         self.crashes = []  # times
         self.wrong_clocks = []  # periods
-        self.began, self.ends_at = time.monotonic(), 0.0
-        self.is_over, self.is_aborted = threading.Event(), threading.Event()  # the schedule; the whole run
+        self.began = time.monotonic()
         self.changing_members = threading.Lock()
         self.lock = threading.RLock()  # guards members, spares, is_at_risk, _claimed, and the votes of machines
         self.is_at_risk = False
         self._claimed = set()
-        self._serials, self._names = itertools.count(1), itertools.count(1)
+        self._names = itertools.count(1)
         self._journal = open(directory / "journal", "w", buffering=1, encoding="utf-8")
 
     def close(self) -> None:
@@ -109,28 +158,10 @@ class World:
 
     # Waiting
 
-    def sleep(self, seconds: float) -> None:
-        if self.is_aborted.wait(seconds):
-            raise Aborted
-
     def linger(self, seconds: float) -> None:
         """Lets a fault or a slow reader last, at most until the schedule is over."""
         self.is_over.wait(seconds)
         self.sleep(0)
-
-    def until(self, condition, what: str, kind: str = "stuck", pause: float = 0.1):
-        """Returns the first true result of `condition()`. Faults may delay it for any time, so patience only counts after the last."""
-        began, error = time.monotonic(), ""
-        while True:
-            try:
-                if result := condition():
-                    return result
-            except (grpc.RpcError, Skipped) as failure:
-                error = f"; last error: {failure.details() if isinstance(failure, grpc.RpcError) else failure}"
-            waited = time.monotonic() - max(began, self.ends_at)
-            if waited > (self.patience / 2 if self.is_aborted.is_set() else self.patience):
-                raise Wrong(kind, f"not within {time.monotonic() - began:.0f} s: {what}{error}")
-            self.sleep(pause)
 
     def turn(self, take, insists: bool = False):
         """Waits until `take()`, which runs under the lock, returns something. Unless it `insists`, only until the schedule is over."""
@@ -245,27 +276,6 @@ class World:
 
     def entries_of(self, machine: MemberHost) -> list:
         return [entry for entry in self.listed() if entry.peer_url == machine.peer_url]
-
-    def revision_at(self, machine: MemberHost) -> int:
-        """Makes a linearizable read."""
-        return machine.api.range(b"none", timeout=CALL_SECONDS).header.revision
-
-    # Keys
-
-    def value(self, numbers: random.Random) -> bytes:
-        """Returns a value that has not been used, of a size that the seed has chosen."""
-        least, most = self.settings.value_bytes
-        size = least + int(numbers.random() * (most - least))
-        random_bytes = size // numbers.choice((1, 1, 2, 10))  # so that some commands are compressed, and some of these padded
-        prefix = b"k8s\0" if size >= 1024 and size % 2 else b""  # as in Kubernetes, so that the dictionary is used
-        return b"%s%d|%s" % (prefix, next(self._serials), numbers.randbytes(random_bytes).ljust(size, b"."))
-
-    def catch_up(self, revision: int) -> None:
-        self.until(lambda: self.history.revision >= revision, f"a watch of all keys reaches revision {revision}", pause=0.02)
-
-    def maybe_compacted(self) -> int:
-        """Returns the highest revision up to which the cluster can have been compacted."""
-        return max(self.compacted, self.history.revision + 2 * MAX_LAG - REVISIONS_KEPT if self.settings.compacts_itself else 0)
 
     # Tools
 

@@ -6,7 +6,6 @@ must agree with the order in time.
 
 import collections
 
-from checks import check_real_time_order
 from history import LOCKS, Call, History, Record
 
 
@@ -95,6 +94,18 @@ def check_origins(record: Record, revisions: dict):
             deleters.remove(call)
 
 
+def check_order(revisions: dict):
+    """A call that began after another one had ended must have at least its revision, and a write must have a higher one."""
+    ended = collections.deque(sorted((call for call in revisions if call.done is not None), key=lambda call: call.done))
+    highest, by = 0, None
+    for call in sorted(revisions, key=lambda call: call.asked):
+        while ended and ended[0].done < call.asked:
+            if revisions[earlier := ended.popleft()] > highest:
+                highest, by = revisions[earlier], earlier
+        if revisions[call] < highest + has_written(call):
+            yield "stale", f"{call} took effect at {revisions[call]}, after {by} had ended"
+
+
 def check_calls(record: Record):
     """Leaves out responses beyond the end of the history, which only a run that was aborted has."""
     answered = [call for call in record.calls if call.done is not None and call.revision <= record.history.revision]
@@ -102,8 +113,18 @@ def check_calls(record: Record):
         yield from check_response(record, call)
     revisions = {call: call.revision for call in answered if not call.is_serializable}
     yield from check_origins(record, revisions)
-    for fault in check_real_time_order(list(revisions.items()), has_written, "the store"):
-        yield "stale", fault
+    yield from check_order(revisions)
+
+
+def check_end(record: Record):
+    """For a history that was read after the last call: no response or event may be beyond its end."""
+    last = record.history.revision
+    for call in record.calls:
+        if call.done is not None and call.revision > last:
+            yield "lost", f"{call} was answered, but the history ends at {last}"
+    for stream in record.streams:
+        if stream.reached() > last:
+            yield "watch", f"a watch at {stream.server} has reached revision {stream.reached()}, but the history ends at {last}"
 
 
 def check_leases(record: Record):

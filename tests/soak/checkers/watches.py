@@ -1,8 +1,8 @@
-"""Compares watches with the history, by the rules of tests/chaos/watch_checks.py."""
+"""Compares watches with the history, by the rules of watch_checks.py."""
 
 from dataclasses import dataclass
 
-import watch_checks
+from checkers import watch_checks
 from history import EVERYTHING, Record
 
 
@@ -20,7 +20,7 @@ def check_watches(record: Record):
     history = record.history
     for stream in record.streams:
         last = stream.reached()
-        if not stream.start <= last <= history.revision:
+        if last > history.revision:
             continue
         bare = {(change.revision, change.key) for answer in stream.answers for change in watch_checks.changes_in(answer)
                 if change.before is None and change.revision <= stream.compacted}

@@ -2,6 +2,7 @@
 
 import dataclasses
 import itertools
+import math
 import queue
 import time
 from contextlib import suppress
@@ -20,8 +21,8 @@ from world import CALL_SECONDS
 NEEDS_LEADER = (("hasleader", "true"),)
 
 
-def follow_history(world, numbers):
-    """Appends to the history what one member delivers, until it is silent. It may be cut off then."""
+def follow_history(world, numbers, last: float = math.inf):
+    """Appends to the history what one member delivers, until it has reached `last` or is silent. It may be cut off then."""
     machine, history = world.some_member(numbers), world.history
     # At times it waits longer, because a slow machine may need that for the first response.
     seconds = CALL_SECONDS * numbers.choice((0.3, 0.3, 0.3, 1, 3))
@@ -33,6 +34,8 @@ def follow_history(world, numbers):
                 for kind, text in check_revision(history, revision, changes):
                     raise Wrong(kind, f"{machine}: {text}")
                 history.append(changes, time.monotonic())
+            if history.revision >= last:
+                return
         if response.compact_revision:
             raise Wrong("compacted", f"{machine} has compacted {response.compact_revision}, but the history ends at {history.revision}")
     world.sleep(0.02)

@@ -25,17 +25,6 @@ class Change:
     before: bytes | None
 
 
-def changes_of(history: dict) -> list:
-    """Converts the result of checks.read_history to a list of changes, ordered by revision."""
-    changes = []
-    for key, chain in history.items():
-        before = None
-        for version in chain:
-            changes.append(Change(version.revision, key, version.value, before))
-            before = version.value
-    return sorted(changes, key=lambda change: (change.revision, change.key))
-
-
 def changes_in(answer) -> list:
     """Returns the events of a response as changes."""
     return [

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Tests for watch_checks.py: each kind of fault, constructed by hand, is reported."""
+"""Tests for checkers/watch_checks.py: each kind of fault, constructed by hand, is reported."""
 
 import sys
 import unittest
@@ -8,7 +8,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
 from api import kv_pb2  # noqa: E402
-from watch_checks import Change, Stream, check_watch  # noqa: E402
+from checkers.watch_checks import Change, Stream, check_watch  # noqa: E402
 from watch_stream import WatchResponse  # noqa: E402
 
 CHANGES = [

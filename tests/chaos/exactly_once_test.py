@@ -18,6 +18,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "support"))
 
+import stopwatch  # noqa: E402
 import testenv  # noqa: E402
 from cluster import Cluster  # noqa: E402
 from lossy_proxy import LossyProxy  # noqa: E402
@@ -51,9 +52,9 @@ class Writer(threading.Thread):
             self._import_keys()
 
     def _kvctl(self, *words: str) -> str:
-        until = time.monotonic() + TIMEOUT_SECONDS * testenv.time_scale()
+        until = stopwatch.now() + TIMEOUT_SECONDS * testenv.time_scale()
         done = self._run(words)
-        while done.returncode == UNAVAILABLE and time.monotonic() < until:
+        while done.returncode == UNAVAILABLE and stopwatch.now() < until:
             done = self._run(words)
         return self._check_exit_code(words, done)
 
@@ -64,15 +65,19 @@ class Writer(threading.Thread):
 
     def _run(self, words: tuple, stdin: str = "") -> subprocess.CompletedProcess:
         timeout = TIMEOUT_SECONDS * testenv.time_scale()
-        return subprocess.run(
-            [testenv.binary("kvctl"), f"--endpoints={self.endpoints}", f"--timeout={timeout:.0f}s", *words],
-            input=stdin,
-            capture_output=True,
-            text=True,
-            timeout=2 * timeout,
-            env=testenv.environment(),
-            check=False,
-        )
+        command = [testenv.binary("kvctl"), f"--endpoints={self.endpoints}", f"--timeout={timeout:.0f}s", *words]
+        pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
+        with subprocess.Popen(command, text=True, env=testenv.environment(), **pipes) as process:
+            for _ in stopwatch.attempts(2 * timeout, pause=0):
+                try:
+                    output = process.communicate(stdin, timeout=1)
+                    break
+                except subprocess.TimeoutExpired:
+                    stdin = None  # it may be passed only once
+            else:
+                process.kill()
+                output = process.communicate()
+        return subprocess.CompletedProcess(command, process.returncode, *output)
 
     def _increment_shared_counter(self) -> None:
         """Increments a counter that all writers share. No number may be returned twice, and none may be skipped."""
@@ -156,7 +161,7 @@ def run(kills: int) -> int:
         for writer in writers:
             writer.stopping.set()
         for writer in writers:
-            writer.join(3 * TIMEOUT_SECONDS * testenv.time_scale())
+            writer.join()  # each of its commands has a time limit
         lost = sum(proxy.lost for proxy in proxies)
         made = sum(len(writer.counts) for writer in writers)
         print(f"  {made} rounds of {WRITERS} writers, {lost} answers lost", flush=True)

@@ -3,6 +3,7 @@
 import time
 from contextlib import suppress
 
+import stopwatch
 from api import grpc
 from calls import read
 from checkers.losses import can_be_forgotten, lost_writes
@@ -18,15 +19,15 @@ def examine(world) -> None:
             machine.switch_off()
         elif not machine.is_running():
             world.start(machine)
-    record, ends = world.record, time.monotonic() + world.patience
+    record, ends = world.record, stopwatch.now() + world.patience
     for reversion in record.reversions:
         reversion.ended = min(reversion.ended, time.monotonic())
-    while not record.survivors and time.monotonic() < ends:
+    while not record.survivors and stopwatch.now() < ends:
         with suppress(grpc.RpcError):
             record.survivors = read(world, world.some_member(), EVERYTHING, seconds=world.patience / 4)
         time.sleep(0.2)
     cause = cause_of_fork(world)
-    while cause and is_silent(world, cause) and time.monotonic() < ends:
+    while cause and is_silent(world, cause) and stopwatch.now() < ends:
         time.sleep(0.5)
 
 

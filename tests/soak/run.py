@@ -8,6 +8,7 @@ import threading
 import time
 import traceback
 
+import stopwatch
 from aftermath import cause_of_fork, examine, is_silent
 from api import grpc
 from checkers.losses import before_fork, check_losses, lost_writes
@@ -33,6 +34,7 @@ class Run:
         self.findings = []
         self.begun = collections.Counter()
         self.forgotten = None  # the writes that are lost, if a reverted member has forked the history
+        self._gives_up_at = 0.0  # waiting for what --require asks for
         self._is_finished = threading.Event()
 
     def execute(self) -> None:
@@ -78,7 +80,8 @@ class Run:
     def _run_schedule(self) -> None:
         world = self.world
         world.began = world.record.began = time.monotonic()
-        world.ends_at = world.began + self.seconds
+        world.ends_at = stopwatch.now() + self.seconds
+        self._gives_up_at = world.ends_at + 3 * world.patience
         threads = [self._thread(f"{one.name} {number + 1}", self._repeat, one.function, world.is_over)
                    for one in self.clients for number in range(one.threads)]
         threads += [self._thread(name, self._follow_steps, name) for name in sorted({step.name for step in self.steps})]
@@ -94,7 +97,7 @@ class Run:
             thread.start()
         while any(thread.is_alive() for thread in threads):
             time.sleep(0.05)
-            if world.ends_at and time.monotonic() > world.ends_at and not world.is_over.is_set():
+            if world.ends_at and stopwatch.now() > world.ends_at and not world.is_over.is_set():
                 self._end_schedule()
             for machine in world.servers:
                 if machine.lock.acquire(blocking=False):
@@ -111,8 +114,8 @@ class Run:
         world = self.world
         if not self._missing():
             world.is_over.set()
-        elif world.now() < self.seconds + 3 * world.patience:
-            world.ends_at = time.monotonic()
+        elif stopwatch.now() < self._gives_up_at:
+            world.ends_at = stopwatch.now()
         else:
             self._report("schedule", "stuck", f"this has not happened often enough: {self._missing()}")
 

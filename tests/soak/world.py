@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import NamedTuple
 
+import stopwatch
 import testenv
 import wire
 from api import grpc
@@ -77,7 +78,7 @@ class ClientWorld:
         self.acknowledged = self.compacted = 0  # the highest revision that a client was told, or that anyone tried to compact
         self.written_bytes = 0  # of the writes that were sent, and not refused
         self.completed = collections.Counter()  # operations, and events of clients
-        self.ends_at = 0.0
+        self.ends_at = 0.0  # the schedule, by the stopwatch
         self.is_over, self.is_aborted = threading.Event(), threading.Event()  # the schedule; the whole run
         self._serials = itertools.count(1)
 
@@ -87,16 +88,16 @@ class ClientWorld:
 
     def until(self, condition, what: str, kind: str = "stuck", pause: float = 0.1):
         """Returns the first true result of `condition()`. Faults may delay it for any time, so patience only counts after the last."""
-        began, error = time.monotonic(), ""
+        began, error = stopwatch.now(), ""
         while True:
             try:
                 if result := condition():
                     return result
             except (grpc.RpcError, Skipped) as failure:
                 error = f"; last error: {failure.details() if isinstance(failure, grpc.RpcError) else failure}"
-            waited = time.monotonic() - max(began, self.ends_at)
+            waited = stopwatch.now() - max(began, self.ends_at)
             if waited > (self.patience / 2 if self.is_aborted.is_set() else self.patience):
-                raise Wrong(kind, f"not within {time.monotonic() - began:.0f} s: {what}{error}")
+                raise Wrong(kind, f"not within {stopwatch.now() - began:.0f} s: {what}{error}")
             self.sleep(pause)
 
     def revision_at(self, machine: MemberHost) -> int:

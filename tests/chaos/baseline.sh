@@ -37,7 +37,6 @@ common_headers() {
     boost/asio.hpp boost/json.hpp google/protobuf/{arena,extension_set,generated_message_reflection,message,repeated_field}.h
 }
 
-pkg-config --exists libsystemd || { echo "baseline.sh: older releases need the package libsystemd-dev" >&2 && exit 1; }
 rm -rf "$WORK"
 "$SOURCE/tests/support/sources_of.sh" "$COMMIT" "$WORK/source"
 for program in "${missing[@]}"; do

@@ -10,9 +10,10 @@ kvd_python_test(soak_faulty_member SCRIPT soak.py NEEDS root LABELS soak ARGUMEN
 kvd_python_test(soak_slow_disk SCRIPT soak.py NEEDS root LABELS soak ARGUMENTS --seed 19 --seconds 12
   --only slow-disk compact defrag hashes local-backup)
 
-# An upgrade and a rollback, without the operations that provoke faults of the release itself.
+# An upgrade and a rollback, while members fail, are replaced and are backed up.
 kvd_release_test(soak_upgrade ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/soak.py --from ${KVD_RELEASE_DIR} --seed 19
-  --seconds 20 --require upgrade=1 --only upgrade kill pause cut-link compact hashes change-user local-backup)
+  --seconds 20 --require upgrade=1 --only upgrade kill pause cut-link compact hashes change-user local-backup
+  restart move-leader replace-member lose-disk defrag backup archive restore-archive)
 
 # Small enough for ThreadSanitizer.
 kvd_python_test(soak_users SCRIPT soak.py LABELS chaos ARGUMENTS --seed 19 --seconds 15 --only change-user kill

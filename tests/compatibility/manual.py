@@ -60,6 +60,10 @@ def version_of(sources: Path) -> str:
     return ".".join(re.findall(r"set\(PROJECT_VERSION_M\w+ (\d+)\)", (sources / "libraft/cmake/settings.cmake").read_text()))
 
 
+def etcd_tag_of(sources: Path) -> str:
+    return re.findall(r"\bETCD=([\d.]+)", (sources / "tools/devkit/programs.sh").read_text())[0] + "-0"
+
+
 def apply_steps(departures: list[Departure], manual: Path) -> None:
     for one in departures:
         if one.page:
@@ -79,7 +83,8 @@ def released_manual(departures: list[Departure] = DEPARTURES) -> Iterator[Path]:
         apply_steps(departures, manual)
         name = re.compile(rf"(kvd[:.]|libkvd-\*){re.escape(version_of(manual))}\b")
         for page in manual.glob("man/guides/*.md"):
-            page.write_text(name.sub(rf"\g<1>{version_of(ROOT)}", page.read_text()))
+            text = name.sub(rf"\g<1>{version_of(ROOT)}", page.read_text())
+            page.write_text(text.replace(etcd_tag_of(manual), etcd_tag_of(ROOT)))
         yield manual
 
 

@@ -227,7 +227,7 @@ class Reader:
     def follow_block(self, block: str) -> None:
         if block.startswith("name = a\n"):
             for name in "abc":
-                Container(name).path("/etc/kvd/kvd.conf").write_text(own(block, name))
+                Container(name).configure(own(block, name))
         elif block.startswith("$ "):
             for line, output in transcript.steps(block):
                 self.follow(line, output)

@@ -34,12 +34,6 @@ class ServiceMachine(Container):
         (self.root / "etc/kvd").mkdir()
         self.configure(settings)
 
-    def configure(self, settings: str) -> None:
-        (self.root / "etc/kvd/kvd.conf").write_text(settings)
-
-    def show(self, name: str) -> str:
-        return self.console(f"systemctl show --value --property {name} kvd").strip()
-
     def wait_for_entry(self, *fields: str) -> str:
         """Waits for an entry of the journal with these fields, and returns the message of the first one."""
         for _ in stopwatch.attempts(PATIENCE):

@@ -1,7 +1,6 @@
 """A machine of debian.sh on which an operator works, and which can reboot or be lost."""
 
 import os
-import re
 import shlex
 import signal
 import subprocess
@@ -55,9 +54,6 @@ class Host(Container):
         _, *patterns, destination = shlex.split(command)
         files = [file for pattern in patterns for file in self.root.glob(pattern.lstrip("/"))]
         subprocess.run(["cp", *files, target.path(destination.partition(":")[2])], check=True)
-
-    def unit_state(self, *properties: str) -> dict:
-        return dict(re.findall(r"(\w+)=(.*)", self.run(f"systemctl show --property {','.join(properties)} kvd")))
 
     def begin_reboot(self) -> None:
         print(f"{self.name} reboots", flush=True)

@@ -273,7 +273,7 @@ class Life(Operator):
         for code, program in ((66, "scp"), (77, "ssh")):
             for host in hosts:
                 host.wait_for(f"systemctl show --property ExecMainStatus kvd | grep -x ExecMainStatus={code}")
-                self.assertEqual(host.unit_state("ActiveState"), {"ActiveState": "activating"})
+                self.assertEqual(host.show("ActiveState"), "activating")
             for host in hosts:
                 self.run_printed(self.outputs["renewed"], host, (program,))
         self.check()

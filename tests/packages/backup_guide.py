@@ -51,7 +51,7 @@ class BackupGuide(unittest.TestCase):
         for machine, member in ((cls.a, ("a", 1, "http://127.0.0.1:2379")), (cls.b, ("b", 2, "http://10.0.0.2:2379")),
                                 (cls.c, ("a", 1, "http://127.0.0.1:2379"))):
             install(machine)
-            (machine.root / "etc/kvd/kvd.conf").write_text(member_configuration(*member))
+            machine.configure(member_configuration(*member))
         cls.bucket = Path(os.environ["MACHINES"]) / "s3/bucket"
         cls.bucket.mkdir(parents=True)
         server = subprocess.Popen([RCLONE, "serve", "s3", cls.bucket.parent, "--addr", S3, "--auth-key", f"{KEY_ID},{SECRET}",

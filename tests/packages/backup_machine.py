@@ -30,7 +30,7 @@ class BackupMachine(Container):
         self.copy_rclone_and_age()
         self.install(packages)
         if configuration:
-            (self.root / "etc/kvd/kvd.conf").write_text(configuration)
+            self.configure(configuration)
         (self.root / "etc/systemd/system/storage.service").write_text(STORAGE_UNIT)
         (self.root / "etc/kvd/rclone.conf").write_text(f"[far]\n{STORAGE_REMOTE}")
         # Outside of containers, systemd shares the mounts itself, so that services see later ones.

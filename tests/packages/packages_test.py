@@ -65,10 +65,6 @@ def exists(path: str) -> bool:
     return os.path.lexists(MACHINE.path(path))
 
 
-def main_process() -> str:
-    return run("systemctl show --property MainPID --value kvd").strip()
-
-
 class Packages(unittest.TestCase):
     def test_0_the_archive_runs_without_any_package(self):
         shutil.copytree(PACKAGES, ROOT / "root" / "download")
@@ -92,7 +88,7 @@ class Packages(unittest.TestCase):
         run("systemctl enable --now kvd")
         self.assertEqual(run("kvctl put a b"), "OK\n")
         self.assertEqual(run("kvctl get a"), "a\nb\n")
-        self.assertEqual(run(f"stat -c %U /proc/{main_process()}"), "kvd\n")
+        self.assertEqual(run(f"stat -c %U /proc/{MACHINE.show('MainPID')}"), "kvd\n")
 
     def test_3_an_instance_has_its_own_settings_and_data(self):
         settings = "sed -e '/^data-dir/d' -e 's/:23/:33/' /etc/kvd/kvd.conf"
@@ -115,21 +111,21 @@ class Packages(unittest.TestCase):
         self.assertEqual(len(run("ls /var/lib/kvd-backup/*.snap").split()), 1)
 
     def test_5_a_refused_upgrade_leaves_the_members_running(self):
-        before = main_process()
+        before = MACHINE.show("MainPID")
         run("echo KVD_ELECTION_TIMEOUT=never >/etc/default/kvd-second")
         self.assertIn("KVD_ELECTION_TIMEOUT is 'never'", run("! dpkg -i new/kvd_*.deb"))
-        self.assertEqual(main_process(), before)
+        self.assertEqual(MACHINE.show("MainPID"), before)
         self.assertEqual(run("kvctl --endpoints 127.0.0.1:3379 get c"), "c\nd\n")
         run("rm /etc/default/kvd-second && dpkg --configure kvd")
-        self.assertNotIn(main_process(), (before, "0"))
+        self.assertNotIn(MACHINE.show("MainPID"), (before, "0"))
 
     def test_5_an_upgrade_restarts_services_and_keeps_settings_and_data(self):
         run("echo '# mine' >>/etc/kvd/kvd.conf")
-        before = main_process()
+        before = MACHINE.show("MainPID")
         copy_packages("newer", NEXT_VERSION)
         run(f"{APT} install ./newer/*.deb")
         self.assertEqual(run("dpkg-query --show --showformat '${Version}' kvd"), NEXT_VERSION)
-        self.assertNotIn(main_process(), (before, "0"))
+        self.assertNotIn(MACHINE.show("MainPID"), (before, "0"))
         self.assertEqual(run("kvctl get a"), "a\nb\n")
         self.assertEqual(run("kvctl --endpoints 127.0.0.1:3379 get c"), "c\nd\n")
         run("tail -n 1 /etc/kvd/kvd.conf | grep mine")

@@ -8,12 +8,9 @@ import json
 import re
 import shutil
 import subprocess
-import sys
 import unittest
 
-from packages_test import APT, PACKAGES, ROOT, SOURCE, UNAVAILABLE, exists, main_process, run
-
-sys.path.insert(0, str(SOURCE / "tests/support"))
+from packages_test import APT, MACHINE, PACKAGES, ROOT, SOURCE, UNAVAILABLE, exists, run
 
 from certificates import Authority
 
@@ -45,12 +42,12 @@ class Portable(unittest.TestCase):
         for path in ("man/man8/kvd.8", "bash-completion/completions/kvctl", "zsh/site-functions/_kvctl", "doc/kvd/alerts.yaml"):
             self.assertTrue(exists(f"{prefix}/share/{path}"), path)
         run("systemctl enable --now kvd && kvctl put a b && systemctl start kvd-backup && ls /var/lib/kvd-backup/*.snap")
-        before = main_process()
+        before = MACHINE.show("MainPID")
         self.assertEqual(run(f"stat -c %U /proc/{before}; readlink /proc/{before}/exe"), f"kvd\n{prefix}/bin/kvd\n")
         run(f"until journalctl --quiet _PID={before} KVD_EVENT=serving | grep .; do sleep 0.1; done")
         pinged = "$(systemctl show --value --property WatchdogTimestampMonotonic kvd)"
         run(f"first={pinged}; while [ {pinged} = $first ]; do sleep 0.5; done")
-        self.assertEqual(main_process(), before, "the watchdog has ended it")
+        self.assertEqual(MACHINE.show("MainPID"), before, "the watchdog has ended it")
 
         run("echo '# mine' | tee -a /etc/kvd/kvd.conf /etc/default/kvd-backup")
         self.assertIn("is unchanged", run("! kvsnap setup --remote nowhere:bucket --encrypt-to none"))
@@ -61,7 +58,7 @@ class Portable(unittest.TestCase):
         self.assertEqual(run("stat -c '%G %a' /etc/kvd"), "kvd 750\n")
         run("timeout 300 sh -c 'until kvsnap status; do sleep 1; done'")
         self.assertNotIn(run("systemctl show --value --property MainPID kvd-archive"), (service, "0\n"))
-        self.assertNotIn(main_process(), (before, "0"))
+        self.assertNotIn(MACHINE.show("MainPID"), (before, "0"))
         self.assertEqual(run("kvctl get a; systemctl is-enabled kvd"), "a\nb\nenabled\n")
         self.assertEqual(run("tail -qn 1 /etc/kvd/kvd.conf /etc/default/kvd-backup"), "# mine\n" * 2)
         self.assertFalse(exists(f"{prefix}/share/doc/kvd/alerts.yaml"))

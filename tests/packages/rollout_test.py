@@ -49,7 +49,7 @@ class Rollout(unittest.TestCase):
         self.members = {name: Container(name) for name in "bc"}
         for name, machine in self.members.items():
             machine.install(OLD)
-            (machine.root / "etc/kvd/kvd.conf").write_text(configuration(name))
+            machine.configure(configuration(name))
             machine.run("systemctl enable --now --no-block kvd")
         self.a = self.members["a"] = BackupMachine(OLD, configuration("a"))
         self.a.directory = "/var/lib/kvd-backup"

@@ -65,6 +65,13 @@ class Container:
                 return
         raise AssertionError(f"{self.name}# {script}: still fails\n{done.stdout}{done.stderr}{self.journal()}")
 
+    def configure(self, settings: str) -> None:
+        self.path("/etc/kvd/kvd.conf").write_text(settings)
+
+    def show(self, name: str) -> str:
+        """Returns a property of kvd.service."""
+        return self.run(f"systemctl show --value --property {name} kvd").strip()
+
     def journal(self) -> str:
         """Returns the last lines that the server and the backup service have logged."""
         return self.attempt("journalctl --lines 15 --unit kvd; journalctl --lines 15 --unit 'kvd-*'").stdout

@@ -116,6 +116,18 @@ TEST(Timestamps, CanBePastedFromOtherPrograms) {
   EXPECT_EQ(parsed_time("2026-12-17 UTC"), "2026-12-17T00:00:00Z");
 }
 
+TEST(Timestamps, CanBePastedFromMachinesInOtherZones) {
+  for (const char* text :
+       {"Fri 18 Dec 2026 00:00:05 AEDT", "Thu 17 Dec 16:00:05 MSK 2026", "Thu 17 Dec 13:00:05 GMT 2026",
+        "Thursday, 17 December, 2026 09:00:05 PM HKT", "Thu Dec 17 06:45:05 PM +0545 2026"})
+    EXPECT_EQ(parsed_time(text), "2026-12-17T13:00:05Z") << text;
+  EXPECT_EQ(parsed_time("2026-10-25 02:30 CEST"), "2026-10-25T00:30:00Z");
+  EXPECT_EQ(parsed_time("2026-10-25 02:30 CET"), "2026-10-25T01:30:00Z");
+  EXPECT_TRUE(parsed_time("9999-01-01 00:00 CET").contains("is in the future"));
+  for (const char* text : {"2026-12-17 02:00 CST", "2026-12-17 02:00 PST", "2026-12-17 02:00 XYZ"})
+    EXPECT_TRUE(parsed_time(text).contains("unknown or ambiguous")) << text;
+}
+
 TEST(Timestamps, CanBePastedFromSystemd) {
   ::setenv("TZ", "CET-1", 1);
   for (const char* text : {"Dec 17 14:00:05", "Dec 17 14:00:05.000123", "Thu 2026-12-17 14:00:05 CET",
@@ -180,6 +192,8 @@ TEST(Timestamps, AreRefusedWithExamples) {
                            "5 parsecs ago",
                            "-5m",
                            "2026",
+                           "130005",
+                           "20261217",
                            "2026-12",
                            "2026-02-30",
                            "2026-12-17T",
@@ -192,6 +206,7 @@ TEST(Timestamps, AreRefusedWithExamples) {
                            "@",
                            "@-1",
                            "@1x",
+                           "@nan",
                            "@999999999999999",
                            "Dec 17 2026",
                            "Dec 17 13:00 PM 2026",

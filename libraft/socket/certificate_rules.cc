@@ -86,7 +86,8 @@ bool is_sent_by_peer(const X509_STORE_CTX* verification, const X509* certificate
 /// OpenSSL chooses an issuer by its name and identifiers, and tries no other. But while an authority is being
 /// replaced, there are two with the same name, and a renewed one has another serial number. So the signature
 /// decides between trusted authorities. Not between those of the other side, which could send hundreds.
-int is_issuer(X509_STORE_CTX* verification, X509* certificate, X509* issuer) {
+template <class Certificate>  // X509, which is const since OpenSSL 4
+int is_issuer(X509_STORE_CTX* verification, Certificate* certificate, Certificate* issuer) {
   const bool fits = X509_check_issued(issuer, certificate) == X509_V_OK;
   const bool has_key_ids =
       X509_get0_authority_key_id(certificate) != nullptr && X509_get0_subject_key_id(issuer) != nullptr;

@@ -52,6 +52,12 @@ bool add_name(X509_NAME* subject, const char* field, const std::string& value) {
                                                      static_cast<int>(value.size()), -1, 0) == 1;
 }
 
+bool set_subject(X509* certificate, const std::string& common_name) {
+  const std::unique_ptr<X509_NAME, decltype(&X509_NAME_free)> name(X509_NAME_new(), X509_NAME_free);
+  return name && add_name(name.get(), "O", "kvd") && add_name(name.get(), "CN", common_name) &&
+         X509_set_subject_name(certificate, name.get()) == 1;
+}
+
 bool add_extensions(X509* certificate, X509* issuer, const CertificateSubject& subject) {
   const auto add = [&](int type, const std::string& value) {
     return add_extension(certificate, issuer, type, value);
@@ -72,12 +78,11 @@ bool add_extensions(X509* certificate, X509* issuer, const CertificateSubject& s
 bool fill(X509* certificate, EVP_PKEY* key, X509* issuer, const CertificateSubject& subject,
           std::chrono::days validity) {
   constexpr int kVersion3 = 2;
-  X509_NAME* const name = X509_get_subject_name(certificate);
   return X509_set_version(certificate, kVersion3) == 1 && set_serial(certificate) &&
          X509_gmtime_adj(X509_getm_notBefore(certificate), -kClockDifferenceSeconds) != nullptr &&
          X509_time_adj_ex(X509_getm_notAfter(certificate), static_cast<int>(validity.count()), 0, nullptr) !=
              nullptr &&
-         add_name(name, "O", "kvd") && add_name(name, "CN", subject.common_name) &&
+         set_subject(certificate, subject.common_name) &&
          X509_set_issuer_name(certificate, X509_get_subject_name(issuer)) == 1 &&
          X509_set_pubkey(certificate, key) == 1 && add_extensions(certificate, issuer, subject);
 }

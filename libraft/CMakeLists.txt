@@ -21,6 +21,11 @@ add_subdirectory(replica)
 add_subdirectory(cluster)
 add_subdirectory(node)
 
+kvd_compile_together(raft_socket raft_net)
+kvd_compile_together(raft_membership raft_log)
+kvd_compile_together(raft_founding raft_directory raft_legacy raft_repair raft_cluster)
+kvd_compile_together(raft_replica raft_node)
+
 kvd_library(raft
   LINKS raft_node
   DESCRIPTION "Raft consensus for C++ programs that replicate a state machine"

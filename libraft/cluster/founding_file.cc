@@ -18,7 +18,7 @@ constexpr std::string_view kFounderWord = "founder";
 constexpr std::string_view kImportWord = "etcd";
 constexpr std::string_view kImportLogWord = "etcd-log";
 constexpr std::string_view kNewerWord = "newer";
-constexpr std::string_view kChecksumWord = "checksum";
+constexpr std::string_view kChecksumField = "checksum";
 
 std::string padded_hex(std::uint64_t number) {
   return format_hex(number, 16);
@@ -47,7 +47,7 @@ std::string render(const FoundingFile& file) {
     for (const Founder& other : file.imported->newer)
       append(text, kNewerWord, other.member.value(), padded_hex(other.nonce));
   }
-  append(text, kChecksumWord, checksum(text), "");
+  append(text, kChecksumField, checksum(text), "");
   return text;
 }
 

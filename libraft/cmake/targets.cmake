@@ -10,9 +10,9 @@ endfunction()
 
 # kvd_precompiled(NAME HEADER ...): headers that are parsed once for all targets that reuse them from NAME. Parsing them for
 # each target would take half of the build time.
-file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/precompiled.cc CONTENT "")
+file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/empty.cc CONTENT "")
 function(kvd_precompiled name)
-  add_library(${name} OBJECT ${PROJECT_BINARY_DIR}/precompiled.cc)
+  add_library(${name} OBJECT ${PROJECT_BINARY_DIR}/empty.cc)
   target_link_libraries(${name} PRIVATE kvd_flags kvd_warnings)
   target_precompile_headers(${name} PRIVATE ${ARGN})
 endfunction()
@@ -27,15 +27,15 @@ set(KVD_HEADERS_api <libkv/api/proto/rpc.pb.h>)
 kvd_precompiled(kvd_headers ${KVD_HEADERS})
 
 # kvd_compile(TARGET [COLD] [HEADERS asio|api]): lets a target reuse the precompiled standard headers, and those of Asio or of
-# the API's messages. COLD is for code that runs once for a start or a command, and not for each request, key or entry. A release
-# build compiles it with -O1, in two thirds of the time.
+# the API's messages. COLD is for code that a server does not run for each request. A release build optimises and inlines it less,
+# which takes 60% of the time. The precompiled headers need the same options, or their functions are inlined as before.
 function(kvd_compile target)
   cmake_parse_arguments(CODE "COLD" "HEADERS" "" ${ARGN})
   set(parts kvd_headers ${CODE_HEADERS})
   set(options)
   if(CODE_COLD AND CMAKE_BUILD_TYPE STREQUAL "Release")
     list(APPEND parts cold)
-    set(options -O1)
+    set(options -O1 "$<$<CXX_COMPILER_ID:GNU>:--param=large-unit-insns=1000$<SEMICOLON>--param=inline-unit-growth=5>")
     set_target_properties(${target} PROPERTIES KVD_COLD ON)
   endif()
   list(JOIN parts _ headers)
@@ -60,6 +60,29 @@ function(kvd_module name)
   add_library(${name} STATIC ${MODULE_SOURCES})
   target_link_libraries(${name} PUBLIC kvd_flags ${MODULE_LINKS} PRIVATE kvd_warnings)
   kvd_compile(${name} ${MODULE_UNPARSED_ARGUMENTS})
+endfunction()
+
+# kvd_compile_together(MODULE...): in a unity build, compiles the sources of these modules as one file, with the options of the last
+# one. Each file instantiates and compiles the same templates of the standard library again, and for a small module that is most of
+# the work. The last module gets all the code. The others become empty and link to it, so their users notice nothing. All of them
+# must belong to the same shared library or program.
+function(kvd_compile_together)
+  if(NOT CMAKE_UNITY_BUILD)
+    return()
+  endif()
+  set(modules ${ARGN})
+  list(POP_BACK modules last)
+  foreach(module ${modules})
+    get_target_property(sources ${module} SOURCES)
+    get_target_property(directory ${module} SOURCE_DIR)
+    list(TRANSFORM sources PREPEND ${directory}/)
+    target_sources(${last} PRIVATE ${sources})
+    set_target_properties(${module} PROPERTIES SOURCES ${PROJECT_BINARY_DIR}/empty.cc UNITY_BUILD OFF DISABLE_PRECOMPILE_HEADERS ON)
+    foreach(property LINK_LIBRARIES INTERFACE_LINK_LIBRARIES)
+      set_property(TARGET ${module} APPEND PROPERTY ${property} ${last})
+      set_property(TARGET ${last} APPEND PROPERTY ${property} ${module})
+    endforeach()
+  endforeach()
 endfunction()
 
 # kvd_resolve_links(MODULES OBJECTS EXTERNAL LINK...): resolves a list of links and everything that these link to. Returns the

@@ -7,7 +7,7 @@ namespace raft {
 namespace {
 
 /// A piece has at least this many payload bytes or entries, so that a few pieces are enough for any log.
-constexpr std::uint64_t kPieceBytes = 256U << 10U;
+constexpr std::uint64_t kPieceBytesMax = 256U << 10U;
 constexpr std::uint64_t kPieceEntries = 1024;
 
 /// The log keeps needed entries at least until its payload bytes exceed their limit by this factor.
@@ -31,7 +31,7 @@ CompactionPolicy::CompactionPolicy(const CompactionOptions& options, Index base,
 void CompactionPolicy::add_entries(Index last, std::size_t bytes) {
   bytes_ += bytes;
   const Index before = pieces_.size() < 2 ? base_ : pieces_[pieces_.size() - 2].last;
-  const bool full = pieces_.empty() || pieces_.back().bytes >= kPieceBytes ||
+  const bool full = pieces_.empty() || pieces_.back().bytes >= kPieceBytesMax ||
                     pieces_.back().last - before >= std::min(kPieceEntries, options_.keep_entries + 1);
   if (full) pieces_.push_back({last, 0});
   pieces_.back().last = last;

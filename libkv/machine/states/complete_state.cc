@@ -15,7 +15,7 @@ namespace kv {
 namespace {
 
 /// How much of the log is applied at once.
-constexpr std::size_t kBatchBytes = 4U << 20U;
+constexpr std::size_t kFlushBytes = 4U << 20U;
 
 /// The state is read once, so there is little to gain from a large cache.
 constexpr std::size_t kCacheBytes = 1U << 20U;
@@ -64,7 +64,7 @@ void LogApplier::add(const raft::Entry& entry) {
   next_ = next_.next();
   bytes_ += entry.bytes().size();
   batch_.push_back(entry);
-  if (bytes_ >= kBatchBytes) status_ = flush();
+  if (bytes_ >= kFlushBytes) status_ = flush();
 }
 
 raft::Result<void> LogApplier::flush() {

@@ -35,7 +35,7 @@ function(kvd_compile target)
   set(options)
   if(CODE_COLD AND CMAKE_BUILD_TYPE STREQUAL "Release")
     list(APPEND parts cold)
-    set(options -O1 "$<$<CXX_COMPILER_ID:GNU>:--param=large-unit-insns=1000$<SEMICOLON>--param=inline-unit-growth=5>")
+    set(options -O1 $<$<CXX_COMPILER_ID:GNU>:--param=large-unit-insns=1000>)  # g++ lets smaller files grow freely
     set_target_properties(${target} PROPERTIES KVD_COLD ON)
   endif()
   list(JOIN parts _ headers)

@@ -16,6 +16,7 @@ import unittest
 from cli_test import CONFLICT, NO, OK, SERVER_KIND, USAGE
 from long_running_test import LongRunningTestCase
 
+import stopwatch
 import testenv
 from cluster import Cluster
 from server import flags_for_users
@@ -301,6 +302,7 @@ class InvalidatedTokens(AuthEnabledTestCase):
         observer.process.send_signal(signal.SIGCONT)
         observer.wait_for(b"other")
 
+    @stopwatch.repeated_after_stall
     def test_leases(self):
         lease = self.kvctl("lease", "grant", "3").split()[1].decode()
         keeper = self.start("lease", "keep-alive", lease)

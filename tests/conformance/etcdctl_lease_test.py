@@ -2,13 +2,14 @@
 """Leases: etcdctl and python3-etcd3 get the same responses from kvd and from Debian's etcd."""
 
 import re
-import sys
 import time
 
 import compare_with_etcd
 from allowed import LEASES
 from client_steps import Client
 from etcdctl_test import Etcdctl
+
+import stopwatch
 
 # The remaining time of a lease, which decreases while the script runs.
 REMAINING = re.compile(r"remaining\((\d+)s\)")
@@ -119,5 +120,10 @@ def with_python(client) -> None:
     client("get", "py/l")
 
 
+@stopwatch.repeated_after_stall
+def main() -> None:
+    assert compare_with_etcd.main(script, LEASES) == 0, "the transcripts differ"
+
+
 if __name__ == "__main__":
-    sys.exit(compare_with_etcd.main(script, LEASES))
+    main()

@@ -5,13 +5,15 @@ functions for upper limits. Lower limits, and comparisons with a server's timers
 """
 
 import contextlib
+import functools
 import os
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 TICK_SECONDS = 0.05
 LONGEST_GAP_SECONDS = 0.1  # a longer gap between two readings is a stall, and counts as this long
+HARMFUL_STALL_SECONDS = 0.5  # for repeated_after_stall()
 
 
 class RunningClock:
@@ -62,3 +64,23 @@ def attempts(seconds: float, pause: float = 0.02) -> Iterator[bool]:
     while not is_last:
         time.sleep(pause)
         yield (is_last := now() >= deadline)
+
+
+def repeated_after_stall(test: Callable) -> Callable:
+    """Decorates a test that must act before a short timer of the server ends, such as the TTL of a lease. If it fails while this process
+    stalls, the server may have been right, so the test runs again, three times at most. Any other failure stands."""
+
+    @functools.wraps(test)
+    def repeated(*arguments):
+        for _ in range(2):
+            stalled_before = time.monotonic() - now()
+            try:
+                return test(*arguments)
+            except AssertionError as failure:
+                stalled = time.monotonic() - now() - stalled_before
+                if stalled < HARMFUL_STALL_SECONDS:
+                    raise
+                print(f"{test.__name__} runs again, because its process has stalled for {stalled:.1f} s: {failure}", flush=True)
+        return test(*arguments)
+
+    return repeated

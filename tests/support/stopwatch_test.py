@@ -60,6 +60,30 @@ class StoppedServer(unittest.TestCase):
         self.assertEqual(ended.exception.code(), grpc.StatusCode.DEADLINE_EXCEEDED)
 
 
+class Repeating(unittest.TestCase):
+    def runs_of(self, *stalls: bool) -> int:
+        """Returns how often a failing test has run, if its process stalls in these runs."""
+        runs = []
+
+        @stopwatch.repeated_after_stall
+        def test():
+            runs.append(stalls[len(runs)])
+            if runs[-1]:
+                subprocess.run(["sh", "-c", "kill -STOP $PPID; sleep 1; kill -CONT $PPID"], check=True)
+            raise AssertionError("the lease has expired")
+
+        with self.assertRaisesRegex(AssertionError, "the lease has expired"):
+            test()
+        return len(runs)
+
+    def test_a_failure_without_a_stall_stands(self):
+        self.assertEqual(self.runs_of(False, False, False), 1)
+
+    def test_a_failure_with_a_stall_is_repeated_but_not_for_ever(self):
+        self.assertEqual(self.runs_of(True, False, False), 2)
+        self.assertEqual(self.runs_of(True, True, True), 3)
+
+
 class Waiting(unittest.TestCase):
     def test_it_looks_once_more_after_the_deadline(self):
         results = [True, False]

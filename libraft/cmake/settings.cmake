@@ -12,9 +12,15 @@ option(KVD_INSTALL "Install kvd's files with cmake --install" ${PROJECT_IS_TOP_L
 option(KVD_WERROR "Treat warnings as errors" OFF)
 set(KVD_SANITIZE "" CACHE STRING "Sanitizers for the whole build: address,undefined or thread")
 
-# Debian has no cross compiler of this version.
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16 AND NOT CMAKE_CROSSCOMPILING)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
   message(FATAL_ERROR "kvd needs GCC 16, but ${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_VERSION}; name another compiler in CXX")
+endif()
+include(CheckSourceCompiles)
+check_source_compiles(CXX "#include <version>\nint main() { return sizeof(char[_GLIBCXX_RELEASE >= 16 ? 1 : -1]); }" KVD_HAS_LIBSTDCXX)
+if(NOT KVD_HAS_LIBSTDCXX)
+  unset(KVD_HAS_LIBSTDCXX CACHE)
+  message(FATAL_ERROR "kvd needs the libstdc++ of GCC 16, but ${CMAKE_CXX_COMPILER} uses another standard library; "
+                      "for clang, add --gcc-install-dir=DIRECTORY to CMAKE_CXX_FLAGS")
 endif()
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # there are none, and sources that are scanned cannot be compiled as one
@@ -117,16 +123,10 @@ add_library(kvd_warnings INTERFACE)
 # Designated initialisers list only the values that differ from the defaults.
 target_compile_options(kvd_warnings INTERFACE -Wall -Wextra -Wpedantic -Wshadow $<$<BOOL:${KVD_WERROR}>:-Werror>
                                              -Wno-missing-field-initializers)
-# These are false positives of g++ 12: when it optimises, it reports uninitialised members of empty optionals and variants, and
-# impossible lengths of strings.
+# These are false positives of g++: it reports uninitialised members of empty optionals and variants, and impossible lengths of
+# strings. It also suspects every reference or view that a function returns for a temporary argument.
 target_compile_options(kvd_warnings INTERFACE
-  $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized -Wno-stringop-overread>)
-# g++ 13 and 14 suspect every reference or view that a function returns for a temporary argument.
-target_compile_options(kvd_warnings INTERFACE
-  $<$<AND:$<CXX_COMPILER_ID:GNU>,$<VERSION_GREATER_EQUAL:$<CXX_COMPILER_VERSION>,13>>:-Wno-dangling-reference>)
-# The builds with sanitizers use clang, which takes half as long as g++ and finds other mistakes. It also warns of a deprecated
-# function that stable_sort uses in libstdc++ 12.
-target_compile_options(kvd_warnings INTERFACE $<$<CXX_COMPILER_ID:Clang>:-Wno-deprecated-declarations>)
+  $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized -Wno-stringop-overread -Wno-dangling-reference>)
 
 # Let programs and libraries depend only on libraries that they really use.
 add_link_options(-Wl,--as-needed -Wl,--hash-style=gnu -Wl,-O1)

@@ -44,7 +44,9 @@ for program in "${missing[@]}"; do
     echo "kvd_tool($program STATIC_MODULES SOURCES \"${TEST_PROGRAMS[$program]}\" LINKS raft_node)" >>"$WORK/source/CMakeLists.txt"
 done
 common_headers >"$WORK/headers.h"
-clang++-22 -std=c++23 -fPIC -w -isystem "$SOURCE/build/deps/usr/include" -fvisibility=hidden -fvisibility-inlines-hidden \
+gcc=$(dirname "$("${CXX:-c++}" -print-libgcc-file-name)") # by itself, clang would take the libstdc++ of Debian's older GCC
+export CXXFLAGS="--gcc-install-dir='$gcc'" LDFLAGS="-Wl,-rpath,'$gcc'"
+clang++-22 "--gcc-install-dir=$gcc" -std=c++23 -fPIC -w -isystem "$SOURCE/build/deps/usr/include" -fvisibility=hidden -fvisibility-inlines-hidden \
   -Xclang -fno-pch-timestamp -fpch-instantiate-templates -x c++-header "$WORK/headers.h" -o "$WORK/headers.pch"
 # raft_core and the programs are compiled with other options, so they cannot use the precompiled headers.
 cat >"$WORK/options.cmake" <<'END'

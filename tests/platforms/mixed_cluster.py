@@ -33,7 +33,7 @@ def main(work):
     layout = BUILD / "image/arm64/kvd"
     tag = subprocess.check_output(["umoci", "ls", "--layout", layout], text=True).strip()
     subprocess.run(["umoci", "unpack", "--rootless", "--image", f"{layout}:{tag}", work / "image"], check=True)
-    # The compiler's directory has glibc, but none of the other libraries that kvd needs.
+    # This directory has glibc, but none of the other libraries that kvd needs.
     archive = emulated(work / "from-archive", "/usr/aarch64-linux-gnu", work / "kvd")
     image = emulated(work / "from-image", work / "image/rootfs", work / "image/rootfs/usr/bin/kvd")
     native = testenv.binary("kvd")

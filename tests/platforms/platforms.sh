@@ -42,7 +42,18 @@ platform_cmake() {
   step "plain CMake and subprojects" "$PYTHON" -B "$PLATFORMS/cmake_test.py" Build
 }
 
+# The newest OpenSSL, with the other libraries of the system.
+platform_openssl() {
+  local prefix=$CONDA/openssl
+  conda_create "$prefix" "$CONDA/cache" 'openssl>=4' || fail "test platforms openssl: needs micromamba, mamba or conda"
+  step "openssl configure" configure release -B "$ROOT/build/openssl" -DCMAKE_CXX_FLAGS_RELEASE=-O0 -DOPENSSL_ROOT_DIR="$prefix" \
+    -DCMAKE_BUILD_WITH_INSTALL_RPATH=OFF
+  step "openssl build" compile openssl kvd kvctl kvsnap kvwal socket_test server_test
+  step "openssl tests" check openssl -j "$(nproc)" -R '^(socket_test|server_test|tls|certificates|certificate_rules|cert_create|jwt)$'
+}
+
 platform_arm64() {
+  install_packages arm64
   step "native programs" "$ROOT/tools/dev" build
   step "arm64 archive and image" "$ROOT/tools/dev" image arm64
   step "arm64 in a mixed cluster" "$PYTHON" -B "$PLATFORMS/mixed_cluster.py"
@@ -131,7 +142,7 @@ platform_reproducible() {
 # test_platforms [PART...]
 test_platforms() {
   local part
-  [[ $# -gt 0 ]] || set -- sources cmake minimal clang arm64 debian12 debian13 remotes reproducible backups
+  [[ $# -gt 0 ]] || set -- sources cmake minimal clang openssl arm64 debian12 debian13 remotes reproducible backups
   for part; do
     declare -F "platform_$part" >/dev/null || usage_error "test platforms: unknown part '$part'"
   done

@@ -52,7 +52,7 @@ describe_conda() {
 
 # add_runtime: adds the libstdc++ of a compiler that is not Debian's, and prints its component. The licence is that of Debian's.
 add_runtime() {
-  strip --strip-unneeded -o "$UNPACKED/$LIBRARIES/libstdc++.so.6" "$RUNTIME"
+  "$(setting KVD_STRIP)" --strip-unneeded -o "$UNPACKED/$LIBRARIES/libstdc++.so.6" "$RUNTIME"
   describe_debian "/$LIBRARIES/libstdc++.so.6" |
     jq --arg version "$(setting KVD_RUNTIME_VERSION)" '. + {$version, purl: "pkg:generic/gcc@\($version)"}'
 }

@@ -27,24 +27,30 @@ make_sysroot() (
   echo "${libraries[*]}" >libraries
 )
 
-# configure_cross ARCHITECTURE [CMAKE ARGUMENT...]: configures a release build, whose programs run under qemu-user.
+# configure_cross ARCHITECTURE [CMAKE ARGUMENT...]: configures a release build, whose programs run under qemu-user. The packaged cross
+# compilers of GCC are older than kvd requires. So clang compiles, with the libstdc++ of the required GCC from conda-forge.
 configure_cross() {
-  local sysroot=$ROOT/build/$1/sysroot processor=x86_64 cpu=max
+  local top=$ROOT/build/$1 processor=x86_64 platform=linux-64 cpu=max gcc
   # With qemu's own hash for the authentication of pointers, the tests run several times faster than with Arm's.
-  [[ $1 == amd64 ]] || processor=aarch64 cpu=max,pauth-impdef=on
-  install_packages build "$1"
-  make_sysroot "$1" "$sysroot"
-  cat >"$ROOT/build/$1/toolchain.cmake" <<END
+  [[ $1 == amd64 ]] || processor=aarch64 platform=linux-aarch64 cpu=max,pauth-impdef=on
+  install_packages build cross
+  make_sysroot "$1" "$top/sysroot"
+  conda_create "$top/gcc" "$CONDA/cache" {libstdcxx,libgcc}-devel_$platform=$OLDEST_GCC ||
+    fail "a build for $1 needs micromamba, mamba or conda, to fetch the libstdc++ of GCC $OLDEST_GCC"
+  gcc=$(echo "$top"/gcc/lib/gcc/*/*)
+  cat >"$top/toolchain.cmake" <<END
 set(CMAKE_SYSTEM_NAME Linux)
 set(CMAKE_SYSTEM_PROCESSOR $processor)
-set(CMAKE_CXX_COMPILER $processor-linux-gnu-g++)
-set(CMAKE_SYSROOT "$sysroot")
+set(CMAKE_CXX_COMPILER clang++-$OLDEST_CLANG --target=$processor-linux-gnu "--gcc-install-dir=$gcc")
+set(CMAKE_LINKER_TYPE LLD)
+set(CMAKE_STRIP llvm-strip-$OLDEST_CLANG CACHE FILEPATH "")
+set(CMAKE_SYSROOT "$top/sysroot")
 set(CMAKE_FIND_ROOT_PATH_MODE_PROGRAM NEVER)
 set(CMAKE_FIND_ROOT_PATH_MODE_PACKAGE ONLY)
-set(CMAKE_CROSSCOMPILING_EMULATOR qemu-$processor -cpu $cpu -L "$sysroot")
-set(ENV{PKG_CONFIG_SYSROOT_DIR} "$sysroot")
-set(ENV{PKG_CONFIG_LIBDIR} "$sysroot/usr/lib/$processor-linux-gnu/pkgconfig")
+set(CMAKE_CROSSCOMPILING_EMULATOR qemu-$processor -cpu $cpu -L "$top/sysroot" -E "LD_LIBRARY_PATH=$gcc")
+set(ENV{PKG_CONFIG_SYSROOT_DIR} "$top/sysroot")
+set(ENV{PKG_CONFIG_LIBDIR} "$top/sysroot/usr/lib/$processor-linux-gnu/pkgconfig")
 set(CPACK_DEBIAN_PACKAGE_ARCHITECTURE $1)
 END
-  configure release -B "$ROOT/build/$1" --toolchain "$ROOT/build/$1/toolchain.cmake" "${@:2}" >/dev/null
+  configure release -B "$top" --toolchain "$top/toolchain.cmake" "${@:2}" >/dev/null
 }

@@ -78,7 +78,8 @@ def clang_tidy(sources: list[str], headers: list[str], build: Path, scratch: Pat
         together.write_text("".join(f'#include "{header}"\n' for header in headers), encoding="utf-8")
         sources = [str(together), *sources]
     options = ["-std=c++23", "-w", f"-I{ROOT}", f"-isystem{build}/proto", f"-isystem{ROOT}/build/deps/usr/include"]
-    options += ['-DKVD_SOURCE_DIR="."', '-DKVD_TLS_LIBRARY="libraft.so"']
+    libgcc = subprocess.check_output([os.environ.get("CXX", "c++"), "-print-libgcc-file-name"], text=True)
+    options += [f"--gcc-install-dir={Path(libgcc).parent}", '-DKVD_SOURCE_DIR="."', '-DKVD_TLS_LIBRARY="libraft.so"']
     only = f"--header-filter=/({'|'.join(map(re.escape, headers)) or 'none'})$"
 
     def command(source: str) -> Command:

@@ -97,11 +97,15 @@ set(CPACK_DEBIAN_KV-TOOLS_PACKAGE_CONTROL_EXTRA
 
 # A compiler that is not the system's has a newer libstdc++ than the machines on which the packages are installed. So the packages
 # and the archive bring it along, and the libraries of the system use it too.
-execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=libstdc++.so OUTPUT_VARIABLE runtime OUTPUT_STRIP_TRAILING_WHITESPACE)
+separate_arguments(compiler_options UNIX_COMMAND "${CMAKE_CXX_COMPILER_ARG1}")  # those that select a cross compiler's target
+execute_process(COMMAND ${CMAKE_CXX_COMPILER} ${compiler_options} -print-file-name=libstdc++.so
+  OUTPUT_VARIABLE runtime OUTPUT_STRIP_TRAILING_WHITESPACE)
 get_filename_component(runtime "${runtime}" REALPATH)
-if(NOT runtime MATCHES "^(/usr)?/lib" AND NOT CMAKE_CROSSCOMPILING)
+if(NOT runtime MATCHES "^(/usr)?/lib")
+  execute_process(COMMAND ${CMAKE_CXX_COMPILER} ${compiler_options} -print-libgcc-file-name OUTPUT_VARIABLE libgcc)
+  string(REGEX REPLACE ".*/([0-9.]+)/libgcc.a\n" "\\1" CPACK_KVD_RUNTIME_VERSION "${libgcc}")  # of GCC, also if clang compiles
   set(CPACK_KVD_RUNTIME ${runtime})
-  set(CPACK_KVD_RUNTIME_VERSION ${CMAKE_CXX_COMPILER_VERSION})
+  set(CPACK_KVD_STRIP ${CMAKE_STRIP})
   set(CPACK_KVD_RUNTIME_DIRECTORY /usr/${CMAKE_INSTALL_LIBDIR}/kvd/${KVD_SOVERSION})
 endif()
 

@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        test: [sim, soak, twin, compare, fuzz, remotes, asan, mutants]
+        test: [sim, soak, twin, compare, fuzz, remotes, full, asan, mutants]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     container:
@@ -33,6 +33,7 @@ jobs:
         run: apt-get update && apt-get install --yes --no-install-recommends bzip2 ca-certificates git
       - uses: actions/checkout@v4
         with:
+          fetch-depth: 0 # the full tests build the last release, and read its manual
           persist-credentials: false
       - uses: ./.github/actions/toolchain
       - run: git config --system --add safe.directory "$PWD"
@@ -59,6 +60,7 @@ jobs:
             twin) search "--seed SEED --verbose" --first "$first" --seeds 400 --jobs 1 ;;
             compare) search "--seed SEED" --first "$first" --seeds 2000 ;;
             remotes) tools/dev test platforms remotes ;;
+            full) CI=true tools/dev test full ;;
             asan) tools/dev test --all asan ;;
             mutants) tools/dev sim --mutants ;;
             fuzz)
@@ -72,7 +74,7 @@ jobs:
         run: |
           shopt -s nullglob
           tar --create --gzip --sparse --file failures.tar.gz --files-from /dev/null \
-            /tmp/kvd-soak-* /tmp/twin-* build/fuzz/{crash,leak,oom,timeout}-*
+            /tmp/kvd-soak-* /tmp/twin-* build/fuzz/{crash,leak,oom,timeout}-* build/logs/*
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

@@ -119,7 +119,7 @@ def is_needed(departure: Departure, chosen: list[Test]) -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/dev test manual", description=__doc__)
     parser.add_argument("tests", nargs="*", metavar="TEST", help=f"some of: {' '.join(TESTS)}")
-    parser.add_argument("--quick", action="store_true", help="as in CI: leave out the slow tests")
+    parser.add_argument("--quick", action="store_true", help="as in the full tests: leave out the slow tests")
     parser.add_argument("--unchanged", action="store_true", help="also run the tests whose commands have not changed")
     parser.add_argument("--diff", action="store_true", help="only print how the commands differ from today's")
     options = parser.parse_args()

@@ -22,3 +22,5 @@ if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/release")
   set_tests_properties(service disasters PROPERTIES LABELS documents FIXTURES_REQUIRED "debian;packages")
   set_tests_properties(disasters PROPERTIES COST 1000)
 endif()
+
+set_property(TEST man_pages document_recovery_page APPEND PROPERTY LABELS sample)

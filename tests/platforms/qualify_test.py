@@ -24,8 +24,8 @@ case $* in
   *) echo "$*" >>build/ran ;;
 esac
 """
-CHECKS = ["asan", "tsan", "manual", "compare", "life", "rollout", "kubernetes", "machine", "soak", "mutants", "fuzz-urls", "suite-one",
-          "suite-two"]
+CHECKS = ["asan", "tsan", "release", "twin", "manual", "compare", "life", "rollout", "kubernetes", "machine", "soak", "mutants",
+          "fuzz-urls", "suite-one", "suite-two"]
 
 
 class Qualify(unittest.TestCase):

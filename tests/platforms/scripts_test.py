@@ -233,39 +233,49 @@ class Scripts(unittest.TestCase):
         steps = [f"{part} {step}" for part in ("twin", "asan", "tsan", "release") for step in ("build", "tests")]
         self.assertEqual(steps_in(said)[-10:], ["packages and programs", *steps, "in all"], said)
 
-    def test_continuous_integration_begins_with_the_linters_and_the_quick_tests(self):
+    def test_continuous_integration_makes_two_builds_and_begins_with_the_linters_and_the_quick_tests(self):
         code, said, calls = self.run_in_a_copy(".ci/run")
-        self.assertEqual((code, said.splitlines()[-1]), (0, "12 passed, 0 failed, 6 skipped"), said)
-        self.assertEqual([call for call in calls if not call.startswith("ninja") and call != "ctest tests"],
-                         ["lint", "ctest release", "npm", "ctest release", "ctest asan", "ctest tsan", "ctest release"])
-        self.assertEqual(calls.count("ctest tests"), 1)
-        self.assertEqual(steps_in(said)[-14:], ["packages", "linters", "quick build", "quick tests", "programs", "twin tests",
-                                                *(f"{part} {step}" for part in ("asan", "tsan", "rest") for step in ("build", "tests")),
-                                                "spare tests", "in all"], said)
+        self.assertEqual((code, said.splitlines()[-1]), (0, "6 passed, 0 failed, 3 skipped"), said)
+        self.assertEqual([call for call in calls if not call.startswith("ninja")], ["lint", "ctest release", "ctest asan", "ctest release"])
+        self.assertEqual({call for call in calls if call.startswith("ninja")}, {"ninja release", "ninja asan"})
+        self.assertEqual(steps_in(said)[-9:], ["packages", "linters", "quick build", "quick tests", "asan build", "asan tests",
+                                               "release build", "release tests", "in all"], said)
 
     def test_continuous_integration_reports_every_failure(self):
-        one_test = "11 passed, 1 failed, 6 skipped"
-        for failure, totals in (("ctest asan", one_test), ("ctest .*twin", one_test), ("ctest .* -L unit|quick", one_test),
-                                ("ctest tests", one_test), ("ninja tsan", "10 passed, 1 failed, 5 skipped"),
-                                ("ninja .*core_random_test", "8 passed, 1 failed, 4 skipped"),
-                                ("clang-format", "12 passed, 1 failed, 6 skipped")):
+        one_test = "5 passed, 1 failed, 3 skipped"
+        for failure, totals in (("ctest asan", one_test), ("ctest .* -L unit|quick", one_test), ("ctest release .* -L sample", one_test),
+                                ("ninja asan", "4 passed, 1 failed, 2 skipped"),
+                                ("ninja .*core_random_test", "4 passed, 1 failed, 2 skipped"),
+                                ("clang-format", "6 passed, 1 failed, 3 skipped")):
             with self.subTest(failure):
                 (self.work / "FAILS").write_text(f"{failure}\n")
                 code, said, _ = self.run_in_a_copy(".ci/run")
                 self.assertEqual((code, said.splitlines()[-1]), (1, totals), said)
-                self.assertIn("rest tests", steps_in(said))
+                self.assertRegex(said, r"(?m)^release tests .*\d s")
 
-    def test_continuous_integration_has_the_full_tests_but_the_whole_sweeps_and_repeats_none_in_the_release_build(self):
-        def tests_of(*parts):
-            script = 'source tools/dev; for part in "${@:2}"; do ctest --test-dir "$1" -N $(selection $part); done'
-            listed = subprocess.check_output(["bash", "-c", script, "bash", self.work, *parts], cwd=ROOT, text=True)
-            return re.findall(r"(?m)^ *Test +#\d+: (\S+)", listed)
+    def test_the_sample_has_only_two_parts(self):
+        code, said, calls = self.run_in_a_copy("tools/dev", "test", "--sample")
+        self.assertEqual((code, sorted(calls)), (0, ["ctest asan", "ctest release", "ninja asan", "ninja release"]), said)
+        code, said = self.run_script("tools/dev", "test", "--sample", "tsan")
+        self.assertEqual(code, 64, said)
 
+    def tests_of(self, extent, *parts):
+        """Returns the names of the tests that the parts would run."""
         (self.work / "CTestTestfile.cmake").write_text(f'subdirs("{testenv.bin_dir().parent}/tests")\n')
-        run = [*tests_of("quick", "twin", "rest", "spare"), "lint", "tidy"]  # tools/dev lint does what the last two do
-        self.assertEqual([name for name in set(run) if run.count(name) > 1], [])
-        self.assertEqual(set(run), set(tests_of("quick", "twin", "release")) - {"log_sweep", "state_sweep", "generation_sweep"})
-        self.assertLessEqual({"log_sweep_quick", "state_sweep_quick"}, set(run))
+        script = 'source tools/dev; EXTENT=$2; for part in "${@:3}"; do ctest --test-dir "$1" -N $(selection $part); done'
+        listed = subprocess.check_output(["bash", "-c", script, "bash", self.work, extent, *parts], cwd=ROOT, text=True)
+        return set(re.findall(r"(?m)^ *Test +#\d+: (\S+)", listed))
+
+    def test_every_test_belongs_to_a_part(self):
+        in_parts = self.tests_of("usual", "quick", "twin", "asan", "tsan", "release", "kubernetes")
+        self.assertEqual(in_parts, self.tests_of("usual", "everything"))  # which has no selection
+
+    def test_the_sample_repeats_no_quick_test_and_needs_no_third_build(self):
+        sample = self.tests_of("sample", "release")
+        self.assertEqual(sample & self.tests_of("usual", "quick"), set())
+        self.assertEqual((sample | self.tests_of("sample", "asan")) & self.tests_of("usual", "upgrade"), set())
+        self.assertLessEqual({"sim_scenarios_test", "soak"}, sample)
+        self.assertLessEqual({"core_test", "fuzz_test", "members"}, self.tests_of("sample", "asan"))
 
     def test_each_linter_finds_a_fault(self):
         faults = {"a.cc": "int* p = 0;\n", "e.cc": "int* r = nullptr;\n",

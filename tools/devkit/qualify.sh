@@ -14,6 +14,8 @@ release_checks() {
   cat <<'END'
 asan test --all asan
 tsan test --all tsan
+release test release
+twin test twin
 manual test manual
 compare compare --seeds 2000
 life test life

@@ -74,6 +74,12 @@ configure() {
     local final_path=ON
     ! compgen -G "$DEPS/usr/lib/*/lib*.so" >/dev/null || final_path=OFF
     options+=("-DCMAKE_BUILD_WITH_INSTALL_RPATH=$final_path")
+    # These presets use clang, which by itself would take the libstdc++ of Debian's older GCC.
+    if [[ $1 == ?san || $1 == fuzz ]]; then
+      local gcc
+      gcc=$(dirname "$("${CXX:-c++}" -print-libgcc-file-name)")
+      options+=("-DCMAKE_CXX_FLAGS='--gcc-install-dir=$gcc'" "-DCMAKE_EXE_LINKER_FLAGS_DEBUG='-Wl,-rpath,$gcc'")
+    fi
   fi
   cmake -S "$ROOT" --preset "$1" -DKVD_WERROR=$strict -DCMAKE_CXX_COMPILER_LAUNCHER="$ROOT/tools/devkit/cached.sh" \
     "${options[@]}" "${@:2}"
@@ -117,24 +123,23 @@ check_changes() {
 
 # In `test full`, each test runs once, in the build that finds most mistakes with it: with AddressSanitizer if it parses
 # requests, with ThreadSanitizer if it has threads. The simulator, the crash tests and all measurements need an optimised build.
-# With --all, every build runs all tests that it can.
-#
-# In .ci/run, the linters and `tools/dev test` come first. Two parts then share what these have left of the part release: `spare`
-# has the simulator, which only computes, and `rest` has the others. Of the crash sweeps, CI runs only the sample in the quick tests.
-EVERY=no
+# With --all, every build runs all tests that it can. With --sample, which is what CI runs after the quick tests, asan runs its unit
+# tests and those with the label `sample`, and release only the latter.
+EXTENT=usual
+ASAN_LABELS='unit|fuzz|conformance|server|backups|clients'
 RELEASE_LABELS='sim|crash|documents|packages|tidy|tools|differential|soak|release'
-QUICK_LABELS='unit|quick|tools' SPARE_LABELS='sim'
 TOOLS='kvd kvctl kvsnap kvwal'
 
 # targets PART: prints what to compile for the part: only what its tests need, because compiling takes longer than testing.
 targets() {
-  case $1-$EVERY in
-    asan-no) echo "$TOOLS" alter_state embedded_member peer_frame fuzz_test unit_tests ;;
-    asan-yes) echo "$TOOLS" alter_state embedded_member peer_frame fuzz_test unit_tests threaded_tests ;;
+  case $1-$EXTENT in
+    asan-all) echo "$TOOLS" alter_state embedded_member peer_frame fuzz_test unit_tests threaded_tests ;;
+    asan-*) echo "$TOOLS" alter_state embedded_member peer_frame fuzz_test unit_tests ;;
     quick-*) echo "$TOOLS" unit_tests threaded_tests sim log_sweep state_sweep core_random_test ;;
     tsan-*) echo kvd kvctl threaded_tests ;;
-    release-no | rest-*) echo "$TOOLS" release_tests ;;
-    release-yes) echo all ;;
+    release-sample) echo "$TOOLS" sample_tests ;;
+    release-usual) echo "$TOOLS" release_tests ;;
+    release-all) echo all ;;
     upgrade-*) echo "$TOOLS" register_node ;;
     twin-* | kubernetes-*) echo "$TOOLS" ;;
   esac
@@ -142,15 +147,15 @@ targets() {
 
 # selection PART: prints the arguments with which ctest selects the tests of the part by their labels.
 selection() {
-  case $1-$EVERY in
-    asan-no) echo -L 'unit|fuzz|conformance|server|backups|clients' -LE 'threads' ;;
-    asan-yes) echo -L 'unit|fuzz|conformance|server|backups|clients|tools|differential' ;;
-    quick-*) echo -L "$QUICK_LABELS" ;;
+  case $1-$EXTENT in
+    asan-sample) echo -L "$ASAN_LABELS" -LE threads -L 'unit|fuzz|sample' ;;
+    asan-usual) echo -L "$ASAN_LABELS" -LE threads ;;
+    asan-all) echo -L "$ASAN_LABELS|tools|differential" ;;
+    quick-*) echo -L 'unit|quick|tools' ;;
     tsan-*) echo -L 'threads|chaos' ;;
-    release-no) echo -L "$RELEASE_LABELS" ;;
-    release-yes) echo -LE 'kubernetes|twin' ;;
-    rest-*) echo -L "$RELEASE_LABELS" -LE "$QUICK_LABELS|$SPARE_LABELS|crash" -E '^(lint|tidy)$' ;;
-    spare-*) echo -L "$SPARE_LABELS" ;;
+    release-sample) echo -L "$RELEASE_LABELS" -L sample ;;
+    release-usual) echo -L "$RELEASE_LABELS" ;;
+    release-all) echo -LE 'kubernetes|twin' ;;
     twin-* | upgrade-* | kubernetes-*) echo -L "$1" ;;
   esac
 }
@@ -196,19 +201,11 @@ start_builds() {
   for part; do start_job "$part-compiler" build_job "$part"; done
 }
 
-# spare_job: runs the tests of the part spare. Two runs of ctest in one directory would overwrite each other's records, so this one
-# starts in a subdirectory, which has the same tests.
-spare_job() {
-  # shellcheck disable=SC2046  # a list of words
-  exec ctest --test-dir "$ROOT/build/release/tests" --output-on-failure --no-tests=error -j "$(tests_at_once)" $(selection spare)
-}
-
 # tests_at_once [PART]: prints how many tests run in parallel. Most of them wait a lot, for timeouts and for each other. With a
 # sanitizer, even an idle server needs much processor time, so more tests at once would take longer in all.
 tests_at_once() {
   case ${1:-} in
     ?san) echo $(($(nproc) + 2)) ;;
-    rest) echo $((2 * $(nproc) + 1)) ;; # the part spare runs beside it
     *) echo $((2 * $(nproc) + 2)) ;;
   esac
 }
@@ -246,11 +243,12 @@ undeclared_skips() {
 
 # provide_programs PART...: installs what the tests of the parts need, and their builds do not.
 provide_programs() {
-  install_packages package image clients lint baseline rpm
+  [[ $EXTENT != sample ]] || return 0
+  install_packages package image clients lint rpm
   install_npm
   [[ ! $* =~ release|kubernetes ]] || fetch_kubernetes
   [[ $* != *kubernetes* ]] || { fetch_promtool && fetch_helm; }
-  if [[ $* == *kubernetes* || (($* =~ release|twin || $EVERY == yes) && -n $(command -v go)) ]]; then build_etcd >/dev/null; fi
+  if [[ $* == *kubernetes* || (($* =~ release|twin || $EXTENT == all) && -n $(command -v go)) ]]; then build_etcd >/dev/null; fi
 }
 
 # count_tests FAILURES LOG...: prints the totals of ctest's logs. FAILURES is the number of failures that they do not show.
@@ -335,15 +333,16 @@ make_test_directories() {
   mkdir -p "$LOGS" ${KVD_CACHE:+"$KVD_CACHE"}
 }
 
-# test_all [--all] [PART...]: without parts, runs quick, or with --all, full. With --all, release includes the tests of upgrade.
+# test_all [--all|--sample] [PART...]: without parts, runs quick, or all parts to which the option applies.
 # The twin test mostly waits, but no other test may run beside it. So it comes first, while the other builds are compiled.
 test_all() {
-  local part parts=() default=quick
-  if [[ ${1:-} == --all ]]; then
-    EVERY=yes default=full
-    shift
-  fi
-  for part in "${@:-$default}"; do
+  local part parts=() default=(quick)
+  case ${1:-} in
+    --all) EXTENT=all default=(full) && shift ;;
+    --sample) EXTENT=sample default=(release asan) && shift ;;
+  esac
+  for part in "${@:-${default[@]}}"; do
+    [[ $EXTENT != sample || $part == asan || $part == release ]] || usage_error "test --sample: the part may be asan or release, not '$part'"
     case $part in
       full) parts+=(twin asan tsan release) ;;
       quick | twin | asan | tsan | release | upgrade | kubernetes) parts+=("$part") ;;
@@ -378,7 +377,7 @@ test_manual() {
 
 # make_last_release: its packages, archive, image and chart.
 make_last_release() {
-  install_packages test package image baseline
+  install_packages test package image
   "$ROOT/tests/packages/last_release.sh" "$ROOT/build/last-release" >&2
 }
 
@@ -417,7 +416,6 @@ test_disks() {
   [[ " $* " != *" --help "* ]] || exec_script "${program[@]}"
   if [[ " $* " =~ \ --bin[\ =] ]]; then install_packages test; else build_tools test >&2; fi
   if [[ ! " $* " =~ \ --release[\ =] ]]; then
-    install_packages baseline
     release=$(tail -n 1 "$ROOT/tests/compatibility/releases/commits")
     export KVD_RELEASE_DIR=$ROOT/build/baseline-${release:0:7}
     BASELINE_PROGRAMS=$TOOLS "$ROOT/tests/chaos/baseline.sh" "$release" "$KVD_RELEASE_DIR" >&2

@@ -97,7 +97,7 @@ set(CPACK_DEBIAN_KV-TOOLS_PACKAGE_CONTROL_EXTRA
 
 # A compiler that is not the system's has a newer libstdc++ than the machines on which the packages are installed. So the packages
 # and the archive bring it along, and the libraries of the system use it too.
-separate_arguments(compiler_options UNIX_COMMAND "${CMAKE_CXX_COMPILER_ARG1}")  # those that select a cross compiler's target
+separate_arguments(compiler_options UNIX_COMMAND "${CMAKE_CXX_COMPILER_ARG1} ${CMAKE_CXX_FLAGS}")  # they may select the libstdc++ of clang
 execute_process(COMMAND ${CMAKE_CXX_COMPILER} ${compiler_options} -print-file-name=libstdc++.so
   OUTPUT_VARIABLE runtime OUTPUT_STRIP_TRAILING_WHITESPACE)
 get_filename_component(runtime "${runtime}" REALPATH)

@@ -15,7 +15,7 @@ runs:
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
-    # The compiler has an environment of its own, so that it finds only Debian's libraries.
+    # The compiler has an environment of its own, so that it finds only Debian's libraries. clang takes its libstdc++.
     - shell: bash
       run: |
         top=/usr/local/toolchain
@@ -26,3 +26,4 @@ runs:
           printf '#!/bin/sh\nexec %s --sysroot=/ "$@"\n' "$top/gcc/bin/$name" | install /dev/stdin "/usr/local/bin/$name"
         done
         echo $top/gcc/lib >/etc/ld.so.conf.d/00-toolchain.conf && ldconfig
+        echo "--gcc-install-dir=$(echo $top/gcc/lib/gcc/*/16.*)" | install -D -m 644 /dev/stdin /usr/lib/llvm-22/bin/x86_64-pc-linux-gnu.cfg

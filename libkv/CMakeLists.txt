@@ -26,7 +26,7 @@ add_subdirectory(member)
 kvd_compile_together(kv_watch kv_snapshot kv_lease kv_session kv_auth kv_machine)
 kvd_compile_together(kv_json kv_client)
 kvd_compile_together(kv_gateway kv_api)
-kvd_compile_together(kv_bbolt kv_etcd kv_directory kv_legacy kv_salvage kv_backup kv_move kv_member)
+kvd_compile_together(kv_bbolt kv_etcd kv_directory kv_legacy kv_salvage kv_backup kv_move kv_member COLD_SOURCES_OF kv_api kv_server)
 
 kvd_library(kv
   LINKS kv_api kv_backup kv_client kv_gateway kv_member kv_salvage

@@ -4,12 +4,13 @@ kvd_module(kv_server
     authentication/auth_failure_log.cc authentication/authenticator.cc authentication/jwt.cc
     authentication/login_attempt_limiter.cc authentication/password_thread.cc authentication/passwords.cc
     authentication/password_cache.cc authentication/token_table.cc
-    divergence/divergence_detector.cc divergence/state_comparison.cc
-    health/condition.cc health/damage_monitor.cc health/health_monitor.cc
     leases/lease_service.cc leases/lease_timers.cc
-    membership/membership_manager.cc membership/version_monitor.cc membership/voter_names.cc
     requests/leader_tracker.cc requests/requests.cc
     serving/gate.cc serving/judge.cc
+  COLD_SOURCES
+    divergence/divergence_detector.cc divergence/state_comparison.cc
+    health/condition.cc health/damage_monitor.cc health/health_monitor.cc
+    membership/membership_manager.cc membership/version_monitor.cc membership/voter_names.cc
     space/auto_compaction.cc space/disk_monitor.cc space/history_compactor.cc
     space/shared_quota.cc space/space_monitor.cc space/space_policy.cc
   LINKS kv_auth kv_lease kv_machine kv_watch raft_cluster raft_replica OpenSSL::Crypto Boost::json PkgConfig::CRYPT)

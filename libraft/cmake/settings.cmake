@@ -98,9 +98,6 @@ math(EXPR megabytes_per_core "${megabytes_per_core}")
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND megabytes_per_core GREATER 6000)
   target_compile_options(kvd_flags INTERFACE --param=ggc-min-heapsize=1000000)
 endif()
-# g++ inlines the most profitable calls first, until a file has grown by 40%. The last three quarters of that take an eighth of the
-# compile time, and gain nothing that the benchmarks show.
-target_compile_options(kvd_flags INTERFACE $<$<AND:$<CONFIG:Release>,$<CXX_COMPILER_ID:GNU>>:--param=inline-unit-growth=10>)
 # Each processor has its own protection of jumps and returns.
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   target_compile_options(kvd_flags INTERFACE $<$<CONFIG:Release>:-fcf-protection>)

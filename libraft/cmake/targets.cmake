@@ -35,7 +35,7 @@ function(kvd_compile target)
   set(options)
   if(CODE_COLD AND CMAKE_BUILD_TYPE STREQUAL "Release")
     list(APPEND parts cold)
-    set(options -O1 $<$<CXX_COMPILER_ID:GNU>:--param=large-unit-insns=1000>)  # g++ lets smaller files grow freely
+    set(options -O1 "$<$<CXX_COMPILER_ID:GNU>:--param=large-unit-insns=1000$<SEMICOLON>--param=inline-unit-growth=5>")
     set_target_properties(${target} PROPERTIES KVD_COLD ON)
   endif()
   list(JOIN parts _ headers)
@@ -52,32 +52,41 @@ function(kvd_compile target)
   target_precompile_headers(${target} REUSE_FROM ${headers})
 endfunction()
 
-# kvd_module(NAME [COLD] [HEADERS ...] SOURCES ... LINKS ... [NO_UNITY_BUILD ...]): a module, which is built as a static library.
-# It may include headers of the modules that it links; tests/tidy checks this.
+# kvd_module(NAME [COLD] [HEADERS ...] SOURCES ... [COLD_SOURCES ...] LINKS ... [NO_UNITY_BUILD ...]): a module, which is built as a
+# static library. It may include headers of the modules that it links; tests/tidy checks this. COLD_SOURCES are the cold part of a
+# large module, which kvd_compile_together can take out of it.
 function(kvd_module name)
-  cmake_parse_arguments(MODULE "" "" "SOURCES;LINKS;NO_UNITY_BUILD" ${ARGN})
+  cmake_parse_arguments(MODULE "" "" "SOURCES;COLD_SOURCES;LINKS;NO_UNITY_BUILD" ${ARGN})
   kvd_exclude_from_unity_build(${MODULE_NO_UNITY_BUILD})
-  add_library(${name} STATIC ${MODULE_SOURCES})
+  add_library(${name} STATIC ${MODULE_SOURCES} ${MODULE_COLD_SOURCES})
+  set_target_properties(${name} PROPERTIES KVD_COLD_SOURCES "${MODULE_COLD_SOURCES}")
   target_link_libraries(${name} PUBLIC kvd_flags ${MODULE_LINKS} PRIVATE kvd_warnings)
   kvd_compile(${name} ${MODULE_UNPARSED_ARGUMENTS})
 endfunction()
 
-# kvd_compile_together(MODULE...): in a unity build, compiles the sources of these modules as one file, with the options of the last
-# one. Each file instantiates and compiles the same templates of the standard library again, and for a small module that is most of
-# the work. The last module gets all the code. The others become empty and link to it, so their users notice nothing. All of them
+# kvd_compile_together(MODULE... [COLD_SOURCES_OF MODULE...]): in a unity build, compiles the sources of these modules as one file, with
+# the options of the last one. Each file instantiates and compiles the same templates of the standard library again, and for a small
+# module that is most of the work. The last module gets the code, and the others link to it, so their users notice nothing. All of them
 # must belong to the same shared library or program.
 function(kvd_compile_together)
   if(NOT CMAKE_UNITY_BUILD)
     return()
   endif()
-  set(modules ${ARGN})
-  list(POP_BACK modules last)
-  foreach(module ${modules})
+  cmake_parse_arguments(GROUP "" "" COLD_SOURCES_OF ${ARGN})
+  list(POP_BACK GROUP_UNPARSED_ARGUMENTS last)
+  foreach(module ${GROUP_UNPARSED_ARGUMENTS} ${GROUP_COLD_SOURCES_OF})
     get_target_property(sources ${module} SOURCES)
+    if(module IN_LIST GROUP_COLD_SOURCES_OF)
+      get_target_property(moved ${module} KVD_COLD_SOURCES)
+      list(REMOVE_ITEM sources ${moved})
+      set_target_properties(${module} PROPERTIES SOURCES "${sources}")
+    else()
+      set(moved ${sources})
+      set_target_properties(${module} PROPERTIES SOURCES ${PROJECT_BINARY_DIR}/empty.cc UNITY_BUILD OFF DISABLE_PRECOMPILE_HEADERS ON)
+    endif()
     get_target_property(directory ${module} SOURCE_DIR)
-    list(TRANSFORM sources PREPEND ${directory}/)
-    target_sources(${last} PRIVATE ${sources})
-    set_target_properties(${module} PROPERTIES SOURCES ${PROJECT_BINARY_DIR}/empty.cc UNITY_BUILD OFF DISABLE_PRECOMPILE_HEADERS ON)
+    list(TRANSFORM moved PREPEND ${directory}/)
+    target_sources(${last} PRIVATE ${moved})
     foreach(property LINK_LIBRARIES INTERFACE_LINK_LIBRARIES)
       set_property(TARGET ${module} APPEND PROPERTY ${property} ${last})
       set_property(TARGET ${last} APPEND PROPERTY ${property} ${module})

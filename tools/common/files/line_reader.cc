@@ -7,6 +7,21 @@
 #include "libraft/base/file_text.h"
 
 namespace tools {
+namespace {
+
+/// Moves the bytes of the next code unit to `end`, and advances it. Returns the unit, or EOF. `order` is the
+/// first byte of UTF-16's byte order mark, or 0 for UTF-8.
+int take_unit(std::streambuf& in, char order, char*& end) {
+  const int first = in.sbumpc();
+  if (first != EOF) *end++ = static_cast<char>(first);
+  if (first == EOF || order == 0) return first;
+  const int second = in.sbumpc();
+  if (second == EOF) return EOF;
+  *end++ = static_cast<char>(second);
+  return order == '\xff' ? second << 8 | first : first << 8 | second;
+}
+
+}  // namespace
 
 LineReader::Next LineReader::next(std::string& line) try {
   const bool continues = std::exchange(is_cut_, false);
@@ -29,10 +44,22 @@ LineReader::Next LineReader::next(std::string& line) try {
   const std::string_view space(mark_.starts_with('\xfe') ? "\0 " : " \0", mark_.empty() ? 1 : 2);
   std::string bytes = mark_ + std::string(continues ? space : "");
   const std::size_t start = bytes.size();
-  for (int unit = take_unit(bytes); unit != EOF && unit != '\n'; unit = take_unit(bytes)) {
-    const bool begins_pair = (unit & 0xfc00) == 0xd800;  // of surrogates, which must stay together
-    is_cut_ = bytes.size() - start > (bytes_max_ + (begins_pair ? 1 : 0)) * space.size();
-    if (is_cut_) break;
+  const char order = mark_.empty() ? '\0' : mark_.front();
+  std::streambuf& in = *in_.rdbuf();
+  // Appending to the string byte by byte would take twice as long.
+  for (bool has_ended = false; !has_ended;) {
+    std::array<char, 1024> piece;
+    char* end = piece.data();
+    const std::size_t earlier = bytes.size() - start;
+    while (!has_ended && end < piece.data() + piece.size()) {
+      const int unit = take_unit(in, order, end);
+      const bool is_last = unit == EOF || unit == '\n';
+      const bool begins_pair = (unit & 0xfc00) == 0xd800;  // of surrogates, which must stay together
+      const std::size_t size = earlier + static_cast<std::size_t>(end - piece.data());
+      is_cut_ = !is_last && size > (bytes_max_ + (begins_pair ? 1 : 0)) * space.size();
+      has_ended = is_last || is_cut_;
+    }
+    bytes.append(piece.data(), end);
   }
   if (in_.bad()) return Next::kFailed;
   auto text = raft::text_of_file(bytes);
@@ -47,16 +74,6 @@ LineReader::Next LineReader::next(std::string& line) try {
   return bytes.size() == start ? Next::kEnd : Next::kLine;
 } catch (const std::ios_base::failure&) {
   return Next::kFailed;  // a file buffer throws if read() fails, for example for a directory
-}
-
-int LineReader::take_unit(std::string& bytes) {
-  const int first = in_.rdbuf()->sbumpc();
-  if (first != EOF) bytes += static_cast<char>(first);
-  if (first == EOF || mark_.empty()) return first;
-  const int second = in_.rdbuf()->sbumpc();
-  if (second == EOF) return EOF;
-  bytes += static_cast<char>(second);
-  return mark_.front() == '\xff' ? second << 8 | first : first << 8 | second;
 }
 
 ReadAll read_all(std::istream& in, std::size_t bytes_max, std::string& out) {

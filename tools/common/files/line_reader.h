@@ -29,9 +29,6 @@ class LineReader {
   [[nodiscard]] const Failure& failure() const { return failure_; }
 
  private:
-  /// Appends the bytes of the next code unit. Returns its value, or EOF.
-  int take_unit(std::string& bytes);
-
   std::istream& in_;
   const std::size_t bytes_max_;
   std::string mark_;     // the byte order mark of UTF-16, if the input began with it

@@ -1,5 +1,5 @@
 # Code that the programs have in common.
-kvd_module(tools_common COLD HEADERS api
+kvd_module(tools_common HEADERS api
   SOURCES
     cli/completion.cc cli/help.cc cli/option_advice.cc cli/options.cc cli/outcome.cc cli/password.cc cli/program.cc
     cluster/connection.cc cluster/contexts.cc cluster/join_token.cc cluster/sources.cc cluster/tls_advice.cc

@@ -46,7 +46,7 @@ LineReader::Next LineReader::next(std::string& line) try {
   const std::size_t start = bytes.size();
   const char order = mark_.empty() ? '\0' : mark_.front();
   std::streambuf& in = *in_.rdbuf();
-  // Appending to the string byte by byte would take twice as long.
+  // Appending to the string byte by byte would take half as long again.
   for (bool has_ended = false; !has_ended;) {
     std::array<char, 1024> piece;
     char* end = piece.data();

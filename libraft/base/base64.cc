@@ -91,6 +91,9 @@ std::string base64_encode(std::string_view bytes, Base64 form) {
   std::string out;
   out.resize_and_overwrite((bytes.size() + 2) / 3 * 4, [&pairs, bytes](char* to, std::size_t) {
     std::size_t at = 0;
+    // Otherwise, the loop is so short that its speed varies by a quarter with the address at which it is
+    // linked.
+#pragma GCC unroll 4
     for (; bytes.size() - at >= 3; at += 3, to += 4) encode_group(pairs, bytes.data() + at, to);
     if (at < bytes.size()) {
       std::array<char, 3> last{};

@@ -17,7 +17,7 @@ RAFT_EXPORT std::string format_arguments(std::string_view format, std::format_ar
 /// compiled again in every source that uses it.
 template <class T>
 const T& printable(const T& argument) {
-  return argument;
+  return argument;  // NOLINT(bugprone-return-const-ref-from-parameter): used within the same call
 }
 template <class T, class Tag>
 T printable(const Strong<T, Tag>& argument) {

@@ -35,7 +35,7 @@ configure_cross() {
   [[ $1 == amd64 ]] || processor=aarch64 platform=linux-aarch64 cpu=max,pauth-impdef=on
   install_packages build cross
   make_sysroot "$1" "$top/sysroot"
-  conda_create "$top/gcc" "$CONDA/cache" {libstdcxx,libgcc}-devel_$platform=$OLDEST_GCC ||
+  conda_create "$top/gcc" "$CONDA/cache" {libstdcxx,libgcc}"-devel_$platform=$OLDEST_GCC" ||
     fail "a build for $1 needs micromamba, mamba or conda, to fetch the libstdc++ of GCC $OLDEST_GCC"
   gcc=$(echo "$top"/gcc/lib/gcc/*/*)
   cat >"$top/toolchain.cmake" <<END

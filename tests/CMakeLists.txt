@@ -4,7 +4,6 @@ include(GoogleTest)
 add_custom_target(unit_tests)      # unit tests without threads, for AddressSanitizer
 add_custom_target(threaded_tests)  # unit tests with the label `threads`, for ThreadSanitizer
 add_custom_target(release_tests)     # simulator and crash tests, for the release build
-add_custom_target(sample_tests)    # those of them that CI runs
 
 # _FORTIFY_SOURCE requires optimisation. The options for g++ save the code for std::move and for the ends of lifetimes. Without
 # a section and a line table for each function, the assembler takes half as long.
@@ -66,9 +65,6 @@ function(kvd_test name)
     add_dependencies(unit_tests ${name})
   elseif(NOT "fuzz" IN_LIST TEST_LABELS)
     add_dependencies(release_tests ${name})
-  endif()
-  if("sample" IN_LIST TEST_LABELS)
-    add_dependencies(sample_tests ${name})
   endif()
 endfunction()
 

@@ -6,7 +6,7 @@ set(targets
   env_files.cc websocket_frames.cc ${CMAKE_SOURCE_DIR}/tests/unit/net/sample_messages.cc)
 set(links kvd_lib kvctl_lib kv_api kv_backup kv_bbolt kv_etcd kv_gateway kv_salvage kv_snapshot raft_net raft_node GTest::gtest)
 
-kvd_test(fuzz_test SOURCES fuzz_test.cc mutation.cc ${targets} LINKS ${links} LABELS fuzz)
+kvd_test(fuzz_test SOURCES fuzz_test.cc mutation.cc ${targets} LINKS ${links} LABELS fuzz sample)
 
 # `tools/dev fuzz` builds everything for libFuzzer, which has the main function.
 if(KVD_SANITIZE MATCHES "fuzzer")

@@ -68,7 +68,10 @@ def pass_together(command: Callable[[str], Command], sources: list[str]) -> bool
         if subprocess.run(command(joined.name), capture_output=True, check=False).returncode == 0:
             return True
     half = len(sources) // 2
-    return pass_together(command, sources[:half]) & pass_together(command, sources[half:])
+    is_clean = pass_together(command, sources[:half]) & pass_together(command, sources[half:])
+    if is_clean:
+        print(f"note: names clash among the sources from {sources[0]} to {sources[-1]}, so they were read twice", flush=True)
+    return is_clean
 
 
 def clang_tidy(sources: list[str], headers: list[str], build: Path, scratch: Path) -> list[Check]:

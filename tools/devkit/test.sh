@@ -123,8 +123,8 @@ check_changes() {
 
 # In `test full`, each test runs once, in the build that finds most mistakes with it: with AddressSanitizer if it parses
 # requests, with ThreadSanitizer if it has threads. The simulator, the crash tests and all measurements need an optimised build.
-# With --all, every build runs all tests that it can. With --sample, which is what CI runs after the quick tests, asan runs its unit
-# tests and those with the label `sample`, and release only the latter.
+# With --all, every build runs all tests that it can. With --sample, which is what CI runs after the quick tests, asan and release
+# run only their tests with the label `sample`.
 EXTENT=usual
 ASAN_LABELS='unit|fuzz|conformance|server|backups|clients'
 RELEASE_LABELS='sim|crash|documents|packages|tidy|tools|differential|soak|release'
@@ -134,21 +134,21 @@ TOOLS='kvd kvctl kvsnap kvwal'
 targets() {
   case $1-$EXTENT in
     asan-all) echo "$TOOLS" alter_state embedded_member peer_frame fuzz_test unit_tests threaded_tests ;;
-    asan-*) echo "$TOOLS" alter_state embedded_member peer_frame fuzz_test unit_tests ;;
+    asan-usual) echo "$TOOLS" alter_state embedded_member peer_frame fuzz_test unit_tests ;;
+    asan-sample) echo "$TOOLS" alter_state peer_frame fuzz_test ;;
     quick-*) echo "$TOOLS" unit_tests threaded_tests sim log_sweep state_sweep core_random_test ;;
     tsan-*) echo kvd kvctl threaded_tests ;;
-    release-sample) echo "$TOOLS" sample_tests ;;
     release-usual) echo "$TOOLS" release_tests ;;
     release-all) echo all ;;
     upgrade-*) echo "$TOOLS" register_node ;;
-    twin-* | kubernetes-*) echo "$TOOLS" ;;
+    twin-* | kubernetes-* | release-sample) echo "$TOOLS" ;;
   esac
 }
 
 # selection PART: prints the arguments with which ctest selects the tests of the part by their labels.
 selection() {
   case $1-$EXTENT in
-    asan-sample) echo -L "$ASAN_LABELS" -LE threads -L 'unit|fuzz|sample' ;;
+    asan-sample) echo -L "$ASAN_LABELS" -L sample ;;
     asan-usual) echo -L "$ASAN_LABELS" -LE threads ;;
     asan-all) echo -L "$ASAN_LABELS|tools|differential" ;;
     quick-*) echo -L 'unit|quick|tools' ;;

@@ -27,7 +27,7 @@ void reinstall(ScriptedLife& life) {
   life.apply("stop");
   life.first_machine().member.service.reset();
   life.change_settings([](tools::BackupSettings& one) {
-    one.keep_days = Settings().keep_days;
+    one.keep_days = kv::backup::Settings().keep_days;
     one.has_keep_days = false;
   });
   life.settle();
@@ -166,7 +166,7 @@ TEST(Backups, TheDefaultRetentionDeletesOnlyTheBackupsOfItsOwnInstallation) {
 
 TEST(Backups, AServiceThatHasHadTheDefaultRetentionWithoutNotesGoesOnPruning) {
   auto life = ScriptedLife::with_one_member();
-  life.keep_days(Settings().keep_days);
+  life.keep_days(kv::backup::Settings().keep_days);
   life.live(16);
   life.apply("stop");
   erase_recorded_retention(life);

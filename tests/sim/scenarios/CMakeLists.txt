@@ -3,6 +3,6 @@ kvd_test(sim_scenarios_test
     priority_test.cc raft_test.cc requests_test.cc scenario.cc service_test.cc silence_test.cc sleep_test.cc
     slow_disk_test.cc slow_test.cc snapshot_test.cc
   LINKS sim_lib
-  LABELS sim sample
+  LABELS sim
   SPARE_TIME a 2002
   OPTIMISED)

@@ -44,7 +44,7 @@ std::int64_t next_event(Watcher& watcher) {
   return (*response)->events().empty() ? 0 : (*response)->events(0).kv().mod_revision();
 }
 
-class Sharing : public testing::Test {
+class Sharing : public ::testing::Test {
  protected:
   std::unique_ptr<Client> start() {
     const Settings patient{.dial_timeout = kWaitLimit, .timeout = kWaitLimit};

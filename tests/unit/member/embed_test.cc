@@ -66,7 +66,7 @@ std::string refusal(ErrorCode code, const std::string& text) {
   return outcome(client::Result<void>(client::fail(code, text)));
 }
 
-class Embed : public testing::Test {
+class Embed : public ::testing::Test {
  protected:
   Embed() {
     config_.heartbeat_interval = std::chrono::milliseconds(10);
@@ -242,7 +242,7 @@ TEST_F(Embed, ServesTheDestructorOfAStaticObject) {
     std::exit(2);
   };
   GTEST_FLAG_SET(death_test_style, "threadsafe");
-  EXPECT_EXIT(run(), testing::ExitedWithCode(0), "");
+  EXPECT_EXIT(run(), ::testing::ExitedWithCode(0), "");
 }
 
 TEST_F(Embed, ServesManyThreadsUntilTheMemberFails) {

@@ -9,7 +9,7 @@ namespace kv::rpc::fair_queue_test {
 namespace {
 
 /// An item is the number of its flow.
-class FairQueueTest : public testing::Test {
+class FairQueueTest : public ::testing::Test {
  protected:
   std::size_t add_flow(int items) {
     flows_.emplace_back();

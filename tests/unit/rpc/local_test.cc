@@ -59,8 +59,8 @@ struct StalledReader {
   std::shared_ptr<ClientStream> stream;
 };
 
-class EveryWay : public testing::TestWithParam<Way> {};
-INSTANTIATE_TEST_SUITE_P(Calls, EveryWay, testing::Values(Way::kHttp2, Way::kIoThread, Way::kOwnThread));
+class EveryWay : public ::testing::TestWithParam<Way> {};
+INSTANTIATE_TEST_SUITE_P(Calls, EveryWay, ::testing::Values(Way::kHttp2, Way::kIoThread, Way::kOwnThread));
 
 TEST_P(EveryWay, ReturnsResponsesFromAnyThread) {
   const Pair pair(GetParam());

@@ -15,4 +15,4 @@ kvd_python_test(backups_reading SCRIPT reading_test.py LABELS backups)
 
 kvd_release_test(backups_of_last_release ${KVD_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/released_readers_test.py)
 
-set_property(TEST snapshot archive APPEND PROPERTY LABELS sample)
+set_property(TEST archive APPEND PROPERTY LABELS sample)

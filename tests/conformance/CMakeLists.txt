@@ -43,4 +43,4 @@ set_tests_properties(policy conformance_users PROPERTIES COST 100)
 set_property(TEST conformance_etcdctl conformance_members conformance_leases conformance_watch conformance_python
   conformance_python_watches gateway websocket conformance_random APPEND PROPERTY LABELS quick)
 
-set_property(TEST conformance_etcdctl conformance_watch gateway conformance_users tls move APPEND PROPERTY LABELS sample)
+set_property(TEST conformance_watch gateway APPEND PROPERTY LABELS sample)

@@ -2,5 +2,3 @@
 kvd_python_test(install SCRIPT install_test.py LABELS release)
 kvd_python_test(embedding SCRIPT embedding_test.py LABELS release)
 kvd_python_test(client_example SCRIPT client_example_test.py LABELS release)
-
-set_property(TEST install APPEND PROPERTY LABELS sample)

@@ -7,4 +7,4 @@ kvd_python_test(old_glibc SCRIPT old_glibc_test.py LABELS tidy
   ARGUMENTS ${CMAKE_BINARY_DIR} ${CMAKE_BINARY_DIR}/../asan ${CMAKE_BINARY_DIR}/../tsan)
 kvd_python_test(single_sources SCRIPT single_sources.py ARGUMENTS ${CMAKE_BINARY_DIR} --latest 10 LABELS tidy)
 
-set_property(TEST cmake scripts qualify old_glibc single_sources APPEND PROPERTY LABELS sample)
+set_property(TEST cmake scripts qualify old_glibc APPEND PROPERTY LABELS sample)

@@ -274,8 +274,8 @@ class Scripts(unittest.TestCase):
         sample = self.tests_of("sample", "release")
         self.assertEqual(sample & self.tests_of("usual", "quick"), set())
         self.assertEqual((sample | self.tests_of("sample", "asan")) & self.tests_of("usual", "upgrade"), set())
-        self.assertLessEqual({"sim_scenarios_test", "soak"}, sample)
-        self.assertLessEqual({"core_test", "fuzz_test", "members"}, self.tests_of("sample", "asan"))
+        self.assertLessEqual({"man_pages", "soak_tls"}, sample)
+        self.assertLessEqual({"fuzz_test", "members"}, self.tests_of("sample", "asan"))
 
     def test_each_linter_finds_a_fault(self):
         faults = {"a.cc": "int* p = 0;\n", "e.cc": "int* r = nullptr;\n",

@@ -55,4 +55,4 @@ kvd_python_test(recovery_as_root SCRIPT recovery_test.py ARGUMENTS AsRoot NEEDS 
 # The longest tests start first.
 set_tests_properties(kubernetes fault_matrix members divergence PROPERTIES COST 100)
 
-set_property(TEST members join lost_data first_start kvd_process api_errors bad_input healing recovery stop APPEND PROPERTY LABELS sample)
+set_property(TEST members join lost_data api_errors bad_input stop APPEND PROPERTY LABELS sample)

@@ -30,4 +30,4 @@ kvd_python_test(soak_checkers SCRIPT checkers_test.py LABELS soak chaos)
 kvd_python_test(soak_watch_checks SCRIPT watch_checks_test.py LABELS soak chaos)
 kvd_python_test(soak_schedule SCRIPT schedule_test.py LABELS soak)
 
-set_property(TEST soak soak_checkers soak_watch_checks soak_schedule APPEND PROPERTY LABELS sample)
+set_property(TEST soak_tls soak_checkers soak_watch_checks soak_schedule APPEND PROPERTY LABELS sample)

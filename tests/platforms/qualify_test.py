@@ -51,7 +51,7 @@ class Qualify(unittest.TestCase):
 
     def test_it_resumes_with_the_check_that_was_interrupted(self):
         code, lines, _ = self.qualify(IS_INTERRUPTED="sim --mutants")
-        self.assertEqual((code, list(lines)), (130, CHECKS[:9]))
+        self.assertEqual((code, list(lines)), (130, CHECKS[:CHECKS.index("mutants")]))
         self.assertEqual(self.qualify(), (0, dict.fromkeys(CHECKS, "ok"), ["sim --mutants", "fuzz urls 60", "suites one", "suites two"]))
 
     def test_a_failure_stops_no_other_check_and_is_remembered(self):

@@ -259,7 +259,7 @@ class Scripts(unittest.TestCase):
         code, said = self.run_script("tools/dev", "test", "--sample", "tsan")
         self.assertEqual(code, 64, said)
 
-    def tests_of(self, extent, *parts):
+    def names_in(self, extent, *parts):
         """Returns the names of the tests that the parts would run."""
         (self.work / "CTestTestfile.cmake").write_text(f'subdirs("{testenv.bin_dir().parent}/tests")\n')
         script = 'source tools/dev; EXTENT=$2; for part in "${@:3}"; do ctest --test-dir "$1" -N $(selection $part); done'
@@ -267,15 +267,15 @@ class Scripts(unittest.TestCase):
         return set(re.findall(r"(?m)^ *Test +#\d+: (\S+)", listed))
 
     def test_every_test_belongs_to_a_part(self):
-        in_parts = self.tests_of("usual", "quick", "twin", "asan", "tsan", "release", "kubernetes")
-        self.assertEqual(in_parts, self.tests_of("usual", "everything"))  # which has no selection
+        in_parts = self.names_in("usual", "quick", "twin", "asan", "tsan", "release", "kubernetes")
+        self.assertEqual(in_parts, self.names_in("usual", "everything"))  # which has no selection
 
     def test_the_sample_repeats_no_quick_test_and_needs_no_third_build(self):
-        sample = self.tests_of("sample", "release")
-        self.assertEqual(sample & self.tests_of("usual", "quick"), set())
-        self.assertEqual((sample | self.tests_of("sample", "asan")) & self.tests_of("usual", "upgrade"), set())
+        sample = self.names_in("sample", "release")
+        self.assertEqual(sample & self.names_in("usual", "quick"), set())
+        self.assertEqual((sample | self.names_in("sample", "asan")) & self.names_in("usual", "upgrade"), set())
         self.assertLessEqual({"man_pages", "soak_tls"}, sample)
-        self.assertLessEqual({"fuzz_test", "members"}, self.tests_of("sample", "asan"))
+        self.assertLessEqual({"fuzz_test", "members"}, self.names_in("sample", "asan"))
 
     def test_each_linter_finds_a_fault(self):
         faults = {"a.cc": "int* p = 0;\n", "e.cc": "int* r = nullptr;\n",

@@ -84,6 +84,8 @@ endif()
 add_library(kvd_flags INTERFACE)
 target_include_directories(kvd_flags INTERFACE ${KVD_ROOT})
 target_link_libraries(kvd_flags INTERFACE Threads::Threads)
+# std::format converts 16-bit floats with functions that Debian 12's libgcc_s lacks, so they come from the compiler's static library.
+target_link_libraries(kvd_flags INTERFACE -lgcc)
 # Libraries and programs are compiled with the same options, so that they can share precompiled headers.
 target_compile_options(kvd_flags INTERFACE -fPIC "$<$<CONFIG:Release>:-fno-semantic-interposition;-fno-plt>")
 # A libstdc++ that was built for an older glibc times the waits of condition variables by the system clock. If that were set

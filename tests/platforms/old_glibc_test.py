@@ -51,6 +51,14 @@ class OldGlibc(unittest.TestCase):
         self.assertGreater(len(objects), 20)
         self.assertEqual(calls_of_newer_functions(objects), [])
 
+    def test_the_libraries_need_no_newer_libgcc_than_that_of_debian_12(self):
+        """The packages bring the compiler's libstdc++ along, but not its libgcc_s."""
+        libraries = [path for build in BUILDS for path in Path(build).glob("lib/*.so")]
+        listed = subprocess.check_output(["nm", "--dynamic", "--undefined-only", *libraries], text=True)
+        needed = re.findall(r"U (\w+)@GCC_(\d+)", listed)
+        self.assertIn(("_Unwind_Resume", "3"), needed)
+        self.assertEqual([name for name, version in needed if int(version) > 12], [])
+
 
 if __name__ == "__main__":
     BUILDS = sys.argv[1:]

@@ -86,8 +86,8 @@ std::string parsed_time(std::string_view text) {
 
 TEST(Timestamps, CanBeRelative) {
   EXPECT_EQ(parsed_time("now"), "2026-12-17T14:00:05.120Z");
-  for (const char* text :
-       {"5 minutes ago", "5m", "5m ago", "5min ago", "300 seconds", "4 minutes 60s ago", "0h5m"})
+  for (const char* text : {"5 minutes ago", "5 Minutes ago", "5m", "5m ago", "5min ago", "300 seconds",
+                           "4 minutes 60s ago", "0h5m"})
     EXPECT_EQ(parsed_time(text), "2026-12-17T13:55:05.120Z") << text;
   EXPECT_EQ(parsed_time("2h30m ago"), "2026-12-17T11:30:05.120Z");
   EXPECT_EQ(parsed_time("1 day 1 hour ago"), "2026-12-16T13:00:05.120Z");
@@ -124,7 +124,8 @@ TEST(Timestamps, CanBePastedFromMachinesInOtherZones) {
   EXPECT_EQ(parsed_time("2026-10-25 02:30 CEST"), "2026-10-25T00:30:00Z");
   EXPECT_EQ(parsed_time("2026-10-25 02:30 CET"), "2026-10-25T01:30:00Z");
   EXPECT_TRUE(parsed_time("9999-01-01 00:00 CET").contains("is in the future"));
-  for (const char* text : {"2026-12-17 02:00 CST", "2026-12-17 02:00 PST", "2026-12-17 02:00 XYZ"})
+  for (const char* text : {"2026-12-17 02:00 CST", "2026-12-17 02:00 PST", "2026-12-17 02:00 XYZ",
+                           "2026-12-17 02:00 +0100 EST", "2026-12-17 13:00 +0100 +0200"})
     EXPECT_TRUE(parsed_time(text).contains("unknown or ambiguous")) << text;
 }
 
@@ -197,6 +198,9 @@ TEST(Timestamps, AreRefusedWithExamples) {
                            "2026-12",
                            "2026-02-30",
                            "2026-12-17T",
+                           "2026-12-17-02:00",
+                           "2026-12-17-1400",
+                           "1M 5 Minutes",
                            "2026-12-17T13",
                            "2026-12-17T24:00Z",
                            "2026-12-17T13:00ZZ",
@@ -212,7 +216,8 @@ TEST(Timestamps, AreRefusedWithExamples) {
                            "Dec 17 13:00 PM 2026",
                            "17 18 Dec 2026 13:00",
                            "Do 17. Dez 13:00:00 CET 2026",
-                           "2026-12-17 13:00 +0100 +0200"}) {
+                           "2026-12-17 01:00 +0100 PM",
+                           "2026-12-17T020000Z.snap more"}) {
     EXPECT_TRUE(parsed_time(text).starts_with("invalid time \"" + std::string(text) + "\": use for example"))
         << text;
   }

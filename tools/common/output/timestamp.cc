@@ -7,6 +7,7 @@
 #include <chrono>
 #include <cmath>
 #include <ctime>
+#include <iterator>
 #include <optional>
 #include <set>
 #include <sstream>
@@ -33,11 +34,11 @@ constexpr auto kClockFormats = std::to_array<std::string_view>({"%I:%M:%S %p", "
 /// A date and a time as they were written.
 struct WrittenTime {
   ShownTime shown;
-  std::string zone;  // an abbreviation or an offset; empty for the local zone
+  std::string zone;       // an abbreviation or an offset; empty for the local zone
+  std::string same_zone;  // Go prints two names of the zone, as in "+0100 CET"
 };
 
-/// Parses an offset to UTC: "+01:00", "+0100" or "+01", or one of UTC's own names. Go prints the zone's
-/// abbreviation or the offset again after it, as in "+0100 CET".
+/// Parses an offset to UTC: "+01:00", "+0100" or "+01", or one of UTC's own names.
 std::optional<chrono::seconds> parse_offset(std::string zone) {
   if (zone == "Z" || zone == "UTC" || zone == "GMT") return chrono::seconds(0);
   if (!zone.starts_with('+') && !zone.starts_with('-')) return std::nullopt;
@@ -45,11 +46,8 @@ std::optional<chrono::seconds> parse_offset(std::string zone) {
   std::istringstream in("1970-01-01 " + zone);  // an offset can only be read as a part of a time
   ShownTime ignored;
   chrono::minutes offset{};
-  std::string rest;
-  if (!(in >> chrono::parse("%F %z", ignored, offset))) return std::nullopt;
-  std::getline(in >> std::ws, rest);
-  const bool is_another_number = rest.find_first_of("0123456789") != std::string::npos;
-  return is_another_number && !zone.starts_with(rest) ? std::nullopt : std::optional(offset);
+  const bool is_read = in >> chrono::parse("%F %z", ignored, offset) && in.peek() == EOF;
+  return is_read ? std::optional(offset) : std::nullopt;
 }
 
 bool is_zone(const std::string& text) {
@@ -67,10 +65,12 @@ std::optional<WrittenTime> parse_as(const std::string& text, std::string_view da
     std::istringstream in(text);
     WrittenTime time;
     if (!(in >> chrono::parse(format, time.shown, time.zone))) continue;
-    std::string rest;
-    std::getline(in >> std::ws, rest);
-    if (time.zone.empty()) std::swap(time.zone, rest);
-    if (rest.empty() && is_zone(time.zone)) return time;
+    if (time.zone.empty()) in >> time.zone;
+    std::getline(in >> std::ws, time.same_zone);
+    const bool is_known = is_zone(time.zone) && is_zone(time.same_zone);
+    // After a date alone, "-02:00" may as well be a time of day.
+    const bool is_ambiguous = date_format.ends_with("%F") && time.zone.starts_with('-');
+    if (is_known && !is_ambiguous) return time;
   }
   return std::nullopt;
 }
@@ -91,8 +91,14 @@ ShownTime shown_at(UtcTime time, chrono::seconds offset) {
 /// Returns the offsets to UTC that a time can have. A local time has none or two when the clocks are changed.
 /// An abbreviation is that of the local zone if it can be, and otherwise that of any zone in the world.
 std::set<chrono::seconds> offsets_of(const WrittenTime& time) {
-  if (const auto offset = parse_offset(time.zone)) return {*offset};
   std::set<chrono::seconds> offsets;
+  if (!time.same_zone.empty()) {
+    std::ranges::set_intersection(offsets_of({time.shown, time.zone}),
+                                  offsets_of({time.shown, time.same_zone}),
+                                  std::inserter(offsets, offsets.end()));
+    return offsets;
+  }
+  if (const auto offset = parse_offset(time.zone)) return {*offset};
   const UtcTime as_utc(time.shown.time_since_epoch());
   for (const UtcTime near : {as_utc - chrono::days(1), as_utc + chrono::days(1)}) {
     const chrono::seconds offset(local_parts(near).tm_gmtoff);
@@ -163,15 +169,16 @@ std::optional<UtcTime> parse_epoch(std::string_view text) {
 /// Returns the text with single spaces between its words. Of a backup, returns the name without directory and
 /// suffix.
 std::string without_surroundings(std::string_view text) {
-  if (const auto suffix = text.rfind(".snap"); suffix != std::string_view::npos) {
-    text = text.substr(0, suffix);
-    text.remove_prefix(text.rfind('/') + 1);
+  // date prints a narrow no-break space before AM and PM.
+  std::string words = boost::algorithm::trim_fill_copy_if(
+      std::string(text), " ", boost::is_any_of(std::string_view(" \t\r\n\u00A0\u202F")));
+  if (const auto suffix = words.rfind(".snap");
+      suffix != std::string::npos && !words.substr(suffix).contains(' ')) {
+    words.erase(suffix);
+    words.erase(0, words.rfind('/') + 1);
   }
   // systemctl status adds the age, as in "14:00:05 CET; 5min ago".
-  if (text.ends_with(" ago")) text = text.substr(0, text.find("; "));
-  // date prints a narrow no-break space before AM and PM.
-  return boost::algorithm::trim_fill_copy_if(std::string(text), " ",
-                                             boost::is_any_of(std::string_view(" \t\r\n\u00A0\u202F")));
+  return words.ends_with(" ago") ? words.substr(0, words.find("; ")) : words;
 }
 
 /// Returns the text as the formats expect it: in upper case, without commas between words, and with a decimal
@@ -188,7 +195,9 @@ std::string normal_form(const std::string& words) {
 
 /// Parses a duration, with or without "ago".
 std::optional<chrono::milliseconds> parse_age(std::string text) {
-  if (text.contains('M')) return std::nullopt;  // "1M" could mean a month
+  // "1M" could mean a month, but "1 Minute" cannot.
+  boost::algorithm::ireplace_all(text, "min", "min");
+  if (text.contains('M')) return std::nullopt;
   text = raft::lower_case(text);
   if (text == "now") return chrono::milliseconds(0);
   if (text == "yesterday") return chrono::days(1);  // as for date(1)

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "libkv/api/proto/history.pb.h"
+#include "libraft/base/format.h"
 #include "libraft/base/units.h"
 #include "tools/common/cluster/connection.h"
 #include "tools/common/output/timestamp.h"
@@ -126,6 +127,12 @@ Outcome<PastState> past_state(Client& client, const ParsedOptions& options, std:
   if (options.is_set(revision)) {
     return refuse_usage("--" + std::string(revision) + " and --" + std::string(time) +
                         " cannot be used together");
+  }
+  // Without quotes, the second word of a time becomes an argument, such as the end of a range.
+  for (const std::string& argument : options.arguments()) {
+    const std::string longer = raft::formatted("{} {}", options.text(time), argument);
+    if (options.arguments().size() > 1 && !argument.empty() && parse_timestamp(longer))
+      return refuse_usage(raft::formatted("a time with spaces needs quotes: --{} \"{}\"", time, longer));
   }
   return find_state(client, options.text(time), options.text("consistency") == "s",
                     "use --" + std::string(revision));

@@ -86,8 +86,8 @@ provide_suite() (
 # suites [OPTION...] [SUITE...]
 suites() {
   local program=("$PYTHON" -B "$ROOT/tests/suites/suites.py" "$@") names name
+  [[ ! " $* " =~ \ (-h|--help|--list)\  ]] || exec_script "${program[@]}"
   install_packages test suites
-  [[ ! " $* " =~ \ (-h|--help|--list)\  ]] || exec "${program[@]}"
   names=$("${program[@]}" --list)
   command -v go >/dev/null || fail "the suites are Go modules, and Go is not installed"
   [[ " $* " =~ \ --bin[\ =] ]] || build_tools test >&2

@@ -134,12 +134,12 @@ class DifferencesAndRestores(KvctlTestCase):
         self.assertEqual(self.kvctl("diff", "past/", "--at", then, code=NO), b"~ a\n- b\n")
         self.assertEqual(self.kvctl("diff", "past/", "--at", then, "--to-at", "now", code=NO), b"~ a\n- b\n")
         self.kvctl("get", "past/a", "--at", "100 days ago", code=LIMIT)
+        self.assertIn("is not available: the oldest one is that of 20", self.stderr)
         for words in (("1s", "ago"), ("2026-01-10", "05:18:24"), ("0:00", "UTC")):
             self.kvctl("get", "past/a", "--at", *words, code=USAGE)
             self.assertIn(f'needs quotes: --at "{" ".join(words)}"', self.stderr)
         for spelling in (then, f"{then}.snap"):
             self.assertEqual(self.kvctl("get", "past/", "pasz", "--at", spelling, "--print-value-only").split(), [b"1", b"1"])
-        self.assertIn("is not available: the oldest one is that of 20", self.stderr)
 
     def test_diff_of_a_snapshot(self):
         self.kvctl("put", "snap/a", "1")

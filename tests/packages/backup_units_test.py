@@ -105,7 +105,7 @@ class BackupUnits(unittest.TestCase):
         self.assert_backups_go_on()
 
     def test_6_setup_changes_only_what_it_is_given_and_enables_the_service(self):
-        before = self.shell(f"cat {SETTINGS}")
+        before = self.shell(f"sed -i 's/^#KEEP_DAYS/KEEP_DAYS/' {SETTINGS}; cat {SETTINGS}")
         self.shell(f"echo ' export KEEP_DAYS=5 # mine' >>{SETTINGS}; systemctl stop kvd-archive")
         self.shell("systemctl clean --what state kvd-archive kvd-backup kvd-backup-test || true")
         self.shell("ls /var/lib/kvd-backup/*.snap; mv /var/lib/kvd-backup /mnt/backup/kvd; ln -s /mnt/backup/kvd /var/lib/kvd-backup")

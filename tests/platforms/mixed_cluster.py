@@ -31,7 +31,7 @@ def emulated(script, system, program):
 def main(work):
     subprocess.run(["tar", "-xf", *BUILD.glob("packages/*-arm64.tar.gz"), "-C", work, "--strip-components=1"], check=True)
     layout = BUILD / "image/arm64/kvd"
-    tag = subprocess.check_output(["umoci", "ls", "--layout", layout], text=True).strip()
+    tag = subprocess.check_output(["umoci", "ls", "--layout", layout], text=True).split()[0]
     subprocess.run(["umoci", "unpack", "--rootless", "--image", f"{layout}:{tag}", work / "image"], check=True)
     # This directory has glibc, but none of the other libraries that kvd needs.
     archive = emulated(work / "from-archive", "/usr/aarch64-linux-gnu", work / "kvd")

@@ -9,12 +9,12 @@
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 
 #include "libraft/base/checksum.h"
 #include "libraft/base/durable_file.h"
 #include "libraft/base/system_error.h"
 #include "libraft/base/units.h"
+#include "libraft/base/text_record.h"
 
 namespace kv {
 namespace {
@@ -49,10 +49,9 @@ raft::Result<void> write_text_note(const std::string& path, std::string_view tex
 std::optional<std::vector<std::uint64_t>> read_note(const std::string& path, std::size_t count) {
   std::ifstream file(path, std::ios::binary);
   const std::string text = raft::read_up_to(file, kNoteBytesMax);
-  if (!text.starts_with(kNoteHead)) return std::nullopt;
-  std::istringstream lines(text.substr(kNoteHead.size()));
+  const raft::TextRecord record(text);
   std::vector<std::uint64_t> numbers(count);
-  for (std::uint64_t& number : numbers) lines >> number;
+  for (std::size_t i = 0; i < count; ++i) numbers[i] = record.line(i + 1).decimal(0);
   if (render_note(numbers) != text) return std::nullopt;
   return numbers;
 }

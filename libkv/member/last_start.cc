@@ -7,20 +7,15 @@
 #include "libraft/base/units.h"
 #include "libraft/base/url_spelling.h"
 #include "libraft/cluster/founding_file.h"
-#include "libraft/directory/checked_text.h"
+#include "libraft/base/text_record.h"
 #include "libraft/directory/file_system.h"
+#include "libraft/base/format.h"
 
 namespace kv::member {
 namespace {
 
 using raft::ErrorCode;
 using raft::fail;
-
-// The file consists of these lines. `replaces` may be missing or occur several times.
-constexpr std::string_view kFormat = "kvd last start, format 1\n";
-constexpr std::string_view kName = "name ";
-constexpr std::string_view kPeerUrls = "peer-urls ";
-constexpr std::string_view kReplaces = "replaces ";
 
 /// Maximum number of replaced lists of URLs. There is one for each change that has not been announced to the
 /// cluster yet.
@@ -34,34 +29,12 @@ std::string one_line(std::string text) {
   return text;
 }
 
-Urls urls_of(std::string_view list) {
-  if (list.empty()) return {};
-  const auto urls = raft::split_list(list);
-  return {urls.begin(), urls.end()};
-}
-
-std::string render(const LastStart& start) {
-  std::string text(kFormat);
-  text.append(kName).append(start.name).append("\n");
-  text.append(kPeerUrls).append(raft::comma_list(start.peer_urls.urls)).append("\n");
+std::string encode_last_start(const LastStart& start) {
+  std::string text = raft::formatted("kvd last start, format 1\nname {}\npeer-urls {}\n", start.name,
+                                     raft::comma_list(start.peer_urls.urls));
   for (const Urls& urls : start.peer_urls.replaces)
-    text.append(kReplaces).append(raft::comma_list(urls)).append("\n");
+    text += raft::formatted("replaces {}\n", raft::comma_list(urls));
   return raft::with_checksum_line(text);
-}
-
-/// Does not check the format. The caller compares the file with what render() writes for the result.
-LastStart parse(std::string_view text) {
-  LastStart start;
-  while (!text.empty()) {
-    const auto end = std::min(text.find('\n'), text.size() - 1);
-    const std::string_view line = text.substr(0, end);
-    text.remove_prefix(end + 1);
-    if (line.starts_with(kName)) start.name = line.substr(kName.size());
-    if (line.starts_with(kPeerUrls)) start.peer_urls.urls = urls_of(line.substr(kPeerUrls.size()));
-    if (line.starts_with(kReplaces))
-      start.peer_urls.replaces.push_back(urls_of(line.substr(kReplaces.size())));
-  }
-  return start;
 }
 
 /// A program that names no URLs to advertise moves with those that it listens on, unless the cluster has
@@ -79,18 +52,21 @@ raft::Result<std::optional<LastStart>> read_last_start(const DataDirectory& dire
   const std::string path = directory.last_start_file();
   ASSIGN_OR_RETURN(const auto text, directory.files().read(path));
   if (!text) return std::optional<LastStart>();
-  LastStart start = parse(*text);
-  if (text == render(start)) return std::optional(std::move(start));
+  const raft::TextRecord record(*text);
+  LastStart start{.name = std::string(record.first("name").rest(1)),
+                  .peer_urls = {.urls = record.first("peer-urls").list(1)}};
+  for (const raft::RecordLine& line : record.all("replaces")) start.peer_urls.replaces.push_back(line.list(1));
+  const auto checked = record.check(encode_last_start(start), path);
+  if (checked) return std::optional(std::move(start));
   // Without the file, the table of members tells whose the directory is. The start then writes it again.
-  const auto lines = raft::checked_lines(*text, kFormat, kLastStartFile);
-  if (!lines && lines.error().code == ErrorCode::kCorruption) return std::optional<LastStart>();
+  if (checked.error().code == ErrorCode::kCorruption) return std::optional<LastStart>();
   return fail(ErrorCode::kMismatch, path,
               "was written by a newer version; if this is the only member, or kvctl member "
               "list shows its current peer URLs, remove the file and start kvd again");
 }
 
 raft::Result<void> write_last_start(const DataDirectory& directory, const LastStart& start) {
-  return directory.write(directory.last_start_file(), render(start));
+  return directory.write(directory.last_start_file(), encode_last_start(start));
 }
 
 LastStart make_last_start(const std::optional<LastStart>& last, const Config& config, const Urls& known) {

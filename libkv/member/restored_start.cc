@@ -6,7 +6,6 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <tuple>
 #include <utility>
 
 #include "libkv/backup/catalog.h"
@@ -21,9 +20,11 @@
 #include "libraft/base/escape.h"
 #include "libraft/cluster/peer_schemes.h"
 #include "libraft/cluster/peers.h"
-#include "libraft/directory/checked_text.h"
+#include "libraft/base/text_record.h"
 #include "libraft/disk/fail_stop_env.h"
 #include "libraft/membership/reconfiguration.h"
+#include "libraft/base/format.h"
+#include "libraft/cluster/founding_file.h"
 
 namespace kv::member {
 namespace {
@@ -31,8 +32,6 @@ namespace {
 using raft::ErrorCode;
 using raft::fail;
 using raft::format_hex;
-
-constexpr std::string_view kRestoreRecordHead = "kvd restore, format 1\n";
 
 /// The interval between requests to a member that is at its first start too, and to any other.
 constexpr std::chrono::milliseconds kDrawInterval{50};
@@ -42,28 +41,19 @@ constexpr std::chrono::seconds kFounderSilenceMax{20};
 constexpr std::chrono::seconds kDrawLogInterval{10};
 
 raft::Result<RestoreRecord> decode_restore_record(std::string_view text) {
-  ASSIGN_OR_RETURN(const std::string_view lines,
-                   raft::checked_lines(text, kRestoreRecordHead, raft::kFoundingFile));
-  RestoreRecord record;
-  for (const std::string_view line : raft::split_list(lines, '\n')) {
-    auto words = raft::split_list(line, ' ');
-    words.resize(3);
-    const std::uint64_t first = raft::parse_number<std::uint64_t>(words[1], 16).value_or(0);
-    const std::uint64_t second = raft::parse_number<std::uint64_t>(words[2], 16).value_or(0);
-    if (words[0] == "source") record.source = first;
-    if (words[0] == "cluster") record.owner.cluster = first;
-    if (words[0] == "revision") record.revision = static_cast<std::int64_t>(first);
-    if (words[0] == "self") std::tie(record.owner.member, record.nonce) = std::pair(first, second);
-    if (words[0] == "member" && !words[2].empty()) {
-      const auto urls = raft::split_list(line.substr(line.find(' ', words[0].size() + 1) + 1));
-      record.members.push_back({.id = raft::NodeId(first), .peer_urls = {urls.begin(), urls.end()}});
-    }
-    if (words[0] == "founder") record.founders.push_back({raft::NodeId(first), second});
-    record.keeps_cluster |= line == "keeps cluster";
-    record.keeps_revision |= line == "keeps revision";
-    record.is_founded |= line == "founded";
-  }
-  if (text == encode_restore_record(record) && std::ranges::is_sorted(record.founders)) return record;
+  const raft::TextRecord lines(text);
+  RestoreRecord record{.source = lines.first("source").hex(1),
+                       .owner = {.cluster = lines.first("cluster").hex(1), .member = lines.first("self").hex(1)},
+                       .members = {},
+                       .revision = static_cast<std::int64_t>(lines.first("revision").hex(1)),
+                       .keeps_cluster = lines.has_line("keeps cluster"),
+                       .keeps_revision = lines.has_line("keeps revision"),
+                       .nonce = lines.first("self").hex(2),
+                       .founders = {},
+                       .is_founded = lines.has_line("founded")};
+  raft::read_member_lines(lines, record.members, record.founders);
+  RETURN_IF_ERROR(lines.check(encode_restore_record(record), raft::kFoundingFile));
+  if (std::ranges::is_sorted(record.founders)) return record;
   return fail(ErrorCode::kMismatch, raft::kFoundingFile, "has a format that this version does not support");
 }
 
@@ -305,19 +295,10 @@ std::uint64_t RestoreRecord::cluster() const {
 }
 
 std::string encode_restore_record(const RestoreRecord& record) {
-  std::string text(kRestoreRecordHead);
-  const auto line = [&text](const char* word, std::uint64_t number, const std::string& rest = "") {
-    text.append(word).append(" ").append(format_hex(number, 16)).append(rest.empty() ? "" : " ");
-    text.append(rest).append("\n");
-  };
-  line("source", record.source);
-  line("cluster", record.owner.cluster);
-  line("revision", static_cast<std::uint64_t>(record.revision));
-  line("self", record.owner.member, format_hex(record.nonce, 16));
-  for (const MemberInfo& member : record.members)
-    line("member", member.id.value(), raft::comma_list(member.peer_urls));
-  for (const raft::Founder& founder : record.founders)
-    line("founder", founder.member.value(), format_hex(founder.nonce, 16));
+  std::string text = raft::formatted(
+      "kvd restore, format 1\nsource {:016x}\ncluster {:016x}\nrevision {:016x}\nself {:016x} {:016x}\n{}",
+      record.source, record.owner.cluster, static_cast<std::uint64_t>(record.revision), record.owner.member,
+      record.nonce, raft::member_lines(record.members, record.founders));
   if (record.keeps_cluster) text += "keeps cluster\n";
   if (record.keeps_revision) text += "keeps revision\n";
   if (record.is_founded) text += "founded\n";

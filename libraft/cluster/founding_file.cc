@@ -2,83 +2,69 @@
 
 #include <string_view>
 
-#include "libraft/base/checksum.h"
-#include "libraft/base/units.h"
 #include "libraft/base/url.h"
+#include "libraft/base/format.h"
 
 namespace raft {
 namespace {
 
-// Each line begins with one of these words. All numbers have 16 hexadecimal digits.
-constexpr std::string_view kFoundingFormat = "kvd founding, format 1\n";
-constexpr std::string_view kOptionsWord = "options";
-constexpr std::string_view kSelfWord = "self";
-constexpr std::string_view kMemberWord = "member";
-constexpr std::string_view kFounderWord = "founder";
-constexpr std::string_view kImportWord = "etcd";
-constexpr std::string_view kImportLogWord = "etcd-log";
-constexpr std::string_view kNewerWord = "newer";
-constexpr std::string_view kChecksumField = "checksum";
-
-std::string padded_hex(std::uint64_t number) {
-  return format_hex(number, 16);
-}
-
-std::uint64_t number(std::string_view digits) {
-  return parse_number<std::uint64_t>(digits, 16).value_or(0);
-}
-
-void append(std::string& text, std::string_view word, std::uint64_t first, const std::string& second) {
-  text += std::string(word) + " " + padded_hex(first) + (second.empty() ? "" : " " + second) + "\n";
-}
-
-std::string render(const FoundingFile& file) {
-  std::string text(kFoundingFormat);
-  append(text, kOptionsWord, file.options, "");
-  append(text, kSelfWord, file.state.self.member.value(), padded_hex(file.state.self.nonce));
-  for (const MemberInfo& member : file.members)
-    append(text, kMemberWord, member.id.value(), comma_list(member.peer_urls));
-  for (const Founder& founder : file.state.founders)
-    append(text, kFounderWord, founder.member.value(), padded_hex(founder.nonce));
-  if (file.imported) {
-    append(text, kImportWord, file.imported->cluster, padded_hex(file.imported->converted.value()));
-    append(text, kImportLogWord, file.imported->last.index.value(),
-           padded_hex(file.imported->last.term.value()));
-    for (const Founder& other : file.imported->newer)
-      append(text, kNewerWord, other.member.value(), padded_hex(other.nonce));
-  }
-  append(text, kChecksumField, checksum(text), "");
+std::string nonce_lines(std::string_view key, const Founders& members) {
+  std::string text;
+  for (const Founder& one : members) text += formatted("{} {:016x} {:016x}\n", key, one.member, one.nonce);
   return text;
 }
 
-/// Does not check the format. The caller compares the file with what render() writes for the result.
-FoundingFile parse_founding(std::string_view text) {
-  FoundingFile file;
-  for (const std::string_view line : split_list(text, '\n')) {
-    auto words = split_list(line, ' ');
-    words.resize(3);
-    const NodeId id(number(words[1]));
-    if (words[0] == kOptionsWord) file.options = number(words[1]);
-    if (words[0] == kSelfWord) file.state.self = {id, number(words[2])};
-    if (words[0] == kFounderWord) file.state.founders.push_back({id, number(words[2])});
-    if (words[0] == kImportWord)
-      file.imported = {.cluster = id.value(), .converted = Index(number(words[2]))};
-    if (words[0] == kImportLogWord && file.imported)
-      file.imported->last = {Index(id.value()), Term(number(words[2]))};
-    if (words[0] == kNewerWord && file.imported) file.imported->newer.push_back({id, number(words[2])});
-    if (words[0] != kMemberWord) continue;
-    const auto urls = split_list(words[2]);
-    file.members.push_back({.id = id, .peer_urls = {urls.begin(), urls.end()}});
+Founder read_nonce_line(const RecordLine& line) {
+  return {.member = NodeId(line.hex(1)), .nonce = line.hex(2)};
+}
+
+std::string encode_founding_file(const FoundingFile& file) {
+  std::string text = formatted("kvd founding, format 1\noptions {:016x}\n{}{}", file.options,
+                               nonce_lines("self", {file.state.self}),
+                               member_lines(file.members, file.state.founders));
+  if (const auto& imported = file.imported) {
+    text += formatted("etcd {:016x} {:016x}\netcd-log {:016x} {:016x}\n{}", imported->cluster,
+                      imported->converted, imported->last.index, imported->last.term,
+                      nonce_lines("newer", imported->newer));
   }
-  return file;
+  return with_checksum_line(text);
 }
 
 }  // namespace
 
+std::string member_lines(const std::vector<MemberInfo>& members, const Founders& founders) {
+  std::string text;
+  for (const MemberInfo& member : members) {
+    const std::string urls = comma_list(member.peer_urls);
+    text += formatted("member {:016x}{}{}\n", member.id, urls.empty() ? "" : " ", urls);
+  }
+  return text + nonce_lines("founder", founders);
+}
+
+void read_member_lines(const TextRecord& record, std::vector<MemberInfo>& members, Founders& founders) {
+  for (const RecordLine& line : record.all("member"))
+    members.push_back({.id = NodeId(line.hex(1)), .peer_urls = line.list(2)});
+  for (const RecordLine& line : record.all("founder")) founders.push_back(read_nonce_line(line));
+}
+
 Result<std::optional<FoundingFile>> read_founding_file(const MemberDirectory& directory) {
   ASSIGN_OR_RETURN(const auto text, directory.read(kFoundingFile));
-  FoundingFile file = parse_founding(text.value_or(""));
-  return text == render(file) ? std::optional(std::move(file)) : std::nullopt;
+  if (!text) return std::nullopt;
+  const TextRecord record(*text);
+  FoundingFile file{.options = record.first("options").hex(1),
+                    .members = {},
+                    .state = {.self = read_nonce_line(record.first("self")), .founders = {}}};
+  read_member_lines(record, file.members, file.state.founders);
+  for (const RecordLine& line : record.all("etcd")) {
+    const RecordLine log = record.first("etcd-log");
+    ImportedLog imported{.cluster = line.hex(1),
+                         .last = {Index(log.hex(1)), Term(log.hex(2))},
+                         .converted = Index(line.hex(2)),
+                         .newer = {}};
+    for (const RecordLine& newer : record.all("newer")) imported.newer.push_back(read_nonce_line(newer));
+    file.imported = std::move(imported);
+  }
+  return text == encode_founding_file(file) ? std::optional(std::move(file)) : std::nullopt;
 }
 
 std::vector<MemberInfo> members_of_first_state(FoundingFile file, const Identity& owner) {
@@ -94,7 +80,7 @@ Result<std::vector<MemberInfo>> members_of_first_state(const MemberDirectory& di
 }
 
 Result<void> write_founding_file(const MemberDirectory& directory, const FoundingFile& file) {
-  return directory.write(kFoundingFile, render(file));
+  return directory.write(kFoundingFile, encode_founding_file(file));
 }
 
 }  // namespace raft

@@ -11,6 +11,8 @@
 #include "libraft/core/membership.h"
 #include "libraft/export.h"
 #include "libraft/founding/founding.h"
+#include "libraft/base/text_record.h"
+#include <string>
 
 namespace raft {
 
@@ -40,6 +42,11 @@ struct FoundingFile {
 /// read is an error.
 RAFT_EXPORT Result<std::optional<FoundingFile>> read_founding_file(const MemberDirectory& directory);
 RAFT_EXPORT Result<void> write_founding_file(const MemberDirectory& directory, const FoundingFile& file);
+
+/// These two write and read the lines `member` and `founder`, which the record of a restore has too.
+RAFT_EXPORT std::string member_lines(const std::vector<MemberInfo>& members, const Founders& founders);
+RAFT_EXPORT void read_member_lines(const TextRecord& record, std::vector<MemberInfo>& members,
+                                   Founders& founders);
 
 /// Returns the members from which the owner of the directory creates its first state. Empty unless it has
 /// founded its cluster without data: the first state of all others comes from a leader, a backup or an

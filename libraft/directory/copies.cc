@@ -1,17 +1,12 @@
 #include "libraft/directory/copies.h"
 
 #include <algorithm>
-#include <vector>
 
-#include "libraft/base/units.h"
-#include "libraft/base/url.h"
-#include "libraft/directory/checked_text.h"
-#include "libraft/directory/names.h"
+#include "libraft/base/text_record.h"
+#include "libraft/base/format.h"
 
 namespace raft {
 namespace {
-
-constexpr std::string_view kInodesHead = "kvd inodes, format 1\n";
 
 /// The device does not count, because its number changes when a volume is attached again. Some file systems
 /// do not even keep the numbers of their inodes, and most use them again at once.
@@ -22,20 +17,17 @@ bool is_same_file(const FileOrigin& one, const FileOrigin& other) {
 }  // namespace
 
 std::string encode_log_origin(const LogOrigin& origin) {
-  std::string text = std::string(kInodesHead) + std::to_string(origin.start);
-  for (const FileOrigin& file : {origin.directory, origin.lineage})
-    text += " " + std::to_string(file.inode) + " " + std::to_string(file.born);
-  return with_checksum_line(text + "\n");
+  return with_checksum_line(formatted("kvd inodes, format 1\n{} {} {} {} {}\n", origin.start,
+                                      origin.directory.inode, origin.directory.born, origin.lineage.inode,
+                                      origin.lineage.born));
 }
 
 std::optional<LogOrigin> decode_log_origin(std::string_view text) {
-  const std::string_view line = checked_lines(text, kInodesHead, kInodesFile).value_or("");
-  std::vector<std::uint64_t> fields;
-  for (const std::string_view word : split_list(line.substr(0, line.find('\n')), ' '))
-    fields.push_back(parse_number<std::uint64_t>(word).value_or(0));
-  if (fields.size() != 5) return std::nullopt;
-  return LogOrigin{
-      .start = fields[0], .directory = {fields[1], fields[2]}, .lineage = {fields[3], fields[4]}};
+  const RecordLine line = TextRecord(text).line(1);
+  const LogOrigin origin{.start = line.decimal(0),
+                         .directory = {line.decimal(1), line.decimal(2)},
+                         .lineage = {line.decimal(3), line.decimal(4)}};
+  return text == encode_log_origin(origin) ? std::optional(origin) : std::nullopt;
 }
 
 /// The lineage is ahead of the record after a start that has recorded nothing, such as a recovery. It is

@@ -3,38 +3,31 @@
 #include <algorithm>
 #include <iterator>
 
-#include "libraft/base/units.h"
-#include "libraft/base/url.h"
-#include "libraft/directory/checked_text.h"
+#include "libraft/base/text_record.h"
+#include "libraft/base/format.h"
 
 namespace raft {
 namespace {
 
 constexpr std::string_view kLineageHead = "kvd lineage, format 1\n";
-constexpr int kDigits = 16;
 
 }  // namespace
 
 std::string encode_lineage(const Lineage& lineage) {
   std::string text(kLineageHead);
-  for (const StartRecord& start : lineage) {
-    text += "start " + std::to_string(start.number) + " " + format_hex(start.id, kDigits) + " " +
-            std::to_string(start.last.value()) + "\n";
-  }
+  for (const StartRecord& start : lineage)
+    text += formatted("start {} {:016x} {}\n", start.number, start.id, start.last);
   return with_checksum_line(text);
 }
 
 Result<Lineage> decode_lineage(std::string_view text) {
-  ASSIGN_OR_RETURN(const std::string_view lines, checked_lines(text, kLineageHead, kLineageFile));
+  const TextRecord record(text);
   Lineage lineage;
-  for (const std::string_view line : split_list(lines, '\n')) {
-    const auto words = split_list(line, ' ');
-    if (words.size() != 4 || lineage.size() == kStartsMax) continue;
-    lineage.push_back({.number = parse_number<std::uint64_t>(words[1]).value_or(0),
-                       .id = parse_number<std::uint64_t>(words[2], 16).value_or(0),
-                       .last = Index(parse_number<std::uint64_t>(words[3]).value_or(0))});
-  }
-  if (lineage.empty() || text != encode_lineage(lineage))
+  for (const RecordLine& line : record.all("start"))
+    lineage.push_back({.number = line.decimal(1), .id = line.hex(2), .last = Index(line.decimal(3))});
+  const Result<void> checked = record.check(encode_lineage(lineage), kLineageFile);
+  if (!text.starts_with(kLineageHead)) return fail(checked.error());
+  if (!checked || lineage.empty() || lineage.size() > kStartsMax)
     return fail(ErrorCode::kCorruption, kLineageFile, "is damaged");
   return lineage;
 }

@@ -5,20 +5,15 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <cstdio>
 #include <string_view>
 #include <utility>
 
 #include "libraft/base/bytes.h"
 #include "libraft/base/check.h"
+#include "libraft/base/format.h"
+#include "libraft/base/text_record.h"
 
 namespace raft {
-namespace {
-
-// The complete file, with two hexadecimal numbers. Later formats change the first line.
-constexpr const char* kIdentityFormat = "kvd data directory, format 1\ncluster %016llx\nmember %016llx\n";
-
-}  // namespace
 
 bool names_later_format(std::string_view text) {
   constexpr std::string_view kHead = "kvd data directory, format ";
@@ -29,22 +24,17 @@ bool names_later_format(std::string_view text) {
 }
 
 std::string encode_identity(const Identity& identity) {
-  char text[128];
-  std::snprintf(text, sizeof(text), kIdentityFormat, static_cast<unsigned long long>(identity.cluster),
-                static_cast<unsigned long long>(identity.member));
-  return text;
+  return formatted("kvd data directory, format 1\ncluster {:016x}\nmember {:016x}\n", identity.cluster,
+                   identity.member);
 }
 
 Result<Identity> decode_identity(const std::string& path, const std::string& found) {
-  unsigned long long cluster = 0;
-  unsigned long long member = 0;
-  if (std::sscanf(found.c_str(), kIdentityFormat, &cluster, &member) != 2 ||
-      found != encode_identity({cluster, member})) {
-    const std::string fault = names_later_format(found) ? "has a format that this version does not support"
-                                                        : "is damaged: it names no cluster and member";
-    return fail(ErrorCode::kMismatch, path, fault + "; the data directory was not changed");
-  }
-  return Identity{cluster, member};
+  const TextRecord record(found);
+  const Identity identity{.cluster = record.first("cluster").hex(1), .member = record.first("member").hex(1)};
+  if (found == encode_identity(identity)) return identity;
+  const std::string fault = names_later_format(found) ? "has a format that this version does not support"
+                                                      : "is damaged: it names no cluster and member";
+  return fail(ErrorCode::kMismatch, path, fault + "; the data directory was not changed");
 }
 
 std::uint64_t hashed_id(const std::string& text) {

@@ -1,6 +1,6 @@
 #include "libraft/base/bytes.h"
 #include "libraft/base/checksum.h"
-#include "libraft/directory/checked_text.h"
+#include "libraft/base/text_record.h"
 #include "libraft/directory/lineage.h"
 #include "libraft/directory/procedure.h"
 #include "libraft/disk/log_format.h"

@@ -7,7 +7,7 @@
 
 #include "libkv/directory/member_files.h"
 #include "libraft/base/random.h"
-#include "libraft/directory/checked_text.h"
+#include "libraft/base/text_record.h"
 #include "tests/support/temporary_directory.h"
 
 namespace raft::procedure_test {
